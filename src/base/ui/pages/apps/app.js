@@ -1,0 +1,85 @@
+// An app: its state and actions, above the selected tab.
+
+import { address, crumbsOf } from "../core/address.js";
+import { isReadOnly } from "../core/session.js";
+import { button, empty, externalLink, notice, tabs, whenLoaded } from "../parts/layout.js";
+import { logs } from "../parts/logs.js";
+import { menu } from "../parts/menu.js";
+import { html, nothing } from "../vendor/lit-html.js";
+import { appActions } from "./actions.js";
+import { configuration } from "./configuration.js";
+import { loadAddresses, loadDeployments, loadOverview } from "./data.js";
+import { deploymentButtons, progress, stepOf } from "./deployments.js";
+import { diagnosis } from "./diagnosis.js";
+import { instances } from "./instances.js";
+import { appBadge, toneOf, troubleOf } from "./status.js";
+import { versions } from "./versions.js";
+
+/** @type {{ part: string, title: string, view: (app: AppOverview) => View }[]} */
+export const APP_TABS = [
+  { part: "", title: "Instances", view: instances },
+  { part: "logs", title: "Logs", view: (app) => logs({ app: app.id }) },
+  { part: "configuration", title: "Configuration", view: configuration },
+  { part: "versions", title: "Versions", view: versions },
+  { part: "debug", title: "Diagnosis", view: diagnosis },
+];
+
+/** The actions with a button of their own. The others are in a menu. */
+const FREQUENT_ACTIONS = ["Scale", "Restart", "Resume", "Edit"];
+
+/**
+ * @param {string} id
+ * @param {string} tab
+ * @returns {Content}
+ */
+export function appScreen(id, tab) {
+  const overview = loadOverview(id);
+  const app = overview.data?.apps.find((found) => found.id === id);
+  const heading = { title: id.split("/").at(-1) ?? id, crumbs: crumbsOf(id) };
+  if (!app) {
+    const missing = () => empty("search", "This app does not exist", `The cluster has no app ${id}.`);
+    return { ...heading, body: html`<div class="card">${whenLoaded(overview, missing)}</div>` };
+  }
+  const url = loadAddresses(id).data?.urls[0];
+  /** @type {[string, string][]} */
+  const titles = APP_TABS.map(({ part, title }) => [part, title]);
+  return {
+    ...heading,
+    badge: appBadge(app),
+    subtitle: html`<span>${app.image ?? "Command"}</span>${url ? externalLink(url) : nothing}`,
+    actions: isReadOnly() || app.state === "removing" ? "" : actions(app),
+    body: [
+      troubleNotice(app, tab),
+      deploymentNotice(app),
+      tabs(["apps", id], titles, tab),
+      APP_TABS.find(({ part }) => part === tab)?.view(app),
+    ],
+  };
+}
+
+/** @param {AppOverview} app */
+function actions(app) {
+  const all = appActions(app);
+  const others = all.filter(({ text }) => !FREQUENT_ACTIONS.includes(text));
+  const frequent = all.filter((action) => !others.includes(action));
+  return [frequent.map(({ text, run }) => button(text, run)), menu("More actions", others)];
+}
+
+/**
+ * @param {AppOverview} app
+ * @param {string} tab
+ */
+function troubleNotice(app, tab) {
+  const trouble = troubleOf(app);
+  if (!trouble) return nothing;
+  const title = app.state === "waiting" ? "Instances wait to start" : "Instances fail";
+  const details = html`<a class="button small" href=${address(["apps", app.id, "debug"])}>Show details</a>`;
+  return notice(toneOf(app), title, trouble, tab === "debug" ? "" : details);
+}
+
+/** @param {AppOverview} app */
+function deploymentNotice(app) {
+  const deployment = loadDeployments().data?.find(({ id }) => id === app.deployment);
+  if (!deployment) return nothing;
+  return notice("busy", "A deployment is running", stepOf(deployment), [progress(app), deploymentButtons(deployment)]);
+}

@@ -1,0 +1,110 @@
+// The tab of an app with its definition.
+
+import { address, parameter, setParameters } from "../core/address.js";
+import { definitionOf } from "../core/definition.js";
+import { mebibytes, number } from "../core/format.js";
+import { isReadOnly } from "../core/session.js";
+import { card, choice, code, facts, lines, link, whenLoaded } from "../parts/layout.js";
+import { html, nothing } from "../vendor/lit-html.js";
+import { loadDefinition } from "./data.js";
+
+/** @type {[string, View][]} */
+const FORMATS = [
+  ["", "Summary"],
+  ["json", "JSON"],
+];
+
+/** @param {AppOverview} app */
+export function configuration({ id }) {
+  const format = parameter("format");
+  /** @param {Definition | null} app */
+  const show = (app) => {
+    if (!app) return nothing;
+    if (!format) return summary(app);
+    return html`<pre class="card text">${JSON.stringify(definitionOf(app), null, 2)}</pre>`;
+  };
+  return html`<div>${choice("Format", FORMATS, format, (value) => setParameters({ format: value }))}</div>
+    ${whenLoaded(loadDefinition(id), show)}`;
+}
+
+/**
+ * @param {Definition[] | undefined} items
+ * @param {(item: Definition) => View} view
+ */
+function each(items, view) {
+  return lines((items ?? []).map(view));
+}
+
+/** @param {Definition} app */
+function summary(app) {
+  const { container, upgradeStrategy } = app;
+  const percent = (/** @type {number} */ share) => `${number(100 * share)} % of the instances`;
+  const program = facts([
+    ["Image", code(container?.docker?.image)],
+    ["Command", code(app.cmd)],
+    ["Arguments", code(app.args && JSON.stringify(app.args))],
+    ["User", app.user],
+    ["Instances", number(app.instances)],
+    ["CPUs", number(app.cpus)],
+    ["Memory", mebibytes(app.mem)],
+    ["Disk", app.disk > 0 ? mebibytes(app.disk) : ""],
+    ["Files", each(app.fetch, (file) => code(file.uri))],
+    ["Volumes", each(container?.volumes, volume)],
+  ]);
+  const network = facts([
+    ["Network", each(app.networks, ({ mode, name }) => name ?? mode)],
+    ["Ports", each(container?.portMappings?.length ? container.portMappings : app.portDefinitions, port)],
+    ["Health checks", app.healthChecks.length > 0 ? each(app.healthChecks, healthCheck) : "none"],
+    ["Constraints", each(app.constraints, (constraint) => code(constraint.join(" ")))],
+    ["Depends on", lines((app.dependencies ?? []).map((/** @type {string} */ id) => link(id, "apps", id)))],
+    ["Kept in an update", percent(upgradeStrategy.minimumHealthCapacity)],
+    ["Added in an update", percent(upgradeStrategy.maximumOverCapacity)],
+  ]);
+  return html`<div class="columns">
+    ${card("Program and resources", program)}${card("Network and placement", network)}
+    ${pairs("Environment", app.env, (_, value) => code(value.secret ? `secret ${value.secret}` : value || '""'))}
+    ${pairs("Labels", app.labels, labelLink)}
+  </div>`;
+}
+
+/**
+ * @param {string} title
+ * @param {Definition | undefined} values
+ * @param {(name: string, value: Definition[string]) => View} view
+ */
+function pairs(title, values, view) {
+  const entries = Object.entries(values ?? {});
+  if (entries.length === 0) return nothing;
+  const hint = title === "Environment" && isReadOnly() ? html`<span class="muted">Values need full access</span>` : "";
+  return card(title, facts(entries.map(([name, value]) => [name, view(name, value)])), hint);
+}
+
+/**
+ * @param {string} name
+ * @param {string} value
+ */
+function labelLink(name, value) {
+  const href = address(["apps"], { label: value ? `${name}=${value}` : name });
+  return html`<a href=${href} title="Show all apps with this label">${value || '""'}</a>`;
+}
+
+/** @param {Definition} volume */
+function volume({ hostPath, secret, containerPath, mode }) {
+  return html`${code(hostPath ?? `secret ${secret}`)} at ${code(containerPath)}${mode === "RO" ? ", read-only" : ""}`;
+}
+
+/** @param {Definition} port */
+function port({ name, protocol, containerPort, hostPort, servicePort, port }) {
+  const details = [
+    protocol,
+    containerPort && `container port ${containerPort}`,
+    hostPort && `host port ${hostPort}`,
+    (servicePort ?? port) && `service port ${servicePort ?? port}`,
+  ];
+  return `${name ? `${name}: ` : ""}${details.filter(Boolean).join(", ")}`;
+}
+
+/** @param {Definition} check */
+function healthCheck({ protocol, path, command, intervalSeconds }) {
+  return html`${protocol} ${code(command?.value ?? path)} every ${intervalSeconds} s`;
+}

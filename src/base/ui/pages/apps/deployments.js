@@ -1,0 +1,89 @@
+// The running deployments.
+
+import { count, number } from "../core/format.js";
+import { isReadOnly } from "../core/session.js";
+import { bar } from "../parts/graphics.js";
+import { button, card, empty, link, time, whenLoaded } from "../parts/layout.js";
+import { pageOf, pager, table } from "../parts/table.js";
+import { html, nothing } from "../vendor/lit-html.js";
+import { namesOf, rollBackDeployment, stopDeployment } from "./actions.js";
+import { loadDeployments, loadOverview } from "./data.js";
+import { toneOf, troubleOf } from "./status.js";
+
+const DEPLOYMENTS_PER_PAGE = 10;
+const APPS_PER_DEPLOYMENT = 10;
+
+/** @type {Record<string, string>} */
+const ACTIONS = {
+  StartApplication: "Starting",
+  ScaleApplication: "Scaling",
+  RestartApplication: "Replacing instances",
+  StopApplication: "Stopping",
+};
+
+/** @returns {Content} */
+export function deploymentList() {
+  const apps = new Map(loadOverview().data?.apps.map((app) => [app.id, app]));
+  /** @param {Deployment[]} deployments */
+  const list = (deployments) => {
+    const text = "Each change of an app appears here until its instances run and are healthy.";
+    if (deployments.length === 0)
+      return html`<div class="card">${empty("check", "No deployment is running", text)}</div>`;
+    const newestFirst = deployments.toSorted((a, b) => b.version.localeCompare(a.version));
+    const page = pageOf(newestFirst, DEPLOYMENTS_PER_PAGE);
+    return [page.items.map((deployment) => deploymentCard(deployment, apps)), pager(page, DEPLOYMENTS_PER_PAGE)];
+  };
+  return { title: "Deployments", body: whenLoaded(loadDeployments(), list) };
+}
+
+/**
+ * @param {Deployment} deployment
+ * @param {Map<string, AppOverview>} apps
+ */
+function deploymentCard(deployment, apps) {
+  const actions = new Map(deployment.currentActions.map(({ app, action }) => [app, ACTIONS[action] ?? action]));
+  const ids = [...new Set([...actions.keys(), ...deployment.affectedApps])];
+  /** @param {string} id */
+  const activity = (id) => {
+    const app = apps.get(id);
+    const text = actions.get(id) ?? (app && app.ready === app.wanted ? "Done" : "Waits for an earlier step");
+    return html`${text}${app && troubleOf(app) ? html`<div class="trouble ${toneOf(app)}">${troubleOf(app)}</div>` : ""}`;
+  };
+  /** @type {import("../parts/table.js").Column<string>[]} */
+  const columns = [
+    { title: "App", cell: (id) => link(id, "apps", id) },
+    { title: "Activity", kind: "wide", cell: activity },
+    { title: "Progress", cell: (id) => progress(apps.get(id)) },
+  ];
+  const hidden = ids.length - APPS_PER_DEPLOYMENT;
+  return card(
+    namesOf(deployment.affectedApps),
+    html`<div class="deployment">${table(`Deployment ${deployment.id}`, columns, ids.slice(0, APPS_PER_DEPLOYMENT))}</div>
+      ${hidden > 0 ? html`<footer>and ${count(hidden, "further app")}</footer>` : nothing}`,
+    html`<span class="muted">${stepOf(deployment)}</span><div class="actions">${deploymentButtons(deployment)}</div>`,
+  );
+}
+
+/** @param {Deployment} deployment */
+export function stepOf({ currentStep, totalSteps, version }) {
+  return html`Started ${time(version)}${totalSteps > 1 ? `, step ${currentStep} of ${totalSteps}` : ""}`;
+}
+
+/** @param {AppOverview | undefined} app */
+export function progress(app) {
+  if (!app) return "";
+  const { ready, wanted, running } = app;
+  if (running > wanted && ready >= wanted) return `${count(running - wanted, "instance")} left to stop`;
+  return html`<span class="meter">
+    <span>${number(ready)} <span class="muted">of ${number(wanted)} ready</span></span>${bar([["busy", ready]], wanted)}
+  </span>`;
+}
+
+/** @param {Deployment} deployment */
+export function deploymentButtons(deployment) {
+  if (isReadOnly()) return "";
+  return [
+    button("Roll back", () => rollBackDeployment(deployment), "small"),
+    button("Stop", () => stopDeployment(deployment), "small"),
+  ];
+}

@@ -1,0 +1,63 @@
+// Shows the state of apps.
+
+import { capitalize, number, sum } from "../core/format.js";
+import { bar } from "../parts/graphics.js";
+import { badge } from "../parts/layout.js";
+import { html } from "../vendor/lit-html.js";
+
+/**
+ * The states of apps, most urgent first.
+ * @type {Map<string, Tone>}
+ */
+export const STATES = new Map([
+  ["failing", "bad"],
+  ["waiting", "warn"],
+  ["deploying", "busy"],
+  ["running", "good"],
+  ["suspended", "idle"],
+  ["removing", "idle"],
+]);
+
+/** @param {AppOverview} app */
+export function toneOf(app) {
+  return STATES.get(app.state) ?? "idle";
+}
+
+/** @param {AppOverview} app */
+export function appBadge(app) {
+  return badge(
+    toneOf(app),
+    app.state === "running" && app.wanted > 0 && app.healthy === app.wanted ? "healthy" : app.state,
+  );
+}
+
+/**
+ * Why an app does not run as it should, if there is such a reason.
+ * @param {AppOverview} app
+ */
+export function troubleOf({ state, problem, waiting }) {
+  return state === "failing" || state === "waiting" ? capitalize(problem?.cause ?? waiting ?? "") : "";
+}
+
+/** @param {AppOverview[]} apps */
+export function instanceBar(apps) {
+  const unhealthy = sum(apps, (app) => app.unhealthy);
+  const good = sum(apps, (app) => app.healthy ?? app.running);
+  const present = sum(apps, (app) => app.running + app.starting);
+  const wanted = sum(apps, (app) => app.wanted);
+  /** @type {[Tone, number][]} */
+  const parts = [
+    ["good", good],
+    ["busy", present - good - unhealthy],
+    ["bad", unhealthy],
+  ];
+  return bar(parts, Math.max(wanted, present));
+}
+
+/** @param {AppOverview[]} apps */
+export function instanceMeter(apps) {
+  const [running, wanted] = [sum(apps, (app) => app.running), sum(apps, (app) => app.wanted)];
+  return html`<span class="meter">
+    <span>${number(running)} <span class="muted">of ${number(wanted)}</span></span>${instanceBar(apps)}
+  </span>`;
+}

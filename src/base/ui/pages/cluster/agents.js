@@ -1,0 +1,105 @@
+// The list of agents, and one agent.
+
+import { withQuery } from "../core/api.js";
+import { capitalize, count, mebibytes, number } from "../core/format.js";
+import { load } from "../core/resources.js";
+import { bar, meter } from "../parts/graphics.js";
+import { badge, card, code, empty, facts, link, notice, stat, tags, time, whenLoaded } from "../parts/layout.js";
+import { pagedTable, pageQuery, tableSearch } from "../parts/table.js";
+import { html } from "../vendor/lit-html.js";
+import { taskTable } from "./tasks.js";
+
+/** @import { Resource } from "../core/resources.js" */
+
+export const AGENT_TOPICS = ["agents", "tasks"];
+
+/**
+ * @param {Agent} agent
+ * @returns {[Tone, string]}
+ */
+export function agentState({ state, drained, obstacles }) {
+  if (state !== "active") return [state === "unreachable" ? "bad" : "warn", state];
+  if (drained) return ["idle", "drained"];
+  return obstacles.some(({ blocks }) => blocks === "all") ? ["warn", "blocked"] : ["good", "active"];
+}
+
+/**
+ * How much of each resource tasks have reserved.
+ * @param {{ used: Amounts, total: Amounts }} resources
+ */
+export function resourceStats({ used, total }) {
+  /** @type {(title: string, kind: "cpu" | "memory" | "disk", name: keyof Amounts, format: (value: number) => string) => View} */
+  const share = (title, kind, name, format) => {
+    const free = format(Math.max(total[name] - used[name], 0));
+    const graphic = html`${bar([[kind, used[name]]], total[name])}<p class="muted">${free} free</p>`;
+    return stat(title, format(used[name]), `of ${format(total[name])} reserved`, graphic);
+  };
+  return [
+    share("CPUs", "cpu", "cpus", number),
+    share("Memory", "memory", "mem", mebibytes),
+    share("Disk", "disk", "disk", mebibytes),
+  ];
+}
+
+/** @type {import("../parts/table.js").Column<Agent>[]} */
+const COLUMNS = [
+  { title: "Host", sort: "host", cell: ({ host, id }) => link(host, "agents", id) },
+  { title: "State", sort: "state", cell: (agent) => badge(...agentState(agent)) },
+  { title: "CPUs", sort: "-cpus", cell: ({ used, total }) => meter("cpu", used.cpus, total.cpus, number) },
+  { title: "Memory", sort: "-mem", cell: ({ used, total }) => meter("memory", used.mem, total.mem, mebibytes) },
+  { title: "Tasks", sort: "-tasks", kind: "number", cell: ({ tasks }) => number(tasks) },
+  { title: "Attributes", kind: "wide", cell: ({ attributes }) => tags(attributes) },
+];
+
+/** @returns {Content} */
+export function agentList() {
+  /** @type {Resource<AgentPage>} */
+  const page = load(withQuery("/mesoform/agents", pageQuery()), { on: AGENT_TOPICS, slot: "agents" });
+  const totals = page.data?.totals;
+  const none = empty("agent", totals?.agents ? "No agent matches" : "No agent has joined yet");
+  return {
+    title: "Agents",
+    subtitle: totals && `${number(totals.active)} of ${count(totals.agents, "agent")} active`,
+    body: html`<section class="card">
+      <div class="toolbar">${tableSearch("Filter by host or attribute")}</div>
+      ${whenLoaded(page, (data) => pagedTable("Agents", COLUMNS, data, none))}
+    </section>`,
+  };
+}
+
+/**
+ * @param {string} id or the name of its host
+ * @returns {Resource<Agent>}
+ */
+export function loadAgent(id) {
+  return load(`/mesoform/agents/${encodeURIComponent(id)}`, { on: AGENT_TOPICS });
+}
+
+/**
+ * @param {string} id or the name of its host
+ * @returns {Content}
+ */
+export function agentScreen(id) {
+  const agent = loadAgent(id);
+  return {
+    title: agent.data?.host ?? id,
+    crumbs: [["Agents", "#/agents"]],
+    badge: agent.data && badge(...agentState(agent.data)),
+    subtitle: agent.data?.address,
+    body: whenLoaded(agent, agentDetails),
+  };
+}
+
+/** @param {Agent} agent */
+function agentDetails(agent) {
+  const obstacles = agent.obstacles.map(({ blocks, reason }) =>
+    notice("warn", `This agent cannot start ${blocks === "all" ? "tasks" : blocks}`, capitalize(reason)),
+  );
+  const details = facts([
+    ["ID", code(agent.id)],
+    ["Attributes", tags(agent.attributes)],
+    ["Registered", time(agent.registered_at)],
+  ]);
+  return html`${obstacles}<div class="stats">${resourceStats(agent)}</div>
+    ${taskTable({ agent: agent.id })}${card("Details", details)}`;
+}

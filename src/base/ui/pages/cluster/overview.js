@@ -1,0 +1,119 @@
+// The whole cluster: its resources, a picture of its agents, and the health of its services.
+
+import { address } from "../core/address.js";
+import { capitalize, count, mebibytes, number } from "../core/format.js";
+import { load } from "../core/resources.js";
+import { bar } from "../parts/graphics.js";
+import { badge, card, empty, lines, notice, stat, whenLoaded } from "../parts/layout.js";
+import { html, nothing } from "../vendor/lit-html.js";
+import { AGENT_TOPICS, agentState, resourceStats } from "./agents.js";
+
+/** @import { Resource } from "../core/resources.js" */
+
+/** Up to this number, each agent has a tile with its name and figures. More agents get a small square each. */
+const MAX_TILES = 48;
+const MAX_SQUARES = 1000;
+
+/** @returns {Resource<Health>} */
+export function loadHealth() {
+  return load("/mesoform/health", { on: ["health"], every: 5000 });
+}
+
+/** @returns {Content} */
+export function clusterScreen() {
+  const health = loadHealth().data;
+  /** @type {Resource<AgentPage>} */
+  const agents = load(`/mesoform/agents?sort=host&limit=${MAX_SQUARES}`, { on: AGENT_TOPICS });
+  const problems = health?.problems.map(capitalize) ?? [];
+  const totals = agents.data?.totals;
+  const missing = totals ? totals.agents - totals.active : 0;
+  if (missing > 0) problems.push(`${count(missing, "agent")} ${missing === 1 ? "is" : "are"} not connected`);
+  return {
+    title: "Cluster",
+    badge:
+      health && (problems.length === 0 ? badge("good", "healthy") : badge("warn", count(problems.length, "problem"))),
+    subtitle: health?.cluster,
+    body: [
+      problems.length > 0 ? notice("warn", "The cluster needs attention", lines(problems)) : nothing,
+      whenLoaded(agents, resources),
+      health && services(health),
+    ],
+  };
+}
+
+/** @param {AgentPage} page */
+function resources({ totals, items }) {
+  /** @type {[Tone, number][]} */
+  const parts = [
+    ["good", totals.active],
+    ["bad", totals.agents - totals.active],
+  ];
+  const graphic = html`${bar(parts, totals.agents)}<p class="muted">${count(totals.tasks, "task")}</p>`;
+  const legend = html`<div class="legend">
+    <span class="cpu">CPUs</span><span class="memory">Memory</span>
+    <a href="#/agents">All ${count(totals.agents, "agent")}</a>
+  </div>`;
+  return html`<div class="stats">
+      ${stat("Agents", number(totals.active), `of ${number(totals.agents)} active`, graphic)}${resourceStats(totals)}
+    </div>
+    ${card("Reserved on each agent", picture(items), legend)}`;
+}
+
+/** @param {Agent[]} agents */
+function picture(agents) {
+  if (agents.length === 0) return empty("agent", "No agent has joined yet");
+  if (agents.length <= MAX_TILES) return html`<div class="tiles">${agents.map(tile)}</div>`;
+  // Hundreds of links would obstruct keyboards and screen readers. The list of agents has the same figures.
+  return html`<div class="squares" aria-hidden="true">${agents.map(square)}</div>`;
+}
+
+/** @param {Agent} agent */
+function tile(agent) {
+  const { id, host, used, total, tasks } = agent;
+  const [tone, state] = agentState(agent);
+  return html`<a class="tile ${tone}" href=${address(["agents", id])}>
+    <span class="tile-title">
+      <strong>${host}</strong>${tone === "good" ? html`<span class="muted">${count(tasks, "task")}</span>` : badge(tone, state)}
+    </span>
+    ${bar([["cpu", used.cpus]], total.cpus)}<span>${number(total.cpus - used.cpus, 1)} CPUs free</span>
+    ${bar([["memory", used.mem]], total.mem)}<span>${mebibytes(total.mem - used.mem)} free</span>
+  </a>`;
+}
+
+/** @param {Agent} agent */
+function square(agent) {
+  const { id, host, used, total } = agent;
+  const [tone, state] = agentState(agent);
+  const [cpu, memory] = [used.cpus / total.cpus, used.mem / total.mem].map((share) => Math.round(100 * share) || 0);
+  return html`<a class=${tone} tabindex="-1" href=${address(["agents", id])} .style=${`--cpus: ${cpu}%; --mem: ${memory}%`}
+    title="${host}, ${state}: ${cpu} % of the CPUs, ${memory} % of the memory"></a>`;
+}
+
+/** @param {Health} health */
+function services({ quorum, masters, schedulers, external_etcd }) {
+  return html`<div class="stats">
+    ${members(external_etcd ? "External etcd" : "Quorum", quorum)}${members("Masters", masters)}
+    ${members("Schedulers", schedulers)}
+  </div>`;
+}
+
+/**
+ * @param {string} title
+ * @param {Member[]} all
+ */
+function members(title, all) {
+  /** @param {Member} member */
+  const state = ({ reachable, leader, problem }) => {
+    if (!reachable) return badge("bad", "unreachable");
+    if (problem) return badge("warn", "not ready");
+    return leader ? badge("good", "leader") : badge("idle", "follower");
+  };
+  /** @param {Member} member */
+  const row = (member) => html`<li>
+    <span title=${member.address}>${member.host}</span><span class="muted">${member.version}</span>${state(member)}
+    ${member.problem ? html`<div class="trouble bad">${capitalize(member.problem)}</div>` : nothing}
+  </li>`;
+  const reachable = all.filter((member) => member.reachable).length;
+  const summary = html`<span class="muted">${reachable} of ${all.length} reachable</span>`;
+  return card(title, html`<ul class="members">${all.map(row)}</ul>`, summary);
+}
