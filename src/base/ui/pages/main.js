@@ -13,7 +13,7 @@
 
 import { followChanges } from "./core/changes.js";
 import { redraw, startDrawing } from "./core/state.js";
-import { closeMenus } from "./parts/menu.js";
+
 import { frame } from "./shell/frame.js";
 import { applyTheme } from "./shell/settings.js";
 import { handleKey } from "./shell/shortcuts.js";
@@ -23,6 +23,5 @@ followChanges();
 startDrawing(frame);
 addEventListener("hashchange", redraw);
 addEventListener("keydown", handleKey);
-addEventListener("click", (event) => closeMenus(event.target));
 // Keeps texts such as "3 min ago" current.
 setInterval(redraw, 5000);

@@ -37,7 +37,8 @@ interface Amounts {
 
 interface AppOverview {
   id: string;
-  version: string;
+  /** `null` while the last instances of a destroyed app stop. */
+  version: string | null;
   state: string;
   wanted: number;
   running: number;

@@ -40,14 +40,18 @@ export function appScreen(id, tab) {
     const missing = () => empty("search", "This app does not exist", `The cluster has no app ${id}.`);
     return { ...heading, body: html`<div class="card">${whenLoaded(overview, missing)}</div>` };
   }
-  const url = loadAddresses(id).data?.urls[0];
+  if (app.state === "removing") {
+    const text = "Its last instances are stopping.";
+    return { ...heading, body: html`<div class="card">${empty("app", "This app was destroyed", text)}</div>` };
+  }
+  const { urls: [url] = [], names: [name] = [] } = loadAddresses(id).data ?? {};
   /** @type {[string, string][]} */
   const titles = APP_TABS.map(({ part, title }) => [part, title]);
   return {
     ...heading,
     badge: appBadge(app),
-    subtitle: html`<span>${app.image ?? "Command"}</span>${url ? externalLink(url) : nothing}`,
-    actions: isReadOnly() || app.state === "removing" ? "" : actions(app),
+    subtitle: [url && externalLink(url), [name, app.image].map((text) => text && html`<span>${text}</span>`)],
+    actions: isReadOnly() ? "" : actions(app),
     body: [
       troubleNotice(app, tab),
       deploymentNotice(app),

@@ -33,7 +33,11 @@ export function deploymentList() {
     const page = pageOf(newestFirst, DEPLOYMENTS_PER_PAGE);
     return [page.items.map((deployment) => deploymentCard(deployment, apps)), pager(page, DEPLOYMENTS_PER_PAGE)];
   };
-  return { title: "Deployments", body: whenLoaded(loadDeployments(), list) };
+  return {
+    title: "Deployments",
+    subtitle: "Changes of apps that are not finished",
+    body: whenLoaded(loadDeployments(), list),
+  };
 }
 
 /**

@@ -14,7 +14,7 @@ const EXAMPLE = {
   instances: 2,
   cpus: 0.1,
   mem: 64,
-  healthChecks: [{ protocol: "HTTP", path: "/", intervalSeconds: 2, timeoutSeconds: 1, gracePeriodSeconds: 30 }],
+  healthChecks: [{ protocol: "HTTP", path: "/health", intervalSeconds: 2, timeoutSeconds: 1, gracePeriodSeconds: 30 }],
 };
 
 async function startExample() {

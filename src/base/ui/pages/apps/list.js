@@ -156,9 +156,7 @@ function treeRows(top, apps, subgroups) {
 function columns() {
   /** @type {{ apps: Record<string, Addresses> } | undefined} */
   const addresses = load("/mesoform/addresses", { on: ["apps"] }).data;
-  const hasUrls = Object.values(addresses?.apps ?? {}).some(({ urls }) => urls.length > 0);
-  /** @type {Column<Row>} */
-  const url = { title: "URL", cell: ({ id }) => firstUrl(addresses?.apps[id]) };
+
   /** @type {Column<Row>} */
   const controls = {
     title: "Actions",
@@ -166,10 +164,10 @@ function columns() {
     cell: ({ id, app, apps }) => menu(`Actions for ${id}`, app ? appActions(app) : groupActions(id, apps)),
   };
   return [
-    { title: "Name", sort: "id", kind: "wide", cell: nameCell },
+    { title: "Name", sort: "id", cell: nameCell },
     { title: "State", sort: "state", cell: ({ app }) => (app ? appBadge(app) : "") },
     { title: "Instances", sort: "-instances", cell: ({ apps }) => (apps.length > 0 ? instanceMeter(apps) : "") },
-    ...(hasUrls ? [url] : []),
+    { title: "Details", kind: "wide", cell: ({ id, app }) => (app ? detailsCell(app, addresses?.apps[id]) : "") },
     { title: "CPUs", sort: "-cpus", kind: "number", cell: (row) => number(cpus(row)) },
     { title: "Memory", sort: "-mem", kind: "number", cell: (row) => mebibytes(memory(row)) },
     { title: "Changed", sort: "-changed", kind: "number", cell: ({ app }) => time(app?.version) },
@@ -177,21 +175,23 @@ function columns() {
   ];
 }
 
-/** @param {Addresses | undefined} addresses */
-function firstUrl(addresses) {
-  const url = addresses?.urls[0];
-  return url ? externalLink(url, url.replace(/^https?:\/\//, "")) : "";
+/**
+ * Why the app does not run, or else where it answers.
+ * @param {AppOverview} app
+ * @param {Addresses | undefined} addresses
+ */
+function detailsCell(app, addresses) {
+  const [trouble, url, name] = [troubleOf(app), addresses?.urls[0], addresses?.names[0]];
+  if (trouble) return html`<div class="trouble ${toneOf(app)}" title=${trouble}>${trouble}</div>`;
+  if (url) return externalLink(url, url.replace(/^https?:\/\//, ""));
+  return name ? html`<span class="muted">${name}</span>` : "";
 }
 
 /** @param {Row} row */
 function nameCell({ id, name, depth, app, apps }) {
-  const trouble = app && troubleOf(app);
-  const detail = app ? app.image : count(apps.length, "app");
+  const detail = app ? app.image?.split("/").at(-1) : count(apps.length, "app");
   return html`<div class="name" .style=${`--depth: ${depth}`}>
-    ${icon(app ? "app" : "folder")}
-    <div>
-      <a href=${app ? address(["apps", id]) : groupAddress(id)}>${name}</a> <span class="muted">${detail}</span>
-      ${trouble ? html`<div class="trouble ${toneOf(app)}">${trouble}</div>` : nothing}
-    </div>
+    ${icon(app ? "app" : "folder")}<a href=${app ? address(["apps", id]) : groupAddress(id)} title=${id}>${name}</a>
+    <span class="muted">${detail}</span>
   </div>`;
 }

@@ -11,7 +11,7 @@ import { badge, button, card, whenLoaded } from "../parts/layout.js";
 import { pageOf, pager } from "../parts/table.js";
 import { html, nothing } from "../vendor/lit-html.js";
 import { rollBackTo } from "./actions.js";
-import { loadVersion } from "./data.js";
+import { loadDefinition, loadVersion } from "./data.js";
 
 /** Each version needs a request. */
 const VERSIONS_PER_PAGE = 10;
@@ -33,7 +33,7 @@ export function versions(app) {
  * @param {string | undefined} previous
  */
 function versionCard(app, version, previous) {
-  const [current, shown] = [loadVersion(app.id, app.version).data, loadVersion(app.id, version)];
+  const [current, shown] = [loadDefinition(app.id).data, loadVersion(app.id, version)];
   const before = previous ? loadVersion(app.id, previous) : undefined;
   const remark = (/** @type {string} */ text) => html`<p class="remark">${text}</p>`;
   /** @param {Definition} after */

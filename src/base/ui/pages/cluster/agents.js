@@ -31,13 +31,14 @@ export function resourceStats({ used, total }) {
   /** @type {(title: string, kind: "cpu" | "memory" | "disk", name: keyof Amounts, format: (value: number) => string) => View} */
   const share = (title, kind, name, format) => {
     const free = format(Math.max(total[name] - used[name], 0));
+
     const graphic = html`${bar([[kind, used[name]]], total[name])}<p class="muted">${free} free</p>`;
-    return stat(title, format(used[name]), `of ${format(total[name])} reserved`, graphic);
+    return stat(title, format(used[name]), `of ${format(total[name])}`, graphic);
   };
   return [
-    share("CPUs", "cpu", "cpus", number),
-    share("Memory", "memory", "mem", mebibytes),
-    share("Disk", "disk", "disk", mebibytes),
+    share("Reserved CPUs", "cpu", "cpus", number),
+    share("Reserved memory", "memory", "mem", mebibytes),
+    share("Reserved disk", "disk", "disk", mebibytes),
   ];
 }
 

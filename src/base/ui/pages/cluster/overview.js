@@ -30,8 +30,7 @@ export function clusterScreen() {
   if (missing > 0) problems.push(`${count(missing, "agent")} ${missing === 1 ? "is" : "are"} not connected`);
   return {
     title: "Cluster",
-    badge:
-      health && (problems.length === 0 ? badge("good", "healthy") : badge("warn", count(problems.length, "problem"))),
+    badge: health && (problems.length === 0 ? badge("good", "healthy") : badge("warn", "degraded")),
     subtitle: health?.cluster,
     body: [
       problems.length > 0 ? notice("warn", "The cluster needs attention", lines(problems)) : nothing,
@@ -62,21 +61,29 @@ function resources({ totals, items }) {
 /** @param {Agent[]} agents */
 function picture(agents) {
   if (agents.length === 0) return empty("agent", "No agent has joined yet");
-  if (agents.length <= MAX_TILES) return html`<div class="tiles">${agents.map(tile)}</div>`;
+  // Leave out a domain that all hosts have.
+  const domain = /\.[a-z].*/i.exec(agents[0]?.host ?? "")?.[0] ?? "";
+  const suffix = agents.every(({ host }) => host.endsWith(domain)) ? domain : "";
+  if (agents.length <= MAX_TILES) return html`<div class="tiles">${agents.map((agent) => tile(agent, suffix))}</div>`;
   // Hundreds of links would obstruct keyboards and screen readers. The list of agents has the same figures.
   return html`<div class="squares" aria-hidden="true">${agents.map(square)}</div>`;
 }
 
-/** @param {Agent} agent */
-function tile(agent) {
+/**
+ * @param {Agent} agent
+ * @param {string} suffix left out of its name
+ */
+function tile(agent, suffix) {
   const { id, host, used, total, tasks } = agent;
   const [tone, state] = agentState(agent);
+  const free = (/** @type {string} */ amount) => (agent.state === "active" ? `${amount} free` : "–");
   return html`<a class="tile ${tone}" href=${address(["agents", id])}>
     <span class="tile-title">
-      <strong>${host}</strong>${tone === "good" ? html`<span class="muted">${count(tasks, "task")}</span>` : badge(tone, state)}
+      <strong>${host.slice(0, host.length - suffix.length)}</strong>
+      ${tone === "good" ? html`<span class="muted">${count(tasks, "task")}</span>` : badge(tone, state)}
     </span>
-    ${bar([["cpu", used.cpus]], total.cpus)}<span>${number(total.cpus - used.cpus, 1)} CPUs free</span>
-    ${bar([["memory", used.mem]], total.mem)}<span>${mebibytes(total.mem - used.mem)} free</span>
+    ${bar([["cpu", used.cpus]], total.cpus)}<span>${free(`${number(total.cpus - used.cpus, 1)} CPUs`)}</span>
+    ${bar([["memory", used.mem]], total.mem)}<span>${free(mebibytes(total.mem - used.mem))}</span>
   </a>`;
 }
 

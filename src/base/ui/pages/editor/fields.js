@@ -124,7 +124,8 @@ export class Fields {
       ];
       return this.#row(noun, index, controls, () => draft.setPairs(field, pairs.toSpliced(index, 1)));
     });
-    return this.#rows(noun, rows, [field], () => draft.setPairs(field, [...pairs, ["", ""]]));
+    const add = () => draft.setPairs(field, [...pairs, ["", ""]]);
+    return html`<div class="pairs">${this.#rows(noun, rows, [field], add)}</div>`;
   }
 
   /**
@@ -169,7 +170,9 @@ export class Fields {
    */
   #field(label, path, { hint, isWide }, control) {
     const id = `field-${++this.#controls}`;
-    const errors = this.#take((at) => at === errorPath(path)).map(({ message }) => capitalize(message));
+    const errors = this.#take((at) => at === errorPath(path)).map(({ message }) =>
+      /^(is|must) /.test(message) ? `${label} ${message}` : capitalize(message),
+    );
     return html`<div class="field ${isWide ? "wide" : ""}">
       <label for=${id}>${label}</label>${control(id, errors.length > 0)}
       <p id="${id}-note" class=${errors.length > 0 ? "mistake" : "hint"}>${errors.join(". ") || hint}</p>

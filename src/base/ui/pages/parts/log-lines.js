@@ -22,7 +22,7 @@ export class LogLines {
     element.role = "region";
     element.ariaLabel = "Lines of the log";
     element.addEventListener("scroll", () => {
-      const isAtEnd = element.scrollHeight - element.scrollTop - element.clientHeight < 24;
+      const isAtEnd = element.scrollHeight - element.scrollTop - element.clientHeight < 4;
       if (isAtEnd !== this.isFollowing) redraw();
       this.isFollowing = isAtEnd;
     });
@@ -54,7 +54,7 @@ export class LogLines {
     this.#lastNumber = added.at(-1)?.number ?? this.#lastNumber;
     element.append(...added.map((line) => lineElement(line, search)));
     for (let excess = element.childElementCount - MAX_SHOWN; excess > 0; excess--) element.firstChild?.remove();
-    if (added.length > 0) element.scrollTop = element.scrollHeight;
+    element.scrollTop = element.scrollHeight;
   }
 
   follow() {

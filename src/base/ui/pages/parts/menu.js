@@ -3,35 +3,37 @@ import { icon } from "./icons.js";
 
 /** @typedef {{ text: string, run: () => void, isDangerous?: boolean }} MenuItem */
 
+/** An upper bound for the height of an item, in pixels. */
+const ITEM_HEIGHT = 40;
+
 /**
- * A button that opens a list of actions.
- * @param {string} label
+ * A button that opens a list of actions. The browser closes the list on Escape, and on a click elsewhere.
+ * @param {string} label unique in the page
  * @param {MenuItem[]} items
  */
 export function menu(label, items) {
+  const id = encodeURIComponent(label);
   /** @param {MenuItem} item */
   const entry = ({ text, run, isDangerous }) => {
     const select = () => {
-      closeMenus();
+      document.getElementById(id)?.hidePopover();
       run();
     };
     return html`<button type="button" class=${isDangerous ? "bad" : ""} @click=${select}>${text}</button>`;
   };
-  const leave = (/** @type {FocusEvent} */ event) => event.relatedTarget && closeMenus(event.relatedTarget);
-  return html`<details class="menu" @focusout=${leave}>
-    <summary class="button" aria-label=${label}>${icon("more")}</summary>
-    <div>${items.map(entry)}</div>
-  </details>`;
+  return html`<button type="button" class="button square" popovertarget=${id} aria-label=${label}>${icon("more")}</button>
+    <div id=${id} class="menu" popover @beforetoggle=${place}>${items.map(entry)}</div>`;
 }
 
 /**
- * Closes the open menus, except for the one that contains `target`.
- * @param {EventTarget | null} [target]
+ * Places the list below its button, or above it at the lower edge of the window.
+ * @param {ToggleEvent & { target: HTMLElement }} event
  */
-export function closeMenus(target) {
-  for (const open of document.querySelectorAll(".menu[open]")) {
-    if (target instanceof Node && open.contains(target)) continue;
-    if (!target && open.contains(document.activeElement)) open.querySelector("summary")?.focus();
-    open.removeAttribute("open");
-  }
+function place({ target: list }) {
+  const anchor = list.previousElementSibling?.getBoundingClientRect();
+  if (!anchor) return;
+  const isBelow = anchor.bottom + list.childElementCount * ITEM_HEIGHT < innerHeight;
+  list.style.top = `${scrollY + (isBelow ? anchor.bottom + 4 : anchor.top - 4)}px`;
+  list.style.left = `max(${scrollX + anchor.right}px, 12rem)`;
+  list.style.translate = isBelow ? "-100% 0" : "-100% -100%";
 }

@@ -73,10 +73,10 @@ export function table(label, columns, rows, rowClass) {
       const content = cell(row);
       return html`<td class="${kind ?? ""} ${content === "" ? "blank" : ""}" data-title=${title}>${content}</td>`;
     });
-  return html`<table aria-label=${label}>
+  return html`<div class="table"><table aria-label=${label}>
     <thead><tr>${columns.map(heading)}</tr></thead>
     <tbody>${rows.map((row) => html`<tr class=${rowClass?.(row) ?? ""}>${cells(row)}</tr>`)}</tbody>
-  </table>`;
+  </table></div>`;
 }
 
 /** @param {Omit<Column<never>, "cell">} column */

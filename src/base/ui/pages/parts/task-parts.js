@@ -51,11 +51,11 @@ export function healthProblem({ healthCheckResults: results = [] }) {
  * @param {Instance} instance
  */
 export function portLinks({ id, host, ports, state }) {
-  if (state !== "TASK_RUNNING") return ports.map((port) => html`<span>${host}:${port}</span>`);
+  if (state !== "TASK_RUNNING") return ports.map((port) => html`<span>${port}</span>`);
   return ports.map((port) => {
     const proxied = urlOf(withQuery("/mesoform/proxy/open", { task: id, port }));
     const direct = `http://${host.includes(":") ? `[${host}]` : host}:${port}/`;
-    return externalLink(hasProxy() && !isReadOnly() ? proxied : direct, `${host}:${port}`);
+    return externalLink(hasProxy() && !isReadOnly() ? proxied : direct, String(port));
   });
 }
 

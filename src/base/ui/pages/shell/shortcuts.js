@@ -4,7 +4,7 @@ import { address, go } from "../core/address.js";
 import { focus } from "../core/state.js";
 import { openDialog } from "../parts/dialog.js";
 import { choice, facts } from "../parts/layout.js";
-import { closeMenus } from "../parts/menu.js";
+
 import { html } from "../vendor/lit-html.js";
 import { openFinder } from "./finder.js";
 import { SECTIONS } from "./routes.js";
@@ -32,7 +32,6 @@ function focusFilter() {
 
 /** @param {KeyboardEvent} event */
 export function handleKey(event) {
-  if (event.key === "Escape") closeMenus();
   const isTyping = event.target instanceof Element && event.target.closest("input, textarea, select");
   const hasModifier = event.ctrlKey || event.metaKey || event.altKey;
   if (isTyping || hasModifier || setting("shortcuts") === "off" || document.querySelector("dialog")) return;
