@@ -68,4 +68,4 @@ pub use run::{Run, Running};
 pub use servers::{REGISTRY_USER, Server};
 pub use service::Service;
 pub use task::Task;
-pub use wait::eventually;
+pub use wait::{eventually, pause_after};

@@ -285,6 +285,12 @@ impl Rig {
         run(self.program(program).args(arguments), MESOFORM_TIMEOUT)
     }
 
+    /// Starts a program on the operator's machine without waiting.
+    #[track_caller]
+    pub fn start(&self, program: &str, arguments: &[&str]) -> Running {
+        Running::start(self.program(program).args(arguments))
+    }
+
     /// Runs a closure in the network namespace of the operator's machine.
     pub fn inside<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> T {
         self.network.inside(work)

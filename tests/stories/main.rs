@@ -72,3 +72,4 @@ mod unknown_masters_join;
 mod up_in_a_terminal;
 mod voters;
 mod voters_follow_inventory_groups;
+mod web_ui;

@@ -4,6 +4,7 @@ use axum::body::{Body, to_bytes};
 use axum::http::{Request, Response, StatusCode};
 use std::collections::BTreeSet;
 use std::path::Path;
+use std::process::Command;
 use tower::ServiceExt;
 
 async fn get(start: StartPage, path: &str, known_tag: &str) -> Response<String> {
@@ -78,4 +79,22 @@ fn each_file_is_embedded() {
 fn files_have_less_than_300_kb() {
     let size = INDEX.len() + FILES.iter().map(|(_, content)| content.len()).sum::<usize>();
     assert!(size < 300_000, "the files have {size} bytes");
+}
+
+#[test]
+fn scripts_pass_the_type_check_and_the_linter() {
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR"));
+    let installation = Command::new(folder.join("../../../tests/oracles/web.sh")).output().unwrap();
+    if !installation.status.success() {
+        eprintln!("{}", String::from_utf8_lossy(&installation.stderr));
+        return mesoform_skip::skip_outside_ci("npm cannot install TypeScript and Biome");
+    }
+    let packages = String::from_utf8(installation.stdout).unwrap();
+    for (program, arguments) in
+        [("tsc", ["--project", "."]), ("biome", ["check", "--error-on-warnings"])]
+    {
+        let mut command = Command::new(Path::new(packages.trim()).join(".bin").join(program));
+        let status = command.args(arguments).current_dir(folder).status().unwrap();
+        assert!(status.success(), "{program} has found mistakes; see its output");
+    }
 }
