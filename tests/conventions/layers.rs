@@ -29,6 +29,7 @@ const BASE: &[&str] = &[
     "ui",
     "endpoints",
     "access",
+    "streams",
     "coordination",
     "http",
     "identity",

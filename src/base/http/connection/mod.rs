@@ -141,7 +141,7 @@ impl Connection {
         let builder = http_builder();
         let client = ClientInfo { remote, certificate, encrypted };
         let service = http_service(router, client, monitor.clone(), pending_responses, pacer);
-        let mut connection = pin!(builder.serve_connection(io, service));
+        let mut connection = pin!(builder.serve_connection_with_upgrades(io, service));
         tokio::select! {
             result = connection.as_mut() => return log_end(remote, result),
             () = shutdown.cancelled() => {}

@@ -1,9 +1,11 @@
 //! The agent's HTTP API (port 5051): health, state, metrics, and the files of sandboxes.
 //! Paths and formats are those of Mesos, including `/slave(1)` and `.json` for old tools. Only
-//! `/mesoform/status` is specific to mesoform.
+//! the routes below `/mesoform/` are specific to mesoform.
 
 mod browse;
+mod exec;
 mod files;
+mod logs;
 mod metrics;
 mod sandbox;
 mod state;
@@ -13,21 +15,24 @@ mod status;
 mod tests;
 
 use crate::condition::HostCondition;
+use crate::core::TaskKey;
 use crate::event::Event;
 use crate::master_connection::ConnectionState;
 use crate::paths::AgentPaths;
 use crate::view::View;
-use axum::Router;
 use axum::extract::State;
 use axum::response::{IntoResponse as _, Response};
-use axum::routing::get;
+use axum::routing::{get, post};
+use axum::{Extension, Router};
 use http::StatusCode;
-use mesoform_http::{DataSource, SharedResponses, error_response};
+use mesoform_http::{DataSource, SharedResponses, error_response, require_roles};
+use mesoform_identity::Role;
 use mesoform_mesos::AgentInfo;
+use mesoform_streams::agent::{EXEC_PATH, READ_PATH, SEARCH_PATH, TaskRef};
 use serde_json::{Value, json};
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
-use tokio::sync::{mpsc, oneshot, watch};
+use tokio::sync::{Semaphore, mpsc, oneshot, watch};
 
 /// Time limit for a response from the agent's main loop.
 const STATE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -75,7 +80,23 @@ pub fn router(api: Api) -> Router {
             .route(&format!("/files/read{suffix}"), get(files::read))
             .route(&format!("/files/download{suffix}"), get(files::download));
     }
-    router.with_state(Arc::new(api))
+    let api = Arc::new(api);
+    router.with_state(api.clone()).merge(stream_routes(api))
+}
+
+/// Logs and commands in tasks. Users reach them through a scheduler, which checks and logs their
+/// requests, so a password gives no access.
+fn stream_routes(api: Arc<Api>) -> Router {
+    let sessions = Extension(Arc::new(Semaphore::new(exec::MAX_SESSIONS)));
+    let router = Router::new()
+        .route(SEARCH_PATH, post(logs::search))
+        .route(READ_PATH, post(logs::read))
+        .route(EXEC_PATH, post(exec::open).layer(sessions));
+    require_roles(&[Role::Scheduler, Role::Master, Role::Operator], router.with_state(api))
+}
+
+fn task_key(task: &TaskRef) -> TaskKey {
+    TaskKey { framework: task.framework.clone(), task: task.task.clone(), run: task.run }
 }
 
 impl Api {

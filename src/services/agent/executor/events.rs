@@ -1,10 +1,12 @@
 //! Events from runtimes and background work for the executor's main loop.
 
 use super::exit::{FailureReason, Outcome};
+use mesoform_streams::exec::Command;
 use nix::sys::eventfd::{EfdFlags, EventFd};
+use nix::unistd::Pid;
 use std::io;
 use std::net::IpAddr;
-use std::os::fd::{AsFd, BorrowedFd};
+use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{mpsc, oneshot};
@@ -30,6 +32,8 @@ pub enum Event {
     Fail { failure: Failure, grace: Duration },
     /// Run an additional command in the task's environment, like `docker exec`.
     Execute(Execute),
+    /// Start the command of a session beside a plain process.
+    Spawn(Spawn),
     /// The time limit of an [`Event::Execute`] has expired, and the caller has dropped the receiver
     /// of the result.
     CommandTimedOut,
@@ -81,6 +85,23 @@ pub struct Execute {
     /// Receives the exit status, or the reason why the command could not be run. To kill the command, drop the receiver
     /// and send [`Event::CommandTimedOut`].
     pub reply: oneshot::Sender<Result<i32, String>>,
+}
+
+/// A command to run with the task's environment, working directory and user.
+#[derive(Debug)]
+pub struct Spawn {
+    pub command: Command,
+    /// Standard input, output and error.
+    pub stdio: [OwnedFd; 3],
+    /// Dropped if the task does not run.
+    pub reply: oneshot::Sender<io::Result<Spawned>>,
+}
+
+#[derive(Debug)]
+pub struct Spawned {
+    pub pid: Pid,
+    /// Closed without a value if the task ends first.
+    pub outcome: oneshot::Receiver<Outcome>,
 }
 
 /// The receiving end of the event queue. Its file descriptor is readable if there are events.

@@ -8,6 +8,7 @@ use super::oom::MemoryWatch;
 use super::output::Output;
 use super::protocol::{ExecutorMessage, ExecutorRequest};
 use super::runtime::{self, Runtime};
+use super::session::Sessions;
 use super::signals::{SignalKind, Signals};
 use super::{
     ExecutorError, Exit, Outcome, Program, SUPERVISOR_FD, TaskFile, exit, fetch, health, reap_one,
@@ -37,6 +38,7 @@ pub struct ExecutorLoop {
     start_time: Instant,
     signals: Signals,
     listener: UnixListener,
+    sessions: Option<Sessions>,
     /// The pipe (one end of a socket pair) to mesoform's own supervisor, if that supervisor started
     /// the agent. The pipe stays open until this process ends, since the supervisor waits for the
     /// pipe to close to know that all processes have ended.
@@ -75,6 +77,7 @@ impl ExecutorLoop {
             start_time: Instant::now(),
             signals,
             listener: socket::listen(&task.socket)?,
+            sessions: Sessions::listen(dir, task.clone(), event_sender.clone()),
             supervisor_pipe: supervisor_pipe()?.map(ManuallyDrop::new),
             supervisor_ended: false,
             clients: Vec::new(),
@@ -207,6 +210,7 @@ impl ExecutorLoop {
             Event::Health(health) => self.update_health(health),
             Event::Fail { failure, grace } => self.handle(Input::Fail { failure, grace }),
             Event::Execute(execute) => self.runtime.execute(execute),
+            Event::Spawn(spawn) => self.runtime.spawn(spawn),
             Event::CommandTimedOut => self.runtime.kill_timed_out_commands(),
             // This event only wakes the main loop, which then sees that the runtime has cleaned up.
             Event::ContainerRemoved => {}
@@ -243,6 +247,9 @@ impl ExecutorLoop {
         while let Ok((stream, _)) = self.listener.accept() {
             self.accept_client(stream);
         }
+        if let Some(sessions) = &self.sessions {
+            sessions.accept(&mut self.background);
+        }
         Ok(())
     }
 
@@ -253,6 +260,9 @@ impl ExecutorLoop {
             PollFd::new(self.listener.as_fd(), flags),
             PollFd::new(self.events.as_fd(), flags),
         ];
+        fds.extend(self.sessions.as_ref().map(|sessions| PollFd::new(sessions.as_fd(), flags)));
+        // `handle_ready` always reads these.
+        let always_read = fds.len();
         let clients = self.clients.iter().map(|c| PollFd::new(c.as_fd(), flags));
         fds.extend(clients);
         fds.extend(self.outputs.iter().map(|output| PollFd::new(output.as_fd(), flags)));
@@ -266,8 +276,7 @@ impl ExecutorLoop {
                 return Err(ExecutorError::SystemCall { action: "wait for events", source });
             }
         }
-        // `handle_ready` always reads the first three: signals, new clients and events.
-        let mut ready = fds.iter().map(|fd| fd.any().unwrap_or(false)).skip(3);
+        let mut ready = fds.iter().map(|fd| fd.any().unwrap_or(false)).skip(always_read);
         let clients = ready.by_ref().take(self.clients.len()).collect();
         let outputs = ready.by_ref().take(self.outputs.len()).collect();
         let supervisor_ready = polls_supervisor && ready.next().unwrap_or(false);

@@ -8,7 +8,7 @@ use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 
 /// Number of rotated files.
-const MAX_FILES: usize = 5;
+pub const MAX_FILES: usize = 5;
 
 /// A log file that is rotated before it exceeds its maximum size.
 /// The task may change the files in this folder. So symlinks are never followed, and only files
@@ -116,7 +116,7 @@ impl Log {
 }
 
 /// `stdout.1` is the latest rotated file.
-fn numbered(path: &Path, n: usize) -> PathBuf {
+pub fn numbered(path: &Path, n: usize) -> PathBuf {
     let mut name = path.as_os_str().to_owned();
     name.push(format!(".{n}"));
     name.into()

@@ -3,8 +3,8 @@
 //! is stored in the task's folder. The agent communicates with the executor over a Unix socket
 //! ([`protocol`]).
 //! The folder contains `task.json` (the task, [`TaskFile`]), `lock` (locked while the executor
-//! runs), `exit.json` (the exit, [`Exit`]) and the sandbox, with the task's output in `stdout` and
-//! `stderr`.
+//! runs), `exit.json` (the exit, [`Exit`]), `exec.sock` (for commands in the task) and the sandbox, with
+//! the task's output in `stdout` and `stderr`.
 
 mod account;
 mod background;
@@ -16,11 +16,12 @@ mod exit;
 mod fetch;
 pub(crate) mod health;
 mod lifecycle;
-mod log;
+pub(crate) mod log;
 mod oom;
 mod output;
 pub mod protocol;
 mod runtime;
+pub(crate) mod session;
 mod signals;
 mod socket;
 mod task_file;

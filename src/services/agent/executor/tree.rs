@@ -1,7 +1,7 @@
 //! Finds and kills process trees, with the information in /proc.
 
 use nix::sys::signal::{Signal, kill};
-use nix::unistd::Pid;
+use nix::unistd::{Pid, getsid};
 use std::collections::BTreeMap;
 use std::path::Path;
 
@@ -14,6 +14,16 @@ pub fn kill_descendants() -> usize {
 /// The running descendants of a process: first its children by their pids, then their children.
 pub(crate) fn descendants_of(pid: i32) -> Vec<i32> {
     descendants(&parents(), pid)
+}
+
+/// Sends a signal to a command that leads a session, to the other processes of its session, and to
+/// its descendants.
+pub(crate) fn signal_command(command: Pid, signal: Signal) {
+    let descendants = descendants_of(command.as_raw());
+    let is_in_session = |pid: &i32| getsid(Some(Pid::from_raw(*pid))) == Ok(command);
+    for pid in pids().filter(|pid| is_in_session(pid) || descendants.contains(pid)) {
+        let _ = kill(Pid::from_raw(pid), signal);
+    }
 }
 
 /// Whether the process exists, and is no zombie.

@@ -16,11 +16,11 @@ mod process;
 mod sandbox_files;
 mod volumes;
 
-pub use container::create_container_early;
+pub use container::{create_container_early, run_in_container};
 
 use super::TaskFile;
 use super::background::Background;
-use super::events::{EventSender, Execute, Started};
+use super::events::{EventSender, Execute, Spawn, Started};
 use super::exit::Outcome;
 use super::output::Output;
 use nix::unistd::Pid;
@@ -55,6 +55,10 @@ pub trait Runtime {
 
     /// Runs an additional command in the task's environment, like `docker exec`.
     fn execute(&mut self, execute: Execute);
+
+    /// Starts the command of a session as a child of the executor. Sessions in containers use the
+    /// engine instead.
+    fn spawn(&mut self, _spawn: Spawn) {}
 
     /// Kills the commands whose reply channel is closed. A runtime that detects closed channels by
     /// itself does not need to implement this method.

@@ -4,9 +4,10 @@ use super::volumes::mount_volumes;
 use super::{Runtime, StartResult, sandbox_files};
 use crate::executor::account::Account;
 use crate::executor::background::Background;
-use crate::executor::events::{Execute, Started};
+use crate::executor::events::{Execute, Spawn, Spawned, Started};
 use crate::executor::output::Output;
 use crate::executor::{Outcome, Program, TaskFile, reap_one, tree};
+use mesoform_streams::exec;
 use nix::errno::Errno;
 use nix::fcntl::OFlag;
 use nix::sys::signal::{SaFlags, SigAction, SigHandler, SigSet, SigmaskHow, Signal, kill, killpg};
@@ -38,6 +39,8 @@ pub struct Process {
     is_in_grace_period: bool,
     /// Additional commands, such as health checks, and the reply channels for their exit codes.
     commands: BTreeMap<Pid, oneshot::Sender<Result<i32, String>>>,
+    /// The commands of sessions, and the channels for their outcomes.
+    sessions: BTreeMap<Pid, oneshot::Sender<Outcome>>,
 }
 
 impl Process {
@@ -48,6 +51,7 @@ impl Process {
             outcome: None,
             is_in_grace_period: false,
             commands: BTreeMap::new(),
+            sessions: BTreeMap::new(),
         }
     }
 }
@@ -89,6 +93,7 @@ impl Runtime for Process {
             std::thread::yield_now();
         }
         self.commands.clear();
+        self.sessions.clear();
     }
 
     fn child_ended(&mut self, pid: Pid, outcome: Outcome) {
@@ -97,6 +102,9 @@ impl Runtime for Process {
                 Outcome::Code(code) => Ok(code),
                 other => Err(other.describe()),
             });
+        }
+        if let Some(session) = self.sessions.remove(&pid) {
+            let _ = session.send(outcome);
         }
         if self.pid == Some(pid) {
             (self.pid, self.outcome) = (None, Some(outcome));
@@ -112,6 +120,18 @@ impl Runtime for Process {
             Ok(pid) => drop(self.commands.insert(pid, execute.reply)),
             Err(error) => drop(execute.reply.send(Err(error))),
         }
+    }
+
+    fn spawn(&mut self, spawn: Spawn) {
+        if self.pid.is_none() {
+            return;
+        }
+        let spawned = spawn_for_session(&self.task, spawn.command, spawn.stdio).map(|pid| {
+            let (sender, outcome) = oneshot::channel();
+            self.sessions.insert(pid, sender);
+            Spawned { pid, outcome }
+        });
+        let _ = spawn.reply.send(spawned);
     }
 
     fn kill_timed_out_commands(&mut self) {
@@ -163,6 +183,35 @@ fn spawn_for_task(task: &TaskFile, execute: &Execute) -> Result<Pid, String> {
         .stderr(Stdio::null());
     let child = command.spawn().map_err(|e| format!("{program}: cannot be run: {e}"))?;
     i32::try_from(child.id()).map(Pid::from_raw).map_err(|e| e.to_string())
+}
+
+/// Starts a command like the task's main process, with `stdio` as its standard streams.
+fn spawn_for_session(
+    task: &TaskFile,
+    exec::Command { arguments, terminal }: exec::Command,
+    stdio: [OwnedFd; 3],
+) -> io::Result<Pid> {
+    let (program, arguments) = arguments.split_first().ok_or(io::ErrorKind::InvalidInput)?;
+    let account = account(task).map_err(io::Error::other)?;
+    if let Some(account) = &account {
+        // Otherwise the command could not open /dev/stdout.
+        for stream in &stdio {
+            nix::unistd::fchown(stream, Some(account.uid), Some(account.gid))?;
+        }
+    }
+    let mut command = Command::new(program);
+    configure_command(&mut command, task, account);
+    let [stdin, stdout, stderr] = stdio;
+    command.args(arguments).stdin(stdin).stdout(stdout).stderr(stderr);
+    if let Some(terminal) = terminal {
+        command.env("TERM", terminal.name);
+        // SAFETY: the closure only makes a system call. It runs after `setsid`, and makes standard
+        // input the controlling terminal.
+        unsafe {
+            command.pre_exec(|| Ok(Errno::result(libc::ioctl(0, libc::TIOCSCTTY, 0)).map(drop)?))
+        };
+    }
+    i32::try_from(command.spawn()?.id()).map(Pid::from_raw).map_err(io::Error::other)
 }
 
 /// The account of the task's user; `None`: the task runs as the executor's user.

@@ -7,7 +7,9 @@
 )]
 
 mod api;
+mod exec;
 mod full_disk;
+mod logs;
 mod masters;
 mod recovery;
 #[path = "../support/mod.rs"]

@@ -60,6 +60,13 @@ impl Cluster {
         self.authority.issue(&dir, &grant).unwrap()
     }
 
+    /// An HTTP client with a certificate of this role.
+    pub fn client(&self, role: Role, host: &str) -> reqwest::Client {
+        let identity = Identity::load(&self.pki(role, host)).unwrap();
+        let tls = rustls::ClientConfig::clone(&identity.client_config(&[b"http/1.1"]).unwrap());
+        reqwest::Client::builder().tls_backend_preconfigured(tls).no_proxy().build().unwrap()
+    }
+
     /// Starts a leading master.
     pub async fn master(&self, host: &str) -> Master {
         self.master_as(host, Role::Master, None).await
@@ -195,7 +202,7 @@ impl Drop for AgentProcess {
     }
 }
 
-fn client() -> reqwest::Client {
+pub fn client() -> reqwest::Client {
     // reqwest needs a TLS provider even for plain HTTP, and has no default one in this build.
     let tls = rustls::ClientConfig::builder_with_provider(Arc::new(
         rustls::crypto::ring::default_provider(),

@@ -9,8 +9,8 @@ use nix::unistd::{Pid, getpgid};
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
-/// Pause between two requests for the pid of a command that is starting.
-const PID_POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// Pause between two requests for the state of a command.
+pub const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Runs a command in the container, with the container's environment, user and working directory.
 pub async fn run(engine: Engine, name: String, execute: Execute) {
@@ -69,7 +69,7 @@ async fn wait_for_status(
     Ok(exit_code.and_then(|code| i32::try_from(code).ok()).unwrap_or(-1))
 }
 
-async fn inspect(engine: &Engine, id: &str) -> Result<ExecInspectResponse, EngineError> {
+pub async fn inspect(engine: &Engine, id: &str) -> Result<ExecInspectResponse, EngineError> {
     let inspect = |docker: Docker| async move { docker.inspect_exec(id).await };
     engine.send_request(REQUEST_TIMEOUT, inspect).await
 }
@@ -77,33 +77,32 @@ async fn inspect(engine: &Engine, id: &str) -> Result<ExecInspectResponse, Engin
 /// Kills the command's processes, if the executor has permission. The engine API has no endpoint to
 /// kill an exec command.
 async fn kill_command(engine: &Engine, id: &str) {
+    let Some(pid) = find_process(engine, id).await else { return };
+    // Runtimes start the command in a session of its own: its process group includes its children.
+    let _ = getpgid(Some(pid)).and_then(|group| killpg(group, Signal::SIGKILL));
+    let _ = kill(pid, Signal::SIGKILL);
+}
+
+/// The process of a command, if it runs on this host.
+pub async fn find_process(engine: &Engine, id: &str) -> Option<Pid> {
     let deadline = Instant::now() + REQUEST_TIMEOUT;
-    while let Ok(command) = inspect(engine, id).await {
+    loop {
+        let command = inspect(engine, id).await.ok()?;
         let is_running = command.running == Some(true);
         let pid = command.pid.and_then(|pid| i32::try_from(pid).ok()).filter(|pid| *pid > 1);
         match (pid, command.container_id) {
             (Some(pid), Some(container)) if is_running && !container.is_empty() => {
-                return kill_processes(pid, &container);
+                // An engine in a virtual machine reports that machine's pid: check that the pid
+                // belongs to the container on this host.
+                let groups = std::fs::read_to_string(format!("/proc/{pid}/cgroup")).ok()?;
+                return groups.contains(&container).then(|| Pid::from_raw(pid));
             }
             // Engines answer the start request before the command has a pid.
             _ if (is_running || command.exit_code.is_none()) && Instant::now() < deadline => {
-                sleep(PID_POLL_INTERVAL).await;
+                sleep(POLL_INTERVAL).await;
             }
-            _ => return,
+            _ => return None,
         }
-    }
-}
-
-fn kill_processes(pid: i32, container: &str) {
-    // An engine in a virtual machine reports that machine's pid: check that the pid belongs to the
-    // container on this host.
-    let groups = std::fs::read_to_string(format!("/proc/{pid}/cgroup")).unwrap_or_default();
-    if groups.contains(container) {
-        let pid = Pid::from_raw(pid);
-        // Runtimes start the command in a session of its own: its process group includes its
-        // children.
-        let _ = getpgid(Some(pid)).and_then(|group| killpg(group, Signal::SIGKILL));
-        let _ = kill(pid, Signal::SIGKILL);
     }
 }
 

@@ -19,11 +19,13 @@ mod image;
 mod job;
 mod open_files;
 mod owner;
+mod session;
 mod shell;
 mod streams;
 mod unread_log;
 
 pub use create::create_container_early;
+pub use session::run_in_container;
 
 use super::{Runtime, StartResult};
 use crate::container::Container;

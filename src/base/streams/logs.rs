@@ -1,0 +1,85 @@
+//! `/mesoform/logs` of the scheduler: server-sent events with the output of tasks.
+
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+pub const PATH: &str = "/mesoform/logs";
+/// After this time without events, the scheduler sends [`LogEvent::Ping`].
+pub const PING_INTERVAL: Duration = Duration::from_secs(5);
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum LogStream {
+    Stdout,
+    Stderr,
+}
+
+impl LogStream {
+    pub const ALL: [Self; 2] = [Self::Stdout, Self::Stderr];
+
+    /// Also the name of the stream's file in the sandbox.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Stdout => "stdout",
+            Self::Stderr => "stderr",
+        }
+    }
+}
+
+/// The data of an event. Clients store each `position` for [`Resume`], and do not interpret it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "type", rename_all = "lowercase")]
+pub enum LogEvent {
+    /// Precedes the other events of a task. `name` is a short form of its id.
+    Instance {
+        task: String,
+        name: String,
+        host: String,
+        ended: bool,
+        position: String,
+    },
+    /// Lines without their line ends. They may contain control characters.
+    Lines {
+        task: String,
+        stream: LogStream,
+        lines: Vec<String>,
+        position: String,
+    },
+    /// No further lines of this task follow.
+    Finished {
+        task: String,
+        position: String,
+    },
+    /// A message for users, for example about an agent that does not answer.
+    Notice {
+        message: String,
+    },
+    Ping,
+    /// The last event. A stream that ends without it was interrupted.
+    End {
+        complete: bool,
+    },
+    /// An event of a newer version.
+    #[serde(other)]
+    Unknown,
+}
+
+/// The body of a POST that continues an interrupted stream.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Resume {
+    /// The last position of each task, by its id.
+    pub positions: BTreeMap<String, String>,
+}
+
+impl Resume {
+    /// Stores the position in `event`, if it has one.
+    pub fn record(&mut self, event: &LogEvent) {
+        if let LogEvent::Instance { task, position, .. }
+        | LogEvent::Lines { task, position, .. }
+        | LogEvent::Finished { task, position } = event
+        {
+            self.positions.insert(task.clone(), position.clone());
+        }
+    }
+}

@@ -1,0 +1,289 @@
+//! Reads a log and its rotated files as one sequence of bytes, while the executor writes and renames them.
+
+use super::lines::{self, MAX_LINE_BYTES};
+use crate::api::sandbox;
+use crate::executor::log::{MAX_FILES, numbered};
+use crate::paths::AgentPaths;
+use mesoform_streams::agent::ReadFrom;
+use sha2::{Digest as _, Sha256};
+use std::fmt;
+use std::fs::File;
+use std::os::unix::fs::{FileExt as _, MetadataExt as _};
+use std::path::{Path, PathBuf};
+
+/// The number of bytes that are read at once. It must exceed [`MAX_LINE_BYTES`].
+const READ_SIZE: usize = 64 << 10;
+/// The number of bytes at the start of a file that identify it.
+const FINGERPRINT_BYTES: u64 = 256;
+
+/// The files of one stream.
+pub struct LogFiles<'a> {
+    pub paths: &'a AgentPaths,
+    /// The file to which the executor writes.
+    pub newest: PathBuf,
+}
+
+pub struct Batch {
+    pub lines: Vec<String>,
+    pub next: ReadFrom,
+    pub has_gap: bool,
+    pub is_at_end: bool,
+}
+
+/// A position that stays valid when its file is renamed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+struct Position {
+    inode: u64,
+    offset: u64,
+    /// A hash of the first bytes before `offset`. A new file may get the inode of a removed one.
+    fingerprint: u64,
+}
+
+struct OpenFile {
+    file: File,
+    inode: u64,
+    size: u64,
+}
+
+/// Open files, oldest first. Offsets count from the start of the first.
+struct Sequence(Vec<OpenFile>);
+
+impl LogFiles<'_> {
+    /// The next lines. `is_complete`: no further bytes will be written. `None`: the files were rotated
+    /// meanwhile; try again.
+    pub fn read(&self, from: &ReadFrom, is_complete: bool) -> Option<Batch> {
+        let position = match from {
+            ReadFrom::Position(text) => Position::parse(text),
+            ReadFrom::Start | ReadFrom::Tail(_) => None,
+        };
+        let empty = |next| Batch { lines: Vec::new(), next, has_gap: false, is_at_end: true };
+        let newest = inode_and_size(&self.newest);
+        if position.is_some_and(|position| Some((position.inode, position.offset)) == newest) {
+            return Some(empty(from.clone()));
+        }
+        let (sequence, found) = self.open(position);
+        if inode_and_size(&self.newest).map(|(inode, _)| inode) != newest.map(|(inode, _)| inode) {
+            return None;
+        }
+        let start = match from {
+            ReadFrom::Tail(count) => sequence.start_of_last_lines(*count),
+            ReadFrom::Start | ReadFrom::Position(_) => found.unwrap_or(0),
+        };
+        let bytes = sequence.read(start, READ_SIZE);
+        let has_all_bytes = bytes.len() < READ_SIZE;
+        let (lines, taken) = lines::split(&bytes, is_complete && has_all_bytes);
+        let Some(next) = sequence.position(start + taken as u64) else {
+            // There is no file yet, so all lines that appear later are new.
+            return Some(empty(ReadFrom::Start));
+        };
+        Some(Batch {
+            lines,
+            next: ReadFrom::Position(next.to_string()),
+            has_gap: position.is_some() && found.is_none(),
+            is_at_end: has_all_bytes && taken == bytes.len(),
+        })
+    }
+
+    /// Opens the files from the newest back to that of `position`, and returns its offset if it still
+    /// exists. A rotation moves files in the same direction, so a file may be seen twice, but is not missed.
+    fn open(&self, position: Option<Position>) -> (Sequence, Option<u64>) {
+        let rotated = (1..=MAX_FILES).map(|number| numbered(&self.newest, number));
+        let paths = std::iter::once(self.newest.clone()).chain(rotated);
+        let (mut files, mut found) = (Vec::<OpenFile>::new(), None);
+        for file in paths.filter_map(|path| self.open_file(&path)) {
+            found = position.filter(|position| file.has(position)).map(|position| position.offset);
+            if files.iter().all(|newer| newer.inode != file.inode) {
+                files.insert(0, file);
+            }
+            if found.is_some() {
+                break;
+            }
+        }
+        (Sequence(files), found)
+    }
+
+    /// The task may have replaced the file, for example by a link to a file of the host.
+    fn open_file(&self, path: &Path) -> Option<OpenFile> {
+        inode_and_size(path)?;
+        let file = sandbox::open(self.paths, path.to_str()?).ok()?.file;
+        let metadata = file.metadata().ok()?;
+        Some(OpenFile { file, inode: metadata.ino(), size: metadata.len() })
+    }
+}
+
+/// `None` unless `path` is a regular file.
+fn inode_and_size(path: &Path) -> Option<(u64, u64)> {
+    let metadata = std::fs::symlink_metadata(path).ok().filter(|metadata| metadata.is_file())?;
+    Some((metadata.ino(), metadata.len()))
+}
+
+impl OpenFile {
+    fn position(&self, offset: u64) -> Position {
+        let hash = Sha256::digest(self.read(0, offset.min(FINGERPRINT_BYTES) as usize));
+        let fingerprint = hash.iter().take(4).fold(0, |all, byte| all << 8 | u64::from(*byte));
+        Position { inode: self.inode, offset, fingerprint }
+    }
+
+    fn has(&self, position: &Position) -> bool {
+        position.offset <= self.size && self.position(position.offset) == *position
+    }
+
+    /// Returns fewer bytes at the end of the file.
+    fn read(&self, offset: u64, length: usize) -> Vec<u8> {
+        let mut bytes = vec![0; self.size.saturating_sub(offset).min(length as u64) as usize];
+        let read = self.file.read_at(&mut bytes, offset).unwrap_or(0);
+        bytes.truncate(read);
+        bytes
+    }
+}
+
+impl Sequence {
+    fn read(&self, mut offset: u64, length: usize) -> Vec<u8> {
+        let mut bytes = Vec::new();
+        for file in &self.0 {
+            bytes.extend(file.read(offset, length - bytes.len()));
+            offset = offset.saturating_sub(file.size);
+        }
+        bytes
+    }
+
+    /// `None` if there is no file.
+    fn position(&self, mut offset: u64) -> Option<Position> {
+        let (newest, older) = self.0.split_last()?;
+        for file in older {
+            if offset < file.size {
+                return Some(file.position(offset));
+            }
+            offset -= file.size;
+        }
+        Some(newest.position(offset))
+    }
+
+    fn start_of_last_lines(&self, count: usize) -> u64 {
+        let size = self.0.iter().fold(0u64, |size, file| size.saturating_add(file.size));
+        let earliest =
+            size.saturating_sub((count as u64).saturating_mul(MAX_LINE_BYTES as u64 + 1));
+        // The last byte belongs to the last line, even if it is a line end.
+        let (mut end, mut missing) = (size.saturating_sub(1), count);
+        while end > earliest {
+            let start = end.saturating_sub(READ_SIZE as u64).max(earliest);
+            let bytes = self.read(start, (end - start) as usize);
+            for (index, _) in bytes.iter().enumerate().rev().filter(|(_, byte)| **byte == b'\n') {
+                missing -= 1;
+                if missing == 0 {
+                    return start + index as u64 + 1;
+                }
+            }
+            end = start;
+        }
+        earliest
+    }
+}
+
+impl Position {
+    fn parse(text: &str) -> Option<Self> {
+        let mut numbers = text.split('.').map(|number| u64::from_str_radix(number, 16).ok());
+        let (inode, offset, fingerprint) = (numbers.next()??, numbers.next()??, numbers.next()??);
+        Some(Self { inode, offset, fingerprint })
+    }
+}
+
+impl fmt::Display for Position {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:x}.{:x}.{:x}", self.inode, self.offset, self.fingerprint)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::executor::log::Log;
+    use proptest::collection::vec;
+    use proptest::prelude::*;
+
+    struct Reader {
+        paths: AgentPaths,
+        newest: PathBuf,
+        from: ReadFrom,
+        had_gap: bool,
+        _dir: tempfile::TempDir,
+    }
+
+    impl Reader {
+        fn new(from: ReadFrom) -> Self {
+            let dir = tempfile::tempdir().unwrap();
+            let paths = AgentPaths { work_dir: dir.path().into(), run_dir: dir.path().into() };
+            let sandbox = paths.tasks().join("a/sandbox");
+            std::fs::create_dir_all(&sandbox).unwrap();
+            Self { paths, newest: sandbox.join("stdout"), from, had_gap: false, _dir: dir }
+        }
+
+        fn log(&self, limit: u64) -> Log {
+            Log::create(self.newest.clone(), None, limit).unwrap()
+        }
+
+        fn read(&mut self, is_complete: bool) -> Vec<String> {
+            let files = LogFiles { paths: &self.paths, newest: self.newest.clone() };
+            let batch = files.read(&self.from, is_complete).unwrap();
+            self.from = batch.next;
+            self.had_gap |= batch.has_gap;
+            batch.lines
+        }
+    }
+
+    proptest! {
+        #[test]
+        fn each_line_is_read_once_across_rotations(writes in vec("([a-z]{0,9}\n)?[a-z]{0,9}\n?", 0..30)) {
+            let mut reader = Reader::new(ReadFrom::Start);
+            let (mut log, mut lines) = (reader.log(32), Vec::new());
+            for text in &writes {
+                log.write(text.as_bytes());
+                lines.extend(reader.read(false));
+            }
+            lines.extend(reader.read(true));
+            let written = writes.concat();
+            prop_assume!(written.lines().all(|line| line.len() < 64));
+            prop_assert_eq!(lines, written.lines().collect::<Vec<_>>());
+            prop_assert!(!reader.had_gap);
+        }
+    }
+
+    #[test]
+    fn the_last_lines_may_be_in_rotated_files() {
+        for (count, expected) in [(0, ""), (1, "5"), (4, "2345"), (usize::MAX, "12345")] {
+            let mut reader = Reader::new(ReadFrom::Tail(count));
+            let mut log = reader.log(4);
+            log.write(b"1\n2\n3\n4\n5\n");
+            assert_eq!(reader.read(false).concat(), expected);
+            log.write(b"6\n");
+            assert_eq!(reader.read(false), ["6"]);
+        }
+    }
+
+    #[test]
+    fn all_lines_of_a_task_that_starts_later_are_new() {
+        let mut reader = Reader::new(ReadFrom::Tail(0));
+        assert!(reader.read(false).is_empty());
+        reader.log(100).write(b"first\n");
+        assert_eq!(reader.read(false), ["first"]);
+    }
+
+    #[test]
+    fn a_reader_whose_file_was_removed_continues_with_the_oldest() {
+        let mut reader = Reader::new(ReadFrom::Start);
+        let mut log = reader.log(2);
+        log.write(b"0\n");
+        assert_eq!(reader.read(false), ["0"]);
+        log.write(b"1\n2\n3\n4\n5\n6\n7\n8\n9\nx");
+        assert_eq!((reader.read(false).concat().as_str(), reader.had_gap), ("56789", true));
+    }
+
+    #[test]
+    fn links_are_not_followed() {
+        let mut reader = Reader::new(ReadFrom::Start);
+        let secret = reader.paths.work_dir.join("secret");
+        std::fs::write(&secret, "key\n").unwrap();
+        std::os::unix::fs::symlink(secret, &reader.newest).unwrap();
+        assert!(reader.read(true).is_empty());
+    }
+}
