@@ -13,6 +13,8 @@ const FRAMEWORK_PATHS: [&str; 2] = ["/api/v1/scheduler", "/master/api/v1/schedul
 /// A POST resumes the stream of logs, since its positions are too long for a query.
 const LOGS_PATH: &str = "/mesoform/logs";
 const DEPLOYMENT_ID: &str = "marathon-deployment-id";
+/// The task in which a command runs.
+const TASK: &str = "x-mesoform-task";
 
 /// Is logged when it is dropped: a change may also take effect if its client does not wait for the
 /// response. The body is never logged, since it may contain secrets.
@@ -24,6 +26,7 @@ pub(crate) struct AuditEntry {
     status: Option<u16>,
     created: Option<String>,
     deployment: Option<String>,
+    task: Option<String>,
 }
 
 impl AuditEntry {
@@ -46,6 +49,7 @@ impl AuditEntry {
             status: None,
             created: None,
             deployment: None,
+            task: None,
         })
     }
 
@@ -54,6 +58,7 @@ impl AuditEntry {
         self.status = Some(response.status().as_u16());
         self.created = header(LOCATION.as_str()).filter(|_| response.status().is_success());
         self.deployment = header(DEPLOYMENT_ID);
+        self.task = header(TASK);
     }
 }
 
@@ -66,6 +71,7 @@ impl Drop for AuditEntry {
             status = self.status,
             created = self.created,
             deployment = self.deployment,
+            task = self.task,
             "audit"
         );
     }

@@ -10,7 +10,7 @@
 mod agent_directory;
 mod agent_relay;
 mod changes;
-mod client;
+pub mod client;
 mod election;
 mod error;
 mod gateway;

@@ -150,7 +150,13 @@ impl ApiServer {
     }
 
     async fn answer_as_leader(&self, handle: &LeaderHandle, api_request: ApiRequest) -> Response {
-        let mut response = respond(self, handle, api_request).await;
+        let mut response = if let Some(streams) = &self.streams
+            && let Some(result) = streams.serve(handle, &api_request).await
+        {
+            result.unwrap_or_else(ErrorResponse::into_response)
+        } else {
+            respond(self, handle, api_request).await
+        };
         let url = format!("{}://{}", self.scheme(), self.own_candidate.http);
         if let Ok(url) = HeaderValue::from_str(&url) {
             response.headers_mut().insert(LEADER_HEADER, url);

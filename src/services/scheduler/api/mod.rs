@@ -29,6 +29,7 @@ mod route;
 mod server;
 mod standby;
 mod status;
+mod streams;
 mod task_counts;
 mod tasks;
 mod topics;
@@ -41,6 +42,7 @@ pub use proxy::Proxy;
 pub use role::{Candidate, ElectedLeader, LeaderHandle, Role};
 pub use server::{ApiServer, ConsensusCheck};
 pub use standby::Standby;
+pub use streams::Streams;
 
 /// The limits of the HTTP server for this API. A request may contain a list of thousands of apps.
 pub fn limits() -> Limits {

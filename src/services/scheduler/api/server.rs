@@ -3,6 +3,7 @@ use super::deploy::FreeResources;
 use super::role::{Candidate, Role};
 use super::standby::Standby;
 use crate::feed::EndpointFeed;
+use super::streams::Streams;
 use futures::future::BoxFuture;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -21,6 +22,8 @@ pub struct ApiServer {
     pub proxy: Proxy,
     pub standby: Standby,
     pub feed: EndpointFeed,
+    /// The routes that need agents; without it, they do not exist.
+    pub streams: Option<Streams>,
     pub check_consensus: ConsensusCheck,
     pub free_resources: FreeResources,
     /// Whether the quorum is an etcd that mesoform does not run.

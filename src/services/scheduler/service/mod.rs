@@ -7,8 +7,8 @@ mod probes;
 mod status_notifier;
 
 use crate::SchedulerError;
-use crate::api::{self, ApiServer, Candidate, ConsensusCheck, Proxy, Role, Standby};
 use crate::feed::EndpointFeed;
+use crate::api::{self, ApiServer, Candidate, ConsensusCheck, Proxy, Role, Standby, Streams};
 use leader_loop::LeaderLoop;
 use mesoform_access::{TokenStore, protect, token_routes};
 use mesoform_coordination::Coordination;
@@ -55,6 +55,9 @@ pub async fn run(
         elections,
         stop.clone(),
     )?;
+    let agents_tls = identity.client_config_to(&[CertRole::Agent], &[b"http/1.1"])?;
+    let streams = Some(Streams::new(gateway.agents().clone(), &agents_tls)?);
+    let api_server = ApiServer { streams, ..api_server };
     let (records, feed) = (api_server.standby.records.clone(), api_server.feed.clone());
     tokio::spawn(watch_leader(&api_server, stop.clone()));
     let tokens = TokenStore::new(coordination.clone());
@@ -116,6 +119,7 @@ fn api_server(
         proxy: Proxy::new(&tls)?,
         standby: Standby::default(),
         feed: EndpointFeed::new(settings.discovery.clone()),
+        streams: None,
         check_consensus: consensus_check(coordination.clone()),
         free_resources: free_resources::reader(identity)?,
         uses_external_etcd: settings.quorum.etcd.is_some(),

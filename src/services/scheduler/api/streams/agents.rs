@@ -1,0 +1,114 @@
+//! Requests to agents. Errors are causes for users, without the name of the agent.
+
+use axum::body::Body;
+use futures::{StreamExt as _, stream};
+use http::{StatusCode, header};
+use mesoform_errors::cause;
+use mesoform_gateway::views::{AgentRow, AgentState};
+use mesoform_gateway::{AgentDirectory, client};
+use mesoform_streams::agent::{
+    EXEC_PATH, Exec, FoundTask, MAX_WAIT, READ_PATH, Read, SEARCH_PATH, Search, TaskOutput,
+};
+use mesoform_streams::exec;
+use reqwest::{RequestBuilder, Response, Upgraded};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use std::time::Duration;
+use tokio::time::{Instant, timeout, timeout_at};
+
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(6);
+/// Time limit for a search on all agents together.
+const SEARCH_TIMEOUT: Duration = Duration::from_secs(4);
+const MAX_CONCURRENT_SEARCHES: usize = 64;
+
+#[derive(Clone)]
+pub struct Agents {
+    directory: AgentDirectory,
+    client: reqwest::Client,
+}
+
+#[derive(Deserialize)]
+struct ErrorBody {
+    message: String,
+}
+
+impl Agents {
+    pub fn new(directory: AgentDirectory, tls: &rustls::ClientConfig) -> reqwest::Result<Self> {
+        // A search opens a connection to each agent, and few of them are used again.
+        let client = client::builder(tls).pool_idle_timeout(REQUEST_TIMEOUT).build()?;
+        Ok(Self { directory, client })
+    }
+
+    /// Asks each agent that may be reachable. Only agents know ended tasks for sure: masters and
+    /// schedulers forget them when the leader changes.
+    pub async fn search(
+        &self,
+        search: &Search,
+    ) -> Result<Vec<(AgentRow, Result<Vec<FoundTask>, String>)>, String> {
+        let mut agents = self.directory.all().await.map_err(|error| error.message)?;
+        agents.retain(|agent| agent.state != AgentState::Unreachable);
+        let deadline = Instant::now() + SEARCH_TIMEOUT;
+        let searches = agents.into_iter().map(|agent| async move {
+            let found = timeout_at(deadline, self.call(&agent, SEARCH_PATH, search)).await;
+            (agent, found.unwrap_or_else(|_| Err(no_answer(SEARCH_TIMEOUT))))
+        });
+        let searches: Vec<_> = searches.collect();
+        Ok(stream::iter(searches).buffer_unordered(MAX_CONCURRENT_SEARCHES).collect().await)
+    }
+
+    pub async fn read(&self, agent_id: &str, read: &Read) -> Result<Vec<TaskOutput>, String> {
+        let agent = self.find(agent_id).await?;
+        let limit = REQUEST_TIMEOUT + if read.wait { MAX_WAIT } else { Duration::ZERO };
+        timeout(limit, self.call(&agent, READ_PATH, read)).await.map_err(|_| no_answer(limit))?
+    }
+
+    /// Starts a command, and returns the connection to its executor.
+    pub async fn exec(&self, agent_id: &str, exec: &Exec) -> Result<Upgraded, String> {
+        let request = self.post(&self.find(agent_id).await?, EXEC_PATH)?.json(exec);
+        let request =
+            request.header(header::CONNECTION, "upgrade").header(header::UPGRADE, exec::PROTOCOL);
+        let start = async {
+            let response = send(request, StatusCode::SWITCHING_PROTOCOLS).await?;
+            response.upgrade().await.map_err(|error| cause(&error))
+        };
+        timeout(REQUEST_TIMEOUT, start).await.map_err(|_| no_answer(REQUEST_TIMEOUT))?
+    }
+
+    async fn find(&self, agent_id: &str) -> Result<AgentRow, String> {
+        self.directory.find(agent_id).await.map_err(|error| error.message)
+    }
+
+    async fn call<T: DeserializeOwned>(
+        &self,
+        agent: &AgentRow,
+        path: &str,
+        body: &impl Serialize,
+    ) -> Result<T, String> {
+        read_json(send(self.post(agent, path)?.json(body), StatusCode::OK).await?).await
+    }
+
+    fn post(&self, agent: &AgentRow, path: &str) -> Result<RequestBuilder, String> {
+        let address = agent.address.as_ref().ok_or("it is not registered with the master")?;
+        Ok(self.client.post(client::url(address, path).map_err(|error| error.message)?))
+    }
+}
+
+async fn send(request: RequestBuilder, expected: StatusCode) -> Result<Response, String> {
+    let response = request.send().await.map_err(|error| cause(&error))?;
+    Err(match response.status() {
+        status if status == expected => return Ok(response),
+        StatusCode::NOT_FOUND => "it has an older version; run `mesoform up`".to_owned(),
+        status => {
+            let body = read_json::<ErrorBody>(response).await;
+            body.map_or_else(|_| format!("status {status}"), |body| body.message)
+        }
+    })
+}
+
+async fn read_json<T: DeserializeOwned>(response: Response) -> Result<T, String> {
+    client::read_json(Body::from_stream(response.bytes_stream())).await
+}
+
+fn no_answer(limit: Duration) -> String {
+    format!("no answer within {} s", limit.as_secs())
+}

@@ -1,0 +1,222 @@
+//! Reads the tasks of one stream of logs from their agents. Each agent has at most one open request,
+//! and the next one is sent only when the client has taken the lines. This bounds the memory.
+
+use super::tasks::{Task, Tasks};
+use crate::api::streams::agents::Agents;
+use crate::api::streams::target::Target;
+use crate::core::{Event, View};
+use crate::model::InstanceId;
+use mesoform_streams::agent::{Read, TaskOutput};
+use mesoform_streams::logs::LogEvent;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::{mpsc, watch};
+use tokio::task::{AbortHandle, JoinSet};
+use tokio::time::{MissedTickBehavior, interval, sleep};
+
+/// Interval between two checks for new and ended instances.
+const UPDATE_INTERVAL: Duration = Duration::from_millis(100);
+const RETRY_DELAY: Duration = Duration::from_millis(500);
+/// After this number of failed requests in a row, the ended tasks of an agent are not waited for.
+const MAX_FAILURES: u32 = 20;
+/// The size of the responses of all agents together. Each may return at least one piece of a log.
+const MAX_BUFFERED_BYTES: usize = 4 << 20;
+
+pub struct Feed {
+    pub agents: Agents,
+    pub target: Target,
+    pub tasks: Tasks,
+    pub views: watch::Receiver<Arc<View>>,
+    /// The number of the scheduler's first event that was not handled.
+    pub next_event: usize,
+    pub events: mpsc::Sender<LogEvent>,
+}
+
+/// An agent with tasks that are followed.
+#[derive(Default)]
+struct AgentReader {
+    host: String,
+    request: Option<AbortHandle>,
+    /// Failed requests in a row.
+    failures: u32,
+}
+
+type Requests = JoinSet<(String, Result<Vec<TaskOutput>, String>)>;
+
+impl Feed {
+    /// Returns without [`LogEvent::End`] if the leadership ends, so that the client resumes.
+    pub async fn run(mut self, first_events: Vec<LogEvent>) {
+        self.send(first_events).await;
+        let mut complete = self.read_in_order().await;
+        if self.tasks.follow {
+            let Some(has_all_lines) = self.follow().await else { return };
+            complete = has_all_lines;
+        }
+        self.send([LogEvent::End { complete }]).await;
+    }
+
+    /// Reads the tasks that are not followed, one after the other. Returns whether all agents answered.
+    async fn read_in_order(&mut self) -> bool {
+        let tasks = self.tasks.unfinished().filter(|task| task.has_ended || !self.tasks.follow);
+        let tasks: Vec<Task> = tasks.cloned().collect();
+        let mut failed = BTreeSet::new();
+        for Task { id, agent_id, host, .. } in tasks {
+            while !failed.contains(&agent_id)
+                && let Some(read) = self.tasks.next_read(&id.task)
+            {
+                let read = Read { tasks: vec![read], max_bytes: MAX_BUFFERED_BYTES, wait: false };
+                match self.agents.read(&agent_id, &read).await {
+                    Ok(outputs) => self.record(&agent_id, outputs).await,
+                    Err(cause) => {
+                        failed.insert(agent_id.clone());
+                        // `follow` tries again, and reports its own failures.
+                        if !self.tasks.follow {
+                            self.report_failure(&host, &cause).await;
+                        }
+                    }
+                }
+            }
+        }
+        failed.is_empty()
+    }
+
+    /// Returns whether all lines were read, once no task is left and none can appear. `None`: the
+    /// leadership has ended.
+    async fn follow(&mut self) -> Option<bool> {
+        let (mut readers, mut requests) = (BTreeMap::new(), Requests::new());
+        let mut updates = interval(UPDATE_INTERVAL);
+        updates.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut is_complete = true;
+        loop {
+            self.send_requests(&mut readers, &mut requests);
+            if readers.is_empty() && !self.target.is_app() {
+                return Some(is_complete);
+            }
+            tokio::select! {
+                Some(joined) = requests.join_next_with_id() => {
+                    let Ok((request, (agent_id, answer))) = joined else { continue };
+                    let Some(reader) = readers.get_mut(&agent_id) else { continue };
+                    // A request that was replaced may have ended before it was aborted.
+                    if reader.request.take_if(|open| open.id() == request).is_some() {
+                        is_complete &= self.handle_answer(&agent_id, reader, answer).await;
+                    }
+                }
+                _ = updates.tick() => {
+                    for agent_id in self.update_tasks().await? {
+                        let reader = readers.get_mut(&agent_id);
+                        if let Some(outdated) = reader.and_then(|reader| reader.request.take()) {
+                            outdated.abort();
+                        }
+                    }
+                }
+            }
+        }
+    }
+
+    /// Makes sure that each agent with unfinished tasks has an open request.
+    fn send_requests(&self, readers: &mut BTreeMap<String, AgentReader>, requests: &mut Requests) {
+        let hosts: BTreeMap<&String, &String> =
+            self.tasks.unfinished().map(|task| (&task.agent_id, &task.host)).collect();
+        readers.retain(|agent_id, _| hosts.contains_key(agent_id));
+        for (&agent_id, &host) in &hosts {
+            let reader = readers.entry(agent_id.clone()).or_default();
+            if reader.request.is_some() {
+                continue;
+            }
+            let is_retry = reader.failures > 0;
+            let tasks = self.tasks.next_reads(agent_id);
+            let read = Read { tasks, max_bytes: MAX_BUFFERED_BYTES / hosts.len(), wait: !is_retry };
+            let (agents, agent_id) = (self.agents.clone(), agent_id.clone());
+            reader.host.clone_from(host);
+            reader.request = Some(requests.spawn(async move {
+                if is_retry {
+                    sleep(RETRY_DELAY).await;
+                }
+                let answer = agents.read(&agent_id, &read).await;
+                (agent_id, answer)
+            }));
+        }
+    }
+
+    /// Returns false if tasks were abandoned.
+    async fn handle_answer(
+        &mut self,
+        agent_id: &str,
+        reader: &mut AgentReader,
+        answer: Result<Vec<TaskOutput>, String>,
+    ) -> bool {
+        match answer {
+            Ok(outputs) => {
+                if std::mem::take(&mut reader.failures) > 0 {
+                    let message = format!("the agent {} answers again", reader.host);
+                    self.send([LogEvent::Notice { message }]).await;
+                }
+                self.record(agent_id, outputs).await;
+            }
+            Err(cause) if reader.failures == 0 => {
+                reader.failures = 1;
+                self.report_failure(&reader.host, &cause).await;
+            }
+            Err(_) if reader.failures < MAX_FAILURES => reader.failures += 1,
+            Err(_) => {
+                let abandoned = self.tasks.abandon_ended(agent_id);
+                let is_complete = abandoned.is_empty();
+                self.send(abandoned).await;
+                return is_complete;
+            }
+        }
+        true
+    }
+
+    /// Applies the scheduler's state. Returns the agents whose tasks have changed; `None` if the
+    /// leadership has ended.
+    async fn update_tasks(&mut self) -> Option<BTreeSet<String>> {
+        let mut agents = BTreeSet::new();
+        if !self.views.has_changed().ok()? {
+            return Some(agents);
+        }
+        let view = self.views.borrow_and_update().clone();
+        let first_event = std::mem::replace(&mut self.next_event, view.events.next_number());
+        if self.target.is_app() {
+            // An instance that fails at once may appear only in events.
+            let reported = view.events.since(first_event).filter_map(|(_, event)| match &**event {
+                Event::Status { instance, .. } => Some(instance.clone()),
+                _ => None,
+            });
+            let mut instances: Vec<_> = reported.collect();
+            instances.retain(|instance| self.target.matches(&instance.id.task_id()));
+            instances.extend(self.target.instances(&view.state));
+            for instance in instances {
+                if let Some(event) = self.tasks.add(Task::of_instance(&instance, &view.state)) {
+                    agents.insert(instance.agent_id.clone());
+                    self.send([event]).await;
+                }
+            }
+        }
+        agents.extend(self.tasks.update_ended(|task_id| {
+            InstanceId::of_task(task_id)
+                .is_some_and(|(id, app)| view.state.instance(&app, &id).is_some())
+        }));
+        Some(agents)
+    }
+
+    async fn record(&mut self, agent_id: &str, outputs: Vec<TaskOutput>) {
+        for output in outputs {
+            let events = self.tasks.record(agent_id, output);
+            self.send(events).await;
+        }
+    }
+
+    async fn report_failure(&self, host: &str, cause: &str) {
+        let message = format!("the logs on the agent {host} cannot be read: {cause}");
+        self.send([LogEvent::Notice { message }]).await;
+    }
+
+    async fn send(&self, events: impl IntoIterator<Item = LogEvent>) {
+        for event in events {
+            // If the client is gone, this task is cancelled.
+            let _ = self.events.send(event).await;
+        }
+    }
+}
