@@ -15,6 +15,7 @@ mod push;
 mod recovery;
 mod render;
 mod serve;
+mod streams;
 mod tips;
 mod vagrant;
 mod voter;
@@ -34,6 +35,7 @@ pub use push::{ApplyArgs, DocumentOptions, PushArgs};
 pub use recovery::{BackupArgs, RestoreArgs};
 pub use render::{EnrolAt, NewHostRole, RenderArgs};
 pub use serve::ServeArgs;
+pub use streams::{ExecArgs, LogsArgs, StreamChoice, Tail, UiArgs};
 pub use vagrant::{VagrantAction, VagrantArgs, VagrantUpArgs};
 pub use voter::{VoterAction, VoterArgs};
 
@@ -77,6 +79,7 @@ impl Cli {
             Command::Up(args) => args.output,
             Command::Status(args) => args.output,
             Command::App(args) => args.action.api().output,
+            Command::Ui(args) => args.api.output,
             Command::Restart(args) => args.output,
             Command::Down(args) => args.output,
             Command::Drain(args) => args.output,
@@ -107,6 +110,8 @@ pub enum Command {
     Status(StatusArgs),
     /// Deploy, show, scale and remove apps
     App(AppArgs),
+    /// Open the web UI in a browser, logged in
+    Ui(UiArgs),
     /// Restart a service, one voter of the quorum at a time
     Restart(RestartArgs),
     /// Stop a cluster and remove it from its hosts

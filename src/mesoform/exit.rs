@@ -19,6 +19,8 @@ pub enum Exit {
     Usage,
     /// Stopped by Ctrl-C (128 + SIGINT).
     Interrupted,
+    /// The exit code of a command that ran in a task.
+    Code(u8),
 }
 
 /// Errors with their own exit code.
@@ -40,6 +42,7 @@ impl Exit {
             Self::Unreachable => 4,
             Self::Usage => 5,
             Self::Interrupted => 130,
+            Self::Code(code) => code,
         }
     }
 

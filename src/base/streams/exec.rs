@@ -27,6 +27,8 @@ pub const CHUNK_SIZE: usize = 32 << 10;
 pub const INPUT_WINDOW: usize = 16;
 /// After this time without a frame, the other side counts as gone.
 pub const SILENCE_TIMEOUT: Duration = Duration::from_secs(30);
+/// The exit status of a session that failed for a reason outside of the command, as with `docker run`.
+pub const SESSION_FAILED: u8 = 125;
 
 const PING_INTERVAL: Duration = Duration::from_secs(5);
 /// Large enough for the longest command line that fits into a URL.

@@ -1,4 +1,4 @@
-use super::ApiOptions;
+use super::{ApiOptions, ExecArgs, LogsArgs};
 use clap::{Args, Subcommand, ValueEnum};
 use std::path::PathBuf;
 
@@ -8,6 +8,7 @@ Examples:
   mesoform app deploy web.yml --check   show what would change, and whether it fits
   mesoform app deploy web.yml           create or update the apps of a file
   mesoform app show web                 show an app's addresses, instances and problems
+  mesoform app logs web --follow        print the output of all instances
   mesoform app scale web 5
 
 Exit codes: 0 success, 1 an error before any app was changed, 2 an app failed or does not fit,
@@ -78,6 +79,11 @@ pub enum AppAction {
         #[command(flatten)]
         api: ApiOptions,
     },
+    /// Print the output of an app's instances, also of ended ones
+    #[command(alias = "log")]
+    Logs(LogsArgs),
+    /// Run a command in an instance
+    Exec(ExecArgs),
     /// Print the events of apps, instances and deployments as they happen
     Events {
         /// Only print the events of this app or group
@@ -92,6 +98,8 @@ impl AppAction {
         match self {
             Self::Deploy(args) => &args.api,
             Self::Rollback(args) => &args.api,
+            Self::Logs(args) => &args.api,
+            Self::Exec(args) => &args.api,
             Self::List { api, .. }
             | Self::Show { api, .. }
             | Self::Scale { api, .. }

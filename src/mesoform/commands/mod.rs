@@ -34,6 +34,7 @@ mod serve;
 mod service;
 mod spec;
 mod status;
+mod ui;
 mod up;
 mod vagrant;
 mod voter;
@@ -55,6 +56,7 @@ pub fn run(cli: Cli) -> anyhow::Result<Exit> {
         Command::Up(args) => run_async(up::run(args)),
         Command::Status(args) => run_async(status::run(args)),
         Command::App(args) => run_async(app::run(args.action)),
+        Command::Ui(args) => run_async(ui::run(args)),
         Command::Restart(args) => run_async(restart::run(args)),
         Command::Down(args) => run_async(down::run(args)),
         Command::Vagrant(args) => run_async(vagrant::run(args)),

@@ -81,6 +81,12 @@ impl Style {
         self.paint("2", text)
     }
 
+    /// One of several colours that distinguish sources of text.
+    pub fn numbered(self, number: usize, text: &str) -> String {
+        const COLORS: [&str; 5] = ["36", "33", "32", "35", "34"];
+        self.paint(COLORS[number % COLORS.len()], text)
+    }
+
     fn paint(self, code: &str, text: &str) -> String {
         if self.colored { format!("\x1b[{code}m{text}\x1b[0m") } else { text.to_owned() }
     }

@@ -124,7 +124,6 @@ impl ApiClient {
     ///
     /// # Errors
     /// Same as [`Self::get`].
-    #[allow(dead_code)]
     pub async fn upgrade(&self, path: &str, protocol: &str) -> anyhow::Result<Stream> {
         let request = Request::post(path).header(header::CONNECTION, "upgrade");
         let request = request.header(header::UPGRADE, protocol).body(Body::empty())?;

@@ -9,8 +9,10 @@
 mod definitions;
 mod deploy;
 mod events;
+mod exec;
 mod goal;
 mod list;
+mod logs;
 pub mod lookup;
 mod plan;
 mod progress;
@@ -41,6 +43,8 @@ pub async fn run(action: AppAction) -> anyhow::Result<Exit> {
         AppAction::Remove { ids, yes, change, api } => {
             remove::run(&Session::new(&api).await?, &ids, yes, change).await
         }
+        AppAction::Logs(args) => logs::run(&Session::new(&args.api).await?, &args).await,
+        AppAction::Exec(args) => exec::run(&Session::new(&args.api).await?, &args).await,
         AppAction::Events { id, api } => events::run(&Session::new(&api).await?, id).await,
     }
 }

@@ -7,8 +7,8 @@ mod probes;
 mod status_notifier;
 
 use crate::SchedulerError;
-use crate::feed::EndpointFeed;
 use crate::api::{self, ApiServer, Candidate, ConsensusCheck, Proxy, Role, Standby, Streams};
+use crate::feed::EndpointFeed;
 use leader_loop::LeaderLoop;
 use mesoform_access::{TokenStore, protect, token_routes};
 use mesoform_coordination::Coordination;

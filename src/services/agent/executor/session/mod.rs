@@ -10,7 +10,8 @@ use super::events::EventSender;
 use super::{TaskFile, runtime, socket, tree};
 use bytes::{Bytes, BytesMut};
 use mesoform_streams::exec::{
-    CHUNK_SIZE, Command, Frame, FrameReader, INPUT_WINDOW, Message, WindowSize, write_frames,
+    CHUNK_SIZE, Command, Frame, FrameReader, INPUT_WINDOW, Message, SESSION_FAILED, WindowSize,
+    write_frames,
 };
 use nix::sys::signal::Signal;
 use nix::unistd::Pid;
@@ -30,8 +31,6 @@ const MAX_SESSIONS: usize = 16;
 const MAX_QUEUED_FRAMES: usize = 2;
 /// Time between SIGHUP and SIGKILL for a command whose client is gone.
 const HANG_UP_GRACE: Duration = Duration::from_secs(1);
-/// The exit status of a session that failed for a reason outside of the command, as with `docker exec`.
-const SESSION_FAILED: u8 = 125;
 
 pub fn socket_path(dir: &Path) -> PathBuf {
     dir.join("exec.sock")

@@ -1,0 +1,83 @@
+use super::ApiOptions;
+use clap::{Args, ValueEnum};
+
+const EXEC_EXAMPLES: &str = "\
+Examples:
+  mesoform app exec web                        a shell in an instance of the app
+  mesoform app exec 3f2a1b9c -- env            a command in one instance
+  mesoform app exec db -- psql < schema.sql    input and output can be files and pipes
+
+The exit code is that of the command: 126 if it cannot be run, 127 if it is not found, and 125 if its
+session fails.";
+
+#[derive(Debug, Args)]
+pub struct LogsArgs {
+    /// Id of an app, or id or short name of an instance
+    pub id: String,
+    /// Keep printing new lines, also of new instances
+    #[arg(short, long)]
+    pub follow: bool,
+    /// Number of last lines of each instance's stdout and stderr, or `all` [default: all; 100 with --follow]
+    #[arg(short = 'n', long, value_name = "N", value_parser = parse_tail)]
+    pub tail: Option<Tail>,
+    /// Only print this stream
+    #[arg(long)]
+    pub stream: Option<StreamChoice>,
+    /// Number of ended instances to include, the latest first
+    #[arg(long, value_name = "N", default_value_t = 10, value_parser = clap::value_parser!(u8).range(0..=100))]
+    pub ended: u8,
+    /// Do not print the name of the instance before each line
+    #[arg(long)]
+    pub no_prefix: bool,
+    #[command(flatten)]
+    pub api: ApiOptions,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Tail {
+    All,
+    Lines(u32),
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub enum StreamChoice {
+    Stdout,
+    Stderr,
+}
+
+fn parse_tail(text: &str) -> Result<Tail, &'static str> {
+    match text {
+        "all" => Ok(Tail::All),
+        _ => text.parse().map(Tail::Lines).map_err(|_| "expected a number or `all`"),
+    }
+}
+
+#[derive(Debug, Args)]
+#[command(after_help = EXEC_EXAMPLES)]
+pub struct ExecArgs {
+    /// Id of an app, or id or short name of an instance
+    pub id: String,
+    /// The program and its arguments [default: bash, or else sh]
+    #[arg(value_name = "COMMAND", last = true)]
+    pub command: Vec<String>,
+    /// Give the command a terminal [default: if standard input and output are terminals]
+    #[arg(short, long, overrides_with = "no_tty")]
+    pub tty: bool,
+    /// Give the command pipes instead of a terminal
+    #[arg(short = 'T', long)]
+    pub no_tty: bool,
+    #[command(flatten)]
+    pub api: ApiOptions,
+}
+
+#[derive(Debug, Args)]
+pub struct UiArgs {
+    /// Port on 127.0.0.1 [default: any free one]
+    #[arg(short, long)]
+    pub port: Option<u16>,
+    /// Only print the address; do not start a browser
+    #[arg(long)]
+    pub no_open: bool,
+    #[command(flatten)]
+    pub api: ApiOptions,
+}

@@ -1,0 +1,231 @@
+//! `mesoform app logs`: prints the output of instances, and resumes after a lost connection.
+
+use super::session::{Session, event_line};
+use crate::cli::{LogsArgs, StreamChoice, Tail};
+use crate::commands::api::{ApiClient, ErrorResponse, EventStream, query_value};
+use crate::exit::Exit;
+use crate::render::{Style, one_line, printable};
+use anyhow::Context as _;
+use axum::http::{Request, header};
+use mesoform_cluster::RunError;
+use mesoform_streams::logs::{LogEvent, LogStream, PATH, Resume};
+use serde_json::json;
+use std::collections::BTreeMap;
+use std::io::{self, Write as _};
+use std::time::Duration;
+use tokio::time::{Instant, sleep, timeout};
+
+/// The default of `--tail` with `--follow`.
+const FOLLOW_TAIL: Tail = Tail::Lines(100);
+const RETRY_DELAY: Duration = Duration::from_millis(300);
+/// Time limit for one attempt to resume.
+const RESUME_TIMEOUT: Duration = Duration::from_secs(20);
+/// Without `--follow`, the command gives up after this time without a connection.
+const RETRY_PERIOD: Duration = Duration::from_secs(30);
+
+pub async fn run(session: &Session, args: &LogsArgs) -> anyhow::Result<Exit> {
+    tokio::select! {
+        result = print_logs(session, args) => result,
+        _ = tokio::signal::ctrl_c() => Ok(Exit::Interrupted),
+    }
+}
+
+/// The query parameter that selects the app or instance `id`.
+pub fn target(id: &str) -> String {
+    let name = if id.contains(".instance-") { "task" } else { "app" };
+    format!("{name}={}", query_value(id))
+}
+
+fn path(args: &LogsArgs) -> String {
+    let mut path =
+        format!("{PATH}?{}&follow={}&ended={}", target(&args.id), args.follow, args.ended);
+    if let Some(Tail::Lines(count)) = args.tail.or(args.follow.then_some(FOLLOW_TAIL)) {
+        path += &format!("&tail={count}");
+    }
+    path + match args.stream {
+        Some(StreamChoice::Stdout) => "&stream=stdout",
+        Some(StreamChoice::Stderr) => "&stream=stderr",
+        None => "",
+    }
+}
+
+async fn print_logs(session: &Session, args: &LogsArgs) -> anyhow::Result<Exit> {
+    let path = path(args);
+    let mut events = session.client.events(&path).await?;
+    let mut printer = Printer { session, args, instances: BTreeMap::new(), count: 0 };
+    let mut resume = Resume::default();
+    loop {
+        let Ok(Some(event)) = events.next().await else {
+            events = reconnect(&printer, &path, &resume).await?;
+            continue;
+        };
+        let event =
+            serde_json::from_str(&event.data).context("the scheduler sent an invalid event")?;
+        if let LogEvent::End { complete } = event {
+            return Ok(if complete { Exit::Success } else { Exit::Unreachable });
+        }
+        resume.record(&event);
+        match printer.print(event) {
+            Err(error) if error.kind() == io::ErrorKind::BrokenPipe => return Ok(Exit::Success),
+            result => result.context("cannot write to standard output")?,
+        }
+    }
+}
+
+async fn reconnect(
+    printer: &Printer<'_>,
+    path: &str,
+    resume: &Resume,
+) -> anyhow::Result<EventStream> {
+    let (deadline, mut has_failed) = (Instant::now() + RETRY_PERIOD, false);
+    loop {
+        sleep(RETRY_DELAY).await;
+        let resumed = timeout(RESUME_TIMEOUT, resume_stream(&printer.session.client, path, resume));
+        let error = match resumed.await {
+            Ok(Ok(events)) => {
+                if has_failed {
+                    printer.notice("connected again");
+                }
+                return Ok(events);
+            }
+            Ok(Err(error)) => error,
+            Err(_) => RunError::Unreachable("the scheduler does not answer".to_owned()).into(),
+        };
+        let status = error.downcast_ref::<ErrorResponse>().map(|response| response.status);
+        if status.is_some_and(|status| status.is_client_error())
+            || (!printer.args.follow && Instant::now() >= deadline)
+        {
+            return Err(error);
+        }
+        if !std::mem::replace(&mut has_failed, true) {
+            printer.notice("the connection to the scheduler was lost; trying again");
+        }
+    }
+}
+
+async fn resume_stream(
+    client: &ApiClient,
+    path: &str,
+    resume: &Resume,
+) -> anyhow::Result<EventStream> {
+    let request = Request::post(path).header(header::CONTENT_TYPE, "application/json");
+    let response = client.send(request.body(serde_json::to_vec(resume)?.into())?).await?;
+    Ok(EventStream::new(client.check_status(response).await?))
+}
+
+/// Prints lines to standard output, and remarks to standard error.
+struct Printer<'a> {
+    session: &'a Session,
+    args: &'a LogsArgs,
+    /// The instances that may have further lines, by the id of their task.
+    instances: BTreeMap<String, Instance>,
+    /// The number of instances so far, which selects the colour of the next.
+    count: usize,
+}
+
+struct Instance {
+    name: String,
+    host: String,
+    prefix: String,
+    has_ended: bool,
+    has_lines: bool,
+}
+
+impl Printer<'_> {
+    fn print(&mut self, event: LogEvent) -> io::Result<()> {
+        match event {
+            LogEvent::Instance { task, name, host, ended, .. } => {
+                if !self.instances.contains_key(&task) {
+                    self.add_instance(task, name, host, ended);
+                }
+            }
+            LogEvent::Lines { task, stream, lines, .. } if !lines.is_empty() => {
+                return self.print_lines(&task, stream, &lines);
+            }
+            LogEvent::Finished { task, .. } => {
+                let finished = self.instances.remove(&task);
+                if let Some(instance) = finished.filter(|it| self.args.follow && !it.has_ended) {
+                    self.remark(&format!("{} has ended", instance.name));
+                }
+            }
+            LogEvent::Notice { message } => self.notice(&message),
+            _ => {}
+        }
+        Ok(())
+    }
+
+    fn add_instance(&mut self, task: String, name: String, host: String, has_ended: bool) {
+        let prefix = match self.args.no_prefix {
+            true => String::new(),
+            false => {
+                self.session.style.numbered(self.count, &format!("{} |", one_line(&name))) + " "
+            }
+        };
+        self.count += 1;
+        self.instances.insert(task, Instance { name, host, prefix, has_ended, has_lines: false });
+    }
+
+    fn print_lines(&mut self, task: &str, stream: LogStream, lines: &[String]) -> io::Result<()> {
+        let is_first =
+            self.instances.get_mut(task).map(|it| !std::mem::replace(&mut it.has_lines, true));
+        let Some(Instance { name, host, prefix, has_ended, .. }) = self.instances.get(task) else {
+            return Ok(());
+        };
+        if is_first == Some(true) {
+            self.remark(&format!("{name} on {host}{}", if *has_ended { ", ended" } else { "" }));
+        }
+        let format = |line: &String| match self.session.is_json() {
+            true => {
+                let fields = json!({ "task": task, "instance": name, "host": host, "stream": stream, "line": line });
+                event_line("log", fields) + "\n"
+            }
+            false => format!("{prefix}{}\n", plain_text(line)),
+        };
+        io::stdout().lock().write_all(lines.iter().map(format).collect::<String>().as_bytes())
+    }
+
+    fn remark(&self, text: &str) {
+        if !self.session.is_json() {
+            let text =
+                Style::of(self.session.output.color).faint(&format!("==> {}", one_line(text)));
+            let _ = writeln!(io::stderr().lock(), "{text}");
+        }
+    }
+
+    fn notice(&self, message: &str) {
+        self.session.warn(message);
+    }
+}
+
+/// A line without control characters. Of colour codes and other CSI sequences, the parameters are removed, too.
+pub fn plain_text(line: &str) -> String {
+    let line = line.replace(['\r', '\n'], " ");
+    let mut parts = line.split("\x1b[");
+    let first = parts.next().unwrap_or_default();
+    let rest = parts.map(|part| {
+        let part = part.trim_start_matches(|c| matches!(c, ' '..='?'));
+        part.strip_prefix(|c| matches!(c, '@'..='~')).unwrap_or(part)
+    });
+    printable(&std::iter::once(first).chain(rest).collect::<String>())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proptest::prelude::*;
+
+    #[test]
+    fn colours_are_removed_with_their_parameters() {
+        assert_eq!(
+            plain_text("\x1b[1;31merror\x1b[0m:\t50%\r100% \x1b[?25l€"),
+            "error:\t50% 100% €"
+        );
+    }
+
+    proptest! {
+        #[test]
+        fn no_control_character_remains(line in "[\\x00-\\x1f\\x7f-\\x9f\\[\\];0ma€]*") {
+            prop_assert!(plain_text(&line).chars().all(|c| c == '\t' || !c.is_control()));
+        }
+    }
+}
