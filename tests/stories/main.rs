@@ -42,6 +42,7 @@ mod hosts_set_themselves_up;
 mod leaders_die;
 mod local_cluster;
 mod local_machines;
+mod look_into_instances;
 mod lost_connection;
 mod majority_is_kept;
 mod many_readers;

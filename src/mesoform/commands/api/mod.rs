@@ -20,7 +20,7 @@ mod url;
 mod tests;
 
 pub use error::ErrorResponse;
-pub use events::{EventStream, ServerEvent};
+pub use events::EventStream;
 
 use crate::cli::ApiOptions;
 use anyhow::{Context as _, anyhow};
