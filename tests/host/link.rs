@@ -19,6 +19,13 @@ impl Host {
         }
     }
 
+    /// Drops the packets of the operator's machine to this TCP port, like a firewall.
+    pub fn block_port(&self, port: u16) {
+        let rule = format!("INPUT -s {} -p tcp --dport {port} -j DROP", crate::network::OPERATOR);
+        self.iptables(&["-I"], &rule.split(' ').map(str::to_owned).collect::<Vec<_>>())
+            .expect_success();
+    }
+
     /// Removes the filter of [`Self::drop_packets`]. A host that was restarted has no filter.
     pub(crate) fn pass_packets(&self, other: std::net::Ipv4Addr) {
         for rule in rules(&other.to_string()) {

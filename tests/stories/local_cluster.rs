@@ -20,8 +20,8 @@ fn local_cluster() {
     for url in ["http://127.0.0.1:8080", "http://127.0.0.1:5050", "http://127.0.0.1:5051"] {
         assert!(up.output().contains(url), "{}", up.output());
     }
-    // The printed request works unchanged.
-    user.run(&first_printed_request(&up)).expect_success().expect_output("/hello");
+    // The printed command works unchanged.
+    user.run(&first_printed_command(&up)).expect_success().expect_output("/hello");
     eventually("the app of the example runs", TIMEOUT, || is_running(&rig, "hello"));
     expect_output_of_example(&user);
     web_pages_are_refused(&rig);
@@ -96,7 +96,7 @@ fn local_cluster_on_aarch64_long() {
     let mut up = user.start_local_cluster("--data-dir data");
     up.expect_up();
     rig.log("the cluster is up");
-    user.run(&first_printed_request(&up)).expect_success().expect_output("/hello");
+    user.run(&first_printed_command(&up)).expect_success().expect_output("/hello");
     eventually("the app of the example runs", TIMEOUT, || is_running(&rig, "hello"));
     expect_output_of_example(&user);
     let agents = rig.http(&Request::get("http://127.0.0.1:5050/slaves")).expect_status(200);
@@ -106,20 +106,18 @@ fn local_cluster_on_aarch64_long() {
     assert_eq!(user.processes(), [""; 0], "some processes are left");
 }
 
-/// The request in the output of `up` that creates the example's app.
-fn first_printed_request(up: &LocalCluster) -> String {
+/// The command in the output of `up` that starts the example.
+fn first_printed_command(up: &LocalCluster) -> String {
     let output = up.output();
-    let lines = output.lines().skip_while(|line| !line.trim().starts_with("curl -X POST"));
-    let lines: Vec<&str> = lines.take_while(|line| !line.is_empty()).collect();
-    assert!(!lines.is_empty(), "{output}");
-    lines.join("\n")
+    let command = output.lines().find_map(|line| line.strip_prefix("Start a first app:"));
+    format!("./{}", command.expect(&output).trim())
 }
 
 /// Waits until the output of the example's app is in its sandbox. The task may run before it has written anything.
 #[track_caller]
 fn expect_output_of_example(user: &User<'_>) {
     eventually("the output is in the sandbox", TIMEOUT, || {
-        user.run("find data -name stdout | xargs cat").has_output("hello")
+        user.run("find data -name stdout | xargs cat").has_output("listening on port")
     });
 }
 

@@ -1,8 +1,11 @@
 use super::{InventoryOptions, LoginOptions, OutputOptions};
 use clap::Args;
+use mesoform_transport::shell_word;
+use std::fmt::Display;
 use std::path::PathBuf;
 
 const HEADING: &str = "Cluster";
+const LOCATING_VARIABLES: [&str; 2] = ["mesoform_cluster_name", "mesoform_scheduler_port"];
 
 /// Selects the cluster for a command that uses its API.
 #[derive(Debug, Args)]
@@ -49,6 +52,23 @@ impl ApiOptions {
         };
         let (inventory, extra_vars) = (self.inventory.clone(), self.extra_vars.clone());
         InventoryOptions { inventory, limit: None, extra_vars, forks: 1, login }
+    }
+}
+
+impl InventoryOptions {
+    /// The options with which another command reaches the same cluster, each after a space. Most
+    /// variables are left out, since they may be secrets.
+    pub fn for_messages(&self) -> String {
+        let locates_cluster = |variable: &&String| match variable.split_once('=') {
+            Some((name, value)) => LOCATING_VARIABLES.contains(&name) && !value.contains('='),
+            None => variable.starts_with('@'),
+        };
+        let option = |name: &str, value: &dyn Display| format!(" {name} {}", shell_word(value));
+        let mut text: String = self.inventory.iter().map(|source| option("-i", source)).collect();
+        text.extend(self.extra_vars.iter().filter(locates_cluster).map(|it| option("-e", it)));
+        text.extend(self.login.user.iter().map(|user| option("-u", user)));
+        text.extend(self.login.private_key.iter().map(|it| option("--private-key", &it.display())));
+        text
     }
 }
 

@@ -83,8 +83,7 @@ async fn set_up(
     }
     text.push_str(&warnings::of_health(&summary, style));
     if !args.check {
-        let inventories = args.hosts.inventory.iter().map(|source| ("-i", source.as_str()));
-        text.push_str(&format!("\n{}", first_steps::text(inventories)));
+        text.push_str(&format!("\n{}", first_steps::text(&args.hosts.for_messages())));
     }
     finish(args.output, &summary, &object, &text)
 }

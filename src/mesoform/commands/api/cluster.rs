@@ -77,7 +77,7 @@ pub async fn find(options: &ApiOptions) -> anyhow::Result<Cluster> {
         name: format!("{:?}", spec.name),
         schedulers,
         access: Access::stored(&spec, options)?,
-        remedy: format!("`mesoform status{}` shows the state of the hosts", inventories(options)),
+        remedy: format!("`mesoform status{}` shows the state of the hosts", hosts.for_messages()),
         options: selection,
     })
 }
@@ -166,13 +166,9 @@ async fn own_cluster(
     Ok((has_same_ca && urls.iter().all(is_own)).then_some(spec))
 }
 
-fn inventories(options: &ApiOptions) -> String {
-    options.inventory.iter().map(|source| format!(" -i {}", shell_word(source))).collect()
-}
-
 fn as_options(options: &ApiOptions) -> String {
     let urls = options.url.iter().filter(|url| !url.is_empty());
-    let mut text = inventories(options);
+    let mut text = options.hosts().for_messages();
     text.extend(urls.map(|url| format!(" --url {}", shell_word(url))));
     let paths = [
         ("data-dir", &options.data_dir),

@@ -110,7 +110,7 @@ impl Reader {
             Err(error) if file.to_lowercase().ends_with(".json") && !text.trim().is_empty() => {
                 let message = error.to_string();
                 let cause = message.split(" at line ").next().unwrap_or_default();
-                let message = format!("invalid JSON in column {}: {cause}", error.column());
+                let message = format!("invalid JSON in column {}: {cause}", error.column().max(1));
                 self.mistakes.push(Mistake::new(file, Some(error.line()), message));
             }
             Err(_) => documents(text).for_each(|(lines, text)| self.add_yaml(file, text, lines)),
@@ -231,6 +231,9 @@ fn in_words(message: &str) -> String {
         "error.expected.jsstring" => "must be text",
         "error.expected.jsnumber" => "must be a number",
         "error.expected.jsboolean" => "must be true or false",
+        other if other.starts_with("AppDefinition must either contain one of 'cmd' or 'args'") => {
+            "an app needs cmd, args or a container, and not both cmd and args"
+        }
         other => other,
     };
     words.to_owned()

@@ -13,6 +13,8 @@ pub struct Goal {
     pub version: Option<String>,
     /// The change only stops instances, so the health of the others does not matter.
     pub only_stops: bool,
+    /// The change has created the app, so there is no version to return to.
+    pub is_new: bool,
 }
 
 #[derive(Debug, PartialEq, Eq)]
@@ -27,11 +29,16 @@ pub enum Verdict {
 
 impl Goal {
     pub fn running(app: &str, version: &str) -> Self {
-        Self { app: app.to_owned(), version: Some(version.to_owned()), only_stops: false }
+        Self {
+            app: app.to_owned(),
+            version: Some(version.to_owned()),
+            only_stops: false,
+            is_new: false,
+        }
     }
 
     pub fn removed(app: &str) -> Self {
-        Self { app: app.to_owned(), version: None, only_stops: true }
+        Self { app: app.to_owned(), version: None, only_stops: true, is_new: false }
     }
 
     /// `app` is `None` if it has neither a definition nor instances.
@@ -69,6 +76,7 @@ impl Goal {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::commands::app::status::Instance;
     use serde_json::{Value, json};
 
     fn verdict(goal: &Goal, fields: Value) -> Verdict {
@@ -85,7 +93,7 @@ mod tests {
             json!({ "ready": 0, "deployment": "d", "problem": problem, "stopping": stopping })
         };
         let unchecked = |seconds: f64| {
-            let instance = super::super::status::Instance { seconds, ..Default::default() };
+            let instance = Instance { seconds, ..Default::default() };
             json!({ "healthy": null, "instances": [instance] })
         };
         for (fields, expected) in [

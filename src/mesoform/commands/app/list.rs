@@ -57,9 +57,7 @@ fn table(rows: &[Row]) -> Table {
 fn remarks(session: &Session, rows: &[Row]) -> String {
     let mut text = String::new();
     for Row { app, addresses } in rows {
-        let label = if app.problem.is_some() { "wrong:" } else { "waiting:" };
-        let warnings = addresses.warnings.iter().map(|warning| ("warning:", warning.as_str()));
-        for (label, remark) in app.trouble().map(|it| (label, it)).into_iter().chain(warnings) {
+        for (label, remark) in status::remarks(app, addresses) {
             let remark = one_line(&format!("{}: {remark}", app.id));
             text += &format!("{} {remark}\n", session.style.bad(label));
         }

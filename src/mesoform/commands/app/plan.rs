@@ -4,6 +4,7 @@ use super::goal::Goal;
 use crate::render::{Style, count, one_line};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+use std::collections::BTreeMap;
 
 /// The answer of `POST /mesoform/deploy`.
 #[derive(Deserialize)]
@@ -11,7 +12,7 @@ use serde_json::Value;
 pub struct Plan {
     pub deployment_id: Option<String>,
     pub apps: Vec<AppChange>,
-    pub changed_groups: Vec<String>,
+    pub changed_groups: BTreeMap<String, Action>,
     pub locked_by: Vec<String>,
     pub warnings: Vec<String>,
 }
@@ -65,7 +66,9 @@ impl Plan {
 
     pub fn goals(&self) -> Vec<Goal> {
         let goal = |app: &AppChange| match &app.version {
-            Some(version) => Goal::running(&app.id, version),
+            Some(version) => {
+                Goal { is_new: app.action == Action::Create, ..Goal::running(&app.id, version) }
+            }
             None => Goal::removed(&app.id),
         };
         self.apps.iter().map(goal).collect()
@@ -74,7 +77,14 @@ impl Plan {
     /// Only a check shows the fields of new apps, and says that an app fits.
     pub fn text(&self, style: Style, is_check: bool) -> String {
         let name = |id: &str| style.strong(&one_line(&format!("{id}:")));
-        let group = |id: &String| format!("{} {}\n", name(id), style.changed("change the group"));
+        let group = |(id, action): (&String, &Action)| {
+            let action = match action {
+                Action::Create => "create the group",
+                Action::Remove => "remove the group",
+                _ => "change the dependencies of the group",
+            };
+            format!("{} {}\n", name(id), style.changed(action))
+        };
         let mut text: String = self.changed_groups.iter().map(group).collect();
         for app in &self.apps {
             let instances = count(app.instances, "instance");

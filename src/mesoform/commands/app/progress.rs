@@ -32,6 +32,10 @@ impl Progress {
         Self { observer, apps: BTreeMap::new() }
     }
 
+    pub fn has_begun(&self) -> bool {
+        !self.apps.is_empty()
+    }
+
     pub fn notice(&self, message: &str) {
         match &self.observer {
             Some(observer) => observer.on_event(RunEvent::Notice { message: message.to_owned() }),
@@ -94,7 +98,7 @@ impl Progress {
 }
 
 fn app_line(app: &AppStatus) -> String {
-    if app.version.is_none() {
+    if app.wanted == 0 {
         return format!("{} left", count(app.instances().len(), "instance"));
     }
     // The first offers arrive within milliseconds.

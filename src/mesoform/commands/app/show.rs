@@ -87,9 +87,7 @@ fn text(session: &Session, details: &Details) -> String {
     if !app.instances().is_empty() {
         text += &format!("\n{}", instances(app).text(render::width()));
     }
-    let label = if app.problem.is_some() { "wrong:" } else { "waiting:" };
-    let warnings = addresses.warnings.iter().map(|warning| ("warning:", warning.as_str()));
-    let remarks = app.trouble().map(|trouble| (label, trouble)).into_iter().chain(warnings);
+    let remarks = status::remarks(app, addresses);
     let remarks = remarks.map(|(label, it)| format!("{} {}\n", style.bad(label), one_line(it)));
     match remarks.collect::<String>() {
         remarks if remarks.is_empty() => text,

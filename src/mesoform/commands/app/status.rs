@@ -148,6 +148,16 @@ pub fn field(name: &str, value: &str) -> String {
     }
 }
 
+/// Why the app does not run, and its warnings, each with its label.
+pub fn remarks<'a>(
+    app: &'a AppStatus,
+    addresses: &'a Addresses,
+) -> impl Iterator<Item = (&'static str, &'a str)> {
+    let label = if app.problem.is_some() { "wrong:" } else { "waiting:" };
+    let warnings = addresses.warnings.iter().map(|warning| ("warning:", warning.as_str()));
+    app.trouble().map(|trouble| (label, trouble)).into_iter().chain(warnings)
+}
+
 impl Addresses {
     pub fn fields(&self) -> String {
         field("URL", &self.urls.join("  ")) + &field("names", &self.names.join("  "))

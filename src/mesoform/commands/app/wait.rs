@@ -94,10 +94,12 @@ impl Wait<'_> {
                 Err(error) => return Err(error),
             }
             let is_reached = goals.iter().all(|goal| self.verdict(goal) == Verdict::Reached);
+            if !is_reached || progress.has_begun() {
+                ids.iter().for_each(|id| progress.update(id, self.apps.get(*id)));
+            }
             if is_reached || self.failure(None).is_some() {
                 return Ok(());
             }
-            ids.iter().for_each(|id| progress.update(id, self.apps.get(*id)));
             // Large answers are requested less often.
             sleep((2 * asked.elapsed()).clamp(POLL_INTERVAL, 10 * POLL_INTERVAL)).await;
         }
@@ -150,8 +152,9 @@ impl Wait<'_> {
         }
         let Some(app) = app else { return text };
         let force = if app.deployment.is_some() { " with --force" } else { "" };
-        let rollback = session.command(&format!("rollback {id}"));
-        format!("{text}\nthe cluster keeps trying; deploy a correction{force}, or run {rollback}")
+        let undo = if goal.is_new { "remove" } else { "rollback" };
+        let undo = session.command(&format!("{undo} {id}"));
+        format!("{text}\nthe cluster keeps trying; deploy a correction{force}, or run {undo}")
     }
 
     async fn print_summary(&self, deployment: Option<&str>, time: Duration) -> anyhow::Result<()> {

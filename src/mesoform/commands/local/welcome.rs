@@ -1,6 +1,7 @@
 use crate::commands::first_steps;
 use crate::render::{Style, seconds};
 use mesoform_cluster::LocalCluster;
+use mesoform_transport::shell_word;
 use serde_json::{Value, json};
 use std::fmt::Display;
 
@@ -26,7 +27,9 @@ pub fn object(cluster: &LocalCluster, millis: u64, is_root: bool) -> Value {
 pub fn text(cluster: &LocalCluster, millis: u64, is_root: bool, style: Style) -> String {
     let dir = data_dir(cluster).to_string();
     let is_default = super::data_dir(None).is_ok_and(|default| default.as_os_str() == &*dir);
-    let first_steps = first_steps::text((!is_default).then_some(("--data-dir", &*dir)));
+    let option =
+        if is_default { String::new() } else { format!(" --data-dir {}", shell_word(&dir)) };
+    let first_steps = first_steps::text(&option);
     let ports = cluster.spec.options.ports;
     let (up, startup_time, data) =
         (style.good("The cluster is running"), seconds(millis), data_dir(cluster));
@@ -41,10 +44,10 @@ pub fn text(cluster: &LocalCluster, millis: u64, is_root: bool, style: Style) ->
   quorum (etcd v3)  https://127.0.0.1:{quorum} (certificates in {data}/operator)
   data and logs     {data}
 
-In another terminal:
-{first_steps}
 Ctrl-C stops the cluster; the next `mesoform up` continues with its data.
-{warning}"#
+{warning}
+In another terminal:
+{first_steps}"#
     )
 }
 
@@ -70,7 +73,8 @@ mod tests {
     fn warning_is_printed_if_the_cluster_runs_as_root() {
         let cluster = LocalCluster::new(Path::new("/data"), &ExtraVars::default()).unwrap();
         let text = |is_root| text(&cluster, 118, is_root, Style::of(ColorChoice::Never));
-        assert_eq!(text(true), format!("{}{ROOT_WARNING}\n", text(false)));
+        assert!(text(true).contains(ROOT_WARNING));
+        assert_eq!(text(true).replace(&format!("{ROOT_WARNING}\n"), ""), text(false));
         assert_eq!(object(&cluster, 118, true)["warnings"], json!([ROOT_WARNING]));
         assert_eq!(object(&cluster, 118, false)["warnings"], json!([]));
     }

@@ -143,7 +143,8 @@ fn command(folder: &Path, line: &str) -> Command {
     // Ignores a cluster that the user of this machine may have.
     command.env("XDG_STATE_HOME", folder.join("state"));
     command.env("XDG_CACHE_HOME", folder.join("cache"));
-    for variable in ["MESOFORM_INVENTORY", "COLUMNS", "NO_COLOR", "CLICOLOR_FORCE"] {
+    for variable in ["MESOFORM_INVENTORY", "MESOFORM_URL", "COLUMNS", "NO_COLOR", "CLICOLOR_FORCE"]
+    {
         command.env_remove(variable);
     }
     command

@@ -38,9 +38,9 @@ const QUORUM_METHODS: [&str; 6] = [
     "/v3electionpb.Election/Resign",
 ];
 
-struct Cluster {
+pub struct Cluster {
     child: Child,
-    folder: Folder,
+    pub folder: Folder,
     ports: BTreeMap<&'static str, Port>,
 }
 
@@ -49,7 +49,7 @@ impl Cluster {
         Self::start_with("--data-dir data")
     }
 
-    fn start_with(options: &str) -> Self {
+    pub fn start_with(options: &str) -> Self {
         let folder = Folder::empty();
         let names =
             ["quorum_client", "quorum_peer", "master", "master_agents", "agent", "scheduler"];

@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "tests fail by panicking")]
 
+mod apps;
 mod binary;
 mod bundle;
 mod cloud_hosts;

@@ -19,7 +19,7 @@ use futures::future::BoxFuture;
 use http::Method;
 use serde::Serialize;
 use serde_json::Value;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use tokio::task::spawn_blocking;
 
@@ -32,7 +32,7 @@ pub type FreeResources =
 struct Answer {
     deployment_id: Option<String>,
     apps: Vec<AppAnswer>,
-    changed_groups: Vec<GroupId>,
+    changed_groups: BTreeMap<GroupId, &'static str>,
     locked_by: BTreeSet<String>,
     warnings: Vec<String>,
 }
@@ -87,13 +87,7 @@ fn answer(
     let fits = unused.map(|unused| FitEstimate::of(state, &result.apps, unused));
     let mut fits = fits.unwrap_or_default();
     let app = |AppChange { app, action, before, after }: AppChange| AppAnswer {
-        action: match action {
-            None => "none",
-            Some(Action::Start) => "create",
-            Some(Action::Restart) => "update",
-            Some(Action::Scale) => "scale",
-            Some(Action::Stop) => "remove",
-        },
+        action: action.map_or("none", name_of),
         instances: after.as_ref().map_or(0, |after| after.instances),
         version: after.as_ref().map(|after| after.version),
         differences: (after.filter(|_| action.is_some()))
@@ -105,9 +99,18 @@ fn answer(
     Answer {
         deployment_id: result.deployment,
         apps: result.apps.into_iter().map(app).collect(),
-        changed_groups: result.groups,
+        changed_groups: result.groups.into_iter().map(|(id, it)| (id, name_of(it))).collect(),
         locked_by: result.locked_by,
         warnings,
+    }
+}
+
+fn name_of(action: Action) -> &'static str {
+    match action {
+        Action::Start => "create",
+        Action::Restart => "update",
+        Action::Scale => "scale",
+        Action::Stop => "remove",
     }
 }
 

@@ -19,8 +19,9 @@ pub struct DeployResult {
     pub deployment: Option<String>,
     /// The apps that are defined or removed, by id.
     pub apps: Vec<AppChange>,
-    /// The groups that are created or removed, or whose dependencies change.
-    pub groups: Vec<GroupId>,
+    /// The groups that are created or removed, or whose dependencies change
+    /// ([`Action::Restart`]).
+    pub groups: BTreeMap<GroupId, Action>,
     /// The running deployments that change some of the same apps.
     pub locked_by: BTreeSet<String>,
 }
@@ -68,14 +69,19 @@ impl Core {
                 (change.action, change.after) = (Some(planned.action), planned.definition.clone());
             }
         }
-        let groups = draft.groups.iter().filter(|(id, group)| {
-            let before = self.state.groups.get(*id).map(|group| &group.dependencies);
-            before != group.as_ref().map(|group| &group.dependencies)
+        let groups = draft.groups.iter().filter_map(|(id, after)| {
+            let action = match (self.state.groups.get(id), after) {
+                (None, Some(_)) => Action::Start,
+                (Some(_), None) => Action::Stop,
+                (Some(old), Some(new)) if old.dependencies != new.dependencies => Action::Restart,
+                _ => return None,
+            };
+            Some((id.clone(), action))
         });
         let mut result = DeployResult {
             deployment: None,
             apps: apps.into_values().collect(),
-            groups: groups.map(|(id, _)| id.clone()).collect(),
+            groups: groups.collect(),
             locked_by: self.conflicting_deployments(&draft.apps),
         };
         if dry_run {

@@ -96,7 +96,7 @@ impl<'a> FitEstimate<'a> {
             }
             if placed.len() == before {
                 let mut reason = self.explain(app, &placed);
-                if outdated.len() > 0 {
+                if outdated.any(|instance| self.would_make_room(instance, app)) {
                     reason += "; the old instances keep their resources, unless \
                                upgradeStrategy.minimumHealthCapacity is lower";
                 }
@@ -138,14 +138,26 @@ impl<'a> FitEstimate<'a> {
         }
     }
 
-    fn release(&mut self, instance: &Instance) {
-        let versions = self.state.versions.get(&instance.app);
-        let launched = versions.and_then(|all| all.get(&instance.version));
-        let Some(app) = launched.or_else(|| self.state.apps.get(&instance.app)) else { return };
-        let Some(OfferPlan { offer, .. }) = self.agents.get_mut(&instance.agent_id) else { return };
-        offer.cpus = offer.cpus.saturating_add(milli(app.cpus));
-        offer.mem = offer.mem.saturating_add(milli(app.mem));
-        offer.disk = offer.disk.saturating_add(milli(app.disk));
-        offer.ports.extend(instance.ports.iter().map(|port| (*port, *port)));
+    /// Whether the end of `instance` would give its agent the resources that it lacks for `app`.
+    fn would_make_room(&self, instance: &Instance, app: &AppDefinition) -> bool {
+        let Some(agent) = self.agents.get(&instance.agent_id) else { return false };
+        let mut offer = agent.offer.clone();
+        add_resources(self.state, instance, &mut offer);
+        !agent.fits(app) && OfferPlan::new(offer).fits(app)
     }
+
+    fn release(&mut self, instance: &Instance) {
+        if let Some(agent) = self.agents.get_mut(&instance.agent_id) {
+            add_resources(self.state, instance, &mut agent.offer);
+        }
+    }
+}
+
+fn add_resources(state: &State, instance: &Instance, offer: &mut Offer) {
+    let launched = state.versions.get(&instance.app).and_then(|all| all.get(&instance.version));
+    let Some(app) = launched.or_else(|| state.apps.get(&instance.app)) else { return };
+    offer.cpus = offer.cpus.saturating_add(milli(app.cpus));
+    offer.mem = offer.mem.saturating_add(milli(app.mem));
+    offer.disk = offer.disk.saturating_add(milli(app.disk));
+    offer.ports.extend(instance.ports.iter().map(|port| (*port, *port)));
 }

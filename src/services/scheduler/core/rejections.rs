@@ -3,7 +3,7 @@
 use super::mismatch::host_ports;
 use super::offer_plan::fixed_ports;
 use super::{Offer, OfferMismatch, decimal};
-use crate::model::AppDefinition;
+use crate::model::{AppDefinition, Timestamp};
 use crate::shared_map::SharedMap;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -28,10 +28,15 @@ struct Rejection {
 pub struct Rejections {
     /// By the agent's id.
     agents: SharedMap<Arc<str>, Rejection>,
+    /// The configuration of the app that the agents were compared with.
+    config_version: Timestamp,
 }
 
 impl Rejections {
     pub fn add(&mut self, app: &AppDefinition, offer: &Offer, mismatch: OfferMismatch) {
+        if self.config_version != app.config_version() {
+            *self = Self { config_version: app.config_version(), ..Self::default() };
+        }
         if self.agents.len() >= MAX_AGENTS && !self.agents.contains_key(offer.agent_id.as_str()) {
             return;
         }
@@ -59,7 +64,8 @@ impl Rejections {
     /// largest of these agents. `drained` is the number of drained hosts.
     pub fn explain(&self, app: &AppDefinition, drained: usize) -> String {
         let mut kinds: BTreeMap<OfferMismatch, (usize, &Rejection)> = BTreeMap::new();
-        for rejection in self.agents.values() {
+        let is_current = self.config_version == app.config_version();
+        for rejection in self.agents.values().filter(|_| is_current) {
             let (count, closest) = kinds.entry(rejection.mismatch).or_insert((0, rejection));
             *count += 1;
             if rejection.free > closest.free {

@@ -14,7 +14,7 @@ async fn apps_and_groups_are_deployed_together_and_only_once() {
     let all = json!([web, { "id": "/shop", "apps": [{ "id": "db", "cmd": "x", "cpus": 0.1 }] }]);
     let first = scheduler.send("POST", DEPLOY, &all).await.json();
     assert!(first["deploymentId"].is_string(), "{first}");
-    assert_eq!(first["changedGroups"], json!(["/shop"]));
+    assert_eq!(first["changedGroups"], json!({ "/shop": "create" }));
     scheduler.await_deployments().await;
     let second = scheduler.send("POST", DEPLOY, &all).await.json();
     assert_eq!(second["deploymentId"], Value::Null);

@@ -17,7 +17,7 @@ fn estimate(simulation: &mut Simulation, apps: &[Value]) -> String {
     let command = Command::Deploy { definitions, force: false, dry_run: true };
     let Ok(CommandResult::Deployed(result)) = simulation.command(command) else { panic!() };
     let unused = simulation.make_offers();
-    let fits = FitEstimate::of(simulation.state(), &result.apps, unused);
+    let fits = FitEstimate::of(&simulation.state(), &result.apps, unused);
     let lines = fits.into_iter().map(|(app, fit)| {
         format!("{app}: {} of {} {}", fit.placed, fit.needed, fit.reason.unwrap_or_default())
     });
