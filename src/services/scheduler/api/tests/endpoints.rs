@@ -1,10 +1,9 @@
 //! The table of endpoints, from the API through mutual TLS to a follower.
 
 use super::cluster::Cluster;
-use super::test_scheduler::{
-    QuorumState, TestScheduler, api_server, candidate, elected, scheduler_with_feed,
-};
+use super::test_scheduler::{TestScheduler, api_server, candidate, elected, scheduler_with_feed};
 use crate::api::Role as SchedulerRole;
+use crate::engine::tests::memory::QuorumState;
 use http::StatusCode;
 use mesoform_endpoints::{Acknowledgement, Feed, FeedStatus, Health, Role, Table};
 use mesoform_settings::{DiscoverySettings, FeedSettings, NameSettings, RouteSettings};
