@@ -6,7 +6,7 @@ use clap::error::{ContextKind, ContextValue, ErrorKind};
 
 /// Names of commands in other tools, and the command of mesoform that does the same.
 const COMMAND_SYNONYMS: [(&[&str], &str); 4] = [
-    (&["start", "install", "deploy", "create", "init", "upgrade"], "up"),
+    (&["start", "install", "create", "init", "upgrade"], "up"),
     (&["destroy", "delete", "remove", "uninstall", "reset"], "down"),
     (&["ps", "list", "show", "health", "info"], "status"),
     (&["release", "build", "package"], "bundle"),
@@ -17,7 +17,8 @@ const DESTRUCTIVE_COMMANDS: [&str; 6] =
     ["down", "restore", "destroy", "delete", "reinstall", "remove"];
 
 /// The parent command (empty for none), words that are not subcommands of it, and what to run instead.
-const SUBCOMMAND_TIPS: [(&str, &[&str], &str); 8] = [
+const SUBCOMMAND_TIPS: [(&str, &[&str], &str); 9] = [
+    ("", &["deploy"], "`mesoform app deploy FILE` deploys apps; `mesoform up` creates a cluster"),
     ("app", &["stop", "suspend"], "`mesoform app scale ID 0` stops all instances of an app"),
     (
         "app",

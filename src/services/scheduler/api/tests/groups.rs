@@ -243,7 +243,7 @@ async fn the_queue_says_why_an_app_waits() {
     let status = scheduler.get("/mesoform/status").await.json();
     let waiting = &status["waiting"][0];
     assert_eq!((&waiting["app"], &waiting["instances"]), (&json!("/big"), &json!(1)));
-    assert!(waiting["reason"].as_str().unwrap().contains("needs 9 CPUs"), "{waiting}");
+    assert!(waiting["reason"].as_str().unwrap().contains("lacks CPUs: 9 asked"), "{waiting}");
 }
 
 #[tokio::test]
