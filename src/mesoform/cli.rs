@@ -169,7 +169,7 @@ pub enum Command {
     Agent(ServiceArgs),
     /// Run the overlay network of a host in the foreground (used by its unit)
     #[command(hide = true)]
-    Overlay(ServiceArgs),
+    Overlay(OverlayArgs),
     /// Run the DNS service of a host in the foreground (used by its unit)
     #[command(hide = true)]
     Dns(ServiceArgs),
@@ -400,6 +400,15 @@ pub struct ServiceArgs {
     /// Settings file of the service
     #[arg(long, value_name = "FILE")]
     pub config: PathBuf,
+}
+
+#[derive(Debug, Args)]
+pub struct OverlayArgs {
+    #[command(flatten)]
+    pub service: ServiceArgs,
+    /// Remove the network from this host instead of running the service
+    #[arg(long)]
+    pub tear_down: bool,
 }
 
 #[derive(Debug, Args)]

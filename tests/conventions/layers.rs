@@ -28,6 +28,7 @@ const BASE: &[&str] = &[
     "gateway",
     "ui",
     "endpoints",
+    "subnets",
     "access",
     "streams",
     "coordination",

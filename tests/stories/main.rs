@@ -25,6 +25,7 @@ mod connection_floods;
 mod connections;
 mod container_features;
 mod containers_fail;
+mod containers_reach_each_other;
 mod disks_as_cloud_init_does;
 mod docker_is_installed;
 mod down_leaves_nothing;

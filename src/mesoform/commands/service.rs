@@ -36,9 +36,12 @@ pub async fn agent(args: ServiceArgs) -> anyhow::Result<Exit> {
     Ok(Exit::Success)
 }
 
-pub async fn overlay(args: ServiceArgs) -> anyhow::Result<Exit> {
-    let (settings, shutdown) = init(&args.config)?;
-    mesoform_overlay::run(settings, shutdown).await?;
+pub async fn overlay(args: crate::cli::OverlayArgs) -> anyhow::Result<Exit> {
+    let (settings, shutdown) = init(&args.service.config)?;
+    match args.tear_down {
+        true => mesoform_overlay::tear_down(settings).await?,
+        false => mesoform_overlay::run(settings, shutdown).await?,
+    }
     Ok(Exit::Success)
 }
 

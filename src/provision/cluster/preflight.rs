@@ -1,5 +1,7 @@
 //! Checks requirements for a host before anything is changed. Does no IO.
 
+pub(crate) mod overlay;
+
 use crate::operator_dir::PLACEHOLDER;
 use crate::spec::TASK_USER;
 use crate::{HostSpec, Service};
@@ -102,6 +104,8 @@ pub enum PreflightProblem {
          another cluster with the same name, set a different mesoform_cluster_name"
     )]
     OtherCa { cluster: String, fingerprint: String, ours: String, dir: String },
+    #[error(transparent)]
+    Overlay(overlay::OverlayProblem),
 }
 
 /// The values that a host is checked against.

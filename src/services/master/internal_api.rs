@@ -8,7 +8,7 @@ use mesoform_http::require_roles;
 use mesoform_identity::Role;
 
 /// The roles that may connect.
-pub const ROLES: [Role; 3] = [Role::Agent, Role::Scheduler, Role::Operator];
+pub const ROLES: [Role; 4] = [Role::Agent, Role::Scheduler, Role::Operator, Role::Overlay];
 
 /// The routes of port 5055. Each role may use only the routes that it needs, so that a stolen certificate of an agent
 /// does not allow to run tasks on other hosts.

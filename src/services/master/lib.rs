@@ -19,6 +19,7 @@ mod internal_api;
 mod leader_lookup;
 mod leader_loop;
 mod notify;
+mod overlay;
 mod response;
 mod run;
 #[cfg(test)]

@@ -3,7 +3,7 @@ use crate::core::Limits;
 use crate::enrolment::{self, EnrolmentServer, JoinFiles, QuorumTokenStore};
 use crate::leader_lookup::LeaderLookup;
 use crate::leader_loop::LeaderLoop;
-use crate::{MasterError, api, internal_api, notify};
+use crate::{MasterError, api, internal_api, notify, overlay};
 use mesoform_access::{TokenStore, protect, token_routes, verification_route};
 use mesoform_coordination::Coordination;
 use mesoform_gateway::{Elections, Gateway};
@@ -98,7 +98,8 @@ async fn serve<C: Consensus>(
     let public_routes = public_routes.merge(api::lists::router(lookup.clone(), gateway));
     let (public, public_routes) = protect(http_servers.public, public_routes, tokens.clone());
     let verification = require_roles(&[Role::Agent], verification_route(tokens));
-    let internal_routes = internal_api::router(lookup).merge(verification);
+    let leases = overlay::router(coordination.clone(), lookup.clone());
+    let internal_routes = internal_api::router(lookup).merge(verification).merge(leases);
     tokio::join!(
         public.serve(public_routes, service.clone()),
         http_servers.internal.serve(internal_routes, service.clone()),

@@ -1,11 +1,22 @@
-//! The overlay network between the containers of all hosts.
+//! The overlay network between the containers of all hosts: the kernel's VXLAN, in routed form.
+//!
+//! Each host leases a subnet from the leading master, and has a route to the subnet of each other host (its peers). No
+//! packet passes this service, and it removes nothing when it stops, so the network works without it.
 
-use mesoform_settings::OverlaySettings;
-use tokio_util::sync::CancellationToken;
+mod error;
+mod filter;
+mod firewall;
+mod leasing;
+mod masters;
+mod netlink;
+mod network;
+mod nftables;
+mod run;
+#[cfg(test)]
+mod tests;
+mod topology;
+mod underlay;
+mod vxlan;
 
-/// Runs the service until `shutdown`.
-pub async fn run(_settings: OverlaySettings, shutdown: CancellationToken) -> std::io::Result<()> {
-    mesoform_notify::Notifier::default().ready();
-    shutdown.cancelled().await;
-    Ok(())
-}
+pub use error::OverlayError;
+pub use run::{run, tear_down};

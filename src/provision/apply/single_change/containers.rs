@@ -6,7 +6,7 @@ use std::time::Duration;
 /// slice is stopped.
 pub const SLICE: &str = "mesoform-tasks.slice";
 /// Label with the name of the cluster, on all containers that agents start.
-const LABEL: &str = "mesoform.cluster";
+pub const LABEL: &str = "mesoform.cluster";
 /// `podman rm --force` gives each container 10 s to stop.
 const REMOVAL_TIMEOUT: Duration = Duration::from_secs(120);
 

@@ -5,6 +5,7 @@ mod containers;
 mod engine;
 mod files;
 mod images;
+mod overlay;
 mod packages;
 mod units;
 mod users;
@@ -49,6 +50,9 @@ pub fn make_change(
         }
         Step::Unit { name, .. } => units::enable_or_disable(host, name, change.kind),
         Step::UnitAbsent { name } => {
+            if name == overlay::UNIT {
+                overlay::remove(host, &plan.cluster)?;
+            }
             units::remove(host, name)?;
             // Containers run outside the slice of the tasks, so they are removed separately.
             if name == containers::SLICE {

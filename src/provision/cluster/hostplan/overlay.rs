@@ -1,8 +1,7 @@
 //! The overlay service of a host.
 
-use super::accounts::Accounts;
-use super::{HostContext, PlanBuilder};
-use crate::{HostPaths, HostPlanError, Service};
+use super::HostContext;
+use crate::{HostPaths, Service};
 use mesoform_plan::Step;
 use mesoform_settings::{FORMAT, OverlaySettings};
 use std::path::PathBuf;
@@ -32,16 +31,7 @@ fn network_file(paths: &HostPaths) -> PathBuf {
     paths.run.join("overlay/network.json")
 }
 
-/// Further files and units of a host that runs the service.
-pub(super) fn steps(
-    _builder: &PlanBuilder,
-    _host_context: &HostContext,
-    _accounts: Accounts,
-) -> Result<Vec<Step>, HostPlanError> {
-    Ok(Vec::new())
-}
-
-/// Removes what [`steps`] has added. The service has stopped.
-pub(super) fn removal(_paths: &HostPaths) -> Vec<Step> {
-    Vec::new()
+/// Removes the folder that the service has created. The removal of its unit has removed the network.
+pub(super) fn removal(paths: &HostPaths) -> Vec<Step> {
+    vec![Step::Absent { path: paths.run.join("overlay"), recursive: true }]
 }

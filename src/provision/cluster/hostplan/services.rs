@@ -40,7 +40,7 @@ pub(super) fn further_steps(
     accounts: Accounts,
 ) -> Result<Vec<Step>, HostPlanError> {
     match service {
-        Service::Overlay => overlay::steps(builder, host_context, accounts),
+        Service::Overlay => Ok(Vec::new()),
         Service::Dns => dns::steps(builder, host_context, accounts),
         Service::Balancer => balancer::steps(builder, host_context, accounts),
         Service::Quorum | Service::Master | Service::Scheduler | Service::Agent => Ok(Vec::new()),

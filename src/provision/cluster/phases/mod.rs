@@ -11,6 +11,7 @@ mod host_reports;
 mod master_ca;
 mod membership;
 mod operator_folder;
+mod overlay;
 mod preflight;
 mod rebuild;
 mod remove_services;

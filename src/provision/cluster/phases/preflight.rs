@@ -1,6 +1,6 @@
 //! Refuses hosts that are not ready for the run.
 
-use super::etcd;
+use super::{etcd, overlay};
 use crate::HostPaths;
 use crate::preflight::{self, ExpectedHost, PreflightProblem};
 use crate::run::{HostRun, Run, RunError};
@@ -8,11 +8,13 @@ use crate::run::{HostRun, Run, RunError};
 /// Checks all hosts before any is changed, and reports all problems together.
 pub(super) async fn check(run: &mut Run) -> Result<(), RunError> {
     let spec = run.spec.clone();
+    let overlay_problems = overlay::check(run).await;
     refuse(run, |host, expected| {
         let mut problems = preflight::check(&host.spec, &host.facts, &host.observed, expected);
         // For a host of another cluster, other problems do not matter.
         if preflight::check_cluster(&host.facts, expected).is_none() {
             problems.extend(etcd::check_quorum_kind(&spec, host));
+            problems.extend(overlay_problems.get(&host.spec.name).into_iter().flatten().cloned());
         }
         problems
     })

@@ -44,6 +44,7 @@ pub fn resolve(inventory: &Inventory) -> Result<ClusterSpec, SpecErrors> {
     let state_dir = inventory_folder(inventory).join(".mesoform").join(&name);
     let templates = templates(&cluster_hosts, &inventory_folder(inventory), &mut spec_errors);
     let mut reader = Reader { hosts: &cluster_hosts, spec_errors: &mut spec_errors };
+    super::overlay::check_hosts(&hosts, &options.overlay, &mut reader);
     let registry_config = containers::registry_config(&mut reader, &inventory_folder(inventory));
     let secrets = secrets::read(&mut reader, &inventory_folder(inventory));
     let spec = ClusterSpec {

@@ -102,6 +102,7 @@ pub fn from_mesos(inputs: &ContainerInputs<'_>) -> Result<(Container, Vec<Secret
         // As in Mesos, whose executor for type DOCKER leaves the working directory to Docker.
         starts_in_sandbox: info.kind == ContainerType::Mesos,
         fallback_user: None,
+        overlay: None,
         ports: draft.ports,
         mounts: draft.mounts,
         host_paths: inputs.host_paths.clone(),

@@ -7,6 +7,7 @@
 mod credentials;
 mod from_mesos;
 mod image;
+mod overlay;
 mod parameters;
 mod paths;
 mod secure_open;
@@ -16,6 +17,7 @@ mod tests;
 pub use credentials::{Credentials, credentials_in_sandbox};
 pub use from_mesos::{ContainerInputs, SecretFile, from_mesos, volumes};
 pub use image::ImageName;
+pub use overlay::join_overlay;
 pub use paths::HostPathPolicy;
 pub use secure_open::{create_folder_in, open_in_sandbox, open_source, set_mode_755};
 
@@ -45,6 +47,9 @@ pub struct Container {
     /// user. With `None`, the container fails to start instead.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fallback_user: Option<String>,
+    /// If the container is in the overlay network: the file in which that service describes the host's network.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub overlay: Option<PathBuf>,
     pub ports: Vec<Port>,
     pub mounts: Vec<Mount>,
     /// The paths of the host that may be mounted.

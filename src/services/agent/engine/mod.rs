@@ -5,7 +5,7 @@ pub mod containers;
 mod error;
 mod find;
 pub mod images;
-mod lenient;
+pub mod lenient;
 mod socket;
 
 pub use error::EngineError;

@@ -50,6 +50,9 @@ pub fn build_container(
         host_paths: containers.host_path_policy(Some(engine)),
         agent_registry_config: containers.registry_config.as_deref(),
     })?;
+    if let Some(network_file) = &containers.overlay {
+        container::join_overlay(&mut container, network_file);
+    }
     // Only the command's user gets a fallback. A user from the Docker `parameters` must exist in
     // the image.
     if let Some(user) = command.user.as_ref().filter(|_| container.body.user == command.user) {

@@ -36,6 +36,8 @@ pub struct ContainerDefaults {
     pub host_paths: HostPathPolicy,
     /// A `config.json` of Docker with credentials for registries.
     pub registry_config: Option<PathBuf>,
+    /// If the overlay network is on: the file in which that service describes the host's network.
+    pub overlay: Option<PathBuf>,
     /// Whether plain commands can have volumes. Only an executor that systemd starts can mount
     /// volumes, since such an executor always runs as root.
     pub supports_command_volumes: bool,
@@ -85,6 +87,7 @@ impl ContainerDefaults {
             allow_privileged: allows(ContainerPermission::Privileged),
             host_paths,
             registry_config: containers.registry_config.clone(),
+            overlay: containers.overlay.clone(),
             supports_command_volumes: settings.launcher == Launcher::Systemd,
         }
     }

@@ -51,6 +51,7 @@ fn unprivileged() -> TaskDefaults {
         allow_privileged: false,
         host_paths: HostPathPolicy::Except(vec!["/w".into()]),
         registry_config: None,
+        overlay: None,
         supports_command_volumes: true,
     };
     let proxies = Proxies::default();

@@ -360,3 +360,25 @@ fn voters_from_a_script_do_not_depend_on_its_order() {
     assert_eq!(voters(r#""z4", "z2", "z1", "z3""#), ["z1", "z2", "z3"]);
     assert_eq!(voters(r#""z1", "z3", "z2", "z4""#), ["z1", "z2", "z3"]);
 }
+
+#[test]
+fn range_of_the_overlay_network_must_fit_the_hosts() {
+    let errors = |range: &str| {
+        let inventory = format!(
+            "[masters]\nm1 ansible_host=10.40.0.5\n[agents]\na[1:4]\n\
+             [all:vars]\nmesoform_overlay=yes\n{range}\n"
+        );
+        load(&inventory).err().map(|errors| errors.to_string()).unwrap_or_default()
+    };
+    assert!(
+        errors("")
+            .contains("10.32.0.0/12 of the overlay network contains the address 10.40.0.5 of m1")
+    );
+    let too_small = errors("mesoform_overlay_range=172.24.0.0/22");
+    assert!(
+        too_small.contains("too small for 5 hosts") && too_small.contains("a /21"),
+        "{too_small}"
+    );
+    assert!(errors("mesoform_overlay_range=172.24.1.0/16").contains("write 172.24.0.0/16"));
+    assert_eq!(errors("mesoform_overlay_range=172.24.0.0/21"), "");
+}

@@ -6,7 +6,7 @@
 //! container itself. So either process can exit at any time, and a leftover container is found by
 //! its name or its labels.
 
-use super::{body, checked_mounts, image};
+use super::{body, checked_mounts, image, overlay};
 use crate::container::Container;
 use crate::engine::{Engine, EngineError, RETRY_PAUSE, SLOW_REQUEST_TIMEOUT, containers};
 use bollard::Docker;
@@ -20,7 +20,8 @@ use tokio::time::Instant;
 const INITIAL_BACKOFF: Duration = Duration::from_millis(2);
 
 /// Creates the container of a task whose executor is starting. Leaves the creation to the executor
-/// if the image must be pulled, or if only the executor can mount the container's volumes.
+/// if the image must be pulled, if the overlay network is not ready, or if only the executor can
+/// mount the container's volumes.
 ///
 /// # Errors
 /// The container cannot be created, or already exists. The executor tries again, and reports its
@@ -34,7 +35,11 @@ pub async fn create_container_early(container: &Container, sandbox: &Path) -> Re
     let Some(image) = image::find(&engine, &container.image).await.map_err(to_message)? else {
         return Ok(());
     };
-    body::check_network(&engine, container).await?;
+    match &container.overlay {
+        Some(network_file) if !overlay::is_prepared(&engine, network_file).await => return Ok(()),
+        Some(_) => {}
+        None => body::check_network(&engine, container).await?,
+    }
     let request = body::of(container, &image, sandbox, None)?;
     create(&engine, &container.name, request).await.map_err(to_message)
 }

@@ -4,7 +4,7 @@ use super::error::StartError;
 use super::exit::{ContainerExit, wait_for_exit, watch_memory};
 use super::shell::CommandShell;
 use super::streams::{OutputStream, Sinks, attach};
-use super::{DesiredState, body, checked_mounts, create, exec, image, open_files, owner};
+use super::{DesiredState, body, checked_mounts, create, exec, image, open_files, overlay, owner};
 use crate::container::Container;
 use crate::engine::{
     Engine, EngineError, REQUEST_TIMEOUT, RETRY_PAUSE, SLOW_REQUEST_TIMEOUT, SocketState,
@@ -138,7 +138,11 @@ impl Job {
     }
 
     async fn check_network(&self, engine: &Engine) -> Result<(), StartError> {
-        body::check_network(engine, &self.container).await.map_err(StartError::from)
+        let Some(network_file) = &self.container.overlay else {
+            return Ok(body::check_network(engine, &self.container).await?);
+        };
+        let prepared = overlay::prepare(engine, network_file, &self.events);
+        self.unless_killed(async { prepared.await.map_err(StartError::from) }).await
     }
 
     /// Creates the container and starts it. If the engine or the image does not support an optional setting, tries
@@ -387,6 +391,7 @@ mod tests {
             body: ContainerCreateBody::default(),
             starts_in_sandbox: false,
             fallback_user: None,
+            overlay: None,
             ports: Vec::new(),
             mounts: Vec::new(),
             host_paths: HostPathPolicy::Any,

@@ -18,6 +18,7 @@ mod exit;
 mod image;
 mod job;
 mod open_files;
+mod overlay;
 mod owner;
 mod session;
 mod shell;

@@ -1,0 +1,42 @@
+use mesoform_identity::IdentityError;
+use mesoform_subnets::{Ipv4Net, OverlayRange, RangeError};
+use std::io;
+use std::path::PathBuf;
+use thiserror::Error;
+
+pub(crate) type Result<T> = std::result::Result<T, OverlayError>;
+
+/// Why the overlay network cannot be set up or removed.
+#[derive(Debug, Error)]
+pub enum OverlayError {
+    #[error(transparent)]
+    Identity(#[from] IdentityError),
+    #[error("mesoform_overlay_range: {0}")]
+    Range(#[from] RangeError),
+    #[error("the client for the masters cannot be created: {cause}")]
+    Client { cause: String },
+    #[error(
+        "this host's address {name} is unusable: {cause}; set mesoform_address to an IP address"
+    )]
+    Address { name: String, cause: String },
+    #[error(
+        "the range {range} overlaps this host's route to {route}; remove that network, or set \
+         another mesoform_overlay_range"
+    )]
+    Overlap { range: OverlayRange, route: Ipv4Net },
+    #[error("UDP port {0} is in use; stop the program that uses it, or set mesoform_overlay_port")]
+    PortInUse(u16),
+    #[error("the kernel has no VXLAN; install the kernel module vxlan")]
+    NoVxlan,
+    #[error("cannot {action}: {cause}")]
+    Kernel { action: &'static str, cause: io::Error },
+    #[error(
+        "cannot change the packet filter: {0}; it needs Linux 5.2 or later with the modules \
+         nf_tables, nft_nat and nft_chain_nat"
+    )]
+    Filter(io::Error),
+    #[error("`{command}` failed: {cause}")]
+    Command { command: String, cause: String },
+    #[error("{}: {cause}", path.display())]
+    File { path: PathBuf, cause: io::Error },
+}

@@ -1,0 +1,100 @@
+//! The overlay network's own packet filter. `nft list table inet mesoform` shows it.
+
+use crate::nftables::{Chain, Expression, Hook, Meta, Table};
+use crate::topology::{Topology, octets};
+use Expression::{
+    Accept, DestinationPort, Differs, Drop, Equals, InSet, Mask, Network, NotInSet, SourceNat,
+    Value,
+};
+use mesoform_subnets::{BRIDGE_INTERFACE, VXLAN_INTERFACE};
+
+pub const TABLE: &str = "mesoform";
+
+/// The interfaces from which packets may be sent to addresses of containers. The engines' default bridges have the
+/// containers that were started before the overlay network.
+const TRUSTED_INTERFACES: [&str; 5] =
+    [VXLAN_INTERFACE, BRIDGE_INTERFACE, "lo", "docker0", "podman0"];
+
+const IPV4: u8 = 2;
+const IPV6: u8 = 10;
+const UDP: u8 = 17;
+const SOURCE: Expression = Network { offset: 12, length: 4 };
+const DESTINATION: Expression = Network { offset: 16, length: 4 };
+
+/// Before destination NAT, which gives packets for published ports the address of a container.
+const BEFORE_NAT: i32 = -310;
+/// Before the source NAT of container engines, at 100. Only the first NAT of a connection takes effect.
+const BEFORE_ENGINES: i32 = 90;
+
+pub fn table(topology: &Topology) -> Table {
+    let chain = |name, kind, hook, priority, rules| Chain { name, kind, hook, priority, rules };
+    Table {
+        name: TABLE,
+        set_name: "peers",
+        set_is_ipv4: topology.underlay.address.is_ipv4(),
+        set: topology.peers.values().copied().map(octets).collect(),
+        chains: vec![
+            chain("input", "filter", Hook::Input, 0, vec![only_peers_send_vxlan(topology)]),
+            chain("prerouting", "filter", Hook::Prerouting, BEFORE_NAT, access_rules(topology)),
+            chain("postrouting", "nat", Hook::Postrouting, BEFORE_ENGINES, nat_rules(topology)),
+        ],
+    }
+}
+
+fn only_peers_send_vxlan(topology: &Topology) -> Vec<Expression> {
+    let (family, source) = match topology.underlay.address.is_ipv4() {
+        true => (IPV4, SOURCE),
+        false => (IPV6, Network { offset: 8, length: 16 }),
+    };
+    [is_family(family), is_vxlan(topology), vec![source, NotInSet, Drop]].concat()
+}
+
+fn access_rules(topology: &Topology) -> Vec<Vec<Expression>> {
+    let from = |name| interface(Meta::InputInterface, name);
+    let mut rules = Vec::new();
+    if topology.underlay.address.is_ipv4() {
+        // After NAT, a container's own VXLAN packets would have the address of its host.
+        let to_peer = vec![DESTINATION, InSet, Drop];
+        rules.push([from(BRIDGE_INTERFACE), is_family(IPV4), is_vxlan(topology), to_peer].concat());
+    }
+    rules.extend(TRUSTED_INTERFACES.map(|name| [from(name), vec![Accept]].concat()));
+    // Other machines of the hosts' network could otherwise use a host as their gateway to all containers.
+    rules.push([is_family(IPV4), in_range(DESTINATION, Equals, topology), vec![Drop]].concat());
+    rules
+}
+
+/// Containers keep their source address, which their engine would replace. Other sources get the host's address in the
+/// overlay network, so that replies take the same path, as the reverse path filter requires.
+fn nat_rules(topology: &Topology) -> Vec<Vec<Expression>> {
+    let outgoing = [interface(Meta::OutputInterface, VXLAN_INTERFACE), is_family(IPV4)].concat();
+    let host = Value(topology.subnet.gateway().octets().to_vec());
+    vec![
+        [outgoing.clone(), in_range(SOURCE, Equals, topology), vec![SOURCE, SourceNat]].concat(),
+        [outgoing, in_range(SOURCE, Differs, topology), vec![host, SourceNat]].concat(),
+    ]
+}
+
+fn is_family(family: u8) -> Vec<Expression> {
+    vec![Expression::Meta(Meta::Family), Equals(vec![family])]
+}
+
+fn is_vxlan(topology: &Topology) -> Vec<Expression> {
+    let port = Equals(topology.port.to_be_bytes().to_vec());
+    vec![Expression::Meta(Meta::Protocol), Equals(vec![UDP]), DestinationPort, port]
+}
+
+fn interface(direction: Meta, name: &str) -> Vec<Expression> {
+    let mut padded = name.as_bytes().to_vec();
+    padded.resize(nix::libc::IFNAMSIZ, 0);
+    vec![Expression::Meta(direction), Equals(padded)]
+}
+
+fn in_range(
+    address: Expression,
+    compare: fn(Vec<u8>) -> Expression,
+    topology: &Topology,
+) -> Vec<Expression> {
+    let range = topology.range.net();
+    let (mask, start) = (range.netmask().octets(), range.network().octets());
+    vec![address, Mask(mask.to_vec()), compare(start.to_vec())]
+}

@@ -1,0 +1,160 @@
+//! Lets packets of the overlay network pass the rules of container engines and firewalls. A rule in our own table
+//! cannot do that, since a packet must be accepted by all tables. Hosts without these programs need no rules.
+
+use crate::error::{OverlayError, Result};
+use mesoform_subnets::{BRIDGE_INTERFACE as BRIDGE, VXLAN_INTERFACE as VXLAN};
+use std::io::ErrorKind;
+use std::process::{Output, Stdio};
+use std::time::Duration;
+use tokio::process::Command;
+
+const COMMAND_TIMEOUT: Duration = Duration::from_secs(20);
+/// Docker keeps this chain when it restarts, and runs it before its own rules.
+const DOCKER_CHAIN: &str = "DOCKER-USER";
+const TABLES: [&str; 2] = ["filter", "raw"];
+/// The input and output interfaces between which packets are forwarded. `docker0` has the containers that were
+/// started before the overlay network.
+const FORWARDED: [(&str, &str); 4] =
+    [(VXLAN, BRIDGE), (BRIDGE, VXLAN), ("docker0", BRIDGE), (BRIDGE, "docker0")];
+
+/// Adds the rules of iptables that are missing.
+pub async fn open_iptables() -> Result<()> {
+    for table in TABLES {
+        let listing = list(table).await?;
+        for rule in missing_rules(table, &listing) {
+            iptables(table, "-I", &rule).await?;
+        }
+        // Only Docker's rules in the table `raw` matter.
+        if !has_docker_chain(&listing) {
+            break;
+        }
+    }
+    Ok(())
+}
+
+/// Puts the VXLAN interface into the zone `trusted`, if firewalld runs. A reload of firewalld keeps this setting.
+pub async fn open_firewalld() -> Result<()> {
+    if is_trusted().await? == Some(false) {
+        firewall_cmd("--change-interface").await?;
+    }
+    Ok(())
+}
+
+/// Removes all that the other functions have added.
+pub async fn close() -> Result<()> {
+    for table in TABLES {
+        let listing = list(table).await?;
+        let own = own_rules(table);
+        for rule in rules_in(&listing).filter(|rule| own.iter().any(|own| own == rule)) {
+            iptables(table, "-D", rule).await?;
+        }
+    }
+    if is_trusted().await? == Some(true) {
+        firewall_cmd("--remove-interface").await?;
+    }
+    Ok(())
+}
+
+/// Each rule starts with its chain, as in the output of `iptables -S`.
+fn own_rules(table: &str) -> Vec<String> {
+    if table == "raw" {
+        return vec![format!("PREROUTING -i {VXLAN} -j ACCEPT")];
+    }
+    let rules = |chain| FORWARDED.map(|(from, to)| format!("{chain} -i {from} -o {to} -j ACCEPT"));
+    ["FORWARD", DOCKER_CHAIN].map(rules).concat()
+}
+
+fn missing_rules(table: &str, listing: &str) -> Vec<String> {
+    let can_drop = match table {
+        // Docker 28 drops packets that are routed to a container, if the network was created by an earlier version.
+        "raw" => listing.contains(&format!("! -i {BRIDGE} -j DROP")),
+        _ => listing.contains("-P FORWARD DROP") || listing.contains("-A FORWARD "),
+    };
+    let mut rules = if can_drop { own_rules(table) } else { Vec::new() };
+    rules.retain(|rule| has_docker_chain(listing) || !rule.starts_with(DOCKER_CHAIN));
+    rules.retain(|rule| !rules_in(listing).any(|found| found == rule));
+    rules
+}
+
+fn rules_in(listing: &str) -> impl Iterator<Item = &str> {
+    listing.lines().filter_map(|line| line.trim_end().strip_prefix("-A "))
+}
+
+fn has_docker_chain(listing: &str) -> bool {
+    listing.lines().any(|line| line.strip_prefix("-N ") == Some(DOCKER_CHAIN))
+}
+
+/// Empty if the host lacks the program or the table, or if only `nft` can read the table.
+async fn list(table: &str) -> Result<String> {
+    let output = run("iptables", &format!("-w 10 -t {table} -S")).await?;
+    Ok(output
+        .map(|output| String::from_utf8_lossy(&output.stdout).into_owned())
+        .unwrap_or_default())
+}
+
+async fn iptables(table: &str, action: &str, rule: &str) -> Result<()> {
+    run_checked("iptables", &format!("-w 10 -t {table} {action} {rule}")).await
+}
+
+/// `None`: firewalld does not run.
+async fn is_trusted() -> Result<Option<bool>> {
+    let output = run("firewall-cmd", &format!("--zone=trusted --query-interface={VXLAN}")).await?;
+    Ok(output.and_then(|output| match output.stdout.trim_ascii() {
+        b"yes" => Some(true),
+        b"no" => Some(false),
+        _ => None,
+    }))
+}
+
+async fn firewall_cmd(option: &str) -> Result<()> {
+    run_checked("firewall-cmd", &format!("--zone=trusted {option}={VXLAN}")).await
+}
+
+async fn run_checked(program: &str, arguments: &str) -> Result<()> {
+    match run(program, arguments).await? {
+        Some(output) if !output.status.success() => {
+            let stderr = String::from_utf8_lossy(&output.stderr);
+            Err(failure(program, arguments, stderr.lines().next().unwrap_or_default()))
+        }
+        _ => Ok(()),
+    }
+}
+
+/// `None`: the program is not installed.
+async fn run(program: &str, arguments: &str) -> Result<Option<Output>> {
+    let mut command = Command::new(program);
+    command.args(arguments.split(' ')).stdin(Stdio::null()).kill_on_drop(true);
+    // The job that removes the network may have a shorter PATH than the service.
+    let path = std::env::var("PATH").unwrap_or_else(|_| "/usr/bin".into());
+    command.env("PATH", format!("{path}:/usr/sbin:/sbin")).env_remove("NOTIFY_SOCKET");
+    match tokio::time::timeout(COMMAND_TIMEOUT, command.output()).await {
+        Ok(Ok(output)) => Ok(Some(output)),
+        Ok(Err(error)) if error.kind() == ErrorKind::NotFound => Ok(None),
+        Ok(Err(error)) => Err(failure(program, arguments, &error.to_string())),
+        Err(_) => Err(failure(program, arguments, "timed out")),
+    }
+}
+
+fn failure(program: &str, arguments: &str, cause: &str) -> OverlayError {
+    OverlayError::Command { command: format!("{program} {arguments}"), cause: cause.to_owned() }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn rules_are_added_only_where_packets_can_be_dropped() {
+        assert!(missing_rules("filter", "-P INPUT DROP\n-P FORWARD ACCEPT\n").is_empty());
+        assert_eq!(missing_rules("filter", "-P FORWARD DROP\n").len(), 4);
+        let mut docker = "-P FORWARD DROP\n-N DOCKER-USER\n-A FORWARD -j DOCKER-USER\n".to_owned();
+        let rules = missing_rules("filter", &docker);
+        assert_eq!(rules[4], "DOCKER-USER -i mesoform-vxlan -o mesoform0 -j ACCEPT");
+        docker.extend(rules.iter().map(|rule| format!("-A {rule}\n")));
+        assert!(missing_rules("filter", &docker).is_empty());
+
+        let raw = "-A PREROUTING -d 10.32.7.2/32 ! -i mesoform0 -j DROP\n";
+        assert_eq!(missing_rules("raw", raw), ["PREROUTING -i mesoform-vxlan -j ACCEPT"]);
+        assert!(missing_rules("raw", &raw.replace("mesoform0", "docker0")).is_empty());
+    }
+}

@@ -1,0 +1,107 @@
+//! Reads the kernel's interfaces, addresses and routes.
+
+use crate::error::{OverlayError, Result};
+use futures::TryStreamExt;
+use mesoform_subnets::Ipv4Net;
+use nix::errno::Errno;
+use rtnetlink::Handle;
+use rtnetlink::packet_route::AddressFamily;
+use rtnetlink::packet_route::address::{AddressAttribute, AddressScope};
+use rtnetlink::packet_route::link::{LinkAttribute, LinkMessage};
+use rtnetlink::packet_route::route::{RouteAddress, RouteAttribute, RouteMessage};
+use std::io;
+use std::net::{IpAddr, Ipv4Addr};
+use std::time::Duration;
+
+/// Time limit for a request. Requests wait while another process changes the kernel's network.
+const TIMEOUT: Duration = Duration::from_secs(30);
+
+/// Connects to the kernel. The connection ends with the last clone of the handle.
+pub fn connect() -> Result<Handle> {
+    let (connection, handle, _) = rtnetlink::new_connection()
+        .map_err(|cause| OverlayError::Kernel { action: "open a netlink socket", cause })?;
+    tokio::spawn(connection);
+    Ok(handle)
+}
+
+/// Awaits a request. `action` describes it in the error.
+pub async fn request<T>(
+    action: &'static str,
+    response: impl Future<Output = std::result::Result<T, rtnetlink::Error>>,
+) -> Result<T> {
+    let cause = match tokio::time::timeout(TIMEOUT, response).await {
+        Ok(Ok(value)) => return Ok(value),
+        Ok(Err(rtnetlink::Error::NetlinkError(message))) => message.to_io(),
+        Ok(Err(other)) => io::Error::other(other.to_string()),
+        Err(_) => io::ErrorKind::TimedOut.into(),
+    };
+    Err(OverlayError::Kernel { action, cause })
+}
+
+pub fn has_errno(error: &OverlayError, errno: Errno) -> bool {
+    matches!(error, OverlayError::Kernel { cause, .. } if cause.raw_os_error() == Some(errno as i32))
+}
+
+pub async fn link_by_name(kernel: &Handle, name: &str) -> Result<Option<LinkMessage>> {
+    link(kernel.link().get().match_name(name)).await
+}
+
+pub async fn link_by_index(kernel: &Handle, index: u32) -> Result<Option<LinkMessage>> {
+    link(kernel.link().get().match_index(index)).await
+}
+
+async fn link(get: rtnetlink::LinkGetRequest) -> Result<Option<LinkMessage>> {
+    match request("read an interface", get.execute().try_collect::<Vec<_>>()).await {
+        Ok(links) => Ok(links.into_iter().next()),
+        Err(error) if has_errno(&error, Errno::ENODEV) => Ok(None),
+        Err(error) => Err(error),
+    }
+}
+
+pub fn mtu_of(link: &LinkMessage) -> Option<u32> {
+    link.attributes.iter().find_map(|attribute| match attribute {
+        LinkAttribute::Mtu(mtu) => Some(*mtu),
+        _ => None,
+    })
+}
+
+/// The host's addresses of global scope, with the index of their interface.
+pub async fn addresses(kernel: &Handle) -> Result<Vec<(IpAddr, u32)>> {
+    let list = kernel.address().get().execute().try_collect::<Vec<_>>();
+    let all = request("read the addresses", list).await?;
+    let global = all.iter().filter(|message| message.header.scope == AddressScope::Universe);
+    let addresses = global.filter_map(|message| {
+        // On a point-to-point link, `Address` is the other end, and the later `Local` is this host.
+        message.attributes.iter().rev().find_map(|attribute| match attribute {
+            AddressAttribute::Local(address) | AddressAttribute::Address(address) => {
+                Some((*address, message.header.index))
+            }
+            _ => None,
+        })
+    });
+    Ok(addresses.collect())
+}
+
+/// The routes of all tables.
+pub async fn routes(kernel: &Handle, family: AddressFamily) -> Result<Vec<RouteMessage>> {
+    let mut query = RouteMessage::default();
+    query.header.address_family = family;
+    request("read the routes", kernel.route().get(query).execute().try_collect()).await
+}
+
+pub fn interface_of(route: &RouteMessage) -> Option<u32> {
+    route.attributes.iter().find_map(|attribute| match attribute {
+        RouteAttribute::Oif(index) => Some(*index),
+        _ => None,
+    })
+}
+
+/// The destination of an IPv4 route.
+pub fn destination_of(route: &RouteMessage) -> Ipv4Net {
+    let address = route.attributes.iter().find_map(|attribute| match attribute {
+        RouteAttribute::Destination(RouteAddress::Inet(address)) => Some(*address),
+        _ => None,
+    });
+    let address = address.unwrap_or(Ipv4Addr::UNSPECIFIED);
+    Ipv4Net::new(address, route.header.destination_prefix_length).unwrap_or_default()
+}

@@ -1,0 +1,221 @@
+//! Tests with the real kernel. Each host is a thread in a network namespace of its own.
+
+use crate::OverlayError;
+use crate::network::Network;
+use crate::topology::Topology;
+use crate::underlay::{Underlay, own_address};
+use crate::{filter, nftables};
+use mesoform_subnets::{Ipv4Net, Subnet};
+use nix::sched::{CloneFlags, unshare};
+use std::net::{IpAddr, Ipv4Addr, UdpSocket};
+use std::process::Command;
+use std::sync::mpsc;
+use std::time::Duration;
+use tokio::runtime::Runtime;
+
+const IPV4: [&str; 2] = ["192.0.2.1", "192.0.2.2"];
+const IPV6: [&str; 2] = ["2001:db8::1", "2001:db8::2"];
+const PORT: u16 = 4789;
+
+type Work = Box<dyn FnOnce(&Runtime, &mut Network) + Send>;
+
+struct Host {
+    work: mpsc::Sender<Work>,
+}
+
+impl Host {
+    fn new() -> Option<Self> {
+        let (work, queue) = mpsc::channel::<Work>();
+        let (started, result) = mpsc::channel();
+        std::thread::spawn(move || {
+            let unshared = unshare(CloneFlags::CLONE_NEWNET);
+            started.send(unshared).unwrap();
+            if unshared.is_ok() {
+                let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+                let runtime = runtime.unwrap();
+                let mut network = runtime.block_on(async { Network::connect() }).unwrap();
+                queue.into_iter().for_each(|work| work(&runtime, &mut network));
+            }
+        });
+        if result.recv().unwrap().is_err() {
+            mesoform_skip::skip_outside_ci("network namespaces need root");
+            return None;
+        }
+        let host = Self { work };
+        host.ip("link set lo up");
+        Some(host)
+    }
+
+    fn run<T: Send + 'static>(
+        &self,
+        work: impl AsyncFnOnce(&mut Network) -> T + Send + 'static,
+    ) -> T {
+        let (done, result) = mpsc::channel();
+        let work: Work =
+            Box::new(move |runtime, network| drop(done.send(runtime.block_on(work(network)))));
+        self.work.send(work).unwrap();
+        result.recv().unwrap()
+    }
+
+    fn ip(&self, line: &str) -> String {
+        let mut command = Command::new("ip");
+        command.args(line.split(' '));
+        let output = self.run(async move |_| command.output().unwrap());
+        assert!(output.status.success(), "{line}: {}", String::from_utf8_lossy(&output.stderr));
+        String::from_utf8(output.stdout).unwrap()
+    }
+
+    /// Connects `name` of this host to `eth0` of `other`.
+    fn connect(&self, name: &str, other: &Self, addresses: [&str; 2], mtu: u32) {
+        let thread = other.run(async |_| nix::unistd::gettid());
+        self.ip(&format!("link add {name} type veth peer name eth0 netns {thread}"));
+        for (host, name, address) in [(self, name, addresses[0]), (other, "eth0", addresses[1])] {
+            let suffix = if address.contains(':') { "64 nodad" } else { "24" };
+            host.ip(&format!("address add dev {name} {address}/{suffix}"));
+            host.ip(&format!("link set {name} mtu {mtu} up"));
+        }
+    }
+
+    /// Sets up the subnet `10.32.NUMBER.0/24`.
+    fn apply(&self, number: u8, address: &str, peers: &[(u8, &str)]) -> Result<(), OverlayError> {
+        let address: IpAddr = address.parse().unwrap();
+        let peers = peers.iter().map(|(n, peer)| (subnet(*n), peer.parse().unwrap())).collect();
+        self.run(async move |network| {
+            let underlay = Underlay::of(&network.kernel, address).await?;
+            let (range, subnet) = ("10.32.0.0/12".parse().unwrap(), subnet(number));
+            network.apply(&Topology { range, port: PORT, subnet, underlay, peers }).await
+        })
+    }
+
+    fn bind(&self, port: u16) -> UdpSocket {
+        self.run(async move |_| UdpSocket::bind(("0.0.0.0", port)).unwrap())
+    }
+
+    /// Sends a datagram to `address`. Returns its source address, if `receiver` gets it.
+    fn send(&self, receiver: &Self, address: &str) -> Option<String> {
+        let (from, to) = (self.bind(0), receiver.bind(0));
+        to.set_read_timeout(Some(Duration::from_millis(500))).unwrap();
+        let target = (address, to.local_addr().unwrap().port());
+        // The first datagram may be lost while a new link starts.
+        (0..4).find_map(|_| {
+            from.send_to(b"x", target).ok()?;
+            to.recv_from(&mut [0]).ok().map(|(_, source)| source.ip().to_string())
+        })
+    }
+}
+
+fn subnet(number: u8) -> Subnet {
+    Ipv4Net::new_assert(Ipv4Addr::new(10, 32, number, 0), 24).try_into().unwrap()
+}
+
+/// Two hosts with the subnets 1 and 2.
+fn two_peers(addresses: [&str; 2], mtu: u32) -> Option<[Host; 2]> {
+    let (a, b) = (Host::new()?, Host::new()?);
+    a.connect("eth0", &b, addresses, mtu);
+    a.apply(1, addresses[0], &[(2, addresses[1])]).unwrap();
+    b.apply(2, addresses[1], &[(1, addresses[0])]).unwrap();
+    Some([a, b])
+}
+
+#[test]
+fn peers_reach_each_other_with_the_mtu_of_their_network() {
+    for (addresses, mtu) in [(IPV4, "mtu 8950 "), (IPV6, "mtu 8930 ")] {
+        let Some([a, b]) = two_peers(addresses, 9000) else { return };
+        assert_eq!(a.send(&b, "10.32.2.1").as_deref(), Some("10.32.1.1"));
+        assert!(a.ip("link show mesoform-vxlan").contains(mtu));
+    }
+}
+
+#[test]
+fn containers_keep_their_address_and_pass_a_strict_reverse_path_filter() {
+    let Some([a, b]) = two_peers(IPV4, 1500) else { return };
+    let container = Host::new().unwrap();
+    a.connect("mesoform0", &container, ["10.32.1.1", "10.32.1.2"], 1450);
+    container.ip("route add default via 10.32.1.1");
+    for host in [&a, &b] {
+        for setting in ["ip_forward", "conf/all/rp_filter"] {
+            let path = format!("/proc/sys/net/ipv4/{setting}");
+            host.run(async move |_| std::fs::write(path, "1").unwrap());
+        }
+    }
+    a.apply(1, IPV4[0], &[(2, IPV4[1])]).unwrap();
+    assert_eq!(container.send(&b, "10.32.2.1").as_deref(), Some("10.32.1.2"));
+    assert_eq!(b.send(&container, "10.32.1.2").as_deref(), Some("10.32.2.1"));
+
+    b.ip("route add 10.32.1.2 via 192.0.2.1");
+    assert_eq!(b.send(&container, "10.32.1.2"), None, "only VXLAN leads to containers");
+}
+
+#[test]
+fn only_peers_are_accepted() {
+    for addresses in [IPV4, IPV6] {
+        let Some([a, b]) = two_peers(addresses, 1500) else { return };
+        b.apply(2, addresses[1], &[]).unwrap();
+        assert_eq!(a.send(&b, "10.32.2.1"), None);
+        assert_eq!(b.ip("route show dev mesoform-vxlan").lines().count(), 1, "only the range");
+        assert_eq!(b.ip("neighbour show dev mesoform-vxlan nud permanent"), "");
+
+        b.run(async |_| nftables::remove_table(filter::TABLE).unwrap());
+        assert!(a.send(&b, "10.32.2.1").is_some(), "it was the filter that dropped the packets");
+        b.apply(2, addresses[1], &[]).unwrap();
+        assert_eq!(a.send(&b, "10.32.2.1"), None);
+    }
+}
+
+#[test]
+fn network_is_repaired_and_follows_the_address_of_a_peer() {
+    let Some([a, b]) = two_peers(IPV4, 1500) else { return };
+    let link = a.ip("link show mesoform-vxlan");
+    b.ip("address add 192.0.2.3/24 dev eth0");
+    b.apply(2, "192.0.2.3", &[(1, IPV4[0])]).unwrap();
+    a.ip("link set mesoform-vxlan down");
+    a.apply(1, IPV4[0], &[(2, "192.0.2.3")]).unwrap();
+    assert!(a.send(&b, "10.32.2.1").is_some() && b.send(&a, "10.32.1.1").is_some());
+    assert_eq!(a.ip("link show mesoform-vxlan"), link, "the interface is the same");
+}
+
+#[test]
+fn many_peers_are_added_and_removal_leaves_nothing() {
+    let Some(host) = Host::new() else { return };
+    let before = host.ip("-4 route show table all");
+    host.run(async |network| {
+        let peer = |n: u32| {
+            let net = Ipv4Net::new_assert(Ipv4Addr::from_bits(0x0a20_0000 + (n << 8)), 24);
+            (net.try_into().unwrap(), Ipv4Addr::from_bits(0xc612_0000 + n).into())
+        };
+        let underlay = Underlay { address: [192, 0, 2, 1].into(), is_local: false, mtu: 1500 };
+        let (range, peers) = ("10.32.0.0/12".parse().unwrap(), (1..1500).map(peer).collect());
+        let topology = Topology { range, port: PORT, subnet: subnet(0), underlay, peers };
+        network.apply(&topology).await.unwrap();
+        network.apply(&topology).await.unwrap();
+        assert!(filter::table(&topology).is_complete());
+    });
+    assert_eq!(host.ip("route").lines().count(), 1500);
+    for _ in 0..2 {
+        host.run(async |_| Network::connect().unwrap().remove().await.unwrap());
+    }
+    assert_eq!(host.ip("-4 route show table all"), before);
+    assert_eq!(host.run(async |_| nftables::count_rules(filter::TABLE).unwrap()), 0);
+}
+
+#[test]
+fn used_range_or_port_is_refused_before_anything_changes() {
+    let Some(host) = Host::new() else { return };
+    let socket = host.bind(PORT);
+    assert!(matches!(host.apply(1, IPV4[0], &[]), Err(OverlayError::PortInUse(PORT))));
+    drop(socket);
+    host.ip("route add 10.0.0.0/8 dev lo");
+    let error = host.apply(1, IPV4[0], &[]).unwrap_err().to_string();
+    assert!(error.contains("overlaps this host's route to 10.0.0.0/8"), "{error}");
+    assert!(!host.ip("link").contains("mesoform"));
+    assert_eq!(host.run(async |_| nftables::count_rules(filter::TABLE).unwrap()), 0);
+}
+
+#[test]
+fn name_with_a_loopback_address_is_replaced() {
+    let Some([a, _b]) = two_peers(IPV4, 1500) else { return };
+    let masters = ["127.0.1.1:5055", "192.0.2.2:5055"].map(String::from);
+    let found =
+        a.run(async move |network| own_address(&network.kernel, "127.0.1.1", &masters).await);
+    assert_eq!(found.unwrap().to_string(), IPV4[0]);
+}
