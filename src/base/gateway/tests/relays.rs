@@ -1,13 +1,17 @@
 use super::cluster::{Cluster, get, request, send};
+use crate::client::{self, PROTOCOLS};
 use axum::body::Body;
 use axum::extract::Request;
+use axum::response::IntoResponse as _;
 use axum::{Extension, Router};
 use futures::{StreamExt as _, stream};
-use http::StatusCode;
+use http::{Method, StatusCode};
+use hyper_util::rt::TokioIo;
 use mesoform_http::Caller;
 use mesoform_identity::Role;
 use std::convert::Infallible;
 use std::sync::Arc;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::sync::Notify;
 use tower::ServiceExt as _;
 
@@ -128,4 +132,40 @@ async fn responses_are_streamed() {
     let events = request("GET", "/v2/events").body(Body::empty()).unwrap();
     let response = cluster.standby_master().oneshot(events).await.unwrap();
     assert_eq!(response.into_body().into_data_stream().next().await.unwrap().unwrap(), "first");
+}
+
+#[tokio::test]
+async fn the_upgrade_of_a_post_is_passed_through() {
+    let cluster = Cluster::new();
+    let reverse = Router::new().fallback(async |mut request: Request| {
+        let Some(protocol) = request.headers().get("upgrade").cloned() else {
+            return StatusCode::BAD_REQUEST.into_response();
+        };
+        let upgrade = hyper::upgrade::on(&mut request);
+        tokio::spawn(async move {
+            let (mut connection, mut bytes) = (TokioIo::new(upgrade.await.unwrap()), Vec::new());
+            connection.read_to_end(&mut bytes).await.unwrap();
+            bytes.reverse();
+            connection.write_all(&bytes).await.unwrap();
+            connection.shutdown().await.unwrap();
+        });
+        (StatusCode::SWITCHING_PROTOCOLS, [("connection", "upgrade")], [("upgrade", protocol)], ())
+            .into_response()
+    });
+    cluster.start_leader(Role::Scheduler, 7, reverse).await;
+    let master = cluster.serve(Role::Master, cluster.standby_master()).await;
+    let tls = cluster.identity(Role::Operator).client_config(PROTOCOLS).unwrap();
+    let client = client::builder(&tls).build().unwrap();
+    let open = |method| {
+        let request = client.request(method, format!("https://{master}/mesoform/exec"));
+        request.header("connection", "upgrade").header("upgrade", "reverse").send()
+    };
+    assert_eq!(open(Method::GET).await.unwrap().status(), StatusCode::BAD_REQUEST);
+    let response = open(Method::POST).await.unwrap();
+    assert_eq!(response.headers()["upgrade"], "reverse");
+    let (mut connection, mut text) = (response.upgrade().await.unwrap(), String::new());
+    connection.write_all(b"abc").await.unwrap();
+    connection.shutdown().await.unwrap();
+    connection.read_to_string(&mut text).await.unwrap();
+    assert_eq!(text, "cba");
 }
