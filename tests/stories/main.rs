@@ -15,6 +15,7 @@ mod apps_are_checked;
 mod apps_through_a_bastion;
 mod as_cloud_init_does;
 mod bad_input;
+mod balancer_serves_tls_and_tcp;
 mod binary_is_copied_between_hosts;
 mod boot_document_has_same_result_as_up;
 mod boots_from_user_data;

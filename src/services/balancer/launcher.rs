@@ -8,23 +8,25 @@
 use crate::BalancerError;
 use mesoform_notify::{SUPERVISOR_FD, take_kept_sockets};
 use socket2::SockRef;
+use std::fs::{File, TryLockError};
 use std::io::{self, Read as _};
 use std::net::TcpListener;
 use std::os::fd::{AsRawFd as _, FromRawFd as _};
 use std::path::Path;
 use std::process::Stdio;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use tokio::process::{Child, Command};
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
 /// Set in the server process: the descriptors of its inherited sockets, with commas between them.
 const SOCKETS: &str = "MESOFORM_BALANCER_SOCKETS";
-/// A file with the id of the newest server process.
-const NEWEST_SERVER: &str = "server.pid";
+/// A server has a lock on this file while it accepts connections.
+const ACCEPTING_LOCK: &str = "accepting.lock";
+const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 /// How long open connections may go on after the service has stopped.
 const STOP_TIME: Duration = Duration::from_secs(15);
-/// How much longer they may go on if a new server runs.
+/// How long they may go on beside a newer server.
 const OVERLAP_TIME: Duration = Duration::from_secs(600);
 
 /// Whether this is the main process of a unit of systemd.
@@ -74,12 +76,19 @@ pub(crate) fn attach(shutdown: &CancellationToken) -> Vec<TcpListener> {
 
 /// Returns when the connections that are still open after `shutdown` must be aborted.
 pub(crate) async fn abort_time(data_dir: &Path, shutdown: &CancellationToken) {
-    let (path, own_id) = (data_dir.join(NEWEST_SERVER), std::process::id().to_string());
-    // Without the file, the previous server only aborts its connections earlier.
-    let _ = std::fs::write(&path, &own_id);
+    let path = data_dir.join(ACCEPTING_LOCK);
+    // Without the lock, the previous servers only abort their connections earlier.
+    let lock = File::create(&path).and_then(|file| file.lock_shared().map(|()| file));
     shutdown.cancelled().await;
-    sleep(STOP_TIME).await;
-    if std::fs::read_to_string(&path).is_ok_and(|newest| newest != own_id) {
-        sleep(OVERLAP_TIME).await;
+    drop(lock);
+    let stopped = Instant::now();
+    let mut successor_seen = stopped;
+    while successor_seen.elapsed() < STOP_TIME && stopped.elapsed() < OVERLAP_TIME {
+        sleep(CHECK_INTERVAL).await;
+        if File::open(&path)
+            .is_ok_and(|file| matches!(file.try_lock(), Err(TryLockError::WouldBlock)))
+        {
+            successor_seen = Instant::now();
+        }
     }
 }

@@ -46,6 +46,7 @@ fn only_balancers_get_the_keys() {
     let settings = settings(&wanted);
     assert_eq!(settings.routes.https_port, Some(443));
     assert_eq!((settings.routes.groups.len(), settings.trusted_proxies.len()), (2, 2));
+    assert_eq!(settings.peers, [settings.api.advertise]);
     assert!(settings.reserved_ports.contains(&8080));
     assert!(settings.acme.unwrap().directory.contains("letsencrypt"));
     let is_secret = |step: &Step| {
