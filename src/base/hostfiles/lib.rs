@@ -5,8 +5,10 @@ mod accounts;
 mod authorized_key;
 mod mounts;
 mod os_release;
+mod resolv_conf;
 
 pub use accounts::{Group, User, groups, shadow_field, users};
 pub use authorized_key::AuthorizedKey;
 pub use mounts::{Mount, escape_mount_field, unescape_mount_field};
 pub use os_release::OsRelease;
+pub use resolv_conf::ResolvConf;
