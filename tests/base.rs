@@ -39,6 +39,11 @@ pub(crate) fn podman_image() -> PathBuf {
     output_path("tests/rig/podman", &[])
 }
 
+/// The folder with the packages of systemd-resolved and HAProxy.
+pub(crate) fn dns_packages() -> PathBuf {
+    output_path("tests/rig/dns", &[])
+}
+
 /// The binary of a released commit. `tests/oracles/release.sh` builds it if it is missing.
 pub fn released_binary(commit: &str) -> String {
     output_path("tests/oracles/release.sh", &[commit]).display().to_string()

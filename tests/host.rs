@@ -79,6 +79,17 @@ impl Host {
         std::fs::write(folder.join("user-data"), user_data).unwrap();
     }
 
+    /// Installs and starts systemd-resolved. Also installs HAProxy, without starting it.
+    #[track_caller]
+    pub fn install_resolved_and_haproxy(&self) {
+        let mut copy = Command::new("cp");
+        copy.arg("-r").arg(crate::base::dns_packages()).arg(self.root().join("var/packages"));
+        run(&mut copy, COMMAND_TIMEOUT).expect_success();
+        self.run("systemctl mask -q haproxy && dpkg -i --force-unsafe-io /var/packages/*.deb")
+            .expect_success();
+        self.run("systemctl reload dbus && systemctl restart systemd-resolved").expect_success();
+    }
+
     /// Removes the authorized keys and the host keys, which images of cloud providers also lack.
     pub(crate) fn remove_ssh_keys(&self) {
         for home in ["root", "home/admin", "home/guarded"] {
@@ -168,7 +179,7 @@ impl Host {
         if self.init().is_some() {
             self.resume_quietly();
             let units = "systemctl --no-pager --plain --no-legend list-units -a 'mesoform-*'; \
-                for unit in quorum master scheduler agent; do \
+                for unit in quorum master scheduler agent dns; do \
                 journalctl --no-pager -o short-precise -n 25 -u mesoform-$unit; done";
             eprintln!("{}", self.run(units).stdout);
         }

@@ -172,7 +172,7 @@ pub enum Command {
     Overlay(OverlayArgs),
     /// Run the DNS service of a host in the foreground (used by its unit)
     #[command(hide = true)]
-    Dns(ServiceArgs),
+    Dns(DnsArgs),
     /// Run a load balancer in the foreground (used by its unit)
     #[command(hide = true)]
     Balancer(ServiceArgs),
@@ -407,6 +407,18 @@ pub struct OverlayArgs {
     #[command(flatten)]
     pub service: ServiceArgs,
     /// Remove the network from this host instead of running the service
+    #[arg(long)]
+    pub tear_down: bool,
+}
+
+#[derive(Debug, Args)]
+pub struct DnsArgs {
+    #[command(flatten)]
+    pub service: ServiceArgs,
+    /// Only give this host the service's address, and configure systemd-resolved
+    #[arg(long, conflicts_with = "tear_down")]
+    pub set_up: bool,
+    /// Only remove the service's address from this host
     #[arg(long)]
     pub tear_down: bool,
 }

@@ -51,6 +51,7 @@ mod majority_is_kept;
 mod many_readers;
 mod mesos_playbook;
 mod mixed_architectures;
+mod names_resolve;
 mod new_quorum;
 mod old_clients;
 mod one_port_serves_the_cluster;

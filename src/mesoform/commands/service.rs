@@ -1,6 +1,6 @@
 //! Runs the services in the foreground, as their units do.
 
-use crate::cli::ServiceArgs;
+use crate::cli::{DnsArgs, ServiceArgs};
 use crate::exit::Exit;
 use crate::log;
 use mesoform_settings::{Settings, load};
@@ -45,9 +45,15 @@ pub async fn overlay(args: crate::cli::OverlayArgs) -> anyhow::Result<Exit> {
     Ok(Exit::Success)
 }
 
-pub async fn dns(args: ServiceArgs) -> anyhow::Result<Exit> {
-    let (settings, shutdown) = init(&args.config)?;
-    mesoform_dns::run(settings, shutdown).await?;
+pub async fn dns(args: DnsArgs) -> anyhow::Result<Exit> {
+    if args.tear_down {
+        mesoform_dns::tear_down_host().await?;
+    } else if args.set_up {
+        mesoform_dns::set_up_host(&load(&args.service.config)?).await?;
+    } else {
+        let (settings, shutdown) = init(&args.service.config)?;
+        mesoform_dns::run(settings, shutdown).await?;
+    }
     Ok(Exit::Success)
 }
 

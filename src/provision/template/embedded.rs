@@ -23,6 +23,7 @@ files![
     "units/mesoform-balancer.service",
     "units/mesoform-certificates.service",
     "units/mesoform-certificates.timer",
+    "units/mesoform-dns-address.service",
     "units/mesoform-dns.service",
     "units/mesoform-join.service",
     "units/mesoform-master.service",

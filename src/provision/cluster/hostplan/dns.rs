@@ -1,6 +1,7 @@
 //! The DNS service of a host.
 
 use super::accounts::Accounts;
+use super::services::unit_file;
 use super::{HostContext, PlanBuilder};
 use crate::{HostPaths, HostPlanError, Service};
 use mesoform_plan::Step;
@@ -9,6 +10,8 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
 /// The same link-local address on every host, which its containers can reach too.
 const ADDRESS: IpAddr = IpAddr::V4(Ipv4Addr::new(169, 254, 53, 53));
+/// Creates the interface with this address, and removes it when the unit stops.
+const ADDRESS_UNIT: &str = "mesoform-dns-address.service";
 
 pub(super) fn settings(host_context: &HostContext) -> DnsSettings {
     let options = &host_context.spec.options.dns;
@@ -35,14 +38,14 @@ pub(super) fn for_containers(host_context: &HostContext) -> Option<ContainerDns>
 
 /// Further files and units of a host that runs the service.
 pub(super) fn steps(
-    _builder: &PlanBuilder,
-    _host_context: &HostContext,
-    _accounts: Accounts,
+    builder: &PlanBuilder,
+    host_context: &HostContext,
+    accounts: Accounts,
 ) -> Result<Vec<Step>, HostPlanError> {
-    Ok(Vec::new())
+    Ok(vec![unit_file(builder, host_context, ADDRESS_UNIT, accounts.root(), accounts)?])
 }
 
 /// Removes what [`steps`] has added. The service has stopped.
 pub(super) fn removal(_paths: &HostPaths) -> Vec<Step> {
-    Vec::new()
+    vec![Step::UnitAbsent { name: ADDRESS_UNIT.into() }]
 }

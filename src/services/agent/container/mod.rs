@@ -10,6 +10,7 @@ mod image;
 mod overlay;
 mod parameters;
 mod paths;
+mod resolver;
 mod secure_open;
 #[cfg(test)]
 mod tests;
@@ -19,6 +20,7 @@ pub use from_mesos::{ContainerInputs, SecretFile, from_mesos, volumes};
 pub use image::ImageName;
 pub use overlay::join_overlay;
 pub use paths::HostPathPolicy;
+pub use resolver::HostResolver;
 pub use secure_open::{create_folder_in, open_in_sandbox, open_source, set_mode_755};
 
 use bollard::auth::DockerCredentials;

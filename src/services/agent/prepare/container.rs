@@ -1,7 +1,7 @@
 //! The container of a task with an image.
 
 use super::defaults::ContainerDefaults;
-use crate::container::{self, Container, ContainerInputs, SANDBOX, SecretFile};
+use crate::container::{self, Container, ContainerInputs, HostResolver, SANDBOX, SecretFile};
 use crate::core::{Task, TaskKey};
 use crate::engine::EngineInfo;
 use crate::engine::containers::container_name;
@@ -57,6 +57,9 @@ pub fn build_container(
     // the image.
     if let Some(user) = command.user.as_ref().filter(|_| container.body.user == command.user) {
         container.fallback_user = fallback_user(user, info.kind);
+    }
+    if let Some(resolver) = containers.dns.as_ref().and_then(HostResolver::read) {
+        resolver.configure(&mut container, &launch.dir)?;
     }
     Ok((container, secrets))
 }

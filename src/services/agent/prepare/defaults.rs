@@ -6,7 +6,7 @@ use crate::engine::EngineInfo;
 use crate::engine::containers::Labels;
 use crate::executor::Account;
 use mesoform_fetch::Proxies;
-use mesoform_settings::{AgentSettings, ContainerPermission, Launcher};
+use mesoform_settings::{AgentSettings, ContainerDns, ContainerPermission, Launcher};
 use std::path::PathBuf;
 
 /// Settings that all tasks of an agent share.
@@ -34,6 +34,8 @@ pub struct ContainerDefaults {
     /// Whether options that give a container control of the host are allowed.
     pub allow_privileged: bool,
     pub host_paths: HostPathPolicy,
+    /// The DNS service of this host.
+    pub dns: Option<ContainerDns>,
     /// A `config.json` of Docker with credentials for registries.
     pub registry_config: Option<PathBuf>,
     /// If the overlay network is on: the file in which that service describes the host's network.
@@ -86,6 +88,7 @@ impl ContainerDefaults {
             labels: Labels { cluster: settings.cluster.clone(), agent },
             allow_privileged: allows(ContainerPermission::Privileged),
             host_paths,
+            dns: containers.dns.clone(),
             registry_config: containers.registry_config.clone(),
             overlay: containers.overlay.clone(),
             supports_command_volumes: settings.launcher == Launcher::Systemd,

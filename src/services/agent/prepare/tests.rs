@@ -50,6 +50,7 @@ fn unprivileged() -> TaskDefaults {
         labels,
         allow_privileged: false,
         host_paths: HostPathPolicy::Except(vec!["/w".into()]),
+        dns: None,
         registry_config: None,
         overlay: None,
         supports_command_volumes: true,

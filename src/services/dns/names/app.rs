@@ -1,0 +1,136 @@
+//! The records of an app.
+
+use super::consul;
+use super::records::{Entry, Rank, Records, Target};
+use mesoform_endpoints::names::{MAX_LABEL, NamedApp, Service, app_label, label};
+use mesoform_endpoints::{AppEntry, Instance};
+use ring::digest::{SHA1_FOR_LEGACY_USE_ONLY, digest};
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::sync::Arc;
+
+/// An instance with the names that only it has.
+struct NamedInstance<'a> {
+    instance: &'a Instance,
+    /// The address at which other hosts reach the task.
+    address: IpAddr,
+    /// Resolves to `address`.
+    name: Arc<str>,
+    /// Resolves to the address of the host.
+    host_name: Arc<str>,
+}
+
+pub fn entries(entry: &AppEntry, container_zone: &str) -> Vec<Entry> {
+    let app = entry.app.named();
+    let label = app_label(app.id);
+    let all: Vec<NamedInstance> =
+        entry.instances.values().map(|instance| NamedInstance::new(&label, instance)).collect();
+    let servable: Vec<&NamedInstance> = all.iter().filter(|i| i.instance.is_servable()).collect();
+    // Instances may have to find each other before they can become healthy.
+    let listed = match servable.is_empty() {
+        true => all.iter().filter(|i| !i.instance.is_draining).collect(),
+        false => servable.clone(),
+    };
+    let addresses = Records::of_addresses(listed.iter().map(|i| i.address));
+    let hosts = Records::of_addresses(listed.iter().map(|i| i.instance.address));
+
+    let mut entries: Vec<Entry> = all.iter().flat_map(NamedInstance::entries).collect();
+    let mut add = |name: String, records| entries.push(Entry::new(name, Rank::App, records));
+    for task in app.task_names() {
+        add(format!("{task}.marathon.mesos"), &addresses);
+        add(format!("{task}.marathon.slave.mesos"), &hosts);
+    }
+    for name in app.container_names(container_zone) {
+        add(name, &addresses);
+    }
+    entries.extend(port_entries(&app, &servable));
+    entries.extend(service_entries(&app, &servable));
+    entries.shrink_to_fit();
+    entries
+}
+
+/// The SRV records of Mesos-DNS. The ports of one protocol have the same name, and the index merges them.
+fn port_entries(app: &NamedApp<'_>, servable: &[&NamedInstance]) -> Vec<Entry> {
+    let mut entries = Vec::new();
+    let mut add = |name: String, records: &_| entries.push(Entry::new(name, Rank::App, records));
+    let tasks = app.task_names();
+    for (index, port) in app.ports.iter().enumerate() {
+        let targets = Records::of_targets(servable.iter().filter_map(|i| i.target(index)));
+        let at_hosts = Records::of_targets(servable.iter().filter_map(|i| i.host_target(index)));
+        for protocol in port.protocol_labels() {
+            for task in &tasks {
+                add(format!("_{task}.{protocol}.marathon.mesos"), &targets);
+                add(format!("_{task}.{protocol}.marathon.slave.mesos"), &at_hosts);
+                if let Some(name) = port.name.map(label) {
+                    add(format!("_{name}._{task}.{protocol}.marathon.mesos"), &targets);
+                }
+            }
+        }
+    }
+    entries
+}
+
+/// The services of Consul.
+fn service_entries(app: &NamedApp<'_>, servable: &[&NamedInstance]) -> Vec<Entry> {
+    let own = app.services().into_iter().map(|service| (Rank::App, service));
+    let of_image = app.image_services().into_iter().map(|service| (Rank::Image, service));
+    let mut by_port = BTreeMap::new();
+    let mut entries = Vec::new();
+    for (rank, Service { name, tags, port }) in own.chain(of_image) {
+        let records = by_port.entry(port).or_insert_with(|| match port {
+            Some(index) => {
+                consul::records(servable.iter().filter_map(|i| i.instance.endpoint(index)))
+            }
+            None => Records::of_addresses(servable.iter().map(|i| i.address)),
+        });
+        entries.push(consul::entry(&name, rank, records));
+        entries
+            .extend(tags.iter().map(|tag| consul::entry(&format!("{tag}.{name}"), rank, records)));
+    }
+    entries
+}
+
+impl<'a> NamedInstance<'a> {
+    fn new(app_label: &str, instance: &'a Instance) -> Self {
+        // Only containers on a network of their own choice have ports without a host port. The address of any other
+        // container is on the engine's bridge, which other hosts cannot reach.
+        let is_routed = instance.is_on_overlay || instance.ports.iter().any(|p| p.host.is_none());
+        let address = instance.container_address.filter(|_| is_routed).unwrap_or(instance.address);
+        let label = instance_label(app_label, &instance.task_id, &instance.agent_id);
+        let name = format!("{label}.marathon.mesos").into();
+        Self { instance, address, name, host_name: format!("{label}.marathon.slave.mesos").into() }
+    }
+
+    fn entries(&self) -> [Entry; 2] {
+        [(&self.name, self.address), (&self.host_name, self.instance.address)].map(
+            |(name, address)| {
+                Entry::new(name.clone(), Rank::App, &Records::of_addresses([address]))
+            },
+        )
+    }
+
+    /// Mesos-DNS may combine a host port with the container's address. Here the name always fits the port.
+    fn target(&self, index: usize) -> Option<Target> {
+        let endpoint = self.instance.endpoint(index)?;
+        let host = if endpoint.ip() == self.address { &self.name } else { &self.host_name };
+        Some(Target::new(host.clone(), endpoint))
+    }
+
+    fn host_target(&self, index: usize) -> Option<Target> {
+        let port = self.instance.ports.get(index)?.host?;
+        Some(Target { host: self.host_name.clone(), address: self.instance.address, port })
+    }
+}
+
+/// `APP-HASH-AGENT` as in Mesos-DNS, but shortened to a valid label. The hash is the start of the task id's SHA-1 in
+/// z-base-32.
+fn instance_label(app_label: &str, task_id: &str, agent_id: &str) -> String {
+    const ALPHABET: &[u8; 32] = b"ybndrfg8ejkmcpqxot1uwisza345h769";
+    let hash = digest(&SHA1_FOR_LEGACY_USE_ONLY, task_id.as_bytes());
+    let bits = hash.as_ref().iter().take(4).fold(0, |bits, byte| bits << 8 | usize::from(*byte));
+    let hash: String =
+        [27, 22, 17, 12, 7].map(|at| char::from(ALPHABET[bits >> at & 31])).iter().collect();
+    let suffix = label(&format!("{hash}-{}", agent_id.rsplit('-').next().unwrap_or_default()));
+    let room = MAX_LABEL.saturating_sub(suffix.len() + 1);
+    label(&format!("{}-{suffix}", &app_label[..app_label.len().min(room)]))
+}

@@ -1,0 +1,16 @@
+//! Messages over TCP: each one follows its size in two bytes.
+
+use std::io;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::TcpStream;
+
+pub async fn read_message(stream: &mut TcpStream) -> io::Result<Vec<u8>> {
+    let mut message = vec![0; stream.read_u16().await?.into()];
+    stream.read_exact(&mut message).await?;
+    Ok(message)
+}
+
+pub async fn write_message(stream: &mut TcpStream, message: &[u8]) -> io::Result<()> {
+    let size = u16::try_from(message.len()).map_err(io::Error::other)?;
+    stream.write_all(&[&size.to_be_bytes(), message].concat()).await
+}
