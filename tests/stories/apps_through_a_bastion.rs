@@ -57,7 +57,7 @@ fn apps_through_a_bastion() {
         json!({ "id": "hello", "cmd": cmd, "cpus": 0.1, "instances": 3, "healthChecks": checks });
     std::fs::write(&file, broken.to_string()).unwrap();
     let failed = cluster.run(&["app", "deploy", &file]).expect_problem();
-    failed.expect_output("exited with status 3");
+    failed.expect_output("exited with status 3").expect_output("| no such database");
     cluster.run(&["app", "rollback", "hello"]).expect_success().expect_output("3 of 3");
     rig.log("sshd forwards no connections");
 

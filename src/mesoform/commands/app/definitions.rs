@@ -50,23 +50,6 @@ impl fmt::Display for Mistake {
     }
 }
 
-/// Returns the definitions that can be read, and the mistakes of the others.
-pub fn read(files: &[PathBuf], example: Option<Example>) -> (Vec<Definition>, Vec<Mistake>) {
-    let mut reader = Reader::default();
-    for path in files {
-        let is_stdin = path.as_os_str() == "-";
-        let name = if is_stdin { "standard input".to_owned() } else { path.display().to_string() };
-        match read_text(Some(path.as_path()).filter(|_| !is_stdin)) {
-            Ok(text) => reader.add_file(&name, &text),
-            Err(message) => reader.mistakes.push(Mistake::new(&name, None, message)),
-        }
-    }
-    if let Some((name, text)) = example.map(example_file) {
-        reader.add_file(name, text);
-    }
-    (reader.definitions, reader.mistakes)
-}
-
 fn example_file(example: Example) -> (&'static str, &'static str) {
     match example {
         Example::Hello => ("hello.json", include_str!("../../../../examples/hello.json")),
@@ -92,13 +75,32 @@ fn read_text(path: Option<&Path>) -> Result<String, String> {
     decode_text(&bytes).ok_or_else(|| "is not text; save it as UTF-8".to_owned())
 }
 
+/// The definitions that can be read, and the mistakes of the others.
 #[derive(Default)]
-struct Reader {
-    definitions: Vec<Definition>,
-    mistakes: Vec<Mistake>,
+pub struct Files {
+    pub definitions: Vec<Definition>,
+    pub mistakes: Vec<Mistake>,
+    pub warnings: Vec<Mistake>,
 }
 
-impl Reader {
+impl Files {
+    pub fn read(paths: &[PathBuf], example: Option<Example>) -> Self {
+        let mut files = Self::default();
+        for path in paths {
+            let is_stdin = path.as_os_str() == "-";
+            let name =
+                if is_stdin { "standard input".to_owned() } else { path.display().to_string() };
+            match read_text(Some(path.as_path()).filter(|_| !is_stdin)) {
+                Ok(text) => files.add_file(&name, &text),
+                Err(message) => files.mistakes.push(Mistake::new(&name, None, message)),
+            }
+        }
+        if let Some((name, text)) = example.map(example_file) {
+            files.add_file(name, text);
+        }
+        files
+    }
+
     fn add_file(&mut self, file: &str, text: &str) {
         let before = (self.definitions.len(), self.mistakes.len());
         // JSON is read as such, since YAML 1.1 differs in numbers and escapes.
@@ -138,7 +140,7 @@ impl Reader {
         }
     }
 
-    /// Also records duplicate keys, of which all but one would have no effect.
+    /// Also warns about duplicate keys. As in Marathon, the last one counts.
     fn parse_yaml(
         &mut self,
         file: &str,
@@ -148,9 +150,9 @@ impl Reader {
         let Some(document) = mesoform_yaml::document(text, |_, _| None)? else { return Ok(None) };
         // Names that start with an underscore are comments.
         for duplicate in document.duplicates.into_iter().filter(|it| !it.key.starts_with('_')) {
-            let message = format!("is also set in line {}", offset + duplicate.first.line);
+            let message = format!("overrides the value in line {}", offset + duplicate.first.line);
             let mistake = Mistake::new(file, Some(offset + duplicate.second.line), message);
-            self.mistakes.push(Mistake { field: Some(duplicate.key), ..mistake });
+            self.warnings.push(Mistake { field: Some(duplicate.key), ..mistake });
         }
         Ok(Some(document.top))
     }
@@ -286,9 +288,12 @@ mod tests {
     use serde_json::json;
 
     fn parse(file: &str, text: &str) -> (Vec<Definition>, Vec<String>) {
-        let mut reader = Reader::default();
+        let mut reader = Files::default();
         reader.add_file(file, text);
-        (reader.definitions, reader.mistakes.iter().map(Mistake::to_string).collect())
+        (
+            reader.definitions,
+            reader.mistakes.iter().chain(&reader.warnings).map(Mistake::to_string).collect(),
+        )
     }
 
     fn values(file: &str, text: &str) -> Value {
@@ -326,7 +331,7 @@ mod tests {
         for (file, text, mistake) in [
             ("a.json", "{\n\"id\": 1,\n}", "a.json:3: invalid JSON in column 1: trailing comma"),
             ("a.json", " \n", "a.json: defines no app and no group"),
-            ("a.yml", "id: a\n---\nmem: 1\nmem: 2", "a.yml:4: mem: is also set in line 3"),
+            ("a.yml", "id: a\n---\nmem: 1\nmem: 2", "a.yml:4: mem: overrides the value in line 3"),
         ] {
             assert_eq!(parse(file, text).1, [mistake]);
         }

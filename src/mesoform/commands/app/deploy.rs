@@ -1,8 +1,8 @@
 //! `mesoform app deploy`.
 
-use super::definitions::{self, Definition, Mistake};
+use super::definitions::{self, Definition, Files, Mistake};
 use super::plan::{Action, Plan};
-use super::session::{LOCKED, Session, print_event};
+use super::session::{LOCKED, Session, print_event, print_warning};
 use super::wait;
 use crate::cli::{ChangeOptions, DeployArgs, OutputFormat, OutputOptions};
 use crate::commands::api::ErrorResponse;
@@ -36,7 +36,8 @@ struct InvalidField {
 }
 
 pub async fn run(args: DeployArgs) -> anyhow::Result<Exit> {
-    let (definitions, mut mistakes) = definitions::read(&args.files, args.example);
+    let Files { definitions, mut mistakes, warnings } = Files::read(&args.files, args.example);
+    warnings.iter().for_each(|warning| print_warning(args.api.output, &warning.to_string()));
     if !mistakes.is_empty() {
         // The scheduler finds the mistakes in the readable files, if it can be reached.
         if !definitions.is_empty()
@@ -112,7 +113,7 @@ async fn dry_run(
                 Some((path, text)) => {
                     session.warn(&definitions::locate(definitions, path, text).to_string());
                 }
-                None => session.warn(warning),
+                None => session.warn_once(warning),
             }
         }
     };

@@ -10,7 +10,9 @@ use axum::http::Method;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
+use std::collections::BTreeSet;
 use std::io::Write as _;
+use std::sync::{Mutex, PoisonError};
 
 pub const LOCKED: &str = "a deployment of the same apps is still running; nothing was changed; add \
                           --force to replace it, or undo it with `mesoform app rollback ID`";
@@ -20,6 +22,7 @@ pub struct Session {
     pub output: OutputOptions,
     /// For standard output.
     pub style: Style,
+    printed_warnings: Mutex<BTreeSet<String>>,
 }
 
 /// Marathon's answer to a change.
@@ -47,10 +50,23 @@ pub fn event_line(event: &str, fields: impl Serialize) -> String {
     render::json_text(&Event { event, fields }).unwrap_or_default()
 }
 
+pub fn print_warning(output: OutputOptions, message: &str) {
+    if output.output == OutputFormat::Json {
+        return print_event("warning", json!({ "message": message }));
+    }
+    let label = Style::of(output.color).bad("warning:");
+    let _ = writeln!(std::io::stderr().lock(), "{label} {}", one_line(message));
+}
+
 impl Session {
     pub async fn new(options: &ApiOptions) -> anyhow::Result<Self> {
         let (client, output) = (ApiClient::new(options).await?, options.output);
-        Ok(Self { client, output, style: Style::of_stdout(output.color) })
+        Ok(Self {
+            client,
+            output,
+            style: Style::of_stdout(output.color),
+            printed_warnings: Mutex::default(),
+        })
     }
 
     pub fn is_json(&self) -> bool {
@@ -63,11 +79,15 @@ impl Session {
     }
 
     pub fn warn(&self, message: &str) {
-        if self.is_json() {
-            return print_event("warning", json!({ "message": message }));
+        print_warning(self.output, message);
+    }
+
+    /// Same as [`Self::warn`], unless this method has printed the same message before.
+    pub fn warn_once(&self, message: &str) {
+        let mut printed = self.printed_warnings.lock().unwrap_or_else(PoisonError::into_inner);
+        if printed.insert(message.to_owned()) {
+            self.warn(message);
         }
-        let label = Style::of(self.output.color).bad("warning:");
-        let _ = writeln!(std::io::stderr().lock(), "{label} {}", one_line(message));
     }
 
     /// Sends a request that starts a deployment.

@@ -164,7 +164,7 @@ impl Wait<'_> {
         let (mut text, mut objects) = (String::new(), Vec::new());
         for Goal { app: id, version, .. } in self.goals {
             let (app, addresses) = (self.apps.get(id), addresses.remove(id).unwrap_or_default());
-            addresses.warnings.iter().for_each(|it| session.warn(&format!("{id}: {it}")));
+            addresses.warnings.iter().for_each(|it| session.warn_once(&format!("{id}: {it}")));
             text += &result_lines(session, id, app, &addresses);
             objects.push(json!({
                 "id": id, "version": version, "ready": app.map_or(0, |app| app.ready),

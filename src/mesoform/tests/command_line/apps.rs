@@ -81,10 +81,14 @@ fn mistakes_failures_and_shortages_are_explained() {
     ");
     assert!(folder.call("app list -o json").events().is_empty());
 
+    let labelled =
+        with_stdin(folder, "app deploy - --check", "{id: a, cmd: x, labels: {HAPROXY_0_X: y}}");
+    assert!(labelled.stderr.starts_with("warning: /a: label HAPROXY_0_X"), "{labelled:?}");
+
     // Without health checks, the deployment itself succeeds.
     folder.write("crash.yml", b"id: crash\ncmd: printf 'oops\\033[2J\\n'; exit 3\nmem: 16");
     let crash = folder.call("app deploy crash.yml").expect_code(HOST_FAILED).stderr;
-    assert!(crash.contains("status 3"), "{crash}");
+    assert!(crash.contains("status 3") && crash.contains("  | oops"), "{crash}");
     assert!(!crash.contains('\x1b'), "{crash}");
     folder.call("app remove crash -y").expect_code(0);
 

@@ -4,7 +4,7 @@
 use super::reply::{self, ErrorResponse, HandlerResult, READ_METHODS};
 use super::request::{ApiRequest, app_id};
 use super::role::LeaderHandle;
-use crate::core::View;
+use crate::core::State;
 use crate::feed::{DrainLimits, app_of};
 use crate::model::AppId;
 use axum::response::IntoResponse;
@@ -18,10 +18,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 #[derive(Serialize)]
-struct Addresses {
+pub struct Addresses {
     urls: Vec<String>,
     names: Vec<String>,
-    warnings: Vec<String>,
+    pub warnings: Vec<String>,
 }
 
 pub async fn serve(
@@ -40,7 +40,7 @@ pub async fn serve(
     let (reader, settings) = (handle.clone(), settings.clone());
     // The routes of an app depend on all other apps, which may claim the same ones.
     let build = move |()| {
-        let mut all = of_all(&reader.view(), &settings);
+        let mut all = of_all(&reader.view().state, &settings);
         let Some(id) = id else { return reply::ok(json!({ "apps": all })) };
         match all.remove(&id) {
             Some(addresses) => reply::ok(json!(addresses)),
@@ -50,13 +50,13 @@ pub async fn serve(
     Ok(handle.responses.get(request.uri.path().to_owned(), (), async {}, build).await)
 }
 
-fn of_all(view: &View, settings: &DiscoverySettings) -> BTreeMap<AppId, Addresses> {
-    let apps: Vec<App> = view.state.apps.values().map(|definition| app_of(definition)).collect();
+pub fn of_all(state: &State, settings: &DiscoverySettings) -> BTreeMap<AppId, Addresses> {
+    let apps: Vec<App> = state.apps.values().map(|definition| app_of(definition)).collect();
     let exposures = routes::describe_all(&Vec::from_iter(&apps), settings.routes.as_ref());
     let addresses = apps.iter().zip(exposures).map(|(app, Exposure { urls, mut warnings })| {
         warnings.extend(DrainLimits::of(&app.labels).warnings);
         let names = settings.names.as_ref().map(|names| app.named().names(&names.zone));
         Addresses { urls, names: names.unwrap_or_default(), warnings }
     });
-    view.state.apps.keys().cloned().zip(addresses).collect()
+    state.apps.keys().cloned().zip(addresses).collect()
 }

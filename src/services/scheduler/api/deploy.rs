@@ -1,9 +1,10 @@
 //! `POST /mesoform/deploy`: deploys complete definitions of apps and groups together. With `dryRun`,
 //! it only says what would change, and whether that fits on the agents.
 
+use super::addresses;
 use super::apps::internal_error;
 use super::differences::{Difference, differences};
-use super::reply::{ErrorResponse, HandlerResult};
+use super::reply::{self, ErrorResponse, HandlerResult};
 use super::request::ApiRequest;
 use super::role::LeaderHandle;
 use crate::core::{
@@ -17,6 +18,7 @@ use axum::Json;
 use axum::response::IntoResponse;
 use futures::future::BoxFuture;
 use http::Method;
+use mesoform_settings::DiscoverySettings;
 use serde::Serialize;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
@@ -50,6 +52,7 @@ struct AppAnswer {
 pub async fn serve(
     handle: &LeaderHandle,
     free_resources: &FreeResources,
+    discovery: &Arc<DiscoverySettings>,
     request: ApiRequest,
 ) -> HandlerResult {
     if request.method != Method::POST {
@@ -74,8 +77,38 @@ pub async fn serve(
         warnings.push(format!("whether the apps fit is unknown, since no master answers: {cause}"));
         None
     });
-    let respond = move || Json(answer(&view.state, result, unused, warnings)).into_response();
+    let discovery = discovery.clone();
+    let respond = move || {
+        warnings.extend(label_warnings(&view.state, &result.apps, &discovery));
+        let answer = answer(&view.state, result, unused, warnings);
+        let response = Json(&answer).into_response();
+        match &answer.deployment_id {
+            Some(id) => reply::with_deployment(response, id),
+            None => response,
+        }
+    };
     spawn_blocking(respond).await.map_err(|_| internal_error())
+}
+
+/// The labels of the defined apps that have no effect. This depends on all apps, since they may
+/// claim the same routes.
+fn label_warnings(
+    state: &State,
+    changes: &[AppChange],
+    discovery: &DiscoverySettings,
+) -> Vec<String> {
+    let mut changed = state.clone();
+    for AppChange { app, after, .. } in changes {
+        match after {
+            Some(after) => changed.apps.insert(app.clone(), after.clone()),
+            None => changed.apps.remove(app),
+        };
+    }
+    let all = addresses::of_all(&changed, discovery);
+    let of_apps = changes.iter().filter_map(|change| all.get_key_value(&change.app));
+    of_apps
+        .flat_map(|(id, it)| it.warnings.iter().map(move |text| format!("{id}: {text}")))
+        .collect()
 }
 
 fn answer(

@@ -217,7 +217,9 @@ async fn respond(api: &ApiServer, handle: &LeaderHandle, api_request: ApiRequest
         ["mesoform", "addresses", ref app @ ..] => {
             addresses::serve(handle, &api.feed.settings, &api_request, app).await
         }
-        ["mesoform", "deploy"] => deploy::serve(handle, &api.free_resources, api_request).await,
+        ["mesoform", "deploy"] => {
+            deploy::serve(handle, &api.free_resources, &api.feed.settings, api_request).await
+        }
         _ => route::route(handle, api_request).await,
     };
     let mut response = outcome.unwrap_or_else(ErrorResponse::into_response);
