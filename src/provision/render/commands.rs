@@ -1,13 +1,14 @@
 //! The commands that a host runs at its first boot, for the steps that do not write a file: they
 //! create folders and symlinks, and enable and start units.
 
-use crate::{BootConfig, Directory, Link};
+use crate::{BootConfig, Directory, Link, pack};
 use mesoform_plan::Ownership;
 
 /// Returns the commands in order, as argument lists. They do not wait for services, since services
 /// may wait for other hosts for a long time.
 pub(crate) fn commands(boot: &BootConfig) -> Vec<Vec<String>> {
-    let mut all: Vec<Vec<String>> = boot.directories.iter().map(directory).collect();
+    let mut all = Vec::from_iter(boot.is_packed().then(|| args(["sh", pack::SCRIPT])));
+    all.extend(boot.directories.iter().map(directory));
     all.extend(boot.links.iter().map(link));
     let units: Vec<&str> = boot.enabled().collect();
     if units.is_empty() {

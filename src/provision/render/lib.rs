@@ -21,6 +21,7 @@ mod error;
 mod fit;
 mod hostname;
 mod missing_parts;
+mod pack;
 mod parallel;
 mod resources;
 mod tree;

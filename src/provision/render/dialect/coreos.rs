@@ -37,8 +37,9 @@ pub(super) fn write(
             None => files.push(serde_json::to_value(CoreosFile::from(write_file(&file, gzipped)))?),
         }
     }
-    // Units whose files are in `write_files` or in the image.
-    for name in boot.enabled() {
+    // Units whose files are in `write_files` or in the image. Packed units do not exist until
+    // the commands run, which also enable them.
+    for name in boot.enabled().filter(|_| !boot.is_packed()) {
         if !units.iter().any(|unit| unit.name == name) {
             units.push(Unit::new(name, true, String::new()));
         }

@@ -89,6 +89,15 @@ pub(super) fn write(
     String::from_utf8(json).map_err(|e| RenderError::Json(serde_json::Error::custom(e)))
 }
 
+/// A document that Ignition replaces by `document`, which it contains in compressed form.
+pub(super) fn wrap_compressed(document: &str) -> Result<String, RenderError> {
+    let source = format!("data:;base64,{}", mesoform_cloudconfig::compress(document)?.as_str());
+    let replace = schema::Resource { compression: Some("gzip"), source };
+    let ignition =
+        serde_json::json!({ "version": schema::VERSION, "config": { "replace": replace } });
+    Ok(format!("{:#}\n", serde_json::json!({ "ignition": ignition })))
+}
+
 /// Size of a content in a data URL.
 pub(super) fn embedded_size(content: &str) -> usize {
     utf8_percent_encode(content, ESCAPED).map(str::len).sum()

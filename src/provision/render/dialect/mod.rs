@@ -47,15 +47,36 @@ pub fn document(
         Dialect::Ignition => ignition::embedded_size,
     };
     let compressor = context.compressor;
-    let document = compress_to_fit(boot, compressor, limit, embedded_size, |compressed| {
-        write_compressed(dialect, boot, context, compressed)
-    });
-    match document {
-        // Without indentation, the document may be small enough.
+    let fit = |boot: &BootConfig| {
+        compress_to_fit(boot, compressor, limit, embedded_size, |compressed| {
+            write_compressed(dialect, boot, context, compressed)
+        })
+    };
+    match fit(boot) {
         Err(RenderError::TooLarge { .. }) if dialect == Dialect::Ignition => {
-            compress_to_fit(boot, compressor, limit, embedded_size, |compressed| {
-                ignition::write(boot, compressed, Spacing::Flat)
-            })
+            dense_ignition(boot, context, limit)
+        }
+        Err(RenderError::TooLarge { .. }) => fit(&boot.packed()),
+        result => result,
+    }
+}
+
+/// Writes Ignition without indentation, or else compressed as a whole.
+fn dense_ignition(
+    boot: &BootConfig,
+    context: &RenderContext,
+    limit: Option<usize>,
+) -> Result<String, RenderError> {
+    let write = |compressed: &CompressedFiles| ignition::write(boot, compressed, Spacing::Flat);
+    match compress_to_fit(boot, context.compressor, limit, ignition::embedded_size, write) {
+        Err(RenderError::TooLarge { host, size, limit, largest }) => {
+            let text = ignition::wrap_compressed(&write(&CompressedFiles::new())?)?;
+            match text.len() <= limit {
+                true => Ok(text),
+                false => {
+                    Err(RenderError::TooLarge { host, size: size.min(text.len()), limit, largest })
+                }
+            }
         }
         result => result,
     }

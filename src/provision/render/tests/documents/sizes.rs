@@ -37,10 +37,19 @@ fn documents_without_settings_are_smaller() {
     let servers_send_settings = true;
     let cluster = Cluster::joining(FIVE_MASTERS, servers_send_settings);
     for dialect in [Dialect::CloudConfig, Dialect::Ignition] {
-        let text = cluster.document(dialect, "m1", Some(LOWEST_LIMIT - FREE_SPACE));
-        assert!(
-            text.contains("/etc/mesoform/join.json") && !text.contains("/etc/mesoform/master.yml")
-        );
+        cluster.document(dialect, "m1", Some(LOWEST_LIMIT - FREE_SPACE));
+    }
+    let boot = cluster.boot_config(cluster.spec.host("m1").unwrap());
+    let has = |name: &str| boot.files.iter().any(|file| file.path.ends_with(name));
+    assert!(has("join.json") && !has("master.yml"));
+}
+
+#[test]
+fn documents_with_all_services_fit_all_limits() {
+    let variables = "[all:vars]\nmesoform_domain=example.com\nmesoform_overlay=yes\n";
+    let cluster = Cluster::joining(&format!("{FIVE_MASTERS}\n{variables}"), false);
+    for dialect in ALL_FORMATS {
+        assert!(cluster.document(dialect, "m1", Some(LOWEST_LIMIT)).len() <= LOWEST_LIMIT);
     }
 }
 
