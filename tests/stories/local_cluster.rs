@@ -24,6 +24,9 @@ fn local_cluster() {
     user.run(&first_printed_command(&up)).expect_success().expect_output("/hello");
     eventually("the app of the example runs", TIMEOUT, || is_running(&rig, "hello"));
     expect_output_of_example(&user);
+    eventually("the example answers by its name", TIMEOUT, || {
+        rig.http(&Request::get("http://hello.localhost:8088/")).body.contains("Hello")
+    });
     web_pages_are_refused(&rig);
     both_ports_serve_the_cluster(&rig);
     rig.log("the example runs");
@@ -66,6 +69,7 @@ fn local_cluster() {
     rig.log("the second cluster has ended");
 
     a_port_in_use_is_reported(&rig, &user);
+    busy_ports_of_dns_and_balancer_are_warnings(&rig, &user);
 }
 
 /// Each service relays to the other one and to the agent, although all of them use plain HTTP.
@@ -171,4 +175,19 @@ fn a_port_in_use_is_reported(rig: &Rig, user: &User<'_>) {
     refused.expect_output("port 5051 of the agent is in use").expect_no_output("port 8080");
     assert_eq!(user.processes(), [""; 0]);
     drop(taken);
+}
+
+fn busy_ports_of_dns_and_balancer_are_warnings(rig: &Rig, user: &User<'_>) {
+    let ports = ["8088", "8600"];
+    let bind = |port| TcpListener::bind(format!("127.0.0.1:{port}")).unwrap();
+    let _taken = rig.inside(move || ports.map(bind));
+    let mut up = user.start_local_cluster("--data-dir third");
+    up.expect_up();
+    let output = up.output();
+    for port in ports {
+        let is_warning = |line: &str| line.starts_with("warning:") && line.contains(port);
+        assert!(output.lines().any(is_warning), "{port}: {output}");
+    }
+    up.process.interrupt();
+    up.process.wait(TIMEOUT).expect_success();
 }

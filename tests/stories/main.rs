@@ -53,6 +53,7 @@ mod mesos_playbook;
 mod mixed_architectures;
 mod names_resolve;
 mod new_quorum;
+mod no_request_is_lost;
 mod old_clients;
 mod one_port_serves_the_cluster;
 mod packages_as_cloud_init_does;

@@ -13,6 +13,7 @@ mod confirm;
 mod down;
 mod drain;
 mod executor;
+mod exposure;
 mod find_cluster;
 mod first_steps;
 mod hello;

@@ -1,7 +1,7 @@
 use super::confirm::{Confirmation, confirm};
 use super::run::{OperatorDirUse, RunSettings, finish, until_interrupted};
 use super::spec::{CreatedScope, CreationOptions, SpecBuilder, with_existing_machines};
-use super::{first_steps, warnings};
+use super::{exposure, first_steps, warnings};
 use crate::cli::{OutputFormat, OutputOptions, UpArgs};
 use crate::exit::Exit;
 use crate::render::{self, Style, count, seconds};
@@ -57,7 +57,8 @@ async fn set_up(
     let lacks_machines = args.check && to_create > 0;
     let run = run.with_majority_loss(args.majority.allow_majority_loss || lacks_machines);
     let mut run = run.with_binaries(binaries.clone());
-    let summary = until_interrupted(&mut run, up).await;
+    let list_apps = async || exposure::report(&args, &spec, &*observer).await;
+    let summary = until_interrupted(&mut run, async |run| up(run, list_apps).await).await;
     let summary = match summary {
         Err(error) if !args.yes && !args.check && !run.role_moves.is_empty() => {
             let moves = std::mem::take(&mut run.role_moves);

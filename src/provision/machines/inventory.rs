@@ -43,6 +43,11 @@ pub(crate) fn text(
     if has_engine {
         text.push_str("mesoform_docker=yes\n");
     }
+    if let Some(first) = machines.first().filter(|_| options.discovery == Some(true)) {
+        // All names below this domain resolve to the address in it, without changes to this computer.
+        let domain = format!("{}.sslip.io", first.address.to_string().replace('.', "-"));
+        let _ = writeln!(text, "mesoform_domain={domain}\nmesoform_overlay=yes");
+    }
     if !options.backend().has_host_keys() {
         text.push_str("ansible_host_key_checking=no\n");
     }
@@ -69,7 +74,8 @@ mod tests {
 
     #[test]
     fn at_most_three_machines_are_masters() {
-        let options = SavedOptions { emulate: Some(true), ..SavedOptions::default() };
+        let options =
+            SavedOptions { emulate: Some(true), discovery: Some(true), ..SavedOptions::default() };
         insta::assert_snapshot!(text(&machines(4), Path::new("/a b/ssh_config"), &options, true), @r#"
         # Written by `mesoform vagrant up`. Put your own variables into group_vars/all.yml beside this file.
         [masters]
@@ -87,6 +93,8 @@ mod tests {
         mesoform_cluster_name=vagrant
         ansible_ssh_common_args='-F "/a b/ssh_config"'
         mesoform_docker=yes
+        mesoform_domain=192-168-61-11.sslip.io
+        mesoform_overlay=yes
         ansible_host_key_checking=no
         mesoform_heartbeat_ms=1000
         mesoform_election_timeout_ms=10000

@@ -46,6 +46,10 @@ pub struct SavedOptions {
     /// stay without one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub engine: Option<bool>,
+    /// Whether the cluster has balancers and an overlay network. Clusters of older versions have no
+    /// value, and stay without them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub discovery: Option<bool>,
     /// nspawn: the network, which is chosen when the machines are created. Its stored name is
     /// `site`.
     #[serde(rename = "site", skip_serializing_if = "Option::is_none")]
@@ -121,6 +125,7 @@ impl SavedOptions {
             emulate: new.emulate.or(self.emulate),
             internet: new.internet.or(self.internet),
             engine: self.engine.or((!has_machines).then_some(true)),
+            discovery: self.discovery.or((!has_machines).then_some(true)),
             network: self.network,
         })
     }

@@ -142,18 +142,18 @@ fn unit(unit: LocalService) -> Unit {
 }
 
 /// Prints the addresses of the cluster and an example of a request.
-fn print_addresses(
+async fn print_addresses(
     cluster: &LocalCluster,
     output: OutputOptions,
     startup_time: Duration,
 ) -> std::io::Result<()> {
     let millis = u64::try_from(startup_time.as_millis()).unwrap_or(u64::MAX);
-    let is_root = nix::unistd::geteuid().is_root();
+    let warnings = welcome::warnings(&health(cluster).await, nix::unistd::geteuid().is_root());
     match output.output {
-        OutputFormat::Json => render::json_line(&welcome::object(cluster, millis, is_root)),
+        OutputFormat::Json => render::json_line(&welcome::object(cluster, millis, &warnings)),
         OutputFormat::Text => {
             let style = Style::of_stdout(output.color);
-            render::print_result(&welcome::text(cluster, millis, is_root, style))?;
+            render::print_result(&welcome::text(cluster, millis, &warnings, style))?;
         }
     }
     Ok(())
@@ -167,15 +167,16 @@ async fn wait_until_ready(cluster: &LocalCluster, handle: &Handle) -> Result<(),
 }
 
 async fn wait_until_healthy(cluster: &LocalCluster) {
-    let host = cluster.spec.hosts.first().map(|host| host.name.clone()).unwrap_or_default();
-    loop {
-        let report = report::without_systemd(&cluster.paths.etc, report::Depth::Readiness).await;
-        if Health::of(&cluster.spec, &Reports::from([(host.clone(), Ok(report))])).is_healthy() {
-            return;
-        }
-        // No service reports when the scheduler accepts apps, so poll.
+    // No service reports when the scheduler accepts apps, so poll.
+    while !health(cluster).await.is_healthy() {
         tokio::time::sleep(HEALTH_CHECK_INTERVAL).await;
     }
+}
+
+async fn health(cluster: &LocalCluster) -> Health {
+    let host = cluster.spec.hosts.first().map(|host| host.name.clone()).unwrap_or_default();
+    let report = report::without_systemd(&cluster.paths.etc, report::Depth::Readiness).await;
+    Health::of(&cluster.spec, &Reports::from([(host, Ok(report))]))
 }
 
 fn interrupted(cause: &str) -> anyhow::Error {
@@ -207,7 +208,7 @@ async fn supervise(
         _ = terminate.recv() => Some(interrupted("stopped")),
     };
     if failure.is_none() {
-        print_addresses(cluster, args.output, started_at.elapsed())?;
+        print_addresses(cluster, args.output, started_at.elapsed()).await?;
         tokio::select! {
             _ = tokio::signal::ctrl_c() => {}
             _ = terminate.recv() => {}

@@ -1,6 +1,6 @@
 use crate::commands::first_steps;
-use crate::render::{Style, seconds};
-use mesoform_cluster::LocalCluster;
+use crate::render::{Style, printable, seconds};
+use mesoform_cluster::{Health, HealthProblem, LocalCluster};
 use mesoform_transport::shell_word;
 use serde_json::{Value, json};
 use std::fmt::Display;
@@ -8,8 +8,16 @@ use std::fmt::Display;
 const ROOT_WARNING: &str = "warning: tasks run as root, and the HTTP APIs need no authentication: every \
     user of this machine can run programs as root";
 
-/// The JSON event with the addresses of the cluster. `is_root`: whether the cluster runs as root.
-pub fn object(cluster: &LocalCluster, millis: u64, is_root: bool) -> Value {
+/// The warnings below the addresses. `is_root`: whether the cluster runs as root.
+pub fn warnings(health: &Health, is_root: bool) -> Vec<String> {
+    let line = |warning: &HealthProblem| {
+        printable(&format!("warning: {}; {}", warning.message, warning.remedy))
+    };
+    health.warnings.iter().map(line).chain(is_root.then(|| ROOT_WARNING.to_owned())).collect()
+}
+
+/// The JSON event with the addresses of the cluster.
+pub fn object(cluster: &LocalCluster, millis: u64, warnings: &[String]) -> Value {
     let ports = cluster.spec.options.ports;
     json!({
         "event": "ready",
@@ -18,13 +26,15 @@ pub fn object(cluster: &LocalCluster, millis: u64, is_root: bool) -> Value {
         "master": format!("http://127.0.0.1:{}", ports.master),
         "agent": format!("http://127.0.0.1:{}", ports.agent),
         "quorum": format!("https://127.0.0.1:{}", ports.quorum_client),
+        "balancer": balancer_url(cluster),
+        "dns": dns_address(cluster),
         "data_dir": data_dir(cluster).to_string(),
-        "warnings": is_root.then_some(ROOT_WARNING).as_slice(),
+        "warnings": warnings,
     })
 }
 
-/// Addresses of the cluster and commands to try. `is_root`: whether the cluster runs as root.
-pub fn text(cluster: &LocalCluster, millis: u64, is_root: bool, style: Style) -> String {
+/// Addresses of the cluster and commands to try.
+pub fn text(cluster: &LocalCluster, millis: u64, warnings: &[String], style: Style) -> String {
     let dir = data_dir(cluster).to_string();
     let is_default = super::data_dir(None).is_ok_and(|default| default.as_os_str() == &*dir);
     let option =
@@ -35,13 +45,17 @@ pub fn text(cluster: &LocalCluster, millis: u64, is_root: bool, style: Style) ->
         (style.good("The cluster is running"), seconds(millis), data_dir(cluster));
     let (scheduler, master, agent, quorum) =
         (ports.scheduler, ports.master, ports.agent, ports.quorum_client);
-    let warning = if is_root { format!("{}\n", style.bad(ROOT_WARNING)) } else { String::new() };
+    let balancer = balancer_url(cluster);
+    let dns = dns_address(cluster).unwrap_or_else(|| "off".to_owned());
+    let warning: String = warnings.iter().map(|warning| style.bad(warning) + "\n").collect();
     format!(
         r#"{up} after {startup_time}
   apps (Marathon)   http://127.0.0.1:{scheduler}
   master (Mesos)    http://127.0.0.1:{master}
   agent             http://127.0.0.1:{agent}
   quorum (etcd v3)  https://127.0.0.1:{quorum} (certificates in {data}/operator)
+  load balancer     {balancer}
+  DNS               {dns}
   data and logs     {data}
 
 Ctrl-C stops the cluster; the next `mesoform up` continues with its data.
@@ -49,6 +63,16 @@ Ctrl-C stops the cluster; the next `mesoform up` continues with its data.
 In another terminal:
 {first_steps}"#
     )
+}
+
+fn balancer_url(cluster: &LocalCluster) -> String {
+    let options = &cluster.spec.options.balancer;
+    format!("http://APP.{}:{}", options.domain.as_deref().unwrap_or_default(), options.http_port)
+}
+
+fn dns_address(cluster: &LocalCluster) -> Option<String> {
+    let options = &cluster.spec.options.dns;
+    options.is_on().then(|| format!("127.0.0.1:{}", options.local_port))
 }
 
 fn data_dir(cluster: &LocalCluster) -> impl Display {
@@ -66,16 +90,17 @@ mod tests {
     fn commands_can_be_copied() {
         let extra = ExtraVars::parse(&["mesoform_scheduler_port=18080".to_owned()]).unwrap();
         let cluster = LocalCluster::new(Path::new("/data"), &extra).unwrap();
-        insta::assert_snapshot!(text(&cluster, 118, false, Style::of(ColorChoice::Never)));
+        insta::assert_snapshot!(text(&cluster, 118, &[], Style::of(ColorChoice::Never)));
     }
 
     #[test]
     fn warning_is_printed_if_the_cluster_runs_as_root() {
         let cluster = LocalCluster::new(Path::new("/data"), &ExtraVars::default()).unwrap();
-        let text = |is_root| text(&cluster, 118, is_root, Style::of(ColorChoice::Never));
+        let warnings = |is_root| warnings(&Health::default(), is_root);
+        let text = |is_root| text(&cluster, 118, &warnings(is_root), Style::of(ColorChoice::Never));
         assert!(text(true).contains(ROOT_WARNING));
         assert_eq!(text(true).replace(&format!("{ROOT_WARNING}\n"), ""), text(false));
-        assert_eq!(object(&cluster, 118, true)["warnings"], json!([ROOT_WARNING]));
-        assert_eq!(object(&cluster, 118, false)["warnings"], json!([]));
+        assert_eq!(object(&cluster, 118, &warnings(true))["warnings"], json!([ROOT_WARNING]));
+        assert_eq!(object(&cluster, 118, &warnings(false))["warnings"], json!([]));
     }
 }

@@ -24,7 +24,7 @@ fn formats_are_written_to_stdout_or_files() {
     for (format, prefix, files) in [
         ("cloud-config", "#cloud-config\n# m1 of the cluster hosts", ["a1.yaml", "m1.yaml"]),
         ("coreos", "#cloud-config\n# m1 of the cluster hosts", ["a1.yaml", "m1.yaml"]),
-        ("ignition", "{\n\"ignition\": {\n\"version\": \"3.3.0\"", ["a1.ign", "m1.ign"]),
+        ("ignition", "{\n  \"ignition\": {\n    \"version\": \"3.3.0\"", ["a1.ign", "m1.ign"]),
         ("plan", "{\n  \"format\": 1,\n  \"cluster\": \"hosts\"", ["a1.json", "m1.json"]),
         ("units", "### m1: /etc/hostname (0644 root:root)\nm1\n", ["a1", "m1"]),
     ] {
@@ -82,9 +82,9 @@ fn omitted_parts_are_printed() {
         folder.call_with_binaries("render --cloud-config -i hosts.ini --host m1").expect_code(0);
     assert_eq!(again.stdout, first.stdout);
     assert!(!again.stderr.contains("created the CA"), "{again:?}");
-    let expected = "not included: 5 certificates with their keys, 3 secret files";
+    let expected = "not included: 6 certificates with their keys, 3 secret files";
     assert!(again.stderr.contains(expected), "{again:?}");
-    assert!(again.stdout.contains("# Not included: 5 certificates with their keys, 3 secret"));
+    assert!(again.stdout.contains("# Not included: 6 certificates with their keys, 3 secret"));
     let plan = folder.call_with_binaries("render --plan -i hosts.ini --host m1").expect_code(0);
     assert_eq!(plan.stderr, "");
     // Hosts of another architecture get another binary.
@@ -140,7 +140,10 @@ fn file_tree_keeps_modes() {
     let unit = folder.path().join("out/m1/etc/systemd/system/mesoform-master.service");
     assert_eq!(fs::metadata(unit).unwrap().permissions().mode() & 0o777, 0o644);
     let wants = folder.path().join("out/a1/etc/systemd/system/multi-user.target.wants");
-    assert_eq!(names(&wants), ["mesoform-agent.service", "mesoform-artifact.service"]);
+    assert_eq!(
+        names(&wants),
+        ["mesoform-agent.service", "mesoform-artifact.service", "mesoform-dns.service"]
+    );
 }
 
 /// Additional cloud-init modules from the inventory.

@@ -161,6 +161,7 @@ fn options_are_saved_for_the_vagrantfile() {
     let expected = json!({
         "count": 3, "memory": 512, "cpus": 1,
         "box": "my/box", "provider": "libvirt", "emulate": true, "engine": true,
+        "discovery": true,
     });
     assert_eq!(saved, expected);
     let calls = folder.read("calls");

@@ -5,17 +5,26 @@ use super::{
     remove_services, start, voter_data, wait_healthy,
 };
 use crate::run::{HostRun, Run, RunError, RunSummary};
+use crate::{HostPaths, Service};
+use std::path::Path;
 
-/// Sets up or updates the cluster. With `--check`, only reports the changes.
+/// Sets up or updates the cluster. With `--check`, only reports the changes. If the run starts or
+/// reconfigures a balancer of an existing cluster, it first calls `before_exposing`.
 ///
 /// # Errors
 /// A phase failed. The next run makes the remaining changes.
-pub async fn up(run: &mut Run) -> Result<RunSummary, RunError> {
+pub async fn up(
+    run: &mut Run,
+    before_exposing: impl AsyncFnOnce(),
+) -> Result<RunSummary, RunError> {
     run.etcd = etcd::read_files(&run.spec)?;
     run.phase("connect", "Connect and inspect", connect::inspect_all).await?;
     operator_folder::reload_if_created_by_another_run(run)?;
     run.phase("preflight", "Check requirements", preflight::check).await?;
     run.phase("plan", "Compare with the inventory", compare).await?;
+    if may_expose_apps(run) {
+        before_exposing().await;
+    }
     if run.options.check {
         return run.end();
     }
@@ -34,6 +43,13 @@ pub async fn up(run: &mut Run) -> Result<RunSummary, RunError> {
     run.phase("verify", "Check the cluster", wait_healthy::wait_until_healthy).await?;
     apply::unlock(run).await;
     run.end()
+}
+
+fn may_expose_apps(run: &Run) -> bool {
+    let settings = HostPaths::system().etc.join(format!("{}.yml", Service::Balancer));
+    let mut changes = run.hosts.iter().flat_map(|host| &host.changes);
+    run.hosts.iter().any(|host| host.facts.cluster.is_some())
+        && changes.any(|change| Path::new(&change.subject) == settings)
 }
 
 async fn compare(run: &mut Run) -> Result<(), RunError> {

@@ -11,7 +11,9 @@ m1:
           - {id: A1, hostname: m1, registered: true}
           - {id: A2, hostname: a1.example.org, registered: true}
     scheduler: {active: active, view: {service: scheduler, leading: true, connected_master: "m1:5055"}}
+    dns: {active: active, view: {service: follower, scheduler: "m1:8080"}}
     agent: {active: active, view: {service: agent, registered: true}}
 a1.example.org:
   services:
+    dns: {active: active, view: {service: follower, scheduler: "m1:8080"}}
     agent: {active: active, view: {service: agent, registered: true}}

@@ -3,6 +3,7 @@
 mod agents;
 mod certificates;
 mod diagnosis;
+mod discovery;
 mod disks;
 mod leaders;
 mod quorum;

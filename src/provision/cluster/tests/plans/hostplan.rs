@@ -116,15 +116,18 @@ fn users_are_created_and_removed() {
         resolve(&inventory.unwrap()).unwrap()
     };
     let spec = with(&[]);
-    let services = ["mesoform-quorum", "mesoform-master", "mesoform-scheduler"];
+    let services = ["mesoform-quorum", "mesoform-master", "mesoform-scheduler", "mesoform-dns"];
     assert_eq!(users(&plan(&spec, "m")), services);
-    assert_eq!(users(&plan(&spec, "a")), ["mesoform-task"]);
+    assert_eq!(users(&plan(&spec, "a")), ["mesoform-dns", "mesoform-task"]);
     // Users that the operator chose are neither created nor removed. `down` removes mesoform's
     // users of all services.
     for variable in ["mesoform_task_user=root", "mesoform_task_user=apps"] {
-        assert_eq!(users(&plan(&with(&[variable]), "a")), [""; 0]);
+        assert_eq!(users(&plan(&with(&[variable]), "a")), ["mesoform-dns"]);
         let removed = removal_plan(&with(&[variable]), spec.host("a").unwrap(), DELETE_DATA);
-        assert_eq!(users(&removed), [&services[..], &["mesoform-task"]].concat());
+        assert_eq!(
+            users(&removed),
+            [&services[..], &["mesoform-balancer", "mesoform-task"]].concat()
+        );
     }
     assert_eq!(
         users(&removal_plan(&spec, spec.host("a").unwrap(), KEEP_DATA)),

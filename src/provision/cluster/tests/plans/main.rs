@@ -1,6 +1,7 @@
 //! Tests of plans for inventories, in one binary to save link time.
 
 mod balancer_tls;
+mod discovery;
 mod engine;
 mod etcd;
 mod extras;

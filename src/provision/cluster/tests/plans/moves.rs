@@ -139,11 +139,12 @@ fn assert_no_data_is_touched(all: &[Change]) {
     }
 }
 
-const ALL_UNITS: [&str; 4] = [
+const ALL_UNITS: [&str; 5] = [
     "mesoform-quorum.service",
     "mesoform-master.service",
     "mesoform-scheduler.service",
     "mesoform-agent.service",
+    "mesoform-dns.service",
 ];
 
 #[test]
@@ -152,7 +153,7 @@ fn new_address_changes_certificates() {
     let moved = changes_after_move(&to, "h2");
     assert_no_data_is_touched(&moved);
     let renewed = subjects(&moved, ChangeKind::Renew);
-    assert_eq!(renewed, ["quorum.crt", "master.crt", "scheduler.crt", "agent.crt"]);
+    assert_eq!(renewed, ["quorum.crt", "master.crt", "scheduler.crt", "agent.crt", "dns.crt"]);
     for change in moved.iter().filter(|change| change.kind == ChangeKind::Renew) {
         assert_eq!(change.reasons, ["its names or addresses differ"]);
     }
@@ -176,7 +177,7 @@ fn new_address_changes_certificates() {
 fn change_from_ip_address_to_dns_name_renews_certificates() {
     let moved = changes_after_move(&BEFORE.replace("10.0.0.2", "node-two.example.org"), "h2");
     assert_no_data_is_touched(&moved);
-    assert_eq!(subjects(&moved, ChangeKind::Renew).len(), 4);
+    assert_eq!(subjects(&moved, ChangeKind::Renew).len(), 5);
 }
 
 #[test]

@@ -17,7 +17,8 @@ fn services_by_host(spec: &ClusterSpec) -> Vec<String> {
     spec.hosts
         .iter()
         .map(|host| {
-            let services: Vec<_> = host.services.iter().map(ToString::to_string).collect();
+            let services: Vec<_> =
+                host.services.iter().filter(|s| s.is_core()).map(ToString::to_string).collect();
             format!("{} {:?} {}", host.name, host.slot, services.join(","))
         })
         .collect()
