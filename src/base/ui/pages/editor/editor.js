@@ -96,11 +96,8 @@ function editor(create, exit, currentVersion) {
   const fields = new Fields(draft);
   const controls = draft.mode === "form" ? form(fields) : jsonEditor(draft);
   const isOutdated = draft.original && draft.original.version !== currentVersion && !draft.isBusy;
-  const onSubmit = (/** @type {Event} */ event) => {
-    event.preventDefault();
-    submit(draft);
-  };
-  return html`<form class="editor" novalidate @submit=${onSubmit}>
+  // This is no `form`, in which Enter in any field would deploy an unfinished definition.
+  return html`<div class="editor">
     <div class="card">
       <div class="toolbar">
         ${choice("Editor", MODES, draft.mode, (mode) => setMode(draft, mode === "json" ? "json" : "form"))}
@@ -116,10 +113,12 @@ function editor(create, exit, currentVersion) {
       </div>
       <div class="actions">
         <a class="button" href=${exit} @click=${() => draft.changed.clear()}>Cancel</a>
-        <button class="button primary" aria-disabled=${draft.isBusy}>${isLocked(draft) ? "Deploy anyway" : "Deploy"}</button>
+        <button type="button" class="button primary" aria-disabled=${draft.isBusy} @click=${() => submit(draft)}>
+          ${isLocked(draft) ? "Deploy anyway" : "Deploy"}
+        </button>
       </div>
     </section>
-  </form>`;
+  </div>`;
 }
 
 /** @param {Draft} draft */

@@ -26,6 +26,8 @@ export function review(draft, unplaced) {
       text.length > 0 ? lines(text) : "See the marked fields.",
     );
   }
+  if (error?.isTemporary && !dryRun)
+    return notice("warn", "The definition cannot be checked", capitalize(error.message));
   if (error && error.mistakes.length === 0) return failure(error);
   if (!dryRun) return html`<p class="muted">When the definition is complete, this shows whether the app fits.</p>`;
   if (replacedApp(draft)) return notice("bad", `${replacedApp(draft)} exists already`, "Choose another ID.");

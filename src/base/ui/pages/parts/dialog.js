@@ -35,7 +35,9 @@ export function closeDialog() {
 
 export function dialog() {
   if (!current) return nothing;
-  return html`<dialog aria-labelledby="dialog-title" @cancel=${closeDialog}>
+  // The event of a former dialog can arrive after the next one has opened.
+  const onClose = (/** @type {FieldEvent} */ event) => event.target.isConnected && closeDialog();
+  return html`<dialog aria-labelledby="dialog-title" @close=${onClose}>
     <h2 id="dialog-title">${current.title}</h2>
     ${current.body()}
     <button type="button" class="button plain dismiss" aria-label="Close" @click=${closeDialog}>${icon("close")}</button>
