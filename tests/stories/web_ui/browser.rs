@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use thirtyfour::prelude::*;
 use tokio::runtime::{Builder, Runtime};
 
-const TIMEOUT: Duration = Duration::from_secs(120);
+pub const TIMEOUT: Duration = Duration::from_secs(120);
 const DRIVER_URL: &str = "http://127.0.0.1:9515";
 /// Functions for the scripts in this file.
 const PAGE_FUNCTIONS: &str = include_str!("page.js");

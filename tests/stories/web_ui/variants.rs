@@ -1,10 +1,10 @@
 //! The less frequent actions in the web UI.
 
-use mesoform_tests::{App, Cluster, Rig};
+use mesoform_tests::{App, Cluster, Rig, eventually};
 use serde_json::json;
 use thirtyfour::Key;
 
-use super::browser::{Browser, Programs};
+use super::browser::{Browser, Programs, TIMEOUT};
 use super::{INVENTORY, MARKUP, url};
 
 #[test]
@@ -24,6 +24,7 @@ fn groups_versions_and_tokens_in_a_browser_long() {
     manage_group(&browser, cluster);
     rig.log("the group is resumed");
     change_settings(&browser);
+    open_instance_through_proxy(&rig, &browser, cluster);
     browser.expect_no_errors();
     drop(browser);
 
@@ -135,6 +136,24 @@ fn change_settings(browser: &Browser) {
     browser.expect_true("getComputedStyle(document.body).colorScheme === 'dark'");
     browser.press("gd");
     assert!(browser.evaluate("location.hash").as_str().unwrap().starts_with("#/apps"));
+}
+
+/// The operator's machine cannot resolve the name of the host.
+fn open_instance_through_proxy(rig: &Rig, browser: &Browser, cluster: &Cluster<'_>) {
+    let inventory = cluster.inventory().to_str().unwrap();
+    let proxy = rig.start_mesoform(&["ui", "-i", inventory, "--no-open"]);
+    let address = || {
+        proxy.stdout().split_whitespace().find(|word| word.starts_with("http:")).map(str::to_owned)
+    };
+    eventually("the proxy prints its address", TIMEOUT, || address().is_some());
+    browser.open(&address().unwrap());
+    browser.click("hello");
+    let link =
+        format!("control('{}')?.href", cluster.app("/hello").state()["tasks"][0]["ports"][0]);
+    browser.expect_true(&format!("{link}?.startsWith(location.origin)"));
+    browser.check_screen();
+    browser.open(browser.evaluate(&link).as_str().unwrap());
+    browser.expect("Hello from");
 }
 
 fn look_without_access(browser: &Browser) {
