@@ -5,7 +5,20 @@ import { withQuery } from "../core/api.js";
 import { number, shortId } from "../core/format.js";
 import { load } from "../core/resources.js";
 import { isReadOnly } from "../core/session.js";
-import { button, card, code, empty, externalLink, facts, link, list, stat, time, whenLoaded } from "../parts/layout.js";
+import {
+  badge,
+  button,
+  card,
+  code,
+  empty,
+  externalLink,
+  facts,
+  link,
+  list,
+  stat,
+  time,
+  whenLoaded,
+} from "../parts/layout.js";
 import { PAGE_SIZE, pagedTable, pageQuery, tableSearch } from "../parts/table.js";
 import { healthOf, healthProblem, killInstance, portLinks, taskBadge } from "../parts/task-parts.js";
 import { usageCell, usageOf, usageStats } from "../parts/usage.js";
@@ -44,7 +57,9 @@ function countStat(app) {
     app.starting > 0 && `${number(app.starting)} starting`,
   ];
   const graphic = html`${instanceBar([app])}<p class="muted">${counts.filter(Boolean).join(", ")}</p>`;
-  return stat("Instances", number(app.running), `of ${number(app.wanted)} running`, graphic);
+  const detail =
+    app.running > app.wanted ? `running, ${number(app.wanted)} wanted` : `of ${number(app.wanted)} running`;
+  return stat("Instances", number(app.running), detail, graphic);
 }
 
 /**
@@ -60,8 +75,12 @@ function columns(app, usage, isSortable) {
   const name = ({ id, version }) =>
     html`${link(code(shortId(id)), "tasks", id)} ${version < configuredAt ? html`<span class="tag">old version</span>` : ""}`;
   /** @param {Instance} instance */
-  const state = (instance) =>
-    html`${taskBadge(instance.state, healthOf(instance))}<div class="trouble bad">${healthProblem(instance)}</div>`;
+  const state = (instance) => {
+    const isHealthy = healthOf(instance);
+    if (instance.state === "TASK_RUNNING" && isHealthy === null && app.healthy !== null)
+      return badge("busy", "checking");
+    return html`${taskBadge(instance.state, isHealthy)}<div class="trouble bad">${healthProblem(instance)}</div>`;
+  };
   /** @param {Instance} instance */
   const controls = ({ id }) => {
     const suffix = html`<span class="invisible"> ${shortId(id)}</span>`;

@@ -56,8 +56,12 @@ export function instanceBar(apps) {
 
 /** @param {AppOverview[]} apps */
 export function instanceMeter(apps) {
-  const [running, wanted] = [sum(apps, (app) => app.running), sum(apps, (app) => app.wanted)];
+  const wanted = sum(apps, (app) => app.wanted);
+  const running = sum(apps, (app) => Math.min(app.running, app.wanted));
+  // Deployments start new instances before they stop old ones.
+  const extra = sum(apps, (app) => app.running) - running;
+  const detail = `of ${number(wanted)}${extra > 0 ? `, ${number(extra)} extra` : ""}`;
   return html`<span class="meter">
-    <span>${number(running)} <span class="muted">of ${number(wanted)}</span></span>${instanceBar(apps)}
+    <span>${number(running)} <span class="muted">${detail}</span></span>${instanceBar(apps)}
   </span>`;
 }

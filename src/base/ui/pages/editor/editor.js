@@ -1,6 +1,6 @@
 // The screens that create and edit an app.
 
-import { loadDefinition, loadVersion } from "../apps/data.js";
+import { loadDefinition, loadDeployments, loadVersion } from "../apps/data.js";
 import { address, crumbsOf, go, groupAddress, parameter } from "../core/address.js";
 import { ApiError, request, withQuery } from "../core/api.js";
 import { definitionOf } from "../core/definition.js";
@@ -90,9 +90,10 @@ function editor(create, exit, currentVersion) {
     const opened = unfinished.get(key) ?? create();
     unfinished.delete(key);
     removed.addEventListener("abort", () => opened.changed.size > 0 && unfinished.set(key, opened));
-    opened.check();
     return opened;
   });
+  // The start or the end of a deployment can change the result.
+  keep(`check ${key} ${loadDeployments().data?.map(({ id }) => id)}`, () => draft.isBusy || draft.check());
   const fields = new Fields(draft);
   const controls = draft.mode === "form" ? form(fields) : jsonEditor(draft);
   const isOutdated = draft.original && draft.original.version !== currentVersion && !draft.isBusy;
