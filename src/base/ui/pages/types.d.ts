@@ -1,4 +1,4 @@
-// Types that several modules use, and the answers of the APIs (docs/web-ui.md), as far as the pages read them.
+// Types that several modules use, and the answers of the APIs (docs/cluster-api.md), as far as the pages read them.
 
 /** What a template can show. Strings are always text. */
 type View = import("./vendor/lit-html.js").TemplateResult | Node | string | number | symbol | null | undefined | View[];
