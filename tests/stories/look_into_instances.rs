@@ -178,9 +178,9 @@ fn commands_run(rig: &Rig, cluster: &Cluster<'_>, host: &Host, app: &str) {
     terminal.expect_exit(130);
 
     let mut terminal = open("trap '' HUP; echo waiting; sleep 4711");
-    let is_running = || host.run("grep -qs 'sleep.471[1]' /proc/[0-9]*/cmdline").success();
+    let is_running = || host.run("grep -aqs 'sleep.471[1]' /proc/[0-9]*/cmdline").success();
     terminal.expect_output("waiting");
-    assert!(is_running());
+    eventually("the command runs", TIMEOUT, is_running);
     terminal.terminate();
     terminal.expect_exit(143);
     eventually("the command ends with its client", TIMEOUT, || !is_running());
