@@ -121,6 +121,18 @@ fn logs_are_followed_through_faults_long() {
     let ended = cluster.run(&["app", "logs", "crash", "--ended", "2", "--no-prefix"]);
     assert_eq!(ended.expect_success().stdout.lines().filter(|line| *line != "bye").count(), 0);
     cluster.run(&["app", "logs", "crash"]).expect_success().expect_output("| bye");
+
+    // Only SSH reaches the hosts. The proxy, which is still running, changes to it.
+    let task = cluster.create_web("/web", 1).expect_responding(1).remove(0);
+    for host in &hosts {
+        host.block_port(8080);
+    }
+    assert_eq!(exec(&rig, &cluster, "web -- echo hi").expect_success().stdout, "hi\n");
+    cluster.run(&["app", "logs", "crash"]).expect_success().expect_output("| bye");
+    let link = format!("{base}mesoform/proxy/open?task={}&port={}", task.id, task.address.port());
+    eventually("the link works", TIMEOUT, || {
+        rig.run("curl", &["-sL", "--max-time", "5", &link]).has_output(&task.id)
+    });
 }
 
 fn create_container<'a>(cluster: &'a Cluster<'a>) -> App<'a> {
@@ -189,9 +201,8 @@ fn commands_run(rig: &Rig, cluster: &Cluster<'_>, host: &Host, app: &str) {
 fn commands_have_the_rights_of_the_task(rig: &Rig, cluster: &Cluster<'_>) {
     let describe = |process: &str| {
         let script = format!(
-            "cd /proc/{process}; grep -E '^(Uid|Gid|Groups|NoNewPrivs|Cap)' status; cat cgroup oom_score_adj; readlink cwd ns/mnt"
+            "cd /proc/{process}; grep -E \"^(Uid|Gid|Groups|NoNewPrivs|Cap)\" status; cat cgroup oom_score_adj; readlink ns/mnt"
         );
-        let script = script.replace('\'', "\"");
         exec(rig, cluster, &format!("web -- sh -c '({script}); true'")).expect_success().stdout
     };
     // The first child of the executor is the task's main process.

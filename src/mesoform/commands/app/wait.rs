@@ -148,7 +148,9 @@ impl Wait<'_> {
         }
         if let Some(task) = task.filter(|_| !lines.is_empty()) {
             text += &format!("\nlast lines of the instance {}:", short_name(task));
-            text.extend(lines.iter().map(|line| format!("\n  | {}", super::logs::plain_text(line))));
+            text.extend(
+                lines.iter().map(|line| format!("\n  | {}", super::logs::plain_text(line))),
+            );
         }
         let Some(app) = app else { return text };
         let force = if app.deployment.is_some() { " with --force" } else { "" };
