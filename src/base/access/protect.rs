@@ -6,7 +6,10 @@ use axum::extract::{Request, State};
 use axum::middleware::{Next, from_fn_with_state};
 use axum::response::Response;
 use futures::{StreamExt, stream};
-use mesoform_http::{Access, Caller, HttpServer, Purpose, TokenDigest, TokenVerifier};
+use http::StatusCode;
+use mesoform_http::{
+    Access, Caller, ConnectionHandle, HttpServer, Purpose, TokenDigest, TokenVerifier,
+};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio_util::task::AbortOnDropHandle;
@@ -30,10 +33,14 @@ async fn serve(State(verifier): State<Verifier>, request: Request, next: Next) -
     let audit_entry = AuditEntry::of(&request);
     let response = match request.extensions().get::<Caller>().cloned() {
         Some(Caller::Token(holder)) => {
+            let connection = request.extensions().get::<ConnectionHandle>().cloned();
             let response = match holder.access {
                 Access::Full => next.run(request).await,
                 Access::Read => read_only::serve(&holder.name, request, next).await,
             };
+            if let (StatusCode::SWITCHING_PROTOCOLS, Some(open)) = (response.status(), connection) {
+                tokio::spawn(abort_with_token(open, verifier.clone(), holder.digest.clone()));
+            }
             response.map(|body| end_with_token(body, revoked(verifier, holder.digest)))
         }
         _ => next.run(request).await,
@@ -51,6 +58,19 @@ async fn revoked(verifier: Verifier, digest: TokenDigest) {
         if verifier.verify(digest.clone(), Purpose::Read).await == Ok(None) {
             return;
         }
+    }
+}
+
+/// Ends an upgraded connection, such as that of `exec`, when its token is revoked.
+async fn abort_with_token(connection: ConnectionHandle, verifier: Verifier, digest: TokenDigest) {
+    let closed = async {
+        while connection.is_open() {
+            tokio::time::sleep(RECHECK_INTERVAL).await;
+        }
+    };
+    tokio::select! {
+        () = closed => {}
+        () = revoked(verifier, digest) => connection.abort(),
     }
 }
 
@@ -77,7 +97,6 @@ mod tests {
     use super::*;
     use axum::routing::{any, get};
     use futures::future::BoxFuture;
-    use http::StatusCode;
     use mesoform_http::TokenHolder;
     use serde_json::json;
     use std::convert::Infallible;

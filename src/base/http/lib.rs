@@ -45,6 +45,7 @@ pub use cross_origin::refuse_cross_origin;
 pub use data_source::DataSource;
 pub use error::HttpError;
 pub use limits::Limits;
+pub use monitor::ConnectionHandle;
 pub use response::error_response;
 pub use roles::require_roles;
 pub use server::HttpServer;

@@ -3,7 +3,7 @@ use super::malformed::{must_close, reject_malformed};
 use super::{AccessPolicy, ConnectionInfo};
 use crate::request_body::{BodyBudget, BodyOutcome, BodyOwner, RequestBody, SharedOutcome};
 use crate::response::error_response;
-use crate::{Caller, Limits};
+use crate::{Caller, ConnectionHandle, Limits};
 use axum::body::Body;
 use axum::extract::{Request, State};
 use axum::middleware::Next;
@@ -54,6 +54,7 @@ impl MiddlewareState {
         let caller = self.policy.authorize(peer, parts).await?;
         if let (Caller::User(_) | Caller::Token(_), Some(monitor)) = (&caller, monitor) {
             monitor.set_authenticated();
+            parts.extensions.insert(ConnectionHandle::of(&monitor));
         }
         if content_length(parts).is_some_and(|bytes| bytes > self.limits.max_body_bytes as u64) {
             return Err(self.too_large().into());

@@ -1,13 +1,16 @@
 //! Detects connections whose client sends no requests, or does not read the response.
 
+mod handle;
 mod stream;
 mod timeouts;
 
+pub use handle::ConnectionHandle;
 pub(crate) use stream::MonitoredStream;
 pub(crate) use timeouts::TimeoutCause;
 
 use crate::Limits;
 use crate::slots::ConnectionSlot;
+use handle::AbortSignal;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use timeouts::ConnectionTimeouts;
 use tokio::sync::Notify;
@@ -21,12 +24,18 @@ pub(crate) struct ConnectionMonitor {
     slot: ConnectionSlot,
     /// Notified when the next time-out may expire earlier than [`Self::wait_for_timeout`] expects.
     earlier_timeout: Notify,
+    abort: AbortSignal,
 }
 
 impl ConnectionMonitor {
     pub(crate) fn new(limits: &Limits, slot: ConnectionSlot, authenticated: bool) -> Arc<Self> {
         let timeouts = Mutex::new(ConnectionTimeouts::new(limits, authenticated, Instant::now()));
-        Arc::new(Self { timeouts, slot, earlier_timeout: Notify::new() })
+        Arc::new(Self {
+            timeouts,
+            slot,
+            earlier_timeout: Notify::new(),
+            abort: AbortSignal::default(),
+        })
     }
 
     /// The client has authenticated with a password.

@@ -32,6 +32,7 @@ impl<S: AsyncRead + Unpin> AsyncRead for MonitoredStream<S> {
         context: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
+        self.monitor.abort.check_read(context)?;
         let before = buffer.filled().len();
         let outcome = Pin::new(&mut self.stream).poll_read(context, buffer);
         if buffer.filled().len() > before {
@@ -47,6 +48,7 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for MonitoredStream<S> {
         context: &mut Context<'_>,
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
+        self.monitor.abort.check_write()?;
         let outcome = Pin::new(&mut self.stream).poll_write(context, bytes);
         self.record_write(outcome)
     }
@@ -56,6 +58,7 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for MonitoredStream<S> {
         context: &mut Context<'_>,
         slices: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
+        self.monitor.abort.check_write()?;
         let outcome = Pin::new(&mut self.stream).poll_write_vectored(context, slices);
         self.record_write(outcome)
     }
