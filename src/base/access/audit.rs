@@ -12,6 +12,8 @@ const STREAM_ID: &str = "mesos-stream-id";
 const FRAMEWORK_PATHS: [&str; 2] = ["/api/v1/scheduler", "/master/api/v1/scheduler"];
 /// A POST resumes the stream of logs, since its positions are too long for a query.
 const LOGS_PATH: &str = "/mesoform/logs";
+/// The editor of the web UI sends this after each pause in typing.
+const DRY_RUN: &str = "/mesoform/deploy?dryRun=true";
 const DEPLOYMENT_ID: &str = "marathon-deployment-id";
 /// The task in which a command runs.
 const TASK: &str = "x-mesoform-task";
@@ -36,12 +38,13 @@ impl AuditEntry {
         let is_relayed = matches!(caller, Caller::Peer(peer) if peer.role != Role::Operator);
         let is_framework_call = request.headers().contains_key(STREAM_ID)
             && FRAMEWORK_PATHS.contains(&request.uri().path());
-        let is_read = request.method().is_safe() || request.uri().path() == LOGS_PATH;
+        let target = request.uri().path_and_query().map_or("/", |target| target.as_str());
+        let is_read =
+            request.method().is_safe() || request.uri().path() == LOGS_PATH || target == DRY_RUN;
         if is_read || is_relayed || is_framework_call {
             return None;
         }
         let address = request.extensions().get::<ConnectInfo<SocketAddr>>();
-        let target = request.uri().path_and_query().map_or("/", |target| target.as_str());
         Some(Self {
             user: caller.to_string(),
             client: address.map(|address| address.ip()),

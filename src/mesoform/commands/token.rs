@@ -1,0 +1,81 @@
+use super::api::{ApiClient, query_value};
+use crate::cli::{OutputFormat, TokenAccess, TokenAction};
+use crate::exit::Exit;
+use crate::render::{self, Table, one_line};
+use jiff::Timestamp;
+use mesoform_access::{Access, CreatedToken, NewToken, TOKENS_PATH, TokenInfo, TokensResponse};
+use reqwest::Method;
+use serde_json::json;
+
+/// `mesoform token`.
+pub async fn run(action: TokenAction) -> anyhow::Result<Exit> {
+    let client = ApiClient::new(action.api()).await?;
+    let wants_json = action.api().output.output == OutputFormat::Json;
+    let (objects, text) = match action {
+        TokenAction::Create { name, access, expires, .. } => {
+            let access = match access {
+                TokenAccess::Read => Access::Read,
+                TokenAccess::Full => Access::Full,
+            };
+            let request = json!(NewToken { name, access, expires });
+            let created: CreatedToken =
+                client.call(Method::POST, TOKENS_PATH, Some(&request)).await?;
+            if !wants_json {
+                // Standard output has only the token, so that it can be redirected to a file.
+                eprintln!("{}", describe_new(&created.info));
+            }
+            (vec![json!(created)], format!("{}\n", one_line(created.token.expose())))
+        }
+        TokenAction::List { .. } => {
+            let TokensResponse { tokens } = client.get(TOKENS_PATH).await?;
+            let text = match tokens.is_empty() {
+                true => format!(
+                    "there are no tokens; `mesoform token create NAME{}` creates one\n",
+                    client.options()
+                ),
+                false => table(&tokens, Timestamp::now()).text(render::width()),
+            };
+            (tokens.iter().map(|token| json!(token)).collect(), text)
+        }
+        TokenAction::Revoke { name, .. } => {
+            let path = format!("{TOKENS_PATH}/{}", query_value(&name));
+            let revoked: TokenInfo = client.call(Method::DELETE, &path, None).await?;
+            (vec![json!(revoked)], format!("revoked the token {}\n", one_line(&revoked.name)))
+        }
+    };
+    match wants_json {
+        true => objects.iter().for_each(render::json_line),
+        false => render::print_result(&text)?,
+    }
+    Ok(Exit::Success)
+}
+
+fn describe_new(token: &TokenInfo) -> String {
+    let end = token.expires.map(|end| format!(", until {}", time(end))).unwrap_or_default();
+    let (name, access) = (one_line(&token.name), access(token));
+    format!("created the token {name} ({access} access{end}); save it, since it cannot be shown again:")
+}
+
+fn table(tokens: &[TokenInfo], now: Timestamp) -> Table {
+    let mut table = Table::new(&["NAME", "ACCESS", "CREATED", "EXPIRES"]);
+    for token in tokens {
+        let expires = match token.expires {
+            None => "never".to_owned(),
+            Some(end) if end <= now => format!("{} (expired)", time(end)),
+            Some(end) => time(end),
+        };
+        table.row(vec![token.name.clone(), access(token).to_owned(), time(token.created), expires]);
+    }
+    table
+}
+
+fn access(token: &TokenInfo) -> &'static str {
+    match token.access {
+        Access::Read => "read-only",
+        Access::Full => "full",
+    }
+}
+
+fn time(at: Timestamp) -> String {
+    at.strftime("%Y-%m-%d %H:%M UTC").to_string()
+}
