@@ -291,6 +291,12 @@ impl Rig {
         Running::start(self.program(program).args(arguments))
     }
 
+    /// Starts a program on the operator's machine in the background.
+    #[track_caller]
+    pub fn start_program(&self, program: &str, arguments: &[&str]) -> Running {
+        Running::start(self.program(program).args(arguments))
+    }
+
     /// Runs a closure in the network namespace of the operator's machine.
     pub fn inside<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> T {
         self.network.inside(work)

@@ -72,6 +72,7 @@ mod suggested_commands;
 mod task_limits;
 mod tasks_are_confined;
 mod test_machines_boot;
+mod tokens;
 mod two_operators_at_once;
 mod unknown_agents_join;
 mod unknown_masters_join;

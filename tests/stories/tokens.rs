@@ -111,7 +111,7 @@ impl<'a> Holder<'a> {
     fn follow_events(&self, host: &Host) -> Running {
         let url = format!("https://{}:8080/v2/events", host.address());
         let arguments = ["-sN", "--cacert", &self.ca, "-H", &self.header(), &url];
-        let events = self.rig.start("curl", &arguments);
+        let events = self.rig.start_program("curl", &arguments);
         eventually("the stream is open", LIMIT, || events.stdout().contains("stream_attached"));
         events
     }
