@@ -67,7 +67,8 @@ fn first_cluster_of_masters_and_separate_agents_long() {
     }
     for agent in [&s1, &s2] {
         assert_eq!(agent.run(services).text(), "mesoform-agent.service", "{}", agent.name());
-        assert_eq!(agent.run("ls /etc/mesoform/pki | xargs").text(), "agent.crt agent.key ca.crt");
+        let keys = agent.run("ls /etc/mesoform/pki | xargs");
+        assert_eq!(keys.text(), "agent.crt agent.key ca.crt dns.crt dns.key");
     }
     cluster
         .etcdctl(&[&m1, &m2, &m3], &["member", "list"])

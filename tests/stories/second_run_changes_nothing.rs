@@ -40,9 +40,10 @@ pub fn second_run_changes_nothing(
 }
 
 /// All files except for data that a running cluster changes: the data of the key-value store
-/// (`quorum/`), the agent's record of the leading master, and the state and output of tasks.
+/// (`quorum/`), the agent's record of the leading master, the state and output of tasks, and the
+/// copy of the table of endpoints.
 fn files(host: &Host) -> FileListing {
-    let changing = ["quorum/", "agent/agent.json", "agent/tasks/"];
+    let changing = ["quorum/", "agent/agent.json", "agent/tasks/", "dns/"];
     let changing = changing.map(|name| format!("/var/lib/mesoform/{name}"));
     host.list_with_times().without(&changing.each_ref().map(String::as_str))
 }

@@ -14,7 +14,7 @@ const TIMEOUT: Duration = Duration::from_secs(180);
 const MAX_COMMANDS: usize = 6;
 /// Leaves the host as if its system had been installed again. The tasks are stopped through their
 /// slice: the unit of a task disappears when the task ends, and `systemctl` fails for a missing unit.
-const REINSTALL: &str = "systemctl stop mesoform-agent && \
+const REINSTALL: &str = "systemctl stop mesoform-agent mesoform-dns mesoform-dns-address && \
     systemctl stop mesoform-tasks.slice mesoform-certificates.timer mesoform-scheduler mesoform-master mesoform-quorum && \
     rm -rf /etc/mesoform /opt/mesoform /var/lib/mesoform /run/mesoform* && \
     find /etc/systemd/system -name 'mesoform-*' -delete && systemctl daemon-reload";
