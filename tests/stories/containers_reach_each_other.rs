@@ -40,7 +40,7 @@ fn containers_reach_each_other() {
         addresses.iter().all(|address| found.split_whitespace().any(|word| word == *address))
     });
     servers.iter().for_each(|server| client.expect_reaches(server));
-    assert_eq!(client.run("wget -qO- -T 5 http://first/cgi-bin/peer"), client.address);
+    assert_eq!(client.run("timeout 5 wget -qO- http://first/cgi-bin/peer"), client.address);
     assert_eq!(client.run("cat /sys/class/net/eth0/mtu"), "1450");
     rig.log("the containers reach each other");
 
@@ -94,9 +94,11 @@ fn overlay_survives_changes_long() {
         mesoform_docker_registries=\"{'mirrors': ['http://10.77.0.1:5000']}\"";
     let cluster = inventory(agents, "no");
     cluster.up().expect_success();
-    let one_per_host = |id| {
+    let one_per_host = |id: &str| {
         let mut definition = App::web_in_container(id, 2);
         definition["constraints"] = json!([["hostname", "UNIQUE"]]);
+        let hostname = json!({ "key": "hostname", "value": format!("{}.weave.local", &id[1..]) });
+        definition["container"]["docker"]["parameters"] = json!([hostname]);
         cluster.call_api("POST", "/v2/apps", Some(&definition.to_string())).expect_status(201);
         cluster.app(id)
     };
@@ -124,7 +126,12 @@ fn overlay_survives_changes_long() {
         for client in &all {
             all.iter().for_each(|server| client.expect_reaches(server));
             assert_eq!(client.run("cat /sys/class/net/eth0/mtu"), "1450");
-            let registry = format!("wget -qO- -T 5 http://{}:5000/v2/", rig.operator_address());
+            eventually("the name has all addresses", TIMEOUT, || {
+                let found = client.run("nslookup -type=a web.weave.local");
+                all.iter().all(|server| found.split_whitespace().any(|word| word == server.address))
+            });
+            let registry =
+                format!("timeout 5 wget -qO- http://{}:5000/v2/", rig.operator_address());
             assert_eq!(client.run(&registry), "{}", "the way out");
             master.run(&format!("curl -sf -m 5 http://{}/", client.address)).expect_success();
         }
@@ -133,7 +140,7 @@ fn overlay_survives_changes_long() {
     let all = all_reach_each_other(2);
     for old in containers(&cluster, "/old", 2, &hosts) {
         for new in &all {
-            assert_ne!(old.run(&format!("wget -qO- -T 5 http://{}/", new.address)), "");
+            assert_ne!(old.run(&format!("timeout 5 wget -qO- http://{}/", new.address)), "");
         }
     }
     old.remove();
@@ -175,6 +182,17 @@ fn overlay_survives_changes_long() {
     assert_eq!([docker, podman].map(subnet), subnets);
     cluster.up().expect_success().expect_output("0 changes");
     rig.log("a rebooted host and a new one are in the network");
+
+    // As after the restore of a backup from before the overlay network.
+    let (key, lease) = ("/mesoform/master/overlay", subnet(podman));
+    podman.service("overlay").stop();
+    cluster.etcdctl(&[&master], &["del", key]).expect_success();
+    master.service("master").systemctl("restart").expect_success();
+    eventually("other hosts report the lease of the stopped service", TIMEOUT, || {
+        cluster.etcdctl(&[&master], &["get", key]).has_output(&lease)
+    });
+    podman.service("overlay").systemctl("start").expect_success();
+    all_reach_each_other(3);
 
     let route = format!("ip route | grep {}", subnet(added));
     web.scale(2);
@@ -232,9 +250,7 @@ fn containers<'a>(
 
 impl Container<'_> {
     fn run(&self, command: &str) -> String {
-        let run = self.host.run(&format!("{} sh <<'END'\ncd /\n{command}\nEND", self.exec));
-        print!("{}", run.stderr);
-        run.text().to_owned()
+        self.host.run(&format!("{} sh <<'END'\ncd /\n{command}\nEND", self.exec)).text().to_owned()
     }
 
     /// Serves the address of the client, and a file that needs many full packets. If the container already has a
@@ -249,7 +265,7 @@ impl Container<'_> {
 
     #[track_caller]
     fn expect_reaches(&self, server: &Self) {
-        let get = |path| format!("wget -qO- -T 3 http://{}/{path}", server.address);
+        let get = |path| format!("timeout 10 wget -qO- http://{}/{path}", server.address);
         let what = format!("{} reaches {} with its own address", self.address, server.address);
         eventually(&what, TIMEOUT / 2, || self.run(&get("cgi-bin/peer")) == self.address);
         assert_eq!(self.run(&format!("{} | wc -c", get("large"))), "1000000");
