@@ -44,6 +44,8 @@ fn conflict_file(settings: &DnsSettings) -> PathBuf {
     settings.feed.data_dir.join("port-in-use")
 }
 
+/// The service's unit sets the variable: on hosts that are containers, its own `/proc` has the id of the machine.
 fn boot_id() -> String {
-    std::fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap_or_default()
+    let of_kernel = |_| std::fs::read_to_string("/proc/sys/kernel/random/boot_id");
+    std::env::var("BOOT_ID").or_else(of_kernel).unwrap_or_default().trim().replace('-', "")
 }
