@@ -44,6 +44,7 @@ const BASE: &[&str] = &[
     "hostfiles",
     "errors",
     "files",
+    "tlscert",
     "secret",
     "allocator",
 ];

@@ -120,7 +120,8 @@ impl<'a> Holder<'a> {
         let url = format!("https://{}:8080", host.address());
         let cluster = ["--url", &url, "--ca-file", &self.ca, "--token-file", &self.token_file];
         let command = ["--", "sh", "-c", "echo started; sleep 1000"];
-        let shell = self.rig.start_mesoform(&[&["app", "exec", "db"], &cluster[..], &command].concat());
+        let shell =
+            self.rig.start_mesoform(&[&["app", "exec", "db"], &cluster[..], &command].concat());
         eventually("the command runs", LIMIT, || shell.stdout().contains("started"));
         shell
     }

@@ -11,6 +11,7 @@ mod common;
 mod discovery;
 mod dns;
 mod error;
+mod feed;
 mod master;
 mod overlay;
 mod quorum;
@@ -25,9 +26,10 @@ pub use certificates::{CertificatesSettings, RenewalSettings};
 pub use common::{
     EtcdClient, EtcdSettings, EtcdTls, FORMAT, HttpSettings, PkiPaths, QuorumClientSettings, Scheme,
 };
-pub use discovery::{DiscoverySettings, FeedSettings};
+pub use discovery::DiscoverySettings;
 pub use dns::{ContainerDns, DnsSettings, NameSettings};
 pub use error::SettingsError;
+pub use feed::FeedSettings;
 pub use master::MasterSettings;
 pub use overlay::OverlaySettings;
 pub use quorum::{QuorumSettings, Voter};
