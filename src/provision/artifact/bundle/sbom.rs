@@ -19,7 +19,7 @@ pub(super) fn create(project: &Project) -> String {
         "specVersion": "1.5",
         "version": 1,
         "metadata": { "component": root },
-        "components": libraries.map(|(package, _)| component(package, "library")).collect::<Vec<_>>(),
+        "components": libraries.map(|(package, _)| component(package, "library")).chain([lit_html()]).collect::<Vec<_>>(),
         "dependencies": project.crates.iter().map(dependencies).collect::<Vec<_>>(),
     });
     format!("{sbom:#}\n")
@@ -36,6 +36,16 @@ fn component(package: &Package, kind: &str) -> Value {
         component["licenses"] = json!([{ "expression": expression }]);
     }
     component
+}
+
+/// The web UI embeds a file of this package, which cargo does not know.
+fn lit_html() -> Value {
+    let (name, version) = ("lit-html", "3.3.3");
+    let url = format!("pkg:npm/{name}@{version}");
+    json!({
+        "type": "library", "bom-ref": url, "name": name, "version": version, "purl": url,
+        "licenses": [{ "expression": "BSD-3-Clause" }],
+    })
 }
 
 fn reference(project: &Project, id: &PackageId) -> Option<String> {
@@ -64,6 +74,8 @@ mod tests {
         validate(&sbom);
         let has = |name: &str| sbom.contains(&format!("\"pkg:cargo/{name}@"));
         assert!(has("mesoform") && has("rustls") && has("openraft"), "{sbom}");
+        let embedded = include_str!("../../../base/ui/pages/vendor/lit-html.js");
+        assert!(embedded.contains(&lit_html()["version"].to_string()), "update the version");
         // These crates are only used by tests, build scripts and macros.
         assert!(!has("proptest") && !has("tonic-build") && !has("serde_derive"));
         assert_eq!(sbom, create(&Project::of(&checkout, Target::STATIC[0]).unwrap()));
