@@ -97,6 +97,7 @@ fn check_and_up(
         "/var/lib/mesoform/quorum/",
         "/var/lib/mesoform/agent/tasks/",
         "/var/lib/mesoform/agent/agent.json",
+        "/var/lib/mesoform/dns/",
     ];
     let files = |host: &Host| host.list_with_times().without(&ignored);
     let before: Vec<_> = hosts.iter().map(files).collect();

@@ -36,8 +36,9 @@ impl Programs {
             let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("oracles").join(script);
             let output = Command::new(script).output().unwrap();
             if !output.status.success() {
-                eprintln!("{}", String::from_utf8_lossy(&output.stderr));
-                mesoform_skip::skip_outside_ci(format!("{name} cannot be installed"));
+                let errors = String::from_utf8_lossy(&output.stderr);
+                let cause = errors.lines().last().unwrap_or_default();
+                mesoform_skip::skip_outside_ci(format!("{name} cannot be installed: {cause}"));
             }
             output.status.success().then(|| String::from_utf8(output.stdout).unwrap())
         };

@@ -134,10 +134,10 @@ struct Instance {
 impl Printer<'_> {
     fn print(&mut self, event: LogEvent) -> io::Result<()> {
         match event {
-            LogEvent::Instance { task, name, host, ended, .. } => {
-                if !self.instances.contains_key(&task) {
-                    self.add_instance(task, name, host, ended);
-                }
+            LogEvent::Instance { task, name, host, ended, .. }
+                if !self.instances.contains_key(&task) =>
+            {
+                self.add_instance(task, name, host, ended);
             }
             LogEvent::Lines { task, stream, lines, .. } if !lines.is_empty() => {
                 return self.print_lines(&task, stream, &lines);

@@ -1,5 +1,7 @@
 //! Which hosts run DNS, balancer and overlay, and what they and the scheduler are told.
 
+#![allow(clippy::unwrap_used, reason = "tests fail by panicking")]
+
 use mesoform_cluster::{
     BinaryRef, ClusterSpec, LocalCluster, PlanBuilder, Service, SpecErrors, resolve,
 };
