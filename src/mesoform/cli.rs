@@ -17,6 +17,7 @@ mod render;
 mod serve;
 mod streams;
 mod tips;
+mod token;
 mod vagrant;
 mod voter;
 
@@ -36,6 +37,7 @@ pub use recovery::{BackupArgs, RestoreArgs};
 pub use render::{EnrolAt, NewHostRole, RenderArgs};
 pub use serve::ServeArgs;
 pub use streams::{ExecArgs, LogsArgs, StreamChoice, Tail, UiArgs};
+pub use token::{TokenAccess, TokenAction, TokenArgs};
 pub use vagrant::{VagrantAction, VagrantArgs, VagrantUpArgs};
 pub use voter::{VoterAction, VoterArgs};
 
@@ -80,6 +82,7 @@ impl Cli {
             Command::Status(args) => args.output,
             Command::App(args) => args.action.api().output,
             Command::Ui(args) => args.api.output,
+            Command::Token(args) => args.action.api().output,
             Command::Restart(args) => args.output,
             Command::Down(args) => args.output,
             Command::Drain(args) => args.output,
@@ -112,6 +115,8 @@ pub enum Command {
     App(AppArgs),
     /// Open the web UI in a browser, logged in
     Ui(UiArgs),
+    /// Create, list and revoke tokens for colleagues, pipelines and monitoring
+    Token(TokenArgs),
     /// Restart a service, one voter of the quorum at a time
     Restart(RestartArgs),
     /// Stop a cluster and remove it from its hosts

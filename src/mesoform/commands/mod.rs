@@ -35,6 +35,7 @@ mod serve;
 mod service;
 mod spec;
 mod status;
+mod token;
 mod ui;
 mod up;
 mod vagrant;
@@ -58,6 +59,7 @@ pub fn run(cli: Cli) -> anyhow::Result<Exit> {
         Command::Status(args) => run_async(status::run(args)),
         Command::App(args) => run_async(app::run(args.action)),
         Command::Ui(args) => run_async(ui::run(args)),
+        Command::Token(args) => run_async(token::run(args.action)),
         Command::Restart(args) => run_async(restart::run(args)),
         Command::Down(args) => run_async(down::run(args)),
         Command::Vagrant(args) => run_async(vagrant::run(args)),

@@ -53,7 +53,9 @@ pub async fn run(action: TokenAction) -> anyhow::Result<Exit> {
 fn describe_new(token: &TokenInfo) -> String {
     let end = token.expires.map(|end| format!(", until {}", time(end))).unwrap_or_default();
     let (name, access) = (one_line(&token.name), access(token));
-    format!("created the token {name} ({access} access{end}); save it, since it cannot be shown again:")
+    format!(
+        "created the token {name} ({access} access{end}); save it, since it cannot be shown again:"
+    )
 }
 
 fn table(tokens: &[TokenInfo], now: Timestamp) -> Table {

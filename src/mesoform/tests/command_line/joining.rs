@@ -167,7 +167,7 @@ fn tokens_are_created_for_joining_hosts() {
         let path = candidates.iter().find(|path| path.exists()).unwrap();
         let text = std::fs::read_to_string(path).unwrap();
         let is_private = std::fs::metadata(path).unwrap().permissions().mode() & 0o077 == 0;
-        let has_token = text.contains("mesoform-join.service");
+        let has_token = text.contains("/etc/mesoform/join.json");
         assert!(is_private || !has_token, "{line}: other users could read the token");
         has_token
     };

@@ -15,5 +15,5 @@ m1:
     agent: {active: active, view: {service: agent, registered: true}}
 a1.example.org:
   services:
-    dns: {active: active, view: {service: follower, scheduler: "m1:8080"}}
     agent: {active: active, view: {service: agent, registered: true}}
+    dns: {active: active, view: {service: follower, scheduler: "m1:8080"}}
