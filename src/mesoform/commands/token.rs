@@ -8,6 +8,7 @@ use reqwest::Method;
 use serde_json::json;
 
 /// `mesoform token`.
+#[allow(clippy::print_stderr, reason = "the command line renders")]
 pub async fn run(action: TokenAction) -> anyhow::Result<Exit> {
     let client = ApiClient::new(action.api()).await?;
     let wants_json = action.api().output.output == OutputFormat::Json;
