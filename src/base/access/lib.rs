@@ -9,6 +9,7 @@ mod audit;
 mod list;
 mod protect;
 mod read_only;
+mod refusal;
 mod remote;
 mod routes;
 mod store;

@@ -1,6 +1,7 @@
 //! The routes that manage tokens, and the one that tells a client what it may do.
 
 use crate::list::{NewToken, TokenError, TokenInfo};
+use crate::refusal::refuse;
 use crate::store::TokenStore;
 use axum::extract::{Path, Request, State};
 use axum::middleware::{Next, from_fn};
@@ -44,7 +45,7 @@ pub fn token_routes(store: Arc<TokenStore>) -> Router {
 async fn require_operator(caller: Extension<Caller>, request: Request, next: Next) -> Response {
     if matches!(*caller, Caller::Token(_)) || caller.require_role_in(&[Role::Operator]).is_err() {
         let message = "managing tokens requires the admin password or the operator's certificate";
-        return error_response(StatusCode::FORBIDDEN, message);
+        return refuse(request, message).await;
     }
     next.run(request).await
 }

@@ -5,6 +5,7 @@ mod events;
 mod fields;
 mod routes;
 
+use crate::refusal::refuse;
 use axum::body::{Body, to_bytes};
 use axum::extract::Request;
 use axum::middleware::Next;
@@ -17,20 +18,21 @@ use routes::Visibility;
 const MAX_BYTES: usize = 256 << 20;
 
 pub(crate) async fn serve(token: &str, mut request: Request, next: Next) -> Response {
-    let refuse = |what: &str| {
-        let message = format!("the token `{token}` is read-only and may not {what}");
-        error_response(StatusCode::FORBIDDEN, message + "; use a token with full access")
+    let may_not = |what: &str| {
+        format!("the token `{token}` is read-only and may not {what}; use a token with full access")
     };
     if !request.method().is_safe() {
-        return refuse("change anything or run commands");
+        return refuse(request, &may_not("change anything or run commands")).await;
     }
     match routes::visibility(request.uri().path()) {
-        None => refuse("read this path"),
+        None => refuse(request, &may_not("read this path")).await,
         Some(Visibility::Whole) => next.run(request).await,
         Some(Visibility::Filtered) => {
             request.headers_mut().remove(header::ACCEPT_ENCODING);
             let response = next.run(request).await;
-            filter(response).await.unwrap_or_else(|| refuse("read this response"))
+            filter(response).await.unwrap_or_else(|| {
+                error_response(StatusCode::FORBIDDEN, may_not("read this response"))
+            })
         }
     }
 }
