@@ -25,7 +25,7 @@ pub(crate) struct Client {
     pub(super) port: u16,
     pub(super) kind: PortKind,
     pub(super) is_trusted_proxy: bool,
-    /// `address` and `port`, for the headers `X-Forwarded-*`.
+    /// The fields `address` and `port` as values for the headers `X-Forwarded-*`, formatted once per connection.
     pub(super) address_header: HeaderValue,
     pub(super) port_header: HeaderValue,
     pub(super) uses_http2: AtomicBool,

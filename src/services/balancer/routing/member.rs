@@ -78,7 +78,7 @@ impl Member {
     }
 
     pub fn record_success(&self) {
-        // Usually only reads, so that the cores need not pass the cache line around.
+        // This runs for each request. Write only after a change, since writes from several threads contend.
         if self.ejected_until.load(Relaxed) != 0 || self.is_unproven.load(Relaxed) {
             self.ejected_until.store(0, Relaxed);
             self.failures.store(0, Relaxed);

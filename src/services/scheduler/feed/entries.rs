@@ -19,7 +19,7 @@ pub struct Entries {
     by_app: BTreeMap<AppId, Converted>,
 }
 
-/// An entry, and the data from which it was made.
+/// An app's entry in the table of endpoints, with the definition, instances and health results that it was built from.
 #[derive(Debug)]
 struct Converted {
     definition: Arc<AppDefinition>,
