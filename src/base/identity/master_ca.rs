@@ -77,7 +77,8 @@ impl MasterCa {
     /// # Errors
     /// A name for the certificate is invalid.
     pub fn sign(&self, approved: &ApprovedRequest, now: Timestamp) -> Result<String> {
-        let (now, end) = (SystemTime::from(now), SystemTime::from(self.end));
+        let system_time = |time| SystemTime::try_from(time).map_err(IdentityError::creation_failed);
+        let (now, end) = (system_time(now)?, system_time(self.end)?);
         let params = approved.grant.params_at(now, &self.cluster, end)?;
         let cert = params
             .signed_by(&approved.key, &self.issuer)

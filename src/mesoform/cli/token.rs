@@ -67,7 +67,7 @@ impl TokenAction {
 
 fn parse_expiry(text: &str) -> Result<Timestamp, &'static str> {
     let span = text.parse::<Span>().ok().filter(|span| span.is_positive());
-    let now = Timestamp::now().to_zoned(jiff::tz::TimeZone::UTC);
+    let now = Timestamp::now().to_zoned_datetime(jiff::tz::TimeZone::UTC);
     let end = span.and_then(|span| now.checked_add(span).ok());
     end.map(|end| end.timestamp()).ok_or("write a time with its unit, such as 30m, 12h, 90d or 1y")
 }

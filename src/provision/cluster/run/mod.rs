@@ -96,7 +96,7 @@ impl Run {
             summary: RunSummary::default(),
             id: format!(
                 "{}-{:08x}",
-                jiff::Zoned::now().strftime("%Y%m%d-%H%M%S"),
+                jiff::ZonedDateTime::now().strftime("%Y%m%d-%H%M%S"),
                 rand::random::<u32>()
             ),
             prune: false,

@@ -1,10 +1,10 @@
 use super::Facts;
-use jiff::Zoned;
+use jiff::ZonedDateTime;
 use serde_json::json;
 
 /// The fact `date_time`.
 pub fn facts() -> Facts {
-    let now = Zoned::now();
+    let now = ZonedDateTime::now();
     let utc = now.with_time_zone(jiff::tz::TimeZone::UTC);
     let local = |format: &str| now.strftime(format).to_string();
     let in_utc = |format: &str| utc.strftime(format).to_string();
@@ -36,7 +36,7 @@ pub fn facts() -> Facts {
 }
 
 /// The time zone abbreviation during DST, such as `CEST`. In the southern hemisphere, DST is in January.
-fn dst_abbreviation(now: &Zoned) -> String {
+fn dst_abbreviation(now: &ZonedDateTime) -> String {
     let first_of = |month| now.with().month(month).day(1).build().unwrap_or_else(|_| now.clone());
     let (january, july) = (first_of(1), first_of(7));
     let summer = if january.offset() > july.offset() { january } else { july };
@@ -57,7 +57,8 @@ mod tests {
         ] {
             let zone = TimeZone::posix(zone).unwrap();
             for day in [0, 180] {
-                let now = Timestamp::from_second(day * 86_400).unwrap().to_zoned(zone.clone());
+                let now =
+                    Timestamp::from_second(day * 86_400).unwrap().to_zoned_datetime(zone.clone());
                 assert_eq!(dst_abbreviation(&now), summer, "{now}");
             }
         }

@@ -372,7 +372,8 @@ fn zip(file: &File, entries: &[Entry]) -> io::Result<()> {
 
 /// The local time for a zip archive. Times before 1980 become 1980, since zip cannot represent them.
 fn zip_time(seconds: i64) -> zip::DateTime {
-    let time = Timestamp::from_second(seconds).unwrap_or_default().to_zoned(TimeZone::system());
+    let time =
+        Timestamp::from_second(seconds).unwrap_or_default().to_zoned_datetime(TimeZone::system());
     let part = |number: i8| u8::try_from(number).unwrap_or_default();
     zip::DateTime::from_date_and_time(
         u16::try_from(time.year()).unwrap_or_default(),

@@ -228,7 +228,7 @@ fn execute(
         let end = if arguments.flag("stdin_add_newline") { "\n" } else { "" };
         command = command.stdin(format!("{input}{end}"));
     }
-    let begin = jiff::Zoned::now();
+    let begin = jiff::ZonedDateTime::now();
     let output = system.run(&command).map_err(|error| match error {
         ModuleError::NoProgram { program } => {
             let message = format!("[Errno 2] No such file or directory: b'{program}'");
@@ -272,9 +272,9 @@ pub fn result_without_run(
 }
 
 /// The fields `start`, `end` and `delta` for a command that has just ended.
-pub fn times_since(begin: &jiff::Zoned) -> Map<String, Value> {
-    let end = jiff::Zoned::now();
-    let time = |time: &jiff::Zoned| time.strftime("%Y-%m-%d %H:%M:%S.%6f").to_string();
+pub fn times_since(begin: &jiff::ZonedDateTime) -> Map<String, Value> {
+    let end = jiff::ZonedDateTime::now();
+    let time = |time: &jiff::ZonedDateTime| time.strftime("%Y-%m-%d %H:%M:%S.%6f").to_string();
     let delta = delta(end.duration_since(begin));
     [("start", time(begin)), ("end", time(&end)), ("delta", delta)]
         .map(|(name, text)| (name.to_owned(), text.into()))

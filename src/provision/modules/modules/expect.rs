@@ -52,7 +52,7 @@ impl Module for Expect {
         let is_unlimited = arguments.any("timeout").is_some_and(Value::is_null);
         let timeout = (!is_unlimited).then(|| arguments.seconds("timeout"));
 
-        let begin = jiff::Zoned::now();
+        let begin = jiff::ZonedDateTime::now();
         let mut process = system.start_in_terminal(&command, arguments.flag("echo"))?;
         let deadline = || system.deadline(timeout);
         let (text, has_ended) = answer(&mut process, &mut prompts, &deadline)?;

@@ -190,7 +190,7 @@ pub fn parse_time(text: &str, name: &str, now: Timestamp) -> Result<Timestamp> {
             .and_then(|second| Timestamp::from_second(second).ok()),
         None => ["%Y%m%d%H%M%SZ", "%Y%m%d%H%MZ"].iter().find_map(|format| {
             let time = DateTime::strptime(format, text).ok()?;
-            Some(time.to_zoned(TimeZone::UTC).ok()?.timestamp())
+            Some(time.to_zoned_datetime(TimeZone::UTC).ok()?.timestamp())
         }),
     };
     let message = || ModuleError::new(format!("The time spec \"{text}\" for {name} is invalid"));

@@ -21,7 +21,7 @@ impl System {
         if self.check || !path.exists() {
             return Ok(None);
         }
-        let time = jiff::Zoned::now().strftime("%Y-%m-%d@%H:%M:%S~").to_string();
+        let time = jiff::ZonedDateTime::now().strftime("%Y-%m-%d@%H:%M:%S~").to_string();
         let mut number = std::process::id();
         loop {
             let backup = PathBuf::from(format!("{}.{number}.{time}", path.display()));

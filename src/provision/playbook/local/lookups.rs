@@ -136,7 +136,7 @@ fn template_file_vars(terms: &[String]) -> Result<Value> {
     let [path, managed] = terms else { return Err("a path and a text are needed".to_owned()) };
     let file = fs::metadata(path).map_err(|error| format!("{path}: {error}"))?;
     let time = jiff::Timestamp::from_second(file.mtime()).map_err(|error| error.to_string())?;
-    let time = time.to_zoned(jiff::tz::TimeZone::system());
+    let time = time.to_zoned_datetime(jiff::tz::TimeZone::system());
     let managed = jiff::fmt::strtime::format(managed, &time);
     let managed = managed.map_err(|error| format!("ansible_managed in ansible.cfg: {error}"))?;
     let host = fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();

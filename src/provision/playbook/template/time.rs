@@ -6,7 +6,7 @@ use super::scope::ScopeData;
 use super::subtraction;
 use jiff::fmt::strtime;
 use jiff::tz::{Offset, TimeZone};
-use jiff::{Timestamp, Zoned};
+use jiff::{Timestamp, ZonedDateTime};
 use minijinja::value::{DynObject, Kwargs, Object, ObjectRepr, Rest, from_args};
 use minijinja::{Environment, Error, ErrorKind, State, Value, context};
 use serde_json::{Value as Json, json};
@@ -41,7 +41,7 @@ pub fn add(environment: &mut Environment<'static>) {
         // the zone name does not change the time.
         let time = read(&format.replace("%Z", "UTC"));
         let time = time.or_else(|_| read(&format.replace("%Z", "GMT")));
-        let time = time.and_then(|time| time.to_zoned(TimeZone::UTC));
+        let time = time.and_then(|time| time.to_zoned_datetime(TimeZone::UTC));
         let time = time.map_err(|error| failed(format!("to_datetime: {text}: {error}")))?;
         Ok::<_, Error>(Value::from_object(DateTime(time)))
     });
@@ -67,17 +67,20 @@ pub fn datetime(scope: &Arc<ScopeData>, second: Option<f64>) -> Result<Value, Er
 }
 
 /// The Unix time `second`, or the current time, in the time zone of the operator's machine.
-fn time_in_operator_zone(scope: &Arc<ScopeData>, second: Option<f64>) -> Result<Zoned, Error> {
+fn time_in_operator_zone(
+    scope: &Arc<ScopeData>,
+    second: Option<f64>,
+) -> Result<ZonedDateTime, Error> {
     let request = if second.is_some() { "local time" } else { "now" };
     let found = scope.internal_lookup(request, vec![json!(second)])?;
     let field = |name: &str| found.get(name).and_then(Json::as_f64).unwrap_or(0.0);
     let time = Timestamp::from_microsecond((field("second") * 1e6) as i64);
     let offset = Offset::from_seconds(field("offset") as i32);
-    let time = time.and_then(|time| Ok(time.to_zoned(TimeZone::fixed(offset?))));
+    let time = time.and_then(|time| Ok(time.to_zoned_datetime(TimeZone::fixed(offset?))));
     time.map_err(|error| failed(error.to_string()))
 }
 
-fn formatted(format: &str, time: &Zoned) -> Result<String, Error> {
+fn formatted(format: &str, time: &ZonedDateTime) -> Result<String, Error> {
     strtime::format(format, time).map_err(|error| failed(error.to_string()))
 }
 
@@ -96,7 +99,7 @@ pub fn iso(value: &Value) -> Option<String> {
 
 /// Python's `datetime`.
 #[derive(Debug)]
-struct DateTime(Zoned);
+struct DateTime(ZonedDateTime);
 
 impl DateTime {
     /// Formats the time, with microseconds unless they are zero.

@@ -1,5 +1,5 @@
 use super::ProviderKind;
-use jiff::{Span, Timestamp, Zoned};
+use jiff::{Span, Timestamp, ZonedDateTime};
 use mesoform_cluster::{SpecError, resolve_path};
 use mesoform_inventory::{Host, Var};
 use std::net::IpAddr;
@@ -136,7 +136,7 @@ impl<'a> Variables<'a> {
         let text = self.text(name, "a time")?;
         let time = text.parse::<Timestamp>().ok().or_else(|| {
             let span: Span = text.parse().ok()?;
-            Some(Zoned::now().checked_add(span).ok()?.timestamp())
+            Some(ZonedDateTime::now().checked_add(span).ok()?.timestamp())
         });
         if let (None, Some(var)) = (time, self.get(name)) {
             self.add_error(
