@@ -228,7 +228,7 @@ fn set_times(path: &Path, default: &str, arguments: &Arguments, system: &System)
 fn parse_time(text: &str, format: &str) -> Result<SystemTime> {
     let time = jiff::civil::DateTime::strptime(format, text);
     let time = time.and_then(|time| time.to_zoned_datetime(jiff::tz::TimeZone::system()));
-    time.map(|time| time.timestamp().into()).map_err(|error| {
+    time.and_then(|time| time.timestamp().try_into()).map_err(|error| {
         ModuleError::new(format!("Error while obtaining timestamp for time {text}: {error}"))
     })
 }
