@@ -14,7 +14,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 /// The latest format of records that this version reads and writes.
-pub const FORMAT: u32 = 2;
+pub const FORMAT: u32 = 3;
 
 /// The prefix of all records.
 pub const PREFIX: &str = "/mesoform/scheduler/";
@@ -26,6 +26,8 @@ pub const APPS: &str = "/mesoform/scheduler/apps/";
 pub const VERSIONS: &str = "/mesoform/scheduler/versions/";
 /// Instances that have not ended.
 pub const INSTANCES: &str = "/mesoform/scheduler/instances/";
+/// The specifications of job runs that have not ended.
+pub const RUNS: &str = "/mesoform/scheduler/runs/";
 /// Current deployments.
 pub const DEPLOYMENTS: &str = "/mesoform/scheduler/deployments/";
 
@@ -48,6 +50,10 @@ const SEPARATOR: char = '#';
 
 pub fn app_key(app: &AppId) -> String {
     format!("{APPS}{}", app.as_str().trim_start_matches('/'))
+}
+
+pub fn run_key(run: &AppId) -> String {
+    format!("{RUNS}{}", run.as_str().trim_start_matches('/'))
 }
 
 pub fn versions_prefix(app: &AppId) -> String {
@@ -88,13 +94,21 @@ pub trait Record: Serialize {
 }
 
 impl Record for &str {}
-impl Record for Instance {}
 impl Record for Group {}
 impl Record for DrainedHost {}
 impl Record for GroupVersion {}
 
+impl Record for Instance {
+    fn format(&self) -> u32 {
+        if self.needs_format_3() { 3 } else { 1 }
+    }
+}
+
 impl Record for AppDefinition {
     fn format(&self) -> u32 {
+        if self.needs_format_3() {
+            return 3;
+        }
         if self.fits_format_1() { 1 } else { 2 }
     }
 }

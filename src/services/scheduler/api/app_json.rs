@@ -77,7 +77,7 @@ pub fn task_json(view: &View, instance: &Instance) -> Value {
         "appId": instance.app,
         "healthCheckResults": results,
         "host": instance.host,
-        "id": instance.id.task_id(),
+        "id": instance.task_id(),
         "ipAddresses": addresses,
         "localVolumes": [],
         "ports": instance.ports,
@@ -117,7 +117,7 @@ fn check_json(instance: &Instance, check: &CheckResult) -> Value {
         "alive": check.alive == Some(true),
         "consecutiveFailures": check.consecutive_failures,
         "instanceId": instance.id,
-        "taskId": instance.id.task_id(),
+        "taskId": instance.task_id(),
     });
     let timestamps = [
         ("firstSuccess", check.first_success),

@@ -120,7 +120,7 @@ impl Filter {
             Event::Health { instance, alive } => json!({
                 "appId": instance.app,
                 "instanceId": instance.id,
-                "taskId": instance.id.task_id(),
+                "taskId": instance.task_id(),
                 "version": instance.version,
                 "alive": alive,
             }),

@@ -27,11 +27,11 @@ fn list(view: &View, request: &ApiRequest) -> HandlerResult {
             view.state.apps.get(&id).ok_or_else(|| ErrorResponse::no_such_app(&id))?;
             view.state.instances_of(&id).collect()
         }
-        None => view.state.instances.values().flat_map(|all| all.values()).collect(),
+        None => view.state.app_instances().collect(),
     };
     let entries = instances.into_iter().map(|instance| (&**instance, view.state_of(instance)));
     let entries = entries.filter(|(instance, state)| {
-        query.matches(|| [instance.id.task_id(), instance.host.clone(), state.to_string()])
+        query.matches(|| [instance.task_id(), instance.host.clone(), state.to_string()])
     });
     let orders: [Order<(&Instance, TaskState)>; 5] = [
         ("id", |a, b| a.0.id.cmp(&b.0.id)),

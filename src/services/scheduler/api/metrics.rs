@@ -62,7 +62,7 @@ fn metrics(api: &ApiServer) -> (Metrics, Metrics) {
 }
 
 fn gauges(view: &View) -> Metrics {
-    let instances = view.state.instances.values().flat_map(|all| all.values());
+    let instances = view.state.app_instances();
     let counts = TaskCounts::of(view, instances);
     vec![
         ("marathon.apps.active.gauge", json!(view.state.apps.len())),

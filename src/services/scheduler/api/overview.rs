@@ -183,7 +183,7 @@ fn instance_status<'a>(
         _ => InstanceState::Unreachable,
     };
     InstanceStatus {
-        id: instance.id.task_id(),
+        id: instance.task_id(),
         host: &instance.host,
         ports: &instance.ports,
         state,

@@ -85,9 +85,9 @@ fn offer_json(offer: &Offer) -> Value {
         "agentId": offer.agent_id,
         "hostname": offer.host,
         "resources": [
-            scalar("cpus", offer.cpus),
-            scalar("mem", offer.mem),
-            scalar("disk", offer.disk),
+            scalar("cpus", offer.cpus()),
+            scalar("mem", offer.mem()),
+            scalar("disk", offer.disk()),
             { "name": "ports", "role": "*", "set": [], "ranges": ranges },
         ],
         "attributes": attributes,

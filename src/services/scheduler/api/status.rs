@@ -70,7 +70,7 @@ fn drained(view: &View) -> Value {
 }
 
 fn instances(view: &View) -> Value {
-    let all = || view.state.instances.values().flat_map(|all| all.values());
+    let all = || view.state.app_instances();
     let wanted: u64 = view.state.apps.values().map(|app| u64::from(app.instances)).sum();
     json!({
         "wanted": wanted,

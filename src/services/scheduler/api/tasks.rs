@@ -28,7 +28,7 @@ pub fn list(handle: &LeaderHandle, request: &ApiRequest) -> HandlerResult {
         (false, false) => true,
         _ => running && is_running(&view, instance) || staging && is_staged(instance),
     };
-    let instances = view.state.instances.values().flat_map(|all| all.values());
+    let instances = view.state.app_instances();
     Ok(reply::list("tasks", instances.filter(|i| is_selected(i)).map(|i| task_json(&view, i))))
 }
 
@@ -106,7 +106,7 @@ pub async fn kill_one(
     let Some(instance) = found.filter(|instance| instance.app == id) else {
         return Err(ErrorResponse::not_found(format!("Task '{task}' does not exist")));
     };
-    let scope = KillScope::Tasks(vec![instance.id.task_id()]);
+    let scope = KillScope::Tasks(vec![instance.task_id()]);
     let scale = request.flag_or("scale", false);
     let response = kill(handle, request, scope).await?;
     Ok(if scale { response } else { reply::ok(json!({ "task": task_json(&view, &instance) })) })

@@ -1,7 +1,10 @@
 //! Brings the instances of an app in line with its definition.
 
 use super::{Core, Now, Output};
-use crate::model::{Action, AppDefinition, AppId, Goal, Instance, InstanceId, KillSelection};
+use crate::model::{
+    Action, AppDefinition, AppId, Goal, Instance, InstanceId, KillSelection, RestartRule,
+};
+use mesoform_mesos::TaskState;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -29,10 +32,15 @@ impl Core {
         let ready = instances.iter().filter(|i| self.is_ready(i)).map(|i| &i.id).collect();
         let reachable = instances.iter().filter(|i| !self.is_unreachable_too_long(i)).cloned();
         let diff = match self.state.effective_definition(app) {
+            Some(definition) if definition.restart_rule() == RestartRule::Never => {
+                InstanceDiff { to_kill: Vec::new(), missing: usize::from(instances.is_empty()) }
+            }
             Some(definition) => {
+                let wanted = self.state.wanted_instances(&definition);
                 let is_on_drained_host = |instance: &Instance| self.is_on_drained_host(instance);
                 let reachable: Vec<_> = reachable.collect();
-                let diff = diff_instances(&definition, &reachable, &ready, is_on_drained_host);
+                let diff =
+                    diff_instances(&definition, wanted, &reachable, &ready, is_on_drained_host);
                 // Killed instances count until they have ended, since they may still write data.
                 let free_capacity = self.capacity(&definition).saturating_sub(reachable.len());
                 InstanceDiff { missing: diff.missing.min(free_capacity), ..diff }
@@ -50,7 +58,7 @@ impl Core {
     fn capacity(&self, app: &AppDefinition) -> usize {
         let scaling = self.state.locks(&app.id).filter(|lock| lock.target.action == Action::Scale);
         let previous = scaling.filter_map(|lock| self.state.definition_of(lock.original?));
-        let capacity = app.upgrade_strategy.max_capacity(app.instances as usize);
+        let capacity = app.upgrade_strategy.max_capacity(self.state.wanted_instances(app));
         previous.map(|previous| previous.instances as usize).fold(capacity, usize::max)
     }
 
@@ -66,11 +74,29 @@ impl Core {
             return;
         }
         let killed = Arc::new(Instance { goal, ..(**instance).clone() });
-        output.put_instance(&killed);
         self.kills.add(&killed.id);
         self.health.stop(&killed.id);
-        self.dirty.insert(killed.app.clone());
-        self.state.put_instance(killed);
+        self.store_instance(killed, output);
+    }
+
+    /// Records a new or changed instance.
+    pub(super) fn store_instance(&mut self, instance: Arc<Instance>, output: &mut Output) {
+        output.put_instance(&instance);
+        self.dirty.insert(instance.app.clone());
+        self.state.put_instance(instance);
+    }
+
+    /// Handles an instance whose tasks have all ended, or were given up.
+    pub(super) fn end_instance(
+        &mut self,
+        instance: &Arc<Instance>,
+        state: TaskState,
+        message: &str,
+        now: Now,
+        output: &mut Output,
+    ) {
+        self.end_run(&instance.app, Some(instance.clone()), state, message, now, output);
+        self.expunge(&instance.app, &instance.id, output);
     }
 
     /// Removes an instance that will not return.
@@ -90,11 +116,11 @@ impl Core {
 /// healthy. Instances on drained hosts are replaced like outdated ones.
 fn diff_instances(
     app: &AppDefinition,
+    wanted: usize,
     all: &[Arc<Instance>],
     ready: &Ready<'_>,
     is_on_drained_host: impl Fn(&Instance) -> bool,
 ) -> InstanceDiff {
-    let wanted = app.instances as usize;
     let active = all.iter().filter(|i| i.is_active());
     let (new, old): (Vec<_>, Vec<_>) =
         active.partition(|i| i.config_version == app.config_version() && !is_on_drained_host(i));

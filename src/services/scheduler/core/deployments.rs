@@ -308,6 +308,7 @@ impl Core {
         let is_done = |i: &Instance| {
             i.config_version == wanted.config_version() && (is_kept(i) || self.is_ready(i))
         };
-        reachable().count() == wanted.instances as usize && reachable().all(|i| is_done(i))
+        reachable().count() == self.state.wanted_instances(wanted)
+            && reachable().all(|i| is_done(i))
     }
 }

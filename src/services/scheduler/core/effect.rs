@@ -11,8 +11,17 @@ pub struct TaskRef {
 }
 
 impl TaskRef {
+    /// The first task of `instance`.
+    #[cfg(test)]
     pub fn of(instance: &Instance) -> Self {
-        Self { task_id: instance.id.task_id(), agent_id: Some(instance.agent_id.clone()) }
+        Self { task_id: instance.task_id(), agent_id: Some(instance.agent_id.clone()) }
+    }
+
+    /// The tasks of `instance` that have not ended.
+    pub fn all(instance: &Instance) -> impl Iterator<Item = Self> {
+        let agent_id = Some(instance.agent_id.clone());
+        let ids = instance.live_task_ids().into_iter();
+        ids.map(move |task_id| Self { task_id, agent_id: agent_id.clone() })
     }
 }
 

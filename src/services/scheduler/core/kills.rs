@@ -62,7 +62,7 @@ impl Core {
                 // update may have been lost.
                 self.reconciliation.add(id, now);
             }
-            output.add_effect(Effect::Kill(TaskRef::of(&instance)));
+            output.effects.extend(TaskRef::all(&instance).map(Effect::Kill));
         }
     }
 }

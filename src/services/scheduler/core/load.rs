@@ -2,7 +2,8 @@ use super::State;
 use super::state::Versions;
 use crate::model::{AppDefinition, Deployment, DrainedHost, Group, GroupVersion, Instance};
 use crate::records::{
-    APPS, DEPLOYMENTS, DRAINED, FRAMEWORK, GROUP_VERSIONS, GROUPS, INSTANCES, VERSIONS, decode,
+    APPS, DEPLOYMENTS, DRAINED, FRAMEWORK, GROUP_VERSIONS, GROUPS, INSTANCES, RUNS, VERSIONS,
+    decode,
 };
 use serde::de::DeserializeOwned;
 use std::sync::Arc;
@@ -41,6 +42,9 @@ impl State {
         } else if key.starts_with(VERSIONS) {
             let app: AppDefinition = read(key, value)?;
             self.put_version(&Arc::new(app));
+        } else if key.starts_with(RUNS) {
+            let run: AppDefinition = read(key, value)?;
+            self.runs.insert(run.id.clone(), Arc::new(run));
         } else if key.starts_with(INSTANCES) {
             let instance: Instance = read(key, value)?;
             self.put_instance(Arc::new(instance));

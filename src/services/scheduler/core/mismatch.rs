@@ -82,9 +82,9 @@ impl OfferPlan {
         let checks = [
             (offer.obstacle(app).is_none(), OfferMismatch::AgentObstacle),
             (!app.needs_image() || offer.runs_images(), OfferMismatch::NoContainerEngine),
-            (offer.cpus >= milli(app.cpus), OfferMismatch::InsufficientCpus),
-            (offer.mem >= milli(app.mem), OfferMismatch::InsufficientMemory),
-            (offer.disk >= milli(app.disk), OfferMismatch::InsufficientDisk),
+            (offer.cpus() >= milli(app.cpus), OfferMismatch::InsufficientCpus),
+            (offer.mem() >= milli(app.mem), OfferMismatch::InsufficientMemory),
+            (offer.disk() >= milli(app.disk), OfferMismatch::InsufficientDisk),
             (has_ports, OfferMismatch::InsufficientPorts),
         ];
         checks.into_iter().find(|(enough, _)| !enough).map(|(_, mismatch)| mismatch)

@@ -39,9 +39,11 @@ mod offer_plan;
 mod offer_stats;
 mod output;
 mod placing;
+mod pod_tasks;
 mod random;
 mod reconcile;
 mod rejections;
+mod runs;
 mod service_ports;
 mod state;
 mod status;
@@ -80,6 +82,7 @@ use failure_streaks::FailureStreak;
 use health::Health;
 use kills::Kills;
 use launch_queue::LaunchQueue;
+use mesoform_mesos::TaskState;
 use random::Random;
 use reconcile::Reconciliation;
 use service_ports::ServicePorts;
@@ -131,7 +134,8 @@ impl Core {
         let versions = deployments.iter().map(|deployment| deployment.version);
         let versions = versions.chain(state.group_versions.keys().copied());
         let latest_version = versions.chain([state.version_of(&GroupId::root())]).max();
-        let dirty = state.all_apps();
+        let specifications = state.apps.keys().chain(state.runs.keys());
+        let dirty = specifications.chain(state.instances.keys()).cloned().collect();
         let mut core = Self {
             latest_version: latest_version.unwrap_or_default(),
             ports,
@@ -176,7 +180,7 @@ impl Core {
             Input::Update(update) => self.handle_status_update(&update, now, &mut output),
             Input::Probed(probed) => self.handle_probe_result(&probed, now, &mut output),
             Input::AgentLost(agent) => self.handle_agent_lost(&agent, now),
-            Input::FrameworkRemoved => self.handle_framework_removed(&mut output),
+            Input::FrameworkRemoved => self.handle_framework_removed(now, &mut output),
             Input::Wake => {}
         }
         self.converge_all(now, &mut output);
@@ -246,12 +250,13 @@ impl Core {
     }
 
     /// The masters have removed this framework, with its tasks. The framework needs a new id.
-    fn handle_framework_removed(&mut self, output: &mut Output) {
+    fn handle_framework_removed(&mut self, now: Now, output: &mut Output) {
         output.delete_framework();
         self.state.framework_id = None;
         self.subscription = Subscription::default();
         for instance in self.state.all_instances() {
-            self.expunge(&instance.app, &instance.id, output);
+            let message = "The masters have removed the framework";
+            self.end_instance(&instance, TaskState::Lost, message, now, output);
         }
     }
 }

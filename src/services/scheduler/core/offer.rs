@@ -24,6 +24,21 @@ pub struct Offer {
 }
 
 impl Offer {
+    /// Thousandths of a core.
+    pub fn cpus(&self) -> i64 {
+        self.cpus
+    }
+
+    /// Thousandths of a MiB.
+    pub fn mem(&self) -> i64 {
+        self.mem
+    }
+
+    /// Thousandths of a MiB.
+    pub fn disk(&self) -> i64 {
+        self.disk
+    }
+
     /// The value of a constraint's field on this agent.
     pub fn field(&self, name: &str) -> Option<&str> {
         match name {

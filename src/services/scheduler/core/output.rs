@@ -40,6 +40,14 @@ impl Output {
         self.delete(records::app_key(app));
     }
 
+    pub(super) fn put_run(&mut self, run: &AppDefinition) {
+        self.put(records::run_key(&run.id), run);
+    }
+
+    pub(super) fn delete_run(&mut self, run: &AppId) {
+        self.delete(records::run_key(run));
+    }
+
     /// Deletes the whole history of an app.
     pub(super) fn delete_versions(&mut self, app: &AppId) {
         self.ops.push(Op::DeletePrefix { prefix: records::versions_prefix(app) });

@@ -4,7 +4,7 @@ use super::backoffs::Backoffs;
 use super::constraints::PlacementRules;
 use super::offer_plan::{OfferPlan, max_task_size};
 use super::{Core, Effect, Launch, Now, Offer, Output};
-use crate::model::{AppDefinition, AppId, Goal, Instance, InstanceId, Timestamp};
+use crate::model::{AppDefinition, AppId, Goal, Instance, InstanceId, Task, Timestamp};
 use mesoform_mesos::TaskState;
 use std::cell::LazyCell;
 use std::cmp::Reverse;
@@ -112,9 +112,7 @@ impl Core {
         let ports = offer_plan.reserve(app, &mut self.random)?;
         let id = InstanceId::new(&app.id, self.random.uuid());
         let instance = Arc::new(new_instance(id, app, &offer_plan.offer, ports, now.wall));
-        output.put_instance(&instance);
-        self.state.put_instance(instance.clone());
-        self.dirty.insert(app.id.clone());
+        self.store_instance(instance.clone(), output);
         Some(Launch { instance, app: app.clone() })
     }
 }
@@ -143,6 +141,10 @@ pub(super) fn new_instance(
         staged_at: now,
         started_at: None,
         unreachable_since: None,
+        incarnation: 1,
+        tasks: app.container_names().into_iter().map(Task::staging).collect(),
+        reservation: None,
+        stopped_at: None,
     }
 }
 
@@ -171,6 +173,6 @@ fn best_offer<'a>(
         .min_by_key(|offer_plan| {
             let on_host = per_host.get(offer_plan.offer.host.as_str()).copied().unwrap_or(0);
             let failed = backoffs.failed_launches(app, &offer_plan.offer.agent_id);
-            (failed, on_host, Reverse(offer_plan.offer.cpus), Reverse(offer_plan.offer.mem))
+            (failed, on_host, Reverse(offer_plan.offer.cpus()), Reverse(offer_plan.offer.mem()))
         })
 }

@@ -157,7 +157,7 @@ impl Core {
         reconciliation.request_at = Some(now.monotonic.saturating_add(reconciliation.backoff));
         reconciliation.backoff = reconciliation.backoff.saturating_mul(2).min(MAX_BACKOFF);
         let unanswered = all_instances.iter().filter(|i| reconciliation.unanswered.contains(&i.id));
-        let tasks: Vec<TaskRef> = unanswered.map(|i| TaskRef::of(i)).collect();
+        let tasks: Vec<TaskRef> = unanswered.flat_map(|i| TaskRef::all(i)).collect();
         for chunk in tasks.chunks(MAX_TASKS) {
             output.add_effect(Effect::Reconcile(chunk.to_vec()));
         }

@@ -42,9 +42,9 @@ impl Rejections {
         }
         let host = &offer.host;
         let (free, detail) = match mismatch {
-            OfferMismatch::InsufficientCpus => (offer.cpus, None),
-            OfferMismatch::InsufficientMemory => (offer.mem, None),
-            OfferMismatch::InsufficientDisk => (offer.disk, None),
+            OfferMismatch::InsufficientCpus => (offer.cpus(), None),
+            OfferMismatch::InsufficientMemory => (offer.mem(), None),
+            OfferMismatch::InsufficientDisk => (offer.disk(), None),
             OfferMismatch::InsufficientPorts => (0, Some(format!("{host} has {}", ports(offer)))),
             OfferMismatch::AgentObstacle => {
                 (0, offer.obstacle(app).map(|obstacle| format!("{host}: {obstacle}")))

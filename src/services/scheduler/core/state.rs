@@ -1,6 +1,6 @@
 use crate::model::{
     AppDefinition, AppId, Deployment, DrainedHost, Goal, Group, GroupId, GroupVersion, Instance,
-    InstanceId, OriginalApp, Target, TaskFailure, Timestamp,
+    InstanceId, OriginalApp, Target, TaskFailure, TaskId, Timestamp,
 };
 use crate::shared_map::SharedMap;
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,11 +18,16 @@ pub type Versions = BTreeMap<Timestamp, Arc<AppDefinition>>;
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct State {
     pub framework_id: Option<String>,
+    /// Apps and pods.
     pub apps: SharedMap<AppId, Arc<AppDefinition>>,
     pub versions: SharedMap<AppId, Arc<Versions>>,
-    /// Apps without instances have no entry. Instances of deleted apps remain until they are
-    /// killed.
+    /// Runs of jobs that have not ended.
+    pub runs: SharedMap<AppId, Arc<AppDefinition>>,
+    /// The instances that have tasks. Apps without instances have no entry. Instances of deleted
+    /// apps remain until they are killed.
     pub instances: SharedMap<AppId, Instances>,
+    /// The instances that have only their reservation.
+    pub stopped: SharedMap<AppId, Instances>,
     deployments: SharedMap<Arc<str>, Arc<Deployment>>,
     /// The ids of the deployments that change each app, with the app's index in their targets. Such
     /// an app is locked: other deployments can only change it by force.
@@ -65,7 +70,37 @@ impl State {
 
     /// Apps that are defined or have instances.
     pub fn all_apps(&self) -> BTreeSet<AppId> {
-        self.apps.keys().chain(self.instances.keys()).cloned().collect()
+        let with_instances = self.instances.keys().filter(|id| !id.is_job_run());
+        self.apps.keys().chain(with_instances).cloned().collect()
+    }
+
+    /// The current specification of an app, a pod or a run.
+    pub fn definition(&self, id: &AppId) -> Option<&Arc<AppDefinition>> {
+        self.apps.get(id).or_else(|| self.runs.get(id))
+    }
+
+    /// The number of instances that `app` should have.
+    pub fn wanted_instances(&self, app: &AppDefinition) -> usize {
+        app.instances as usize
+    }
+
+    /// The instances of all apps and pods.
+    pub fn app_instances(&self) -> impl Iterator<Item = &Arc<Instance>> {
+        let of_apps = self.instances.iter().filter(|(id, _)| !id.is_job_run());
+        of_apps.flat_map(|(_, all)| all.values())
+    }
+
+    /// The stopped instances of `app`, in the order of their ids.
+    pub fn stopped_of(&self, app: &AppId) -> impl Iterator<Item = &Arc<Instance>> {
+        self.stopped.get(app).into_iter().flat_map(|all| all.values())
+    }
+
+    /// The instance of a task that has not ended.
+    pub fn instance_of_task(&self, task: &TaskId<'_>) -> Option<&Arc<Instance>> {
+        self.instance(&task.app, &task.instance).filter(|instance| {
+            instance.incarnation == task.incarnation
+                && instance.live_task_state(task.container).is_some()
+        })
     }
 
     /// The instances of `app`, in the order of their ids.
@@ -90,25 +125,29 @@ impl State {
     /// The instances that are being killed.
     pub fn being_killed(&self) -> Vec<InstanceId> {
         let all = self.instances.values().flat_map(|all| all.values());
-        all.filter(|i| i.goal != Goal::Running).map(|i| i.id.clone()).collect()
+        all.filter(|i| i.goal != Goal::Running || i.failed_task().is_some())
+            .map(|i| i.id.clone())
+            .collect()
     }
 
     /// Stores `instance`, new or changed.
     pub fn put_instance(&mut self, instance: Arc<Instance>) {
-        if let Some(all) = self.instances.get_mut(&instance.app) {
+        let (target, other) = match instance.stopped_at {
+            Some(_) => (&mut self.stopped, &mut self.instances),
+            None => (&mut self.instances, &mut self.stopped),
+        };
+        remove_from(other, &instance.app, &instance.id);
+        if let Some(all) = target.get_mut(&instance.app) {
             all.insert(instance.id.clone(), instance);
             return;
         }
         let app = instance.app.clone();
-        self.instances.insert(app, Instances::from_iter([(instance.id.clone(), instance)]));
+        target.insert(app, Instances::from_iter([(instance.id.clone(), instance)]));
     }
 
     pub fn remove_instance(&mut self, app: &AppId, id: &InstanceId) {
-        let Some(all) = self.instances.get_mut(app) else { return };
-        all.remove(id);
-        if all.is_empty() {
-            self.instances.remove(app);
-        }
+        remove_from(&mut self.instances, app, id);
+        remove_from(&mut self.stopped, app, id);
     }
 
     /// The current deployments by id.
@@ -162,7 +201,7 @@ impl State {
             .find_map(|lock| lock.original);
         match original {
             Some(original) => self.definition_of(original),
-            None => self.apps.get(app).cloned(),
+            None => self.definition(app).cloned(),
         }
     }
 
@@ -172,7 +211,7 @@ impl State {
         let launched = versions.and_then(|all| all.get(&instance.version)).cloned();
         let has_same_config =
             |app: &Arc<AppDefinition>| app.config_version() == instance.config_version;
-        launched.or_else(|| self.apps.get(&instance.app).cloned().filter(has_same_config))
+        launched.or_else(|| self.definition(&instance.app).cloned().filter(has_same_config))
     }
 
     /// The definition of an app before a deployment.
@@ -223,5 +262,17 @@ impl State {
         let apps = self.apps_in(group).map(|app| app.version);
         let groups = self.groups_in(group).map(|group| group.version);
         apps.chain(groups).max().unwrap_or_default()
+    }
+}
+
+fn remove_from(by_app: &mut SharedMap<AppId, Instances>, app: &AppId, id: &InstanceId) {
+    // `get_mut` copies the part of the map that views share, so check first.
+    if !by_app.get(app).is_some_and(|all| all.contains_key(id)) {
+        return;
+    }
+    let Some(all) = by_app.get_mut(app) else { return };
+    all.remove(id);
+    if all.is_empty() {
+        by_app.remove(app);
     }
 }

@@ -1,7 +1,7 @@
 //! Handles the status updates of tasks.
 
 use super::{Core, Effect, Event, Now, Output, StatusUpdate, TaskRef};
-use crate::model::{Goal, Instance, InstanceId, TaskFailure, delays_next_launch, is_active_state};
+use crate::model::{Goal, Instance, TaskFailure, TaskId, delays_next_launch, is_active_state};
 use mesoform_mesos::{TaskState, reason};
 use std::sync::Arc;
 
@@ -13,24 +13,11 @@ impl Core {
         now: Now,
         output: &mut Output,
     ) {
-        let tracked = InstanceId::of_task(&update.task_id)
-            .and_then(|(id, app)| self.state.instance(&app, &id).cloned());
-        if let Some(instance) = &tracked {
-            let connection_changed = is_active_state(update.state)
-                && self.update_agent_connection(&instance.id, update.reason.as_deref());
-            if connection_changed || instance.state != update.state {
-                self.add_status_event(instance, update, now);
-            }
-        }
+        let tracked = TaskId::parse(&update.task_id)
+            .and_then(|task| Some((self.state.instance_of_task(&task)?.clone(), task.container)));
         match tracked {
-            Some(instance) if is_active_state(update.state) => {
-                self.update_existing_task(&instance, update, now, output)
-            }
-            Some(instance) => {
-                let may_come_back = self.record_if_unreachable(&instance, update, now, output);
-                if !may_come_back {
-                    self.task_ended(&instance, update, now, output);
-                }
+            Some((instance, container)) => {
+                self.update_task(instance, container, update, now, output)
             }
             // The task has no record. Either its instance was removed and replaced while its agent
             // was unreachable, or a backup from before its launch was restored.
@@ -41,6 +28,42 @@ impl Core {
         }
         if let (Some(uuid), Some(_)) = (&update.uuid, &update.agent_id) {
             output.add_effect(Effect::Acknowledge { task: task_of(update), uuid: uuid.clone() });
+        }
+    }
+
+    fn update_task(
+        &mut self,
+        instance: Arc<Instance>,
+        container: &str,
+        update: &StatusUpdate,
+        now: Now,
+        output: &mut Output,
+    ) {
+        let connection_changed = is_active_state(update.state)
+            && self.update_agent_connection(&instance.id, update.reason.as_deref());
+        if connection_changed || instance.live_task_state(container) != Some(update.state) {
+            self.add_status_event(&instance, update, now);
+        }
+        if instance.tasks.is_empty() {
+            return self.update_instance(&instance, update, now, output);
+        }
+        let (instance, summary) = self.update_pod_task(instance, container, update, now, output);
+        self.update_instance(&instance, &summary, now, output);
+    }
+
+    fn update_instance(
+        &mut self,
+        instance: &Arc<Instance>,
+        update: &StatusUpdate,
+        now: Now,
+        output: &mut Output,
+    ) {
+        if is_active_state(update.state) {
+            return self.update_existing_task(instance, update, now, output);
+        }
+        let may_come_back = self.record_if_unreachable(instance, update, now, output);
+        if !may_come_back {
+            self.task_ended(instance, update, now, output);
         }
     }
 
@@ -83,10 +106,8 @@ impl Core {
         if running && let Some(app) = self.state.effective_definition(&changed.app) {
             self.backoffs.task_started(&app, now);
         }
-        output.put_instance(&changed);
-        self.dirty.insert(changed.app.clone());
         let changed = Arc::new(changed);
-        self.state.put_instance(changed.clone());
+        self.store_instance(changed.clone(), output);
         self.update_health(&changed, update, now);
     }
 
@@ -100,11 +121,14 @@ impl Core {
 
     fn task_ended(
         &mut self,
-        instance: &Instance,
+        instance: &Arc<Instance>,
         update: &StatusUpdate,
         now: Now,
         output: &mut Output,
     ) {
+        if instance.app.is_job_run() {
+            return self.task_of_run_ended(instance, update, now, output);
+        }
         let is_unexpected = instance.goal == Goal::Running && update.state != TaskState::Killed;
         if is_unexpected {
             self.record_failure(instance, update.state, update.message.clone(), now);
@@ -120,7 +144,7 @@ impl Core {
         {
             self.backoffs.task_failed(&app, instance, now);
         }
-        self.expunge(&instance.app, &instance.id, output);
+        self.end_instance(instance, update.state, &update.message, now, output);
     }
 
     /// Stores how a task ended, for `lastTaskFailure`.
@@ -131,12 +155,16 @@ impl Core {
         message: String,
         now: Now,
     ) {
+        if instance.app.is_job_run() {
+            return;
+        }
+        let failed_task = instance.failed_task().map(|task| instance.task_id_of(&task.name));
         let failure = TaskFailure {
             app_id: instance.app.clone(),
             host: instance.host.clone(),
             message,
             state,
-            task_id: instance.id.task_id(),
+            task_id: failed_task.unwrap_or_else(|| instance.task_id()),
             timestamp: now.wall,
             version: instance.version,
             slave_id: instance.agent_id.clone(),

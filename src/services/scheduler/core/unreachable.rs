@@ -101,10 +101,8 @@ impl Core {
             let mut changed = (**instance).clone();
             changed.state = TaskState::Unreachable;
             changed.unreachable_since = Some(now.wall);
-            output.put_instance(&changed);
-            self.state.put_instance(Arc::new(changed));
+            self.store_instance(Arc::new(changed), output);
             self.health.forget(&instance.app, &instance.id);
-            self.dirty.insert(instance.app.clone());
         }
         true
     }
@@ -133,7 +131,7 @@ impl Core {
 
     /// The timeouts in the `unreachableStrategy` of the instance's app.
     fn unreachable_timeouts(&self, instance: &Instance) -> UnreachableTimeouts {
-        let app = self.state.apps.get(&instance.app);
+        let app = self.state.definition(&instance.app);
         match app.map(|app| app.unreachable_strategy).unwrap_or_default() {
             UnreachableStrategy::Wait(_) => {
                 UnreachableTimeouts { inactive_after: None, expunge_after: None }
@@ -175,8 +173,8 @@ impl Core {
             if let Some(instance) = self.state.instance(&app, &id).cloned() {
                 let message = "the agent did not answer for as long as unreachableStrategy allows";
                 self.record_failure(&instance, TaskState::Unreachable, message.to_owned(), now);
+                self.end_instance(&instance, TaskState::Unreachable, message, now, output);
             }
-            self.expunge(&app, &id, output);
         }
     }
 }

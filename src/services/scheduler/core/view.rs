@@ -75,7 +75,7 @@ impl View {
 
     /// The launch queue: apps with missing instances.
     pub fn queue(&self) -> impl Iterator<Item = QueueItem> {
-        self.launch_queue.keys().filter_map(|id| self.queue_item(id))
+        self.launch_queue.keys().filter(|id| !id.is_job_run()).filter_map(|id| self.queue_item(id))
     }
 
     /// The entry of an app in the launch queue.

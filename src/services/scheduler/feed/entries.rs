@@ -45,7 +45,8 @@ impl Entries {
     ) -> BTreeMap<Arc<str>, Arc<AppEntry>> {
         let state = &view.state;
         self.by_app.retain(|id, _| state.apps.contains_key(id) || state.instances.contains_key(id));
-        let deleted = state.instances.keys().filter(|id| !state.apps.contains_key(*id));
+        let deleted =
+            state.instances.keys().filter(|id| !state.apps.contains_key(*id) && !id.is_job_run());
         for id in state.apps.keys().chain(deleted) {
             if let Some(converted) = self.convert_if_changed(view, id, addresses) {
                 self.by_app.insert(id.clone(), converted);
@@ -111,7 +112,7 @@ impl Entries {
         };
         let ports = launched.assigned_ports(instance).into_iter();
         Some(Instance {
-            task_id: instance.id.task_id().into(),
+            task_id: instance.task_id().into(),
             agent_id: instance.agent_id.clone(),
             host: instance.host.clone(),
             address,

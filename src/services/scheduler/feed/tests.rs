@@ -27,7 +27,7 @@ impl Drain {
     fn new(balancers: &[&str], labels: &[(&str, &str)]) -> Self {
         let id = InstanceId::new(&AppId::parse("/web").unwrap(), uuid::Uuid::from_u128(1));
         let instance = Instance {
-            task_id: id.task_id().into(),
+            task_id: format!("{id}._app.1").into(),
             agent_id: "S1".into(),
             host: "h1".into(),
             address: [192, 0, 2, 1].into(),

@@ -60,7 +60,7 @@ pub fn call(
 /// The status that an agent would send for a failed launch.
 fn not_launched(launch: &Launch, cause: String) -> StatusUpdate {
     StatusUpdate {
-        task_id: launch.instance.id.task_id(),
+        task_id: launch.instance.task_id(),
         agent_id: None,
         state: TaskState::Failed,
         uuid: None,

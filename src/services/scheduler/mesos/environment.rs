@@ -34,7 +34,7 @@ pub fn environment(
 fn app_variables(app: &AppDefinition, instance: &Instance) -> BTreeMap<String, String> {
     // `{:?}` always prints a decimal point, as Marathon does.
     let pairs = [
-        ("MESOS_TASK_ID", instance.id.task_id()),
+        ("MESOS_TASK_ID", instance.task_id()),
         ("MARATHON_APP_ID", app.id.to_string()),
         ("MARATHON_APP_VERSION", app.version.to_string()),
         ("MARATHON_APP_RESOURCE_CPUS", format!("{:?}", app.cpus)),

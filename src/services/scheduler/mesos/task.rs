@@ -17,7 +17,7 @@ use std::time::Duration;
 pub fn task_info(launch: &Launch, secrets: &SecretFiles) -> Result<TaskInfo, String> {
     let (app, instance) = (&*launch.app, &*launch.instance);
     let secrets = secrets.of(app);
-    let task_id = instance.id.task_id();
+    let task_id = instance.task_id();
     let ports = app.assigned_ports(instance);
     let container = container(app, &task_id, &ports, secrets)?;
     let environment = environment(app, instance, secrets)?;

@@ -1,7 +1,7 @@
 use super::{
     AppId, Artifact, Constraint, Container, EnvValue, HealthCheck, KillSelection, Network,
-    NetworkMode, PortDefinition, ResourceLimits, SecretSource, Timestamp, UnreachableStrategy,
-    UpgradeStrategy,
+    NetworkMode, PortDefinition, ResourceLimits, RunKind, SecretSource, Timestamp,
+    UnreachableStrategy, UpgradeStrategy,
 };
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -17,11 +17,15 @@ pub struct VersionInfo {
     pub last_config_change_at: Timestamp,
 }
 
-/// An app in its stored form, with all defaults. The field names are Marathon's.
+/// The run specification of an app, a pod or a run of a job: everything that the core needs to
+/// place, launch and replace its instances. It is stored with all defaults, and with the field names
+/// of Marathon's apps.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct AppDefinition {
     pub id: AppId,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub kind: RunKind,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cmd: Option<String>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -88,6 +92,7 @@ impl AppDefinition {
     pub fn with_defaults(id: AppId) -> Self {
         Self {
             id,
+            kind: RunKind::App,
             cmd: None,
             args: Vec::new(),
             user: None,
@@ -167,6 +172,12 @@ impl AppDefinition {
             && is_default_roles(&self.accepted_resource_roles)
             && is_default(&self.unreachable_strategy)
             && self.env.values().all(|value| value.text().is_some())
+    }
+
+    /// Whether versions of mesoform that only know the record format 2 would run the specification
+    /// wrongly.
+    pub fn needs_format_3(&self) -> bool {
+        !self.is_app()
     }
 
     /// Size of the app's record, in bytes.

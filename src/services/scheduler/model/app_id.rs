@@ -10,6 +10,10 @@ const RESERVED: [&str; 5] = ["restart", "tasks", "versions", ".", ".."];
 /// Maximum length of a path. It is limited because task ids contain the app's path, and are file
 /// names on the agents.
 const MAX_LENGTH: usize = 200;
+/// The start of the paths of job runs. The paths of apps contain no capital letters.
+const JOB_RUNS: &str = "/JOB";
+/// Maximum length of the job's name in the path of a run.
+const MAX_JOB_LABEL: usize = 60;
 
 /// An app's absolute path, such as `/shop/web`.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -50,6 +54,19 @@ impl AppId {
         Self("/app".into())
     }
 
+    /// The id of a run of `job`, such as `/JOB/nightly-backup/7`. Different names may result in the
+    /// same path, so `number` must be unique.
+    pub fn of_job_run(job: &str, number: u64) -> Self {
+        let lower = |c: char| if c.is_ascii_alphanumeric() { c.to_ascii_lowercase() } else { '-' };
+        let label: String = job.chars().take(MAX_JOB_LABEL).map(lower).collect();
+        let label = Some(label.trim_matches('-')).filter(|label| !label.is_empty());
+        Self(format!("{JOB_RUNS}/{}/{number}", label.unwrap_or("job")).into())
+    }
+
+    pub fn is_job_run(&self) -> bool {
+        self.is_within(JOB_RUNS)
+    }
+
     /// The form of the path that task ids contain, with underscores instead of slashes: `shop_web`.
     pub fn safe_path(&self) -> String {
         self.parts().collect::<Vec<_>>().join("_")
@@ -57,7 +74,11 @@ impl AppId {
 
     /// The reverse of [`AppId::safe_path`]. Paths contain no underscores.
     pub fn from_safe_path(text: &str) -> Option<Self> {
-        Self::parse(&text.replace('_', "/")).ok()
+        let path = format!("/{}", text.replace('_', "/"));
+        match path.strip_prefix(JOB_RUNS) {
+            Some(run) => Some(Self(format!("{JOB_RUNS}{}", Self::parse(run).ok()?).into())),
+            None => Self::parse(&path).ok(),
+        }
     }
 
     /// The name for service discovery, in reverse order: `web.shop`.

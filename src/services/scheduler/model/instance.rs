@@ -1,4 +1,5 @@
-use super::{AppId, InstanceId, Timestamp};
+use super::instance_id::APP_CONTAINER;
+use super::{AppId, InstanceId, Reservation, Task, Timestamp};
 use mesoform_mesos::TaskState;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -35,7 +36,8 @@ pub const fn delays_next_launch(state: TaskState) -> bool {
     )
 }
 
-/// An instance of an app. Its record is written before its task is launched.
+/// An instance of a run specification. Its record is written before its tasks are launched. An
+/// instance with a reservation outlives its tasks, and is launched again on the same agent.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Instance {
@@ -61,6 +63,7 @@ pub struct Instance {
     /// One host port for each port of the app that needs one, in the same order.
     pub ports: Vec<u16>,
     pub goal: Goal,
+    /// For a pod, the summary of its tasks.
     pub state: TaskState,
     pub staged_at: Timestamp,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -68,9 +71,62 @@ pub struct Instance {
     /// Set while the agent is unreachable.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unreachable_since: Option<Timestamp>,
+    /// How often the instance was launched. The number is part of the ids of its tasks.
+    #[serde(default = "first_incarnation", skip_serializing_if = "is_first_incarnation")]
+    pub incarnation: u32,
+    /// One task for each container of a pod. Other instances have a single task, which `state`
+    /// describes.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub tasks: Vec<Task>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reservation: Option<Reservation>,
+    /// Set while the instance has only its reservation, and no tasks.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stopped_at: Option<Timestamp>,
 }
 
 impl Instance {
+    /// The id of the instance's first task: `shop_web.instance-<uuid>._app.1`.
+    pub fn task_id(&self) -> String {
+        self.task_id_of(self.tasks.first().map_or(APP_CONTAINER, |task| &task.name))
+    }
+
+    pub fn task_id_of(&self, container: &str) -> String {
+        format!("{}.{container}.{}", self.id, self.incarnation)
+    }
+
+    /// The ids of the tasks that have not ended.
+    pub fn live_task_ids(&self) -> Vec<String> {
+        if self.tasks.is_empty() {
+            return vec![self.task_id()];
+        }
+        let live = self.tasks.iter().filter(|task| !task.has_ended());
+        live.map(|task| self.task_id_of(&task.name)).collect()
+    }
+
+    /// The state of the task of `container`; `None` if there is no such task, or if it has ended.
+    pub fn live_task_state(&self, container: &str) -> Option<TaskState> {
+        if self.tasks.is_empty() {
+            return (container == APP_CONTAINER).then_some(self.state);
+        }
+        let task = self.tasks.iter().find(|task| task.name == container && !task.has_ended())?;
+        Some(if self.state == TaskState::Unreachable { self.state } else { task.state })
+    }
+
+    /// The task of a pod whose end stops the instance. A failure takes precedence over a kill, which
+    /// may be its consequence.
+    pub fn failed_task(&self) -> Option<&Task> {
+        let has_failed = |task: &&Task| task.has_ended() && task.state != TaskState::Finished;
+        let failed = self.tasks.iter().filter(has_failed);
+        failed.min_by_key(|task| (task.state == TaskState::Killed, task.finished_at))
+    }
+
+    /// Whether versions of mesoform that only know the record format 2 would lose track of the
+    /// instance's tasks or volumes.
+    pub fn needs_format_3(&self) -> bool {
+        !self.tasks.is_empty() || self.reservation.is_some() || self.app.is_job_run()
+    }
+
     /// Whether the instance counts towards the number of instances of the app.
     pub fn is_active(&self) -> bool {
         self.goal != Goal::Decommissioned
@@ -86,6 +142,42 @@ impl Instance {
         match name {
             "hostname" | "@hostname" => Some(&self.host),
             attribute => self.attributes.get(attribute).map(String::as_str),
+        }
+    }
+}
+
+const fn first_incarnation() -> u32 {
+    1
+}
+
+fn is_first_incarnation(incarnation: &u32) -> bool {
+    *incarnation == first_incarnation()
+}
+
+#[cfg(test)]
+impl Instance {
+    /// A running instance on the host `h1`.
+    pub fn for_test(app: &AppId) -> Self {
+        Self {
+            id: InstanceId::new(app, uuid::Uuid::nil()),
+            app: app.clone(),
+            version: Timestamp::default(),
+            config_version: Timestamp::default(),
+            agent_id: "S1".to_owned(),
+            host: "h1".to_owned(),
+            address: None,
+            task_addresses: Vec::new(),
+            attributes: BTreeMap::new(),
+            ports: Vec::new(),
+            goal: Goal::Running,
+            state: TaskState::Running,
+            staged_at: Timestamp::default(),
+            started_at: None,
+            unreachable_since: None,
+            incarnation: 1,
+            tasks: Vec::new(),
+            reservation: None,
+            stopped_at: None,
         }
     }
 }

@@ -1,38 +1,60 @@
+//! The ids of instances and tasks, in the format of Marathon 1.10.
+
 use super::AppId;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::sync::Arc;
 use uuid::Uuid;
 
-/// Each instance has one task. Marathon 1.10 adds this suffix to the instance's id.
-const TASK_SUFFIX: &str = "._app.1";
+/// Takes the place of a container's name in the task of an app.
+pub const APP_CONTAINER: &str = "_app";
 
 /// An instance of an app, such as `shop_web.instance-<uuid>`.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct InstanceId(Arc<str>);
 
+/// The parts of a task's id: `<instance>.<container>.<incarnation>`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct TaskId<'a> {
+    pub instance: InstanceId,
+    pub app: AppId,
+    pub container: &'a str,
+    pub incarnation: u32,
+}
+
 impl InstanceId {
     pub fn new(app: &AppId, uuid: Uuid) -> Self {
         Self(format!("{}.instance-{uuid}", app.safe_path()).into())
     }
 
-    /// The id of the instance's task: `shop_web.instance-<uuid>._app.1`.
-    pub fn task_id(&self) -> String {
-        format!("{}{TASK_SUFFIX}", self.0)
-    }
-
-    /// The instance and the app of `task_id`, which may also be the id of an instance; `None` for ids in
-    /// another format.
-    pub fn of_task(task_id: &str) -> Option<(Self, AppId)> {
-        let id = task_id.strip_suffix(TASK_SUFFIX).unwrap_or(task_id);
+    /// The instance with this id, and its app; `None` for ids in another format.
+    pub fn parse(id: &str) -> Option<(Self, AppId)> {
         let (app, uuid) = id.rsplit_once(".instance-")?;
         Uuid::parse_str(uuid).ok()?;
         Some((Self(id.into()), AppId::from_safe_path(app)?))
     }
 
+    /// The instance and the app of `task_id`, which may also be the id of an instance; `None` for ids in
+    /// another format.
+    pub fn of_task(task_id: &str) -> Option<(Self, AppId)> {
+        let task = TaskId::parse(task_id);
+        task.map(|task| (task.instance, task.app)).or_else(|| Self::parse(task_id))
+    }
+
     pub fn as_str(&self) -> &str {
         &self.0
+    }
+}
+
+impl<'a> TaskId<'a> {
+    /// `None` for ids in another format.
+    pub fn parse(id: &'a str) -> Option<Self> {
+        let (rest, incarnation) = id.rsplit_once('.')?;
+        let (instance, container) = rest.rsplit_once('.')?;
+        let incarnation = incarnation.parse().ok()?;
+        let (instance, app) = InstanceId::parse(instance)?;
+        Some(Self { instance, app, container, incarnation })
     }
 }
 

@@ -43,9 +43,10 @@ impl Target {
     }
 
     pub fn of_task(text: &str) -> Self {
-        let task =
-            InstanceId::of_task(text).map_or_else(|| text.to_owned(), |(id, _)| id.task_id());
-        Self { text: text.to_owned(), app: None, task: Some(task), short_name: as_short_name(text) }
+        // The id of an instance selects all its tasks, like its short name.
+        let uuid = InstanceId::parse(text).and_then(|_| text.rsplit_once(BEFORE_UUID));
+        let short_name = as_short_name(uuid.map_or(text, |(_, uuid)| uuid));
+        Self { text: text.to_owned(), app: None, task: Some(text.to_owned()), short_name }
     }
 
     /// Whether instances that start later are selected, too.
@@ -84,7 +85,7 @@ impl Target {
             Some(app) if self.is_app() => state.instances_of(app).cloned().collect(),
             _ => state.all_instances(),
         };
-        instances.retain(|instance| self.is_app() || self.matches(&instance.id.task_id()));
+        instances.retain(|instance| self.is_app() || self.matches(&instance.task_id()));
         instances.sort_by_key(|instance| instance.staged_at);
         instances
     }
@@ -117,7 +118,7 @@ pub fn short_name(task_id: &str) -> &str {
 
 pub fn task_of(instance: &Instance, state: &State) -> TaskRef {
     let framework = state.framework_id.clone().unwrap_or_default();
-    TaskRef { framework, task: instance.id.task_id(), run: 0 }
+    TaskRef { framework, task: instance.task_id(), run: 0 }
 }
 
 #[cfg(test)]

@@ -13,6 +13,7 @@ mod obstacles;
 mod placing;
 mod random_faults;
 mod release;
+mod run_kinds;
 mod simulation;
 mod unreachable;
 mod upgrading;

@@ -7,12 +7,11 @@ use super::offers::offer;
 use super::secrets::SecretFiles;
 use super::task::task_info;
 use crate::core::Launch;
-use crate::model::{AppDefinition, AppId, AppUpdate, Goal, Instance, InstanceId, Timestamp};
+use crate::model::{AppDefinition, AppId, AppUpdate, Instance, Timestamp};
 use mesoform_mesos::{TaskInfo, TaskState};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use uuid::Uuid;
 
 pub fn launch(fields: Value, ports: &[u16]) -> Launch {
     let id = AppId::parse("/shop/web").unwrap();
@@ -21,21 +20,12 @@ pub fn launch(fields: Value, ports: &[u16]) -> Launch {
     let version = Timestamp::from_millis(1_443_542_391_164);
     let app = AppDefinition { version, ..app };
     let instance = Instance {
-        id: InstanceId::new(&id, Uuid::nil()),
-        app: id,
         version,
         config_version: version,
-        agent_id: "S1".to_owned(),
-        host: "h1".to_owned(),
-        attributes: Default::default(),
         ports: ports.to_vec(),
-        goal: Goal::Running,
         state: TaskState::Staging,
         staged_at: version,
-        started_at: None,
-        address: None,
-        task_addresses: Vec::new(),
-        unreachable_since: None,
+        ..Instance::for_test(&id)
     };
     Launch { instance: Arc::new(instance), app: Arc::new(app) }
 }

@@ -47,8 +47,13 @@ fn a_task_id_contains_its_app() {
     let app = AppId::parse("/shop/web-1.x").unwrap();
     let id = InstanceId::new(&app, Uuid::nil());
     let task = "shop_web-1.x.instance-00000000-0000-0000-0000-000000000000._app.1";
-    assert_eq!(id.task_id(), task);
-    assert_eq!(InstanceId::of_task(task), Some((id, app)));
+    assert_eq!(super::Instance::for_test(&app).task_id(), task);
+    for task in [task, id.as_str(), &format!("{id}.instance-1.12")] {
+        assert_eq!(InstanceId::of_task(task), Some((id.clone(), app.clone())));
+    }
+    let run = AppId::of_job_run("ä_Tasks", 1);
+    let id = InstanceId::new(&run, Uuid::nil());
+    assert_eq!(InstanceId::of_task(id.as_str()), Some((id, run)));
     for foreign in ["", "x", "x.instance-1._app.1", "other-framework.task"] {
         assert_eq!(InstanceId::of_task(foreign), None);
     }

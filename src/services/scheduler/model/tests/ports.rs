@@ -1,28 +1,9 @@
 use super::app;
-use crate::model::{AppDefinition, AppId, Goal, Instance, InstanceId, Timestamp};
-use mesoform_mesos::TaskState;
+use crate::model::{AppDefinition, AppId, Instance};
 use serde_json::{Value, json};
-use uuid::Uuid;
 
 fn instance(ports: &[u16]) -> Instance {
-    let app = AppId::parse("/web").unwrap();
-    Instance {
-        id: InstanceId::new(&app, Uuid::nil()),
-        app,
-        version: Timestamp::default(),
-        config_version: Timestamp::default(),
-        agent_id: "S1".to_owned(),
-        host: "h1".to_owned(),
-        attributes: Default::default(),
-        ports: ports.to_vec(),
-        goal: Goal::Running,
-        state: TaskState::Running,
-        staged_at: Timestamp::default(),
-        started_at: None,
-        address: None,
-        task_addresses: Vec::new(),
-        unreachable_since: None,
-    }
+    Instance { ports: ports.to_vec(), ..Instance::for_test(&AppId::parse("/web").unwrap()) }
 }
 
 fn mapped(network: Value, mappings: Value) -> AppDefinition {

@@ -151,6 +151,7 @@ impl AppUpdate {
                 .task_kill_grace_period_seconds
                 .or(base.task_kill_grace_period_seconds),
             id: base.id,
+            kind: base.kind,
             version: base.version,
             version_info: base.version_info,
         };

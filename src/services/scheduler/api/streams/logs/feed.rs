@@ -5,7 +5,7 @@ use super::tasks::{Task, Tasks};
 use crate::api::streams::agents::Agents;
 use crate::api::streams::target::Target;
 use crate::core::{Event, View};
-use crate::model::InstanceId;
+use crate::model::TaskId;
 use mesoform_streams::agent::{Read, TaskOutput};
 use mesoform_streams::logs::LogEvent;
 use std::collections::{BTreeMap, BTreeSet};
@@ -185,7 +185,7 @@ impl Feed {
                 _ => None,
             });
             let mut instances: Vec<_> = reported.collect();
-            instances.retain(|instance| self.target.matches(&instance.id.task_id()));
+            instances.retain(|instance| self.target.matches(&instance.task_id()));
             instances.extend(self.target.instances(&view.state));
             for instance in instances {
                 if let Some(event) = self.tasks.add(Task::of_instance(&instance, &view.state)) {
@@ -195,8 +195,7 @@ impl Feed {
             }
         }
         agents.extend(self.tasks.update_ended(|task_id| {
-            InstanceId::of_task(task_id)
-                .is_some_and(|(id, app)| view.state.instance(&app, &id).is_some())
+            TaskId::parse(task_id).is_some_and(|task| view.state.instance_of_task(&task).is_some())
         }));
         Some(agents)
     }

@@ -61,7 +61,7 @@ impl Simulation {
     /// Passes the results of all requested health checks to the core.
     pub(super) fn answer_probes(&mut self) {
         for Probe { instance, index, .. } in std::mem::take(&mut self.probes) {
-            let task = instance.task_id();
+            let task = format!("{instance}._app.1");
             let running = self.tasks.get(&task).filter(|t| t.state == TaskState::Running);
             let reachable = running.is_some_and(|t| self.agents[t.agent].reachable);
             let passes = reachable && !self.unhealthy.contains(&task) && !self.all_unhealthy;

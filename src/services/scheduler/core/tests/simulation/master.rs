@@ -6,7 +6,7 @@ use crate::model::{Action, AppId};
 use mesoform_mesos::TaskState;
 
 impl Simulation {
-    pub(super) fn carry_out(&mut self, output: Output) {
+    pub fn carry_out(&mut self, output: Output) {
         self.commit(&output.ops);
         for effect in output.effects {
             match effect {
@@ -42,15 +42,14 @@ impl Simulation {
             let used: i64 = agent_tasks().map(|t| t.cpus).sum();
             assert!(used + cpus <= self.agents[agent].cpus, "h{} is overbooked", agent + 1);
             self.check_capacity(&instance.app);
-            let task = Task {
-                app: app.id.to_string(),
-                agent,
-                state: TaskState::Staging,
-                cpus,
-                ports: instance.ports.clone(),
-            };
-            let before = self.tasks.insert(instance.id.task_id(), task);
-            assert!(before.is_none(), "{} is launched twice", instance.id);
+            // The first task of a pod stands for the resources of the instance.
+            let mut resources = Some((cpus, instance.ports.clone()));
+            for id in instance.live_task_ids() {
+                let (cpus, ports) = resources.take().unwrap_or_default();
+                let state = TaskState::Staging;
+                let task = Task { app: app.id.to_string(), agent, state, cpus, ports };
+                assert!(self.tasks.insert(id, task).is_none(), "{} is launched twice", instance.id);
+            }
             self.launched += 1;
         }
     }
