@@ -14,6 +14,7 @@ use std::fmt::Display;
 use std::fs::OpenOptions;
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
+use std::process::Command;
 
 /// Reports that the current test, or a part of it, does not run.
 pub fn skip(reason: impl Display) {
@@ -48,6 +49,20 @@ pub fn shared(path: &str) -> Option<PathBuf> {
         skip(format_args!("the folder {} is missing", folder.display()));
     }
     found
+}
+
+/// The path of a Python that can import `marathon`, `chronos`, `cronsim` and `consul`. If
+/// `tests/oracles/python_clients.sh` cannot install them, this calls [`skip_outside_ci`].
+#[track_caller]
+pub fn python_with_clients() -> Option<PathBuf> {
+    let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../oracles/python_clients.sh");
+    let output = Command::new(script).output().unwrap();
+    if !output.status.success() {
+        let cause = String::from_utf8_lossy(&output.stderr);
+        skip_outside_ci(format_args!("the Python clients cannot be installed: {cause}"));
+        return None;
+    }
+    Some(String::from_utf8(output.stdout).unwrap().trim_end().into())
 }
 
 #[track_caller]
