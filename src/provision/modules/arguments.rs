@@ -217,6 +217,21 @@ pub fn static_errors(
     errors
 }
 
+/// See [`crate::lacking_arguments`].
+pub fn lacking(
+    declared: &'static [&'static [Argument]],
+    task_arguments: &Map<String, Value>,
+) -> Map<String, Value> {
+    let lacking = |(name, value): (&String, &Value)| match find_argument(declared, name) {
+        None => Some((name.clone(), Value::Null)),
+        Some(argument) if argument.choices.is_empty() || value.is_null() => None,
+        Some(argument) => {
+            validate_choice(argument, value.clone()).is_err().then(|| (name.clone(), value.clone()))
+        }
+    };
+    task_arguments.iter().filter_map(lacking).collect()
+}
+
 fn all_arguments(
     declared: &'static [&'static [Argument]],
 ) -> impl Iterator<Item = &'static Argument> {

@@ -1,6 +1,6 @@
 //! The request to run one module.
 
-use crate::{Attachment, PredictedFiles};
+use crate::{Attachment, PredictedFiles, PythonCall};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 use std::path::PathBuf;
@@ -32,4 +32,7 @@ pub struct Call {
     /// Whether the result must list the packages that have changed.
     #[serde(default)]
     pub lists_packages: bool,
+    /// Set if Ansible's own module runs, in Python.
+    #[serde(default)]
+    pub python: Option<Box<PythonCall>>,
 }

@@ -16,13 +16,12 @@ pub const PREFIX: &str = "own:";
 /// contains the text gets no arguments file.
 const ARGUMENTS_PLACEHOLDER: &str = "<<INCLUDE_ANSIBLE_MODULE_JSON_ARGS>>";
 
-/// Returns the reason why a module with this source text is unsupported, or `None` if it can run.
-pub fn unsupported_reason(name: &str, text: &str) -> Option<String> {
-    text.contains("ansible.module_utils").then(|| {
-        format!(
-            "the module {name} is written for Ansible's Python library, which mesoform does not have; write it so that \
-             it reads its arguments from a JSON file (WANT_JSON)"
-        )
+/// Whether a module with this source needs Ansible's Python library, and so runs through `python`.
+pub fn imports_module_utils(source: &str) -> bool {
+    source.lines().map(str::trim_start).any(|line| {
+        let package = line.strip_prefix("from ").or_else(|| line.strip_prefix("import "));
+        let package = package.and_then(|rest| rest.split_whitespace().next());
+        package.is_some_and(|package| package.contains(".module_utils"))
     })
 }
 
@@ -32,9 +31,6 @@ pub fn run(name: &str, arguments: Map<String, Value>, system: &mut System) -> Re
     let mut content =
         content.ok_or_else(|| ModuleError::new(format!("the module {name} was not found")))?;
     let text = std::str::from_utf8(&content).ok().map(str::to_owned);
-    if let Some(reason) = text.as_ref().and_then(|text| unsupported_reason(name, text)) {
-        return Err(ModuleError::new(reason));
-    }
     let folder = private_folder()?;
     let mut all_arguments = arguments;
     for (name, value) in [
@@ -100,7 +96,7 @@ fn write_files(
 }
 
 /// The first JSON object in an output that may have other lines around it.
-fn first_object(text: &str) -> Option<Map<String, Value>> {
+pub(crate) fn first_object(text: &str) -> Option<Map<String, Value>> {
     text.match_indices('{').find_map(|(at, _)| {
         let mut values =
             serde_json::Deserializer::from_str(&text[at..]).into_iter::<Map<String, Value>>();

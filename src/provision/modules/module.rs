@@ -66,6 +66,14 @@ pub fn static_argument_errors(
     arguments::static_errors(name_of(module), module.arguments(), task_arguments)
 }
 
+/// The arguments that a module lacks: an unknown name with null, or a known one with a value that is none of its choices.
+pub fn lacking_arguments(
+    module: &dyn Module,
+    task_arguments: &Map<String, Value>,
+) -> Map<String, Value> {
+    arguments::lacking(module.arguments(), task_arguments)
+}
+
 fn name_of(module: &dyn Module) -> &'static str {
     module.names().first().copied().unwrap_or_default()
 }

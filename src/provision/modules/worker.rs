@@ -179,6 +179,10 @@ fn run_as_current_user(
         Ok(system) => system,
         Err(error) => return (error.result(), predicted_before),
     };
+    let missing = call.python.as_ref().and_then(|python| python.request_for_packages(&system));
+    if let Some(result) = missing {
+        return (result, predicted_before);
+    }
     if call.is_detached {
         let started = background::start(call, &system.home, program);
         return (started.map_or_else(ModuleError::result, Outcome::result), predicted_before);
@@ -193,7 +197,16 @@ fn run_as_current_user(
     }
     system.time_limit = call.limit.map(Duration::from_secs);
     let packages = call.lists_packages.then(|| PackageChanges::new(&call.arguments, &mut system));
-    let mut result = match run(&call.module, call.arguments, &mut system, unflushed) {
+    let outcome = match &call.python {
+        None => run(&call.module, call.arguments, &mut system, unflushed),
+        Some(python) if python.is_replaced(&system) => {
+            let warning =
+                "this host has no Python, so the built-in module ran instead of library/'s";
+            run(&call.module, call.arguments, &mut system, None).map(|it| it.with_warning(warning))
+        }
+        Some(python) => python.run(&call.module, call.arguments, &system),
+    };
+    let mut result = match outcome {
         Ok(outcome) => outcome.result(),
         Err(error) if system.predicted.is_partial && is_missing(&error) => {
             let message = format!("cannot be checked before earlier tasks have run: {error}");
@@ -210,6 +223,7 @@ fn run_as_current_user(
     add_lines(&mut result);
     let is_true = |name: &str| result.get(name) == Some(&Value::Bool(true));
     let is_unpredictable = UNPREDICTABLE_MODULES.contains(&call.module.as_str())
+        || call.python.is_some()
         || call.module.starts_with(custom_module::PREFIX);
     system.predicted.is_partial |= is_unpredictable && (is_true("changed") || is_true("skipped"));
     (result, if call.check { system.predicted } else { predicted_before })

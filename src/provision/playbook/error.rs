@@ -1,4 +1,5 @@
 use crate::SourceLocation;
+use crate::python::MissingModule;
 use std::fmt;
 use std::path::PathBuf;
 use thiserror::Error;
@@ -47,9 +48,14 @@ pub enum PlaybookError {
         parent_kind: &'static str,
         closest_name: Option<String>,
     },
-    #[error("{location}: there is no module '{name}'{}", module_hint(name, closest_name.as_deref()))]
-    Module { location: SourceLocation, name: String, closest_name: Option<String> },
-    /// A module in `library/` or a plugin cannot run.
+    #[error("{location}: {}", missing.message(name, closest_name.as_deref()))]
+    Module {
+        location: SourceLocation,
+        name: String,
+        closest_name: Option<String>,
+        missing: MissingModule,
+    },
+    /// A module in `library/` cannot run.
     #[error("{location}: {cause}")]
     CustomModule { location: SourceLocation, name: String, cause: String },
     #[error("{location}: a task has one module, but '{first}' and '{second}' are here")]
@@ -89,18 +95,6 @@ impl PlaybookError {
 
 fn suggest(closest_name: Option<&str>) -> String {
     closest_name.map(|name| format!("; did you mean '{name}'?")).unwrap_or_default()
-}
-
-fn module_hint(name: &str, closest_name: Option<&str>) -> String {
-    if let Some(substitute) = mesoform_modules::substitute(name) {
-        return format!("; use {substitute}");
-    }
-    match closest_name {
-        Some(name) => format!("; did you mean '{name}'?"),
-        None => "; mesoform has the modules of docs/playbooks.md; put your own into library/ beside the \
-                 playbook"
-            .to_owned(),
-    }
 }
 
 fn path_list(tried: &[PathBuf]) -> String {

@@ -4,7 +4,7 @@
 use crate::model::{Program, Task, Vars};
 use crate::run::{Answer, Controller, ControllerRequest, groups_of, resolve};
 use crate::template::{EvalError, Layer, OMIT, Scope, TaskContext, unsafe_value};
-use crate::{LoadOptions, SourceLocation};
+use crate::{LoadOptions, Python, SourceLocation};
 use mesoform_inventory::{
     Expression, ExpressionEngine, ExpressionError, Host, Inventory, TemplateEngine, short_name,
 };
@@ -22,13 +22,13 @@ const STACK_SIZE: usize = 256 << 20;
 /// playbooks.
 pub fn render_inventory(inventory: &mut Inventory) {
     // If the thread cannot start, the variables keep their templates, and reading them is an error.
-    run_in_thread(|| inventory.render_templates(&Templates::default()));
+    run_in_thread(|| inventory.render_templates(&Templates::with_python()));
 }
 
 /// Evaluates the expressions of a `constructed` inventory in `folder`, with the filters and lookups
 /// of playbooks. Pass this function as `run_expressions` in [`mesoform_inventory::LoadOptions`].
 pub fn run_expressions(folder: &Path, work: &mut (dyn FnMut(&dyn ExpressionEngine) + Send)) {
-    run_in_thread(|| work(&Expressions { templates: Templates::default(), folder }));
+    run_in_thread(|| work(&Expressions { templates: Templates::with_python(), folder }));
 }
 
 fn run_in_thread(work: impl FnOnce() + Send) {
@@ -49,6 +49,14 @@ struct Templates {
     shared: RefCell<HashMap<*const mesoform_inventory::Vars, Vars>>,
     /// `inventory_file` and `inventory_dir`, by the path of the inventory.
     paths: RefCell<HashMap<PathBuf, [Value; 2]>>,
+}
+
+impl Templates {
+    /// Passwords for connections may come from lookups in Python.
+    fn with_python() -> Self {
+        let options = LoadOptions { python: Python::on_path(&[]), ..LoadOptions::default() };
+        Self { options, ..Self::default() }
+    }
 }
 
 impl TemplateEngine for Templates {

@@ -11,6 +11,7 @@
 //!   controller) or must wait for other hosts. [`run::BatchScheduler`] decides which host runs next.
 //! - `local`: the files and lookups of the operator's machine, for both `load` and `run`.
 //! - `template`: variables and Jinja2.
+//! - `python`: finds modules and runs plugins that are not built in.
 //! - `request`: the requests of templates and tasks to the operator's machine, and their answers.
 //!
 //! Modules are in `mesoform-modules`.
@@ -24,6 +25,7 @@ mod local;
 mod location;
 mod model;
 mod paths;
+mod python;
 mod request;
 pub mod run;
 mod tags;
@@ -41,6 +43,7 @@ pub use model::{
     Action, Block, Context, Loop, LoopControl, Play, Playbook, Program, Role, Settings, Step, Task,
     VarsPrompt,
 };
+pub use python::Python;
 pub use tags::Tags;
 pub use template::python_text;
 

@@ -1,7 +1,7 @@
 //! Options for reading playbooks and the files that they refer to.
 
 use crate::model::Vars;
-use crate::{Dialect, Tags};
+use crate::{Dialect, Python, Tags};
 use mesoform_inventory::VaultPasswords;
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -27,6 +27,8 @@ pub struct LoadOptions {
     /// Passwords for Ansible Vault.
     pub secrets: VaultPasswords,
     pub gathering: Gathering,
+    /// For modules and plugins that are not built in.
+    pub python: Python,
 }
 
 /// When a play gathers facts (`gathering` in `ansible.cfg`).

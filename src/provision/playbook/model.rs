@@ -16,6 +16,8 @@ pub struct Playbook {
     pub old_syntax: Option<(SourceLocation, String)>,
     /// Warnings about valid but suspicious input.
     pub warnings: Vec<String>,
+    /// One line for each module, argument and plugin that needs Python, with its locations.
+    pub python_uses: Vec<String>,
 }
 
 /// A play: its hosts and their tasks.
@@ -238,6 +240,8 @@ pub enum Action {
     Module(String),
     /// A custom module from `library/`.
     Custom(String),
+    /// A module that imports Ansible's Python library: from `library/`, a collection, or ansible-core.
+    Python(String),
     /// A template that names the module when the task runs: `action: '{{ installer }} name=vim'`.
     Template(String),
 }
@@ -245,7 +249,9 @@ pub enum Action {
 impl Action {
     pub fn name(&self) -> &str {
         match self {
-            Self::Module(name) | Self::Custom(name) | Self::Template(name) => name,
+            Self::Module(name) | Self::Custom(name) | Self::Python(name) | Self::Template(name) => {
+                name
+            }
         }
     }
 }

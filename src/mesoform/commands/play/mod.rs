@@ -20,7 +20,9 @@ use mesoform_inventory::{
 use mesoform_playbook::run::{
     self as playbook_run, BecomeOptions, Event, Observer, Outcome, Recap, RunOptions,
 };
-use mesoform_playbook::{Dialect, Gathering, Playbook, Tags, VarsPrompt, load, run_expressions};
+use mesoform_playbook::{
+    Dialect, Gathering, Playbook, Python, Tags, VarsPrompt, load, run_expressions,
+};
 use mesoform_provider::counted_hosts;
 use serde_json::{Map, Value, json};
 use sessions::HostSessions;
@@ -182,6 +184,10 @@ fn options(
             configured.transpose().map_err(anyhow::Error::msg)?
         }
     };
+    let module_path = match &args.module_path {
+        Some(path) => split_paths(path),
+        None => settings.library.clone(),
+    };
     Ok(RunOptions {
         load: mesoform_playbook::LoadOptions {
             dialect,
@@ -190,10 +196,8 @@ fn options(
             inventory_names: Arc::new(inventory_names.into_iter().map(str::to_owned).collect()),
             roles_path: settings.roles_path.clone(),
             collections_path: settings.collections_path.clone(),
-            module_path: match &args.module_path {
-                Some(path) => split_paths(path),
-                None => settings.library.clone(),
-            },
+            python: Python::on_path(&module_path),
+            module_path,
             secrets: load_options.vault.clone(),
             gathering: match &settings.gathering {
                 Some(text) => text.parse::<Gathering>().map_err(anyhow::Error::msg)?,
@@ -265,7 +269,7 @@ fn print_warnings(args: &PlayArgs, inventory: &Inventory, playbook: &Playbook) {
     let options = warnings_about_options(args).into_iter();
     let warnings = options.chain(inventory).chain(playbook.warnings.iter().cloned());
     if args.output.output == OutputFormat::Json {
-        for message in warnings {
+        for message in warnings.chain(playbook.python_uses.iter().cloned()) {
             render::json_line(&json!({ "event": "notice", "message": message }));
         }
         return;
@@ -273,6 +277,9 @@ fn print_warnings(args: &PlayArgs, inventory: &Inventory, playbook: &Playbook) {
     let mut out = std::io::stderr().lock();
     for warning in warnings {
         drop(writeln!(out, "[WARNING]: {}", render::printable(&warning)));
+    }
+    for line in &playbook.python_uses {
+        drop(writeln!(out, "{}", render::printable(line)));
     }
     if let (Dialect::Legacy, Some((position, syntax))) = (playbook.dialect, &playbook.old_syntax) {
         drop(writeln!(

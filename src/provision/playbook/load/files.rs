@@ -40,7 +40,7 @@ impl Loader<'_> {
                 // At the top level of a file, strings are not bare Jinja2 expressions.
                 let is_code = false;
                 self.find_old_filters(&node, is_code);
-                self.refuse_python_plugins(&node, is_code);
+                self.find_plugins(&node, is_code);
                 self.find_decimal_modes(&node);
                 warnings.into_iter().for_each(|warning| self.warn_once(warning));
                 Some(node)

@@ -12,6 +12,7 @@ mod mistakes;
 mod old_syntax;
 mod play;
 mod plugins;
+mod python_modules;
 mod role;
 mod role_entry;
 mod role_paths;
@@ -29,7 +30,7 @@ use crate::paths::module_name;
 use crate::tags::warnings_about_tags;
 use crate::template::{Layer, is_template};
 use crate::{Dialect, Playbook, PlaybookError, PlaybookErrors, Program, SourceLocation};
-use mesoform_modules::unsupported_reason;
+use mesoform_modules::imports_module_utils;
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -73,11 +74,12 @@ pub fn load(files: &[PathBuf], options: &LoadOptions) -> Result<Playbook, Playbo
     for play in &mut plays {
         Arc::make_mut(&mut play.program).dialect = dialect;
     }
+    loader.check_plugins();
     loader.fail_on_errors()?;
-    let Loader { old_syntax, mut warnings, .. } = loader;
+    let Loader { old_syntax, mut warnings, python_uses, .. } = loader;
     warnings.extend(mistakes::warnings_about_handlers(&plays));
     warnings.extend(warnings_about_tags(&plays, &options.tags));
-    Ok(Playbook { plays, dialect, old_syntax, warnings })
+    Ok(Playbook { plays, dialect, old_syntax, warnings, python_uses: python_uses.notes() })
 }
 
 /// Reads files, and collects the errors in all of them.
@@ -90,13 +92,14 @@ pub(crate) struct Loader<'a> {
     playbook_dir: PathBuf,
     /// The variables of the `import_playbook` entries that lead to the current playbook.
     import_vars: Vars,
-    /// The modules in `library/` folders by name. The value is the reason why the module cannot
-    /// run, or `None` if it can run.
-    custom_modules: BTreeMap<String, Option<String>>,
-    /// Custom modules that cannot run and that mesoform replaces with its built-in module of the
-    /// same name. Many public playbooks contain copies of Ansible's modules.
+    /// The modules in `library/` folders by name, and whether they import Ansible's Python library.
+    custom_modules: BTreeMap<String, bool>,
+    /// Python modules in `library/` for which the built-in module of the same name runs if they cannot. Many public
+    /// playbooks contain copies of Ansible's modules.
     replaced_modules: BTreeMap<String, PathBuf>,
-    python_plugins: plugins::PythonPlugins,
+    python_uses: plugins::PythonUses,
+    /// The groups for `module_defaults` of the modules in Python, by module.
+    python_groups: BTreeMap<String, Vec<String>>,
     /// Names of unsupported modules for which a warning was already issued.
     missing_modules: BTreeSet<String>,
     /// The file, line and column of each task whose included files were checked. `None` during the
@@ -123,7 +126,8 @@ impl<'a> Loader<'a> {
             import_vars: Vars::default(),
             custom_modules: BTreeMap::new(),
             replaced_modules: BTreeMap::new(),
-            python_plugins: plugins::PythonPlugins::default(),
+            python_uses: plugins::PythonUses::default(),
+            python_groups: BTreeMap::new(),
             missing_modules: BTreeSet::new(),
             checked_includes: None,
         };
@@ -171,7 +175,8 @@ impl<'a> Loader<'a> {
     /// Finds the modules and plugins in the folder of a playbook or role.
     fn find_extensions(&mut self, folder: &Path) {
         self.find_custom_modules(&folder.join("library"));
-        self.python_plugins.add_folder(folder);
+        self.python_uses.add_folder(folder);
+        self.options.python.add_folder(folder);
     }
 
     fn find_custom_modules(&mut self, folder: &Path) {
@@ -182,11 +187,11 @@ impl<'a> Loader<'a> {
             // A compiled program cannot be read as text. It is treated as empty, since it needs no
             // Python library.
             let text = std::fs::read_to_string(&path).unwrap_or_default();
-            let (name, reason) = (name.to_owned(), unsupported_reason(name, &text));
-            if reason.is_some() && is_supported(&name) {
+            let (name, is_python) = (name.to_owned(), imports_module_utils(&text));
+            if is_python && is_supported(&name) {
                 self.replaced_modules.entry(name).or_insert(path);
             } else {
-                self.custom_modules.entry(name).or_insert(reason);
+                self.custom_modules.entry(name).or_insert(is_python);
             }
         }
     }

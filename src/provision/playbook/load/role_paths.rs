@@ -38,9 +38,45 @@ impl Builder<'_, '_> {
         if let Some(path) = tried.iter().find_map(|path| existing_folder(path)) {
             return Some(path);
         }
-        let (location, what) = (location.clone(), format!("the role '{name}'"));
-        self.loader.errors.push(PlaybookError::NotFound { location, what, tried });
+        if let Some(path) = self.role_of_installed_collection(name) {
+            return Some(path);
+        }
+        let what = format!("the role '{name}'");
+        let error = PlaybookError::NotFound { location: location.clone(), what, tried };
+        self.loader.errors.push(match self.requirements_file() {
+            Some(file) => {
+                let cause = format!(
+                    "the role '{name}' was not found; install it with: ansible-galaxy install -r {}",
+                    file.display()
+                );
+                PlaybookError::Other { location: location.clone(), cause }
+            }
+            None => error,
+        });
         None
+    }
+
+    /// A role of a collection that only Ansible finds, since it is among the packages of Python.
+    fn role_of_installed_collection(&self, name: &str) -> Option<PathBuf> {
+        let in_collection = |collection: &str, role: &str| {
+            let folder = self.loader.options.python.find_collection(collection)?;
+            existing_folder(&folder.join("roles").join(role.replace('.', "/")))
+        };
+        match name.match_indices('.').nth(1) {
+            _ if name.contains('/') => None,
+            Some((end, _)) => in_collection(&name[..end], &name[end + 1..]),
+            None => self.program.collections.iter().find_map(|it| in_collection(it, name)),
+        }
+    }
+
+    /// The file that lists the roles and collections which the playbook needs.
+    fn requirements_file(&self) -> Option<PathBuf> {
+        let playbook = &self.program.playbook_dir;
+        let folders = ["roles", "", "collections"].map(|folder| playbook.join(folder));
+        let folders = folders.into_iter().chain(["roles", ""].map(PathBuf::from));
+        let files =
+            |folder: PathBuf| ["yml", "yaml"].map(|it| folder.join(format!("requirements.{it}")));
+        folders.flat_map(files).find(|file| file.is_file())
     }
 
     /// The paths to search for `namespace.collection.role`, or for a role of the play's `collections`.

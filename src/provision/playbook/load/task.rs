@@ -2,6 +2,7 @@ use super::Builder;
 use super::call::{VARIABLE_PARAMS, WrittenCall, short_name};
 use super::keywords::items_of;
 use crate::model::{ACTIONS, Context, Loop, LoopControl};
+use crate::python::{MissingModule, PluginKind};
 use crate::template::is_template;
 use crate::words::RAW;
 use crate::yaml::{Entry, Node};
@@ -76,7 +77,7 @@ impl Builder<'_, '_> {
         if call.name == "set_fact" {
             call.args.keys().for_each(|name| self.loader.check_variable_name(name, &call.location));
         }
-        let action = self.resolve_action(&call);
+        let action = self.resolve_action(&call, context);
         let task = self.build_task(node, entries, context, call, action);
         let may_be_skipped = !task.when.is_empty() || !task.is_selected;
         if may_be_skipped {
@@ -95,21 +96,26 @@ impl Builder<'_, '_> {
     }
 
     /// Finds the module or action.
-    fn resolve_action(&mut self, call: &WrittenCall) -> Action {
+    fn resolve_action(&mut self, call: &WrittenCall, context: &Context) -> Action {
         let name = call.name.clone();
         if is_template(&name) {
             return Action::Template(name);
         }
         let is_builtin = call.name_as_written.starts_with("ansible.builtin.");
-        // `reason` says why a custom module cannot run. It is `None` if the module can run.
-        if let Some(reason) = self.loader.custom_modules.get(&name).filter(|_| !is_builtin) {
-            if let Some(cause) = reason.clone() {
-                let (location, name) = (call.location.clone(), name.clone());
-                self.loader.errors.push(PlaybookError::CustomModule { location, name, cause });
-            }
-            return Action::Custom(name);
+        match self.loader.custom_modules.get(&name).filter(|_| !is_builtin).copied() {
+            Some(true) => return self.python_action(call, context),
+            Some(false) => return Action::Custom(name),
+            None => {}
         }
-        let replaced = self.loader.replaced_modules.get(&name).filter(|_| !is_builtin);
+        let replaced = self.loader.replaced_modules.get(&name).filter(|_| !is_builtin).cloned();
+        // The copies in old playbooks are written for Python 2.
+        if replaced.is_some()
+            && !self.is_legacy_dialect()
+            && !ACTIONS.contains(&name.as_str())
+            && let Ok(action) = self.find_python_action(call, context)
+        {
+            return action;
+        }
         let warning = replaced.map(|file| {
             format!(
                 "{}: this module needs Ansible's Python library, so mesoform runs its own module '{name}' instead",
@@ -126,13 +132,7 @@ impl Builder<'_, '_> {
             return Action::Module(name);
         }
         if mesoform_modules::find(&name).is_none() {
-            let known = mesoform_modules::names().chain(ACTIONS.iter().copied());
-            let (location, closest_name) = (call.location.clone(), closest_name(&name, known));
-            self.loader.errors.push(PlaybookError::Module {
-                location,
-                name: call.name_as_written.clone(),
-                closest_name,
-            });
+            return self.python_action(call, context);
         }
         Action::Module(name)
     }
@@ -143,7 +143,9 @@ impl Builder<'_, '_> {
     fn downgrade_errors_to_warnings(&mut self, first_error: usize) {
         for error in self.loader.errors.split_off(first_error) {
             let name = match &error {
-                PlaybookError::Module { name, .. } if is_ansible_module(name) => name,
+                PlaybookError::Module { name, missing, .. } if is_ansible_module(name, missing) => {
+                    name
+                }
                 PlaybookError::CustomModule { name, .. } => name,
                 PlaybookError::Arguments { .. } => {
                     self.loader.warn_once(format!("{error}. The task fails if it runs"));
@@ -167,7 +169,7 @@ impl Builder<'_, '_> {
         let Action::Module(name) = action else { return };
         let module = mesoform_modules::find(name).filter(|_| !ACTIONS.contains(&name.as_str()));
         let Some(module) = module.filter(|_| !args.contains_key(VARIABLE_PARAMS)) else { return };
-        for cause in mesoform_modules::static_argument_errors(module, args) {
+        for cause in self.argument_errors(call, module, args) {
             let (location, module) = (call.location.clone(), call.name_as_written.clone());
             self.loader.errors.push(PlaybookError::Arguments { location, module, cause });
         }
@@ -238,7 +240,12 @@ impl Builder<'_, '_> {
         };
         let value = |key: &str| node.get(key).map(Node::value).filter(|value| !value.is_null());
         let mut args = call.args.clone();
-        add_module_defaults(&mut args, &call.name, &inner.module_defaults);
+        match self.loader.python_groups.get(action.name()) {
+            Some(groups) => {
+                add_python_defaults(&mut args, &call.name, groups, &inner.module_defaults)
+            }
+            None => add_module_defaults(&mut args, &call.name, &inner.module_defaults),
+        }
         self.remove_ignored_arguments(&call, &action, &mut args);
         self.enable_md5_in_result(&action, &mut args);
         let first_file = self.read_first_available_file(node, &mut args);
@@ -297,6 +304,7 @@ impl Builder<'_, '_> {
         }
         let entry = entries.iter().find(|entry| entry.key.starts_with("with_"))?;
         let lookup = entry.key.strip_prefix("with_").unwrap_or_default().to_owned();
+        self.loader.uses_plugin(&entry.node.location, PluginKind::Lookup, lookup.clone());
         // Keep the items as written: old versions of Ansible treat a name without braces as a
         // variable if that variable is defined when the task runs.
         Some(Loop { lookup: Some(lookup), items: entry.node.value(), control })
@@ -305,8 +313,9 @@ impl Builder<'_, '_> {
 
 /// Whether `name` is, or may be, an Ansible module that mesoform lacks. Other unknown names are
 /// considered typos.
-fn is_ansible_module(name: &str) -> bool {
+fn is_ansible_module(name: &str, missing: &MissingModule) -> bool {
     match name.rsplit_once('.') {
+        _ if matches!(missing, MissingModule::NoCollection(_) | MissingModule::Unusable(_)) => true,
         None | Some(("ansible.builtin" | "ansible.legacy", _)) => {
             mesoform_modules::substitute(name).is_some()
         }
@@ -322,12 +331,36 @@ pub(super) fn add_module_defaults(
     name: &str,
     defaults: &[Arc<Map<String, Value>>],
 ) {
+    add_defaults(args, defaults, &|key| short_name(key) == name, &|key| is_group_of(key, name));
+}
+
+/// Like [`add_module_defaults`], for a module in Python. It and its groups can be named with or without a collection.
+fn add_python_defaults(
+    args: &mut Map<String, Value>,
+    name: &str,
+    groups: &[String],
+    defaults: &[Arc<Map<String, Value>>],
+) {
+    let last = |name: &str| name.rsplit('.').next().unwrap_or(name).to_owned();
+    let is_group =
+        |key: &str| key.strip_prefix("group/").is_some_and(|it| groups.contains(&last(it)));
+    let is_module = |key: &str| !key.starts_with("group/") && last(key) == last(name);
+    add_defaults(args, defaults, &is_module, &is_group);
+}
+
+/// `is_module` and `is_group` select the keys of `defaults`.
+fn add_defaults(
+    args: &mut Map<String, Value>,
+    defaults: &[Arc<Map<String, Value>>],
+    is_module: &dyn Fn(&str) -> bool,
+    is_group: &dyn Fn(&str) -> bool,
+) {
     let find = |is_wanted: &dyn Fn(&str) -> bool| {
         let mut blocks = defaults.iter().rev();
         blocks.find_map(|block| block.iter().find(|(key, _)| is_wanted(key)))
     };
-    let module_entry = find(&|key| short_name(key) == name);
-    let group_entry = find(&|key| is_group_of(key, name));
+    let module_entry = find(is_module);
+    let group_entry = find(is_group);
     // Templates that provide all arguments are rendered during the run. They are stored with the
     // highest priority first.
     let mut templates = match args.remove(VARIABLE_PARAMS) {
@@ -352,7 +385,7 @@ pub(super) fn add_module_defaults(
 }
 
 /// Whether a key of `module_defaults` names an action group that contains `module`. Recognises only
-/// `group/docker`, since mesoform supports no modules of other groups.
+/// `group/docker`, since no built-in module is in another group.
 fn is_group_of(key: &str, module: &str) -> bool {
     let group = key.strip_prefix("group/").and_then(|group| group.rsplit('.').next());
     group == Some("docker") && module.starts_with("docker_")

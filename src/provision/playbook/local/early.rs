@@ -1,10 +1,11 @@
 //! Templates that are rendered before the tasks of a play: names of files and roles, and keywords such as `hosts`.
 
 use super::LocalMachine;
+use crate::python::PluginKind;
 use crate::request::{Answer, ControllerRequest};
 use crate::template::{Layer, TaskContext, resolve};
 use crate::{LoadOptions, Program, SourceLocation, Task};
-use serde_json::{Map, Value};
+use serde_json::{Map, Value, json};
 use std::path::Path;
 use std::sync::Arc;
 
@@ -49,6 +50,15 @@ pub fn render_early(
         }
         ControllerRequest::Lookup { task, plugin, terms, options } => {
             local.lookup(*task, plugin, terms, options).map_or_else(Answer::Failed, Answer::Value)
+        }
+        ControllerRequest::Plugin(call)
+            if lookups == Lookups::ReadOnly && call.kind == PluginKind::Lookup =>
+        {
+            Answer::Failed(format!("the lookup '{}' is evaluated only during the run", call.name))
+        }
+        ControllerRequest::Plugin(call) => {
+            let reply = options.python.call_plugin(call);
+            reply.map_or_else(Answer::Failed, |reply| Answer::Value(json!(reply)))
         }
         ControllerRequest::File { task, kind, name } => {
             local.read_files(*task, *kind, name).unwrap_or_else(Answer::Failed)

@@ -9,7 +9,9 @@ mod answers;
 pub use answers::{AllHostVars, Answers};
 
 use crate::model::Vars;
+use crate::python::{ModuleQuery, PluginCall};
 use mesoform_modules::{Attachment, Become, Call};
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
@@ -51,6 +53,12 @@ pub enum ControllerRequest {
         terms: Vec<Value>,
         options: Map<String, Value>,
     },
+    /// A filter, test or lookup in Python.
+    Plugin(Box<PluginCall>),
+    /// The description of a module in Python.
+    PythonModule(ModuleQuery),
+    /// The Python packages that a host lacks, by their digests.
+    PythonArchives(Vec<String>),
     /// `fetch`: writes a file from the host to `path` on the controller. `content` is base64.
     StoreFetchedFile {
         path: String,
@@ -113,6 +121,7 @@ impl ControllerRequest {
     fn is_volatile(&self) -> bool {
         const PLUGINS: &[&str] = &["lines", "now", "password", "pipe", "url"];
         matches!(self, Self::Lookup { plugin, .. } if PLUGINS.contains(&plugin.as_str()))
+            || matches!(self, Self::Plugin(_) | Self::PythonArchives(_))
     }
 
     /// Whether the cached answer to `other` also answers `self`. The arguments of actions are not compared, since
@@ -134,6 +143,8 @@ impl ControllerRequest {
                 Self::StoreFetchedFile { path, .. },
                 Self::StoreFetchedFile { path: other_path, .. },
             ) => path == other_path,
+            // A task that is evaluated again does not know which packages were missing.
+            (Self::PythonArchives(_), Self::PythonArchives(_)) => true,
             _ => self == other,
         }
     }
@@ -180,6 +191,18 @@ pub enum Answer {
 }
 
 impl Answer {
+    /// The value, for requests that are answered with a serialized `T`.
+    ///
+    /// # Errors
+    /// The request has failed.
+    pub(crate) fn into_typed<T: DeserializeOwned>(self) -> Result<T, String> {
+        match self {
+            Self::Value(value) => serde_json::from_value(value).map_err(|error| error.to_string()),
+            Self::Failed(cause) => Err(cause),
+            _ => Err("the operator's machine did not return a value".to_owned()),
+        }
+    }
+
     /// The path and the file, if the answer is a single file.
     ///
     /// # Errors

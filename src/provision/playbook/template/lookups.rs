@@ -1,11 +1,12 @@
 //! Lookups that only transform values. Lookups that need files or the environment of the operator's machine are
 //! forwarded to `local::lookups`.
 
-use super::EvalError;
 use super::environment::{Arguments, failed, scope};
 use super::rewrite::short_name;
 use super::scope::ScopeData;
 use super::values::from_json;
+use super::{EvalError, plugins};
+use crate::python::PluginKind;
 use crate::request::{Answer, ControllerRequest, FileKind};
 use minijinja::value::{Kwargs, Rest};
 use minijinja::{Environment, Error, State, Value};
@@ -73,6 +74,9 @@ pub fn evaluate(
     mut terms: Vec<Json>,
     options: Map<String, Json>,
 ) -> Result<Vec<Json>, EvalError> {
+    if !plugins::is_built_in(PluginKind::Lookup, name) {
+        return plugins::lookup(scope, name, terms, options);
+    }
     let name = short_name(name);
     let lookup_error = |cause: &str| EvalError::Failed(format!("lookup '{name}': {cause}"));
     let lists = |terms: &[Json]| terms.iter().map(as_list).collect::<Vec<_>>();

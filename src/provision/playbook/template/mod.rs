@@ -10,6 +10,7 @@
 //! - `resolve`: evaluates a template on the operator's machine until all its requests are answered.
 //! - `conditions`: `when` and other conditions.
 //! - `source`, `rewrite`, `blocks`, `mutable`, `subtraction`: prepare templates that minijinja reads differently from Jinja2.
+//! - `plugins`: filters, tests and lookups in Python.
 //! - `used_names`: the filters and lookups that a template uses, for checks before the run.
 //! - `filters`, `tests`, `lookups`: functions over JSON values. To add a filter or test, add it to the table at the top of
 //!   its file, and a lookup to `lookups::evaluate`.
@@ -25,6 +26,7 @@ mod methods;
 mod mutable;
 mod objects;
 mod options;
+mod plugins;
 mod python_random;
 mod query;
 mod random;
@@ -41,14 +43,14 @@ mod values;
 mod versions;
 
 pub use conditions::is_name_or_number;
-pub use environment::is_filter;
 pub use filters::{old_filter, type_name};
 pub use magic::{CONNECTION, MANAGED, PLAY_HOSTS, file_vars};
 pub use options::TemplateOptions;
+pub use plugins::is_built_in;
 pub use random::{Random, random_salt};
 pub use resolve::resolve;
 pub use scope::{Layer, Scope, TaskContext, unsafe_value};
-pub use used_names::{filter_names, lookup_names};
+pub use used_names::{filter_names, lookup_names, test_names};
 pub use values::{OMIT, is_truthy, python_text};
 
 use crate::request::ControllerRequest;

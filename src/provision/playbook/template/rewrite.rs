@@ -1,7 +1,9 @@
 //! Rewrites code that minijinja reads differently from Jinja2 with Ansible and Python.
 
 use super::blocks::{Delimiters, is_word, raw_length};
+use super::plugins::is_built_in;
 use super::source::end_of_expression;
+use crate::python::PluginKind;
 
 /// Collections whose filters and tests mesoform provides under their short names.
 const COLLECTIONS: &[&str] = &[
@@ -106,7 +108,14 @@ fn rewrite_code(source: &str) -> String {
         }
         let starts_name = (c.is_alphabetic() || c == '_') && !is_word(before) && before != '.';
         let collection = COLLECTIONS.iter().find(|name| starts_name && rest.starts_with(**name));
-        if let Some(name) = collection.filter(|_| is_filter_or_test_next(&out)) {
+        // Python needs the collection to find a plugin.
+        let is_known = |collection: &&&str| {
+            let kind =
+                if out.trim_end().ends_with('|') { PluginKind::Filter } else { PluginKind::Test };
+            let name = rest[collection.len()..].split(|c| !is_word(c)).next().unwrap_or_default();
+            **collection == "ansible.builtin." || is_built_in(kind, name)
+        };
+        if let Some(name) = collection.filter(|_| is_filter_or_test_next(&out)).filter(is_known) {
             rest = &rest[name.len()..];
             continue;
         }

@@ -5,6 +5,7 @@ use super::cache::{Cache, Caches};
 use super::environment::{environment, value_of};
 use super::magic::{FILE_VARS, INTERNAL};
 use super::objects::{Lazy, Root, ScopeHandle};
+use super::plugins::with_plugins;
 use super::random::Random;
 use super::rendering::Rendering;
 use super::values::{OMIT, from_json, remove_omitted, to_json};
@@ -245,16 +246,18 @@ impl ScopeData {
     ) -> Result<String, EvalError> {
         let environment = options.environment(environment(self.context.dialect), self, name);
         let text = options.prepared(text);
-        let template =
-            environment.template_from_named_str(name, source::without_last_newline(&text));
-        let rendered = template.and_then(|template| template.render_captured(self.root()));
-        let rendered = self.rendering.checked(rendered)?;
+        let rendered = with_plugins(&environment, |environment| {
+            let template =
+                environment.template_from_named_str(name, source::without_last_newline(&text))?;
+            let rendered = template.render_captured(self.root())?;
+            Ok((value_of(&rendered), rendered.into_output()))
+        });
+        let (value, rendered) = self.rendering.checked(rendered)?;
         // As in Ansible, no trailing newline is restored if the result is a single number or list, or is empty.
-        let is_text =
-            self.context.dialect == Dialect::Legacy || value_of(&rendered).as_str().is_some();
+        let is_text = self.context.dialect == Dialect::Legacy || value.as_str().is_some();
         let rendered = match is_text {
-            true => source::with_last_newlines(rendered.output(), &text),
-            false => rendered.into_output(),
+            true => source::with_last_newlines(&rendered, &text),
+            false => rendered,
         };
         Ok(options.with_newlines(rendered))
     }
@@ -275,9 +278,10 @@ impl ScopeData {
         }
         let template = source::prepared(&source::double_backslashes(text), Delimiters::default());
         let template = source::without_last_newline(&template);
-        let template = environment(self.context.dialect).template_from_str(template)?;
-        let rendered = template.render_captured(self.root())?;
-        let value = value_of(&rendered);
+        let (value, rendered) = with_plugins(environment(self.context.dialect), |environment| {
+            let rendered = environment.template_from_str(template)?.render_captured(self.root())?;
+            Ok((value_of(&rendered), rendered.into_output()))
+        })?;
         if value.as_str() == Some(OMIT) {
             return Ok(value);
         }
@@ -285,7 +289,7 @@ impl ScopeData {
             let text = value.as_str().map(|value| source::with_last_newlines(value, text));
             return Ok(text.map_or(value, Value::from));
         }
-        let rendered = source::with_last_newlines(rendered.output(), text);
+        let rendered = source::with_last_newlines(&rendered, text);
         // Old playbooks build lists and mappings as text, such as `[{{ n }}, 2]`. Parse that text.
         if rendered.starts_with(['[', '{']) {
             let read = python_literal(&rendered);
@@ -298,7 +302,9 @@ impl ScopeData {
 
     fn evaluate_expression(self: &Arc<Self>, expression: &str) -> Result<Value, Error> {
         let source = source::prepared_code(expression);
-        environment(self.context.dialect).compile_expression_owned(source)?.eval(self.root())
+        with_plugins(environment(self.context.dialect), |environment| {
+            environment.compile_expression(&source)?.eval(self.root())
+        })
     }
 
     fn root(self: &Arc<Self>) -> Value {

@@ -1,4 +1,4 @@
-//! Finds the filters and lookups that a template uses, without compiling it.
+//! Finds the filters, tests and lookups that a template uses, without compiling it.
 //!
 //! In all functions, `is_code` means that the string is an expression without braces, such as a condition.
 
@@ -28,13 +28,31 @@ pub fn filter_names(text: &str, is_code: bool) -> Vec<String> {
     })
 }
 
+/// The names of the tests, in order.
+pub fn test_names(text: &str, is_code: bool) -> Vec<String> {
+    find_in_code(text, is_code, |code| {
+        let (mut words, mut rest) = (Vec::new(), code);
+        while let Some(at) = rest.find(|c| is_name_char(c) || matches!(c, '"' | '\'')) {
+            let word = leading_name(&rest[at..]);
+            let length = if word.is_empty() { string_end(&rest[at..]) } else { word.len() };
+            words.extend((word != "not").then_some(word));
+            rest = &rest[at + length..];
+        }
+        let tests = words.windows(2).filter(|pair| pair[0] == "is" && !pair[1].is_empty());
+        tests.map(|pair| pair[1].to_owned()).collect()
+    })
+}
+
 /// The names of the lookups that are called with a literal name.
 pub fn lookup_names(text: &str, is_code: bool) -> Vec<String> {
     find_in_code(text, is_code, |code| {
         let name = |(at, _): (usize, &str)| {
             let function = code[..at].trim_end().rsplit(|c| !is_name_char(c)).next()?;
             let name = code[at + 1..].trim_start().strip_prefix(['\'', '"'])?;
-            matches!(function, "lookup" | "query" | "q").then(|| leading_name(name).to_owned())
+            let (name, rest) = name.split_at(leading_name(name).len());
+            // The string can be the start of a computed name.
+            let is_whole = rest.strip_prefix(['\'', '"'])?.trim_start().starts_with([',', ')']);
+            (is_whole && matches!(function, "lookup" | "query" | "q")).then(|| name.to_owned())
         };
         code.match_indices('(').filter_map(name).collect()
     })
@@ -53,8 +71,9 @@ fn find_in_code(text: &str, is_code: bool, find: impl Fn(&str) -> Vec<String>) -
     found.into_inner()
 }
 
+/// The name at the start of the code, with its collection.
 fn leading_name(code: &str) -> &str {
-    code.split(|c| !is_name_char(c)).next().unwrap_or_default()
+    code.split(|c| !is_name_char(c) && c != '.').next().unwrap_or_default()
 }
 
 fn is_name_char(c: char) -> bool {

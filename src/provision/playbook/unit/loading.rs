@@ -29,7 +29,7 @@ fn all_errors_are_reported_together() {
 }
 
 #[test]
-fn python_plugins_are_refused_where_they_are_used() {
+fn python_plugins_are_errors_without_python() {
     let filters = "\
 class FilterModule:
     def filters(self):
@@ -52,8 +52,7 @@ class FilterModule:
         ),
     ]);
     let errors = site.errors();
-    let causes: Vec<_> =
-        errors.lines().map(|line| line.split(" is a Python").next().unwrap()).collect();
+    let causes: Vec<_> = errors.lines().map(|line| line.split(" of ").next().unwrap()).collect();
     let expected = [
         "roles/web/defaults/main.yml:1:11: the lookup 'vault_db'",
         "roles/web/tasks/main.yml:1:39: the lookup 'vault_db'",
@@ -426,7 +425,7 @@ fn modules_of_included_files_are_checked_before_the_run() {
     let missing = "1:3: there is no module 'coppy'; did you mean 'copy'?";
     for task in ["include_tasks: more.yml", "include_role: {name: r}"] {
         let errors = site_with_include(task, "coppy: {}").errors();
-        assert!(errors.ends_with(missing) && errors.lines().count() == 1, "{errors}");
+        assert!(errors.contains(missing) && errors.lines().count() == 1, "{errors}");
         for keyword in ["when: a", "tags: never", "loop: []"] {
             let site = site_with_include(&format!("{task}, {keyword}"), "coppy: {}");
             let playbook = load(&[site.path("site.yml")], &LoadOptions::default()).unwrap();

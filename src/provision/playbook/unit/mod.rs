@@ -15,6 +15,7 @@ mod old_ansible;
 mod old_playbooks;
 mod oracle;
 mod plays;
+mod python;
 mod remote;
 mod results;
 mod roles;

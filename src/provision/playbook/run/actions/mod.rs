@@ -3,6 +3,7 @@
 //! - `module`: modules, with their files.
 //! - `named_module`: tasks whose module is the value of a variable.
 //! - `packages`: runs a loop over a package module as one call of the package manager.
+//! - `python`: modules that run in Python.
 //! - `user`: the user of a task, and how to become this user.
 //! - `template`, `include`, `fetch`: read or write files on the operator's machine.
 //! - `encoding`: the encodings that templates can have.
@@ -13,6 +14,7 @@ mod include;
 mod module;
 mod named_module;
 mod packages;
+mod python;
 mod template;
 mod user;
 

@@ -33,7 +33,7 @@ impl Interpreter<'_> {
         if runs_on_host
             && let Some(result) = self.runner.receive_result(&self.call_id(at, &module))?
         {
-            return Ok(result);
+            return self.unless_packages_are_missing(result);
         }
         let args = arguments(task, scope)?;
         let lists_packages = false;
@@ -50,6 +50,11 @@ impl Interpreter<'_> {
         lists_packages: bool,
     ) -> Result<Fields> {
         let attachments = self.attachments(task, at, scope, &args)?;
+        // Modules in Python get no files of the operator's machine.
+        let python = match attachments.is_empty() {
+            true => self.python_call(task, scope, &args)?.map(Box::new),
+            false => None,
+        };
         let check = self.is_check(task, scope)?;
         let diff = match task.settings.get("diff") {
             Some(_) => task.flag(scope, "diff")?,
@@ -81,8 +86,10 @@ impl Interpreter<'_> {
             is_detached,
             results_file: None,
             lists_packages,
+            python,
         };
-        self.call_module(task, at, scope, call)
+        let result = self.call_module(task, at, scope, call)?;
+        self.unless_packages_are_missing(result)
     }
 
     /// The files of the operator's machine that a module needs.
@@ -225,7 +232,7 @@ impl Interpreter<'_> {
 /// The name by which a worker finds the module.
 fn module_name(action: &Action) -> String {
     match action {
-        Action::Module(name) | Action::Template(name) => name.clone(),
+        Action::Module(name) | Action::Python(name) | Action::Template(name) => name.clone(),
         Action::Custom(name) => format!("own:{name}"),
     }
 }

@@ -1,6 +1,6 @@
 //! Tasks whose module is the value of a variable: `action: '{{ installer }} name=vim'`.
 
-use super::{ACTIONS, Result};
+use super::{ACTIONS, INCLUDE_ACTIONS, Result};
 use crate::load::{short_name, split_arguments};
 use crate::run::HostState;
 use crate::run::cursor::TaskPosition;
@@ -47,13 +47,15 @@ impl Interpreter<'_> {
             return Err(invalid_module("facts or results of tasks change it"));
         }
         let is_action = ACTIONS.contains(&module.as_str()) && module != "meta";
-        if !is_action && mesoform_modules::find(&module).is_none() {
+        let is_built_in = is_action || mesoform_modules::find(&module).is_some();
+        if !is_built_in && (module == "meta" || INCLUDE_ACTIONS.contains(&module.as_str())) {
             let cause = format!("there is no module '{module}', which '{template}' names");
             return Err(EvalError::Failed(cause));
         }
         let mut args = task.args.clone();
         let line = args.shift_remove(RAW).map(|line| text_of(&line)).unwrap_or_default();
         args.extend(split_arguments(&line, &module).map_err(EvalError::Failed)?);
-        Ok(Some(Task { action: Action::Module(module), args, ..task.clone() }))
+        let action = if is_built_in { Action::Module(module) } else { Action::Python(module) };
+        Ok(Some(Task { action, args, ..task.clone() }))
     }
 }

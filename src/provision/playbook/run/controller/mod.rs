@@ -64,6 +64,15 @@ impl<'a> Controller<'a> {
             ControllerRequest::Lookup { task, plugin, terms, options } => {
                 self.local().lookup(*task, plugin, terms, options).map(Answer::Value)
             }
+            ControllerRequest::Plugin(call) => {
+                self.options.python.call_plugin(call).map(|reply| Answer::Value(json!(reply)))
+            }
+            ControllerRequest::PythonModule(query) => {
+                Ok(Answer::Value(json!(self.options.python.pack_module(query))))
+            }
+            ControllerRequest::PythonArchives(digests) => {
+                Ok(Answer::Value(json!(self.options.python.archives(digests))))
+            }
             ControllerRequest::StoreFetchedFile { path, content } => {
                 store_fetched(&self.program().playbook_dir.join(expanded(path)), content)
                     .map(Answer::Value)

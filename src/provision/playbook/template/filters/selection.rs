@@ -2,7 +2,9 @@
 //! Unlike minijinja's filters of the same names, they accept keyword arguments, fully qualified
 //! names such as `ansible.builtin.match`, and attribute paths such as `a.b` where `a` is undefined.
 
+use crate::python::PluginKind;
 use crate::template::environment::failed;
+use crate::template::plugins::{self, is_built_in};
 use crate::template::rewrite::short_name;
 use minijinja::value::{Kwargs, Rest, ValueIter};
 use minijinja::{Environment, Error, State, Value};
@@ -25,16 +27,14 @@ pub fn add(environment: &mut Environment<'static>) {
                     }
                     _ => (None, &args[..]),
                 };
-                let mut chosen = Vec::new();
-                for item in items(&value)? {
-                    let item = item?;
-                    let tested =
-                        path.map_or_else(|| Ok(item.clone()), |path| attribute(&item, path))?;
-                    if is_true(state, tested, args, &kwargs)? == keeps {
-                        chosen.push(item);
-                    }
-                }
-                Ok(chosen)
+                let items = items(&value)?.collect::<Result<Vec<Value>, _>>()?;
+                let tested = items.iter().map(|item| match path {
+                    Some(path) => attribute(item, path),
+                    None => Ok(item.clone()),
+                });
+                let passed = test_each(state, tested.collect::<Result<_, _>>()?, args, &kwargs)?;
+                let chosen = items.into_iter().zip(passed).filter(|(_, passed)| *passed == keeps);
+                Ok(chosen.map(|(item, _)| item).collect::<Vec<Value>>())
             },
         );
     }
@@ -61,6 +61,11 @@ fn map(
         return Err(failed("map takes the name of a filter".to_owned()));
     };
     let name = name.to_string();
+    if !is_built_in(PluginKind::Filter, &name) {
+        let items = items(&value)?.collect::<Result<Vec<Value>, _>>()?;
+        let args = Rest(args.to_vec());
+        return plugins::apply(state, PluginKind::Filter, &name, &items, args, &kwargs);
+    }
     let mut results = Vec::new();
     for item in items(&value)? {
         let arguments = arguments(item?, args, &kwargs);
@@ -69,19 +74,24 @@ fn map(
     Ok(results)
 }
 
-/// Whether an item passes the test that `args` names. Without a test, whether the item is truthy.
-fn is_true(
+/// Whether each item passes the test that `args` names. Without a test, whether it is truthy.
+fn test_each(
     state: &mut State<'_, '_>,
-    item: Value,
+    items: Vec<Value>,
     args: &[Value],
     kwargs: &Kwargs,
-) -> Result<bool, Error> {
-    match args.split_first() {
-        Some((name, args)) => {
-            state.perform_test(short_name(&name.to_string()), &arguments(item, args, kwargs))
-        }
-        None => Ok(item.is_true()),
+) -> Result<Vec<bool>, Error> {
+    let Some((name, args)) = args.split_first() else {
+        return Ok(items.iter().map(Value::is_true).collect());
+    };
+    let name = name.to_string();
+    if !is_built_in(PluginKind::Test, &name) {
+        let args = Rest(args.to_vec());
+        let results = plugins::apply(state, PluginKind::Test, &name, &items, args, kwargs)?;
+        return Ok(results.iter().map(Value::is_true).collect());
     }
+    let test = |item| state.perform_test(short_name(&name), &arguments(item, args, kwargs));
+    items.into_iter().map(test).collect()
 }
 
 /// The arguments of a filter or test for an item.

@@ -1,0 +1,77 @@
+//! Decides which tasks run a module in Python.
+
+use super::Builder;
+use super::call::WrittenCall;
+use crate::model::{ACTIONS, Context};
+use crate::python::{FoundModule, MissingModule, ModuleQuery};
+use crate::{Action, PlaybookError};
+use mesoform_inventory::closest_name;
+use mesoform_modules::{Module, lacking_arguments, static_argument_errors};
+use serde_json::{Map, Value};
+
+impl Builder<'_, '_> {
+    /// The action for a module that is not built in.
+    pub(super) fn python_action(&mut self, call: &WrittenCall, context: &Context) -> Action {
+        self.find_python_action(call, context).unwrap_or_else(|missing| {
+            let (location, name) = (call.location.clone(), call.name_as_written.clone());
+            let error = if self.loader.custom_modules.contains_key(&call.name) {
+                let cause = missing.message_about_own_module(&name);
+                PlaybookError::CustomModule { location, name, cause }
+            } else {
+                let known = mesoform_modules::names().chain(ACTIONS.iter().copied());
+                let closest_name = closest_name(&call.name, known);
+                PlaybookError::Module { location, name, closest_name, missing }
+            };
+            self.loader.errors.push(error);
+            Action::Python(call.name.clone())
+        })
+    }
+
+    /// # Errors
+    /// The module cannot run in Python.
+    pub(super) fn find_python_action(
+        &mut self,
+        call: &WrittenCall,
+        context: &Context,
+    ) -> Result<Action, MissingModule> {
+        let role = context.role.and_then(|role| self.program.roles.get(role));
+        let of_role = role.and_then(|role| {
+            let mut parts = role.path.iter().skip_while(|part| *part != "ansible_collections");
+            Some(format!("{}.{}", parts.nth(1)?.to_str()?, parts.next()?.to_str()?))
+        });
+        let query = ModuleQuery {
+            name: call.name_as_written.clone(),
+            collections: of_role.into_iter().chain(self.program.collections.clone()).collect(),
+            arguments: Map::new(),
+        };
+        let FoundModule { name, groups, .. } = self.loader.options.python.find_module(&query)?;
+        self.loader.needs_python_on_hosts(&call.location, &format!("the module '{name}'"));
+        self.loader.python_groups.insert(name.clone(), groups);
+        Ok(Action::Python(name))
+    }
+
+    /// The errors in those arguments of a built-in module that contain no templates. Arguments that it lacks are no
+    /// errors if Ansible's own module has them.
+    pub(super) fn argument_errors(
+        &mut self,
+        call: &WrittenCall,
+        module: &dyn Module,
+        args: &Map<String, Value>,
+    ) -> Vec<String> {
+        let mut errors = static_argument_errors(module, args);
+        let mut lacking = lacking_arguments(module, args);
+        lacking.retain(|_, value| !value.as_str().is_some_and(crate::template::is_template));
+        let Some(first) = lacking.keys().next() else { return errors };
+        let what = format!("the argument '{first}' of the module '{}'", call.name);
+        let query = ModuleQuery::for_arguments(&call.name, &call.name_as_written, lacking);
+        match (self.loader.options.python.find_module(&query), errors.first_mut()) {
+            (Ok(_), _) => {
+                self.loader.needs_python_on_hosts(&call.location, &what);
+                errors.clear();
+            }
+            (Err(missing), Some(error)) => *error = missing.message_about_arguments(error),
+            (Err(_), None) => {}
+        }
+        errors
+    }
+}
