@@ -15,6 +15,7 @@ use axum::{Json, Router};
 use http::{HeaderValue, StatusCode, header};
 use mesoform_http::Caller;
 use mesoform_identity::Role;
+use mesoform_mesos::ReservationList;
 use mesoform_ui::StartPage;
 use std::sync::Arc;
 
@@ -28,7 +29,7 @@ impl Gateway {
     /// The routes to merge with a scheduler's API.
     pub fn scheduler_routes(self: &Arc<Self>) -> Router {
         let mut views = Router::new();
-        for path in [AGENTS, AGENT, TASKS, TASK, FRAMEWORKS] {
+        for path in [AGENTS, AGENT, TASKS, TASK, FRAMEWORKS, ReservationList::PATH] {
             views = views.route(path, get(relay_to_master));
         }
         let routes = self.common_routes().merge(views.with_state(self.clone()));

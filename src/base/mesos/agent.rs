@@ -34,6 +34,13 @@ pub mod obstacle {
     pub const CONTAINERS: &str = "mesoform_obstacle_containers";
 }
 
+/// What an agent announces when it registers. Agents ignore unknown messages, so masters must check these first.
+pub mod agent_capability {
+    /// Reservations, persistent volumes and external volumes.
+    pub const RESERVATIONS: &str = "RESERVATIONS";
+    pub const TASK_GROUPS: &str = "TASK_GROUPS";
+}
+
 impl AgentInfo {
     /// Whether the agent can start any kind of task.
     pub fn starts_tasks(&self) -> bool {

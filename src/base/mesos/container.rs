@@ -124,14 +124,33 @@ pub struct Volume {
 /// `Volume.Source`.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct VolumeSource {
-    /// With `SECRET`, the volume is a file with the value of `secret`. The fields for other types
-    /// are kept in `extra`.
+    /// With `SECRET`, the volume is a file with the value of `secret`. With `DOCKER_VOLUME`, it is
+    /// `docker_volume`. The fields for other types are kept in `extra`.
     #[serde(rename = "type")]
     pub kind: String,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub secret: Option<Secret>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub docker_volume: Option<DockerVolume>,
     #[serde(flatten)]
     pub extra: Extra,
+}
+
+/// `Volume.Source.DockerVolume`: a volume of a container engine's volume driver.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DockerVolume {
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub driver: Option<String>,
+    pub name: String,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub driver_options: Option<Parameters>,
+}
+
+/// `Parameters`.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub struct Parameters {
+    #[serde(default)]
+    pub parameter: Vec<Parameter>,
 }
 
 /// `Volume.Mode`.

@@ -49,6 +49,7 @@ pub struct Capability {
 pub mod capability {
     pub const PARTITION_AWARE: &str = "PARTITION_AWARE";
     pub const MULTI_ROLE: &str = "MULTI_ROLE";
+    pub const RESERVATION_REFINEMENT: &str = "RESERVATION_REFINEMENT";
     pub const TASK_KILLING_STATE: &str = "TASK_KILLING_STATE";
     /// Specific to mesoform: the framework reads [`crate::obstacle::ALL_TASKS`], so it also gets
     /// the offers of agents that cannot start tasks.

@@ -54,6 +54,10 @@ id!(
     OfferId
 );
 id!(
+    /// `OperationID`, chosen by the framework.
+    OperationId
+);
+id!(
     /// `TaskID`, chosen by the framework, and unique among its tasks.
     TaskId
 );

@@ -23,9 +23,11 @@ mod image;
 mod labels;
 mod master;
 mod metrics;
+mod names;
 mod offer;
 mod operation;
 pub mod recordio;
+mod reservations;
 mod resource;
 mod resources;
 pub mod scheduler;
@@ -36,27 +38,36 @@ mod task;
 mod time;
 mod value;
 
-pub use agent::{AgentInfo, obstacle};
+pub use agent::{AgentInfo, agent_capability, obstacle};
 pub use binary::Binary;
 pub use client::{ClientError, ClientEvent, ClientOptions, SchedulerClient};
 pub use command::{CommandInfo, CommandUri, Environment, EnvironmentVariable};
 pub use container::{
-    ContainerInfo, ContainerType, DockerInfo, DockerNetwork, NetworkInfo, Parameter, PortMapping,
-    Volume, VolumeMode, VolumeSource,
+    ContainerInfo, ContainerType, DockerInfo, DockerNetwork, DockerVolume, NetworkInfo, Parameter,
+    Parameters, PortMapping, Volume, VolumeMode, VolumeSource,
 };
 pub use discovery::{DiscoveryInfo, Port, Ports, Visibility};
 pub use executor::ExecutorInfo;
 pub use framework::{Capability, FrameworkInfo, capability};
 pub use health::{HealthCheck, HealthCheckType, HttpCheck, TcpCheck};
-pub use ids::{AgentId, ContainerId, ExecutorId, FrameworkId, OfferId, TaskId};
+pub use ids::{AgentId, ContainerId, ExecutorId, FrameworkId, OfferId, OperationId, TaskId};
 pub use image::{DockerImage, Image, ImageType, MesosInfo};
 pub use labels::{Label, Labels};
 pub use master::{Address, MasterInfo};
 pub use metrics::{online_cores, system_metrics};
+pub use names::{id_defect, is_valid_role};
 pub use offer::{Filters, Offer, Url};
-pub use operation::{Launch, LaunchGroup, Operation, TaskGroupInfo, operation_kind};
-pub use resource::{AllocationInfo, Resource};
-pub use resources::{RangeSet, ResourceError, Resources};
+pub use operation::{
+    GrowVolume, Launch, LaunchGroup, Operation, OperationStatus, Reserve, ShrinkVolume,
+    TaskGroupInfo, Unreserve, Volumes, operation_kind, operation_state,
+};
+pub use reservations::{AgentReservations, ReservationList, VolumeUsage};
+pub use resource::{
+    AllocationInfo, DiskInfo, Persistence, ReservationInfo, ReservationKind, Resource,
+};
+pub use resources::{
+    Conversion, OperationError, PersistentVolume, RangeSet, Reservation, ResourceError, Resources,
+};
 pub use secret::{Secret, SecretType, SecretValue};
 pub use status::{
     ContainerStatus, IpAddress, StatusNetworkInfo, TaskState, TaskStatus, reason, source,

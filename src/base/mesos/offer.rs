@@ -20,6 +20,10 @@ pub struct Offer {
     pub executor_ids: Vec<ExecutorId>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub allocation_info: Option<AllocationInfo>,
+    /// Specific to mesoform, for frameworks with [`crate::capability::OBSTACLE_AWARE`]: see [`crate::agent_capability`].
+    #[serde(rename = "mesoform_agent_capabilities")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub agent_capabilities: Vec<String>,
     #[serde(flatten)]
     pub extra: Extra,
 }

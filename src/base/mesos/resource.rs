@@ -1,6 +1,5 @@
-use crate::{Extra, Range, Ranges, Scalar, Set, ValueType};
+use crate::{Extra, Labels, Range, Ranges, Scalar, Set, ValueType, Volume};
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 
 /// `Resource` in a message. Use [`crate::Resources`] for arithmetic.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -20,9 +19,61 @@ pub struct Resource {
     pub role: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub allocation_info: Option<AllocationInfo>,
-    /// Includes `reservations`, `disk`, `revocable` and `shared`.
+    /// In the old format: present if the reservation for `role` is dynamic.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reservation: Option<Box<ReservationInfo>>,
+    /// The stack of reservations, the topmost one last.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reservations: Option<Vec<ReservationInfo>>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub disk: Option<Box<DiskInfo>>,
+    /// Includes `revocable` and `shared`.
     #[serde(flatten)]
     pub extra: Extra,
+}
+
+/// `Resource.ReservationInfo`. The old format has neither `kind` nor `role`.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct ReservationInfo {
+    #[serde(rename = "type", default, skip_serializing_if = "Option::is_none")]
+    pub kind: Option<ReservationKind>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub role: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub principal: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub labels: Option<Labels>,
+}
+
+/// `Resource.ReservationInfo.Type`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "SCREAMING_SNAKE_CASE")]
+pub enum ReservationKind {
+    /// From the settings of the agent.
+    Static,
+    /// Made by an operation.
+    Dynamic,
+}
+
+/// `Resource.DiskInfo`.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct DiskInfo {
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub persistence: Option<Persistence>,
+    /// How a task mounts the persistent volume.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub volume: Option<Volume>,
+    /// Includes `source`.
+    #[serde(flatten)]
+    pub extra: Extra,
+}
+
+/// `Resource.DiskInfo.Persistence`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Persistence {
+    pub id: String,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub principal: Option<String>,
 }
 
 /// `Resource.AllocationInfo`: the role that resources are offered to.
@@ -58,27 +109,6 @@ impl Resource {
         resource
     }
 
-    /// Why the resource is restricted, worded to complete "the resource is …"; `None` if every task can
-    /// use it.
-    pub fn restriction(&self) -> Option<&'static str> {
-        // An empty list and null mean the same as a missing field.
-        let has = |field: &str| match self.extra.get(field) {
-            None | Some(Value::Null) => false,
-            Some(Value::Array(items)) => !items.is_empty(),
-            Some(_) => true,
-        };
-        let is_reserved = self.role.as_deref().is_some_and(|role| role != "*")
-            || has("reservation")
-            || has("reservations");
-        let restrictions = [
-            (is_reserved, "reserved"),
-            (has("revocable"), "revocable"),
-            (has("shared"), "shared"),
-            (has("disk"), "a volume"),
-        ];
-        restrictions.into_iter().find_map(|(applies, name)| applies.then_some(name))
-    }
-
     fn empty(name: String, kind: ValueType) -> Self {
         Self {
             name,
@@ -88,6 +118,9 @@ impl Resource {
             set: None,
             role: Some("*".to_owned()),
             allocation_info: None,
+            reservation: None,
+            reservations: None,
+            disk: None,
             extra: Extra::new(),
         }
     }

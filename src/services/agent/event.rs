@@ -1,6 +1,7 @@
 use crate::core::{ExecutorEvent, TaskKey};
 use crate::engine::containers::AgentContainer;
 use crate::view::View;
+use mesoform_mesos::VolumeUsage;
 use mesoform_mesos::agent_protocol::{MasterMessage, Subscribe};
 use tokio::sync::oneshot;
 
@@ -16,6 +17,8 @@ pub enum Event {
     Containers(Vec<AgentContainer>),
     /// A task's folder was removed.
     FolderRemoved(TaskKey),
+    /// The latest measurement of all persistent volumes.
+    VolumeUsage(Vec<VolumeUsage>),
     /// Asks for the `Subscribe` request with which the agent registers with a master.
     BuildSubscribeRequest(oneshot::Sender<Subscribe>),
     /// Asks for a snapshot of the agent's state, for the HTTP API.

@@ -7,6 +7,7 @@
 //! - `engine`: clients of Docker and Podman. `container`: requests for containers.
 //! - `condition`: what keeps the host from starting tasks, such as a full disk.
 //! - `store`: the state on the disk. `gc`: when old tasks are removed. `cgroup`: finds cgroups.
+//! - `volumes`: the folders of persistent volumes, and the stored reservations.
 //! - `api`: the agent's HTTP API.
 
 mod agent_loop;
@@ -31,6 +32,7 @@ mod prepare;
 mod run;
 mod store;
 mod view;
+mod volumes;
 mod watch;
 
 pub use disk::DiskError;

@@ -27,6 +27,11 @@ impl AgentPaths {
         self.work_dir.join("tasks")
     }
 
+    /// The folder that contains the reservations and the folders of all persistent volumes.
+    pub fn volumes(&self) -> PathBuf {
+        self.work_dir.join("volumes")
+    }
+
     /// The cache for fetched files.
     pub fn fetch_cache(&self) -> PathBuf {
         self.work_dir.join("fetch-cache")

@@ -5,7 +5,7 @@ use crate::launcher::{self, ExecutorCommand};
 use crate::master_connection::{ConnectionState, MasterConnection};
 use crate::prepare::TaskDefaults;
 use crate::store::{AgentState, Store};
-use crate::{AgentError, DiskError, api, engine, host};
+use crate::{AgentError, DiskError, api, engine, host, volumes};
 use mesoform_access::{RemoteVerifier, protect};
 use mesoform_http::{HttpServer, SharedResponses, Tracked};
 use mesoform_identity::{Identity, Role};
@@ -174,7 +174,8 @@ fn lock_error(path: PathBuf, errno: Errno) -> AgentError {
 fn core(settings: &AgentSettings, store: &Store, stored: &AgentState) -> Result<Core, AgentError> {
     let host = Host { address: settings.address.clone(), boot_id: host::boot_id()? };
     let id = stored.agent_id.clone();
-    Ok(Core::new(host, id, stored.newest_leader(), store.load_tasks()?, Binary::new_uuid))
+    let core = Core::new(host, id, stored.newest_leader(), store.load_tasks()?, Binary::new_uuid);
+    Ok(core.with_reservations(volumes::load(&store.paths)?))
 }
 
 /// Waits until each receiver in `checks` is closed, which means that its executor was checked.

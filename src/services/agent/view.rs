@@ -1,7 +1,7 @@
 use crate::core::{Core, Task, TaskKey};
 use crate::paths::AgentPaths;
 use mesoform_mesos::agent_protocol::FencingToken;
-use mesoform_mesos::{AgentId, FrameworkInfo, TaskInfo, TaskState, TaskStatus};
+use mesoform_mesos::{AgentId, FrameworkInfo, Resources, TaskInfo, TaskState, TaskStatus};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
@@ -11,6 +11,7 @@ pub struct View {
     pub agent_id: Option<AgentId>,
     pub newest_leader: Option<FencingToken>,
     pub registered: bool,
+    pub reserved: Resources,
     pub tasks: Vec<TaskView>,
     /// The number of tasks that have ended since the start of the agent, by final state.
     pub ended_tasks: BTreeMap<TaskState, u64>,
@@ -38,6 +39,7 @@ impl View {
             agent_id: core.agent_id().cloned(),
             newest_leader: core.newest_leader(),
             registered: core.registered_leader().is_some(),
+            reserved: core.reserved().clone(),
             tasks: core.tasks().map(|(key, task)| TaskView::of(key, task, paths)).collect(),
             ended_tasks: core.ended_tasks().clone(),
         }

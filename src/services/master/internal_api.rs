@@ -14,7 +14,7 @@ pub const ROLES: [Role; 4] = [Role::Agent, Role::Scheduler, Role::Operator, Role
 /// does not allow to run tasks on other hosts.
 pub fn router(lookup: LeaderLookup) -> Router {
     let frameworks = api::scheduler::router(lookup.clone(), ApiPort::Internal);
-    let frameworks = frameworks.merge(api::unused_resources_router(lookup.clone()));
+    let frameworks = frameworks.merge(api::resources_router(lookup.clone()));
     let agents = agents_api::router(lookup);
     require_roles(&[Role::Agent], agents)
         .merge(require_roles(&[Role::Scheduler, Role::Operator], frameworks))

@@ -32,6 +32,7 @@ pub(super) fn visibility(path: &str) -> Option<Visibility> {
         | ["v2", "info" | "leader" | "plugins"]
         | ["mesoform", "session" | "health" | "changes" | "usage"]
         | ["mesoform", "addresses", ..]
+        | ["mesoform", "reservations"]
         | ["mesoform", "agents", _, "monitor", "statistics"] => Visibility::Whole,
         ["state" | "state-summary" | "slaves" | "frameworks" | "tasks" | "roles"]
         | ["v2", "apps" | "groups" | "tasks" | "deployments" | "queue" | "events", ..]

@@ -1,5 +1,5 @@
 use super::{FencingToken, QuorumId};
-use crate::{AgentId, Binary, FrameworkId, FrameworkInfo, TaskId, TaskInfo};
+use crate::{AgentId, Binary, Conversion, FrameworkId, FrameworkInfo, TaskId, TaskInfo};
 use serde::{Deserialize, Serialize};
 
 /// A message from the leading master to an agent.
@@ -40,6 +40,13 @@ pub enum MasterMessageKind {
     Launch {
         framework: Box<FrameworkInfo>,
         tasks: Vec<TaskInfo>,
+    },
+    /// Change reservations and volumes, and store all changes at once. The agent confirms `sequence` in a
+    /// [`super::Pong`], or else registers again. Only for agents with [`crate::agent_capability::RESERVATIONS`].
+    ApplyOperations {
+        /// Increases with each such message of a leader.
+        sequence: u64,
+        conversions: Vec<Conversion>,
     },
     Kill {
         framework_id: FrameworkId,

@@ -1,4 +1,4 @@
-use crate::{AgentId, FrameworkId, TaskStatus};
+use crate::{AgentId, FrameworkId, TaskStatus, VolumeUsage};
 use serde::{Deserialize, Serialize};
 
 /// Status updates of an agent's tasks.
@@ -20,11 +20,23 @@ pub struct StatusUpdate {
     pub status: TaskStatus,
 }
 
-/// The answer to a ping.
+/// The answer to a ping, and to operations.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Pong {
     pub agent_id: AgentId,
     /// As in [`Report`].
     #[serde(rename = "leadership")]
     pub revision: i64,
+    /// The `sequence` of the last operations that the agent has stored since it registered.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub applied_operations: Option<u64>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub volumes: Vec<VolumeUsage>,
+}
+
+impl Pong {
+    /// The answer of an agent without reservations.
+    pub fn new(agent_id: AgentId, revision: i64) -> Self {
+        Self { agent_id, revision, applied_operations: None, volumes: Vec::new() }
+    }
 }

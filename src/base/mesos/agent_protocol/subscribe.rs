@@ -1,5 +1,5 @@
 use super::{FencingToken, QuorumId, StatusUpdate};
-use crate::{AgentId, AgentInfo, FrameworkInfo, TaskInfo, TaskState, TaskStatus};
+use crate::{AgentId, AgentInfo, FrameworkInfo, Resources, TaskInfo, TaskState, TaskStatus};
 use serde::{Deserialize, Serialize};
 
 /// An agent's request to register or reregister.
@@ -21,6 +21,12 @@ pub struct Subscribe {
     /// The id of the quorum to which `seen_revision` belongs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub seen_quorum: Option<QuorumId>,
+    /// See [`crate::agent_capability`].
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub capabilities: Vec<String>,
+    /// The agent's reservations and volumes. The resources in `info` include their amounts.
+    #[serde(default, skip_serializing_if = "Resources::is_empty")]
+    pub reserved: Resources,
 }
 
 impl Subscribe {

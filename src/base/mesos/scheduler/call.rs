@@ -1,6 +1,6 @@
 use super::calls::{
-    Accept, Acknowledge, Decline, Kill, Message, Reconcile, Request, Revive, Shutdown, Subscribe,
-    Suppress, UpdateFramework,
+    Accept, Acknowledge, Decline, Kill, Message, Reconcile, ReconcileOperations, Request, Revive,
+    Shutdown, Subscribe, Suppress, UpdateFramework,
 };
 use super::tagged::tagged;
 use crate::FrameworkId;
@@ -53,7 +53,7 @@ tagged! {
         AcceptInverseOffers(Value) = "ACCEPT_INVERSE_OFFERS" in accept_inverse_offers,
         DeclineInverseOffers(Value) = "DECLINE_INVERSE_OFFERS" in decline_inverse_offers,
         AcknowledgeOperationStatus(Value) = "ACKNOWLEDGE_OPERATION_STATUS" in acknowledge_operation_status,
-        ReconcileOperations(Value) = "RECONCILE_OPERATIONS" in reconcile_operations,
+        ReconcileOperations(ReconcileOperations) = "RECONCILE_OPERATIONS" in reconcile_operations,
     }
     optional {
         Revive(Revive) = "REVIVE" in revive,

@@ -1,5 +1,6 @@
 use crate::{
-    AgentId, Binary, ExecutorId, Filters, FrameworkInfo, KillPolicy, OfferId, Operation, TaskId,
+    AgentId, Binary, ExecutorId, Filters, FrameworkInfo, KillPolicy, OfferId, Operation,
+    OperationId, TaskId,
 };
 use serde::{Deserialize, Serialize};
 
@@ -84,6 +85,21 @@ pub struct Reconcile {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct ReconcileTask {
     pub task_id: TaskId,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub agent_id: Option<AgentId>,
+}
+
+/// `Call.ReconcileOperations`: requests the status of `operations`, or of all pending ones if the list is empty.
+#[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
+pub struct ReconcileOperations {
+    #[serde(default)]
+    pub operations: Vec<ReconcileOperation>,
+}
+
+/// `Call.ReconcileOperations.Operation`.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct ReconcileOperation {
+    pub operation_id: OperationId,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub agent_id: Option<AgentId>,
 }

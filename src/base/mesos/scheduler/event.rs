@@ -1,4 +1,6 @@
-use super::events::{ErrorEvent, Failure, MessageEvent, Offers, Rescind, Subscribed, Update};
+use super::events::{
+    ErrorEvent, Failure, MessageEvent, Offers, Rescind, Subscribed, Update, UpdateOperationStatus,
+};
 use super::tagged::tagged;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use serde_json::Value;
@@ -18,7 +20,7 @@ tagged! {
         Error(ErrorEvent) = "ERROR" in error,
         InverseOffers(Value) = "INVERSE_OFFERS" in inverse_offers,
         RescindInverseOffer(Value) = "RESCIND_INVERSE_OFFER" in rescind_inverse_offer,
-        UpdateOperationStatus(Value) = "UPDATE_OPERATION_STATUS" in update_operation_status,
+        UpdateOperationStatus(Box<UpdateOperationStatus>) = "UPDATE_OPERATION_STATUS" in update_operation_status,
     }
     optional {}
     plain {

@@ -1,4 +1,7 @@
-use crate::{AgentId, Binary, ExecutorId, FrameworkId, MasterInfo, Offer, OfferId, TaskStatus};
+use crate::{
+    AgentId, Binary, ExecutorId, FrameworkId, MasterInfo, Offer, OfferId, OperationStatus,
+    TaskStatus,
+};
 use serde::{Deserialize, Serialize};
 
 /// `Event.Subscribed`.
@@ -28,6 +31,12 @@ pub struct Rescind {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Update {
     pub status: TaskStatus,
+}
+
+/// `Event.UpdateOperationStatus`.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct UpdateOperationStatus {
+    pub status: OperationStatus,
 }
 
 /// `Event.Message`, from an executor.

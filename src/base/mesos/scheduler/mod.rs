@@ -8,8 +8,11 @@ mod tagged;
 
 pub use call::{Call, CallBody};
 pub use calls::{
-    Accept, Acknowledge, Decline, Kill, Message, Reconcile, ReconcileTask, Request, Revive,
-    Shutdown, Subscribe, Suppress, UpdateFramework,
+    Accept, Acknowledge, Decline, Kill, Message, Reconcile, ReconcileOperation,
+    ReconcileOperations, ReconcileTask, Request, Revive, Shutdown, Subscribe, Suppress,
+    UpdateFramework,
 };
 pub use event::Event;
-pub use events::{ErrorEvent, Failure, MessageEvent, Offers, Rescind, Subscribed, Update};
+pub use events::{
+    ErrorEvent, Failure, MessageEvent, Offers, Rescind, Subscribed, Update, UpdateOperationStatus,
+};

@@ -26,6 +26,12 @@ impl AgentLoop {
                 self.stored.agent_id = Some(agent_id);
                 self.save_state().await;
             }
+            Effect::StoreReservations(change) => {
+                for effect in self.save_reservations(*change).await {
+                    Box::pin(self.perform(effect)).await?;
+                }
+            }
+            Effect::RegisterAgain => self.send(Outgoing::RegisterAgain),
             Effect::StoreLaunch { key, launch } => self.save_launch(key, *launch).await,
             Effect::StoreProgress { key, progress } => self.save_task(key, *progress).await,
             Effect::Launch { key } => self.launch(key),

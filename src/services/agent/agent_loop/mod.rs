@@ -15,11 +15,12 @@ use crate::master_connection::Outgoing;
 use crate::prepare::TaskDefaults;
 use crate::store::{AgentState, Store};
 use crate::view::View;
+use crate::volumes;
 use crate::watch::WatchContext;
 use clean::EngineCleanup;
 use mesoform_http::Tracked;
-use mesoform_mesos::AgentInfo;
 use mesoform_mesos::agent_protocol::{PROTOCOL, Subscribe};
+use mesoform_mesos::{AgentInfo, Resources, agent_capability};
 use save::{RETRY_PAUSE, Unsaved};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -29,6 +30,8 @@ use tokio::sync::{Semaphore, mpsc, oneshot, watch};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
+/// What this agent announces to the masters.
+const CAPABILITIES: &[&str] = &[agent_capability::RESERVATIONS];
 /// Maximum number of executors that start concurrently.
 const MAX_STARTS: usize = 8;
 /// Interval of the clean-up.
@@ -56,6 +59,8 @@ pub struct AgentLoop {
     removing: BTreeSet<TaskKey>,
     engine_cleanup: EngineCleanup,
     unsaved: Unsaved,
+    /// The stored reservations, for the monitor of the volumes.
+    reserved: watch::Sender<Resources>,
     /// This loop sets `write_error`, and the monitor of the host all other fields.
     condition: watch::Sender<HostCondition>,
     /// Tells the monitor of the host that a container was launched.
@@ -98,6 +103,7 @@ impl AgentLoop {
         let starts = Arc::new(Semaphore::new(MAX_STARTS));
         let context = WatchContext { launcher, events, starts, condition: condition.subscribe() };
         Self {
+            reserved: watch::Sender::new(core.reserved().clone()),
             core,
             info,
             store,
@@ -127,6 +133,8 @@ impl AgentLoop {
 
     /// Runs until `shutdown`, or until a master shuts the agent down.
     pub async fn run(mut self, mut events: mpsc::Receiver<Event>) -> Result<(), AgentError> {
+        let (paths, to_loop) = (self.store.paths.clone(), self.context.events.clone());
+        tokio::spawn(volumes::monitor(paths, self.reserved.subscribe(), to_loop));
         let mut clean = tokio::time::interval(CLEAN_INTERVAL);
         clean.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         let mut retry = tokio::time::interval(RETRY_PAUSE);
@@ -165,6 +173,10 @@ impl AgentLoop {
                 self.removing.remove(&key);
                 self.handle_input(Input::FolderRemoved(key)).await
             }
+            Event::VolumeUsage(usage) => {
+                self.core.set_volume_usage(usage);
+                Ok(())
+            }
             Event::BuildSubscribeRequest(reply) => {
                 let _ = reply.send(self.subscribe_request());
                 Ok(())
@@ -185,6 +197,8 @@ impl AgentLoop {
             tasks: self.core.task_reports(),
             seen_revision: self.core.newest_leader().map_or(0, |leader| leader.revision),
             seen_quorum: self.core.newest_leader().map(|leader| leader.quorum),
+            capabilities: CAPABILITIES.iter().map(|name| (*name).to_owned()).collect(),
+            reserved: self.core.reserved().clone(),
         }
     }
 

@@ -6,9 +6,9 @@
 //! leading master, until that master notices that its lease has ended.
 
 use super::AgentLoop;
-use crate::core::{Effect, Launch, Progress, TaskKey};
+use crate::core::{Effect, Launch, Progress, ReservationChange, TaskKey};
 use crate::store::Store;
-use crate::{AgentError, DiskError};
+use crate::{AgentError, DiskError, volumes};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -60,6 +60,16 @@ impl AgentLoop {
         }
         self.unsaved.delay(Effect::Deregister { reason });
         Ok(())
+    }
+
+    /// Stores the result of operations. A failed write is not retried: the master undoes the operations instead.
+    pub(super) async fn save_reservations(&mut self, change: ReservationChange) -> Vec<Effect> {
+        let stored = change.clone();
+        let is_stored = self.write(move |store| volumes::store(&store.paths, &stored)).await;
+        let effects = self.core.finish_change(change, is_stored);
+        // Also after a failure, which may have left folders to delete.
+        self.reserved.send_replace(self.core.reserved().clone());
+        effects
     }
 
     /// Creates the folder of a new task.

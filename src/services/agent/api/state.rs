@@ -3,7 +3,7 @@
 use super::Api;
 use crate::master_connection::ConnectionState;
 use crate::view::{TaskView, View};
-use mesoform_mesos::{Resource, attributes_json};
+use mesoform_mesos::{Resource, Resources, attributes_json};
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
 use std::time::UNIX_EPOCH;
@@ -12,6 +12,13 @@ pub fn of(view: &View, api: &Api) -> Value {
     let (active, completed) = frameworks(&view.tasks);
     let condition = api.condition.borrow().clone();
     let started = api.started.duration_since(UNIX_EPOCH).map_or(0.0, |d| d.as_secs_f64());
+    let by_role = view.reserved.by_role();
+    let reserved: BTreeMap<_, _> = by_role
+        .iter()
+        .map(|(role, part)| (role, resources(&part.flatten().to_message())))
+        .collect();
+    let mut unreserved = Resources::read(&api.info.resources).unwrap_or_default();
+    unreserved.subtract(&view.reserved.flatten());
     let mut state = json!({
         "version": env!("CARGO_PKG_VERSION"),
         "id": view.agent_id.as_ref().map_or("", |id| id.as_str()),
@@ -19,6 +26,9 @@ pub fn of(view: &View, api: &Api) -> Value {
         "hostname": api.info.hostname,
         "start_time": started,
         "resources": resources(&api.info.resources),
+        "reserved_resources": reserved,
+        "reserved_resources_full": by_role,
+        "unreserved_resources": resources(&unreserved.to_message()),
         "attributes": attributes_json(&condition.add_to(&api.info).attributes),
         "frameworks": active,
         "completed_frameworks": completed,

@@ -1,7 +1,9 @@
 //! Converts a container from Mesos' format to a request for an engine.
 
 use super::parameters::{self, ContainerDraft};
-use super::{Container, Credentials, HostPathPolicy, ImageName, Mount, Port, SANDBOX, Source};
+use super::{
+    Container, Credentials, HostPathPolicy, ImageName, Mount, Port, SANDBOX, Source, external,
+};
 use crate::engine::EngineInfo;
 use bollard::auth::DockerCredentials;
 use bollard::models::{EndpointSettings, HostConfigLogConfig, NetworkingConfig};
@@ -84,6 +86,11 @@ pub fn from_mesos(inputs: &ContainerInputs<'_>) -> Result<(Container, Vec<Secret
             Default::default()
         }
     };
+    for mount in &mounts {
+        if let Source::External(volume) = &mount.source {
+            errors.extend(external::check(volume, &inputs.host_paths).err());
+        }
+    }
     draft.mounts.extend(mounts);
     let ports = port_mappings(info).map(port).collect::<Result<Vec<_>, _>>();
     draft.ports.extend(ports.map_err(|error| errors.push(error)).unwrap_or_default());
@@ -268,6 +275,9 @@ fn mount_source(
     secrets: &mut Vec<SecretFile>,
 ) -> Result<Source, String> {
     if let Some(source) = &volume.source {
+        if let ("DOCKER_VOLUME", Some(external)) = (source.kind.as_str(), &source.docker_volume) {
+            return Ok(Source::External(external.clone()));
+        }
         let secret = source.secret.as_ref().filter(|_| source.kind == "SECRET");
         let secret =
             secret.ok_or_else(|| format!("volumes of type {} are not supported", source.kind))?;

@@ -5,6 +5,7 @@
 //! `parameters.rs`.
 
 mod credentials;
+mod external;
 mod from_mesos;
 mod image;
 mod overlay;
@@ -16,6 +17,7 @@ mod secure_open;
 mod tests;
 
 pub use credentials::{Credentials, credentials_in_sandbox};
+pub use external::volume_request;
 pub use from_mesos::{ContainerInputs, SecretFile, from_mesos, volumes};
 pub use image::ImageName;
 pub use overlay::join_overlay;
@@ -25,6 +27,7 @@ pub use secure_open::{create_folder_in, open_in_sandbox, open_source, set_mode_7
 
 use bollard::auth::DockerCredentials;
 use bollard::models::ContainerCreateBody;
+use mesoform_mesos::DockerVolume;
 use serde::{Deserialize, Serialize};
 use std::path::PathBuf;
 
@@ -65,11 +68,20 @@ pub struct Container {
 }
 
 impl Container {
-    /// The mounts whose source a task could replace with a symlink: host paths and folders in the sandbox.
+    /// The mounts whose source a task could replace with a symlink.
     pub fn replaceable_mounts(&self) -> impl Iterator<Item = &Mount> {
-        self.mounts
-            .iter()
-            .filter(|mount| matches!(mount.source, Source::Host(_) | Source::Sandbox(_)))
+        self.mounts.iter().filter(|mount| mount.source.is_replaceable())
+    }
+
+    pub fn external_volumes(&self) -> impl Iterator<Item = &DockerVolume> {
+        self.mounts.iter().filter_map(|mount| match &mount.source {
+            Source::External(volume) => Some(volume),
+            _ => None,
+        })
+    }
+
+    pub fn has_external_volumes(&self) -> bool {
+        self.external_volumes().next().is_some()
     }
 
     /// In bytes; `None`: unlimited.
@@ -95,6 +107,9 @@ pub struct CommandVolumes {
     pub mounts: Vec<Mount>,
     /// The paths of the host that may be mounted, or hidden by a mount.
     pub host_paths: HostPathPolicy,
+    /// Create symbolic links instead of mounts, which need root.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub as_links: bool,
 }
 
 /// A folder or file that is mounted into the container.
@@ -117,4 +132,46 @@ pub enum Source {
     Sandbox(PathBuf),
     /// A named volume of the engine.
     Volume(String),
+    /// A named volume that a driver of the engine creates if it is missing.
+    External(DockerVolume),
+    Managed(ManagedFolder),
+}
+
+impl Source {
+    /// Whether a task could replace it with a symlink.
+    pub fn is_replaceable(&self) -> bool {
+        match self {
+            Self::Host(_) | Self::Sandbox(_) => true,
+            Self::Managed(folder) => !folder.subfolder.as_os_str().is_empty(),
+            Self::File(_) | Self::Volume(_) | Self::External(_) => false,
+        }
+    }
+}
+
+/// A folder of the agent outside of the task's own folder, such as a persistent volume.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ManagedFolder {
+    pub root: PathBuf,
+    /// The part of `root` to mount, which is created if it is missing. Empty: all of it.
+    pub subfolder: PathBuf,
+    /// Whether the task's user becomes the owner of `root`.
+    pub belongs_to_task: bool,
+}
+
+impl ManagedFolder {
+    /// Creates the subfolder if it is missing, and returns its canonical path.
+    /// # Errors
+    /// `root` is missing, or the subfolder leads out of it. The error is a message for users.
+    pub fn resolve(&self) -> Result<PathBuf, String> {
+        create_folder_in(&self.root, &self.subfolder)
+    }
+
+    /// The folders among `mounts` whose owner becomes the task's user.
+    pub fn of_task(mounts: &[Mount]) -> Vec<PathBuf> {
+        let roots = mounts.iter().filter_map(|mount| match &mount.source {
+            Source::Managed(folder) if folder.belongs_to_task => Some(folder.root.clone()),
+            _ => None,
+        });
+        roots.collect()
+    }
 }

@@ -6,6 +6,7 @@ use super::paths::resolve;
 use super::{HostPathPolicy, Mount, Source};
 use crate::path_handle::{path_handle, path_of};
 use mesoform_files::normalize;
+use mesoform_mesos::DockerVolume;
 use std::fs::{self, File, OpenOptions, Permissions};
 use std::io;
 use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _, fchown};
@@ -35,18 +36,23 @@ pub fn open_source(
     host_paths: &HostPathPolicy,
 ) -> Result<File, String> {
     let path = match &volume.source {
-        Source::Host(path) | Source::File(path) | Source::Sandbox(path) => path,
-        Source::Volume(name) => {
+        Source::Host(path) | Source::File(path) | Source::Sandbox(path) => path.clone(),
+        Source::Managed(folder) => folder.resolve()?,
+        Source::Volume(name) | Source::External(DockerVolume { name, .. }) => {
             return Err(format!("{name}: only a container engine can mount this volume"));
         }
     };
     let failed = |error: io::Error| format!("{}: cannot be mounted: {error}", path.display());
-    let handle = path_handle(path).map_err(failed)?;
+    let handle = path_handle(&path).map_err(failed)?;
     let real_path = fs::read_link(path_of(&handle)).map_err(failed)?;
-    match volume.source {
+    match &volume.source {
         Source::Host(_) => host_paths.check(&real_path, volume.read_only)?,
         Source::Sandbox(_) => check_in_sandbox(&real_path, real_sandbox).map_err(failed)?,
-        Source::File(_) | Source::Volume(_) => {}
+        Source::Managed(folder) => {
+            let real_root = folder.root.canonicalize().map_err(failed)?;
+            check_in_sandbox(&real_path, &real_root).map_err(failed)?;
+        }
+        Source::File(_) | Source::Volume(_) | Source::External(_) => {}
     }
     Ok(handle)
 }

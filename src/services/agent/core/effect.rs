@@ -1,4 +1,4 @@
-use super::{Launch, Progress, Task, TaskKey};
+use super::{Launch, Progress, ReservationChange, Task, TaskKey};
 use mesoform_mesos::AgentId;
 use mesoform_mesos::agent_protocol::{FencingToken, Pong, Report};
 use std::time::Duration;
@@ -10,6 +10,10 @@ pub enum Effect {
     /// Store the fencing token of a new leading master.
     StoreNewestLeader(FencingToken),
     StoreAgentId(AgentId),
+    /// Create and delete the folders of volumes, store the reservations, and call [`super::Core::finish_change`].
+    StoreReservations(Box<ReservationChange>),
+    /// Close the connection, so that the master learns the agent's reservations from the next registration.
+    RegisterAgain,
     /// Create the folder of a new task.
     StoreLaunch {
         key: TaskKey,

@@ -29,6 +29,9 @@ impl Core {
             }
             MasterMessageKind::Ping => self.pong(),
             MasterMessageKind::Launch { framework, tasks } => self.launch(&framework, tasks, now),
+            MasterMessageKind::ApplyOperations { sequence, conversions } => {
+                self.apply_operations(sequence, conversions)
+            }
             MasterMessageKind::Kill { framework_id, task_id, grace_ms } => {
                 self.kill(&framework_id, &task_id, grace_ms.map(Duration::from_millis), now)
             }
@@ -55,17 +58,23 @@ impl Core {
             effects.push(Effect::StoreAgentId(agent_id));
         }
         self.registered_leader = Some(revision);
+        (self.reservations.applied, self.reservations.have_diverged) = (None, false);
         self.tasks.values_mut().for_each(Task::reset_backoff);
         effects.extend(self.send_due_updates(now));
         effects
     }
 
-    fn pong(&self) -> Vec<Effect> {
+    pub(super) fn pong(&self) -> Vec<Effect> {
         let (Some(revision), Some(agent_id)) = (self.registered_leader, self.agent_id.clone())
         else {
             return vec![];
         };
-        vec![Effect::Pong(Pong { agent_id, revision })]
+        if self.reservations.have_diverged {
+            return vec![Effect::RegisterAgain];
+        }
+        let (applied_operations, volumes) =
+            (self.reservations.applied, self.reservations.usage.clone());
+        vec![Effect::Pong(Pong { agent_id, revision, applied_operations, volumes })]
     }
 
     fn launch(&mut self, framework: &FrameworkInfo, tasks: Vec<TaskInfo>, now: Now) -> Vec<Effect> {
@@ -83,7 +92,7 @@ impl Core {
                 }
                 key.run = earlier.run.saturating_add(1);
             }
-            let refusal = refusal::of(&info);
+            let refusal = refusal::of(&info).or_else(|| self.check_volumes(&info));
             let launch =
                 Launch::new(framework.clone(), info, self.boot_id.clone(), now.unix_seconds);
             let launch = Launch { run: key.run, ..launch };

@@ -10,6 +10,7 @@ mod launch_timer;
 mod messages;
 mod progress;
 mod refusal;
+mod reservations;
 mod status;
 mod task;
 
@@ -22,10 +23,12 @@ pub use effect::Effect;
 pub use input::{ExecutorEvent, Input, Now, Running};
 pub use key::TaskKey;
 pub use progress::{Launch, Progress};
+pub use reservations::ReservationChange;
 pub use task::Task;
 
 use mesoform_mesos::agent_protocol::{FencingToken, Report, StatusUpdate, TaskReport};
 use mesoform_mesos::{AgentId, Binary, TaskState};
+use reservations::Reservations;
 use status::StatusBuilder;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -52,6 +55,7 @@ pub struct Core {
     /// The election revision of the leader with which the agent is registered.
     registered_leader: Option<i64>,
     tasks: BTreeMap<TaskKey, Task>,
+    reservations: Reservations,
     /// The number of tasks that have ended since the start of this process, by final state.
     ended_tasks: BTreeMap<TaskState, u64>,
     /// Set once a master has requested a shutdown. The agent stops when all tasks have ended.
@@ -79,6 +83,7 @@ impl Core {
             newest_leader,
             registered_leader: None,
             tasks,
+            reservations: Reservations::default(),
             ended_tasks: BTreeMap::new(),
             shutdown_reason: None,
         }

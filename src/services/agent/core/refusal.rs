@@ -76,7 +76,7 @@ fn check_command(command: &CommandInfo, has_image: bool) -> Option<Refusal> {
     texts.any(|text| text.contains('\0')).then(|| invalid("the command contains a zero byte"))
 }
 
-fn unsupported(message: &str) -> Refusal {
+pub fn unsupported(message: &str) -> Refusal {
     let message = message.to_owned();
     Refusal { state: TaskState::Failed, reason: reason::CONTAINER_LAUNCH_FAILED, message }
 }

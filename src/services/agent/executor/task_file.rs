@@ -55,11 +55,18 @@ pub struct TaskFile {
 }
 
 impl TaskFile {
+    /// The format of a task with external volumes, or with folders that the agent manages.
+    pub const FORMAT_WITH_VOLUMES: u32 = 3;
+
     /// The format version of the file. A task with a container has format 2, so that versions of
     /// mesoform without container support reject the file instead of running the task as a plain
     /// process.
     pub fn format_of(container: Option<&Container>) -> u32 {
-        if container.is_some() { 2 } else { 1 }
+        match container {
+            Some(container) if container.has_external_volumes() => Self::FORMAT_WITH_VOLUMES,
+            Some(_) => 2,
+            None => 1,
+        }
     }
 
     /// The path of `task.json` in a task's folder.
@@ -69,7 +76,7 @@ impl TaskFile {
 }
 
 impl Stored for TaskFile {
-    const FORMAT: u32 = 2;
+    const FORMAT: u32 = 3;
 }
 
 /// Environments and command lines may contain secrets, so `Debug` does not show them.

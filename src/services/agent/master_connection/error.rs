@@ -38,6 +38,8 @@ pub enum ConnectionError {
     NotRegistered,
     #[error("the master requires this agent to register again")]
     RegisterAgain,
+    #[error("the agent could not apply operations on reservations, and registers again")]
+    OperationsFailed,
     #[error("the master does not accept status reports: {cause}")]
     Report { cause: String },
     #[error("the kinds of tasks that this host can start have changed")]

@@ -41,6 +41,8 @@ pub enum Outgoing {
     /// Closes the connection: the master no longer leads, or uses another quorum (the key-value
     /// store).
     Disconnect,
+    /// Closes the connection, since the master has a wrong view of the agent's reservations.
+    RegisterAgain,
 }
 
 /// Whether the agent is registered with a master.

@@ -17,6 +17,7 @@ pub async fn send_messages(
             Some(Outgoing::Pong(pong)) => post(client, url, PONG_PATH, &pong).await,
             // The agent has rejected a message of this master.
             Some(Outgoing::Disconnect) => return ConnectionError::Deposed,
+            Some(Outgoing::RegisterAgain) => return ConnectionError::OperationsFailed,
             None => return ConnectionError::AgentStopping,
         };
         if let Err(error) = posted {

@@ -3,6 +3,7 @@
 mod command;
 mod container;
 mod defaults;
+mod folders;
 #[cfg(test)]
 mod tests;
 mod volumes;
@@ -34,6 +35,21 @@ pub struct Prepared {
 /// The task is invalid, forbidden, or not possible on this host. The error is a message
 /// for users.
 pub fn prepare(
+    key: &TaskKey,
+    task: &Task,
+    agent: Option<&AgentId>,
+    paths: &AgentPaths,
+    defaults: &TaskDefaults,
+    engine: Option<&EngineInfo>,
+) -> Result<Prepared, String> {
+    let folders = folders::persistent_volumes(task.info(), paths)?;
+    let mut prepared = prepare_program(key, task, agent, paths, defaults, engine)?;
+    folders::attach(&folders, &mut prepared, defaults)?;
+    Ok(prepared)
+}
+
+/// Prepares the command or the container, without the folders that the agent manages.
+fn prepare_program(
     key: &TaskKey,
     task: &Task,
     agent: Option<&AgentId>,

@@ -2,7 +2,7 @@ use super::command::{PATH, program};
 use super::container::fallback_user;
 use super::defaults::ContainerDefaults;
 use super::*;
-use crate::container::{CommandVolumes, HostPathPolicy, Mount, Source};
+use crate::container::{CommandVolumes, HostPathPolicy, ManagedFolder, Mount, Source};
 use crate::core::Launch;
 use crate::engine::containers::Labels;
 use crate::executor::Program;
@@ -221,4 +221,40 @@ fn a_command_that_may_mount_all_paths_can_mount_hidden_ones() {
         prepared_volumes(&dir, HostPathPolicy::Any, "/srv", "/etc/mesoform").unwrap();
     assert_eq!((binds[0].source.to_str(), binds[0].read_only), (Some("/etc/mesoform"), true));
     assert_eq!(mounts[0].source, Source::Host(binds[0].target.clone()));
+}
+
+#[test]
+fn mounts_of_a_persistent_volumes_place_in_the_sandbox_get_the_volume() {
+    let dir = tempfile::tempdir().unwrap();
+    let (key, mut task, mut paths) = test_task("", CommandInfo::shell("true"));
+    paths.work_dir = dir.path().to_owned();
+    let volume = serde_json::json!({
+        "name": "disk", "type": "SCALAR", "scalar": {"value": 1}, "role": "db",
+        "disk": {"persistence": {"id": "v"}, "volume": {"container_path": "./pg", "mode": "RW"}},
+    });
+    task.launch.task.resources.push(serde_json::from_value(volume).unwrap());
+    let mounts = [("/srv/a", "pg"), ("/srv/b", "pg/wal"), ("/srv/c", "pgdata")];
+    let mounts = mounts.map(|(target, source)| {
+        serde_json::json!({"container_path": target, "host_path": source, "mode": "RW"})
+    });
+    let container = serde_json::json!({"type": "MESOS", "volumes": mounts});
+    task.launch.task.container = Some(serde_json::from_value(container).unwrap());
+    let resources = mesoform_mesos::Resources::read(&task.info().resources).unwrap();
+    let root = crate::volumes::folder(&paths, resources.volumes().next().unwrap());
+    std::fs::create_dir_all(&root).unwrap();
+
+    let Prepared { file, launch, .. } =
+        prepare(&key, &task, None, &paths, &unprivileged(), None).unwrap();
+    assert_eq!((file.format, &launch.binds[0].source), (3, &root));
+    let mounts = file.volumes.unwrap().mounts;
+    let source = |target: &str| &mounts.iter().find(|m| m.target.ends_with(target)).unwrap().source;
+    let managed = |subfolder: &str| {
+        let (root, subfolder) = (root.clone(), subfolder.into());
+        Source::Managed(ManagedFolder { root, subfolder, belongs_to_task: true })
+    };
+    assert_eq!([source("sandbox/pg"), source("/srv/a")], [&managed(""); 2]);
+    assert_eq!(
+        [source("/srv/b"), source("/srv/c")],
+        [&managed("wal"), &Source::Sandbox("pgdata".into())]
+    );
 }

@@ -2,7 +2,7 @@
 
 use crate::container::{self, CommandVolumes, HostPathPolicy, SecretFile, Source};
 use crate::launcher::{Bind, LaunchSettings};
-use mesoform_mesos::ContainerInfo;
+use mesoform_mesos::{ContainerInfo, DockerVolume};
 use std::path::Path;
 
 /// Returns the volumes that the executor mounts, and the secret files that these volumes need. The
@@ -48,11 +48,11 @@ pub fn command_volumes(
             Source::Host(path) => host_paths.check(path, mount.read_only)?,
             // The executor creates a missing sandbox folder later, since a fetched archive may
             // already contain the folder.
-            Source::Sandbox(_) | Source::File(_) => {}
-            Source::Volume(name) => {
+            Source::Sandbox(_) | Source::File(_) | Source::Managed(_) => {}
+            Source::Volume(name) | Source::External(DockerVolume { name, .. }) => {
                 return Err(format!("{name}: a task without an image cannot mount a named volume"));
             }
         }
     }
-    Ok((CommandVolumes { mounts, host_paths }, secrets))
+    Ok((CommandVolumes { mounts, host_paths, as_links: false }, secrets))
 }

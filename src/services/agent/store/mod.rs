@@ -7,6 +7,7 @@
 //! work_dir/agent.lock                  locked while the agent runs
 //! work_dir/images.json                 the images that executors have pulled
 //! work_dir/fetch-cache/                files that tasks have fetched
+//! work_dir/volumes/                    reservations and persistent volumes, see `crate::volumes`
 //! work_dir/tasks/<name>/launch.json    the task as the master has sent it
 //! work_dir/tasks/<name>/progress.json  its state and its unacknowledged updates
 //! work_dir/tasks/<name>/task.json      settings for the executor

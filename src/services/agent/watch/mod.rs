@@ -259,7 +259,8 @@ impl ExecutorWatch {
 
     /// Removes the container of a dead executor before the end of the task is reported, since the container may still
     /// run. If the engine does not respond within `REMOVAL_TIMEOUT`, the agent's periodic clean-up
-    /// removes the container later.
+    /// removes the container later. A task with volumes waits without a limit, since its successor would use the same
+    /// data.
     async fn remove_container(&self) {
         let Some(info) = self.context.condition.borrow().last_engine.clone() else { return };
         // Do not wait for a stopped engine if the task is known to have no container.
@@ -277,6 +278,9 @@ impl ExecutorWatch {
                 tokio::time::sleep(RETRY_PAUSE).await;
             }
         };
+        if file.is_ok_and(|file| file.is_some_and(|f| f.format >= TaskFile::FORMAT_WITH_VOLUMES)) {
+            return removal.await;
+        }
         let _ = tokio::time::timeout(REMOVAL_TIMEOUT, removal).await;
     }
 

@@ -14,7 +14,7 @@ use mesoform_gateway::views::{
     parse_query,
 };
 use mesoform_gateway::{ApiError, Gateway, MASTER_CHANGES, Topic, report_changes};
-use mesoform_mesos::TaskId;
+use mesoform_mesos::{ReservationList, TaskId};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -34,6 +34,7 @@ pub fn router(lookup: LeaderLookup, gateway: &Arc<Gateway>) -> Router {
         .route(TASKS, get(tasks))
         .route(TASK, get(task))
         .route(FRAMEWORKS, get(frameworks))
+        .route(ReservationList::PATH, get(reservations))
         .route(MASTER_CHANGES, get(changes));
     gateway.master_routes(views.with_state(Lists { lookup, gateway: gateway.clone() }))
 }
@@ -109,6 +110,11 @@ async fn task(State(lists): State<Lists>, Path(id): Path<String>, uri: Uri) -> A
 
 async fn frameworks(State(lists): State<Lists>, uri: Uri) -> Answer {
     let build = |core: &Core| Ok(Json(core.framework_rows()).into_response());
+    Ok(respond(&lists.engine()?, &uri, build).await)
+}
+
+async fn reservations(State(lists): State<Lists>, uri: Uri) -> Answer {
+    let build = |core: &Core| Ok(Json(core.reservation_list()).into_response());
     Ok(respond(&lists.engine()?, &uri, build).await)
 }
 

@@ -12,6 +12,7 @@ use crate::core::Core;
 use crate::leader_lookup::{ApiPort, LeaderLookup};
 use axum::Router;
 use axum::routing::{any, get, post};
+use mesoform_mesos::ReservationList;
 use serde_json::Value;
 
 type View = fn(&Core) -> Value;
@@ -26,10 +27,15 @@ const VIEWS: [(&str, View); 6] = [
     ("roles", Core::roles_json),
 ];
 
-/// The route of the internal port from which schedulers read the unused resources.
-pub fn unused_resources_router(lookup: LeaderLookup) -> Router {
+/// The routes of the internal port from which schedulers read the unused and the reserved resources.
+pub fn resources_router(lookup: LeaderLookup) -> Router {
     let show = |lookup, uri| views::show(lookup, uri, "unused", Core::unused_resources_json);
-    Router::new().route("/mesoform/unused-resources", get(show)).with_state(lookup)
+    let list: View = |core| serde_json::json!(core.reservation_list());
+    let show_reserved = move |lookup, uri| views::show(lookup, uri, "reserved", list);
+    Router::new()
+        .route("/mesoform/unused-resources", get(show))
+        .route(ReservationList::PATH, get(show_reserved))
+        .with_state(lookup)
 }
 
 /// The routes of the public port 5050.

@@ -1,5 +1,5 @@
 use super::{StreamId, TaskKey};
-use mesoform_mesos::{AgentInfo, OfferId, Resources};
+use mesoform_mesos::{AgentInfo, FrameworkId, OfferId, OperationStatus, Resources, VolumeUsage};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -9,7 +9,13 @@ use std::time::Duration;
 pub struct Agent {
     pub info: AgentInfo,
     pub stream_id: Option<StreamId>,
+    /// See [`mesoform_mesos::agent_capability`].
+    pub capabilities: Vec<String>,
+    /// Includes the effects of `pending_operations`.
     pub total: Resources,
+    /// Oldest first.
+    pub pending_operations: Vec<PendingOperations>,
+    pub volume_usage: Vec<VolumeUsage>,
     /// Resources of its tasks that have not ended.
     pub used: Resources,
     pub offered: Resources,
@@ -29,7 +35,20 @@ pub struct Agent {
     pub registered_at: f64,
 }
 
+/// The operations of one ACCEPT, until the agent confirms them.
+#[derive(Debug, Clone)]
+pub struct PendingOperations {
+    pub sequence: u64,
+    pub framework_id: FrameworkId,
+    /// What the framework gets after the confirmation: a status for each operation with an id.
+    pub statuses: Vec<OperationStatus>,
+}
+
 impl Agent {
+    pub fn has_capability(&self, name: &str) -> bool {
+        self.capabilities.iter().any(|capability| capability == name)
+    }
+
     /// The resources that are neither used nor offered.
     pub fn free(&self) -> Resources {
         let mut free = self.total.clone();

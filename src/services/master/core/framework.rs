@@ -61,11 +61,10 @@ impl Framework {
         }
     }
 
-    /// The role to offer resources to: the first one that is not suppressed. `None` while the framework is
-    /// disconnected.
-    pub fn offer_role(&self) -> Option<String> {
-        self.stream_id?;
-        self.info.effective_roles().into_iter().find(|role| !self.suppressed.0.contains(role))
+    /// The roles that get offers: those that are not suppressed. None while the framework is disconnected.
+    pub fn offer_roles(&self) -> impl Iterator<Item = String> {
+        let roles = self.stream_id.map(|_| self.info.effective_roles()).unwrap_or_default();
+        roles.into_iter().filter(|role| !self.suppressed.0.contains(role))
     }
 
     /// Whether the framework refuses these resources of this agent.

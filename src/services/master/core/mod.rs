@@ -7,7 +7,8 @@
 //! from the agents and frameworks when they reconnect.
 //!
 //! Tasks belong to their framework; an agent only lists them. Of an agent's `total` resources,
-//! `used` belong to its tasks and `offered` are in open offers. The rest is free.
+//! `used` belong to its tasks and `offered` are in open offers. The rest is free. `total` changes with
+//! the operations on reservations and volumes (`calls::operations`).
 
 mod agent;
 mod agents;
@@ -111,6 +112,7 @@ struct IdCounters {
     agent: u64,
     framework: u64,
     offer: u64,
+    operations: u64,
 }
 
 impl Core {

@@ -64,6 +64,8 @@ pub fn subscribe_body(host: &str, id: Option<AgentId>) -> Subscribe {
         tasks: Vec::new(),
         seen_revision: 0,
         seen_quorum: None,
+        capabilities: Vec::new(),
+        reserved: Default::default(),
     }
 }
 

@@ -106,6 +106,8 @@ fn subscribe() -> Subscribe {
         tasks: Vec::new(),
         seen_revision: 0,
         seen_quorum: None,
+        capabilities: Vec::new(),
+        reserved: Default::default(),
     }
 }
 

@@ -151,6 +151,7 @@ fn volume(volume: &Volume, secrets: AppSecrets<'_>) -> Result<mesoform_mesos::Vo
             source: Some(VolumeSource {
                 kind: "SECRET".to_owned(),
                 secret: Some(Secret::value(secrets.bytes(secret)?)),
+                docker_volume: None,
                 extra: Extra::new(),
             }),
             extra: Extra::new(),

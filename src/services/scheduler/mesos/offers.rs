@@ -1,5 +1,5 @@
 use crate::core::{Offer, StatusUpdate, decimal, milli};
-use mesoform_mesos::{Attribute, Resource, TaskStatus, ValueType};
+use mesoform_mesos::{Attribute, Resource, Resources, TaskStatus, ValueType};
 use std::collections::BTreeMap;
 
 /// Converts an offer, without resources that only some tasks can use, such as reserved ones.
@@ -16,8 +16,11 @@ pub fn offer(offer: mesoform_mesos::Offer) -> Offer {
             attributes.insert(format!("@{part}"), name.to_owned());
         }
     }
-    let unrestricted: Vec<&Resource> =
-        offer.resources.iter().filter(|r| r.restriction().is_none()).collect();
+    let unrestricted: Vec<&Resource> = offer
+        .resources
+        .iter()
+        .filter(|r| Resources::read([*r]).is_ok_and(|r| !r.has_reservations()))
+        .collect();
     Offer {
         id: offer.id.value,
         agent_id: offer.agent_id.value,

@@ -2,6 +2,7 @@
 
 use super::volumes::mount_volumes;
 use super::{Runtime, StartResult, sandbox_files};
+use crate::container::ManagedFolder;
 use crate::executor::account::Account;
 use crate::executor::background::Background;
 use crate::executor::events::{Execute, Spawn, Spawned, Started};
@@ -257,6 +258,10 @@ fn output(
 /// this user.
 fn change_owner(task: &TaskFile, account: Option<&Account>) -> Result<(), String> {
     let Some(account) = account else { return Ok(()) };
+    for volume in task.volumes.iter().flat_map(|volumes| ManagedFolder::of_task(&volumes.mounts)) {
+        sandbox_files::change_owner_of_volume(&volume, account.uid, account.gid)
+            .map_err(|e| format!("{}: cannot change the owner: {e}", volume.display()))?;
+    }
     let with_subfolders = false;
     sandbox_files::change_owner(&task.sandbox, with_subfolders, account.uid, account.gid).map_err(
         |e| format!("{}: cannot change the owner of its files: {e}", task.sandbox.display()),

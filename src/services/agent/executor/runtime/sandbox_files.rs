@@ -24,6 +24,21 @@ pub fn change_owner(sandbox: &Path, with_subfolders: bool, uid: Uid, gid: Gid) -
     })
 }
 
+/// Gives a volume with its content to another user, as Kubernetes' `OnRootMismatch` does: only if the folder itself has
+/// another owner. The folder is changed last, so that the next task completes an interrupted change. Root needs no
+/// ownership, and its task may have chosen the owners.
+pub fn change_owner_of_volume(volume: &Path, uid: Uid, gid: Gid) -> io::Result<()> {
+    let folder = path_handle(volume)?;
+    if uid.is_root() || folder.metadata()?.uid() == uid.as_raw() {
+        return Ok(());
+    }
+    let flags = AtFlags::AT_EMPTY_PATH | AtFlags::AT_SYMLINK_NOFOLLOW;
+    let change =
+        |file: &File| -> io::Result<()> { Ok(fchownat(file, "", Some(uid), Some(gid), flags)?) };
+    change_recursively(&folder, &change)?;
+    change(&folder)
+}
+
 /// Calls `change` for the task's secrets, for the files and folders in the sandbox, and for the sandbox itself. The
 /// content of subfolders is only included if `with_subfolders` is set. Ends at the first error.
 pub fn for_each_file(

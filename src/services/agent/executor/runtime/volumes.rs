@@ -25,6 +25,9 @@ pub fn mount_volumes(volumes: &CommandVolumes, sandbox: &Path) -> Result<(), Str
     if volumes.mounts.is_empty() {
         return Ok(());
     }
+    if volumes.as_links {
+        return volumes.mounts.iter().try_for_each(|volume| link(volume, sandbox));
+    }
     let failed = |error: io::Error| format!("volumes cannot be mounted on this host: {error}");
     enter_new_namespace().map_err(failed)?;
     let real_sandbox = sandbox.canonicalize().map_err(failed)?;
@@ -37,6 +40,21 @@ pub fn mount_volumes(volumes: &CommandVolumes, sandbox: &Path) -> Result<(), Str
     }
     let mounter = Mounter { sandbox, real_sandbox, host_paths: &volumes.host_paths };
     mounts.iter().try_for_each(|volume| mounter.mount(volume))
+}
+
+/// Creates a symbolic link to a folder of the agent. The removal of the sandbox does not follow it.
+fn link(volume: &Mount, sandbox: &Path) -> Result<(), String> {
+    let target = Path::new(&volume.target).strip_prefix(sandbox).unwrap_or(Path::new(""));
+    let (Source::Managed(folder), Some(parent), Some(name)) =
+        (&volume.source, target.parent(), target.file_name())
+    else {
+        return Err(format!("{}: cannot be mounted without systemd", volume.target));
+    };
+    let path = create_folder_in(sandbox, parent)?.join(name);
+    // A fetched archive may contain an empty folder for the volume.
+    let _ = fs::remove_dir(&path);
+    std::os::unix::fs::symlink(folder.resolve()?, path)
+        .map_err(|error| format!("{}: cannot be linked to its volume: {error}", volume.target))
 }
 
 fn enter_new_namespace() -> io::Result<()> {
@@ -178,7 +196,7 @@ mod tests {
             };
             let mounts = volumes.iter().map(mount).collect();
             let host_paths = HostPathPolicy::Except(vec![self.keys.clone()]);
-            let volumes = CommandVolumes { mounts, host_paths };
+            let volumes = CommandVolumes { mounts, host_paths, as_links: false };
             let work = || mount_volumes(&volumes, &self.sandbox).map(|()| check());
             std::thread::scope(|scope| scope.spawn(work).join().unwrap())
         }

@@ -15,6 +15,7 @@ mod recovery;
 #[path = "../support/mod.rs"]
 mod support;
 mod tasks;
+mod volumes;
 
 use support::cluster::{AgentProcess, Cluster, Master, content};
 use support::{eventually, is_alive, parent_of};

@@ -52,11 +52,12 @@ impl Core {
         } else {
             self.agent_totals.removals += 1;
         }
+        let reserved = self.agents.get(&record.id).map(|agent| agent.total.reserved());
         let tasks = self.drop_agent(&record.id);
         for key in &tasks {
             self.report_unreachable_task(&record.id, key);
         }
-        let unreachable = Unreachable { record: record.clone(), tasks };
+        let unreachable = Unreachable { record: record.clone(), reserved, tasks };
         self.unreachable.insert(record.id.clone(), unreachable);
         self.send_failure(&record.id);
         self.remove_old_unreachable();
@@ -94,6 +95,7 @@ impl Core {
     fn drop_agent(&mut self, id: &AgentId) -> BTreeSet<TaskKey> {
         let tasks = self.agents.get(id).map(|a| a.tasks.clone()).unwrap_or_default();
         tasks.iter().for_each(|key| self.release(key));
+        self.abandon_operations(id);
         self.timers.cancel(&Timer::Ping(id.clone()));
         if let Some(agent) = self.agents.remove(id) {
             self.total.subtract(&agent.total);

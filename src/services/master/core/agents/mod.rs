@@ -44,5 +44,7 @@ pub struct AgentTotals {
 #[derive(Debug, Clone)]
 pub struct Unreachable {
     pub record: AgentRecord,
+    /// `None`: the agent has not registered with this leader.
+    pub reserved: Option<Resources>,
     pub tasks: BTreeSet<TaskKey>,
 }

@@ -10,6 +10,12 @@ impl Core {
     pub fn pong(&mut self, host: &str, pong: &Pong, now: Now) -> Result<Vec<Effect>, Refusal> {
         self.now = now;
         self.record_response(host, &pong.agent_id, pong.revision)?;
+        if let Some(agent) = self.agents.get_mut(&pong.agent_id) {
+            agent.volume_usage.clone_from(&pong.volumes);
+        }
+        if let Some(sequence) = pong.applied_operations {
+            self.confirm_operations(&pong.agent_id, sequence);
+        }
         Ok(self.take_effects())
     }
 

@@ -15,7 +15,8 @@ impl Core {
             let id = record.id.clone();
             self.add_agent_to_host(&id, &record.hostname);
             if record.unreachable_since.is_some() {
-                self.unreachable.insert(id, Unreachable { record, tasks: BTreeSet::new() });
+                self.unreachable
+                    .insert(id, Unreachable { record, reserved: None, tasks: BTreeSet::new() });
             } else {
                 self.recovering.insert(id, record);
             }

@@ -31,7 +31,8 @@ impl Core {
         let mut info = subscribe.info;
         info.id = Some(id.clone());
         self.total.add(&total);
-        self.agents.insert(id.clone(), self.new_agent(info, stream_id, total));
+        self.agents
+            .insert(id.clone(), self.new_agent(info, subscribe.capabilities, stream_id, total));
         self.streams.insert(stream_id, StreamOwner::Agent(id.clone()));
         self.send_message(id, MasterMessageKind::Registered { agent_id: id.clone() });
         self.take_over_tasks(id, subscribe.tasks, known_tasks, was_unreachable);
@@ -53,13 +54,17 @@ impl Core {
     fn new_agent(
         &self,
         info: mesoform_mesos::AgentInfo,
+        capabilities: Vec<String>,
         stream_id: StreamId,
         total: Resources,
     ) -> Agent {
         Agent {
             info,
             stream_id: Some(stream_id),
+            capabilities,
             total,
+            pending_operations: Vec::new(),
+            volume_usage: Vec::new(),
             used: Resources::new(),
             offered: Resources::new(),
             offers: BTreeSet::new(),
@@ -78,6 +83,7 @@ impl Core {
             self.count_reregistered_agent();
         }
         self.withdraw_offers_of_agent(id);
+        self.abandon_operations(id);
         if let Some(removed) = self.unreachable.remove(id) {
             return removed.tasks;
         }

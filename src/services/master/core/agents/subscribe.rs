@@ -20,7 +20,10 @@ impl Core {
         now: Now,
     ) -> Result<Vec<Effect>, Refusal> {
         self.now = now;
-        let total = Resources::read(&subscribe.info.resources)?;
+        let mut total = Resources::read(&subscribe.info.resources)?;
+        // If the host has become smaller than its reservations, they are kept, since volumes depend on them.
+        total.subtract(&subscribe.reserved.flatten());
+        total.add(&subscribe.reserved);
         self.check_id_and_host(&subscribe)?;
         self.check_fence(&subscribe)?;
         let id = subscribe.agent_id.clone().unwrap_or_else(|| self.new_agent_id());

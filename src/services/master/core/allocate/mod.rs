@@ -1,27 +1,37 @@
 //! Offers free resources to frameworks, by dominant resource fairness (DRF). All free resources of
-//! an agent go to the framework with the lowest dominant share that does not refuse them.
+//! an agent go to the framework with the lowest dominant share that does not refuse them. Roles with free
+//! reservations on the agent come first, since their tasks may also need unreserved resources there, such as ports.
 
 mod account;
 mod filter;
 mod withdraw;
 
 use super::agent::Agent;
+use super::framework::Framework;
 use super::offer::OpenOffer;
 use super::{Core, Timer};
 use mesoform_mesos::scheduler::{Event, Offers};
 use mesoform_mesos::{
-    Address, AgentId, AllocationInfo, Extra, FrameworkId, Offer, OfferId, Resources, Url,
-    capability,
+    Address, AgentId, AllocationInfo, Extra, FrameworkId, Offer, OfferId, Reservation, Resources,
+    Url, capability,
 };
 use std::collections::{BTreeMap, BTreeSet};
 
-/// An agent is offered only if it has at least one of these amounts free, as in Mesos (MIN_CPUS and
+/// Unreserved resources are offered only if they have at least one of these amounts, as in Mesos (MIN_CPUS and
 /// MIN_MEM). In thousandths of a core and of a MiB.
 const MIN_CPUS: u64 = 10;
 const MIN_MEM: u64 = 32_000;
 
 /// Frameworks ordered by their dominant share, in billionths.
 type Queue = BTreeSet<(u64, FrameworkId)>;
+
+/// The content of the next offer.
+struct Allocation {
+    /// The framework's entry in the [`Queue`].
+    entry: (u64, FrameworkId),
+    role: String,
+    resources: Resources,
+}
 
 impl Core {
     /// Schedules offers in a few milliseconds, so that resources which are freed until then are
@@ -45,14 +55,17 @@ impl Core {
             return;
         }
         let mut new_offers: BTreeMap<FrameworkId, Vec<Offer>> = BTreeMap::new();
-        for (agent_id, free) in self.free_agents() {
-            let Some(next) = self.next_in_queue(&queue, &agent_id, &free) else { continue };
-            queue.remove(&next);
-            let (_, framework_id) = next;
-            if let Some(offer) = self.make_offer(&framework_id, &agent_id, free) {
-                new_offers.entry(framework_id.clone()).or_default().push(offer);
+        for (agent_id, mut free) in self.free_agents() {
+            while let Some(Allocation { entry, role, resources }) =
+                self.take_allocation(&queue, &agent_id, &mut free)
+            {
+                queue.remove(&entry);
+                let (_, framework_id) = entry;
+                if let Some(offer) = self.make_offer(&framework_id, &agent_id, role, resources) {
+                    new_offers.entry(framework_id.clone()).or_default().push(offer);
+                }
+                queue.insert((self.share(&framework_id), framework_id));
             }
-            queue.insert((self.share(&framework_id), framework_id));
         }
         for (framework_id, offers) in new_offers {
             self.send_event(&framework_id, Event::Offers(Offers { offers }));
@@ -61,7 +74,7 @@ impl Core {
 
     /// The frameworks that want offers.
     fn queue(&self) -> Queue {
-        let interested = self.frameworks.iter().filter(|(_, f)| f.offer_role().is_some());
+        let interested = self.frameworks.iter().filter(|(_, f)| f.offer_roles().next().is_some());
         interested.map(|(id, _)| (self.share(id), id.clone())).collect()
     }
 
@@ -75,51 +88,70 @@ impl Core {
         let is_offerable = |(_, agent): &(&AgentId, &Agent)| {
             agent.is_active()
                 && !agent.is_unresponsive
-                && (agent.free_milli("cpus") >= MIN_CPUS || agent.free_milli("mem") >= MIN_MEM)
+                && agent.pending_operations.is_empty()
+                && (agent.total.has_reservations() || is_enough(|name| agent.free_milli(name)))
         };
         let agents = self.agents.iter().filter(is_offerable);
         agents.map(|(id, agent)| (id.clone(), agent.free())).collect()
     }
 
-    /// The first framework in the queue that does not refuse the offer. An agent that cannot start
-    /// tasks is only offered to frameworks that know this, and tell their users the reason.
-    fn next_in_queue(
+    /// Takes the next offer out of `free`, for the first framework in the queue that does not refuse it. An agent that
+    /// cannot start tasks is only offered to frameworks that know this, and tell their users the reason.
+    fn take_allocation(
         &self,
         queue: &Queue,
         agent: &AgentId,
-        free: &Resources,
-    ) -> Option<(u64, FrameworkId)> {
+        free: &mut Resources,
+    ) -> Option<Allocation> {
         let now = self.now.since_start;
         let starts_tasks = self.agents.get(agent)?.info.starts_tasks();
-        let accepts = |id: &FrameworkId| {
-            self.frameworks.get(id).is_some_and(|f| {
-                (starts_tasks || f.info.has_capability(capability::OBSTACLE_AWARE))
-                    && !f.refuses(agent, free, now)
-            })
-        };
-        queue.iter().find(|(_, id)| accepts(id)).cloned()
+        let mut frameworks = queue
+            .iter()
+            .filter_map(|entry| Some((entry, self.frameworks.get(&entry.1)?)))
+            .filter(|(_, f)| starts_tasks || f.info.has_capability(capability::OBSTACLE_AWARE));
+        if free.has_reservations() {
+            for (entry, framework) in frameworks.clone() {
+                for role in framework.offer_roles() {
+                    let resources = free.filter(|stack| may_use(framework, &role, stack));
+                    if resources.has_reservations() && !framework.refuses(agent, &resources, now) {
+                        free.subtract(&resources);
+                        return Some(Allocation { entry: entry.clone(), role, resources });
+                    }
+                }
+            }
+            *free = free.unreserved();
+        }
+        if !is_enough(|name| free.milli(name)) {
+            return None;
+        }
+        let (entry, framework) = frameworks.find(|(_, f)| !f.refuses(agent, free, now))?;
+        let role = framework.offer_roles().next()?;
+        Some(Allocation { entry: entry.clone(), role, resources: std::mem::take(free) })
     }
 
     fn make_offer(
         &mut self,
         framework_id: &FrameworkId,
         agent_id: &AgentId,
+        role: String,
         resources: Resources,
     ) -> Option<Offer> {
         let framework = self.frameworks.get_mut(framework_id)?;
         let agent = self.agents.get_mut(agent_id)?;
-        let role = framework.offer_role()?;
         let id = OfferId::new(format!("{}-O{}", self.term.master_id, self.next_id.offer));
         self.next_id.offer += 1;
         agent.offered.add(&resources);
         agent.offers.insert(id.clone());
         framework.allocated.add(&resources);
         framework.offers.insert(id.clone());
-        let offer = Offer {
+        let mut offer = Offer {
             id: id.clone(),
             framework_id: framework_id.clone(),
-            ..anonymous_offer(agent_id, &agent.info, &resources, &role)
+            ..anonymous_offer(agent_id, agent, &resources, &role)
         };
+        if !framework.info.has_capability(capability::OBSTACLE_AWARE) {
+            offer.agent_capabilities.clear();
+        }
         let (framework_id, agent_id) = (framework_id.clone(), agent_id.clone());
         let open = OpenOffer { framework_id, agent_id, role, resources };
         self.offers.insert(id, open);
@@ -133,19 +165,25 @@ impl Core {
         let offers = active.map(|(id, agent)| {
             let mut unused = agent.total.clone();
             unused.subtract(&agent.used);
-            anonymous_offer(id, &agent.info, &unused, "*")
+            anonymous_offer(id, agent, &unused, "*")
         });
         serde_json::json!(offers.collect::<Vec<_>>())
     }
 }
 
+fn is_enough(milli: impl Fn(&str) -> u64) -> bool {
+    milli("cpus") >= MIN_CPUS || milli("mem") >= MIN_MEM
+}
+
+/// Whether resources with these reservations can be offered to the framework's `role`.
+fn may_use(framework: &Framework, role: &str, stack: &[Reservation]) -> bool {
+    stack.last().is_none_or(|reservation| reservation.admits(role))
+        && (stack.len() < 2 || framework.info.has_capability(capability::RESERVATION_REFINEMENT))
+}
+
 /// An offer without an id and a framework.
-fn anonymous_offer(
-    agent_id: &AgentId,
-    info: &mesoform_mesos::AgentInfo,
-    resources: &Resources,
-    role: &str,
-) -> Offer {
+fn anonymous_offer(agent_id: &AgentId, agent: &Agent, resources: &Resources, role: &str) -> Offer {
+    let info = &agent.info;
     Offer {
         id: OfferId::new(""),
         framework_id: FrameworkId::new(""),
@@ -156,6 +194,7 @@ fn anonymous_offer(
         attributes: info.attributes.clone(),
         executor_ids: Vec::new(),
         allocation_info: Some(AllocationInfo { role: Some(role.to_owned()) }),
+        agent_capabilities: agent.capabilities.clone(),
         extra: Extra::new(),
     }
 }

@@ -10,19 +10,28 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// Accepted offers of one agent, and their resources that no task uses yet.
-struct AcceptedOffers {
-    agent_id: AgentId,
+pub(super) struct AcceptedOffers {
+    pub agent_id: AgentId,
     /// The role to which the resources were offered.
-    role: String,
-    remaining: Resources,
+    pub role: String,
+    pub remaining: Resources,
+}
+
+fn is_launch(operation: &Operation) -> bool {
+    matches!(operation.kind.as_str(), operation_kind::LAUNCH | operation_kind::LAUNCH_GROUP)
 }
 
 impl Core {
-    /// ACCEPT: launches tasks on offers. The remaining resources count as refused by the framework for some time.
+    /// ACCEPT: runs operations on offers. The remaining resources count as refused by the framework for some time.
     pub(super) fn accept(&mut self, id: &FrameworkId, accept: Accept) {
         match self.take_offers(id, &accept.offer_ids) {
             Ok(accepted) => self.run_operations(id, accepted, accept.operations, accept.filters),
-            Err(cause) => self.report_dropped_tasks(id, &accept.operations, &cause),
+            Err(cause) => {
+                for operation in accept.operations.iter().filter(|o| !is_launch(o)) {
+                    self.reject_invalid_operation(id, operation, cause.clone());
+                }
+                self.report_dropped_tasks(id, &accept.operations, &cause);
+            }
         }
     }
 
@@ -71,7 +80,12 @@ impl Core {
         filters: Option<Filters>,
     ) {
         let mut launched = Vec::new();
+        let mut applied = Vec::new();
         for operation in operations {
+            if !is_launch(&operation) {
+                applied.extend(self.apply_operation(id, &mut accepted, operation));
+                continue;
+            }
             match (operation.kind.as_str(), operation.launch) {
                 (operation_kind::LAUNCH, Some(launch)) => {
                     for task in launch.task_infos {
@@ -81,6 +95,11 @@ impl Core {
                 _ => self.reject_operation(id, &operation.kind, operation.launch_group),
             }
         }
+        // As in Mesos, the results of operations do not count as refused.
+        for operation in &applied {
+            accepted.remaining.subtract(&operation.conversion.converted);
+        }
+        self.send_operations(id, &accepted, applied);
         self.send_launch(id, &accepted.agent_id, launched);
         self.add_offer_filter(id, &accepted.agent_id, accepted.remaining, filters);
     }

@@ -4,6 +4,7 @@ mod accept;
 mod acknowledge;
 mod decline;
 mod kill;
+mod operations;
 mod reconcile;
 mod update_framework;
 mod validate;
@@ -50,10 +51,11 @@ impl Core {
             CallBody::Kill(kill) => self.kill(id, &kill),
             CallBody::Acknowledge(acknowledge) => self.acknowledge(id, acknowledge),
             CallBody::Reconcile(reconcile) => self.reconcile(id, reconcile),
+            CallBody::ReconcileOperations(call) => self.reconcile_operations(id, call),
             CallBody::Teardown => self.remove_framework(id),
             CallBody::UpdateFramework(update) => self.update_framework(id, *update)?,
-            // Mesos' allocator also ignores REQUEST. Custom executors, inverse offers and
-            // operations with feedback are not supported.
+            // Mesos' allocator also ignores REQUEST. Statuses of operations need no
+            // acknowledgement. Custom executors and inverse offers are not supported.
             other => {
                 tracing::debug!(framework = %id, call = other.kind(), "ignored an unsupported call")
             }

@@ -1,8 +1,5 @@
 use crate::core::Core;
-use mesoform_mesos::{AgentId, FrameworkId, Resources, TaskInfo};
-
-/// Maximum length of a task's id, in bytes, as in Mesos. The id becomes the name of a folder.
-const MAX_TASK_ID: usize = 255;
+use mesoform_mesos::{AgentId, FrameworkId, Resources, TaskInfo, id_defect};
 
 impl Core {
     /// Checks whether the task can be launched with the `remaining` resources of the offers, and
@@ -47,15 +44,5 @@ impl Core {
 }
 
 fn check_id(id: &str) -> Result<(), String> {
-    let is_invalid = |c: char| c.is_control() || c == '/' || c == '\\';
-    let cause = if id.is_empty() {
-        "it is empty"
-    } else if id.len() > MAX_TASK_ID {
-        "it is longer than 255 bytes"
-    } else if id == "." || id == ".." || id.contains(is_invalid) {
-        "it contains invalid characters"
-    } else {
-        return Ok(());
-    };
-    Err(format!("Task ID is invalid: {cause}"))
+    id_defect(id).map_or(Ok(()), |cause| Err(format!("Task ID is invalid: {cause}")))
 }

@@ -1,7 +1,7 @@
 use crate::core::framework::{Framework, Suppressed, failover_timeout};
 use crate::core::{Core, Effect, Now, Refusal, StreamId, StreamOwner, Timer};
 use mesoform_mesos::scheduler::{Event, Subscribe, Subscribed};
-use mesoform_mesos::{FrameworkId, FrameworkInfo};
+use mesoform_mesos::{FrameworkId, FrameworkInfo, is_valid_role};
 
 impl Core {
     /// Subscribes or resubscribes a framework, which gets its events on `stream_id`. If its
@@ -40,7 +40,8 @@ impl Core {
             let timeout = info.failover_timeout.unwrap_or_default();
             return Err(format!("The framework failover_timeout ({timeout}) is invalid"));
         }
-        info.effective_roles().iter().try_for_each(|role| check_role(role))
+        let invalid = info.effective_roles().into_iter().find(|role| !is_valid_role(role));
+        invalid.map_or(Ok(()), |role| Err(format!("Role '{role}' is invalid")))
     }
 
     fn subscribe(&mut self, stream_id: StreamId, mut info: FrameworkInfo, suppressed: Vec<String>) {
@@ -107,17 +108,4 @@ impl Core {
         self.next_id.framework += 1;
         FrameworkId::new(id)
     }
-}
-
-/// Mesos' rules for role names.
-fn check_role(role: &str) -> Result<(), String> {
-    let bad_part =
-        |part: &str| part.is_empty() || part == "." || part == ".." || part.starts_with('-');
-    let bad_char =
-        |c: char| c.is_ascii_whitespace() || c == '\u{b}' || c == '\u{8}' || c == '\u{7f}';
-    let has_wildcard = role != "*" && role.split('/').any(|part| part == "*");
-    if role.split('/').any(bad_part) || role.contains(bad_char) || has_wildcard {
-        return Err(format!("Role '{role}' is invalid"));
-    }
-    Ok(())
 }

@@ -113,7 +113,7 @@ fn an_agent_is_unresponsive_until_its_late_pong_arrives() {
     assert_eq!(reasons(&mut simulation), [""; 0]);
     simulation.advance_by(Duration::from_millis(200));
     assert_eq!(reasons(&mut simulation), [reason::AGENT_DISCONNECTED]);
-    let pong = Pong { agent_id: agent, revision: FENCE.revision };
+    let pong = Pong::new(agent, FENCE.revision);
     let effects = simulation.core.pong("h1", &pong, simulation.now).unwrap();
     simulation.apply(effects);
     assert_eq!(reasons(&mut simulation), [reason::AGENT_REREGISTERED]);
@@ -127,12 +127,12 @@ fn an_agent_that_answers_pings_stays_registered() {
     let (_, agent) = simulation.add_agent("h1", 4.0);
     for _ in 0..20 {
         simulation.advance_by(Duration::from_millis(2500));
-        let pong = Pong { agent_id: agent.clone(), revision: FENCE.revision };
+        let pong = Pong::new(agent.clone(), FENCE.revision);
         simulation.core.pong("h1", &pong, simulation.now).unwrap();
     }
-    let stale = Pong { agent_id: agent.clone(), revision: FENCE.revision - 1 };
+    let stale = Pong::new(agent.clone(), FENCE.revision - 1);
     assert_eq!(simulation.core.pong("h1", &stale, simulation.now), Err(Refusal::UnknownAgent));
-    let pong = Pong { agent_id: agent, revision: FENCE.revision };
+    let pong = Pong::new(agent, FENCE.revision);
     assert!(matches!(
         simulation.core.pong("h2", &pong, simulation.now),
         Err(Refusal::OtherHost { .. })

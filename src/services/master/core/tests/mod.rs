@@ -7,6 +7,7 @@ mod invariants;
 mod lists;
 mod random_faults;
 mod reconciling;
+mod reservations;
 mod simulation;
 mod updating;
 

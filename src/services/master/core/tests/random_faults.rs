@@ -159,8 +159,7 @@ impl RandomFaults {
 
     fn pong(&mut self, agent_index: usize) {
         if let Some(id) = self.agents[agent_index].id.clone() {
-            let pong =
-                mesoform_mesos::agent_protocol::Pong { agent_id: id, revision: FENCE.revision };
+            let pong = mesoform_mesos::agent_protocol::Pong::new(id, FENCE.revision);
             let effects =
                 self.simulation.core.pong(&format!("h{agent_index}"), &pong, self.simulation.now);
             self.simulation.apply(effects.unwrap_or_default());

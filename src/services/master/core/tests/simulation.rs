@@ -9,7 +9,7 @@ use mesoform_mesos::agent_protocol::{
 use mesoform_mesos::scheduler::{Accept, CallBody, Event, Subscribe as Subscription};
 use mesoform_mesos::{
     AgentId, AgentInfo, Binary, CommandInfo, Filters, FrameworkId, FrameworkInfo, Offer, Operation,
-    Resource, TaskId, TaskInfo, TaskState, TaskStatus, capability,
+    Resource, Resources, TaskId, TaskInfo, TaskState, TaskStatus, agent_capability, capability,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -28,6 +28,9 @@ pub struct Simulation {
     /// The fencing token that agents report when they subscribe: that of the last leader whose
     /// messages they have accepted.
     pub accepted_fence: Option<FencingToken>,
+    /// The capabilities and the reservations that agents report when they subscribe.
+    pub agent_capabilities: Vec<String>,
+    pub agent_reservations: Resources,
     /// Whether agents answer pings.
     pub answers_pings: bool,
     /// The host and the id of each registered agent, to answer pings.
@@ -79,6 +82,8 @@ impl Simulation {
             held_writes: Vec::new(),
             closed: BTreeSet::new(),
             accepted_fence: None,
+            agent_capabilities: vec![agent_capability::RESERVATIONS.to_owned()],
+            agent_reservations: Resources::new(),
             answers_pings: true,
             agents: BTreeMap::new(),
             events: BTreeMap::new(),
@@ -149,7 +154,7 @@ impl Simulation {
 
     fn answer_ping(&mut self, stream_id: StreamId) {
         if let (true, Some((host, agent_id))) = (self.answers_pings, self.agents.get(&stream_id)) {
-            let pong = Pong { agent_id: agent_id.clone(), revision: FENCE.revision };
+            let pong = Pong::new(agent_id.clone(), FENCE.revision);
             let effects = self.core.pong(host, &pong, self.now).unwrap();
             self.apply(effects);
         }
@@ -181,6 +186,8 @@ impl Simulation {
             tasks,
             seen_revision: accepted.map_or(0, |accepted| accepted.revision),
             seen_quorum: accepted.map(|accepted| accepted.quorum),
+            capabilities: self.agent_capabilities.clone(),
+            reserved: self.agent_reservations.clone(),
         };
         let effects = self.core.subscribe_agent(stream_id, subscribe, self.now)?;
         self.apply(effects);

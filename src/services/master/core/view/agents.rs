@@ -2,7 +2,7 @@ use super::resources::resources_json;
 use crate::core::Core;
 use crate::core::agent::Agent;
 use mesoform_mesos::{AgentId, attributes_json};
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 
 impl Core {
     /// The agents in Mesos' `/slaves` and `/state`.
@@ -18,12 +18,22 @@ impl Core {
 
     /// Mesos' `/slaves`.
     pub fn slaves_json(&self) -> Value {
-        json!({ "slaves": self.agents_json(), "recovered_slaves": self.recovering_json() })
+        let mut agents = self.agents_json();
+        for (agent, rendered) in self.agents.values().zip(&mut agents) {
+            rendered["reserved_resources_full"] = json!(agent.total.by_role());
+            rendered["unreserved_resources_full"] = json!(agent.total.unreserved());
+            rendered["used_resources_full"] = json!(agent.used);
+            rendered["offered_resources_full"] = json!(agent.offered);
+        }
+        json!({ "slaves": agents, "recovered_slaves": self.recovering_json() })
     }
 }
 
 fn render(id: &AgentId, agent: &Agent) -> Value {
     let info = &agent.info;
+    let reserved = agent.total.by_role().into_iter();
+    let reserved: Map<_, _> =
+        reserved.map(|(role, part)| (role.to_owned(), resources_json(&part))).collect();
     json!({
         "id": id.value,
         "hostname": info.hostname,
@@ -34,8 +44,8 @@ fn render(id: &AgentId, agent: &Agent) -> Value {
         "resources": resources_json(&agent.total),
         "used_resources": resources_json(&agent.used),
         "offered_resources": resources_json(&agent.offered),
-        "reserved_resources": {},
-        "unreserved_resources": resources_json(&agent.total),
+        "reserved_resources": reserved,
+        "unreserved_resources": resources_json(&agent.total.unreserved()),
         "active": agent.is_active(),
         "version": env!("CARGO_PKG_VERSION"),
         "capabilities": [],

@@ -6,6 +6,7 @@ mod fingerprint;
 mod framework_list;
 mod frameworks;
 mod metrics;
+mod reservations;
 mod resources;
 mod state;
 mod summary;

@@ -8,11 +8,11 @@ pub fn resources_json(resources: &Resources) -> Value {
     for name in ["cpus", "gpus", "mem", "disk"] {
         rendered.insert(name.to_owned(), json!(resources.scalar(name)));
     }
-    for resource in resources.to_message() {
+    for resource in resources.flatten().to_message() {
         let value = if resource.scalar.is_some() {
             json!(resources.scalar(&resource.name))
-        } else if let Some(ranges) = resources.ranges(&resource.name) {
-            json!(ranges.to_string())
+        } else if resource.ranges.is_some() {
+            json!(resources.ranges(&resource.name).to_string())
         } else {
             json!(resource.set.map(|set| format!("{{{}}}", set.item.join(", "))))
         };

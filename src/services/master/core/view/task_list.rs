@@ -76,7 +76,9 @@ impl Core {
         Some(TaskDetails {
             task: self.task_row(&entry),
             labels: labels.map(|l| (l.key.clone(), l.value.clone().unwrap_or_default())).collect(),
-            ports: task.resources.ranges("ports").map(ToString::to_string),
+            ports: Some(task.resources.ranges("ports"))
+                .filter(|p| !p.is_empty())
+                .map(|p| p.to_string()),
             statuses: statuses.collect(),
         })
     }

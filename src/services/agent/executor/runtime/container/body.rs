@@ -86,7 +86,7 @@ fn binds(
     for Mount { source, target, read_only } in &container.mounts {
         let mode = if *read_only { "ro" } else { "rw" };
         let source = match source {
-            Source::Host(_) | Source::Sandbox(_) if has_checked_mounts => continue,
+            source if has_checked_mounts && source.is_replaceable() => continue,
             Source::Host(path) => {
                 let checked = container.host_paths.check(path, *read_only);
                 checked.map(|()| (path.display().to_string(), ""))
@@ -95,6 +95,10 @@ fn binds(
             Source::Sandbox(path) => create_folder_in(sandbox, path)
                 .map(|path| (path.display().to_string(), selinux_option)),
             Source::Volume(name) => Ok((name.clone(), "")),
+            Source::External(volume) => Ok((volume.name.clone(), "")),
+            Source::Managed(folder) => {
+                folder.resolve().map(|path| (path.display().to_string(), selinux_option))
+            }
         };
         match source {
             Ok((source, label)) => binds.push(format!("{source}:{target}:{mode}{label}")),

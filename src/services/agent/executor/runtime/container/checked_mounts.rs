@@ -140,7 +140,7 @@ impl CheckedMounts {
             Source::Host(path) => create_missing_folders(path)
                 .map_err(|error| format!("{}: cannot be created: {error}", path.display()))?,
             Source::Sandbox(path) => *path = create_folder_in(real_sandbox, path)?,
-            Source::File(_) | Source::Volume(_) => {}
+            Source::File(_) | Source::Volume(_) | Source::External(_) | Source::Managed(_) => {}
         }
         let source_handle = open_source(&volume, real_sandbox, policy)?;
         let target = self.folder.join(format!("{:032x}", rand::random::<u128>()));

@@ -7,7 +7,7 @@
 //! its name or its labels.
 
 use super::{body, checked_mounts, image, overlay};
-use crate::container::Container;
+use crate::container::{Container, volume_request};
 use crate::engine::{Engine, EngineError, RETRY_PAUSE, SLOW_REQUEST_TIMEOUT, containers};
 use bollard::Docker;
 use bollard::models::{ContainerCreateBody, ContainerInspectResponse, ContainerStateStatusEnum};
@@ -27,7 +27,10 @@ const INITIAL_BACKOFF: Duration = Duration::from_millis(2);
 /// The container cannot be created, or already exists. The executor tries again, and reports its
 /// own error.
 pub async fn create_container_early(container: &Container, sandbox: &Path) -> Result<(), String> {
-    if container.force_pull || checked_mounts::are_needed(container) {
+    if container.force_pull
+        || checked_mounts::are_needed(container)
+        || container.has_external_volumes()
+    {
         return Ok(());
     }
     let to_message = |error: EngineError| error.to_string();
@@ -42,6 +45,23 @@ pub async fn create_container_early(container: &Container, sandbox: &Path) -> Re
     }
     let request = body::of(container, &image, sandbox, None)?;
     create(&engine, &container.name, request).await.map_err(to_message)
+}
+
+/// Lets the engine's drivers create the external volumes that do not exist yet.
+///
+/// # Errors
+/// The engine lacks a driver, or the driver fails. The message is for users.
+pub async fn external_volumes(engine: &Engine, container: &Container) -> Result<(), String> {
+    for volume in container.external_volumes() {
+        let request = volume_request(volume);
+        let create = |docker: Docker| async move { docker.create_volume(request).await };
+        match engine.send_request(SLOW_REQUEST_TIMEOUT, create).await {
+            // The description of the volume in the response is not needed.
+            Ok(_) | Err(EngineError::Unreadable { .. }) => {}
+            Err(error) => return Err(format!("external volume '{}': {error}", volume.name)),
+        }
+    }
+    Ok(())
 }
 
 /// Takes over the container that the agent has created, or creates it.

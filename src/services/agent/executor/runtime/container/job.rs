@@ -5,7 +5,7 @@ use super::exit::{ContainerExit, wait_for_exit, watch_memory};
 use super::shell::CommandShell;
 use super::streams::{OutputStream, Sinks, attach};
 use super::{DesiredState, body, checked_mounts, create, exec, image, open_files, overlay, owner};
-use crate::container::Container;
+use crate::container::{Container, ManagedFolder};
 use crate::engine::{
     Engine, EngineError, REQUEST_TIMEOUT, RETRY_PAUSE, SLOW_REQUEST_TIMEOUT, SocketState,
     containers,
@@ -80,6 +80,8 @@ impl Job {
         let engine = self.unless_killed(self.connect()).await?;
         let (image, ()) =
             tokio::try_join!(self.ensure_image(&engine), self.check_network(&engine))?;
+        let volumes = create::external_volumes(&engine, &self.container);
+        self.unless_killed(async { volumes.await.map_err(StartError::from) }).await?;
         // Dropped at the end of this function, when the container has its own mounts.
         let mounts = checked_mounts::create(&self.container, &self.task.sandbox).await?;
         let request = body::of(&self.container, &image, &self.task.sandbox, mounts.as_ref())?;
@@ -189,7 +191,8 @@ impl Job {
         let name = self.container.name.as_str();
         let create = async {
             create::take_or_create(engine, name, request).await?;
-            owner::change_owner(engine, name, request, image, &self.dir).await;
+            let folders = ManagedFolder::of_task(&self.container.mounts);
+            owner::change_owner(engine, name, request, image, &self.dir, folders).await;
             // Attach before the start, so that no output is lost.
             attach(engine, name).await
         };

@@ -12,19 +12,20 @@ use nix::unistd::{Gid, Uid};
 use std::fs::{self, Permissions};
 use std::io::Read as _;
 use std::os::unix::fs::PermissionsExt as _;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 /// Maximum size of a file that is read from the image.
 const MAX_SIZE: usize = 1024 * 1024;
 
 /// Makes the container's user the owner of the sandbox and of the secrets in the task's folder `dir`,
-/// or falls back to widening their permissions.
+/// and of `volumes`, or falls back to widening their permissions.
 pub async fn change_owner(
     engine: &Engine,
     container: &str,
     request: &ContainerCreateBody,
     image: &Image,
     dir: &Path,
+    volumes: Vec<PathBuf>,
 ) {
     let requested_user = request.user.as_deref().filter(|user| !user.is_empty());
     let user = requested_user.or(image.config.user.as_deref()).unwrap_or_default();
@@ -39,7 +40,14 @@ pub async fn change_owner(
     };
     let dir = dir.to_owned();
     // Use a blocking thread, since unpacked archives can have many files.
-    let work = tokio::task::spawn_blocking(move || grant_access(&dir, owner));
+    let work = tokio::task::spawn_blocking(move || {
+        grant_access(&dir, owner);
+        for volume in volumes {
+            if let Err(error) = grant_access_to_volume(&volume, owner) {
+                tracing::warn!(%error, "the container's user may have no access to {}", volume.display());
+            }
+        }
+    });
     if let Err(error) = work.await {
         tracing::warn!(%error, "the container's user may have no access to its sandbox");
     }
@@ -69,6 +77,19 @@ fn grant_access(dir: &Path, owner: Option<(u32, u32)>) {
         let _ = fs::set_permissions(path_of(file), mode);
         Ok(())
     });
+}
+
+/// Without an `owner`, lets all users write to a new volume. Other users of the host cannot list the volumes.
+fn grant_access_to_volume(volume: &Path, owner: Option<(u32, u32)>) -> std::io::Result<()> {
+    match owner {
+        Some((uid, gid)) => {
+            sandbox_files::change_owner_of_volume(volume, Uid::from_raw(uid), Gid::from_raw(gid))
+        }
+        None if fs::read_dir(volume)?.next().is_none() => {
+            fs::set_permissions(volume, Permissions::from_mode(0o777))
+        }
+        None => Ok(()),
+    }
 }
 
 /// Resolves `USER[:GROUP]` to a user id and a group id. Each part is a numeric id, or a name from
