@@ -30,6 +30,7 @@ const BASE: &[&str] = &[
     "endpoints",
     "subnets",
     "access",
+    "kv",
     "streams",
     "coordination",
     "http",

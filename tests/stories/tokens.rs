@@ -39,6 +39,16 @@ fn tokens() {
     let another = pipeline.request("POST", &h1, 8080, "/mesoform/tokens");
     rig.http(&another.body(r#"{"name":"another","access":"full"}"#)).expect_status(403);
 
+    rig.log("an app's token opens the key-value store, and nothing else");
+    let shop = Holder::new(&rig, &cluster, "shop", "kv");
+    rig.http(&shop.request("PUT", &h1, 8080, "/v1/kv/colour").body("blue")).expect_status(200);
+    assert_eq!(shop.get(&h1, 8080, "/v1/kv/colour?raw").body, "blue");
+    for (host, port, path) in
+        [(&h1, 8080, "/v2/apps"), (&h1, 5050, "/state"), (&h2, 5051, "/state")]
+    {
+        shop.get(host, port, path).expect_status(403);
+    }
+
     rig.log("the log names the token, and has no secrets");
     eventually("the change is logged", LIMIT, || {
         let log = h1.run("journalctl -u mesoform-scheduler -o cat | grep audit");

@@ -10,6 +10,7 @@ const FORMAT: u32 = 1;
 /// All tokens are one value in the key-value store, which is read for each request with a token.
 const MAX_TOKENS: usize = 1000;
 const MAX_NAME_LENGTH: usize = 64;
+const MAX_PREFIX_BYTES: usize = 256;
 /// The names of other callers in the audit log.
 const RESERVED_NAMES: [&str; 2] = ["admin", "anonymous"];
 
@@ -19,6 +20,9 @@ const RESERVED_NAMES: [&str; 2] = ["admin", "anonymous"];
 pub struct NewToken {
     pub name: String,
     pub access: Access,
+    /// With [`Access::Kv`], the start of all keys that the token opens.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub prefix: Option<String>,
     #[serde(default)]
     pub expires: Option<Timestamp>,
 }
@@ -28,6 +32,8 @@ pub struct NewToken {
 pub struct TokenInfo {
     pub name: String,
     pub access: Access,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub prefix: Option<String>,
     pub created: Timestamp,
     pub expires: Option<Timestamp>,
 }
@@ -63,6 +69,10 @@ pub(crate) enum TokenError {
     InvalidName(String),
     #[error("the name `{0}` is reserved; choose another one")]
     ReservedName(String),
+    #[error(
+        "a prefix needs the access `kv`, has 1 to {MAX_PREFIX_BYTES} bytes, and does not begin with `/`"
+    )]
+    InvalidPrefix,
     #[error("a token `{0}` exists; choose another name, or first run `mesoform token revoke {0}`")]
     Exists(String),
     #[error("there is no token {0:?}; `mesoform token list` shows the names")]
@@ -79,7 +89,7 @@ pub(crate) enum TokenError {
 
 impl CreatedToken {
     pub(crate) fn generate(new: NewToken, now: Timestamp) -> Result<Self, TokenError> {
-        let NewToken { name, access, expires } = new;
+        let NewToken { name, access, prefix, expires } = new;
         let is_allowed = |c: char| c.is_ascii_alphanumeric() || "._-@".contains(c);
         let begins_well = name.starts_with(|c: char| c.is_ascii_alphanumeric());
         if !begins_well || name.len() > MAX_NAME_LENGTH || !name.chars().all(is_allowed) {
@@ -88,12 +98,17 @@ impl CreatedToken {
         if RESERVED_NAMES.iter().any(|reserved| reserved.eq_ignore_ascii_case(&name)) {
             return Err(TokenError::ReservedName(name));
         }
+        let is_prefix =
+            |text: &str| (1..=MAX_PREFIX_BYTES).contains(&text.len()) && !text.starts_with('/');
+        if prefix.as_deref().is_some_and(|prefix| access != Access::Kv || !is_prefix(prefix)) {
+            return Err(TokenError::InvalidPrefix);
+        }
         if let Some(end) = expires.filter(|end| *end <= now) {
             return Err(TokenError::AlreadyExpired(end));
         }
         let created = Timestamp::from_second(now.as_second()).unwrap_or(now);
         let token = format!("{TOKEN_PREFIX}{}", hex::encode(rand::random::<[u8; 24]>()));
-        Ok(Self { info: TokenInfo { name, access, created, expires }, token: token.into() })
+        Ok(Self { info: TokenInfo { name, access, prefix, created, expires }, token: token.into() })
     }
 }
 
@@ -124,8 +139,12 @@ impl TokenList {
 
     pub fn holder(&self, digest: &TokenDigest, now: Timestamp) -> Option<TokenHolder> {
         let StoredToken { info, digest } = self.tokens.iter().find(|t| t.digest == *digest)?;
-        let holder =
-            TokenHolder { name: info.name.clone(), access: info.access, digest: digest.clone() };
+        let holder = TokenHolder {
+            name: info.name.clone(),
+            access: info.access,
+            prefix: info.prefix.clone(),
+            digest: digest.clone(),
+        };
         info.expires.is_none_or(|end| now < end).then_some(holder)
     }
 
@@ -164,7 +183,12 @@ mod tests {
     }
 
     fn generate(name: &str, expires: Option<i64>) -> Result<CreatedToken, TokenError> {
-        let new = NewToken { name: name.into(), access: Access::Read, expires: expires.map(at) };
+        let new = NewToken {
+            name: name.into(),
+            access: Access::Read,
+            prefix: None,
+            expires: expires.map(at),
+        };
         CreatedToken::generate(new, at(100))
     }
 

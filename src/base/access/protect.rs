@@ -1,5 +1,6 @@
 use crate::audit::AuditEntry;
 use crate::read_only;
+use crate::refusal::refuse;
 use axum::Router;
 use axum::body::{Body, HttpBody};
 use axum::extract::{Request, State};
@@ -20,7 +21,7 @@ const RECHECK_INTERVAL: Duration = Duration::from_secs(2);
 type Verifier = Arc<dyn TokenVerifier>;
 
 /// Makes `server` accept tokens, and returns it with the routes that it must serve: `router` with
-/// the limits of read-only tokens and with the audit log.
+/// the limits of tokens and with the audit log.
 pub fn protect(server: HttpServer, router: Router, verifier: Verifier) -> (HttpServer, Router) {
     (server.with_tokens(verifier.clone()), restrict(router, verifier))
 }
@@ -37,6 +38,10 @@ async fn serve(State(verifier): State<Verifier>, request: Request, next: Next) -
             let response = match holder.access {
                 Access::Full => next.run(request).await,
                 Access::Read => read_only::serve(&holder.name, request, next).await,
+                Access::Kv => {
+                    let message = "this token opens only the key-value store, at /v1/kv/ on the port of a scheduler";
+                    refuse(request, message).await
+                }
             };
             if let (StatusCode::SWITCHING_PROTOCOLS, Some(open)) = (response.status(), connection) {
                 tokio::spawn(abort_with_token(open, verifier.clone(), holder.digest.clone()));
@@ -127,7 +132,8 @@ mod tests {
             .route("/v2/events", get(events))
             .route("/v2/groups", get(|| async { ([("content-type", "text/yaml")], "hunter2") }))
             .fallback(any(move || async move { axum::Json(json!({ "app": app() })) }));
-        let holder = TokenHolder { name: "ci".into(), access, digest: TokenDigest::of(b"") };
+        let holder =
+            TokenHolder { name: "ci".into(), access, prefix: None, digest: TokenDigest::of(b"") };
         let request = Request::builder().method(method).uri(path).extension(Caller::Token(holder));
         let router = restrict(router, Arc::new(NoTokens));
         router.oneshot(request.body(Body::empty()).unwrap()).await.unwrap()

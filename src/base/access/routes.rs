@@ -65,7 +65,8 @@ async fn create(State(store): State<Arc<TokenStore>>, body: Bytes) -> Result<Res
     let new: NewToken = match serde_json::from_slice(&body) {
         Ok(new) => new,
         Err(error) => {
-            let message = format!(r#"{error}; send {{"name": "…", "access": "read" or "full"}}"#);
+            let message =
+                format!(r#"{error}; send {{"name": "…", "access": "read", "full" or "kv"}}"#);
             return Ok(error_response(StatusCode::BAD_REQUEST, message));
         }
     };
@@ -87,9 +88,10 @@ async fn revoke(
 impl IntoResponse for TokenError {
     fn into_response(self) -> Response {
         let status = match self {
-            Self::InvalidName(_) | Self::ReservedName(_) | Self::AlreadyExpired(_) => {
-                StatusCode::UNPROCESSABLE_ENTITY
-            }
+            Self::InvalidName(_)
+            | Self::ReservedName(_)
+            | Self::InvalidPrefix
+            | Self::AlreadyExpired(_) => StatusCode::UNPROCESSABLE_ENTITY,
             Self::Exists(_) | Self::TooMany => StatusCode::CONFLICT,
             Self::Unknown(_) => StatusCode::NOT_FOUND,
             Self::Unreadable(_) | Self::Unavailable(_) => StatusCode::SERVICE_UNAVAILABLE,

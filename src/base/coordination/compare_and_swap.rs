@@ -26,10 +26,10 @@ pub(crate) async fn compare_and_swap(
     key: &str,
     value: String,
     expected: Option<&Entry>,
-    deleted_keys: Vec<String>,
+    others: Vec<Op>,
 ) -> Result<CasResult> {
     let add_prefix = |key: &str| pool.key(key);
-    let ops = [Op::put(key, value)].into_iter().chain(deleted_keys.into_iter().map(Op::delete));
+    let ops = others.into_iter().chain([Op::put(key, value)]);
     let get = RangeRequest { key: pool.key(key).into(), ..Default::default() };
     let request = TxnRequest {
         compare: vec![modified_at_revision(

@@ -5,8 +5,8 @@ use crate::pool::Pool;
 use crate::voters::{self, VoterStatus};
 use crate::watch::watch;
 use crate::{
-    Entry, Leader, Leadership, Position, Result, WatchEvent, election, external_etcd, health_check,
-    observe,
+    Entry, Leader, Leadership, Op, Position, Result, WatchEvent, election, external_etcd,
+    health_check, observe,
 };
 use futures::future::join_all;
 use mesoform_etcd::pb::RangeRequest;
@@ -90,7 +90,7 @@ impl Coordination {
         list(&self.pool, prefix).await
     }
 
-    /// Writes `value` to `key` and deletes `deleted_keys`, in one transaction, if `key` has not changed since
+    /// Applies `others` and then writes `value` to `key`, in one transaction, if `key` has not changed since
     /// `expected` was read, or does not exist if `expected` is `None`. Otherwise nothing changes. If a response is
     /// lost, the request is repeated. The result can then be a conflict with the entry that this
     /// call itself has written.
@@ -102,9 +102,9 @@ impl Coordination {
         key: &str,
         value: String,
         expected: Option<&Entry>,
-        deleted_keys: Vec<String>,
+        others: Vec<Op>,
     ) -> Result<CasResult> {
-        compare_and_swap(&self.pool, key, value, expected, deleted_keys).await
+        compare_and_swap(&self.pool, key, value, expected, others).await
     }
 
     /// Becomes a candidate in `election` and waits until this candidate is elected. Keeps waiting

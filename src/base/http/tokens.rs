@@ -3,16 +3,18 @@
 
 use crate::credentials::parse_basic;
 use futures::future::BoxFuture;
-use http::{HeaderMap, header};
+use http::{HeaderMap, HeaderValue, header};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 use std::fmt;
 
 /// The start of each token. It tells a token from a password, and lets scanners find leaked tokens.
 pub const TOKEN_PREFIX: &str = "mft_";
+/// The header in which Consul's clients send a token.
+pub(crate) const CONSUL_TOKEN: &str = "x-consul-token";
 
 /// Finds the owner of a token. The verifier does not restrict requests: a server that accepts
-/// tokens must also enforce [`Access::Read`] on its routes.
+/// tokens must also enforce their [`Access`] on its routes.
 pub trait TokenVerifier: fmt::Debug + Send + Sync {
     /// `None` if the token is unknown, revoked or expired.
     ///
@@ -40,6 +42,8 @@ pub enum Purpose {
 pub enum Access {
     Read,
     Full,
+    /// Only the key-value store for apps.
+    Kv,
 }
 
 /// A client with a valid token.
@@ -47,6 +51,9 @@ pub enum Access {
 pub struct TokenHolder {
     pub name: String,
     pub access: Access,
+    /// With [`Access::Kv`], the start of all keys that the token opens.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub prefix: Option<String>,
     pub digest: TokenDigest,
 }
 
@@ -61,9 +68,13 @@ impl TokenDigest {
     }
 
     /// The token in the header `Authorization`: after `Bearer`, as the password of `Basic` with any
-    /// user, or after `token=` as the clients for DC/OS send it.
+    /// user, or after `token=` as the clients for DC/OS send it. Or the token of a client for Consul.
     pub(crate) fn in_headers(headers: &HeaderMap) -> Option<Self> {
-        let value = headers.get(header::AUTHORIZATION)?;
+        let for_consul = headers.get(CONSUL_TOKEN).and_then(|value| Self::parse(value.as_bytes()));
+        for_consul.or_else(|| Self::in_authorization(headers.get(header::AUTHORIZATION)?))
+    }
+
+    fn in_authorization(value: &HeaderValue) -> Option<Self> {
         let token = match parse_basic(value) {
             Some((_, password)) => password,
             None => {
@@ -72,6 +83,10 @@ impl TokenDigest {
                 is_known.then(|| token.into())?
             }
         };
+        Self::parse(&token)
+    }
+
+    fn parse(token: &[u8]) -> Option<Self> {
         // A token that was read from a file may still have the end of its line.
         let token = token.trim_ascii();
         token.starts_with(TOKEN_PREFIX.as_bytes()).then(|| Self::of(token))

@@ -6,6 +6,7 @@ const EXAMPLES: &str = "\
 Examples:
   mesoform token create grafana                 a read-only token
   mesoform token create pipeline --access full --expires 90d
+  mesoform token create shop --access kv --prefix shop/
   mesoform token revoke pipeline
 
 Clients send a token as `Authorization: Bearer TOKEN`, or as the password of any user.";
@@ -26,6 +27,9 @@ pub enum TokenAction {
         /// What the token allows
         #[arg(long, value_enum, default_value = "read")]
         access: TokenAccess,
+        /// With `--access kv`: open only the keys that begin with this text
+        #[arg(long, value_name = "TEXT")]
+        prefix: Option<String>,
         /// Time after which the token ends, such as 12h or 90d [default: never]
         #[arg(long, value_name = "TIME", value_parser = parse_expiry)]
         expires: Option<Timestamp>,
@@ -55,6 +59,8 @@ pub enum TokenAccess {
     Read,
     /// Everything except managing tokens
     Full,
+    /// Only the key-value store for apps
+    Kv,
 }
 
 impl TokenAction {

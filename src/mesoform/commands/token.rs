@@ -13,12 +13,13 @@ pub async fn run(action: TokenAction) -> anyhow::Result<Exit> {
     let client = ApiClient::new(action.api()).await?;
     let wants_json = action.api().output.output == OutputFormat::Json;
     let (objects, text) = match action {
-        TokenAction::Create { name, access, expires, .. } => {
+        TokenAction::Create { name, access, prefix, expires, .. } => {
             let access = match access {
                 TokenAccess::Read => Access::Read,
                 TokenAccess::Full => Access::Full,
+                TokenAccess::Kv => Access::Kv,
             };
-            let request = json!(NewToken { name, access, expires });
+            let request = json!(NewToken { name, access, prefix, expires });
             let created: CreatedToken =
                 client.call(Method::POST, TOKENS_PATH, Some(&request)).await?;
             if !wants_json {
@@ -67,15 +68,17 @@ fn table(tokens: &[TokenInfo], now: Timestamp) -> Table {
             Some(end) if end <= now => format!("{} (expired)", time(end)),
             Some(end) => time(end),
         };
-        table.row(vec![token.name.clone(), access(token).to_owned(), time(token.created), expires]);
+        table.row(vec![token.name.clone(), access(token), time(token.created), expires]);
     }
     table
 }
 
-fn access(token: &TokenInfo) -> &'static str {
-    match token.access {
-        Access::Read => "read-only",
-        Access::Full => "full",
+fn access(token: &TokenInfo) -> String {
+    match (token.access, &token.prefix) {
+        (Access::Read, _) => "read-only".into(),
+        (Access::Full, _) => "full".into(),
+        (Access::Kv, None) => "kv".into(),
+        (Access::Kv, Some(prefix)) => format!("kv:{}", one_line(prefix)),
     }
 }
 

@@ -9,6 +9,7 @@ pub(crate) use middleware::{MiddlewareState, access_middleware};
 use crate::monitor::ConnectionMonitor;
 use crate::response::{error_response, unauthorized};
 use crate::slots::ClientKind;
+use crate::tokens::CONSUL_TOKEN;
 use crate::{
     Caller, Credentials, Purpose, TokenDigest, TokenVerifier, dns_rebinding, refuse_cross_origin,
 };
@@ -136,9 +137,10 @@ fn authenticate_user(
     match header.and_then(|header| credentials.authenticate(header)) {
         Some(user) => Ok(Caller::User(user)),
         None if PUBLIC_PATHS.contains(&parts.uri.path()) => Ok(Caller::Anonymous),
-        None => Err(Box::new(unauthorized(
+        None => Err(reject_credentials(
+            parts,
             "this API requires Basic credentials, a token or a certificate of this cluster",
-        ))),
+        )),
     }
 }
 
@@ -150,13 +152,22 @@ async fn verify(
     let purpose = if parts.method.is_safe() { Purpose::Read } else { Purpose::Change };
     match verifier.verify(token, purpose).await {
         Ok(Some(holder)) => Ok(Caller::Token(holder)),
-        Ok(None) => Err(Box::new(unauthorized(
+        Ok(None) => Err(reject_credentials(
+            parts,
             "the token is unknown, revoked or expired; ask the cluster's operator for a new one",
-        ))),
+        )),
         Err(cause) => {
             let message = format!("the token cannot be verified, so nothing was changed: {cause}");
             Err(Box::new(error_response(StatusCode::SERVICE_UNAVAILABLE, message)))
         }
+    }
+}
+
+/// Consul's clients take the status 401 to mean that the server has no tokens at all.
+fn reject_credentials(parts: &Parts, message: &str) -> Box<Response> {
+    match parts.headers.contains_key(CONSUL_TOKEN) {
+        true => forbidden(message),
+        false => Box::new(unauthorized(message)),
     }
 }
 

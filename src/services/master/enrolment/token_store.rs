@@ -102,7 +102,8 @@ impl ClaimStore for Coordination {
         expected: Option<&Entry>,
         expired: Vec<String>,
     ) -> Result<CasResult> {
-        self.compare_and_swap(key, value, expected, expired).await
+        let deletions = expired.into_iter().map(mesoform_coordination::Op::delete).collect();
+        self.compare_and_swap(key, value, expected, deletions).await
     }
 }
 

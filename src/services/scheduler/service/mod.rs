@@ -63,7 +63,8 @@ pub async fn run(
     let tokens = TokenStore::new(coordination.clone());
     let routes = api_server.router().merge(token_routes(tokens.clone()));
     let routes = routes.merge(gateway.scheduler_routes());
-    let (server, routes) = protect(server, routes, tokens);
+    let (server, routes) = protect(server, routes, tokens.clone());
+    let routes = routes.merge(mesoform_kv::routes(coordination.clone(), tokens, stop.clone()));
     let serving = tokio::spawn(server.serve(routes, stop.clone()));
     let notifier = StatusNotifier::new(roles);
     let notifying = tokio::spawn(notifier.clone().follow(stop.clone()));

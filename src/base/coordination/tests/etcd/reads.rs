@@ -101,7 +101,7 @@ async fn server_without_quorum_role_is_not_trusted() {
 async fn first_claim_wins() {
     let Some(etcd) = Etcd::start(1).await else { return };
     let (one, other) = (etcd.client(Role::Master), etcd.client(Role::Master));
-    let deleted_keys = || vec!["/t/old".to_owned()];
+    let deleted_keys = || vec![mesoform_coordination::Op::delete("/t/old")];
     assert_eq!(
         one.compare_and_swap("/t/old", "0".into(), None, Vec::new()).await.unwrap(),
         CasResult::Done
