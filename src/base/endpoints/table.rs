@@ -52,6 +52,9 @@ pub struct Instance {
     /// In the order of [`App::ports`]. During a deployment, old instances may have other ports.
     pub ports: Vec<InstancePort>,
     pub health: Health,
+    /// The number of the instance, if its app has stable indexes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub index: Option<u32>,
     /// The instance is about to be stopped, and must get no new requests.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_draining: bool,
@@ -73,7 +76,7 @@ pub enum Health {
     /// All checks pass, or the app has none.
     Healthy,
     Unhealthy,
-    /// A check has no result yet.
+    /// A health check has no result yet, or a readiness check has not passed.
     #[serde(other)]
     Pending,
 }

@@ -13,6 +13,7 @@ fn instance(task: u8, health: Health) -> Instance {
         is_on_overlay: false,
         ports: vec![InstancePort { host: Some(31_000 + u16::from(task)), container: None }],
         health,
+        index: None,
         is_draining: false,
     }
 }

@@ -11,4 +11,5 @@ mod tls;
 mod tracker;
 
 pub use probe::Probe;
+pub use tls::unverified_tls;
 pub use tracker::{Change, Timing, Tracker};

@@ -17,10 +17,14 @@ pub async fn connect(
     ip: IpAddr,
 ) -> io::Result<TlsStream<TcpStream>> {
     let name = ServerName::try_from(host.to_owned()).unwrap_or(ServerName::IpAddress(ip.into()));
-    TlsConnector::from(config()?).connect(name, stream).await
+    TlsConnector::from(unverified_tls()?).connect(name, stream).await
 }
 
-fn config() -> io::Result<Arc<ClientConfig>> {
+/// The settings of a client that accepts any certificate.
+///
+/// # Errors
+/// The TLS library cannot be set up.
+pub fn unverified_tls() -> io::Result<Arc<ClientConfig>> {
     static CONFIG: OnceLock<Arc<ClientConfig>> = OnceLock::new();
     if let Some(config) = CONFIG.get() {
         return Ok(config.clone());

@@ -7,7 +7,7 @@
 
 use crate::model::{
     AppDefinition, AppId, Deployment, DrainedHost, Group, GroupId, GroupVersion, Instance,
-    InstanceId, Timestamp,
+    InstanceId, Rollback, TaskFailure, Timestamp,
 };
 use mesoform_mesos::parse_stored;
 use serde::de::DeserializeOwned;
@@ -39,6 +39,11 @@ pub const GROUP_VERSIONS: &str = "/mesoform/scheduler/group-versions/";
 /// Drained hosts. Earlier versions of mesoform ignore these records, and launch instances on
 /// drained hosts.
 pub const DRAINED: &str = "/mesoform/scheduler/drained/";
+
+/// The last failed task of each app. Earlier versions of mesoform ignore these records.
+pub const FAILURES: &str = "/mesoform/scheduler/failures/";
+/// The latest deployments that have missed their deadline.
+pub const ROLLBACKS: &str = "/mesoform/scheduler/rollbacks/";
 
 /// The journal, which holds a change that is too large for one transaction while the leader writes
 /// that change (`engine::journal`).
@@ -76,6 +81,14 @@ pub fn instance_key(id: &InstanceId) -> String {
     format!("{INSTANCES}{id}")
 }
 
+pub fn failure_key(app: &AppId) -> String {
+    format!("{FAILURES}{}", app.as_str().trim_start_matches('/'))
+}
+
+pub fn rollback_key(version: Timestamp) -> String {
+    format!("{ROLLBACKS}{version}")
+}
+
 pub fn drained_key(host: &str) -> String {
     format!("{DRAINED}{host}")
 }
@@ -96,6 +109,8 @@ pub trait Record: Serialize {
 impl Record for &str {}
 impl Record for Group {}
 impl Record for DrainedHost {}
+impl Record for Rollback {}
+impl Record for TaskFailure {}
 impl Record for GroupVersion {}
 
 impl Record for Instance {

@@ -21,6 +21,8 @@ const APP_FIELDS: &[&str] = &[
     "lastTaskFailure",
     "networks",
     "portDefinitions",
+    "readinessCheckResults",
+    "readinessChecks",
     "resourceLimits",
     "role",
     "taskStats",
@@ -31,9 +33,9 @@ const APP_FIELDS: &[&str] = &[
     "versionInfo",
 ];
 
-/// Fields that are hidden wherever they appear: in health checks, containers and Mesos' tasks.
+/// Fields that are hidden wherever they appear: in checks, containers and Mesos' tasks.
 const SECRET_FIELDS: &[&str] =
-    &["args", "cmd", "command", "credential", "env", "environment", "fetch", "uris"];
+    &["args", "body", "cmd", "command", "credential", "env", "environment", "fetch", "uris"];
 
 /// The filtered document. `None` if `json` is invalid.
 pub(super) fn filter(json: &[u8]) -> Option<Vec<u8>> {

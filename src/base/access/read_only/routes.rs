@@ -36,7 +36,7 @@ pub(super) fn visibility(path: &str) -> Option<Visibility> {
         | ["mesoform", "agents", _, "monitor", "statistics"] => Visibility::Whole,
         ["state" | "state-summary" | "slaves" | "frameworks" | "tasks" | "roles"]
         | ["v2", "apps" | "groups" | "tasks" | "deployments" | "queue" | "events", ..]
-        | ["mesoform", "status" | "drained" | "overview" | "instances"]
+        | ["mesoform", "status" | "drained" | "overview" | "instances" | "rollbacks"]
         | ["mesoform", "agents" | "tasks" | "frameworks"]
         | ["mesoform", "agents" | "tasks" | "frameworks", _] => Visibility::Filtered,
         _ => return None,

@@ -52,6 +52,8 @@ interface AppOverview {
   deployment: string | null;
   waiting: string | null;
   problem: { kind: string; cause: string } | null;
+  /** The rollback that has made the current version. */
+  rollback: { reason: string; timestamp: string } | null;
   lastFailure: { message: string; host: string; state: string; taskId: string; timestamp: string } | null;
 }
 

@@ -11,7 +11,11 @@ use serde::{Deserialize, Serialize};
 use std::io::{ErrorKind, Write as _};
 use std::time::Duration;
 
-const PATH: &str = "/v2/events?plan-format=light";
+/// The other types of events repeat these.
+const PATH: &str = "/v2/events?plan-format=light&event_type=status_update_event\
+    &event_type=health_status_changed_event&event_type=api_post_event\
+    &event_type=group_change_success&event_type=deployment_info&event_type=deployment_success\
+    &event_type=deployment_failed";
 const RECONNECT_DELAY: Duration = Duration::from_millis(500);
 
 /// The fields of Marathon's events that are shown. Definitions are left out, since they may contain secrets.
@@ -27,6 +31,7 @@ struct MarathonEvent {
     task_status: Option<String>,
     host: Option<String>,
     message: String,
+    reason: String,
     alive: bool,
     plan: Option<Plan>,
 }
@@ -94,6 +99,10 @@ async fn print_all(
     while let Ok(Some(received)) = events.next().await {
         let Ok(received) = serde_json::from_str::<MarathonEvent>(&received.data) else { continue };
         let name = received.event_type.clone();
+        // Each change of an app is also one of the root group.
+        if received.group_id.as_deref() == Some("/") {
+            continue;
+        }
         let event = Event::of(received);
         if !event.apps.iter().any(|app| is_at(app, path)) {
             continue;
@@ -131,6 +140,9 @@ impl Event {
             "api_post_event" | "group_change_success" => "changed".to_owned(),
             "deployment_info" => "a step of the deployment has begun".to_owned(),
             "deployment_success" => "the deployment has finished".to_owned(),
+            "deployment_failed" if !event.reason.is_empty() => {
+                format!("the deployment is rolled back: {}", event.reason)
+            }
             "deployment_failed" => "the deployment was cancelled".to_owned(),
             other => other.to_owned(),
         };

@@ -83,6 +83,12 @@ fn text(session: &Session, details: &Details) -> String {
         text += &field(if index == 0 { "earlier" } else { "" }, version);
     }
     text += &field("deployment", app.deployment.as_deref().unwrap_or_default());
+    text += &field("deadline", app.deadline.as_deref().unwrap_or_default());
+    text.extend(
+        app.rollback
+            .iter()
+            .map(|it| field("rolled back", &format!("{} {}", it.timestamp, it.reason))),
+    );
     text += &field("last failure", &failure.unwrap_or_default());
     if !app.instances().is_empty() {
         text += &format!("\n{}", instances(app).text(render::width()));
@@ -100,7 +106,8 @@ fn instances(app: &AppStatus) -> Table {
     for instance in app.instances() {
         let outdated = if instance.outdated { " (outdated)" } else { "" };
         table.row(vec![
-            short_name(&instance.id),
+            short_name(&instance.id)
+                + &instance.index.map(|it| format!(" (#{it})")).unwrap_or_default(),
             instance.address(),
             instance.state.clone(),
             age(instance.seconds as u64),

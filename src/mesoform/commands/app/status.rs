@@ -29,6 +29,10 @@ pub struct AppStatus {
     pub waiting: Option<String>,
     pub problem: Option<Problem>,
     pub last_failure: Option<Failure>,
+    /// When the deployment is rolled back, unless it finishes.
+    pub deadline: Option<String>,
+    /// The rollback that has made the current version.
+    pub rollback: Option<Rollback>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub instances: Option<Vec<Instance>>,
 }
@@ -51,8 +55,18 @@ pub struct Failure {
     pub version: String,
 }
 
+/// A deployment that has missed its deadline.
+#[derive(Debug, Clone, Deserialize, Serialize)]
+pub struct Rollback {
+    pub version: String,
+    pub timestamp: String,
+    pub reason: String,
+}
+
 #[derive(Debug, Clone, Default, PartialEq, Deserialize, Serialize)]
 pub struct Instance {
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub index: Option<u32>,
     pub id: String,
     pub host: String,
     pub ports: Vec<u16>,
@@ -93,6 +107,16 @@ pub async fn read(
         url.extend(paths.iter().map(|path| format!("&id={}", query_value(path))));
     }
     Ok(client.get::<Apps<_>>(&url).await?.apps)
+}
+
+/// Why the deployment of this version was rolled back, if it was.
+pub async fn rollback_reason(client: &ApiClient, version: &str) -> Option<String> {
+    #[derive(Deserialize)]
+    struct Rollbacks {
+        rollbacks: Vec<Rollback>,
+    }
+    let Rollbacks { rollbacks } = client.get("/mesoform/rollbacks").await.ok()?;
+    rollbacks.into_iter().find(|it| it.version == version).map(|it| it.reason)
 }
 
 /// By app. Empty if the scheduler's version has no addresses.

@@ -62,7 +62,12 @@ pub async fn finish(
     if is_late && let Some(cause) = &wait.unreachable {
         bail!(RunError::Unreachable(format!("the result of the deployment is unknown: {cause}")));
     }
-    if let Some((goal, cause)) = wait.failure(is_late.then_some(options.timeout)) {
+    if let Some((goal, mut cause)) = wait.failure(is_late.then_some(options.timeout)) {
+        if let Some(version) = &goal.version
+            && let Some(reason) = status::rollback_reason(&session.client, version).await
+        {
+            cause = format!("the deployment is rolled back, since {reason}");
+        }
         bail!(RunError::Failed(wait.explain(goal, &cause).await));
     }
     wait.print_summary(deployment, started.elapsed()).await?;
@@ -153,6 +158,12 @@ impl Wait<'_> {
             );
         }
         let Some(app) = app else { return text };
+        if let Some(deadline) = &app.deadline {
+            return format!(
+                "{text}\nthe cluster keeps trying until {}, and then rolls back",
+                one_line(deadline)
+            );
+        }
         let force = if app.deployment.is_some() { " with --force" } else { "" };
         let undo = if goal.is_new { "remove" } else { "rollback" };
         let undo = session.command(&format!("{undo} {id}"));

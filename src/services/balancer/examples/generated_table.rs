@@ -51,6 +51,7 @@ fn app(number: u16, instances: u16, port: u16) -> AppEntry {
         is_on_overlay: false,
         ports: vec![InstancePort { host: Some(port), container: None }],
         health: Health::Healthy,
+        index: None,
         is_draining: false,
     };
     let (id, ports) = (format!("/app{number}").into(), vec![Port::default()]);

@@ -92,6 +92,7 @@ impl TestInstance {
             is_on_overlay: false,
             ports: vec![InstancePort { host: Some(address.port()), container: None }],
             health: Health::Healthy,
+            index: None,
             is_draining: false,
         }
     }

@@ -43,6 +43,7 @@ fn app(number: u16, instances: u16, version: u64) -> AppEntry {
             is_on_overlay: false,
             ports: vec![InstancePort { host: Some(31000 + number % 1000), container: Some(80) }],
             health: Health::Healthy,
+            index: None,
             is_draining: false,
         }
     };

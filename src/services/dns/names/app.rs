@@ -43,6 +43,7 @@ pub fn entries(entry: &AppEntry, container_zone: &str) -> Vec<Entry> {
     for name in app.container_names(container_zone) {
         add(name, &addresses);
     }
+    entries.extend(all.iter().flat_map(|instance| instance.index_entries(&app)));
     entries.extend(port_entries(&app, &servable));
     entries.extend(service_entries(&app, &servable));
     entries.shrink_to_fit();
@@ -107,6 +108,15 @@ impl<'a> NamedInstance<'a> {
                 Entry::new(name.clone(), Rank::App, &Records::of_addresses([address]))
             },
         )
+    }
+
+    /// These names do not depend on the health, since peers use them while they start.
+    fn index_entries(&self, app: &NamedApp<'_>) -> Vec<Entry> {
+        let Some(index) = self.instance.index else { return Vec::new() };
+        let address = Records::of_addresses([self.address]);
+        let names =
+            app.task_names().into_iter().map(|task| format!("{index}.{task}.marathon.mesos"));
+        names.map(|name| Entry::new(name, Rank::App, &address)).collect()
     }
 
     /// Mesos-DNS may combine a host port with the container's address. Here the name always fits the port.

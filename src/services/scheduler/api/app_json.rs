@@ -1,7 +1,7 @@
 use super::request::ApiRequest;
 use super::task_counts::{TaskCounts, task_stats};
 use crate::core::{CheckResult, View};
-use crate::model::{AppDefinition, Instance, Timestamp};
+use crate::model::{AppDefinition, Deployment, Instance, Timestamp};
 use serde_json::{Value, json};
 
 /// The prefixes of `embed` that Marathon ignores, so that `apps.tasks` and `app.tasks` mean the
@@ -14,11 +14,12 @@ pub struct Embed {
     pub tasks: bool,
     pub failure: bool,
     pub stats: bool,
+    pub readiness: bool,
 }
 
 impl Embed {
     /// The parts that Marathon always includes for a single app.
-    pub const SINGLE: Self = Self { tasks: true, failure: true, stats: false };
+    pub const SINGLE: Self = Self { tasks: true, failure: true, stats: false, readiness: false };
 
     /// The parts that a request asks for. Task counts and deployments are always included.
     pub fn of(request: &ApiRequest) -> Self {
@@ -29,6 +30,7 @@ impl Embed {
             tasks: failures || has("tasks"),
             failure: failures || has("lastTaskFailure"),
             stats: has("taskStats"),
+            readiness: has("readiness"),
         }
     }
 }
@@ -54,6 +56,9 @@ pub fn app_json(view: &View, app: &AppDefinition, embed: Embed) -> Value {
         let tasks: Vec<Value> = state.instances_of(&app.id).map(|i| task_json(view, i)).collect();
         fields.insert("tasks".to_owned(), tasks.into());
     }
+    if embed.readiness {
+        fields.insert("readinessCheckResults".to_owned(), readiness_json(view, app.id.as_str()));
+    }
     if embed.stats {
         fields.insert("taskStats".to_owned(), task_stats(view, app, Timestamp::now()));
     }
@@ -62,6 +67,27 @@ pub fn app_json(view: &View, app: &AppDefinition, embed: Embed) -> Value {
         fields.insert("lastTaskFailure".to_owned(), failure);
     }
     value
+}
+
+/// A deployment as `/v2/deployments` shows it.
+pub fn deployment_json(view: &View, deployment: &Deployment) -> Value {
+    let mut value = deployment.to_json(&view.unfinished);
+    for action in value["currentActions"].as_array_mut().into_iter().flatten() {
+        action["readinessCheckResults"] =
+            readiness_json(view, action["app"].as_str().unwrap_or_default());
+    }
+    value
+}
+
+/// The results of the tasks that are not ready, and during a deployment also of its other tasks.
+fn readiness_json(view: &View, app: &str) -> Value {
+    let instances = view.state.instances.get(app).into_iter().flat_map(|all| all.values());
+    let shown = instances.filter_map(|instance| {
+        let is_deploying =
+            view.state.locks(&instance.app).any(|it| it.deployment.version == instance.version);
+        view.readiness.get(&instance.id).filter(|result| is_deploying || !result.ready)
+    });
+    json!(shown.collect::<Vec<_>>())
 }
 
 /// The JSON for a task in `GET` responses.

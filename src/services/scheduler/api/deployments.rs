@@ -1,3 +1,4 @@
+use super::app_json::deployment_json;
 use super::apps::{deployment_response, internal_error};
 use super::reply::{self, HandlerResult};
 use super::request::ApiRequest;
@@ -10,7 +11,7 @@ use http::StatusCode;
 pub fn list(handle: &LeaderHandle) -> Response {
     let view = handle.view();
     let deployments = view.state.deployments().values();
-    reply::ok(deployments.map(|deployment| deployment.to_json(&view.unfinished)).collect())
+    reply::ok(deployments.map(|deployment| deployment_json(&view, deployment)).collect())
 }
 
 /// `DELETE /v2/deployments/<id>`.

@@ -7,7 +7,7 @@ use super::reply::{ErrorResponse, HandlerResult};
 use super::request::ApiRequest;
 use super::role::LeaderHandle;
 use crate::core::{AppProblem, ProblemKind, View};
-use crate::model::{AppDefinition, AppId, Goal, Instance, TaskFailure, Timestamp};
+use crate::model::{AppDefinition, AppId, Goal, Instance, Rollback, TaskFailure, Timestamp};
 use axum::Json;
 use axum::response::IntoResponse;
 use mesoform_mesos::TaskState;
@@ -26,7 +26,7 @@ struct AppStatus<'a> {
     /// `None` while a removed app still has instances.
     version: Option<Timestamp>,
     state: AppState,
-    wanted: u32,
+    wanted: usize,
     running: usize,
     /// `None` without health checks.
     healthy: Option<usize>,
@@ -43,6 +43,10 @@ struct AppStatus<'a> {
     waiting: Option<String>,
     problem: Option<AppProblem>,
     last_failure: Option<&'a TaskFailure>,
+    /// When the deployment is rolled back, unless it finishes.
+    deadline: Option<Timestamp>,
+    /// The rollback that has made the current version.
+    rollback: Option<&'a Rollback>,
     #[serde(skip_serializing_if = "Option::is_none")]
     instances: Option<Vec<InstanceStatus<'a>>>,
 }
@@ -65,6 +69,8 @@ struct InstanceStatus<'a> {
     host: &'a str,
     ports: &'a [u16],
     state: InstanceState,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    index: Option<u32>,
     /// Whether it has an older configuration.
     outdated: bool,
     version: Timestamp,
@@ -128,7 +134,11 @@ fn app_status<'a>(
     let deployment = view.state.locks(id).next().map(|lock| lock.deployment.id.as_str());
     let problem = view.app_problem(id, now);
     let is_failing = problem.as_ref().is_some_and(|problem| problem.kind != ProblemKind::Waiting);
-    let wanted = app.map_or(0, |app| app.instances);
+    let wanted = app.map_or(0, |app| view.state.wanted_instances(app));
+    let last_failure = match &problem {
+        Some(AppProblem { kind: ProblemKind::Crashing, .. }) => view.last_end(id),
+        _ => view.state.failures.get(id).map(|failure| &**failure),
+    };
     let docker = app.and_then(|app| app.container.as_ref()?.docker.as_ref());
     AppStatus {
         id,
@@ -154,9 +164,22 @@ fn app_status<'a>(
         deployment,
         waiting,
         problem,
-        last_failure: view.state.failures.get(id).map(|failure| &**failure),
+        last_failure,
+        deadline: app.and_then(|app| deadline(view, app)),
+        rollback: app.and_then(|app| rollback(view, app)),
         instances: Some(instances),
     }
+}
+
+fn deadline(view: &View, app: &AppDefinition) -> Option<Timestamp> {
+    let deployment =
+        view.state.locks(&app.id).next().filter(|it| !it.deployment.is_rollback)?.deployment;
+    Some(deployment.version.plus_millis(app.deadline_seconds()? as i64 * 1000))
+}
+
+fn rollback<'a>(view: &'a View, app: &AppDefinition) -> Option<&'a Rollback> {
+    let (previous, _) = view.state.versions.get(&app.id)?.range(..app.version).next_back()?;
+    view.state.rollbacks.get(previous)
 }
 
 fn instance_status<'a>(
@@ -175,6 +198,7 @@ fn instance_status<'a>(
         TaskState::Running if results().any(|alive| alive == Some(false)) => {
             InstanceState::Unhealthy
         }
+        TaskState::Running if view.state.awaits_readiness(instance) => InstanceState::Starting,
         TaskState::Running if checks.is_some() && results().all(|alive| alive == Some(true)) => {
             InstanceState::Healthy
         }
@@ -187,6 +211,7 @@ fn instance_status<'a>(
         host: &instance.host,
         ports: &instance.ports,
         state,
+        index: instance.index,
         outdated: app.is_none_or(|app| app.config_version() != instance.config_version),
         version: instance.version,
         seconds: instance.started_at.unwrap_or(instance.staged_at).seconds_until(now),

@@ -21,6 +21,7 @@ pub async fn route(handle: &LeaderHandle, mut request: ApiRequest) -> HandlerRes
     match parts[..] {
         ["mesoform", "instances"] => return super::instances::serve(handle, request).await,
         ["mesoform", "changes", "scheduler"] => return super::topics::serve(handle, &request),
+        ["mesoform", "rollbacks"] => return super::rollbacks::serve(handle, &request),
         ["mesoform", "overview"] => return overview::serve(handle, request).await,
         _ => {}
     }

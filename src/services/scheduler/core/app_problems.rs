@@ -3,7 +3,9 @@
 
 use super::failure_streaks::{FailureStreak, LONG_RUN_SECONDS};
 use super::{CheckResult, View};
-use crate::model::{Action, AppDefinition, AppId, Deployment, Goal, Instance, Timestamp};
+use crate::model::{
+    Action, AppDefinition, AppId, Deployment, Goal, Instance, TaskFailure, Timestamp,
+};
 use mesoform_mesos::TaskState;
 use serde::Serialize;
 
@@ -51,6 +53,25 @@ impl View {
         let app = self.state.effective_definition(id)?;
         Check { view: self, app: &app, now }.problem()
     }
+
+    /// Why the deployment of an app has not finished, even if that is no problem yet.
+    pub(super) fn why_unfinished(&self, id: &AppId, now: Timestamp) -> String {
+        if self.state.locks(id).any(|lock| lock.waits_for_dependencies()) {
+            return "it waits for its dependencies".to_owned();
+        }
+        let app = self.state.apps.get(id);
+        app.map(|app| Check { view: self, app, now }.obstacle()).unwrap_or_default()
+    }
+
+    /// The last task that has ended unexpectedly. In a crash loop, this may be a successful one.
+    pub fn last_end(&self, id: &AppId) -> Option<&TaskFailure> {
+        let in_loop = self.failure_streaks.get(id).map(|streak| &streak.last);
+        in_loop
+            .into_iter()
+            .chain(self.state.failures.get(id))
+            .map(|it| &**it)
+            .max_by_key(|it| it.timestamp)
+    }
 }
 
 /// The check of one app at one time.
@@ -69,6 +90,7 @@ impl Check<'_> {
             .or_else(|| as_kind(Kind::Waiting, self.long_wait()))
             .or_else(|| as_kind(Kind::Staging, self.long_staging()))
             .or_else(|| as_kind(Kind::Unreachable, self.unreachable()))
+            .or_else(|| as_kind(Kind::Stalled, self.not_ready(MAX_IDLE_SECONDS)))
             .or_else(|| as_kind(Kind::Stalled, self.stalled_deployment()));
         let deployment = self.deployment().filter(|_| blocking.is_some());
         // Unhealthy instances of an older configuration do not block the update that replaces them.
@@ -81,6 +103,48 @@ impl Check<'_> {
             deployment: deployment.map(|(deployment, _)| deployment.id.clone()),
             is_update: deployment.is_some_and(|(_, action)| action == Action::Restart),
         })
+    }
+
+    fn obstacle(&self) -> String {
+        let failed = || {
+            let last =
+                self.view.last_end(&self.app.id).filter(|it| it.version == self.app.version)?;
+            Some(format!(
+                "a task on {} ended as {}: {}",
+                last.host,
+                last.state.as_str(),
+                last.message
+            ))
+        };
+        let waiting = || Some(self.view.reason(&self.view.queue_item(&self.app.id)?, self.now));
+        let starting = || {
+            let is_pending =
+                |it: &Instance| self.results(it).iter().any(|check| check.alive.is_none());
+            self.current().find_map(|it| match it.is_running() {
+                true => is_pending(it)
+                    .then(|| format!("the health check has not passed on {}", it.host)),
+                false => {
+                    Some(format!("the task on {} is in the state {}", it.host, it.state.as_str()))
+                }
+            })
+        };
+        let cause =
+            self.failing_checks(self.current()).or_else(failed).or_else(|| self.not_ready(0.0));
+        let cause = cause.or_else(waiting).or_else(starting);
+        cause.unwrap_or_else(|| "old instances have not stopped yet".to_owned())
+    }
+
+    /// Instances that have failed their readiness check for this many seconds.
+    fn not_ready(&self, seconds: f64) -> Option<String> {
+        let is_late = |it: &&Instance| it.started_at.is_some_and(|at| self.age(at) >= seconds);
+        let results = self
+            .current()
+            .filter(is_late)
+            .filter_map(|it| Some((it, self.view.readiness.get(&it.id)?)));
+        let mut failing = results.filter(|(_, result)| !result.ready);
+        let (Instance { host, .. }, result) = failing.next()?;
+        let share = self.share(1 + failing.count());
+        Some(format!("the readiness check fails for {share} (on {host}: {})", result.cause))
     }
 
     fn crash_loop(&self) -> Option<String> {
@@ -159,7 +223,7 @@ impl Check<'_> {
         };
         let host = &self.current().find(is_lost)?.host;
         let reachable = self.instances().filter(|i| i.unreachable_since.is_none()).count();
-        let missing = (self.app.instances as usize).saturating_sub(reachable);
+        let missing = self.wanted().saturating_sub(reachable);
         (missing > 0).then(|| {
             format!("{} cannot be reached (on {host}), without a replacement", self.share(missing))
         })
@@ -201,7 +265,7 @@ impl Check<'_> {
         };
         let stable = || self.current().filter(is_stable);
         stable().any(|instance| instance.staged_at > streak.last.timestamp)
-            || stable().count() >= self.app.instances as usize
+            || stable().count() >= self.wanted()
     }
 
     /// The time after which each health check of a running task must have a result.
@@ -231,10 +295,14 @@ impl Check<'_> {
 
     /// `2 of 3 instances`.
     fn share(&self, count: usize) -> String {
-        match count.max(self.app.instances as usize) {
+        match count.max(self.wanted()) {
             1 => "its instance".to_owned(),
             all => format!("{count} of {all} instances"),
         }
+    }
+
+    fn wanted(&self) -> usize {
+        self.view.state.wanted_instances(self.app)
     }
 
     fn age(&self, time: Timestamp) -> f64 {

@@ -1,6 +1,6 @@
 //! Executes the commands of the API. Each command is fully validated before it changes the state.
 
-use super::changes::{Draft, PlannedChange};
+use super::changes::{Draft, PlannedChange, check_scalable};
 use super::{Change, Command, CommandResult, Core, Effect, KillScope, Now, Output, Refusal};
 use crate::model::{Action, AppDefinition, AppId, Goal, Instance, InstanceId, VersionInfo};
 use std::collections::{BTreeMap, BTreeSet};
@@ -119,6 +119,10 @@ impl Core {
         }
         // Skip instances that are already being killed: their replacements keep running.
         let found: Vec<_> = found.into_iter().filter(|i| i.goal == Goal::Running).collect();
+        found
+            .iter()
+            .filter_map(|it| self.state.apps.get(&it.app))
+            .try_for_each(|app| check_scalable(app))?;
         let planned = self.plan_scale_down(&found, now);
         let draft = Draft::of_apps(planned);
         let (deployment, version) = self.deploy(draft, force, now, output)?;

@@ -3,7 +3,8 @@
 use super::dependencies::{self, Cycle, Levels};
 use super::{Change, Core, Now, Refusal, State};
 use crate::model::{
-    Action, AppDefinition, AppId, AppUpdate, Group, GroupId, Problems, Timestamp, VersionInfo,
+    Action, AppDefinition, AppId, AppUpdate, EVERY_AGENT, Group, GroupId, Problems, Timestamp,
+    VersionInfo,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
@@ -101,6 +102,12 @@ impl Core {
                 }));
                 continue;
             };
+            let current = self.state.apps.get(&app).filter(|it| it.same_configuration(&definition));
+            if current.is_some_and(|it| {
+                it.instances != definition.instances && it.instances.min(definition.instances) > 0
+            }) {
+                check_scalable(&definition)?;
+            }
             // Release the app's ports only just before assigning its new ones, so that no app
             // earlier in `definitions` takes them.
             let current_ports = self.state.apps.get(&app).map(|app| app.service_ports());
@@ -311,6 +318,15 @@ impl<'a> StateAfter<'a> {
         }
         (apps, groups)
     }
+}
+
+/// Refuses to change a number of instances that has no effect.
+pub(super) fn check_scalable(app: &AppDefinition) -> Result<(), Refusal> {
+    let message = format!(
+        "{} has the label {EVERY_AGENT}, so it can only be suspended (0) or resumed; its constraints select the agents",
+        app.id
+    );
+    if app.runs_on_every_agent() { Err(invalid("/instances", &message)) } else { Ok(()) }
 }
 
 fn check_size(draft: &Draft) -> Result<(), Refusal> {

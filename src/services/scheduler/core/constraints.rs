@@ -11,6 +11,7 @@ pub struct PlacementRules<'a> {
     rules: Vec<(&'a Constraint, Option<Regex>)>,
     /// The number of instances that the app should have.
     instances: usize,
+    is_one_per_host: bool,
 }
 
 impl<'a> PlacementRules<'a> {
@@ -20,12 +21,19 @@ impl<'a> PlacementRules<'a> {
             _ => None,
         };
         let rules = app.constraints.iter().map(|c| (c, pattern(c))).collect();
-        Self { rules, instances: app.instances as usize }
+        Self {
+            rules,
+            instances: app.instances as usize,
+            is_one_per_host: app.runs_on_every_agent(),
+        }
     }
 
     /// Whether an instance may be placed on `offer`. `placed` are the app's instances with the same
     /// configuration.
     pub fn allow(&self, offer: &Offer, placed: &[Arc<Instance>]) -> bool {
+        if self.is_one_per_host && placed.iter().any(|i| i.host == offer.host) {
+            return false;
+        }
         self.rules.iter().all(|(constraint, pattern)| {
             // As in Marathon, agents without the attribute only match UNLIKE.
             let Some(value) = offer.field(&constraint.field) else {

@@ -1,6 +1,6 @@
 //! Brings the instances of an app in line with its definition.
 
-use super::{Core, Now, Output};
+use super::{Core, Now, Output, even_groups};
 use crate::model::{
     Action, AppDefinition, AppId, Goal, Instance, InstanceId, KillSelection, RestartRule,
 };
@@ -10,15 +10,15 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// The instances that run and are healthy.
-type Ready<'a> = BTreeSet<&'a InstanceId>;
+pub(super) type Ready<'a> = BTreeSet<&'a InstanceId>;
 
 /// The differences between an app's instances and its definition.
 #[derive(Debug, Default, PartialEq, Eq)]
-struct InstanceDiff {
+pub(super) struct InstanceDiff {
     /// Instances to kill.
-    to_kill: Vec<InstanceId>,
+    pub to_kill: Vec<InstanceId>,
     /// The number of instances to launch.
-    missing: usize,
+    pub missing: usize,
 }
 
 impl Core {
@@ -27,8 +27,10 @@ impl Core {
         let instances: Vec<Arc<Instance>> = self.state.instances_of(app).cloned().collect();
         for instance in &instances {
             self.schedule_health_checks(instance, now);
+            self.schedule_readiness_checks(instance, now);
             self.start_unreachable_timeouts(instance, now);
         }
+        self.count_wanted_hosts(app);
         let ready = instances.iter().filter(|i| self.is_ready(i)).map(|i| &i.id).collect();
         let reachable = instances.iter().filter(|i| !self.is_unreachable_too_long(i)).cloned();
         let diff = match self.state.effective_definition(app) {
@@ -39,8 +41,9 @@ impl Core {
                 let wanted = self.state.wanted_instances(&definition);
                 let is_on_drained_host = |instance: &Instance| self.is_on_drained_host(instance);
                 let reachable: Vec<_> = reachable.collect();
-                let diff =
-                    diff_instances(&definition, wanted, &reachable, &ready, is_on_drained_host);
+                let diff = self.diff_slots(&definition, &reachable, &ready).unwrap_or_else(|| {
+                    diff_instances(&definition, wanted, &reachable, &ready, is_on_drained_host)
+                });
                 // Killed instances count until they have ended, since they may still write data.
                 let free_capacity = self.capacity(&definition).saturating_sub(reachable.len());
                 InstanceDiff { missing: diff.missing.min(free_capacity), ..diff }
@@ -105,6 +108,7 @@ impl Core {
         self.state.remove_instance(app, id);
         self.kills.remove(id);
         self.health.forget(app, id);
+        self.readiness.results.remove(id);
         self.unreachable_instances.remove(id);
         self.reconciliation.stop_asking_about(id);
         self.on_disconnected_agents.remove(id);
@@ -151,12 +155,13 @@ fn excess(
     ready: &Ready<'_>,
 ) -> Vec<InstanceId> {
     let count = instances.len().saturating_sub(wanted);
-    kill_order(app, instances, ready).into_iter().take(count).map(|i| i.id.clone()).collect()
+    let chosen = even_groups::choose(app, kill_order(app, instances, ready), count);
+    chosen.into_iter().map(|i| i.id.clone()).collect()
 }
 
 /// The order in which instances are killed: first those that are being killed already, do not run, or are not healthy.
 /// `killSelection` breaks ties: youngest or oldest first.
-fn kill_order<'a>(
+pub(super) fn kill_order<'a>(
     app: &AppDefinition,
     mut instances: Vec<&'a Arc<Instance>>,
     ready: &Ready<'_>,

@@ -55,13 +55,17 @@ impl Core {
             let (app, source) = (app.clone(), self.source.clone());
             self.events.add(now, Event::App { app, source });
         }
+        if !draft.changes_groups && !draft.apps.is_empty() {
+            self.events.add(now, Event::Group { group: GroupId::root(), version });
+        }
         let deployment = Arc::new(deployment);
         if draft.apps.is_empty() {
+            let deployment = deployment.clone();
             self.events.add(now, Event::DeploymentEnded { deployment, succeeded: true });
         } else {
             output.put_deployment(&deployment);
             self.state.put_deployment(deployment.clone());
-            self.events.add(now, Event::DeploymentStep(deployment));
+            self.events.add(now, Event::DeploymentStep(deployment.clone()));
         }
         self.latest_version = self.latest_version.max(version);
         for PlannedChange { app, definition, .. } in draft.apps {
@@ -71,6 +75,7 @@ impl Core {
             }
             self.dirty.insert(app);
         }
+        self.start_deadlines(&deployment, now);
         self.store_groups(draft.groups, output);
         if stores_group_version {
             self.store_group_version(Some(version), output);
@@ -89,7 +94,9 @@ impl Core {
         let step_numbers = self.step_numbers(draft)?;
         let version = draft.apps.iter().find_map(|p| p.definition.as_ref().map(|d| d.version));
         let version = version.unwrap_or_else(|| self.next_version(now));
-        let current = |planned: &PlannedChange| self.state.apps.get(&planned.app).cloned();
+        let current = |planned: &PlannedChange| {
+            self.rollback_target(&planned.app, planned.definition.as_deref())
+        };
         let bytes: usize = draft.apps.iter().filter_map(current).map(|app| app.size()).sum();
         let original = |planned: &PlannedChange| {
             let (app, before) = (planned.app.clone(), current(planned));
@@ -116,6 +123,7 @@ impl Core {
             groups: draft.groups.keys().map(group).collect(),
             // Step 1 starts immediately, as do deletions, which are in step 0.
             last_started_step: u32::from(step_numbers.iter().any(|order| *order > 0)),
+            is_rollback: false,
             id: self.random.uuid().to_string(),
             version,
         };
@@ -139,7 +147,9 @@ impl Core {
         if let Some(before) = self.state.apps.remove(app) {
             self.ports.remove(&before);
         }
-        self.state.failures.remove(app);
+        if self.state.failures.remove(app).is_some() {
+            output.delete_failure(app);
+        }
         self.failure_streaks.remove(app);
         self.backoffs.reset(app);
         self.prune_versions(app, output);
@@ -164,6 +174,7 @@ impl Core {
         let Some(deployment) = self.state.remove_deployment(id) else { return };
         output.delete_deployment(id);
         self.unfinished_by_deployment.remove(id);
+        self.stop_deadlines(&deployment);
         for target in &deployment.targets {
             if self.state.locks(&target.app).next().is_none() {
                 self.unfinished.remove(&target.app);
@@ -205,6 +216,13 @@ impl Core {
         let force = true;
         let (deployment, version) =
             self.deploy(Draft { apps, groups, changes_groups: false }, force, now, output)?;
+        if let Some(rollback) = self.state.deployments().get(deployment.as_str()) {
+            let rollback = Deployment { is_rollback: true, ..(**rollback).clone() };
+            self.stop_deadlines(&rollback);
+            output.put_deployment(&rollback);
+            output.atomic_ops = output.ops.len();
+            self.state.put_deployment(Arc::new(rollback));
+        }
         // `deploy` ends the old deployment only if the rollback changes an app.
         self.end_deployment(id, Outcome::Canceled, now, output);
         Ok(CommandResult::Deploying { deployment, version, created: false })
@@ -302,6 +320,9 @@ impl Core {
         let reachable =
             || self.state.instances_of(app).filter(|i| !self.is_unreachable_too_long(i));
         let Some(wanted) = self.state.apps.get(app) else { return reachable().next().is_none() };
+        if wanted.runs_on_every_agent() && self.agents.is_none() {
+            return false;
+        }
         let is_kept = |i: &Instance| {
             i.version != wanted.version && i.goal == Goal::Running && i.started_at.is_some()
         };

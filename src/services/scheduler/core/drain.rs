@@ -32,6 +32,7 @@ impl Core {
         let instances = self.state.instances_on(host);
         let apps: BTreeSet<AppId> = instances.map(|instance| instance.app.clone()).collect();
         self.dirty.extend(apps);
+        self.recheck_apps_on_every_agent();
     }
 
     /// Whether `instance` must be replaced because its host is drained.

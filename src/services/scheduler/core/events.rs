@@ -3,6 +3,7 @@
 use super::{Now, RequestSource, StatusUpdate};
 use crate::model::{AppDefinition, Deployment, GroupId, Instance, Timestamp};
 use crate::shared_map::SharedMap;
+use mesoform_mesos::TaskState;
 use std::sync::Arc;
 
 /// The number of events that are kept. The stream of a client that needs older ones is closed.
@@ -24,6 +25,21 @@ pub enum Event {
     Health {
         instance: Arc<Instance>,
         alive: bool,
+    },
+    /// The state of a pod's instance has changed.
+    PodInstance {
+        instance: Arc<Instance>,
+        state: TaskState,
+    },
+    /// The health check with this index has failed.
+    FailedCheck {
+        instance: Arc<Instance>,
+        index: usize,
+    },
+    /// A task is killed after too many failed health checks.
+    UnhealthyKill {
+        instance: Arc<Instance>,
+        cause: String,
     },
     Group {
         group: GroupId,

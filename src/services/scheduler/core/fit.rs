@@ -43,7 +43,8 @@ impl<'a> FitEstimate<'a> {
             Self { state, agents, random: Random::new(0), placements_left: MAX_PLACEMENTS };
         let instances: Vec<_> = changes.iter().map(|change| estimate.shrink(change)).collect();
         let fits = changes.iter().zip(instances).filter_map(|(change, (kept, outdated))| {
-            Some((change.app.clone(), estimate.grow(change.after.as_deref()?, kept, &outdated)?))
+            let app = change.after.as_deref().filter(|app| !app.runs_on_every_agent())?;
+            Some((change.app.clone(), estimate.grow(app, kept, &outdated)?))
         });
         fits.collect()
     }

@@ -3,7 +3,9 @@
 use super::Now;
 use super::deadlines::Deadlines;
 use super::random::Random;
-use crate::model::{AppDefinition, AppId, HealthCheck, Instance, InstanceId, Timestamp};
+use crate::model::{
+    AppDefinition, AppId, HealthCheck, Instance, InstanceId, ReadinessCheck, Timestamp,
+};
 use crate::shared_map::SharedMap;
 use mesoform_health::{Change, Timing, Tracker};
 use std::collections::BTreeMap;
@@ -38,20 +40,27 @@ pub struct CheckResult {
 /// The health check results of an app by instance, in the order of the app's checks.
 pub type Results = SharedMap<InstanceId, Arc<Vec<CheckResult>>>;
 
-/// A health check that the scheduler must run.
+/// What a [`Probe`] checks.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Check {
+    Health(Arc<HealthCheck>),
+    Readiness(Arc<ReadinessCheck>),
+}
+
+/// A check that the scheduler must run.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Probe {
     pub instance: InstanceId,
     /// The index of the check in the app's definition.
     pub index: usize,
-    pub check: Arc<HealthCheck>,
+    pub check: Check,
     /// The IP address or host name to send the check to.
     pub host: String,
     /// `None`: the instance does not have the port that the check refers to.
     pub port: Option<u16>,
 }
 
-/// The result of a [`Probe`].
+/// The result of a [`Probe`] with a health check.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ProbeResult {
     pub instance: InstanceId,
@@ -66,6 +75,7 @@ struct ScheduledCheck {
     app: AppId,
     probe: Probe,
     tracker: Tracker,
+    interval: Duration,
     grace_ends: Duration,
     /// When the last check began.
     started: Duration,
@@ -122,7 +132,7 @@ impl Health {
             let probe = Probe {
                 instance: instance.id.clone(),
                 index,
-                check: Arc::new(check.clone()),
+                check: Check::Health(Arc::new(check.clone())),
                 host,
                 port,
             };
@@ -130,6 +140,7 @@ impl Health {
                 app: instance.app.clone(),
                 probe,
                 tracker: Tracker::new(timing, now.monotonic),
+                interval: timing.interval,
                 grace_ends: now.monotonic.saturating_add(timing.grace),
                 started: now.monotonic,
             };
@@ -170,6 +181,13 @@ impl Health {
         self.results_of(instance).is_none_or(|checks| checks.iter().all(healthy))
     }
 
+    /// Whether a check has a result. Failures in the grace period are none.
+    pub fn has_result(&self, instance: &Instance, index: usize) -> bool {
+        self.results_of(instance)
+            .and_then(|all| all.get(index))
+            .is_some_and(|it| it.alive.is_some())
+    }
+
     pub fn results(&self) -> &SharedMap<AppId, Results> {
         &self.results
     }
@@ -203,8 +221,7 @@ impl Health {
             Some(result) => scheduled.tracker.record(result, now.monotonic),
             None => Change { changed: false, must_kill: false },
         };
-        let interval = scheduled.probe.check.interval_seconds;
-        let interval = Duration::from_secs(u64::from(interval));
+        let interval = scheduled.interval;
         let is_initial =
             scheduled.tracker.healthy().is_none() && now.monotonic < scheduled.grace_ends;
         let pause = if is_initial { interval.min(INITIAL_INTERVAL) } else { interval };
@@ -264,14 +281,23 @@ fn timing(check: &HealthCheck) -> Timing {
     }
 }
 
-/// Where to send a check: to the port on the instance's host, or to the task's own address if there
-/// is no host port.
 fn target(check: &HealthCheck, app: &AppDefinition, instance: &Instance) -> (String, Option<u16>) {
-    let index = usize::from(check.port_index.unwrap_or(0));
+    let index = check.port.is_none().then(|| usize::from(check.port_index.unwrap_or(0)));
+    let (host, port) = address_of(app, instance, index);
+    (host, check.port.or(port))
+}
+
+/// Where the port with this index is: on the instance's host, or at the task's own address if there
+/// is no host port.
+pub(super) fn address_of(
+    app: &AppDefinition,
+    instance: &Instance,
+    port_index: Option<usize>,
+) -> (String, Option<u16>) {
     let ports = app.assigned_ports(instance);
-    let assigned = ports.get(index).filter(|_| check.port.is_none());
+    let assigned = port_index.and_then(|index| ports.get(index));
     let task_address = instance.task_addresses.first();
     let task_address = task_address.filter(|_| assigned.is_some_and(|port| port.host.is_none()));
     let host = task_address.or(instance.address.as_ref()).unwrap_or(&instance.host);
-    (host.clone(), check.port.or_else(|| assigned?.client_port()))
+    (host.clone(), assigned.and_then(|port| port.client_port()))
 }

@@ -16,9 +16,11 @@ impl Core {
         }
     }
 
-    /// Whether `instance` runs and its health checks pass.
+    /// Whether `instance` runs, its health checks pass, and it has passed its readiness checks.
     pub(super) fn is_ready(&self, instance: &Instance) -> bool {
-        instance.is_running() && self.health.is_healthy(instance)
+        instance.is_running()
+            && self.health.is_healthy(instance)
+            && !self.state.awaits_readiness(instance)
     }
 
     /// Starts the health checks that are due, even without a connection to a master.
@@ -37,6 +39,11 @@ impl Core {
     ) {
         let Some((app, change)) = self.health.record(probed, now) else { return };
         let instance = self.state.instance(&app, &probed.instance).cloned();
+        if let (Some(instance), Some(Err(_))) = (instance.clone(), &probed.result)
+            && self.health.has_result(&instance, probed.index)
+        {
+            self.events.add(now, Event::FailedCheck { instance, index: probed.index });
+        }
         if change.changed {
             self.dirty.insert(app);
             let alive = matches!(probed.result, Some(Ok(())));
@@ -70,6 +77,8 @@ impl Core {
 
     /// Records the failure with Marathon's message.
     pub(super) fn record_unhealthy(&mut self, instance: &Instance, cause: &str, now: Now) {
+        let killed = Arc::new(instance.clone());
+        self.events.add(now, Event::UnhealthyKill { instance: killed, cause: cause.to_owned() });
         let message = format!("Task was killed since health check failed. Reason: {cause}");
         self.record_failure(instance, TaskState::Killed, message, now);
     }

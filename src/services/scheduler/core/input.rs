@@ -1,4 +1,4 @@
-use super::{Command, Offer, ProbeResult, RequestSource};
+use super::{Command, Offer, ProbeResult, ReadinessProbeResult, RequestSource};
 use mesoform_mesos::TaskState;
 
 /// An event for the core (the scheduler's state machine).
@@ -21,6 +21,9 @@ pub enum Input {
     Update(StatusUpdate),
     /// The result of a health check that the scheduler has run.
     Probed(ProbeResult),
+    ReadinessProbed(ReadinessProbeResult),
+    /// All connected agents, while an app runs on each of them.
+    Agents(Vec<Offer>),
     /// The master has removed this agent. If the agent was lost before the current master was
     /// elected, the master does not know the agent's tasks, and reports them as lost only in
     /// response to a reconciliation.

@@ -1,9 +1,11 @@
 use super::State;
 use super::state::Versions;
-use crate::model::{AppDefinition, Deployment, DrainedHost, Group, GroupVersion, Instance};
+use crate::model::{
+    AppDefinition, Deployment, DrainedHost, Group, GroupVersion, Instance, Rollback, TaskFailure,
+};
 use crate::records::{
-    APPS, DEPLOYMENTS, DRAINED, FRAMEWORK, GROUP_VERSIONS, GROUPS, INSTANCES, RUNS, VERSIONS,
-    decode,
+    APPS, DEPLOYMENTS, DRAINED, FAILURES, FRAMEWORK, GROUP_VERSIONS, GROUPS, INSTANCES, ROLLBACKS,
+    RUNS, VERSIONS, decode,
 };
 use serde::de::DeserializeOwned;
 use std::sync::Arc;
@@ -51,6 +53,12 @@ impl State {
         } else if key.starts_with(DEPLOYMENTS) {
             let deployment: Deployment = read(key, value)?;
             self.put_deployment(Arc::new(deployment));
+        } else if key.starts_with(FAILURES) {
+            let failure: TaskFailure = read(key, value)?;
+            self.failures.insert(failure.app_id.clone(), Arc::new(failure));
+        } else if key.starts_with(ROLLBACKS) {
+            let rollback: Rollback = read(key, value)?;
+            Arc::make_mut(&mut self.rollbacks).insert(rollback.version, rollback);
         } else if key.starts_with(GROUPS) {
             let group: Group = read(key, value)?;
             self.groups.insert(group.id.clone(), Arc::new(group));

@@ -21,6 +21,7 @@ mod deployments;
 mod disconnected_agents;
 mod drain;
 mod effect;
+mod even_groups;
 mod events;
 mod failure_streaks;
 mod fit;
@@ -41,10 +42,13 @@ mod output;
 mod placing;
 mod pod_tasks;
 mod random;
+mod readiness;
 mod reconcile;
 mod rejections;
+mod rollbacks;
 mod runs;
 mod service_ports;
+mod slots;
 mod state;
 mod status;
 mod subscription;
@@ -61,7 +65,7 @@ pub use deploy::{AppChange, Definitions, DeployResult};
 pub use effect::{Effect, Launch, TaskRef};
 pub use events::Event;
 pub use fit::{Fit, FitEstimate};
-pub use health::{CheckResult, MAX_RUNNING as MAX_PROBES, Probe, ProbeResult, Results};
+pub use health::{Check, CheckResult, Probe, ProbeResult, Results};
 pub use input::{Input, StatusUpdate};
 pub use load::LoadError;
 pub use mesoform_coordination::Op;
@@ -70,6 +74,7 @@ pub use now::Now;
 pub use offer::{Offer, decimal, milli};
 pub use offer_stats::OfferStats;
 pub use output::Output;
+pub use readiness::{ReadinessProbeResult, ReadinessResponse, ReadinessResult};
 pub use state::{Instances, State};
 pub use totals::Totals;
 pub use view::{QueueItem, View};
@@ -92,6 +97,9 @@ use std::time::Duration;
 use subscription::Subscription;
 use unreachable::UnreachableInstances;
 
+/// Maximum number of concurrent health checks and readiness checks.
+pub const MAX_PROBES: usize = 2 * health::MAX_RUNNING;
+
 /// The state of a leading scheduler.
 #[derive(Debug)]
 pub struct Core {
@@ -113,6 +121,11 @@ pub struct Core {
     leading_since: Timestamp,
     kills: Kills,
     health: Health,
+    readiness: readiness::Readiness,
+    deployment_deadlines: rollbacks::DeploymentDeadlines,
+    agents: slots::Agents,
+    /// Apps whose last failure is not stored yet.
+    new_failures: BTreeSet<AppId>,
     unreachable_instances: UnreachableInstances,
     reconciliation: Reconciliation,
     /// Instances whose agent does not answer the master.
@@ -150,6 +163,10 @@ impl Core {
             leading_since: now.wall,
             kills: Kills::default(),
             health: Health::default(),
+            readiness: Default::default(),
+            deployment_deadlines: Default::default(),
+            agents: None,
+            new_failures: BTreeSet::new(),
             unreachable_instances: UnreachableInstances::default(),
             reconciliation: Reconciliation::new(now),
             on_disconnected_agents: SharedSet::default(),
@@ -161,6 +178,7 @@ impl Core {
         for target in deployments.iter().flat_map(|deployment| &deployment.targets) {
             core.record_progress(&target.app);
         }
+        deployments.iter().for_each(|deployment| core.start_deadlines(deployment, now));
         core
     }
 
@@ -179,6 +197,10 @@ impl Core {
             Input::Offers(offers) => self.place(offers, now, &mut output),
             Input::Update(update) => self.handle_status_update(&update, now, &mut output),
             Input::Probed(probed) => self.handle_probe_result(&probed, now, &mut output),
+            Input::ReadinessProbed(result) => {
+                self.handle_readiness_result(result, now, &mut output)
+            }
+            Input::Agents(agents) => self.handle_agents(agents),
             Input::AgentLost(agent) => self.handle_agent_lost(&agent, now),
             Input::FrameworkRemoved => self.handle_framework_removed(now, &mut output),
             Input::Wake => {}
@@ -190,7 +212,7 @@ impl Core {
 
     /// When [`Input::Wake`] is due, on the monotonic clock.
     pub fn next_wake(&self) -> Option<Duration> {
-        let checks = self.health.next();
+        let checks = self.health.next().into_iter().chain(self.readiness.next()).min();
         if !self.subscription.is_connected() {
             return checks;
         }
@@ -198,6 +220,7 @@ impl Core {
         calls
             .chain(self.reconciliation.next())
             .chain(self.unreachable_instances.next())
+            .chain(self.deployment_deadlines.next())
             .chain(checks)
             .min()
     }
@@ -211,6 +234,8 @@ impl Core {
     /// timers.
     fn converge_all(&mut self, now: Now, output: &mut Output) {
         self.expire_unreachable(now, output);
+        self.store_new_failures(output);
+        self.roll_back_late_deployments(now, output);
         // A deployment that advances marks its next apps as dirty.
         while !self.dirty.is_empty() {
             let mut touched = BTreeSet::new();
@@ -223,6 +248,7 @@ impl Core {
             self.advance_deployments(&touched, now, output);
         }
         self.start_due_probes(now, output);
+        self.start_due_readiness_checks(now, output);
         self.send_due_kills(now, output);
         self.send_due_reconciliations(now, output);
         self.update_offer_filters(now, output);

@@ -1,7 +1,7 @@
 use super::Effect;
 use crate::model::{
     AppDefinition, AppId, Deployment, DrainedHost, Group, GroupId, GroupVersion, Instance,
-    InstanceId, Timestamp,
+    InstanceId, TaskFailure, Timestamp,
 };
 use crate::records;
 use mesoform_coordination::Op;
@@ -38,6 +38,14 @@ impl Output {
 
     pub(super) fn delete_app(&mut self, app: &AppId) {
         self.delete(records::app_key(app));
+    }
+
+    pub(super) fn put_failure(&mut self, failure: &TaskFailure) {
+        self.put(records::failure_key(&failure.app_id), failure);
+    }
+
+    pub(super) fn delete_failure(&mut self, app: &AppId) {
+        self.delete(records::failure_key(app));
     }
 
     pub(super) fn put_run(&mut self, run: &AppDefinition) {

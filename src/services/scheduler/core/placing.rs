@@ -68,7 +68,8 @@ impl Core {
         let rules = PlacementRules::of(&app);
         // Constraints count a killed instance until it has ended.
         let is_current = |i: &&Arc<Instance>| {
-            i.config_version == app.config_version() && !self.is_on_drained_host(i)
+            app.runs_on_every_agent()
+                || i.config_version == app.config_version() && !self.is_on_drained_host(i)
         };
         let mut placed: Vec<Arc<Instance>> =
             self.state.instances_of(id).filter(is_current).cloned().collect();
@@ -111,7 +112,8 @@ impl Core {
     ) -> Option<Launch> {
         let ports = offer_plan.reserve(app, &mut self.random)?;
         let id = InstanceId::new(&app.id, self.random.uuid());
-        let instance = Arc::new(new_instance(id, app, &offer_plan.offer, ports, now.wall));
+        let instance = new_instance(id, app, &offer_plan.offer, ports, now.wall);
+        let instance = Arc::new(Instance { index: self.free_index(app), ..instance });
         self.store_instance(instance.clone(), output);
         Some(Launch { instance, app: app.clone() })
     }
@@ -144,6 +146,8 @@ pub(super) fn new_instance(
         incarnation: 1,
         tasks: app.container_names().into_iter().map(Task::staging).collect(),
         reservation: None,
+        index: None,
+        ready_incarnation: None,
         stopped_at: None,
     }
 }

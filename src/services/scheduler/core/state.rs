@@ -1,6 +1,6 @@
 use crate::model::{
     AppDefinition, AppId, Deployment, DrainedHost, Goal, Group, GroupId, GroupVersion, Instance,
-    InstanceId, OriginalApp, Target, TaskFailure, TaskId, Timestamp,
+    InstanceId, OriginalApp, Rollback, Target, TaskFailure, TaskId, Timestamp,
 };
 use crate::shared_map::SharedMap;
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,9 +12,8 @@ pub type Instances = SharedMap<InstanceId, Arc<Instance>>;
 /// group version still refers to.
 pub type Versions = BTreeMap<Timestamp, Arc<AppDefinition>>;
 
-/// The state that is stored in the quorum (the key-value store), and the last task failures, which
-/// are only kept in memory. Clones are cheap, and the cost of a lookup does not depend on the
-/// number of apps.
+/// The state that is stored in the quorum (the key-value store). Clones are cheap, and the cost of a
+/// lookup does not depend on the number of apps.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct State {
     pub framework_id: Option<String>,
@@ -37,6 +36,10 @@ pub struct State {
     /// Older versions of the root group.
     pub group_versions: BTreeMap<Timestamp, Arc<GroupVersion>>,
     pub failures: SharedMap<AppId, Arc<TaskFailure>>,
+    /// The latest deployments that have missed their deadline, by their version.
+    pub rollbacks: Arc<BTreeMap<Timestamp, Rollback>>,
+    /// The number of matching agents, for each app that runs on all of them. It is not stored.
+    pub wanted_hosts: SharedMap<AppId, usize>,
     /// Drained hosts by name.
     pub drained: SharedMap<Arc<str>, Arc<DrainedHost>>,
 }
@@ -81,7 +84,7 @@ impl State {
 
     /// The number of instances that `app` should have.
     pub fn wanted_instances(&self, app: &AppDefinition) -> usize {
-        app.instances as usize
+        self.wanted_hosts.get(&app.id).copied().unwrap_or(app.instances as usize)
     }
 
     /// The instances of all apps and pods.

@@ -5,6 +5,9 @@ use crate::model::{Goal, Instance, TaskFailure, TaskId, delays_next_launch, is_a
 use mesoform_mesos::{TaskState, reason};
 use std::sync::Arc;
 
+/// The limit for the stored message of a failure.
+const MAX_MESSAGE_CHARS: usize = 4096;
+
 impl Core {
     /// Records a task's status, and then acknowledges it.
     pub(super) fn handle_status_update(
@@ -48,6 +51,10 @@ impl Core {
             return self.update_instance(&instance, update, now, output);
         }
         let (instance, summary) = self.update_pod_task(instance, container, update, now, output);
+        if summary.state != instance.state {
+            self.events
+                .add(now, Event::PodInstance { instance: instance.clone(), state: summary.state });
+        }
         self.update_instance(&instance, &summary, now, output);
     }
 
@@ -158,6 +165,7 @@ impl Core {
         if instance.app.is_job_run() {
             return;
         }
+        let message = message.chars().take(MAX_MESSAGE_CHARS).collect();
         let failed_task = instance.failed_task().map(|task| instance.task_id_of(&task.name));
         let failure = TaskFailure {
             app_id: instance.app.clone(),
@@ -170,8 +178,19 @@ impl Core {
             slave_id: instance.agent_id.clone(),
         };
         let failure = Arc::new(failure);
-        self.state.failures.insert(instance.app.clone(), failure.clone());
+        // A task that succeeds is no failure in Marathon, but can still be part of a crash loop.
+        if state != TaskState::Finished && self.state.apps.contains_key(&instance.app) {
+            self.state.failures.insert(instance.app.clone(), failure.clone());
+            self.new_failures.insert(instance.app.clone());
+        }
         self.count_failure(instance, failure, now);
+    }
+
+    pub(super) fn store_new_failures(&mut self, output: &mut Output) {
+        let apps = std::mem::take(&mut self.new_failures);
+        apps.iter()
+            .filter_map(|app| self.state.failures.get(app))
+            .for_each(|it| output.put_failure(it));
     }
 }
 

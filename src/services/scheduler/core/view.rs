@@ -1,7 +1,7 @@
 use super::events::EventLog;
 use super::failure_streaks::FailureStreak;
 use super::launch_queue::PendingLaunches;
-use super::{Core, Now, OfferStats, Results, State, Totals};
+use super::{Core, Now, OfferStats, ReadinessResult, Results, State, Totals};
 use crate::model::{AppDefinition, AppId, InstanceId, Timestamp};
 use crate::shared_map::{SharedMap, SharedSet};
 use std::sync::Arc;
@@ -30,6 +30,8 @@ pub struct View {
     pub(super) leading_since: Timestamp,
     /// Results of health checks.
     pub health: SharedMap<AppId, Results>,
+    /// The last readiness check of each instance that this leader has checked.
+    pub readiness: SharedMap<InstanceId, Arc<ReadinessResult>>,
     /// Instances whose agent does not answer the master.
     pub(super) on_disconnected_agents: SharedSet<InstanceId>,
     /// `host:port` of the master at which the scheduler is subscribed.
@@ -49,6 +51,7 @@ impl View {
             failure_streaks: core.failure_streaks.clone(),
             leading_since: core.leading_since,
             health: core.health.results().clone(),
+            readiness: core.readiness.results.clone(),
             on_disconnected_agents: core.on_disconnected_agents.clone(),
             master: core.subscription.master().map(str::to_owned),
             events: core.events.clone(),

@@ -40,7 +40,7 @@ impl View {
     pub fn reason(&self, item: &QueueItem, now: Timestamp) -> String {
         if let Some(until) = item.delayed_until.filter(|until| *until > now) {
             let seconds = now.seconds_until(until).ceil();
-            let failure = self.state.failures.get(&item.app.id).map(|f| f.message.as_str());
+            let failure = self.last_end(&item.app.id).map(|f| f.message.as_str());
             let failure = failure.filter(|message| !message.is_empty());
             let cause = failure.map(|message| format!(" ({message})")).unwrap_or_default();
             return format!("the next launch is in {seconds} s, since tasks failed{cause}");

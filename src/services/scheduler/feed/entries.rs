@@ -78,7 +78,10 @@ impl Entries {
         let converted = running.filter_map(|instance| {
             let launched = state.launched_from(instance).unwrap_or_else(|| definition.clone());
             let results = health.and_then(|all| all.get(&instance.id));
-            let health = health_of(&launched, results.map(|results| results.as_slice()));
+            let health = match health_of(&launched, results.map(|results| results.as_slice())) {
+                Health::Healthy if state.awaits_readiness(instance) => Health::Pending,
+                health => health,
+            };
             let instance = self.instance(instance, &launched, health, addresses)?;
             Some((instance.task_id.clone(), Arc::new(instance)))
         });
@@ -120,6 +123,7 @@ impl Entries {
             is_on_overlay,
             ports: ports.map(|p| InstancePort { host: p.host, container: p.container }).collect(),
             health,
+            index: instance.index,
             is_draining: instance.goal != Goal::Running,
         })
     }

@@ -35,6 +35,7 @@ impl Drain {
             is_on_overlay: false,
             ports: Vec::new(),
             health: Health::Healthy,
+            index: None,
             is_draining: false,
         };
         let labels = labels.iter().map(|(name, value)| ((*name).into(), (*value).into())).collect();

@@ -19,6 +19,9 @@ pub fn environment(
     let mut env = app_variables(app, instance);
     env.extend(labels(app));
     env.extend(ports(&app.assigned_ports(instance)));
+    env.extend(
+        instance.index.map(|index| ("MESOFORM_INSTANCE_INDEX".to_owned(), index.to_string())),
+    );
     env.insert("HOST".to_owned(), instance.host.clone());
     for (name, value) in &app.env {
         let value = match value {

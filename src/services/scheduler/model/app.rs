@@ -1,6 +1,6 @@
 use super::{
     AppId, Artifact, Constraint, Container, EnvValue, HealthCheck, KillSelection, Network,
-    NetworkMode, PortDefinition, ResourceLimits, RunKind, SecretSource, Timestamp,
+    NetworkMode, PortDefinition, ReadinessCheck, ResourceLimits, RunKind, SecretSource, Timestamp,
     UnreachableStrategy, UpgradeStrategy,
 };
 use serde::{Deserialize, Serialize};
@@ -71,6 +71,8 @@ pub struct AppDefinition {
     pub accepted_resource_roles: Vec<String>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub health_checks: Vec<HealthCheck>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub readiness_checks: Vec<ReadinessCheck>,
     /// Apps or groups that must run before this app starts.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub dependencies: Vec<AppId>,
@@ -113,6 +115,7 @@ impl AppDefinition {
             constraints: Vec::new(),
             accepted_resource_roles: Self::default_roles(),
             health_checks: Vec::new(),
+            readiness_checks: Vec::new(),
             dependencies: Vec::new(),
             backoff_seconds: 1,
             backoff_factor: 1.15,
@@ -177,7 +180,7 @@ impl AppDefinition {
     /// Whether versions of mesoform that only know the record format 2 would run the specification
     /// wrongly.
     pub fn needs_format_3(&self) -> bool {
-        !self.is_app()
+        !self.is_app() || !self.readiness_checks.is_empty() || self.has_policy_labels()
     }
 
     /// Size of the app's record, in bytes.

@@ -64,6 +64,9 @@ pub struct Deployment {
     /// name `reached`.
     #[serde(default, rename = "reached")]
     pub last_started_step: u32,
+    /// Whether it undoes another deployment. Then it has no deadline.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_rollback: bool,
 }
 
 /// Targets that change together, each with the action that the API shows.
@@ -103,6 +106,14 @@ impl Deployment {
     /// The JSON of a dry run, which only contains the steps.
     pub fn plan_json(&self) -> Value {
         json!({ "steps": Self::steps_json(&self.steps()) })
+    }
+
+    /// The JSON of the step with this [`Target::step_number`].
+    pub fn step_json(&self, number: u32) -> Value {
+        let has_number =
+            |step: &Step<'_>| step.iter().any(|(_, target)| target.step_number == number);
+        let step = self.steps().into_iter().rfind(has_number);
+        Self::steps_json(step.as_slice()).pop().unwrap_or_default()
     }
 
     fn steps_json(steps: &[Step<'_>]) -> Vec<Value> {

@@ -1,9 +1,9 @@
 use super::{AppId, Timestamp};
 use mesoform_mesos::TaskState;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 /// The last failed task of an app, for `lastTaskFailure`.
-#[derive(Debug, Clone, PartialEq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct TaskFailure {
     pub app_id: AppId,

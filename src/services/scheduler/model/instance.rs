@@ -80,6 +80,12 @@ pub struct Instance {
     pub tasks: Vec<Task>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reservation: Option<Reservation>,
+    /// The number of the instance, if its app has stable indexes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub index: Option<u32>,
+    /// The last incarnation that has passed the readiness checks of its app.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ready_incarnation: Option<u32>,
     /// Set while the instance has only its reservation, and no tasks.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stopped_at: Option<Timestamp>,
@@ -177,6 +183,8 @@ impl Instance {
             incarnation: 1,
             tasks: Vec::new(),
             reservation: None,
+            index: None,
+            ready_incarnation: None,
             stopped_at: None,
         }
     }

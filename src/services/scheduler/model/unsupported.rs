@@ -13,17 +13,11 @@ pub const ROLE_WARNING: &str = "has no effect: the role of each app is '*'";
 
 /// Fields that are rejected unless they have their default value. Each entry is the name, a test
 /// for the default, and the message.
-const REFUSED: [(&str, IsDefault, &str); 4] = [
+const REFUSED: [(&str, IsDefault, &str); 3] = [
     (
         "containers",
         is_empty,
         "pods are not supported by mesoform; create an app for each of the containers",
-    ),
-    (
-        "readinessChecks",
-        is_empty,
-        "readiness checks are not supported by mesoform; use 'healthChecks', which deployments wait \
-         for",
     ),
     ("gpus", is_zero, "GPUs are not supported by mesoform; leave the field out"),
     (

@@ -1,4 +1,4 @@
-use super::{framework, probes};
+use super::{agent_list, framework, free_resources, probes};
 use crate::SchedulerError;
 use crate::api::{Candidate, ElectedLeader, LeaderHandle, Role};
 use crate::core::{Core, MAX_PROBES, State, View};
@@ -259,6 +259,9 @@ impl LeaderLoop {
         let core = |now| Core::new(state, seed, now);
         let engine = Engine::new(core, leadership, inbox, effects, probe_sender, view_sender);
         let probing = tokio::spawn(probes::run(probe_queue, inputs.clone(), end_of_term.clone()));
+        let listing =
+            agent_list::run(free_resources::reader(&self.identity)?, view.clone(), inputs.clone());
+        tokio::spawn(end_of_term.clone().run_until_cancelled_owned(listing));
         let connection = FrameworkConnection {
             client: framework::client(&self.settings, &self.identity, quorum)?,
             describe_framework: framework::description(&self.settings, &self.own_candidate),

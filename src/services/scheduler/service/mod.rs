@@ -1,5 +1,6 @@
 //! Runs the scheduler: identity, API, election, and the tasks of a leader.
 
+mod agent_list;
 mod framework;
 mod free_resources;
 mod leader_loop;

@@ -1,7 +1,7 @@
-//! Runs the scheduler's health checks over HTTP, HTTPS and TCP.
+//! Runs the scheduler's health checks and readiness checks.
 
-use crate::core::{Input, Probe, ProbeResult};
-use crate::model::HealthProtocol;
+use crate::core::{Check, Input, Probe, ProbeResult, ReadinessProbeResult, ReadinessResponse};
+use crate::model::{HealthCheck, HealthProtocol, ReadinessCheck, ReadinessProtocol};
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use std::net::SocketAddr;
@@ -12,6 +12,8 @@ use tokio_util::sync::CancellationToken;
 
 /// Minimum timeout of a check, even if the definition has a shorter one.
 const MIN_TIMEOUT: Duration = Duration::from_secs(1);
+/// The part of a response that `preserveLastResponse` keeps, in bytes.
+const MAX_BODY_BYTES: usize = 16 << 10;
 
 /// Runs all requested checks concurrently, and sends the results to the core. The core limits the
 /// number of concurrent checks.
@@ -33,25 +35,63 @@ pub async fn run(
             },
             Some(probed) = running.next(), if !running.is_empty() => probed,
         };
-        if inputs.send(Input::Probed(probed)).await.is_err() {
+        if inputs.send(probed).await.is_err() {
             return;
         }
     }
 }
 
-async fn check(probe: Probe) -> ProbeResult {
-    let limit = Duration::from_secs(u64::from(probe.check.timeout_seconds)).max(MIN_TIMEOUT);
-    let result = match resolve(&probe, limit).await {
-        Ok(address) => health_probe(&probe, address).run(limit).await,
-        Err(cause) => Some(Err(cause)),
-    };
-    ProbeResult { instance: probe.instance, index: probe.index, result }
+async fn check(probe: Probe) -> Input {
+    let (instance, index) = (probe.instance.clone(), probe.index);
+    match &probe.check {
+        Check::Health(check) => {
+            let limit = Duration::from_secs(u64::from(check.timeout_seconds)).max(MIN_TIMEOUT);
+            let result = match resolve(&probe, check.port_index.unwrap_or(0), limit).await {
+                Ok(address) => health_probe(check, &probe.host, address).run(limit).await,
+                Err(cause) => Some(Err(cause)),
+            };
+            Input::Probed(ProbeResult { instance, index, result })
+        }
+        Check::Readiness(check) => {
+            let limit = Duration::from_secs(check.timeout_seconds);
+            let response = timeout(limit, request_readiness(&probe, check, limit)).await;
+            let response =
+                response.unwrap_or_else(|_| Err(format!("no response within {limit:?}")));
+            Input::ReadinessProbed(ReadinessProbeResult { instance, response })
+        }
+    }
 }
 
-async fn resolve(probe: &Probe, limit: Duration) -> Result<SocketAddr, String> {
+async fn request_readiness(
+    probe: &Probe,
+    check: &ReadinessCheck,
+    limit: Duration,
+) -> Result<ReadinessResponse, String> {
+    let address = resolve(probe, 0, limit).await?;
+    let describe = |error: reqwest::Error| mesoform_errors::cause(&error);
+    let tls = mesoform_health::unverified_tls().map_err(|error| error.to_string())?;
+    let client = reqwest::Client::builder().no_proxy().redirect(reqwest::redirect::Policy::none());
+    let client = client.tls_backend_preconfigured((*tls).clone()).build().map_err(describe)?;
+    let scheme = if check.protocol == ReadinessProtocol::Https { "https" } else { "http" };
+    let url =
+        format!("{scheme}://{address}/{}", check.path.strip_prefix('/').unwrap_or(&check.path));
+    let mut response = client.get(url).send().await.map_err(describe)?;
+    let content_type = response.headers().get(http::header::CONTENT_TYPE);
+    let content_type = content_type.and_then(|it| it.to_str().ok()).unwrap_or_default().to_owned();
+    let mut body = Vec::new();
+    while check.preserve_last_response
+        && body.len() < MAX_BODY_BYTES
+        && let Some(chunk) = response.chunk().await.map_err(describe)?
+    {
+        body.extend(chunk.iter().take(MAX_BODY_BYTES - body.len()));
+    }
+    let body = String::from_utf8_lossy(&body).into_owned();
+    Ok(ReadinessResponse { status: response.status().as_u16(), content_type, body })
+}
+
+async fn resolve(probe: &Probe, port_index: u16, limit: Duration) -> Result<SocketAddr, String> {
     let Some(port) = probe.port else {
-        let index = probe.check.port_index.unwrap_or(0);
-        return Err(format!("the task has no port with the index {index}"));
+        return Err(format!("the task has no port with the index {port_index}"));
     };
     let host = &probe.host;
     match timeout(limit, tokio::net::lookup_host((host.as_str(), port))).await {
@@ -68,12 +108,11 @@ fn preferred(addresses: impl Iterator<Item = SocketAddr>) -> Option<SocketAddr> 
     addresses.min_by_key(SocketAddr::is_ipv6)
 }
 
-fn health_probe(probe: &Probe, address: SocketAddr) -> mesoform_health::Probe {
-    let check = &probe.check;
+fn health_probe(check: &HealthCheck, host: &str, address: SocketAddr) -> mesoform_health::Probe {
     let http = |tls| mesoform_health::Probe::Http {
         tls,
         address,
-        host: probe.host.clone(),
+        host: host.to_owned(),
         path: check.path.clone().unwrap_or_else(|| "/".to_owned()),
         ignore_1xx: check.ignore_http_1xx.unwrap_or(false),
     };
@@ -90,7 +129,7 @@ fn health_probe(probe: &Probe, address: SocketAddr) -> mesoform_health::Probe {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::{AppId, HealthCheck, InstanceId};
+    use crate::model::{AppId, InstanceId};
     use std::sync::Arc;
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
     use tokio::net::TcpListener;
@@ -100,7 +139,7 @@ mod tests {
         let (probes, queue) = mpsc::channel(1);
         let (inputs, mut results) = mpsc::channel(1);
         tokio::spawn(run(queue, inputs, CancellationToken::new()));
-        let (check, host) = (Arc::new(check), host.to_owned());
+        let (check, host) = (Check::Health(Arc::new(check)), host.to_owned());
         probes.send(Probe { instance, index: 0, check, host, port }).await.unwrap();
         let Some(Input::Probed(probed)) = results.recv().await else { panic!() };
         probed.result.unwrap()
@@ -144,11 +183,8 @@ mod tests {
         let fields = serde_json::json!({ "cmd": "x", "healthChecks": [{ "protocol": "HTTPS", "ignoreHttp1xx": true }] });
         let id = AppId::parse("/web").unwrap();
         let update = crate::model::AppUpdate::read(&fields).unwrap();
-        let app = update.apply_to(crate::model::AppDefinition::with_defaults(id.clone())).unwrap();
-        let (instance, check) =
-            (InstanceId::new(&id, uuid::Uuid::nil()), Arc::new(app.health_checks[0].clone()));
-        let probe = Probe { instance, index: 0, check, host: "h1".to_owned(), port: Some(443) };
-        let probe = health_probe(&probe, ([127, 0, 0, 1], 443).into());
+        let app = update.apply_to(crate::model::AppDefinition::with_defaults(id)).unwrap();
+        let probe = health_probe(&app.health_checks[0], "h1", ([127, 0, 0, 1], 443).into());
         assert!(matches!(probe, mesoform_health::Probe::Http { tls: true, ignore_1xx: true, .. }));
     }
 }

@@ -42,6 +42,7 @@ export function diagnosis(app) {
   const item = queue.data?.queue.find((found) => found.app.id === app.id);
   const cards = [
     item && waitingCard(item),
+    app.rollback && rollbackCard(app.rollback),
     app.lastFailure && failureCard(app.lastFailure),
     ended.data?.items.length ? endedCard(ended.data.items) : undefined,
   ];
@@ -79,6 +80,17 @@ async function resetDelay(id) {
   } catch (error) {
     announce(ApiError.from(error).message, "bad");
   }
+}
+
+/** @param {NonNullable<AppOverview["rollback"]>} rollback */
+function rollbackCard({ reason, timestamp }) {
+  return card(
+    "The last deployment was rolled back",
+    facts([
+      ["Reason", reason],
+      ["Time", time(timestamp)],
+    ]),
+  );
 }
 
 /** @param {NonNullable<AppOverview["lastFailure"]>} failure */

@@ -155,6 +155,7 @@ pub fn instance(number: u16) -> Instance {
         is_on_overlay: false,
         ports: vec![InstancePort { host: Some(31000 + number), container: Some(80) }],
         health: Health::Healthy,
+        index: None,
         is_draining: false,
     }
 }

@@ -146,8 +146,7 @@ async fn errors_in_a_list_are_reported_with_the_index_of_the_app() {
 #[tokio::test]
 async fn invalid_definitions_are_refused_with_all_their_mistakes() {
     let scheduler = scheduler();
-    let app =
-        json!({ "id": "/Web", "cpus": -1, "cmd": "", "readinessChecks": [{}], "mem": "much" });
+    let app = json!({ "id": "/Web", "cpus": -1, "cmd": "", "gpus": 1, "mem": "much" });
     assert_snapshot!("mistakes", scheduler.send("POST", "/v2/apps", app).await.with_placeholders());
     let no_json = scheduler.send("POST", "/v2/apps", "{").await;
     assert_eq!(

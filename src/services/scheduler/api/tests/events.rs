@@ -52,13 +52,24 @@ async fn a_new_app_causes_events_in_the_order_of_its_deployment() {
     let expected = [
         "event_stream_attached",
         "api_post_event",
+        "group_change_success",
         "deployment_info",
+        "add_health_check_event",
         "status_update_event",
+        "instance_changed_event",
         "health_status_changed_event",
+        "instance_health_changed_event",
+        "deployment_step_success",
         "deployment_success",
     ];
     assert_eq!(types(&events), expected);
-    let [attached, changed, step, status, health, ended] = &events[..] else { unreachable!() };
+    let [attached, changed, _, step, _, status, instance, health, _, _, ended] = &events[..] else {
+        unreachable!()
+    };
+    assert_eq!(
+        (&instance["condition"], &instance["runSpecId"]),
+        (&json!("Running"), &json!("/shop/web"))
+    );
     assert_eq!(attached["remoteAddress"], "10.0.0.9", "marathon-acme stops without this field");
     assert_eq!(changed["appDefinition"]["id"], "/shop/web");
     assert_eq!((&changed["clientIp"], &changed["uri"]), (&json!("10.0.0.9"), &json!("/v2/apps")));
@@ -69,6 +80,27 @@ async fn a_new_app_causes_events_in_the_order_of_its_deployment() {
     assert_eq!((&status["appId"], &status["host"]), (&json!("/shop/web"), &json!("h2")));
     assert_eq!((&health["alive"], &health["taskId"]), (&json!(true), &status["taskId"]));
     assert_eq!(ended["id"], created.json()["deployments"][0]["id"]);
+}
+
+#[tokio::test]
+async fn failed_checks_and_the_end_of_an_app_are_events() {
+    let scheduler = scheduler();
+    let mut stream = subscribe(&scheduler, "?plan-format=light").await;
+    let check = json!({ "path": "/fails", "gracePeriodSeconds": 0, "maxConsecutiveFailures": 1 });
+    scheduler
+        .send("POST", "/v2/apps", json!({ "id": "/web", "cmd": "x", "healthChecks": [check] }))
+        .await;
+    let mut events = read_until(&mut stream, "unhealthy_instance_kill_event").await;
+    scheduler.send("DELETE", "/v2/apps/web?force=true", "").await;
+    events.extend(read_until(&mut stream, "app_terminated_event").await);
+    let first = |name: &str| events.iter().find(|event| event["eventType"] == name).expect(name);
+    assert_eq!(first("failed_health_check_event")["healthCheck"]["path"], "/fails");
+    assert_eq!(first("unhealthy_instance_kill_event")["reason"], "status 500");
+    assert_eq!(
+        first("deployment_step_failure")["currentStep"]["actions"][0]["action"],
+        "ScaleApplication"
+    );
+    assert_eq!(first("remove_health_check_event")["appId"], "/web");
 }
 
 #[tokio::test]

@@ -179,7 +179,8 @@ fn scheduler_with(cpus: Option<i64>, feed: Option<EndpointFeed>) -> TestSchedule
 /// All health checks pass, except those with the path `/fails`.
 async fn answer_probes(inputs: mpsc::Sender<Input>, mut probes: mpsc::Receiver<Probe>) {
     while let Some(Probe { instance, index, check, .. }) = probes.recv().await {
-        let fails = check.path.as_deref() == Some("/fails");
+        let fails =
+            matches!(check, crate::core::Check::Health(it) if it.path.as_deref() == Some("/fails"));
         let result = Some(if fails { Err("status 500".to_owned()) } else { Ok(()) });
         let _ = inputs.send(Input::Probed(ProbeResult { instance, index, result })).await;
     }

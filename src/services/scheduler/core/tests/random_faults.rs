@@ -196,8 +196,7 @@ fn check_records(simulation: &Simulation) {
     let records = simulation.records.iter().map(|(k, v)| (k.as_str(), v.as_bytes()));
     let mut loaded = crate::core::State::load(records).unwrap();
     let state = simulation.state();
-    // Task failures are only kept in memory.
-    loaded.failures.clone_from(&state.failures);
+    loaded.wanted_hosts.clone_from(&state.wanted_hosts);
     assert_eq!(loaded, state);
 }
 

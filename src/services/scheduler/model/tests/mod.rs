@@ -96,7 +96,6 @@ fn relative_dependencies_start_at_the_group() {
 fn features_that_are_not_supported_are_refused() {
     for (name, value) in [
         ("containers", json!([{ "name": "web" }])),
-        ("readinessChecks", json!([{}])),
         ("gpus", json!(1)),
         ("executor", json!("/bin/mine")),
     ] {

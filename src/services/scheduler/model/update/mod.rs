@@ -7,8 +7,8 @@ pub(super) use parse::read_dependencies;
 use super::normalize::normalize;
 use super::{
     AppDefinition, AppId, Artifact, Constraint, Container, EnvValue, HealthCheck, KillSelection,
-    Network, NetworkMode, PortDefinition, Problems, ResourceLimits, SecretSource, Timestamp,
-    UnreachableStrategy, UpgradeStrategy, validate,
+    Network, NetworkMode, PortDefinition, Problems, ReadinessCheck, ResourceLimits, SecretSource,
+    Timestamp, UnreachableStrategy, UpgradeStrategy, validate,
 };
 use std::collections::BTreeMap;
 
@@ -48,6 +48,7 @@ pub struct AppUpdate {
     pub constraints: Option<Vec<Constraint>>,
     pub accepted_resource_roles: Option<Vec<String>>,
     pub health_checks: Option<Vec<HealthCheck>>,
+    pub readiness_checks: Option<Vec<ReadinessCheck>>,
     pub dependencies: Option<Vec<AppId>>,
     pub backoff_seconds: Option<u64>,
     pub backoff_factor: Option<f64>,
@@ -138,6 +139,7 @@ impl AppUpdate {
                 .accepted_resource_roles
                 .unwrap_or(base.accepted_resource_roles),
             health_checks: self.health_checks.unwrap_or(base.health_checks),
+            readiness_checks: self.readiness_checks.unwrap_or(base.readiness_checks),
             dependencies: self.dependencies.unwrap_or(base.dependencies),
             backoff_seconds: self.backoff_seconds.unwrap_or(base.backoff_seconds),
             backoff_factor: self.backoff_factor.unwrap_or(base.backoff_factor),

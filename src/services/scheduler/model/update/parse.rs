@@ -5,8 +5,8 @@ use crate::model::read::{MAX_SECONDS, MISSING_FIELD, Object};
 use crate::model::unknown_fields::{self, warn_unknown};
 use crate::model::{
     AppId, Artifact, Constraint, Container, EnvValue, HealthCheck, Network, PortDefinition,
-    PortMapping, Problems, ResourceLimits, SecretSource, UnreachableStrategy, UpgradeStrategy,
-    container_2014, ip_address, network, unsupported,
+    PortMapping, Problems, ReadinessCheck, ResourceLimits, SecretSource, UnreachableStrategy,
+    UpgradeStrategy, container_2014, ip_address, network, unsupported,
 };
 use serde_json::Value;
 
@@ -76,6 +76,7 @@ impl AppUpdate {
             constraints: Constraint::read_all(object, problems),
             accepted_resource_roles: object.text_list("acceptedResourceRoles", problems),
             health_checks: HealthCheck::read_list(object, problems),
+            readiness_checks: ReadinessCheck::read_list(object, problems),
             dependencies: read_dependencies(object, group, problems),
             backoff_seconds: object.integer("backoffSeconds", MAX_SECONDS, problems),
             backoff_factor: object.number("backoffFactor", problems),

@@ -3,7 +3,9 @@
 mod health;
 mod network;
 
-use super::{AppDefinition, ContainerKind, EnvValue, Problems, ResourceLimit, Volume};
+use super::{
+    AppDefinition, ContainerKind, EnvValue, Problems, ReadinessCheck, ResourceLimit, Volume, policy,
+};
 use std::collections::BTreeSet;
 
 /// Maximum size of a definition, in bytes, so that it fits into a record of the key-value store.
@@ -14,7 +16,7 @@ type Check = fn(&AppDefinition, &mut Problems);
 
 /// Each check, with the fields of a request whose values it must know: with their defaults instead,
 /// it could report a problem that the app does not have.
-const CHECKS: [(Check, &[&str]); 13] = [
+const CHECKS: [(Check, &[&str]); 15] = [
     (check_command, &["cmd", "args", "container", "containers", "executor"]),
     (check_user, &["container"]),
     (check_texts, &[]),
@@ -28,6 +30,11 @@ const CHECKS: [(Check, &[&str]); 13] = [
         health::check,
         &["healthChecks", "ports", "portDefinitions", "container", "networks", "ipAddress"],
     ),
+    (
+        ReadinessCheck::validate_all,
+        &["readinessChecks", "ports", "portDefinitions", "container", "networks", "ipAddress"],
+    ),
+    (policy::validate, &[]),
     (check_roles, &[]),
     (check_timing, &[]),
     (check_size, &[]),

@@ -1,7 +1,9 @@
 //! Events of agents and their tasks.
 
 use super::{Agent, Simulation, Task};
-use crate::core::{Input, Offer, Probe, ProbeResult, StatusUpdate};
+use crate::core::{
+    Check, Input, Offer, Probe, ProbeResult, ReadinessProbeResult, ReadinessResponse, StatusUpdate,
+};
 use mesoform_mesos::TaskState;
 use std::collections::BTreeSet;
 
@@ -14,6 +16,12 @@ impl Simulation {
         }
         let offers = self.make_offers();
         self.input(Input::Offers(offers))
+    }
+
+    /// The master lists the reachable agents.
+    pub fn list_agents(&mut self) -> &mut Self {
+        let agents = self.make_offers();
+        self.input(Input::Agents(agents))
     }
 
     pub fn make_offers(&mut self) -> Vec<Offer> {
@@ -60,14 +68,24 @@ impl Simulation {
 
     /// Passes the results of all requested health checks to the core.
     pub(super) fn answer_probes(&mut self) {
-        for Probe { instance, index, .. } in std::mem::take(&mut self.probes) {
+        for Probe { instance, index, check, .. } in std::mem::take(&mut self.probes) {
             let task = format!("{instance}._app.1");
             let running = self.tasks.get(&task).filter(|t| t.state == TaskState::Running);
             let reachable = running.is_some_and(|t| self.agents[t.agent].reachable);
             let passes = reachable && !self.unhealthy.contains(&task) && !self.all_unhealthy;
-            let result = Some(if passes { Ok(()) } else { Err("status 503".to_owned()) });
-            let probed = ProbeResult { instance, index, result };
-            let output = self.core.handle(Input::Probed(probed), self.now);
+            let input = if matches!(check, Check::Readiness(_)) {
+                let status = if passes { 200 } else { 503 };
+                let response = Ok(ReadinessResponse {
+                    status,
+                    content_type: String::new(),
+                    body: String::new(),
+                });
+                Input::ReadinessProbed(ReadinessProbeResult { instance, response })
+            } else {
+                let result = Some(if passes { Ok(()) } else { Err("status 503".to_owned()) });
+                Input::Probed(ProbeResult { instance, index, result })
+            };
+            let output = self.core.handle(input, self.now);
             self.carry_out(output);
         }
     }

@@ -63,7 +63,8 @@ impl Simulation {
         let count = reachable.count();
         let scaling = state.locks(app).filter(|lock| lock.target.action == Action::Scale);
         let before = scaling.filter_map(|lock| state.definition_of(lock.original?));
-        let capacity = definition.upgrade_strategy.max_capacity(definition.instances as usize);
+        let capacity =
+            definition.upgrade_strategy.max_capacity(state.wanted_instances(&definition));
         let capacity = before.map(|app| app.instances as usize).fold(capacity, usize::max);
         assert!(count <= capacity, "{app} has {count} instances, {capacity} are allowed");
     }
