@@ -22,7 +22,9 @@ mod vagrant;
 mod voter;
 
 pub use api::{ApiOptions, PipeArgs};
-pub use app::{AppAction, AppArgs, ChangeOptions, DeployArgs, Example, RollbackArgs};
+pub use app::{
+    AppAction, AppArgs, AutoscaleArgs, ChangeOptions, DeployArgs, Example, RollbackArgs,
+};
 pub use binary::BinaryOptions;
 pub use bundle::BundleArgs;
 pub use certificates::{CertificatesAction, CertificatesArgs};

@@ -12,6 +12,7 @@
 mod agents_join_through_masters;
 mod agents_with_obstacles;
 mod apps_are_checked;
+mod apps_scale;
 mod apps_through_a_bastion;
 mod as_cloud_init_does;
 mod bad_input;

@@ -1,6 +1,7 @@
 //! Finds the leading scheduler, and follows its table.
 
 use crate::protocol::{NotLeading, POLL_PATH, POLL_TIME, Poll, REPORT_PATH, Report, Update};
+use crate::traffic::Traffic;
 use crate::{Acknowledgement, FeedStatus, Table, replica};
 use mesoform_errors::cause;
 use reqwest::{Response, StatusCode};
@@ -21,9 +22,10 @@ const LAST_PAUSE: Duration = Duration::from_secs(1);
 pub(crate) struct Client {
     pub tls: Arc<rustls::ClientConfig>,
     pub schedulers: Vec<String>,
-    /// Without an acknowledgement.
+    /// Without an acknowledgement and traffic.
     pub report: Report,
     pub acknowledgement: watch::Receiver<Option<Acknowledgement>>,
+    pub traffic: watch::Receiver<Traffic>,
     pub tables: watch::Sender<Option<Arc<Table>>>,
     /// The client sets `scheduler` and `error`.
     pub status: watch::Sender<FeedStatus>,
@@ -109,7 +111,7 @@ impl Client {
         };
         tokio::select! {
             failure = polling => failure,
-            never = self.send_acknowledgements(&http, scheduler) => match never {},
+            never = self.send_reports(&http, scheduler) => match never {},
         }
     }
 
@@ -134,15 +136,22 @@ impl Client {
         Ok(())
     }
 
-    /// Sends each new acknowledgement at once. If that fails, the next poll delivers it.
-    async fn send_acknowledgements(
+    /// Sends each change of the report at once. If that fails, the next poll delivers it.
+    async fn send_reports(
         &self,
         http: &reqwest::Client,
         scheduler: &str,
     ) -> std::convert::Infallible {
-        let mut acknowledgement = self.acknowledgement.clone();
+        let (mut acknowledgement, mut traffic) =
+            (self.acknowledgement.clone(), self.traffic.clone());
         acknowledgement.mark_unchanged();
-        while acknowledgement.changed().await.is_ok() {
+        traffic.mark_unchanged();
+        loop {
+            tokio::select! {
+                Ok(()) = acknowledgement.changed() => {}
+                Ok(()) = traffic.changed() => {}
+                else => break,
+            }
             let request = http.post(format!("https://{scheduler}{REPORT_PATH}"));
             let _ = request.json(&self.report()).timeout(RESPONSE_TIMEOUT).send().await;
         }
@@ -150,7 +159,9 @@ impl Client {
     }
 
     fn report(&self) -> Report {
-        Report { acknowledgement: self.acknowledgement.borrow().clone(), ..self.report.clone() }
+        let acknowledgement = self.acknowledgement.borrow().clone();
+        let traffic = Some(self.traffic.borrow().clone());
+        Report { acknowledgement, traffic, ..self.report.clone() }
     }
 }
 

@@ -2,6 +2,7 @@
 
 use crate::client::Client;
 use crate::protocol::Report;
+use crate::traffic::Traffic;
 use crate::{Acknowledgement, FeedStatus, Table, copy, status};
 use mesoform_identity::{Identity, IdentityError, Role};
 use mesoform_settings::FeedSettings;
@@ -21,6 +22,8 @@ pub struct Feed {
     pub tables: watch::Receiver<Option<Arc<Table>>>,
     /// A balancer acknowledges each table, and again when a draining instance becomes idle.
     pub acknowledgement: watch::Sender<Option<Acknowledgement>>,
+    /// A balancer's requests, for the autoscaler.
+    pub traffic: watch::Sender<Traffic>,
     /// For `mesoform status` and `mesoform up`. Each warning has a cause and a cure.
     pub warnings: watch::Sender<Vec<String>>,
     /// The name of this host.
@@ -50,6 +53,7 @@ impl Feed {
         let feed = Self {
             tables,
             acknowledgement: watch::Sender::default(),
+            traffic: watch::Sender::default(),
             warnings: watch::Sender::default(),
             host: identity.host().into(),
         };
@@ -61,8 +65,10 @@ impl Feed {
                 address: settings.address.clone(),
                 services: settings.services.clone(),
                 acknowledgement: None,
+                traffic: None,
             },
             acknowledgement: feed.acknowledgement.subscribe(),
+            traffic: feed.traffic.subscribe(),
             tables: table_sender,
             status: status.clone(),
         };

@@ -17,6 +17,7 @@ mod replica;
 pub mod routes;
 mod status;
 mod table;
+pub mod traffic;
 
 pub use app::{App, Port, Protocol};
 pub use feed::{Feed, FeedError};

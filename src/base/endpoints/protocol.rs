@@ -6,6 +6,7 @@
 
 use crate::Position;
 use crate::changes::Changes;
+use crate::traffic::Traffic;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -19,14 +20,14 @@ pub const REPORT_PATH: &str = "/mesoform/endpoints/report";
 pub const POLL_TIME: Duration = Duration::from_secs(2);
 
 /// Asks for the changes after `position`.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Poll {
     pub position: Position,
     pub report: Report,
 }
 
 /// What a follower tells the leader. Its role and the name of its host are in its certificate.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Report {
     /// A random number for each process. While a balancer restarts, its host has two.
     pub process: u64,
@@ -35,6 +36,8 @@ pub struct Report {
     /// See [`crate::Host::services`].
     pub services: BTreeMap<String, u16>,
     pub acknowledgement: Option<Acknowledgement>,
+    /// `None`: the follower has an older version.
+    pub traffic: Option<Traffic>,
 }
 
 /// A balancer's statement that it routes by the table at `position`.

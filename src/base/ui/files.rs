@@ -20,6 +20,7 @@ pub const FILES: &[(&str, &str)] = embed![
     "apps/first-app.js",
     "apps/instances.js",
     "apps/list.js",
+    "apps/scaling.js",
     "apps/status.js",
     "apps/versions.js",
     "cluster/agents.js",

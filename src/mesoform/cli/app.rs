@@ -54,6 +54,8 @@ pub enum AppAction {
         #[command(flatten)]
         api: ApiOptions,
     },
+    /// Show why an app has scaled; pause autoscaling, or push a demand
+    Autoscale(AutoscaleArgs),
     /// Replace all instances of an app, as its upgradeStrategy allows
     Restart {
         /// Id of the app
@@ -97,6 +99,7 @@ impl AppAction {
     pub fn api(&self) -> &ApiOptions {
         match self {
             Self::Deploy(args) => &args.api,
+            Self::Autoscale(args) => &args.api,
             Self::Rollback(args) => &args.api,
             Self::Logs(args) => &args.api,
             Self::Exec(args) => &args.api,
@@ -136,6 +139,28 @@ pub enum Example {
     Hello,
     Nginx,
     Shop,
+}
+
+#[derive(Debug, Args)]
+pub struct AutoscaleArgs {
+    /// Id of the app
+    pub id: String,
+    /// Keep the current number of instances
+    #[arg(long, conflicts_with = "resume")]
+    pub pause: bool,
+    /// Follow the demand again
+    #[arg(long)]
+    pub resume: bool,
+    /// Set the demand of an app with MESOFORM_SCALE_METRIC=pushed
+    #[arg(long, value_name = "NUMBER", value_parser = parse_demand)]
+    pub demand: Option<f64>,
+    #[command(flatten)]
+    pub api: ApiOptions,
+}
+
+fn parse_demand(text: &str) -> Result<f64, &'static str> {
+    let number = text.parse().ok().filter(|number: &f64| number.is_finite() && *number >= 0.0);
+    number.ok_or("must be a number of at least 0")
 }
 
 #[derive(Debug, Args)]

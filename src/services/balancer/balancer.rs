@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use std::net::TcpListener;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use tokio::time::{MissedTickBehavior, interval, sleep};
 use tokio_util::sync::CancellationToken;
 
@@ -73,7 +73,7 @@ impl Balancer {
     pub async fn serve(mut self, stop: CancellationToken) {
         let mut ticks = interval(self.state.limits.tick);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        let mut is_stopping = false;
+        let (state, mut is_stopping) = (self.state.clone(), false);
         while !is_stopping || self.state.totals.open_connections.get() > 0 {
             tokio::select! {
                 Ok(()) = self.feed.tables.changed() => {
@@ -82,7 +82,14 @@ impl Balancer {
                     }
                 }
                 () = sleep(DRAIN_INTERVAL), if is_stopping || self.routing.is_draining() => {}
-                _ = ticks.tick(), if !is_stopping => self.maintain(),
+                _ = ticks.tick() => {
+                    self.routing.read_meters(Instant::now());
+                    self.report_traffic();
+                    if !is_stopping {
+                        self.maintain();
+                    }
+                }
+                () = state.request_is_held.notified() => self.report_traffic(),
                 () = stop.cancelled(), if !is_stopping => {
                     self.ports.leave().await;
                     self.state.stopping.store(true, Ordering::Relaxed);
@@ -107,6 +114,11 @@ impl Balancer {
         let Some(position) = self.position else { return };
         let new = Some(Acknowledgement { position, busy: self.routing.busy_tasks() });
         self.feed.acknowledgement.send_if_modified(|sent| std::mem::replace(sent, new) != *sent);
+    }
+
+    fn report_traffic(&self) {
+        let new = self.routing.traffic();
+        self.feed.traffic.send_if_modified(|sent| std::mem::replace(sent, new) != *sent);
     }
 
     /// Reloads the certificates, opens and closes ports, and publishes the warnings.

@@ -30,6 +30,8 @@ pub struct Limits {
     pub stream_pause: Duration,
     /// How long a request waits for a new instance that does not listen yet.
     pub instance_start: Duration,
+    /// The number of requests that may wait for one app that starts from zero instances.
+    pub held_requests: u64,
     /// How long a port that was in use must be free. Its owner may only be restarting.
     pub port_free: Duration,
     /// The interval at which the time-outs of a connection, busy ports and files are checked.
@@ -55,6 +57,7 @@ impl Default for Limits {
             response: Duration::from_secs(60),
             stream_pause: Duration::from_secs(3600),
             instance_start: Duration::from_secs(10),
+            held_requests: 1000,
             port_free: Duration::from_secs(5),
             tick: Duration::from_secs(1),
         }

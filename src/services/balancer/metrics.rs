@@ -43,6 +43,8 @@ pub(crate) struct AppMetrics {
     /// One counter for each of `BUCKETS_MS`, and one for slower responses.
     pub durations: [Counter; BUCKETS_MS.len() + 1],
     pub microseconds: Counter,
+    /// Requests and TCP connections that have begun.
+    pub requests: Counter,
     pub in_flight: Counter,
     pub retries: Counter,
     pub tcp_connections: Counter,
@@ -65,6 +67,7 @@ pub(crate) struct InFlight(Arc<AppMetrics>);
 impl InFlight {
     /// Fails if the app already has `limit` of them.
     pub fn begin(metrics: &Arc<AppMetrics>, limit: usize) -> Option<Self> {
+        metrics.requests.add(1);
         let others = metrics.in_flight.add(1);
         let in_flight = Self(metrics.clone());
         (others < limit as u64).then_some(in_flight)

@@ -9,6 +9,7 @@ use std::net::IpAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
+use tokio::sync::Notify;
 
 /// How long an ACME challenge is answered.
 const CHALLENGE_LIFETIME: Duration = Duration::from_secs(600);
@@ -27,6 +28,8 @@ pub(crate) struct State {
     /// The warnings of tasks that run beside the proxy, by their subject.
     pub warnings: Mutex<BTreeMap<String, String>>,
     pub stopping: AtomicBool,
+    /// The scheduler must hear of such a request at once.
+    pub request_is_held: Notify,
 }
 
 impl State {

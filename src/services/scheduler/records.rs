@@ -44,6 +44,9 @@ pub const DRAINED: &str = "/mesoform/scheduler/drained/";
 pub const FAILURES: &str = "/mesoform/scheduler/failures/";
 /// The latest deployments that have missed their deadline.
 pub const ROLLBACKS: &str = "/mesoform/scheduler/rollbacks/";
+/// Pauses and decisions of the autoscaler. Earlier versions of mesoform ignore these records, and
+/// keep the number of instances.
+pub const SCALING: &str = "/mesoform/scheduler/scaling/";
 
 /// The journal, which holds a change that is too large for one transaction while the leader writes
 /// that change (`engine::journal`).
@@ -89,6 +92,10 @@ pub fn rollback_key(version: Timestamp) -> String {
     format!("{ROLLBACKS}{version}")
 }
 
+pub fn scaling_key(app: &AppId) -> String {
+    format!("{SCALING}{}", app.as_str().trim_start_matches('/'))
+}
+
 pub fn drained_key(host: &str) -> String {
     format!("{DRAINED}{host}")
 }
@@ -111,6 +118,7 @@ impl Record for Group {}
 impl Record for DrainedHost {}
 impl Record for Rollback {}
 impl Record for TaskFailure {}
+impl Record for crate::model::ScalingRecord {}
 impl Record for GroupVersion {}
 
 impl Record for Instance {

@@ -31,7 +31,7 @@ pub(super) fn visibility(path: &str) -> Option<Visibility> {
         | ["monitor", "statistics"]
         | ["v2", "info" | "leader" | "plugins"]
         | ["mesoform", "session" | "health" | "changes" | "usage"]
-        | ["mesoform", "addresses", ..]
+        | ["mesoform", "addresses" | "scaling", ..]
         | ["mesoform", "reservations"]
         | ["mesoform", "agents", _, "monitor", "statistics"] => Visibility::Whole,
         ["state" | "state-summary" | "slaves" | "frameworks" | "tasks" | "roles"]

@@ -3,7 +3,7 @@
 use super::labels::{Labels, is_host_name, items, parse_flag, parse_network};
 use super::{AppRoutes, Balance, HttpRoute, PortRoutes, RouteOptions, ServicePort};
 use crate::names::app_label;
-use crate::{App, Port};
+use crate::{App, Port, traffic};
 use mesoform_settings::RouteSettings;
 use std::time::Duration;
 
@@ -17,7 +17,7 @@ pub(super) fn routes(settings: &RouteSettings, app: &App) -> AppRoutes {
         return AppRoutes::default();
     }
     let group = labels.get("HAPROXY_GROUP");
-    let limits = limits(&mut labels);
+    let limits = RouteOptions { hold: traffic::hold_time(&app.labels), ..limits(&mut labels) };
     let first_tcp_port = app.ports.iter().position(|port| port.protocol.has_tcp());
     let default_host =
         settings.domain.as_ref().map(|domain| format!("{}.{domain}", app_label(&app.id)));

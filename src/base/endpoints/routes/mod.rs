@@ -74,6 +74,8 @@ pub struct RouteOptions {
     pub max_body: Option<u64>,
     /// Replaces the balancer's time limit for an instance that sends nothing.
     pub timeout: Option<Duration>,
+    /// See [`crate::traffic::hold_time`].
+    pub hold: Option<Duration>,
 }
 
 /// How the balancer selects an instance.

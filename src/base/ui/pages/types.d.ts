@@ -41,6 +41,7 @@ interface AppOverview {
   version: string | null;
   state: string;
   wanted: number;
+  scaling: Scaling | null;
   running: number;
   starting: number;
   unhealthy: number;
@@ -55,6 +56,28 @@ interface AppOverview {
   /** The rollback that has made the current version. */
   rollback: { reason: string; timestamp: string } | null;
   lastFailure: { message: string; host: string; state: string; taskId: string; timestamp: string } | null;
+}
+
+interface Scaling {
+  /** `null` if the app has only a priority. */
+  metric: string | null;
+  min: number;
+  max: number | null;
+  target: number | null;
+  unit: string;
+  priority: number;
+  preemptible: boolean;
+  paused: boolean;
+  demand: number | null;
+  problem: string | null;
+  fallsInSeconds: number | null;
+}
+
+interface ScalingDetails extends Scaling {
+  id: string;
+  instances: number;
+  decisions: { time: string; from: number; to: number; reason: string }[];
+  samples: { time: string; demand: number | null; wanted: number; running: number }[];
 }
 
 interface Group {

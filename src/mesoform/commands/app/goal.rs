@@ -53,16 +53,18 @@ impl Goal {
         if self.only_stops {
             return if is_deployed { Verdict::Reached } else { Verdict::Pending };
         }
-        let is_stable =
-            app.healthy.is_some() || app.instances().iter().all(|it| it.seconds >= MIN_RUN_SECONDS);
-        let is_ready = is_deployed && is_stable && app.ready >= app.wanted;
+        // The instances that autoscaling adds meanwhile must not prolong the wait.
+        let awaited = app.required.map_or(usize::MAX, |required| required.max(1));
+        let stable = app.instances().iter().filter(|it| it.seconds >= MIN_RUN_SECONDS).count();
+        let is_stable = app.healthy.is_some() || stable >= awaited.min(app.instances().len());
+        let is_ready = is_deployed && is_stable && app.ready >= app.required.unwrap_or(app.wanted);
         // During a deployment, a problem that does not block it is one of the old instances.
         let problem = app.problem.as_ref().filter(|it| it.deployment.is_some() || is_deployed);
         let is_final = |kind: &str| match kind {
             "crashing" => true,
             "unhealthy" => !is_ready,
             // Instances that are stopping will free their resources.
-            "waiting" => app.stopping == 0,
+            "waiting" => app.stopping == 0 && !is_ready,
             _ => false,
         };
         match problem.filter(|problem| is_final(&problem.kind)) {

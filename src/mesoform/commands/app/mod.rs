@@ -6,6 +6,7 @@
 //! | `definitions.rs`, `plan.rs` | read files; show what the scheduler would change |
 //! | `wait.rs`, `goal.rs`, `progress.rs` | follow a deployment; decide when it is over; display it |
 
+mod autoscale;
 mod definitions;
 mod deploy;
 mod events;
@@ -36,6 +37,7 @@ pub async fn run(action: AppAction) -> anyhow::Result<Exit> {
         AppAction::Scale { id, instances, change, api } => {
             scale::run(&Session::new(&api).await?, &id, instances, change).await
         }
+        AppAction::Autoscale(args) => autoscale::run(&Session::new(&args.api).await?, &args).await,
         AppAction::Restart { id, change, api } => {
             scale::restart(&Session::new(&api).await?, &id, change).await
         }

@@ -16,13 +16,22 @@ pub async fn run(
     options: ChangeOptions,
 ) -> anyhow::Result<Exit> {
     let app = find_app(&session.client, id).await?;
-    if app.wanted == instances as usize {
+    let is_autoscaled = app.scaling.as_ref().is_some_and(|scaling| scaling.metric.is_some());
+    if app.wanted == instances as usize && !is_autoscaled {
         let goal = Goal::running(&app.id, &app.version.unwrap_or_default());
         return wait::finish(session, None, &[goal], options).await;
     }
     let path = format!("/v2/apps{}?force={}", app.id, options.force);
     let body = json!({ "instances": instances });
-    let started: Started = session.change(Method::PATCH, &path, Some(&body)).await?;
+    let mut started: Started = session.change(Method::PATCH, &path, Some(&body)).await?;
+    if is_autoscaled {
+        // If the app already had this number, the scheduler has neither paused it nor made a version.
+        let (path, body) = (format!("/mesoform/scaling{}", app.id), json!({ "paused": true }));
+        session.change::<serde_json::Value>(Method::PATCH, &path, Some(&body)).await?;
+        started.version = find_app(&session.client, id).await?.version.unwrap_or_default();
+        let resume = session.command(&format!("autoscale {} --resume", app.id));
+        session.warn(&format!("autoscaling is paused, until {resume}"));
+    }
     // A scale that replaces another deployment also has to finish that one's work.
     let only_stops = (instances as usize) < app.wanted && app.deployment.is_none();
     let goal = Goal { only_stops, ..Goal::running(&app.id, &started.version) };

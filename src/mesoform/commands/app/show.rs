@@ -79,6 +79,7 @@ fn text(session: &Session, details: &Details) -> String {
     ];
     let mut text = format!("{title}: {}\n{}", app.readiness(), addresses.fields());
     text.extend(fields.iter().map(|(name, value)| field(name, value)));
+    text.extend(app.scaling.iter().map(|scaling| scaling.fields()));
     for (index, version) in versions.iter().skip(1).take(MAX_VERSIONS).enumerate() {
         text += &field(if index == 0 { "earlier" } else { "" }, version);
     }

@@ -16,6 +16,9 @@ pub struct AppStatus {
     pub version: Option<String>,
     pub state: String,
     pub wanted: usize,
+    /// The number of instances that a deployment waits for, if it may be less than `wanted`.
+    pub required: Option<usize>,
+    pub scaling: Option<Scaling>,
     pub running: usize,
     /// `None` without health checks.
     pub healthy: Option<usize>,
@@ -35,6 +38,23 @@ pub struct AppStatus {
     pub rollback: Option<Rollback>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub instances: Option<Vec<Instance>>,
+}
+
+/// The labels for autoscaling and priorities, and the current demand.
+#[derive(Debug, Clone, Default, Deserialize, Serialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct Scaling {
+    pub metric: Option<String>,
+    pub min: u32,
+    pub max: Option<u32>,
+    pub target: Option<f64>,
+    pub unit: String,
+    pub priority: i32,
+    pub preemptible: bool,
+    pub paused: bool,
+    pub demand: Option<f64>,
+    pub problem: Option<String>,
+    pub falls_in_seconds: Option<u64>,
 }
 
 #[derive(Debug, Clone, Default, Deserialize, Serialize)]
@@ -179,7 +199,8 @@ pub fn remarks<'a>(
 ) -> impl Iterator<Item = (&'static str, &'a str)> {
     let label = if app.problem.is_some() { "wrong:" } else { "waiting:" };
     let warnings = addresses.warnings.iter().map(|warning| ("warning:", warning.as_str()));
-    app.trouble().map(|trouble| (label, trouble)).into_iter().chain(warnings)
+    let scaling = app.scaling.as_ref().and_then(Scaling::remark);
+    app.trouble().map(|trouble| (label, trouble)).into_iter().chain(scaling).chain(warnings)
 }
 
 impl Addresses {

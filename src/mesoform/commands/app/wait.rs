@@ -201,7 +201,10 @@ fn result_lines(session: &Session, id: &str, app: Option<&AppStatus>, known: &Ad
     let title = |state: &str| session.style.good(&one_line(&format!("{id} is {state}")));
     let Some(app) = app else { return title("removed") + "\n" };
     if app.wanted == 0 {
-        return title("suspended") + "\n";
+        return match app.state.as_str() {
+            "idle" => title("idle") + "\n" + &known.fields(),
+            _ => title("suspended") + "\n",
+        };
     }
     let mut addresses: Vec<String> =
         app.instances().iter().take(MAX_ADDRESSES).map(Instance::address).collect();

@@ -7,6 +7,7 @@ mod exec;
 mod files;
 mod logs;
 mod metrics;
+mod process_times;
 mod sandbox;
 mod state;
 mod statistics;

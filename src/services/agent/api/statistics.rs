@@ -1,6 +1,7 @@
 //! `GET /monitor/statistics` in the format of Mesos: the resource usage of running tasks, read from their cgroups.
-//! Unknown values are omitted, for example if tasks share a cgroup.
+//! Unknown values are omitted. If tasks share a cgroup, only their CPU time is known.
 
+use super::process_times::ProcessTimes;
 use super::state::executor_name;
 use crate::cgroup::{Group, field};
 use crate::executor::now_ms;
@@ -10,10 +11,12 @@ use crate::view::{TaskView, View};
 use mesoform_mesos::{ContainerInfo, TaskInfo};
 use nix::sys::sysinfo::sysinfo;
 use serde_json::{Value, json};
+use std::cell::LazyCell;
 
 const MIB: f64 = 1024.0 * 1024.0;
 /// The unit of `cpuacct.stat`, see `USER_HZ` in time(7).
 const TICKS_PER_SECOND: f64 = 100.0;
+const CPU_TIMES: [&str; 2] = ["cpus_user_time_secs", "cpus_system_time_secs"];
 
 /// A field of Mesos' `ResourceStatistics`; `None`: unknown.
 type Field = (&'static str, Option<Value>);
@@ -23,6 +26,7 @@ pub fn of(view: &View) -> Value {
     // Keep only the cgroup mounts, since the mounts of containers make the list long.
     let mounts: Vec<&str> = mounts.lines().filter(|line| line.contains(" - cgroup")).collect();
     let mounts = mounts.join("\n");
+    let processes: LazyCell<ProcessTimes> = LazyCell::new(ProcessTimes::read);
     let running = view.tasks.iter().filter(|task| !task.state.is_terminal());
     let entries = running.map(|task| {
         json!({
@@ -30,18 +34,25 @@ pub fn of(view: &View) -> Value {
             "executor_id": task.key.task,
             "executor_name": executor_name(task),
             "source": task.key.task,
-            "statistics": statistics(task, &mounts),
+            "statistics": statistics(task, &mounts, &processes),
         })
     });
     entries.collect()
 }
 
-fn statistics(task: &TaskView, mounts: &str) -> Value {
+fn statistics(task: &TaskView, mounts: &str, processes: &LazyCell<ProcessTimes>) -> Value {
     let groups =
         task.pid.and_then(|pid| std::fs::read_to_string(format!("/proc/{pid}/cgroup")).ok());
     let mut fields = vec![("timestamp", Some(json!(now_ms() as f64 / 1e3)))];
     fields.extend(limits(&task.info));
     fields.extend(usage(task, &groups.unwrap_or_default(), mounts));
+    let is_command = task.info.container.as_ref().and_then(ContainerInfo::image).is_none();
+    let is_measured = fields.iter().any(|(name, value)| *name == CPU_TIMES[0] && value.is_some());
+    if let Some(pid) = task.pid.filter(|_| is_command && !is_measured) {
+        let ticks = processes.of_tree(pid).into_iter().flatten();
+        let seconds = ticks.map(|ticks| Some(json!(ticks as f64 / TICKS_PER_SECOND)));
+        fields.extend(CPU_TIMES.into_iter().zip(seconds));
+    }
     to_json(fields)
 }
 
@@ -95,7 +106,7 @@ fn cpu_time(group: &Group) -> [Field; 2] {
     };
     let times = group.read(file).unwrap_or_default();
     let [user, system] = names.map(|name| seconds(&times, name, per_second));
-    [("cpus_user_time_secs", user), ("cpus_system_time_secs", system)]
+    [(CPU_TIMES[0], user), (CPU_TIMES[1], system)]
 }
 
 /// CPU throttling statistics.

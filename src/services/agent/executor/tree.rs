@@ -62,7 +62,7 @@ pub(crate) fn has_in_environment(pid: i32, variable: &str) -> bool {
     environment.split(|b| *b == 0).any(|entry| entry == variable.as_bytes())
 }
 
-fn pids() -> impl Iterator<Item = i32> {
+pub(crate) fn pids() -> impl Iterator<Item = i32> {
     let entries = std::fs::read_dir("/proc").into_iter().flatten().flatten();
     entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok())
 }

@@ -41,7 +41,8 @@ impl<'a> Attempts<'a> {
                 }
                 return Ok(lease);
             }
-            let limit = self.client.state.limits.instance_start;
+            let hold = self.backend.options.hold.unwrap_or_default();
+            let limit = self.client.state.limits.instance_start.max(hold);
             let may_wait = self.first_failure.is_some_and(|failure| failure.elapsed() < limit);
             if !may_wait || !self.backend.pool.may_be_starting() {
                 return Err(self.refusal);

@@ -8,7 +8,7 @@ use super::request_body::{BodyLimits, RequestBody, Upload, discard};
 use super::response_body::{ForwardedBody, ResponseBody};
 use super::sticky::Session;
 use super::upstream::{Reuse, Upstream};
-use super::{Client, tunnel};
+use super::{Client, hold, tunnel};
 use crate::metrics::InFlight;
 use crate::routing::{Backend, Lease, Preference};
 use http::header::{HOST, TRANSFER_ENCODING};
@@ -56,6 +56,10 @@ pub(super) async fn forward(
         InFlight::begin(&backend.metrics, limits.connections).ok_or(Refusal::Overloaded)?;
     // The margin lets the time-outs that give an answer come first.
     let open_request = client.open_request(timeout + limits.connect);
+    if let Err(refusal) = hold::await_instance(client, backend).await {
+        discard(body, &head);
+        return Err(refusal);
+    }
     let session = options.sticky.then(|| Session::of(&head.headers));
     let preference = Preference {
         balance: options.balance,

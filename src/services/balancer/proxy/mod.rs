@@ -3,6 +3,7 @@
 //! `connection` speaks TLS and HTTP, and enforces a connection's time-outs. `handler` routes each
 //! request, and `forward` sends it to an instance, over a connection from `upstream`. `attempts`
 //! decides which instance is tried next. `tunnel` copies the bytes of WebSockets and TCP ports.
+//! `hold` makes requests wait for an app that starts from zero instances.
 
 mod attempts;
 mod client;
@@ -10,6 +11,7 @@ mod connection;
 mod forward;
 mod handler;
 mod headers;
+mod hold;
 mod refusal;
 mod request_body;
 mod response_body;

@@ -38,6 +38,8 @@ pub(super) enum Refusal {
     NoTable,
     #[error("The app has no running, healthy instance.")]
     NoInstance,
+    #[error("The app did not start within {0:?} (label MESOFORM_SCALE_HOLD_SECONDS).")]
+    NotStarted(Duration),
     #[error("The app has too many open requests.")]
     Overloaded,
     #[error("The app did not answer within {0:?} (label MESOFORM_TIMEOUT_SECONDS).")]
@@ -56,7 +58,9 @@ impl Refusal {
             Self::LargeHead(_) => StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE,
             Self::TransferEncoding => StatusCode::NOT_IMPLEMENTED,
             Self::Unreachable | Self::BadResponse => StatusCode::BAD_GATEWAY,
-            Self::NoTable | Self::NoInstance | Self::Overloaded => StatusCode::SERVICE_UNAVAILABLE,
+            Self::NoTable | Self::NoInstance | Self::NotStarted(_) | Self::Overloaded => {
+                StatusCode::SERVICE_UNAVAILABLE
+            }
             Self::Timeout(_) => StatusCode::GATEWAY_TIMEOUT,
         }
     }

@@ -1,7 +1,7 @@
 //! Connections whose bytes are copied unchanged: those to TCP ports, and those after an upgrade.
 
 use super::attempts::Attempts;
-use super::{Client, upstream};
+use super::{Client, hold, upstream};
 use crate::metrics::InFlight;
 use crate::routing::{Backend, Preference};
 use hyper::upgrade::OnUpgrade;
@@ -28,6 +28,9 @@ pub(super) async fn serve_tcp(stream: TcpStream, client: &Client, backend: &Back
     }
     let Some(_in_flight) = InFlight::begin(&backend.metrics, limits.connections) else { return };
     backend.metrics.tcp_connections.add(1);
+    if hold::await_instance(client, backend).await.is_err() {
+        return;
+    }
     let preference =
         Preference { balance: backend.options.balance, client: client.address, session: None };
     let mut attempts = Attempts::new(client, backend, preference);

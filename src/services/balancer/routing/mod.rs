@@ -2,6 +2,7 @@
 //! [`Pool`] selects a [`Member`]. [`Routing`] keeps them equal to the table of endpoints.
 
 mod member;
+mod meter;
 mod path;
 mod pool;
 mod router;

@@ -7,6 +7,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use tokio::sync::Notify;
 
 /// The members behind one port of an app. A pool outlives the versions of its app, so that a
 /// request that is repeated sees the newest instances.
@@ -14,6 +15,8 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 pub(crate) struct Pool {
     members: ArcSwap<Vec<Arc<Member>>>,
     turn: AtomicUsize,
+    /// Wakes the requests that wait for a member.
+    pub changed: Notify,
 }
 
 /// What decides which member a request gets.
@@ -38,6 +41,7 @@ impl Pool {
             members.push(old.remove(&(&*instance.task_id, address)).map_or_else(new, Arc::clone));
         }
         self.members.store(Arc::new(members));
+        self.changed.notify_waiters();
         old.into_values().cloned().collect()
     }
 

@@ -1,15 +1,20 @@
+use super::meter::Meter;
 use super::{Backend, Member, Pool, Router};
 use crate::metrics::AppMetrics;
+use mesoform_endpoints::traffic::{Traffic, is_autoscaled};
 use mesoform_endpoints::{App, AppEntry, Table, routes};
 use mesoform_settings::RouteSettings;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Instant;
 
 /// Applies the tables of endpoints. A change of instances touches only the pools of their app.
 #[derive(Debug)]
 pub(crate) struct Routing {
     settings: RouteSettings,
     apps: BTreeMap<Arc<str>, AppState>,
+    /// Only for autoscaled apps.
+    meters: BTreeMap<Arc<str>, (Meter, Arc<AppMetrics>)>,
     /// Members that have left their pools, and may have requests in flight.
     retired: Vec<Arc<Member>>,
 }
@@ -25,7 +30,7 @@ struct AppState {
 
 impl Routing {
     pub fn new(settings: RouteSettings) -> Self {
-        Self { settings, apps: BTreeMap::new(), retired: Vec::new() }
+        Self { settings, apps: BTreeMap::new(), meters: BTreeMap::new(), retired: Vec::new() }
     }
 
     /// Updates the pools. Returns a new router if the routes may have changed.
@@ -59,11 +64,16 @@ impl Routing {
         let definitions: Vec<&App> = table.apps.values().map(|entry| &*entry.app).collect();
         let assigned = routes::assign(&definitions, &self.settings);
         let mut router = Router::default();
+        let mut old_meters = std::mem::take(&mut self.meters);
         for ((id, app), routes) in self.apps.iter_mut().zip(assigned) {
             for warning in routes.warnings.iter().filter(|new| !app.warnings.contains(new)) {
                 tracing::warn!("app {id}: {warning}");
             }
             app.warnings = routes.warnings;
+            if is_autoscaled(&app.entry.app.labels) {
+                let new = || (Meter::default(), app.metrics.clone());
+                self.meters.insert(id.clone(), old_meters.remove(id).unwrap_or_else(new));
+            }
             let mut old_pools = std::mem::take(&mut app.pools);
             for port in routes.ports {
                 let pool = old_pools.remove(&port.index).unwrap_or_else(|| {
@@ -85,6 +95,16 @@ impl Routing {
     pub fn busy_tasks(&mut self) -> BTreeSet<Arc<str>> {
         self.retired.retain(|member| member.leases() > 0);
         self.retired.iter().map(|member| member.task_id.clone()).collect()
+    }
+
+    pub fn read_meters(&mut self, now: Instant) {
+        self.meters.values_mut().for_each(|(meter, metrics)| meter.read(metrics, now));
+    }
+
+    pub fn traffic(&self) -> Traffic {
+        let all = self.meters.iter();
+        all.filter_map(|(id, (meter, metrics))| Some((id.clone(), meter.traffic(metrics)?)))
+            .collect()
     }
 
     pub fn is_draining(&self) -> bool {

@@ -8,6 +8,7 @@ mod limits;
 mod port;
 mod protocols;
 mod routes;
+mod scaling;
 mod test_balancer;
 mod tls;
 

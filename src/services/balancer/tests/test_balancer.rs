@@ -3,6 +3,7 @@ use super::port::Port;
 use super::{PATIENCE, eventually, read_to_end};
 use crate::run::spawn_api_and_acme;
 use crate::{Balancer, Limits};
+use mesoform_endpoints::traffic::Traffic;
 use mesoform_endpoints::{Acknowledgement, App, AppEntry, Feed, Position, Table};
 use mesoform_identity::{Authority, CertificateSpec, Identity, Role};
 use mesoform_settings::{
@@ -84,8 +85,8 @@ impl TestBalancer {
         };
         let limits = Limits { threads: 2, tick: Duration::from_millis(20), ..Limits::default() };
         let (tables, receiver) = watch::channel(None);
-        let (acknowledgement, warnings) = Default::default();
-        let feed = Feed { tables: receiver, acknowledgement, warnings, host: "h1".into() };
+        let (acknowledgement, traffic, warnings) = Default::default();
+        let feed = Feed { tables: receiver, acknowledgement, traffic, warnings, host: "h1".into() };
         let stop = CancellationToken::new();
         Self { settings, limits, dir, http, https, api, stop, serving: None, tables, feed }
     }
@@ -133,6 +134,10 @@ impl TestBalancer {
             .flat_map(|sent| &sent.busy)
             .map(|id| id.to_string())
             .collect()
+    }
+
+    pub fn traffic(&self) -> Traffic {
+        self.feed.traffic.borrow().clone()
     }
 
     pub fn warnings(&self) -> String {

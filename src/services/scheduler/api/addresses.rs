@@ -6,7 +6,7 @@ use super::request::{ApiRequest, app_id};
 use super::role::LeaderHandle;
 use crate::core::State;
 use crate::feed::{DrainLimits, app_of};
-use crate::model::AppId;
+use crate::model::{AppId, Metric, ScalingPolicy};
 use axum::response::IntoResponse;
 use http::Method;
 use mesoform_endpoints::App;
@@ -53,7 +53,14 @@ pub async fn serve(
 pub fn of_all(state: &State, settings: &DiscoverySettings) -> BTreeMap<AppId, Addresses> {
     let apps: Vec<App> = state.apps.values().map(|definition| app_of(definition)).collect();
     let exposures = routes::describe_all(&Vec::from_iter(&apps), settings.routes.as_ref());
-    let addresses = apps.iter().zip(exposures).map(|(app, Exposure { urls, mut warnings })| {
+    let all = state.apps.values().zip(&apps).zip(exposures);
+    let addresses = all.map(|((definition, app), Exposure { urls, mut warnings })| {
+        let policy = ScalingPolicy::of(definition);
+        if urls.is_empty() && matches!(policy.metric(), Some(Metric::Requests | Metric::Concurrency)) {
+            let warning = "the app scales by requests, but has no route at a load balancer; set \
+                           mesoform_domain or HAPROXY_0_VHOST, or choose another MESOFORM_SCALE_METRIC";
+            warnings.push(warning.to_owned());
+        }
         warnings.extend(DrainLimits::of(&app.labels).warnings);
         let names = settings.names.as_ref().map(|names| app.named().names(&names.zone));
         Addresses { urls, names: names.unwrap_or_default(), warnings }

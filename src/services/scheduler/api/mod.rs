@@ -28,6 +28,7 @@ mod request;
 mod role;
 mod rollbacks;
 mod route;
+mod scaling;
 mod server;
 mod standby;
 mod status;

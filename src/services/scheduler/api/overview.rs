@@ -6,6 +6,7 @@ use super::apps::internal_error;
 use super::reply::{ErrorResponse, HandlerResult};
 use super::request::ApiRequest;
 use super::role::LeaderHandle;
+use super::scaling::Scaling;
 use crate::core::{AppProblem, ProblemKind, View};
 use crate::model::{AppDefinition, AppId, Goal, Instance, Rollback, TaskFailure, Timestamp};
 use axum::Json;
@@ -27,6 +28,9 @@ struct AppStatus<'a> {
     version: Option<Timestamp>,
     state: AppState,
     wanted: usize,
+    /// The number of instances that a deployment waits for, if it may be less than `wanted`.
+    required: Option<usize>,
+    scaling: Option<Scaling>,
     running: usize,
     /// `None` without health checks.
     healthy: Option<usize>,
@@ -59,6 +63,8 @@ enum AppState {
     Waiting,
     Failing,
     Suspended,
+    /// Without instances, until there is demand or room.
+    Idle,
     Removing,
 }
 
@@ -134,11 +140,13 @@ fn app_status<'a>(
     let deployment = view.state.locks(id).next().map(|lock| lock.deployment.id.as_str());
     let problem = view.app_problem(id, now);
     let is_failing = problem.as_ref().is_some_and(|problem| problem.kind != ProblemKind::Waiting);
-    let wanted = app.map_or(0, |app| view.state.wanted_instances(app));
     let last_failure = match &problem {
         Some(AppProblem { kind: ProblemKind::Crashing, .. }) => view.last_end(id),
         _ => view.state.failures.get(id).map(|failure| &**failure),
     };
+    let wanted = app.map_or(0, |app| view.state.expected_instances(app));
+    let scaling = app.and_then(|app| Scaling::of(view, app));
+    let is_automatic = scaling.as_ref().is_some_and(Scaling::is_automatic);
     let docker = app.and_then(|app| app.container.as_ref()?.docker.as_ref());
     AppStatus {
         id,
@@ -148,10 +156,13 @@ fn app_status<'a>(
             Some(_) if is_failing => AppState::Failing,
             Some(_) if waiting.is_some() => AppState::Waiting,
             Some(_) if deployment.is_some() => AppState::Deploying,
+            Some(_) if wanted == 0 && is_automatic => AppState::Idle,
             Some(_) if wanted == 0 => AppState::Suspended,
             Some(_) => AppState::Running,
         },
         wanted,
+        required: app.and_then(|app| view.state.required_instances(app)),
+        scaling,
         running: count(&[Running, Healthy, Unhealthy]),
         healthy: has_checks.then(|| count(&[Healthy])),
         unhealthy: count(&[Unhealthy]),

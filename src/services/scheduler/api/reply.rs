@@ -89,6 +89,9 @@ impl From<Refusal> for ErrorResponse {
             Refusal::Exists(_) | Refusal::GroupExists(_) | Refusal::AppAtPath(_) => {
                 Self::new(StatusCode::CONFLICT, message)
             }
+            Refusal::NotAutoscaled(_) | Refusal::NotPushed(_) => {
+                Self::new(StatusCode::CONFLICT, message)
+            }
             Refusal::TooMany { .. } | Refusal::NoSuchGroupVersion(..) => {
                 Self::new(StatusCode::UNPROCESSABLE_ENTITY, message)
             }

@@ -22,6 +22,12 @@ pub async fn route(handle: &LeaderHandle, mut request: ApiRequest) -> HandlerRes
         ["mesoform", "instances"] => return super::instances::serve(handle, request).await,
         ["mesoform", "changes", "scheduler"] => return super::topics::serve(handle, &request),
         ["mesoform", "rollbacks"] => return super::rollbacks::serve(handle, &request),
+        ["mesoform", "scaling", ref app @ ..] => {
+            return super::scaling::serve(handle, &request, app).await;
+        }
+        ["mesoform", "demand", ref app @ ..] => {
+            return super::scaling::push(handle, &request, app).await;
+        }
         ["mesoform", "overview"] => return overview::serve(handle, request).await,
         _ => {}
     }

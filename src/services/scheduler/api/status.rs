@@ -71,7 +71,8 @@ fn drained(view: &View) -> Value {
 
 fn instances(view: &View) -> Value {
     let all = || view.state.app_instances();
-    let wanted: u64 = view.state.apps.values().map(|app| u64::from(app.instances)).sum();
+    let wanted: usize =
+        view.state.apps.values().map(|app| view.state.expected_instances(app)).sum();
     json!({
         "wanted": wanted,
         "running": all().filter(|i| is_running(view, i)).count(),

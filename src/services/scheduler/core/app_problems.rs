@@ -196,6 +196,9 @@ impl Check<'_> {
 
     fn long_wait(&self) -> Option<String> {
         let item = self.view.queue_item(&self.app.id)?;
+        if self.view.state.lacks_only_optional_instances(self.app) {
+            return None;
+        }
         let since = item.since.max(self.app.version);
         let waited = self.age(item.offers.last_used_at.map_or(since, |at| at.max(since)));
         (waited > MAX_WAIT_SECONDS).then(|| {

@@ -31,6 +31,10 @@ impl Core {
             Command::Kill { scope, scale, force } => self.kill(&scope, scale, force, now, output),
             Command::Cancel { deployment, force } => self.cancel(&deployment, force, now, output),
             Command::ResetDelay { app } => self.reset_delay(app),
+            Command::PushDemand { app, value } => self.push_demand(&app, value, now, output),
+            Command::PauseAutoscaling { app, paused } => {
+                self.pause_autoscaling(&app, paused, now, output)
+            }
             Command::Drain { host } => Ok(self.drain(&host, now, output)),
             Command::Undrain { host } => Ok(self.undrain(&host, output)),
         };

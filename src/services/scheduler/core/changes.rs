@@ -64,8 +64,12 @@ impl Core {
         let (mut definitions, mut problems) = (Vec::new(), Problems::default());
         let is_list = changes.len() > 1;
         for (number, Change { app, update }) in changes.into_iter().enumerate() {
+            let is_by_hand = update.scales_by_hand();
             match self.updated_definition(&app, update, partial, may_create) {
-                Ok(definition) => definitions.push((app, Some(definition))),
+                Ok(definition) if is_by_hand => definitions.push((app, Some(definition))),
+                Ok(definition) => {
+                    definitions.push((app, Some(self.state.with_automatic_count(definition))))
+                }
                 Err(Refusal::Invalid(app_problems)) if is_list => {
                     problems.add_at(&format!("({number})"), app_problems);
                 }
@@ -174,7 +178,10 @@ impl Core {
             Some(current) if !current.same_configuration(&definition) => {
                 (Action::Restart, new_version)
             }
-            Some(current) if current.instances != definition.instances => {
+            Some(current)
+                if current.instances != definition.instances
+                    || current.labels != definition.labels =>
+            {
                 (Action::Scale, VersionInfo { last_scaling_at: version, ..current.version_info })
             }
             Some(_) => return None,

@@ -92,6 +92,15 @@ pub enum Command {
     ResetDelay {
         app: AppId,
     },
+    /// The demand of an app with a pushed metric.
+    PushDemand {
+        app: AppId,
+        value: f64,
+    },
+    PauseAutoscaling {
+        app: AppId,
+        paused: bool,
+    },
     /// Replace the instances on a host, and launch no new ones there.
     Drain {
         host: String,

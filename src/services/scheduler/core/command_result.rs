@@ -46,6 +46,10 @@ pub enum Refusal {
     NoSuchDeployment(String),
     #[error("Application {0} not found in tasks queue.")]
     NotQueued(AppId),
+    #[error("{0} is not autoscaled; give it the label MESOFORM_SCALE_METRIC")]
+    NotAutoscaled(AppId),
+    #[error("{0} takes no pushed numbers; give it the label MESOFORM_SCALE_METRIC=pushed")]
+    NotPushed(AppId),
     #[error("An app with id [{0}] already exists.")]
     Exists(AppId),
     #[error(

@@ -24,6 +24,7 @@ pub(super) struct InstanceDiff {
 impl Core {
     /// Kills excess and outdated instances, and queues the missing ones for launch.
     pub(super) fn converge(&mut self, app: &AppId, now: Now, output: &mut Output) {
+        self.update_scaling_policy(app, output);
         let instances: Vec<Arc<Instance>> = self.state.instances_of(app).cloned().collect();
         for instance in &instances {
             self.schedule_health_checks(instance, now);

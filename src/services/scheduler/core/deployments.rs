@@ -243,7 +243,10 @@ impl Core {
             Some(_) => Action::Restart,
         };
         let version_info = VersionInfo { last_scaling_at: version, ..before.version_info };
-        let definition = AppDefinition { version, version_info, ..(*before).clone() };
+        let mut definition = AppDefinition { version, version_info, ..(*before).clone() };
+        if !self.state.is_scaling_paused(&app) {
+            definition = self.state.with_automatic_count(definition);
+        }
         Some(PlannedChange { app, definition: Some(Arc::new(definition)), action })
     }
 
@@ -322,6 +325,9 @@ impl Core {
         let Some(wanted) = self.state.apps.get(app) else { return reachable().next().is_none() };
         if wanted.runs_on_every_agent() && self.agents.is_none() {
             return false;
+        }
+        if let Some(required) = self.state.required_instances(wanted) {
+            return self.has_required_instances(wanted, required);
         }
         let is_kept = |i: &Instance| {
             i.version != wanted.version && i.goal == Goal::Running && i.started_at.is_some()

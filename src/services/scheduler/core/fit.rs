@@ -6,7 +6,7 @@ use super::placing::new_instance;
 use super::random::Random;
 use super::rejections::Rejections;
 use super::{AppChange, Offer, State, milli};
-use crate::model::{AppDefinition, AppId, Instance, InstanceId};
+use crate::model::{AppDefinition, AppId, Instance, InstanceId, ScalingPolicy};
 use serde::Serialize;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -41,9 +41,20 @@ impl<'a> FitEstimate<'a> {
         let agents = usable.map(|offer| (offer.agent_id.clone(), OfferPlan::new(offer))).collect();
         let mut estimate =
             Self { state, agents, random: Random::new(0), placements_left: MAX_PLACEMENTS };
+        // Unused resources do not show whether an app fits that runs with fewer instances, or takes
+        // the room of others.
+        let policies = state.apps.values().map(|app| ScalingPolicy::of(app));
+        let lowest = policies.filter(|it| it.is_preemptible).map(|it| it.priority).min();
+        let is_flexible = |app: &AppDefinition| {
+            let policy = ScalingPolicy::of(app);
+            policy.is_preemptible || policy.fills() || lowest.is_some_and(|it| it < policy.priority)
+        };
         let instances: Vec<_> = changes.iter().map(|change| estimate.shrink(change)).collect();
         let fits = changes.iter().zip(instances).filter_map(|(change, (kept, outdated))| {
-            let app = change.after.as_deref().filter(|app| !app.runs_on_every_agent())?;
+            let app = change
+                .after
+                .as_deref()
+                .filter(|app| !app.runs_on_every_agent() && !is_flexible(app))?;
             Some((change.app.clone(), estimate.grow(app, kept, &outdated)?))
         });
         fits.collect()
@@ -154,7 +165,7 @@ impl<'a> FitEstimate<'a> {
     }
 }
 
-fn add_resources(state: &State, instance: &Instance, offer: &mut Offer) {
+pub(super) fn add_resources(state: &State, instance: &Instance, offer: &mut Offer) {
     let launched = state.versions.get(&instance.app).and_then(|all| all.get(&instance.version));
     let Some(app) = launched.or_else(|| state.apps.get(&instance.app)) else { return };
     offer.cpus = offer.cpus.saturating_add(milli(app.cpus));

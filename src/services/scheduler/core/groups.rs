@@ -13,6 +13,8 @@ const MAX_INSTANCES: f64 = 1_000_000.0;
 pub(super) struct Edits {
     pub apps: BTreeMap<AppId, Option<AppDefinition>>,
     groups: BTreeMap<GroupId, Option<Group>>,
+    /// The numbers of instances override autoscaling.
+    scales_by_hand: bool,
 }
 
 impl Core {
@@ -79,7 +81,10 @@ impl Core {
     }
 
     pub(super) fn group_draft(&self, edits: Edits, now: Now) -> Result<Draft, Refusal> {
-        let draft = self.draft(edits.apps.into_iter().collect(), edits.groups, now)?;
+        let complete =
+            |app| if edits.scales_by_hand { app } else { self.state.with_automatic_count(app) };
+        let apps = edits.apps.into_iter().map(|(id, app)| (id, app.map(complete)));
+        let draft = self.draft(apps.collect(), edits.groups, now)?;
         let before = |id: &GroupId| self.state.groups.get(id).map(|group| &group.dependencies);
         let has_same_dependencies = |(id, group): (&GroupId, &Option<Group>)| {
             before(id) == group.as_ref().map(|group| &group.dependencies)
@@ -137,6 +142,7 @@ impl Core {
         if !self.state.has_group(id) {
             return Err(Refusal::NoSuchGroup(id.clone()));
         }
+        edits.scales_by_hand = true;
         for app in self.state.apps_in(id) {
             let instances = (f64::from(app.instances) * factor).ceil();
             if instances > MAX_INSTANCES {

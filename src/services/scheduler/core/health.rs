@@ -79,6 +79,8 @@ struct ScheduledCheck {
     grace_ends: Duration,
     /// When the last check began.
     started: Duration,
+    /// See [`Health::hurry`].
+    initial_pause: Option<Duration>,
 }
 
 /// An instance, and the index of one of its checks.
@@ -143,10 +145,22 @@ impl Health {
                 interval: timing.interval,
                 grace_ends: now.monotonic.saturating_add(timing.grace),
                 started: now.monotonic,
+                initial_pause: None,
             };
             let key = (instance.id.clone(), index);
             self.due.set(&key, Some(due));
             self.scheduled.insert(key, scheduled);
+        }
+    }
+
+    /// Makes the first checks of an instance begin now and repeat after `pause`, as long as
+    /// their failures do not count.
+    pub fn hurry(&mut self, id: &InstanceId, pause: Duration, now: Now) {
+        for (key, check) in self.scheduled.range_mut((id.clone(), 0)..=(id.clone(), usize::MAX)) {
+            if now.monotonic < check.grace_ends {
+                check.initial_pause = Some(pause);
+                self.due.set(key, Some(now.monotonic));
+            }
         }
     }
 
@@ -171,7 +185,7 @@ impl Health {
         }
     }
 
-    fn results_of(&self, instance: &Instance) -> Option<&Vec<CheckResult>> {
+    pub fn results_of(&self, instance: &Instance) -> Option<&Vec<CheckResult>> {
         self.results.get(&instance.app)?.get(&instance.id).map(|results| &**results)
     }
 
@@ -227,6 +241,8 @@ impl Health {
         let pause = if is_initial { interval.min(INITIAL_INTERVAL) } else { interval };
         let due =
             scheduled.started.saturating_add(pause).max(now.monotonic.saturating_add(MIN_PAUSE));
+        let hurried = scheduled.initial_pause.filter(|_| is_initial);
+        let due = hurried.map_or(due, |pause| now.monotonic + pause);
         let (app, healthy) = (scheduled.app.clone(), scheduled.tracker.healthy());
         let failures = scheduled.tracker.consecutive_failures();
         self.due.set(&key, Some(due));

@@ -12,7 +12,11 @@ impl Core {
         if instance.is_running()
             && let Some(app) = self.state.launched_from(instance)
         {
+            let pause = self.first_check_pause(instance, &app, now);
             self.health.start(instance, &app, now, &mut self.random);
+            if let Some(pause) = pause {
+                self.health.hurry(&instance.id, pause, now);
+            }
         }
     }
 

@@ -1,4 +1,5 @@
-use super::{Command, Offer, ProbeResult, ReadinessProbeResult, RequestSource};
+use super::{Command, Demand, Offer, ProbeResult, ReadinessProbeResult, RequestSource};
+use crate::model::AppId;
 use mesoform_mesos::TaskState;
 
 /// An event for the core (the scheduler's state machine).
@@ -24,6 +25,11 @@ pub enum Input {
     ReadinessProbed(ReadinessProbeResult),
     /// All connected agents, while an app runs on each of them.
     Agents(Vec<Offer>),
+    /// Measurements for the autoscaler.
+    Demand(Vec<(AppId, Demand)>),
+    /// The answer to [`super::View::survey`]: one offer for each agent, with the resources that no
+    /// task uses. `None`: the master has not answered.
+    UnusedResources(Option<Vec<Offer>>),
     /// The master has removed this agent. If the agent was lost before the current master was
     /// elected, the master does not know the agent's tasks, and reports them as lost only in
     /// response to a reconciliation.

@@ -89,12 +89,14 @@ impl Core {
         if delayed_until.is_none() && missing > launchable {
             self.subscription.request_revive();
         }
+        self.request_survey();
         self.launch_queue.set(app, PendingLaunches { missing, since, delayed_until, offers });
     }
 
     /// Allows launches whose back-off delay has ended.
     pub(super) fn end_delays(&mut self, now: Now) {
         if self.launch_queue.end_delays(now) {
+            self.request_survey();
             self.subscription.request_revive();
         }
     }

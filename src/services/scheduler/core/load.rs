@@ -65,6 +65,9 @@ impl State {
         } else if key.starts_with(GROUP_VERSIONS) {
             let group: GroupVersion = read(key, value)?;
             self.group_versions.insert(group.version, Arc::new(group));
+        } else if key.starts_with(crate::records::SCALING) {
+            let record: crate::model::ScalingRecord = read(key, value)?;
+            self.scaling.insert(record.app.clone(), Arc::new(record));
         } else if key.starts_with(DRAINED) {
             let drained: DrainedHost = read(key, value)?;
             self.drained.insert(drained.host.as_str().into(), Arc::new(drained));

@@ -8,6 +8,7 @@
 
 mod app_problems;
 mod apps;
+mod autoscale;
 mod backoffs;
 mod changes;
 mod command;
@@ -41,6 +42,7 @@ mod offer_stats;
 mod output;
 mod placing;
 mod pod_tasks;
+mod preemption;
 mod random;
 mod readiness;
 mod reconcile;
@@ -59,6 +61,7 @@ mod view;
 mod waiting;
 
 pub use app_problems::{AppProblem, Kind as ProblemKind};
+pub use autoscale::{Demand, Measurement, Sample};
 pub use command::{Change, Command, GroupOptions, KillScope, RequestSource};
 pub use command_result::{CommandResult, Refusal};
 pub use deploy::{AppChange, Definitions, DeployResult};
@@ -81,6 +84,7 @@ pub use view::{QueueItem, View};
 
 use crate::model::{AppId, GroupId, InstanceId, Timestamp};
 use crate::shared_map::{SharedMap, SharedSet};
+use autoscale::Autoscaler;
 use backoffs::Backoffs;
 use events::EventLog;
 use failure_streaks::FailureStreak;
@@ -88,6 +92,7 @@ use health::Health;
 use kills::Kills;
 use launch_queue::LaunchQueue;
 use mesoform_mesos::TaskState;
+use preemption::Preemption;
 use random::Random;
 use reconcile::Reconciliation;
 use service_ports::ServicePorts;
@@ -116,6 +121,8 @@ pub struct Core {
     /// The apps in `unfinished` by deployment id, each with the number of its deployment step. The
     /// app is `None` only in the bounds of range queries.
     unfinished_by_deployment: BTreeMap<Arc<str>, BTreeSet<(u32, Option<AppId>)>>,
+    autoscaler: Autoscaler,
+    preemption: Preemption,
     backoffs: Backoffs,
     failure_streaks: SharedMap<AppId, FailureStreak>,
     leading_since: Timestamp,
@@ -158,6 +165,8 @@ impl Core {
             random: Random::new(seed),
             subscription: Subscription::default(),
             launch_queue: LaunchQueue::default(),
+            autoscaler: Autoscaler::default(),
+            preemption: Preemption::default(),
             backoffs: Backoffs::default(),
             failure_streaks: SharedMap::default(),
             leading_since: now.wall,
@@ -201,6 +210,12 @@ impl Core {
                 self.handle_readiness_result(result, now, &mut output)
             }
             Input::Agents(agents) => self.handle_agents(agents),
+            Input::Demand(demands) => {
+                for (app, demand) in demands {
+                    self.handle_demand(&app, demand, now, &mut output);
+                }
+            }
+            Input::UnusedResources(unused) => self.preempt(unused, now, &mut output),
             Input::AgentLost(agent) => self.handle_agent_lost(&agent, now),
             Input::FrameworkRemoved => self.handle_framework_removed(now, &mut output),
             Input::Wake => {}
@@ -218,6 +233,8 @@ impl Core {
         }
         let calls = self.launch_queue.next().into_iter().chain(self.kills.next());
         calls
+            .chain(self.autoscaler.next())
+            .chain(self.preemption.next())
             .chain(self.reconciliation.next())
             .chain(self.unreachable_instances.next())
             .chain(self.deployment_deadlines.next())
@@ -233,6 +250,7 @@ impl Core {
     /// Replaces, launches and kills instances until they match the definitions, and handles expired
     /// timers.
     fn converge_all(&mut self, now: Now, output: &mut Output) {
+        self.autoscale_if_due(now, output);
         self.expire_unreachable(now, output);
         self.store_new_failures(output);
         self.roll_back_late_deployments(now, output);
@@ -251,7 +269,9 @@ impl Core {
         self.start_due_readiness_checks(now, output);
         self.send_due_kills(now, output);
         self.send_due_reconciliations(now, output);
-        self.update_offer_filters(now, output);
+        self.end_delays(now);
+        self.begin_survey_if_due(now);
+        self.update_offer_filters(output);
     }
 
     /// The master has accepted the subscription: records the framework's id, and reconciles all

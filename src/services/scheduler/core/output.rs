@@ -36,6 +36,19 @@ impl Output {
         self.put(records::version_key(&app.id, app.version), app);
     }
 
+    /// Changes the current version, but not its copy in the history.
+    pub(super) fn put_current_app(&mut self, app: &AppDefinition) {
+        self.put(records::app_key(&app.id), app);
+    }
+
+    pub(super) fn put_scaling(&mut self, record: &crate::model::ScalingRecord) {
+        self.put(records::scaling_key(&record.app), record);
+    }
+
+    pub(super) fn delete_scaling(&mut self, app: &AppId) {
+        self.delete(records::scaling_key(app));
+    }
+
     pub(super) fn delete_app(&mut self, app: &AppId) {
         self.delete(records::app_key(app));
     }

@@ -20,8 +20,8 @@ const MISMATCH_REFUSAL: Duration = Duration::from_secs(5);
 const IDLE_REFUSAL: Duration = Duration::from_secs(120);
 
 impl Core {
-    /// Launches missing instances on `offers`, starting with the app that has waited longest, and
-    /// declines the other offers.
+    /// Launches missing instances on `offers`, in the order of [`Self::launchable_by_priority`],
+    /// and declines the other offers.
     pub(super) fn place(&mut self, offers: Vec<Offer>, now: Now, output: &mut Output) {
         self.end_delays(now);
         let is_drained = |offer: &Offer| self.state.drained.contains_key(offer.host.as_str());
@@ -31,8 +31,9 @@ impl Core {
             output.add_effect(Effect::Decline { offer_ids, refuse: IDLE_REFUSAL });
         }
         let mut offer_plans: Vec<OfferPlan> = usable.into_iter().map(OfferPlan::new).collect();
-        for app in self.launch_queue.launchable() {
-            self.place_app(&app, &mut offer_plans, now, output);
+        for app in self.launchable_by_priority() {
+            let unclaimed = self.unclaimed(&app, &mut offer_plans);
+            self.place_app(&app, unclaimed, now, output);
         }
         // This call clears earlier requests to revive offers, so it must precede `request_revive`.
         self.subscription.record_declined_offers();

@@ -40,6 +40,7 @@ pub struct State {
     pub rollbacks: Arc<BTreeMap<Timestamp, Rollback>>,
     /// The number of matching agents, for each app that runs on all of them. It is not stored.
     pub wanted_hosts: SharedMap<AppId, usize>,
+    pub scaling: SharedMap<AppId, Arc<crate::model::ScalingRecord>>,
     /// Drained hosts by name.
     pub drained: SharedMap<Arc<str>, Arc<DrainedHost>>,
 }
@@ -84,7 +85,8 @@ impl State {
 
     /// The number of instances that `app` should have.
     pub fn wanted_instances(&self, app: &AppDefinition) -> usize {
-        self.wanted_hosts.get(&app.id).copied().unwrap_or(app.instances as usize)
+        let instances = self.autoscaled_successor(app).unwrap_or(app).instances as usize;
+        self.wanted_hosts.get(&app.id).copied().unwrap_or(instances)
     }
 
     /// The instances of all apps and pods.

@@ -1,4 +1,4 @@
-use super::{Core, Effect, Now, Output};
+use super::{Core, Effect, Output};
 
 /// The subscription at the master, and the state of its offers.
 #[derive(Debug, Default)]
@@ -44,8 +44,7 @@ impl Subscription {
 impl Core {
     /// Revives offers as soon as an instance can be launched, and suppresses offers while no
     /// instance can be launched.
-    pub(super) fn update_offer_filters(&mut self, now: Now, output: &mut Output) {
-        self.end_delays(now);
+    pub(super) fn update_offer_filters(&mut self, output: &mut Output) {
         if !self.subscription.is_connected() {
             return;
         }

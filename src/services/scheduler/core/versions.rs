@@ -15,6 +15,7 @@ impl Core {
 
     /// Makes `app` the current version, and deletes the oldest versions if there are too many.
     pub(super) fn store_app(&mut self, app: Arc<AppDefinition>, output: &mut Output) {
+        self.pause_if_scaled_by_hand(&app, output);
         output.put_app(&app);
         self.state.put_version(&app);
         self.latest_version = self.latest_version.max(app.version);

@@ -1,3 +1,4 @@
+use super::autoscale::ScaledApp;
 use super::events::EventLog;
 use super::failure_streaks::FailureStreak;
 use super::launch_queue::PendingLaunches;
@@ -36,6 +37,10 @@ pub struct View {
     pub(super) on_disconnected_agents: SharedSet<InstanceId>,
     /// `host:port` of the master at which the scheduler is subscribed.
     pub master: Option<String>,
+    /// The apps with labels for autoscaling or priorities.
+    pub scaled: SharedMap<AppId, ScaledApp>,
+    /// The number of the survey for which the core needs `Input::UnusedResources`.
+    pub survey: Option<u64>,
     /// The latest events.
     pub events: EventLog,
     pub totals: Totals,
@@ -54,10 +59,16 @@ impl View {
             readiness: core.readiness.results.clone(),
             on_disconnected_agents: core.on_disconnected_agents.clone(),
             master: core.subscription.master().map(str::to_owned),
+            scaled: core.autoscaler.apps.clone(),
+            survey: core.preemption.open_survey(),
             events: core.events.clone(),
             totals: core.totals,
             now,
         }
+    }
+
+    pub fn monotonic_time(&self) -> std::time::Duration {
+        self.now.monotonic
     }
 
     /// A view with only the stored state, for a scheduler that does not lead.
@@ -70,6 +81,7 @@ impl View {
     pub fn shares_apps_with(&self, other: &Self) -> bool {
         self.events.next_number() == other.events.next_number()
             && self.state.apps.is_clone_of(&other.state.apps)
+            && self.state.scaling.is_clone_of(&other.state.scaling)
             && self.state.groups.is_clone_of(&other.state.groups)
             && self.state.instances.is_clone_of(&other.state.instances)
             && self.launch_queue.is_clone_of(&other.launch_queue)

@@ -16,7 +16,9 @@ pub struct Waiting {
 impl View {
     /// Apps whose instances cannot be launched yet, and apps that wait for other apps.
     pub fn waiting(&self, now: Timestamp) -> impl Iterator<Item = Waiting> {
-        let queued = self.queue().map(move |item| self.waiting_for_launch(&item, now));
+        let is_needed = |item: &QueueItem| !self.state.lacks_only_optional_instances(&item.app);
+        let queued =
+            self.queue().filter(is_needed).map(move |item| self.waiting_for_launch(&item, now));
         let deployments = self.state.deployments().values();
         queued.chain(deployments.flat_map(move |d| self.waiting_for_dependencies(d)))
     }

@@ -1,5 +1,6 @@
-//! The balancers whose acknowledgements a kill waits for. Does no IO.
+//! The balancers whose acknowledgements a kill waits for, and their requests. Does no IO.
 
+use mesoform_endpoints::traffic::{AppTraffic, Traffic};
 use mesoform_endpoints::{Acknowledgement, POLL_TIME, Position, Report};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -14,6 +15,7 @@ const SEARCH_TIME: Duration = Duration::from_secs(10);
 pub struct Balancers {
     /// By host and process: after a restart, the old process finishes its requests beside the new one.
     processes: BTreeMap<(String, u64), Process>,
+    configured: Vec<String>,
     /// The hosts from the settings that this leader has not heard from.
     expected: BTreeSet<String>,
     leading_since: Instant,
@@ -23,12 +25,19 @@ pub struct Balancers {
 struct Process {
     seen_at: Instant,
     acknowledgement: Option<Acknowledgement>,
+    /// `None`: the balancer has an older version.
+    traffic: Option<Traffic>,
 }
 
 impl Balancers {
     pub fn new(hosts: &[String], now: Instant) -> Self {
         let expected = hosts.iter().cloned().collect();
-        Self { processes: BTreeMap::new(), expected, leading_since: now }
+        Self {
+            processes: BTreeMap::new(),
+            configured: hosts.to_vec(),
+            expected,
+            leading_since: now,
+        }
     }
 
     pub fn record(&mut self, host: &str, report: &Report, now: Instant) {
@@ -41,7 +50,33 @@ impl Balancers {
             (Some(old), Some(new)) if is_later(&old, new) => Some(old),
             (old, new) => new.clone().or(old),
         };
-        self.processes.insert(key, Process { seen_at: now, acknowledgement });
+        let traffic = report.traffic.clone();
+        self.processes.insert(key, Process { seen_at: now, acknowledgement, traffic });
+    }
+
+    /// The sum of all balancers; `None` if none has requests for the app.
+    pub fn traffic(&self, app: &str, now: Instant) -> Option<AppTraffic> {
+        let alive = self.processes.values().filter(|process| process.is_alive(now));
+        let parts = alive.filter_map(|process| process.traffic.as_ref()?.get(app).copied());
+        parts.reduce(|one, other| AppTraffic {
+            requests_per_second: one.requests_per_second + other.requests_per_second,
+            open_requests: one.open_requests + other.open_requests,
+        })
+    }
+
+    /// Why [`Self::traffic`] may lack requests. A balancer that is cut off still serves clients.
+    pub fn missing_traffic(&self, now: Instant) -> Option<String> {
+        let alive = || self.processes.iter().filter(|(_, process)| process.is_alive(now));
+        let is_silent = |host: &&String| alive().all(|((other, _), _)| other != *host);
+        if let Some(host) = self.configured.iter().find(is_silent) {
+            return Some(format!("the load balancer on {host} does not report its requests"));
+        }
+        if let Some(((host, _), _)) = alive().find(|(_, process)| process.traffic.is_none()) {
+            return Some(format!(
+                "the load balancer on {host} has an older version; run `mesoform up`"
+            ));
+        }
+        alive().next().is_none().then(|| "the cluster has no load balancer".to_owned())
     }
 
     /// Whether any balancer may be sending requests to instances.

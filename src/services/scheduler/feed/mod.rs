@@ -15,6 +15,7 @@ mod kill_gate;
 mod publisher;
 mod term;
 
+pub use balancers::Balancers;
 pub use drain_limits::DrainLimits;
 pub use entries::app_of;
 pub use term::{EndpointFeed, TermInputs};

@@ -68,6 +68,13 @@ impl EndpointFeed {
         self.term.send_replace(None);
     }
 
+    /// Waits until this scheduler leads, and returns the reports of the balancers.
+    pub async fn balancers(&self) -> Option<watch::Receiver<Balancers>> {
+        let mut terms = self.term.subscribe();
+        let term = terms.wait_for(Option::is_some).await.ok()?;
+        Some(term.as_ref()?.balancers.subscribe())
+    }
+
     /// Records what a follower has sent. Returns false if this scheduler does not lead.
     pub fn record(&self, follower: &Peer, report: &Report) -> bool {
         let Some(term) = self.term.borrow().clone() else { return false };

@@ -74,7 +74,13 @@ impl Drain {
         let busy = is_busy.then(|| self.instance.task_id.clone()).into_iter().collect();
         let acknowledgement =
             Some(Acknowledgement { position: Position { epoch: EPOCH, number }, busy });
-        let report = Report { process, address: host.into(), services: [].into(), acknowledgement };
+        let report = Report {
+            process,
+            address: host.into(),
+            services: [].into(),
+            acknowledgement,
+            traffic: None,
+        };
         self.balancers.record(host, &report, self.now);
     }
 

@@ -1,3 +1,4 @@
+use super::scaling::other_labels;
 use super::{
     AppId, Artifact, Constraint, Container, EnvValue, HealthCheck, KillSelection, Network,
     NetworkMode, PortDefinition, ReadinessCheck, ResourceLimits, RunKind, SecretSource, Timestamp,
@@ -138,11 +139,12 @@ impl AppDefinition {
     pub fn same_configuration(&self, other: &Self) -> bool {
         let comparable = Self {
             instances: other.instances,
+            labels: other.labels.clone(),
             version: other.version,
             version_info: other.version_info,
             ..self.clone()
         };
-        comparable == *other
+        comparable == *other && other_labels(&self.labels).eq(other_labels(&other.labels))
     }
 
     /// The default of `acceptedResourceRoles`. It matches all agents, since each agent has the role

@@ -1,3 +1,4 @@
+use super::demand::DemandSources;
 use super::{agent_list, framework, free_resources, probes};
 use crate::SchedulerError;
 use crate::api::{Candidate, ElectedLeader, LeaderHandle, Role};
@@ -38,6 +39,7 @@ pub struct LeaderLoop {
     /// A copy of the records, which is kept up to date while this scheduler does not lead. The API
     /// serves reads from it while no leader answers.
     pub records: RecordsCopy,
+    pub demand: DemandSources,
     pub feed: EndpointFeed,
 }
 
@@ -237,6 +239,20 @@ impl LeaderLoop {
         }
     }
 
+    fn spawn_scaling_tasks(
+        &self,
+        view: &watch::Receiver<Arc<View>>,
+        inputs: &mpsc::Sender<crate::core::Input>,
+        end_of_term: &CancellationToken,
+    ) -> Result<(), SchedulerError> {
+        let read = free_resources::reader(&self.identity)?;
+        let surveys = super::surveys::run(read, view.clone(), inputs.clone());
+        let demand = self.demand.clone().run(view.clone(), inputs.clone());
+        tokio::spawn(end_of_term.clone().run_until_cancelled_owned(surveys));
+        tokio::spawn(end_of_term.clone().run_until_cancelled_owned(demand));
+        Ok(())
+    }
+
     /// Runs the core and its connection to the master until the leadership ends or a write fails.
     /// Returns the leadership, the last committed state, and why the engine has stopped.
     async fn run_engine(
@@ -262,6 +278,7 @@ impl LeaderLoop {
         let listing =
             agent_list::run(free_resources::reader(&self.identity)?, view.clone(), inputs.clone());
         tokio::spawn(end_of_term.clone().run_until_cancelled_owned(listing));
+        self.spawn_scaling_tasks(&view, &inputs, &end_of_term)?;
         let connection = FrameworkConnection {
             client: framework::client(&self.settings, &self.identity, quorum)?,
             describe_framework: framework::description(&self.settings, &self.own_candidate),

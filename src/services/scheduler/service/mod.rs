@@ -1,15 +1,18 @@
 //! Runs the scheduler: identity, API, election, and the tasks of a leader.
 
 mod agent_list;
+mod demand;
 mod framework;
 mod free_resources;
 mod leader_loop;
 mod probes;
 mod status_notifier;
+mod surveys;
 
 use crate::SchedulerError;
 use crate::api::{self, ApiServer, Candidate, ConsensusCheck, Proxy, Role, Standby, Streams};
 use crate::feed::EndpointFeed;
+use demand::DemandSources;
 use leader_loop::LeaderLoop;
 use mesoform_access::{TokenStore, protect, token_routes};
 use mesoform_coordination::Coordination;
@@ -60,6 +63,8 @@ pub async fn run(
     let streams = Some(Streams::new(gateway.agents().clone(), &agents_tls)?);
     let api_server = ApiServer { streams, ..api_server };
     let (records, feed) = (api_server.standby.records.clone(), api_server.feed.clone());
+    let client = mesoform_gateway::client::builder(&agents_tls).build()?;
+    let demand = DemandSources { feed: feed.clone(), agents: gateway.agents().clone(), client };
     tokio::spawn(watch_leader(&api_server, stop.clone()));
     let tokens = TokenStore::new(coordination.clone());
     let routes = api_server.router().merge(token_routes(tokens.clone()));
@@ -76,6 +81,7 @@ pub async fn run(
         own_candidate,
         role,
         records,
+        demand,
         feed,
     };
     let outcome = if await_consensus(&coordination, &notifier, &stop).await {

@@ -28,12 +28,12 @@ function change(method, path, force, body) {
  * @param {AppOverview} app
  * @param {number} [proposed]
  */
-export function scale({ id, wanted }, proposed = wanted) {
+export function scale({ id, wanted, scaling }, proposed = wanted) {
   confirmChange({
     title: `${wanted === 0 ? "Resume" : "Scale"} ${id}`,
     body: () => html`<label class="field">Instances
       <input name="instances" type="number" min="0" required autofocus value=${proposed}>
-    </label>`,
+    </label>${scaling?.metric && !scaling.paused ? html`<p>Another number pauses autoscaling.</p>` : ""}`,
     verb: wanted === 0 ? "Resume" : "Scale",
     async run(force, fields) {
       const instances = Number(fields.get("instances"));
@@ -138,7 +138,7 @@ export function appActions(app) {
     { text: "Suspend", run: () => suspend(app.id, [app]) },
   ];
   return [
-    ...(app.wanted > 0 ? ofRunning : [{ text: "Resume", run: () => resume(app) }]),
+    ...(app.wanted > 0 || app.state === "idle" ? ofRunning : [{ text: "Resume", run: () => resume(app) }]),
     { text: "Edit", run: () => go(address(["apps", app.id, "edit"])) },
     { text: "Duplicate", run: () => go(address(["new"], { copy: app.id })) },
     { text: "Destroy", run: () => destroy("apps", app.id, [app]), isDangerous: true },
@@ -151,7 +151,8 @@ export function appActions(app) {
  * @returns {MenuItem[]}
  */
 export function groupActions(id, apps) {
-  const [running, suspended] = [apps.filter((app) => app.wanted > 0), apps.filter((app) => app.wanted === 0)];
+  const isSuspended = (/** @type {AppOverview} */ app) => app.wanted === 0 && app.state !== "idle";
+  const [running, suspended] = [apps.filter((app) => app.wanted > 0), apps.filter(isSuspended)];
   const ofRunning = [
     { text: "Scale", run: () => scaleGroup(id) },
     { text: "Restart", run: () => restart(id, running) },

@@ -12,6 +12,7 @@ import { loadAddresses, loadDeployments, loadOverview } from "./data.js";
 import { deploymentButtons, progress, stepOf } from "./deployments.js";
 import { diagnosis } from "./diagnosis.js";
 import { instances } from "./instances.js";
+import { pauseNotice, scaling } from "./scaling.js";
 import { appBadge, toneOf, troubleOf } from "./status.js";
 import { versions } from "./versions.js";
 
@@ -19,6 +20,7 @@ import { versions } from "./versions.js";
 export const APP_TABS = [
   { part: "", title: "Instances", view: instances },
   { part: "logs", title: "Logs", view: (app) => logs({ app: app.id }) },
+  { part: "scaling", title: "Scaling", view: scaling },
   { part: "configuration", title: "Configuration", view: configuration },
   { part: "versions", title: "Versions", view: versions },
   { part: "debug", title: "Diagnosis", view: diagnosis },
@@ -55,6 +57,7 @@ export function appScreen(id, tab) {
     body: [
       troubleNotice(app, tab),
       deploymentNotice(app),
+      pauseNotice(app),
       tabs(["apps", id], titles, tab),
       APP_TABS.find(({ part }) => part === tab)?.view(app),
     ],

@@ -14,6 +14,7 @@ export const STATES = new Map([
   ["waiting", "warn"],
   ["deploying", "busy"],
   ["running", "good"],
+  ["idle", "idle"],
   ["suspended", "idle"],
   ["removing", "idle"],
 ]);

@@ -1,5 +1,6 @@
 // Bars and charts. They only illustrate figures that the text beside them also has.
 
+import { ago, dateOf, number } from "../core/format.js";
 import { html, svg } from "../vendor/lit-html.js";
 
 /**
@@ -43,4 +44,50 @@ export function chart(kind, values, reserved) {
   return html`<svg class="chart ${kind}" viewBox="0 0 100 30" preserveAspectRatio="none" aria-hidden="true">
     <path d="M0 ${30 - (29 * reserved) / top}H100" />${values.length > 0 ? line : ""}
   </svg>`;
+}
+
+/** @typedef {{ kind: Tone | "cpu", title: string, values: (number | null)[] }} Series */
+
+/**
+ * Lines over time, with gaps where values are missing. The first series is filled.
+ * @param {string[]} times the time of each value, oldest first
+ * @param {Series[]} series
+ */
+export function timeChart(times, series) {
+  const moments = times.map((time) => dateOf(time).getTime());
+  const [start = 0, end = 0] = [moments[0], moments.at(-1)];
+  const top = Math.ceil(Math.max(1, ...series.flatMap(({ values }) => values.map((value) => value ?? 0))));
+  const x = (/** @type {number} */ index) => (100 * ((moments[index] ?? end) - start)) / (end - start || 1);
+  const lines = series.map(({ kind, values }, order) => {
+    const parts = runsOf(values).map(({ first, run }) => {
+      // Each value lasts until the next one.
+      const steps = run.map((value, index) =>
+        [x(first + index), x(first + index + 1)].map((at) => `${at},${30 - (30 * value) / top}`),
+      );
+      const points = steps.flat().join(" ");
+      const area = svg`<polygon points="${x(first)},30 ${points} ${x(first + run.length)},30" />`;
+      return svg`${order === 0 ? area : ""}<polyline points=${points} />`;
+    });
+    return svg`<g class=${kind}>${parts}</g>`;
+  });
+  return html`<div class="time-chart" aria-hidden="true">
+    <div class="axis"><span>${number(top)}</span><span>0</span></div>
+    <svg class="chart" viewBox="0 0 100 30" preserveAspectRatio="none"><path d="M0 0H100M0 15H100M0 30H100" />${lines}</svg>
+    <div class="axis"><span>${times[0] ? ago(times[0]) : ""}</span><span>now</span></div>
+  </div>`;
+}
+
+/**
+ * The parts of `values` without gaps, each with the index of its first value.
+ * @param {(number | null)[]} values
+ */
+function runsOf(values) {
+  /** @type {{ first: number, run: number[] }[]} */
+  const runs = [];
+  for (const [index, value] of values.entries()) {
+    if (value === null) continue;
+    if (typeof values[index - 1] === "number") runs.at(-1)?.run.push(value);
+    else runs.push({ first: index, run: [value] });
+  }
+  return runs;
 }

@@ -11,4 +11,5 @@ mod leading;
 mod marathon_clients;
 mod mistakes;
 mod reads;
+mod scaling;
 pub mod test_scheduler;

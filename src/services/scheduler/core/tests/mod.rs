@@ -1,6 +1,8 @@
 mod app_problems;
+mod autoscaling;
 mod capacity;
 mod commands;
+mod controller;
 mod cost;
 mod delaying;
 mod draining;
@@ -12,6 +14,7 @@ mod launching;
 mod obstacles;
 mod placing;
 mod policies;
+mod preemption;
 mod random_faults;
 mod readiness;
 mod release;

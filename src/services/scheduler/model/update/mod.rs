@@ -86,7 +86,19 @@ impl AppUpdate {
                            'networks' with the mode container/bridge or container";
             warnings.push(message.to_owned());
         }
+        let is_autoscaled = |app| super::ScalingPolicy::of(app).autoscaling.is_some();
+        if self.scales_by_hand() && base.is_some_and(is_autoscaled) {
+            let message = "/instances: another number pauses autoscaling, until `mesoform app \
+                           autoscale ID --resume`";
+            warnings.push(message.to_owned());
+        }
         warnings
+    }
+
+    /// Whether the number of instances overrides autoscaling. In an update with labels, it is only
+    /// the initial number.
+    pub fn scales_by_hand(&self) -> bool {
+        self.instances.is_some() && self.labels.is_none()
     }
 
     /// Applies the update to `base`.

@@ -16,7 +16,7 @@ type Check = fn(&AppDefinition, &mut Problems);
 
 /// Each check, with the fields of a request whose values it must know: with their defaults instead,
 /// it could report a problem that the app does not have.
-const CHECKS: [(Check, &[&str]); 15] = [
+const CHECKS: &[(Check, &[&str])] = &[
     (check_command, &["cmd", "args", "container", "containers", "executor"]),
     (check_user, &["container"]),
     (check_texts, &[]),
@@ -24,6 +24,7 @@ const CHECKS: [(Check, &[&str]); 15] = [
     (check_resources, &[]),
     (check_limits, &["cpus", "mem"]),
     (check_ports, &[]),
+    (super::ScalingPolicy::check, &["id", "labels", "ports", "portDefinitions", "container"]),
     (network::check, &["container", "networks", "ipAddress"]),
     (check_container, &["container", "secrets"]),
     (

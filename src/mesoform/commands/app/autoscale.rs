@@ -1,0 +1,156 @@
+//! `mesoform app autoscale`.
+
+use super::lookup::find_app;
+use super::session::{Session, print_event};
+use super::status::{Scaling, field};
+use crate::cli::AutoscaleArgs;
+use crate::exit::Exit;
+use crate::render::{self, Table, count, one_line};
+use anyhow::bail;
+use axum::http::Method;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+const BARS: [char; 8] = ['▁', '▂', '▃', '▄', '▅', '▆', '▇', '█'];
+const CHART_WIDTH: usize = 50;
+
+/// The answer of `/mesoform/scaling/APP`.
+#[derive(Deserialize, Serialize)]
+struct Details {
+    id: String,
+    instances: usize,
+    #[serde(flatten)]
+    scaling: Scaling,
+    decisions: Vec<Decision>,
+    samples: Vec<Sample>,
+}
+
+#[derive(Deserialize, Serialize)]
+struct Decision {
+    time: String,
+    from: u32,
+    to: u32,
+    reason: String,
+}
+
+#[derive(Deserialize, Serialize)]
+struct Sample {
+    time: String,
+    demand: Option<f64>,
+    wanted: u32,
+    running: u32,
+}
+
+pub async fn run(session: &Session, args: &AutoscaleArgs) -> anyhow::Result<Exit> {
+    let client = &session.client;
+    let app = find_app(client, &args.id).await?;
+    if app.scaling.is_none() {
+        bail!(
+            "{} is not autoscaled; give it the labels MESOFORM_SCALE_METRIC, MESOFORM_SCALE_MAX and \
+             MESOFORM_SCALE_TARGET. If it has them, the cluster has an older version: run `mesoform up`",
+            app.id
+        );
+    }
+    let path = format!("/mesoform/scaling{}", app.id);
+    if let Some(demand) = args.demand {
+        let path = format!("/mesoform/demand{}", app.id);
+        client.call::<Value>(Method::PUT, &path, Some(&json!(demand))).await?;
+    }
+    let details: Details = match args.pause || args.resume {
+        true => client.call(Method::PATCH, &path, Some(&json!({ "paused": args.pause }))).await?,
+        false => client.get(&path).await?,
+    };
+    if session.is_json() {
+        print_event("scaling", &details);
+        return Ok(Exit::Success);
+    }
+    let title = format!("{} wants {}", details.id, count(details.instances, "instance"));
+    let mut text =
+        format!("{}\n{}", session.style.good(&one_line(&title)), details.scaling.fields());
+    if args.demand.is_none() && !args.pause && !args.resume {
+        text += &history(&details);
+    }
+    if let Some((label, remark)) = details.scaling.remark() {
+        text += &format!("{} {}\n", session.style.bad(label), one_line(remark));
+    }
+    render::print_result(&text)?;
+    Ok(Exit::Success)
+}
+
+fn history(Details { samples, decisions, .. }: &Details) -> String {
+    let charts = field("demand", &chart(samples, |sample| sample.demand))
+        + &field("running", &chart(samples, |sample| Some(sample.running.into())));
+    let mut text = match samples.first() {
+        Some(first) => format!("\nsince {}\n{charts}", one_line(&first.time)),
+        None => String::new(),
+    };
+    if !decisions.is_empty() {
+        let mut table = Table::new(&["TIME", "INSTANCES", "REASON"]);
+        for Decision { time, from, to, reason } in decisions {
+            table.row(vec![time.clone(), format!("{from} → {to}"), reason.clone()]);
+        }
+        text += &format!("\n{}", table.text(render::width()));
+    }
+    text
+}
+
+/// One bar for the largest value of each period, and a blank without a value.
+fn chart(samples: &[Sample], value: impl Fn(&Sample) -> Option<f64>) -> String {
+    let peak = |samples: &[Sample]| samples.iter().filter_map(&value).reduce(f64::max);
+    let Some(top) = peak(samples) else { return String::new() };
+    let bar = |period: &[Sample]| {
+        let level = |peak: f64| (peak / top * (BARS.len() - 1) as f64).ceil() as usize;
+        peak(period).and_then(|peak| BARS.get(level(peak)).copied()).unwrap_or(' ')
+    };
+    let bars: String = samples.chunks(samples.len().div_ceil(CHART_WIDTH)).map(bar).collect();
+    format!("{bars}  up to {}", rounded(top))
+}
+
+fn rounded(value: f64) -> f64 {
+    (value * 100.0).round() / 100.0
+}
+
+impl Scaling {
+    pub fn fields(&self) -> String {
+        let Self { min, unit, .. } = self;
+        let amount = |value: f64| format!("{} {unit}", rounded(value)).trim_end().to_owned();
+        let rule = self.metric.as_ref().zip(self.max).map(|(metric, max)| match self.target {
+            Some(target) => {
+                format!("{min} to {max} instances, each for {} ({metric})", amount(target))
+            }
+            None => format!("fills free resources with {min} to {max} instances"),
+        });
+        let fall = self.falls_in_seconds.map(|seconds| format!("; instances stop in {seconds} s"));
+        let demand = self.demand.map(|demand| amount(demand) + &fall.unwrap_or_default());
+        let priority = match self.priority {
+            priority if self.preemptible => format!("{priority}; makes room, down to {min}"),
+            0 => String::new(),
+            priority => priority.to_string(),
+        };
+        field("autoscaling", &rule.unwrap_or_default())
+            + &field("demand", &demand.unwrap_or_default())
+            + &field("priority", &priority)
+    }
+
+    /// Why the number of instances does not follow the demand, with a label.
+    pub fn remark(&self) -> Option<(&'static str, &str)> {
+        match self.paused {
+            true => Some(("paused:", "autoscaling waits for `mesoform app autoscale ID --resume`")),
+            false => self.problem.as_deref().map(|problem| ("metric:", problem)),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn charts_show_peaks_and_gaps() {
+        let sample = |demand| Sample { time: String::new(), demand, wanted: 0, running: 0 };
+        let samples = [Some(0.0), Some(1.0), None, Some(70.0), Some(35.0)].map(sample);
+        assert_eq!(chart(&samples, |sample| sample.demand), "▁▂ █▅  up to 70");
+        assert_eq!(chart(&samples, |_| Some(0.0)), "▁▁▁▁▁  up to 0");
+        assert_eq!(chart(&[], |sample| sample.demand), "");
+    }
+}

@@ -1,0 +1,208 @@
+//! Selects the instances that must stop so that others fit.
+
+use crate::core::constraints::PlacementRules;
+use crate::core::fit::add_resources;
+use crate::core::offer_plan::OfferPlan;
+use crate::core::placing::new_instance;
+use crate::core::random::Random;
+use crate::core::{Offer, State};
+use crate::model::{AppDefinition, AppId, Instance, InstanceId};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// An instance that may be stopped.
+#[derive(Debug, Clone)]
+pub struct Candidate {
+    pub instance: Arc<Instance>,
+    pub priority: i32,
+    pub is_ready: bool,
+}
+
+/// Room for one instance.
+#[derive(Debug)]
+pub struct Placement {
+    pub agent_id: String,
+    pub victims: Vec<Arc<Instance>>,
+}
+
+/// Which candidates stop for an app.
+#[derive(Debug, Clone, Copy)]
+pub enum Takes {
+    Nothing,
+    BelowPriority(i32),
+    OwnInstances,
+}
+
+/// The app that needs room.
+pub struct Claimant<'a> {
+    pub app: &'a AppDefinition,
+    pub takes: Takes,
+    /// Its instances that constraints count.
+    pub placed: Vec<Arc<Instance>>,
+}
+
+/// How many instances an app has above its minimum.
+#[derive(Debug, Clone, Copy, Default)]
+struct Spare {
+    all: usize,
+    ready: usize,
+}
+
+#[derive(Debug)]
+struct Agent {
+    free: Offer,
+    /// In the order in which they stop.
+    candidates: Vec<Candidate>,
+}
+
+pub struct Plan<'a> {
+    state: &'a State,
+    /// By id.
+    agents: BTreeMap<String, Agent>,
+    spare: BTreeMap<AppId, Spare>,
+    random: Random,
+}
+
+impl<'a> Plan<'a> {
+    pub fn new(state: &'a State, unused: Vec<Offer>) -> Self {
+        let usable = unused.into_iter().filter(|it| !state.drained.contains_key(it.host.as_str()));
+        let agent = |free: Offer| (free.agent_id.clone(), Agent { free, candidates: Vec::new() });
+        let agents = usable.map(agent).collect();
+        Self { state, agents, spare: BTreeMap::new(), random: Random::new(0) }
+    }
+
+    /// Counts the resources of an instance that is ending as free. `state` has its definition.
+    pub fn release(&mut self, state: &State, instance: &Instance) {
+        if let Some(agent) = self.agents.get_mut(&instance.agent_id) {
+            add_resources(state, instance, &mut agent.free);
+        }
+    }
+
+    /// Allows to stop the `candidates` of `app`, the first ones first, as long as `min` of its
+    /// `instances` are left.
+    pub fn allow(
+        &mut self,
+        app: &AppId,
+        instances: &[Candidate],
+        min: usize,
+        candidates: impl Fn(&Instance) -> bool,
+    ) {
+        let ready = instances.iter().filter(|candidate| candidate.is_ready).count();
+        let spare =
+            Spare { all: instances.len().saturating_sub(min), ready: ready.saturating_sub(min) };
+        if self.spare.insert(app.clone(), spare).is_some() {
+            for agent in self.agents.values_mut() {
+                agent.candidates.retain(|candidate| candidate.instance.app != *app);
+            }
+        }
+        for candidate in instances.iter().filter(|candidate| candidates(&candidate.instance)) {
+            let Some(agent) = self.agents.get_mut(&candidate.instance.agent_id) else { continue };
+            let rank = |it: &Candidate| (it.priority, it.is_ready);
+            let index = agent.candidates.partition_point(|other| rank(other) <= rank(candidate));
+            agent.candidates.insert(index, candidate.clone());
+        }
+    }
+
+    /// Finds room for up to `count` instances. Prefers free resources, then victims with the lowest
+    /// priority, then the fewest victims. Each round uses an agent once, which spreads the instances.
+    pub fn make_room(&mut self, claimant: &mut Claimant<'_>, count: usize) -> Vec<Placement> {
+        let (rules, mut placements) = (PlacementRules::of(claimant.app), Vec::new());
+        while placements.len() < count {
+            let costs = self.agents.iter().filter_map(|(id, agent)| {
+                Some((cost(&self.victims(agent, claimant, &rules)?), id.clone()))
+            });
+            let costs: Vec<_> = costs.collect();
+            let Some(lowest) = costs.iter().map(|(cost, _)| *cost).min() else { break };
+            let before = placements.len();
+            for (_, id) in costs.into_iter().filter(|(cost, _)| *cost == lowest) {
+                if placements.len() == count {
+                    break;
+                }
+                // The earlier placements of this round may have used up an app's spare instances.
+                let victims =
+                    self.agents.get(&id).and_then(|it| self.victims(it, claimant, &rules));
+                let victims = victims.filter(|victims| cost(victims) <= lowest);
+                placements.extend(victims.and_then(|victims| self.place(id, victims, claimant)));
+            }
+            if placements.len() == before {
+                break;
+            }
+        }
+        placements
+    }
+
+    /// The instances that must stop on `agent` for one instance; `None` if no choice suffices.
+    fn victims(
+        &self,
+        agent: &Agent,
+        claimant: &Claimant<'_>,
+        rules: &PlacementRules<'_>,
+    ) -> Option<Vec<Candidate>> {
+        let suffice = |victims: &[Candidate]| {
+            self.after(agent, victims).mismatch(claimant.app, rules, &claimant.placed).is_none()
+        };
+        let is_eligible = |candidate: &&Candidate| match claimant.takes {
+            Takes::Nothing => false,
+            Takes::BelowPriority(priority) => candidate.priority < priority,
+            Takes::OwnInstances => candidate.instance.app == claimant.app.id,
+        };
+        let eligible: Vec<_> = agent.candidates.iter().filter(is_eligible).cloned().collect();
+        if !suffice(&eligible) {
+            return None;
+        }
+        let (mut candidates, mut victims) = (eligible.into_iter(), Vec::new());
+        while !suffice(&victims) {
+            victims.push(candidates.find(|next| self.may_stop(next, &victims))?);
+        }
+        // A later victim may make an earlier one unnecessary.
+        for index in (0..victims.len()).rev() {
+            let victim = victims.remove(index);
+            if !suffice(&victims) {
+                victims.insert(index, victim);
+            }
+        }
+        Some(victims)
+    }
+
+    fn may_stop(&self, candidate: &Candidate, victims: &[Candidate]) -> bool {
+        let spare = self.spare.get(&candidate.instance.app).copied().unwrap_or_default();
+        let same_app = || victims.iter().filter(|it| it.instance.app == candidate.instance.app);
+        same_app().count() < spare.all
+            && (!candidate.is_ready || same_app().filter(|it| it.is_ready).count() < spare.ready)
+    }
+
+    /// The free resources of `agent` after `victims` have ended.
+    fn after(&self, agent: &Agent, victims: &[Candidate]) -> OfferPlan {
+        let mut free = agent.free.clone();
+        victims.iter().for_each(|victim| add_resources(self.state, &victim.instance, &mut free));
+        OfferPlan::new(free)
+    }
+
+    fn place(
+        &mut self,
+        agent_id: String,
+        victims: Vec<Candidate>,
+        claimant: &mut Claimant<'_>,
+    ) -> Option<Placement> {
+        let app = claimant.app;
+        let mut room = self.after(self.agents.get(&agent_id)?, &victims);
+        let ports = room.reserve(app, &mut self.random)?;
+        let id = InstanceId::new(&app.id, self.random.uuid());
+        claimant.placed.push(Arc::new(new_instance(id, app, &room.offer, ports, app.version)));
+        let agent = self.agents.get_mut(&agent_id)?;
+        agent.free = room.offer;
+        for victim in &victims {
+            agent.candidates.retain(|other| other.instance.id != victim.instance.id);
+            if let Some(spare) = self.spare.get_mut(&victim.instance.app) {
+                spare.all -= 1;
+                spare.ready -= usize::from(victim.is_ready);
+            }
+        }
+        Some(Placement { agent_id, victims: victims.into_iter().map(|it| it.instance).collect() })
+    }
+}
+
+/// The highest priority among the victims, and their number.
+fn cost(victims: &[Candidate]) -> (Option<i32>, usize) {
+    (victims.iter().map(|victim| victim.priority).max(), victims.len())
+}
