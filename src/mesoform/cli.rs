@@ -1,5 +1,6 @@
 //! Command-line arguments and their help.
 
+mod ad_hoc;
 mod api;
 mod app;
 mod binary;
@@ -21,6 +22,7 @@ mod token;
 mod vagrant;
 mod voter;
 
+pub use ad_hoc::AdHocArgs;
 pub use api::{ApiOptions, PipeArgs};
 pub use app::{
     AppAction, AppArgs, AutoscaleArgs, ChangeOptions, DeployArgs, Example, RollbackArgs,
@@ -33,7 +35,7 @@ pub use hosts::{HostsAction, HostsArgs, MachineOptions, Power};
 pub use login::LoginOptions;
 pub use majority::MajorityOptions;
 pub use pass_on::PassOnArgs;
-pub use play::{DialectChoice, PlayArgs};
+pub use play::{DialectChoice, PlayArgs, PlayCommandArgs, PlaybookArgs};
 pub use push::{ApplyArgs, DocumentOptions, PushArgs};
 pub use recovery::{BackupArgs, RestoreArgs};
 pub use render::{EnrolAt, NewHostRole, RenderArgs};
@@ -94,7 +96,8 @@ impl Cli {
             Command::Restore(args) => args.output,
             Command::Apply(args) => args.options.output,
             Command::Push(args) => args.options.output,
-            Command::Play(args) => args.output,
+            Command::Play(args) => args.play.output,
+            Command::Run(args) => args.play.output,
             Command::Bundle(args) => args.output,
             Command::Hosts(args) => args.action.options().output,
             Command::Vagrant(args) => match args.output() {
@@ -144,7 +147,9 @@ pub enum Command {
     /// Apply a #cloud-config to running hosts
     Push(PushArgs),
     /// Run Ansible playbooks; the hosts need no Python
-    Play(Box<PlayArgs>),
+    Play(Box<PlayCommandArgs>),
+    /// Run one command or module on hosts, and group equal outputs
+    Run(Box<AdHocArgs>),
     /// Apply a #cloud-config to this host, as cloud-init does
     Apply(ApplyArgs),
     /// Show, restart or delete the machines that `up` created at a cloud provider

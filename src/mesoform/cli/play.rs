@@ -4,10 +4,53 @@ use std::path::PathBuf;
 
 /// The options of `ansible-playbook`.
 #[derive(Debug, Args)]
-pub struct PlayArgs {
+pub struct PlayCommandArgs {
+    #[command(flatten)]
+    pub playbook: PlaybookArgs,
+    #[command(flatten)]
+    pub play: PlayArgs,
+}
+
+/// The options that only playbooks have.
+#[derive(Debug, Default, Args)]
+pub struct PlaybookArgs {
     /// The playbooks
     #[arg(value_name = "PLAYBOOK", required = true)]
     pub playbooks: Vec<PathBuf>,
+    /// Only run plays and tasks with these tags
+    #[arg(short, long, value_name = "TAGS", value_delimiter = ',')]
+    pub tags: Vec<String>,
+    /// Leave out plays and tasks with these tags
+    #[arg(long, value_name = "TAGS", value_delimiter = ',')]
+    pub skip_tags: Vec<String>,
+    /// Begin at the task with this name
+    #[arg(long, value_name = "NAME")]
+    pub start_at_task: Option<String>,
+    /// Ask before each task whether it runs
+    #[arg(long)]
+    pub step: bool,
+    /// List the tasks, and run none
+    #[arg(long)]
+    pub list_tasks: bool,
+    /// List the tags, and run no task
+    #[arg(long)]
+    pub list_tags: bool,
+    /// Only check the playbooks
+    #[arg(long)]
+    pub syntax_check: bool,
+    /// Read playbooks like a current Ansible (modern), or like Ansible 1.9 to 2.7 (legacy). Default:
+    /// mesoform_dialect in the section [mesoform] of ansible.cfg; without it, legacy if they use
+    /// keywords that only these versions accept
+    #[arg(long, value_enum)]
+    pub dialect: Option<DialectChoice>,
+    /// Run handlers also on hosts that have failed
+    #[arg(long)]
+    pub force_handlers: bool,
+}
+
+/// The options that `play` and `run` share.
+#[derive(Debug, Args)]
+pub struct PlayArgs {
     /// Ansible inventory (file, folder or script), or a list of hosts: 'h1,h2,'. Default: the one in
     /// ansible.cfg, or only localhost
     #[arg(short, long, value_name = "INV", env = "MESOFORM_INVENTORY")]
@@ -15,12 +58,6 @@ pub struct PlayArgs {
     /// Only work on these hosts (Ansible patterns; @FILE: one pattern per line)
     #[arg(short, long, value_name = "PATTERN")]
     pub limit: Option<String>,
-    /// Only run plays and tasks with these tags
-    #[arg(short, long, value_name = "TAGS", value_delimiter = ',')]
-    pub tags: Vec<String>,
-    /// Leave out plays and tasks with these tags
-    #[arg(long, value_name = "TAGS", value_delimiter = ',')]
-    pub skip_tags: Vec<String>,
     /// Set a variable, with priority over all others: K=V, JSON, or @FILE
     #[arg(short, long = "extra-vars", value_name = "K=V")]
     pub extra_vars: Vec<String>,
@@ -105,38 +142,15 @@ pub struct PlayArgs {
     /// Folders with your own modules, besides library/: DIR:DIR [env: ANSIBLE_LIBRARY=]
     #[arg(short = 'M', long, value_name = "DIRS")]
     pub module_path: Option<String>,
-    /// Begin at the task with this name
-    #[arg(long, value_name = "NAME")]
-    pub start_at_task: Option<String>,
-    /// Ask before each task whether it runs
-    #[arg(long)]
-    pub step: bool,
-    /// Run handlers also on hosts that have failed
-    #[arg(long)]
-    pub force_handlers: bool,
     /// Has no effect
     #[arg(long, hide = true)]
     pub flush_cache: bool,
-    /// List the tasks, and run none
-    #[arg(long)]
-    pub list_tasks: bool,
-    /// List the tags, and run no task
-    #[arg(long)]
-    pub list_tags: bool,
     /// List the hosts, and run no task
     #[arg(long)]
     pub list_hosts: bool,
-    /// Only check the playbooks
-    #[arg(long)]
-    pub syntax_check: bool,
     /// Show the results of tasks; -vvv: with their arguments
     #[arg(short, long, action = clap::ArgAction::Count)]
     pub verbose: u8,
-    /// Read playbooks like a current Ansible (modern), or like Ansible 1.9 to 2.7 (legacy). Default:
-    /// mesoform_dialect in the section [mesoform] of ansible.cfg; without it, legacy if they use
-    /// keywords that only these versions accept
-    #[arg(long, value_enum)]
-    pub dialect: Option<DialectChoice>,
     #[command(flatten)]
     pub binary: BinaryOptions,
     #[command(flatten)]

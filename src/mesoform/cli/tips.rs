@@ -127,6 +127,7 @@ fn tip(word: &str, command: &str) -> Option<String> {
     }
     match command {
         "apply" => Some(format!("use --cloud-config {word} for the document")),
+        "run" => Some("put the command in quotes after -a: -a 'df -h'".to_owned()),
         "app" | "bundle" | "completions" | "man" | "vagrant" => None,
         _ => Some(format!("use -i {word} for the inventory")),
     }

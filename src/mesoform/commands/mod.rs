@@ -70,6 +70,7 @@ pub fn run(cli: Cli) -> anyhow::Result<Exit> {
         Command::Serve(args) => run_async(serve::run(args)),
         Command::Push(args) => run_async(push::run(args)),
         Command::Play(args) => run_async(play::run(*args)),
+        Command::Run(args) => run_async(play::ad_hoc::run(*args)),
         Command::Module => {
             mesoform_modules::serve(std::io::stdin(), std::io::stdout())?;
             Ok(Exit::Success)

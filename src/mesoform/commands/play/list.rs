@@ -1,6 +1,6 @@
 //! `--list-tasks`, `--list-tags` and `--list-hosts`, as `ansible-playbook` prints them.
 
-use crate::cli::PlayArgs;
+use crate::cli::PlaybookArgs;
 use mesoform_inventory::Inventory;
 use mesoform_modules::text_of;
 use mesoform_playbook::run::{Lookups, PlayKeywords, RunOptions, hosts_of, tasks_in_order};
@@ -19,7 +19,8 @@ pub fn title(playbook: &Path) -> String {
 /// # Errors
 /// A play's pattern cannot be used.
 pub fn text(
-    args: &PlayArgs,
+    args: &PlaybookArgs,
+    lists_hosts: bool,
     playbook: &Playbook,
     inventory: &Inventory,
     options: &RunOptions,
@@ -38,14 +39,14 @@ pub fn text(
         tags.sort();
         let keywords = PlayKeywords::before_run(play, inventory, options, Lookups::ReadOnly);
         let patterns = match keywords.patterns() {
-            Err(cause) if args.list_hosts => return Err(cause),
+            Err(cause) if lists_hosts => return Err(cause),
             // The list of tasks needs no hosts, so undefined variables in the pattern are not an error.
             Err(_) => vec![text_of(&play.hosts)],
             Ok(patterns) => patterns,
         };
         let heading = format!("  play #{number} ({}): {}", patterns.join(","), keywords.name());
         text.push_str(&format!("\n{heading}\tTAGS: [{}]\n", tags.join(",")));
-        if args.list_hosts {
+        if lists_hosts {
             let hosts = hosts_of(&keywords)?;
             let patterns = python_text(&json!(patterns));
             text.push_str(&format!("    pattern: {patterns}\n    hosts ({}):\n", hosts.len()));

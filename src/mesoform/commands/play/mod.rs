@@ -1,18 +1,21 @@
 //! `mesoform play`: Ansible's playbooks, without Python on the hosts.
 
+pub(super) mod ad_hoc;
+mod grouped_output;
 mod host;
 mod list;
 pub(super) mod prompt;
 mod sessions;
 mod text_output;
 
-use crate::cli::{DialectChoice, OutputFormat, PlayArgs};
+use crate::cli::{DialectChoice, OutputFormat, PlayArgs, PlayCommandArgs, PlaybookArgs};
 use crate::commands::spec::load::{load_as_written, load_rendered, vault_passwords};
 use crate::commands::spec::login::{self, Passwords};
 use crate::commands::spec::machines::Machines;
 use crate::exit::Exit;
 use crate::render::{self, Style};
 use anyhow::{Context as _, bail};
+use grouped_output::GroupedOutput;
 pub use host::execute_request;
 use mesoform_inventory::{
     AnsibleSettings, ExtraVars, Host, Inventory, LoadOptions, PasswordSource, inline_pattern_files,
@@ -28,63 +31,96 @@ use serde_json::{Map, Value, json};
 use sessions::HostSessions;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use text_output::TextOutput;
 
-pub async fn run(args: PlayArgs) -> anyhow::Result<Exit> {
-    let mut load_options = inventory_options(&args)?;
-    let mut inventory = match load_options.sources.is_empty() {
-        // The variables beside the playbook also apply to localhost.
-        true => load_options.load("").map_err(|(errors, _)| errors)?,
-        false => load_as_written(&load_options)?.map_err(|(errors, _)| errors)?,
-    };
-    inventory.decrypt_values();
-    let options = options(&args, &inventory, &load_options)?;
-    if let Some(password) = options.elevation.password.as_ref().filter(|text| !text.is_empty()) {
-        // The password is also needed to start the sessions on the hosts, which run as root.
-        load_options.settings.set("ansible_become_password", password, "--ask-become-pass");
-    }
-    let playbook = load(&args.playbooks, &options.load)?;
-    if let Some(user) = playbook_run::remote_user(&playbook, &inventory, &options) {
-        // Playbook keywords have priority over the command line.
-        load_options.settings.set("ansible_user", &user, "remote_user");
-    }
-    print_warnings(&args, &inventory, &playbook);
-    if args.syntax_check {
+pub async fn run(args: PlayCommandArgs) -> anyhow::Result<Exit> {
+    let PlayCommandArgs { playbook: files, play: args } = args;
+    let folder = files.playbooks.first().and_then(|file| file.parent());
+    let setup = Setup::new(&args, &files, folder)?;
+    let Setup { inventory, options, .. } = &setup;
+    let playbook = load(&files.playbooks, &options.load)?;
+    print_warnings(&args, inventory, &playbook);
+    if files.syntax_check {
         // As in Ansible, the `--list-…` options are ignored with `--syntax-check`.
-        let titles: String = args.playbooks.iter().map(|path| list::title(path)).collect();
+        let titles: String = files.playbooks.iter().map(|path| list::title(path)).collect();
         render::print_result(&titles)?;
         return Ok(Exit::Success);
     }
-    if args.list_tasks || args.list_tags || args.list_hosts {
-        let text =
-            list::text(&args, &playbook, &inventory, &options).map_err(anyhow::Error::msg)?;
-        render::print_result(&text)?;
+    if runs_no_tasks(&args, &files) {
+        let text = list::text(&files, args.list_hosts, &playbook, inventory, options);
+        render::print_result(&text.map_err(anyhow::Error::msg)?)?;
         return Ok(Exit::Success);
     }
-    if args.step && !prompt::has_terminal() {
+    if files.step && !prompt::has_terminal() {
         bail!("--step asks before each task, and there is no terminal");
     }
-    let (machines, additional_lines) = find_machines(&inventory, &load_options).await?;
-    if machines.is_some() {
-        inventory = load_options.load(&additional_lines).map_err(|(errors, _)| errors)?;
+    setup.run(&args, playbook, Printer::new(&args)).await
+}
+
+/// The inventory and the options of a run.
+struct Setup {
+    load_options: LoadOptions,
+    inventory: Inventory,
+    options: RunOptions,
+}
+
+impl Setup {
+    /// `folder` has further `group_vars` and `host_vars`.
+    fn new(args: &PlayArgs, files: &PlaybookArgs, folder: Option<&Path>) -> anyhow::Result<Self> {
+        let load_options = inventory_options(args, folder)?;
+        let mut inventory = match load_options.sources.is_empty() {
+            // The variables beside the playbook also apply to localhost.
+            true => load_options.load("").map_err(|(errors, _)| errors)?,
+            false => load_as_written(&load_options)?.map_err(|(errors, _)| errors)?,
+        };
         inventory.decrypt_values();
+        let options = options(args, files, &inventory, &load_options)?;
+        Ok(Self { load_options, inventory, options })
     }
-    let remote_hosts =
-        playbook_run::remote_hosts(&playbook, &inventory, &options).map_err(anyhow::Error::msg)?;
-    let sessions =
-        HostSessions::open(&args, load_options, &additional_lines, machines.as_ref(), remote_hosts)
-            .await?;
-    let printer = Arc::new(Printer::new(&args));
-    let observer = Arc::clone(&printer);
-    let work = move || {
-        let outcome = playbook_run::run(&playbook, inventory, &options, &sessions, &*observer);
-        (outcome, sessions)
-    };
-    let (outcome, sessions) =
-        tokio::task::spawn_blocking(work).await.context("the run panicked")?;
-    sessions.close().await;
-    printer.finish(&outcome)
+
+    async fn run(
+        self,
+        args: &PlayArgs,
+        playbook: Playbook,
+        printer: Printer,
+    ) -> anyhow::Result<Exit> {
+        let Self { mut load_options, mut inventory, options } = self;
+        if let Some(password) = options.elevation.password.as_ref().filter(|text| !text.is_empty())
+        {
+            // The password is also needed to start the sessions on the hosts, which run as root.
+            load_options.settings.set("ansible_become_password", password, "--ask-become-pass");
+        }
+        if let Some(user) = playbook_run::remote_user(&playbook, &inventory, &options) {
+            // Playbook keywords have priority over the command line.
+            load_options.settings.set("ansible_user", &user, "remote_user");
+        }
+        let (machines, additional_lines) = find_machines(&inventory, &load_options).await?;
+        if machines.is_some() {
+            inventory = load_options.load(&additional_lines).map_err(|(errors, _)| errors)?;
+            inventory.decrypt_values();
+        }
+        let remote_hosts = playbook_run::remote_hosts(&playbook, &inventory, &options)
+            .map_err(anyhow::Error::msg)?;
+        let sessions = HostSessions::open(
+            args,
+            load_options,
+            &additional_lines,
+            machines.as_ref(),
+            remote_hosts,
+        )
+        .await?;
+        let printer = Arc::new(printer);
+        let observer = Arc::clone(&printer);
+        let work = move || {
+            let outcome = playbook_run::run(&playbook, inventory, &options, &sessions, &*observer);
+            (outcome, sessions)
+        };
+        let (outcome, sessions) =
+            tokio::task::spawn_blocking(work).await.context("the run panicked")?;
+        sessions.close().await;
+        printer.finish(&outcome)
+    }
 }
 
 /// Finds the hosts that are machines of cloud providers. Also returns the lines that the inventory lacks: the hosts of
@@ -105,7 +141,7 @@ async fn find_machines(
 
 /// The inventory of the command line or of Ansible's configuration, with the variables beside the
 /// playbook.
-fn inventory_options(args: &PlayArgs) -> anyhow::Result<LoadOptions> {
+fn inventory_options(args: &PlayArgs, folder: Option<&Path>) -> anyhow::Result<LoadOptions> {
     let mut settings = AnsibleSettings::from_environment();
     let mut typed_passwords = Vec::new();
     if args.ask_vault_password {
@@ -135,8 +171,7 @@ fn inventory_options(args: &PlayArgs) -> anyhow::Result<LoadOptions> {
         true => settings.inventory.clone(),
         false => args.inventory.clone(),
     };
-    let playbook = args.playbooks.first().and_then(|file| file.parent());
-    let playbook_dir = playbook.map(|folder| Path::new(".").join(folder));
+    let playbook_dir = folder.map(|folder| Path::new(".").join(folder));
     let extra = ExtraVars::parse_encrypted(&args.extra_vars, &vault)?;
     Ok(LoadOptions {
         sources,
@@ -151,6 +186,7 @@ fn inventory_options(args: &PlayArgs) -> anyhow::Result<LoadOptions> {
 
 fn options(
     args: &PlayArgs,
+    files: &PlaybookArgs,
     inventory: &Inventory,
     load_options: &LoadOptions,
 ) -> anyhow::Result<RunOptions> {
@@ -161,13 +197,13 @@ fn options(
         // Check before the run that the pattern matches a host.
         inventory.select_for_play(pattern)?;
     }
-    let password = match runs_no_tasks(args) {
+    let password = match runs_no_tasks(args, files) {
         // As in Ansible, `-K` does not prompt if no task runs.
         true => None,
         false => passwords(args)?.root,
     };
-    let mut tags = Tags { only: args.tags.clone(), skip: args.skip_tags.clone() };
-    if args.list_tags && tags == Tags::default() {
+    let mut tags = Tags { only: files.tags.clone(), skip: files.skip_tags.clone() };
+    if files.list_tags && tags == Tags::default() {
         // As in Ansible, `--list-tags` also lists the tags of tasks that are tagged `never`.
         tags.only = ["never", "all"].map(str::to_owned).to_vec();
     }
@@ -176,7 +212,7 @@ fn options(
     let settings = &load_options.settings;
     let is_become = settings.default_of("ansible_become").and_then(|var| var.as_bool());
     let method = || settings.default_of("ansible_become_method").and_then(|var| var.as_text());
-    let dialect = match args.dialect {
+    let dialect = match files.dialect {
         Some(DialectChoice::Modern) => Some(Dialect::Modern),
         Some(DialectChoice::Legacy) => Some(Dialect::Legacy),
         None => {
@@ -208,7 +244,7 @@ fn options(
         diff: args.diff,
         verbosity: args.verbose,
         forks: args.forks.map(usize::from),
-        force_handlers: args.force_handlers,
+        force_handlers: files.force_handlers,
         elevation: BecomeOptions {
             is_on: args.is_become || is_become == Some(true),
             user: args.become_user.clone().or_else(|| settings.become_user.clone()),
@@ -217,8 +253,8 @@ fn options(
         },
         limit,
         limit_pattern: args.limit.clone(),
-        start_at_task: args.start_at_task.clone(),
-        asks_before_tasks: args.step,
+        start_at_task: files.start_at_task.clone(),
+        asks_before_tasks: files.step,
         connection: args.connection.clone(),
         inventory_sources: load_options.sources.clone(),
         config_file: settings.config_file.clone(),
@@ -227,8 +263,8 @@ fn options(
     })
 }
 
-fn runs_no_tasks(args: &PlayArgs) -> bool {
-    args.list_tasks || args.list_tags || args.list_hosts || args.syntax_check
+fn runs_no_tasks(args: &PlayArgs, files: &PlaybookArgs) -> bool {
+    files.list_tasks || files.list_tags || args.list_hosts || files.syntax_check
 }
 
 /// The passwords for logins and for `become`, from the options or Ansible's configuration.
@@ -289,33 +325,42 @@ fn print_warnings(args: &PlayArgs, inventory: &Inventory, playbook: &Playbook) {
     }
 }
 
-/// Prints the events of a run on standard output, as text or as JSON.
-struct Printer {
-    /// `None`: prints each event as a JSON object on its own line.
-    text_output: Option<Mutex<TextOutput>>,
+/// Prints the events of a run on standard output.
+enum Printer {
+    Text(Mutex<TextOutput>),
+    Grouped(Mutex<GroupedOutput>),
+    /// Each event is a JSON object on its own line.
+    Json,
 }
 
 impl Printer {
     fn new(args: &PlayArgs) -> Self {
         let style = Style::of_stdout(args.output.color);
-        let text_output = (args.output.output == OutputFormat::Text)
-            .then(|| Mutex::new(TextOutput::new(style, args.verbose, args.diff)));
-        Self { text_output }
+        match args.output.output {
+            OutputFormat::Text => {
+                Self::Text(TextOutput::new(style, args.verbose, args.diff).into())
+            }
+            OutputFormat::Json => Self::Json,
+        }
     }
 
     fn finish(&self, outcome: &Outcome) -> anyhow::Result<Exit> {
         if let Some(error) = &outcome.error {
             bail!("{error}");
         }
-        match &self.text_output {
-            Some(text_output) => {
-                let text_output = text_output.lock().unwrap_or_else(PoisonError::into_inner);
-                render::print_result(&text_output.recap(&outcome.recap))?;
+        match self {
+            Self::Text(output) => render::print_result(&lock(output).recap(&outcome.recap))?,
+            Self::Grouped(output) => render::print_result(&lock(output).take_text())?,
+            Self::Json => {
+                render::json_line(&json!({ "event": "summary", "hosts": outcome.recap.0 }))
             }
-            None => render::json_line(&json!({ "event": "summary", "hosts": outcome.recap.0 })),
         }
         Ok(exit_code(&outcome.recap))
     }
+}
+
+fn lock<T>(shared: &Mutex<T>) -> MutexGuard<'_, T> {
+    shared.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// As in Ansible, unreachable hosts have priority over failed ones.
@@ -330,8 +375,10 @@ fn exit_code(recap: &Recap) -> Exit {
 
 impl Observer for Printer {
     fn on(&self, event: Event<'_>) {
-        if let Some(text_output) = &self.text_output {
-            return text_output.lock().unwrap_or_else(PoisonError::into_inner).print(&event);
+        match self {
+            Self::Text(output) => return lock(output).print(&event),
+            Self::Grouped(output) => return lock(output).print(&event),
+            Self::Json => {}
         }
         let object = match event {
             Event::Play { name, .. } => json!({ "event": "play", "name": name }),

@@ -231,30 +231,7 @@ impl TextOutput {
     }
 
     fn diffs(&self, result: &Map<String, Value>) -> String {
-        // Custom modules can return a single diff instead of a list.
-        let diffs = result.get("diff").filter(|_| self.diff);
-        let diffs =
-            diffs.map(|diffs| diffs.as_array().map_or(std::slice::from_ref(diffs), Vec::as_slice));
-        let mut text = String::new();
-        for diff in diffs.into_iter().flatten() {
-            if let Some(prepared) = diff.get("prepared") {
-                text.push_str(printable(&text_of(prepared)).trim_end_matches('\n'));
-                text.push('\n');
-            }
-            let part = |name: &str| diff.get(name).map(text_of).unwrap_or_default();
-            let (before, after) = (part("before"), part("after"));
-            if before == after {
-                continue;
-            }
-            let diff = similar::TextDiff::from_lines(&before, &after);
-            let unified = diff
-                .unified_diff()
-                .header(&part("before_header"), &part("after_header"))
-                .to_string();
-            text.push_str(&self.style.unindented_diff(&printable(&unified)));
-            text.push('\n');
-        }
-        text
+        if self.diff { diff_text(self.style, result) } else { String::new() }
     }
 
     pub fn recap(&self, recap: &Recap) -> String {
@@ -289,6 +266,39 @@ impl TextOutput {
         };
         format!("{host} : {}\n", fields.map(field).join(" "))
     }
+}
+
+/// The changes of files in a result.
+pub fn diff_text(style: Style, result: &Map<String, Value>) -> String {
+    // Custom modules can return a single diff instead of a list.
+    let diffs = result.get("diff");
+    let diffs =
+        diffs.map(|diffs| diffs.as_array().map_or(std::slice::from_ref(diffs), Vec::as_slice));
+    let mut text = String::new();
+    for diff in diffs.into_iter().flatten() {
+        if let Some(prepared) = diff.get("prepared") {
+            text.push_str(printable(&text_of(prepared)).trim_end_matches('\n'));
+            text.push('\n');
+        }
+        // Modules in Python can return objects, which are compared line by line.
+        let part = |name: &str| match diff.get(name) {
+            Some(value @ Value::Object(_)) => {
+                JsonStyle { indent: Some(4), is_sorted: true, keeps_unicode: true }.write(value)
+                    + "\n"
+            }
+            value => value.map(text_of).unwrap_or_default(),
+        };
+        let (before, after) = (part("before"), part("after"));
+        if before == after {
+            continue;
+        }
+        let diff = similar::TextDiff::from_lines(&before, &after);
+        let unified =
+            diff.unified_diff().header(&part("before_header"), &part("after_header")).to_string();
+        text.push_str(&style.unindented_diff(&printable(&unified)));
+        text.push('\n');
+    }
+    text
 }
 
 /// `host`, or `host -> other` for a task that is delegated.

@@ -20,6 +20,7 @@ mod playing;
 mod port;
 mod recovery;
 mod render;
+mod running;
 mod serve;
 mod texts;
 mod vagrant;

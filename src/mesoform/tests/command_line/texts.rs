@@ -27,6 +27,7 @@ fn help_texts_match_snapshots() {
         "serve",
         "push",
         "play",
+        "run",
         "apply",
         "inventory",
         "hosts",

@@ -3,6 +3,7 @@
 //! Everything that is known before the run is resolved here: `import_*`, roles with their dependencies, and inherited
 //! keywords. Arguments without templates are checked. All errors are collected.
 
+mod ad_hoc;
 mod block;
 mod call;
 mod files;
@@ -19,6 +20,7 @@ mod role_paths;
 mod task;
 
 pub use crate::{Gathering, LoadOptions, Tags};
+pub use ad_hoc::{AdHocTask, load_ad_hoc};
 pub(crate) use call::{VARIABLE_PARAMS, short_name, split_arguments};
 pub(crate) use files::files_below;
 pub use files::read_vars;

@@ -146,7 +146,7 @@ impl Loader<'_> {
         }
     }
 
-    fn read_play(&mut self, node: &Node, entries: &[Entry]) -> Option<Play> {
+    pub(super) fn read_play(&mut self, node: &Node, entries: &[Entry]) -> Option<Play> {
         self.check_keywords(entries, &[keywords::PLAY], "play");
         let is_empty = |hosts: &Value| match hosts {
             Value::Array(patterns) => patterns.is_empty(),

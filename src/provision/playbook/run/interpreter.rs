@@ -379,7 +379,7 @@ impl Interpreter<'_> {
             return hidden;
         }
         if matches!(task.action.name(), "gather_facts" | "setup") {
-            if self.segment.common.verbosity == 0 {
+            if self.segment.common.verbosity == 0 && task.is_implicit {
                 result.remove("ansible_facts");
             }
             result.insert("_ansible_verbose_override".into(), true.into());

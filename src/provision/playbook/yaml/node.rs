@@ -46,6 +46,18 @@ impl Node {
         Self { location: SourceLocation::new(file, node.at.line, node.at.column), yaml }
     }
 
+    /// Converts a value that no file contains. All its parts get the same location.
+    pub fn of_value(value: Value, location: &SourceLocation) -> Self {
+        let node = |value| Self::of_value(value, location);
+        let entry = |(key, value)| Entry { key, location: location.clone(), node: node(value) };
+        let yaml = match value {
+            Value::Array(items) => Yaml::List(items.into_iter().map(node).collect()),
+            Value::Object(map) => Yaml::Map(map.into_iter().map(entry).collect()),
+            scalar => Yaml::Scalar(scalar),
+        };
+        Self { location: location.clone(), yaml }
+    }
+
     /// Decrypts the encrypted strings. A string stays encrypted if `decrypt` returns `None`.
     pub fn decrypt(&mut self, decrypt: &dyn Fn(&str) -> Option<String>) {
         match &mut self.yaml {
