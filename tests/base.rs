@@ -86,7 +86,7 @@ impl Containers {
     }
 }
 
-fn output_path(script: &str, args: &[&str]) -> PathBuf {
+pub(crate) fn output_path(script: &str, args: &[&str]) -> PathBuf {
     PathBuf::from(output_lines(script, args).pop().unwrap())
 }
 

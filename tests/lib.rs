@@ -13,6 +13,7 @@
     reason = "a library for tests, in which a panic is a failure"
 )]
 
+mod ansible;
 mod app;
 mod background;
 mod base;
@@ -47,6 +48,7 @@ mod unbooted_host;
 mod voter_disk;
 mod wait;
 
+pub use ansible::Ansible;
 pub use app::App;
 pub use background::with_background;
 pub use base::released_binary;

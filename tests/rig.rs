@@ -142,6 +142,13 @@ impl Rig {
         self.host_on(&base::cloud_image(), name)
     }
 
+    /// Boots a host with ufw, firewalld and iptables, all switched off.
+    pub fn firewall_host(&self, name: &str) -> Host {
+        let host = self.host_on(&base::output_path("tests/rig/firewalls", &[]), name);
+        host.boot();
+        host
+    }
+
     /// Creates an aarch64 host without booting it. It is slow, since it runs by user-mode
     /// emulation.
     pub fn aarch64_host(&self, name: &str) -> Host {

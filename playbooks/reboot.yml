@@ -1,0 +1,64 @@
+# Updates the packages of a cluster's hosts and reboots them, one by one. Instances move to other hosts first, and the
+# next host follows when the cluster is healthy again. The first failure stops the run, and leaves its host drained.
+#
+#   mesoform play playbooks/reboot.yml -i hosts.ini
+#
+# The play calls `mesoform` on your machine with the same inventory. `-e mesoform=PATH` names another binary, and
+# `-e update_packages=false` only reboots.
+- name: Update and reboot the hosts
+  hosts: "~^((mesos[_-])?(masters?|primaries|agents?|slaves?)|mesos[_-]workers|quorum|zookeepers?|schedulers|marathon|balancers)$"
+  serial: 1
+  max_fail_percentage: 0
+  become: true
+  gather_subset: [min]
+  vars:
+    program: "{{ mesoform | default('mesoform') | quote }}"
+    inventory: "-i {{ ansible_inventory_sources | map('quote') | join(' -i ') }}"
+
+  tasks:
+    - name: Find out whether the host runs instances
+      ansible.builtin.stat: {path: /etc/mesoform/agent.yml}
+      register: agent
+
+    # With a voter that is down already, this reboot could stop the quorum.
+    - name: Check that the cluster is healthy
+      <<: &status
+        ansible.builtin.command: "{{ program }} status {{ inventory }}"
+        delegate_to: localhost
+        vars: {ansible_become: false}
+        register: status
+        until: status.rc == 0
+        delay: 2
+        changed_when: false
+        check_mode: false
+      retries: 5
+
+    - name: Move the instances to other hosts
+      ansible.builtin.command: "{{ program }} drain {{ inventory_hostname | quote }} {{ inventory }}"
+      delegate_to: localhost
+      vars: {ansible_become: false}
+      when: agent.stat.exists
+
+    - name: Update the packages
+      when: update_packages | default(true) | bool
+      block:
+        - name: Update the packages with apt
+          ansible.builtin.apt: {update_cache: true, upgrade: safe}
+          when: ansible_facts.pkg_mgr == 'apt'
+
+        - name: Update the packages with another package manager
+          ansible.builtin.package: {name: "*", state: latest}
+          when: ansible_facts.pkg_mgr != 'apt'
+
+    - name: Reboot
+      ansible.builtin.reboot:
+
+    - name: Wait until the cluster is healthy
+      <<: *status
+      retries: 150
+
+    - name: Let instances run on the host again
+      ansible.builtin.command: "{{ program }} undrain {{ inventory_hostname | quote }} {{ inventory }}"
+      delegate_to: localhost
+      vars: {ansible_become: false}
+      when: agent.stat.exists
