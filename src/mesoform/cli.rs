@@ -8,6 +8,7 @@ mod bundle;
 mod certificates;
 mod drain;
 mod hosts;
+mod job;
 mod login;
 mod majority;
 mod pass_on;
@@ -32,6 +33,7 @@ pub use bundle::BundleArgs;
 pub use certificates::{CertificatesAction, CertificatesArgs};
 pub use drain::{DrainArgs, DrainedAction, DrainedArgs, UndrainArgs};
 pub use hosts::{HostsAction, HostsArgs, MachineOptions, Power};
+pub use job::{JobAction, JobArgs};
 pub use login::LoginOptions;
 pub use majority::MajorityOptions;
 pub use pass_on::PassOnArgs;
@@ -85,6 +87,7 @@ impl Cli {
             Command::Up(args) => args.output,
             Command::Status(args) => args.output,
             Command::App(args) => args.action.api().output,
+            Command::Job(args) => args.action.api().output,
             Command::Ui(args) => args.api.output,
             Command::Token(args) => args.action.api().output,
             Command::Restart(args) => args.output,
@@ -118,6 +121,8 @@ pub enum Command {
     Status(StatusArgs),
     /// Deploy, show, scale and remove apps
     App(AppArgs),
+    /// Deploy, show, run and remove scheduled jobs
+    Job(JobArgs),
     /// Open the web UI in a browser, logged in
     Ui(UiArgs),
     /// Create, list and revoke tokens for colleagues, pipelines and monitoring

@@ -8,7 +8,7 @@ const HEADING: &str = "Cluster";
 const LOCATING_VARIABLES: [&str; 2] = ["mesoform_cluster_name", "mesoform_scheduler_port"];
 
 /// Selects the cluster for a command that uses its API.
-#[derive(Debug, Args)]
+#[derive(Debug, Clone, Args)]
 pub struct ApiOptions {
     #[command(flatten)]
     pub output: OutputOptions,

@@ -29,6 +29,9 @@ pub struct LogsArgs {
     /// Do not print the name of the instance before each line
     #[arg(long)]
     pub no_prefix: bool,
+    /// Whether the lines of stderr are printed to standard error.
+    #[arg(skip)]
+    pub separates_streams: bool,
     #[command(flatten)]
     pub api: ApiOptions,
 }

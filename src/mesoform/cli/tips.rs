@@ -128,7 +128,7 @@ fn tip(word: &str, command: &str) -> Option<String> {
     match command {
         "apply" => Some(format!("use --cloud-config {word} for the document")),
         "run" => Some("put the command in quotes after -a: -a 'df -h'".to_owned()),
-        "app" | "bundle" | "completions" | "man" | "vagrant" => None,
+        "app" | "bundle" | "completions" | "job" | "man" | "vagrant" => None,
         _ => Some(format!("use -i {word} for the inventory")),
     }
 }

@@ -19,6 +19,7 @@ mod first_steps;
 mod hello;
 mod hosts;
 mod inventory;
+mod job;
 mod join;
 mod local;
 mod majority;
@@ -58,6 +59,7 @@ pub fn run(cli: Cli) -> anyhow::Result<Exit> {
         Command::Up(args) => run_async(up::run(args)),
         Command::Status(args) => run_async(status::run(args)),
         Command::App(args) => run_async(app::run(args.action)),
+        Command::Job(args) => run_async(job::run(args.action)),
         Command::Ui(args) => run_async(ui::run(args)),
         Command::Token(args) => run_async(token::run(args.action)),
         Command::Restart(args) => run_async(restart::run(args)),

@@ -2,6 +2,7 @@
 //! space, and also applies to unused images.
 
 use crate::core::TaskKey;
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// Mesos' default for `--gc_delay`. [`max_age`] reduces it by the used fraction of the disk.
@@ -22,10 +23,27 @@ pub struct EndedTask {
 /// The tasks to remove. `usage` is the used fraction of the disk (0 to 1).
 pub fn tasks_to_remove(mut ended: Vec<EndedTask>, usage: f64, now_ms: u64) -> Vec<TaskKey> {
     ended.sort_by_key(|task| std::cmp::Reverse(task.ended_ms));
+    // Each app and job keeps its latest tasks, however many tasks the others have.
+    let mut counts: BTreeMap<String, usize> = BTreeMap::new();
+    let mut ranked = Vec::new();
+    for task in ended {
+        let count = counts.entry(series(&task.key.task).to_owned()).or_default();
+        *count += 1;
+        ranked.push((*count, task));
+    }
+    ranked.sort_by_key(|(rank, _)| *rank);
+    let ended = ranked.into_iter().map(|(_, task)| task);
     let max_age = max_age(usage).as_millis();
     let is_old = |task: &EndedTask| u128::from(now_ms.saturating_sub(task.ended_ms)) >= max_age;
-    let chosen = ended.into_iter().enumerate().filter(|(n, task)| *n >= MAX_ENDED || is_old(task));
+    let chosen = ended.enumerate().filter(|(n, task)| *n >= MAX_ENDED || is_old(task));
     chosen.map(|(_, task)| task.key).collect()
+}
+
+/// The part of an id that the tasks of an app or a job share: `shop_web` or `JOB_backup`. Tasks of
+/// other frameworks count as one series.
+fn series(task_id: &str) -> &str {
+    let path = task_id.rsplit_once(".instance-").map_or("", |(path, _)| path);
+    path.rsplit_once('_').filter(|_| path.starts_with("JOB_")).map_or(path, |(job, _)| job)
 }
 
 /// As in Mesos, the maximum age decreases with the disk usage.
@@ -63,6 +81,14 @@ mod tests {
         let removed = tasks_to_remove(all, 0.0, 2000);
         let names: Vec<&str> = removed.iter().map(|key| key.task.as_str()).collect();
         assert_eq!(names, ["2", "1", "0"]);
+    }
+
+    #[test]
+    fn a_frequent_job_does_not_displace_the_sandbox_of_a_rare_one() {
+        let frequent =
+            (1..=MAX_ENDED as u64).map(|n| ended(&format!("JOB_ping_{n}.instance-1"), n));
+        let all = frequent.chain([ended("JOB_backup_0.instance-1", 0)]).collect();
+        assert_eq!(tasks_to_remove(all, 0.0, 2000), [ended("JOB_ping_1.instance-1", 1).key]);
     }
 
     #[test]

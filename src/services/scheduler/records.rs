@@ -5,6 +5,7 @@
 //! write the record again. A record with a field that must not be ignored therefore has a newer
 //! format ([`Record::format`]), which prevents schedulers of earlier versions from leading.
 
+use crate::model::job::{JobDefinition, JobName, JobRun, JobState};
 use crate::model::{
     AppDefinition, AppId, Deployment, DrainedHost, Group, GroupId, GroupVersion, Instance,
     InstanceId, Rollback, TaskFailure, Timestamp,
@@ -47,6 +48,8 @@ pub const ROLLBACKS: &str = "/mesoform/scheduler/rollbacks/";
 /// Pauses and decisions of the autoscaler. Earlier versions of mesoform ignore these records, and
 /// keep the number of instances.
 pub const SCALING: &str = "/mesoform/scheduler/scaling/";
+/// Below the name of each job: its definition, its ended runs, and its state.
+pub const JOBS: &str = "/mesoform/scheduler/jobs/";
 
 /// The journal, which holds a change that is too large for one transaction while the leader writes
 /// that change (`engine::journal`).
@@ -104,6 +107,40 @@ pub fn deployment_key(id: &str) -> String {
     format!("{DEPLOYMENTS}{id}")
 }
 
+pub fn job_prefix(job: &JobName) -> String {
+    format!("{JOBS}{job}/")
+}
+
+pub fn job_definition_key(job: &JobName) -> String {
+    format!("{JOBS}{job}/definition")
+}
+
+pub fn job_run_key(job: &JobName, number: u64) -> String {
+    format!("{JOBS}{job}/runs/{number}")
+}
+
+pub fn job_state_key(job: &JobName) -> String {
+    format!("{JOBS}{job}/state")
+}
+
+/// The kinds of records below [`JOBS`].
+pub enum JobRecord {
+    Definition,
+    Run,
+    State,
+}
+
+impl JobRecord {
+    /// The job's name and the kind of the record; `None` for an unknown key.
+    pub fn of_key(key: &str) -> Option<(&str, Self)> {
+        match key.strip_prefix(JOBS)?.split_once('/')? {
+            (job, "definition") => Some((job, Self::Definition)),
+            (job, "state") => Some((job, Self::State)),
+            (job, rest) => rest.starts_with("runs/").then_some((job, Self::Run)),
+        }
+    }
+}
+
 /// A type that is stored as a record.
 pub trait Record: Serialize {
     /// The oldest format that supports all fields that this record uses, so that earlier versions
@@ -144,6 +181,24 @@ impl Record for Deployment {
         let definitions = self.originals.iter().filter_map(|original| original.definition.as_ref());
         let oldest = if by_version { 2 } else { 1 };
         definitions.map(|app| app.format()).fold(oldest, u32::max)
+    }
+}
+
+impl Record for JobDefinition {
+    fn format(&self) -> u32 {
+        3
+    }
+}
+
+impl Record for JobRun {
+    fn format(&self) -> u32 {
+        3
+    }
+}
+
+impl Record for JobState {
+    fn format(&self) -> u32 {
+        3
     }
 }
 

@@ -59,6 +59,8 @@ fn filter_object(object: &mut Map<String, Value>) {
         match name.as_str() {
             // Users choose the keys of these, so the keys are no fields.
             "labels" | "attributes" => {}
+            // These are fields of jobs.
+            "arguments" | "environmentVariables" | "secrets" => hide(value),
             // The options of `docker run`, such as `env`.
             "parameters" => {
                 let parameters = value.as_array_mut().into_iter().flatten();

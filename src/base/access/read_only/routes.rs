@@ -39,6 +39,14 @@ pub(super) fn visibility(path: &str) -> Option<Visibility> {
         | ["mesoform", "status" | "drained" | "overview" | "instances" | "rollbacks"]
         | ["mesoform", "agents" | "tasks" | "frameworks"]
         | ["mesoform", "agents" | "tasks" | "frameworks", _] => Visibility::Filtered,
+        ["mesoform", "jobs" | "job"] => Visibility::Filtered,
+        ["scheduler", ref rest @ ..] | ["v1", "scheduler", ref rest @ ..] => match rest {
+            // A search would reveal the commands.
+            ["jobs"] | ["jobs", "summary"] | ["leader"] | ["job" | "graph" | "stats", ..] => {
+                Visibility::Filtered
+            }
+            _ => return None,
+        },
         _ => return None,
     })
 }
@@ -64,6 +72,7 @@ mod tests {
             "/files/download.json",
             "/mesoform/logs",
             "/mesoform/tokens",
+            "/v1/scheduler/jobs/search",
             "/mesoform/agents/S1/files/browse",
             "/mesoform/agents/S1%2Ffiles%2Fbrowse",
             "/v2/apps/../../mesoform/logs",

@@ -24,6 +24,8 @@ pub enum Topic {
     /// Definitions of apps and groups, instances with their health, and the launch queue.
     Apps,
     Deployments,
+    /// Jobs and their runs.
+    Jobs,
     Agents,
     Tasks,
     Frameworks,
@@ -32,11 +34,18 @@ pub enum Topic {
 }
 
 impl Topic {
-    const ALL: &[Self] =
-        &[Self::Apps, Self::Deployments, Self::Agents, Self::Tasks, Self::Frameworks, Self::Health];
+    const ALL: &[Self] = &[
+        Self::Apps,
+        Self::Deployments,
+        Self::Jobs,
+        Self::Agents,
+        Self::Tasks,
+        Self::Frameworks,
+        Self::Health,
+    ];
     pub const OF_MASTER: &[Self] = &[Self::Agents, Self::Tasks, Self::Frameworks];
     /// The scheduler knows which agents are drained.
-    pub const OF_SCHEDULER: &[Self] = &[Self::Apps, Self::Deployments, Self::Agents];
+    pub const OF_SCHEDULER: &[Self] = &[Self::Apps, Self::Deployments, Self::Jobs, Self::Agents];
 }
 
 /// The data of the event `change`.

@@ -47,8 +47,11 @@ async fn clients_share_one_stream_that_follows_the_leader() {
     let router = cluster.gateway(Role::Scheduler).scheduler_routes();
     let mut clients = [subscribe(&router).await, subscribe(&router).await];
     for events in &mut clients {
-        read_until(events, r#"["apps","deployments","agents","tasks","frameworks","health"]"#)
-            .await;
+        read_until(
+            events,
+            r#"["apps","deployments","jobs","agents","tasks","frameworks","health"]"#,
+        )
+        .await;
     }
     for events in &mut clients {
         read_until(events, r#"["agents","tasks","frameworks"]"#).await;

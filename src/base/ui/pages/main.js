@@ -5,6 +5,7 @@
 //   shell/    the frame around the screens, the routes, the keyboard
 //   editor/   the form and the JSON editor for apps
 //   apps/     screens for apps, groups and deployments
+//   jobs/     screens for jobs and their runs
 //   cluster/  screens for agents, tasks and frameworks
 //   parts/    tables, dialogs, charts and other parts of screens
 //   core/     requests, state, addresses, formats

@@ -225,6 +225,53 @@ interface Health {
   schedulers: Member[];
 }
 
+interface JobRun {
+  number: number;
+  state: string;
+  trigger: "schedule" | "parents" | "manual";
+  due: string;
+  endedAt: string | null;
+  exitCode: number | null;
+  message: string;
+  attempts?: { number: number; taskId: string; host: string; launchedAt: string; endedAt: string | null }[];
+}
+
+interface RelatedJob {
+  name: string;
+  state: string;
+  parents: string[];
+}
+
+interface JobRow extends RelatedJob {
+  schedule: string | null;
+  timeZone: string | null;
+  nextRun: string | null;
+  runs: JobRun[];
+}
+
+interface JobDefinition {
+  name: string;
+  description: string;
+  command: string;
+  container?: { image: string };
+  cpus: number;
+  mem: number;
+  retries: number;
+  maxCompletionTime: number;
+  owner: string;
+  disabled: boolean;
+}
+
+interface JobDetails extends JobRow {
+  nextRuns: { time: string; local: string }[];
+  awaitedParents: string[];
+  related: RelatedJob[];
+  successCount: number;
+  errorCount: number;
+  lastSkip: { due: string; reason: string } | null;
+  job: JobDefinition;
+}
+
 interface SandboxFile {
   path: string;
   mode: string;

@@ -9,6 +9,7 @@ use std::fmt;
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
 
+const TEXT_FIELDS_OF_JOBS: [&str; 4] = ["command", "arguments", "parents", "environmentVariables"];
 /// The scheduler's limit for a request.
 const MAX_BYTES: u64 = 16 << 20;
 /// Fields whose values are text, although YAML would read `8080`, `1.10` or `yes` as other types.
@@ -81,24 +82,33 @@ pub struct Files {
     pub definitions: Vec<Definition>,
     pub mistakes: Vec<Mistake>,
     pub warnings: Vec<Mistake>,
+    has_jobs: bool,
 }
 
 impl Files {
     pub fn read(paths: &[PathBuf], example: Option<Example>) -> Self {
-        let mut files = Self::default();
+        let mut files = Self::default().with_files(paths);
+        if let Some((name, text)) = example.map(example_file) {
+            files.add_file(name, text);
+        }
+        files
+    }
+
+    pub fn read_jobs(paths: &[PathBuf]) -> Self {
+        Self { has_jobs: true, ..Self::default() }.with_files(paths)
+    }
+
+    fn with_files(mut self, paths: &[PathBuf]) -> Self {
         for path in paths {
             let is_stdin = path.as_os_str() == "-";
             let name =
                 if is_stdin { "standard input".to_owned() } else { path.display().to_string() };
             match read_text(Some(path.as_path()).filter(|_| !is_stdin)) {
-                Ok(text) => files.add_file(&name, &text),
-                Err(message) => files.mistakes.push(Mistake::new(&name, None, message)),
+                Ok(text) => self.add_file(&name, &text),
+                Err(message) => self.mistakes.push(Mistake::new(&name, None, message)),
             }
         }
-        if let Some((name, text)) = example.map(example_file) {
-            files.add_file(name, text);
-        }
-        files
+        self
     }
 
     fn add_file(&mut self, file: &str, text: &str) {
@@ -118,7 +128,9 @@ impl Files {
             Err(_) => documents(text).for_each(|(lines, text)| self.add_yaml(file, text, lines)),
         }
         if before == (self.definitions.len(), self.mistakes.len()) {
-            self.mistakes.push(Mistake::new(file, None, "defines no app and no group"));
+            let message =
+                if self.has_jobs { "defines no job" } else { "defines no app and no group" };
+            self.mistakes.push(Mistake::new(file, None, message));
         }
     }
 
@@ -160,8 +172,9 @@ impl Files {
     /// Unpacks lists, and saved answers of `GET /v2/apps`, `GET /v2/apps/ID` and `app show`.
     fn add(&mut self, found: Definition) {
         let has = |name: &str| found.value.get(name).is_some();
-        if found.value.get("app").is_some_and(Value::is_object) {
-            self.definitions.push(found.part("app"));
+        let wrapper = if self.has_jobs { "job" } else { "app" };
+        if found.value.get(wrapper).is_some_and(Value::is_object) {
+            self.definitions.push(found.part(wrapper));
         } else if has("apps") && found.value["apps"].is_array() && !has("id") && !has("groups") {
             self.add(found.part("apps"));
         } else if let Some(items) = found.value.as_array() {
@@ -274,7 +287,8 @@ fn value_of(node: &Node, as_text: bool) -> Value {
         (Data::Map(entries), _) => {
             let members = entries.iter().map(|entry| {
                 let key = entry.non_text_source.as_deref().unwrap_or(&entry.key);
-                (key.to_owned(), value_of(&entry.node, as_text || TEXT_FIELDS.contains(&key)))
+                let is_text = TEXT_FIELDS.contains(&key) || TEXT_FIELDS_OF_JOBS.contains(&key);
+                (key.to_owned(), value_of(&entry.node, as_text || is_text))
             });
             Value::Object(members.collect())
         }

@@ -36,7 +36,7 @@ struct InvalidField {
 }
 
 pub async fn run(args: DeployArgs) -> anyhow::Result<Exit> {
-    let Files { definitions, mut mistakes, warnings } = Files::read(&args.files, args.example);
+    let Files { definitions, mut mistakes, warnings, .. } = Files::read(&args.files, args.example);
     warnings.iter().for_each(|warning| print_warning(args.api.output, &warning.to_string()));
     if !mistakes.is_empty() {
         // The scheduler finds the mistakes in the readable files, if it can be reached.
@@ -98,7 +98,7 @@ fn finish_check(session: &Session, plan: &Plan) -> anyhow::Result<Exit> {
     Ok(if fits { Exit::Success } else { Exit::HostFailed })
 }
 
-fn body(definitions: &[Definition]) -> Value {
+pub fn body(definitions: &[Definition]) -> Value {
     definitions.iter().map(|definition| definition.value.clone()).collect()
 }
 
@@ -107,37 +107,47 @@ async fn dry_run(
     session: &Session,
     definitions: &[Definition],
 ) -> anyhow::Result<Result<Plan, Vec<Mistake>>> {
-    let warn = |warnings: &[String]| {
-        for warning in warnings {
-            match warning.split_once(": ").filter(|_| warning.starts_with('(')) {
-                Some((path, text)) => {
-                    session.warn(&definitions::locate(definitions, path, text).to_string());
-                }
-                None => session.warn_once(warning),
-            }
-        }
-    };
     let body = body(definitions);
-    let error = match session.client.query::<Plan>("/mesoform/deploy?dryRun=true", &body).await {
+    match session.client.query::<Plan>("/mesoform/deploy?dryRun=true", &body).await {
         Ok(plan) => {
-            warn(&plan.warnings);
-            return Ok(Ok(plan));
+            warn(session, definitions, &plan.warnings);
+            Ok(Ok(plan))
         }
-        Err(error) => error,
-    };
+        Err(error) => mistakes_in(error, session, definitions).map(Err),
+    }
+}
+
+/// Prints the scheduler's warnings with their files and lines.
+pub fn warn(session: &Session, definitions: &[Definition], warnings: &[String]) {
+    for warning in warnings {
+        match warning.split_once(": ").filter(|_| warning.starts_with('(')) {
+            Some((path, text)) => {
+                session.warn(&definitions::locate(definitions, path, text).to_string());
+            }
+            None => session.warn_once(warning),
+        }
+    }
+}
+
+/// The mistakes for which the scheduler has refused `definitions`, or else `error` itself.
+pub fn mistakes_in(
+    error: anyhow::Error,
+    session: &Session,
+    definitions: &[Definition],
+) -> anyhow::Result<Vec<Mistake>> {
     let response = error.downcast_ref::<ErrorResponse>();
     let Some(invalid) = response.and_then(|response| Invalid::deserialize(&response.body).ok())
     else {
         return Err(error);
     };
-    warn(&invalid.warnings);
+    warn(session, definitions, &invalid.warnings);
     let mistakes = invalid.details.iter().flat_map(|InvalidField { path, errors }| {
         errors.iter().map(|error| definitions::locate(definitions, path, error))
     });
-    Ok(Err(mistakes.collect()))
+    Ok(mistakes.collect())
 }
 
-fn report(output: OutputOptions, mut mistakes: Vec<Mistake>) -> anyhow::Error {
+pub fn report(output: OutputOptions, mut mistakes: Vec<Mistake>) -> anyhow::Error {
     mistakes.sort();
     if output.output == OutputFormat::Json {
         mistakes.iter().for_each(|mistake| print_event("mistake", mistake));

@@ -181,7 +181,11 @@ impl Printer<'_> {
             }
             false => format!("{prefix}{}\n", plain_text(line)),
         };
-        io::stdout().lock().write_all(lines.iter().map(format).collect::<String>().as_bytes())
+        let text: String = lines.iter().map(format).collect();
+        if self.args.separates_streams && stream == LogStream::Stderr && !self.session.is_json() {
+            return io::stderr().lock().write_all(text.as_bytes());
+        }
+        io::stdout().lock().write_all(text.as_bytes())
     }
 
     fn remark(&self, text: &str) {

@@ -7,22 +7,22 @@
 //! | `wait.rs`, `goal.rs`, `progress.rs` | follow a deployment; decide when it is over; display it |
 
 mod autoscale;
-mod definitions;
-mod deploy;
+pub mod definitions;
+pub mod deploy;
 mod events;
 mod exec;
 mod goal;
 mod list;
-mod logs;
+pub mod logs;
 pub mod lookup;
 mod plan;
 mod progress;
 mod remove;
 mod rollback;
 mod scale;
-mod session;
+pub mod session;
 mod show;
-mod status;
+pub mod status;
 mod wait;
 
 use crate::cli::AppAction;

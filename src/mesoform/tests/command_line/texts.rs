@@ -14,6 +14,8 @@ fn help_texts_match_snapshots() {
         "app rollback",
         "app logs",
         "app exec",
+        "job",
+        "job run",
         "ui",
         "restart",
         "down",

@@ -137,6 +137,7 @@ impl ApiServer {
             ["mesoform", "status"] => status::show(self),
             ["v2", "info"] => info::show(self),
             ["v2", "plugins"] => reply::ok(json!({ "plugins": [] })),
+            ["scheduler", "leader"] | ["v1", "scheduler", "leader"] => leader::show(self),
             ["v2", "leader"] if api_request.is_read() => leader::show(self),
             _ => return None,
         };

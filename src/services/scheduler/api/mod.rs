@@ -17,6 +17,7 @@ mod events;
 mod groups;
 mod info;
 mod instances;
+mod jobs;
 mod labels;
 mod leader;
 mod metrics;

@@ -44,6 +44,14 @@ impl ErrorResponse {
         Self::not_found(format!("App '{app}' does not exist"))
     }
 
+    pub fn no_such_job(name: &str) -> Self {
+        Refusal::NoSuchJob(name.to_owned()).into()
+    }
+
+    pub fn into_parts(self) -> (StatusCode, Value) {
+        (self.status, self.body)
+    }
+
     pub fn unavailable(message: impl Into<String>) -> Self {
         Self::new(StatusCode::SERVICE_UNAVAILABLE, message)
     }
@@ -92,6 +100,7 @@ impl From<Refusal> for ErrorResponse {
             Refusal::NotAutoscaled(_) | Refusal::NotPushed(_) => {
                 Self::new(StatusCode::CONFLICT, message)
             }
+            Refusal::JobConflict(_) => Self::new(StatusCode::CONFLICT, message),
             Refusal::TooMany { .. } | Refusal::NoSuchGroupVersion(..) => {
                 Self::new(StatusCode::UNPROCESSABLE_ENTITY, message)
             }
@@ -99,6 +108,7 @@ impl From<Refusal> for ErrorResponse {
             | Refusal::NoSuchVersion(..)
             | Refusal::NoSuchGroup(_)
             | Refusal::NoSuchDeployment(_)
+            | Refusal::NoSuchJob(_)
             | Refusal::NotQueued(_) => Self::not_found(message),
         }
     }
@@ -133,7 +143,16 @@ pub fn ok(body: Value) -> Response {
 /// Status 200 with `{"<name>": [<items>]}`. Items are serialised one at a time, since a JSON value
 /// of the whole list would need many times the memory of the response.
 pub fn list(name: &str, items: impl Iterator<Item = Value>) -> Response {
-    let mut body = format!("{{\"{name}\":[").into_bytes();
+    enclosed_items(format!("{{\"{name}\":["), items, "]}")
+}
+
+/// Like [`list`], without the object around the items.
+pub fn array(items: impl Iterator<Item = Value>) -> Response {
+    enclosed_items("[".to_owned(), items, "]")
+}
+
+fn enclosed_items(start: String, items: impl Iterator<Item = Value>, end: &str) -> Response {
+    let mut body = start.into_bytes();
     for (number, item) in items.enumerate() {
         if number > 0 {
             body.push(b',');
@@ -141,7 +160,7 @@ pub fn list(name: &str, items: impl Iterator<Item = Value>) -> Response {
         // This cannot fail: every `Value` has a JSON form, and a `Vec` accepts all bytes.
         drop(serde_json::to_writer(&mut body, &item));
     }
-    body.extend_from_slice(b"]}");
+    body.extend_from_slice(end.as_bytes());
     ([(header::CONTENT_TYPE, "application/json")], body).into_response()
 }
 

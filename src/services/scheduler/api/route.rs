@@ -18,6 +18,9 @@ pub async fn route(handle: &LeaderHandle, mut request: ApiRequest) -> HandlerRes
     if let ["mesoform", "drained", host @ ..] = &parts[..] {
         return drained::serve(handle, &request, host).await;
     }
+    if let Some(result) = super::jobs::serve(handle, &request).await {
+        return result;
+    }
     match parts[..] {
         ["mesoform", "instances"] => return super::instances::serve(handle, request).await,
         ["mesoform", "changes", "scheduler"] => return super::topics::serve(handle, &request),

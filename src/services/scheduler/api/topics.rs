@@ -24,6 +24,11 @@ fn differs(topic: Topic, one: &Arc<View>, other: &Arc<View>) -> bool {
                 || one.unfinished != other.unfinished
         }
         Topic::Agents => !one.state.drained.is_clone_of(&other.state.drained),
+        Topic::Jobs => {
+            let (one, other) = (&one.state, &other.state);
+            !one.jobs.is_clone_of(&other.jobs)
+                || !one.runs.is_empty() && !one.instances.is_clone_of(&other.instances)
+        }
         _ => false,
     }
 }

@@ -30,6 +30,9 @@ impl Core {
             Command::Restart { app, force } => self.restart(&app, force, now, output),
             Command::Kill { scope, scale, force } => self.kill(&scope, scale, force, now, output),
             Command::Cancel { deployment, force } => self.cancel(&deployment, force, now, output),
+            Command::Job(command) => {
+                self.handle_job_command(command, now, output).map(CommandResult::Job)
+            }
             Command::ResetDelay { app } => self.reset_delay(app),
             Command::PushDemand { app, value } => self.push_demand(&app, value, now, output),
             Command::PauseAutoscaling { app, paused } => {

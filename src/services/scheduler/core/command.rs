@@ -1,4 +1,4 @@
-use super::Definitions;
+use super::{Definitions, JobCommand};
 use crate::model::{AppId, AppUpdate, GroupChange, GroupId};
 use std::net::IpAddr;
 
@@ -88,6 +88,7 @@ pub enum Command {
         deployment: String,
         force: bool,
     },
+    Job(JobCommand),
     /// Launch at once, without the back-off delay.
     ResetDelay {
         app: AppId,

@@ -1,4 +1,4 @@
-use super::DeployResult;
+use super::{DeployResult, JobResult};
 use crate::model::{AppDefinition, AppId, Deployment, GroupId, Instance, Problems, Timestamp};
 use std::sync::Arc;
 use thiserror::Error;
@@ -23,6 +23,7 @@ pub enum CommandResult {
     Plan(Box<Deployment>),
     /// The instances that are being killed.
     Killing(Vec<Arc<Instance>>),
+    Job(JobResult),
     /// Success without further data.
     Done,
 }
@@ -42,6 +43,11 @@ pub enum Refusal {
     GroupExists(GroupId),
     #[error("An app with the path {0} already exists.")]
     AppAtPath(AppId),
+    #[error("there is no job '{0}'")]
+    NoSuchJob(String),
+    /// The state of a job does not allow the command.
+    #[error("{0}")]
+    JobConflict(String),
     #[error("DeploymentPlan {0} does not exist")]
     NoSuchDeployment(String),
     #[error("Application {0} not found in tasks queue.")]

@@ -26,6 +26,10 @@ impl<K: Ord + Clone> Deadlines<K> {
         }
     }
 
+    pub fn contains(&self, key: &K) -> bool {
+        self.times.contains_key(key)
+    }
+
     pub fn len(&self) -> usize {
         self.times.len()
     }

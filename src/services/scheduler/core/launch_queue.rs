@@ -81,7 +81,10 @@ impl Core {
         };
         let delayed_until = self.backoffs.delayed_until(&definition, now);
         let before = self.launch_queue.get(app);
-        let since = before.map_or(now.wall, |pending| pending.since);
+        // The queue is ordered by this time.
+        let entered =
+            if definition.is_high_priority_job() { Timestamp::default() } else { now.wall };
+        let since = before.map_or(entered, |pending| pending.since);
         let launchable = before
             .filter(|pending| pending.delayed_until.is_none())
             .map_or(0, |pending| pending.missing);

@@ -4,8 +4,8 @@ use crate::model::{
     AppDefinition, Deployment, DrainedHost, Group, GroupVersion, Instance, Rollback, TaskFailure,
 };
 use crate::records::{
-    APPS, DEPLOYMENTS, DRAINED, FAILURES, FRAMEWORK, GROUP_VERSIONS, GROUPS, INSTANCES, ROLLBACKS,
-    RUNS, VERSIONS, decode,
+    APPS, DEPLOYMENTS, DRAINED, FAILURES, FRAMEWORK, GROUP_VERSIONS, GROUPS, INSTANCES, JOBS,
+    ROLLBACKS, RUNS, VERSIONS, decode,
 };
 use serde::de::DeserializeOwned;
 use std::sync::Arc;
@@ -44,6 +44,8 @@ impl State {
         } else if key.starts_with(VERSIONS) {
             let app: AppDefinition = read(key, value)?;
             self.put_version(&Arc::new(app));
+        } else if key.starts_with(JOBS) {
+            self.jobs.load(key, value).map_err(|cause| LoadError { key: key.to_owned(), cause })?;
         } else if key.starts_with(RUNS) {
             let run: AppDefinition = read(key, value)?;
             self.runs.insert(run.id.clone(), Arc::new(run));

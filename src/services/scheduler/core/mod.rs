@@ -31,6 +31,7 @@ mod groups;
 mod health;
 mod health_effects;
 mod input;
+mod jobs;
 mod kills;
 mod launch_queue;
 mod load;
@@ -70,6 +71,7 @@ pub use events::Event;
 pub use fit::{Fit, FitEstimate};
 pub use health::{Check, CheckResult, Probe, ProbeResult, Results};
 pub use input::{Input, StatusUpdate};
+pub use jobs::{DeployMode, Job, JobCommand, JobResult, Jobs};
 pub use load::LoadError;
 pub use mesoform_coordination::Op;
 pub use mismatch::OfferMismatch;
@@ -89,6 +91,7 @@ use backoffs::Backoffs;
 use events::EventLog;
 use failure_streaks::FailureStreak;
 use health::Health;
+use jobs::JobTimers;
 use kills::Kills;
 use launch_queue::LaunchQueue;
 use mesoform_mesos::TaskState;
@@ -126,6 +129,7 @@ pub struct Core {
     backoffs: Backoffs,
     failure_streaks: SharedMap<AppId, FailureStreak>,
     leading_since: Timestamp,
+    job_timers: JobTimers,
     kills: Kills,
     health: Health,
     readiness: readiness::Readiness,
@@ -159,6 +163,7 @@ impl Core {
         let mut core = Self {
             latest_version: latest_version.unwrap_or_default(),
             ports,
+            job_timers: JobTimers::new(&state.jobs, now),
             unfinished: SharedSet::default(),
             unfinished_by_deployment: BTreeMap::new(),
             state,
@@ -228,6 +233,7 @@ impl Core {
     /// When [`Input::Wake`] is due, on the monotonic clock.
     pub fn next_wake(&self) -> Option<Duration> {
         let checks = self.health.next().into_iter().chain(self.readiness.next()).min();
+        let checks = checks.into_iter().chain(self.job_timers.next()).min();
         if !self.subscription.is_connected() {
             return checks;
         }
@@ -254,6 +260,7 @@ impl Core {
         self.expire_unreachable(now, output);
         self.store_new_failures(output);
         self.roll_back_late_deployments(now, output);
+        self.converge_jobs(now, output);
         // A deployment that advances marks its next apps as dirty.
         while !self.dirty.is_empty() {
             let mut touched = BTreeSet::new();

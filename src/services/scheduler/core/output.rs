@@ -125,7 +125,7 @@ impl Output {
         self.delete(records::FRAMEWORK.to_owned());
     }
 
-    fn put<T: records::Record>(&mut self, key: String, record: &T) {
+    pub(super) fn put<T: records::Record>(&mut self, key: String, record: &T) {
         self.ops.push(Op::Put { key, value: records::encode(record) });
     }
 

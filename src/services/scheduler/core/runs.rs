@@ -33,14 +33,7 @@ impl Core {
         if let Some(instance) = instance {
             return self.stop_instance(&instance, Goal::Decommissioned, output);
         }
-        self.end_run(
-            id,
-            None,
-            TaskState::Killed,
-            "The run was stopped before its launch",
-            now,
-            output,
-        );
+        self.end_run(id, None, TaskState::Killed, "", now, output);
     }
 
     /// Ends a run, unless its task has never reached an agent. That launch is repeated.
@@ -70,14 +63,10 @@ impl Core {
         output: &mut Output,
     ) {
         let Some(run) = self.state.runs.remove(id) else { return };
+        let end = RunEnd { run, instance, state, message: message.to_owned() };
+        self.record_run_end(&end, now, output);
         output.delete_run(id);
         self.dirty.insert(id.clone());
-        let end = RunEnd { run, instance, state, message: message.to_owned() };
-        self.record_run_end(end, now, output);
-    }
-
-    fn record_run_end(&mut self, end: RunEnd, _now: Now, _output: &mut Output) {
-        tracing::info!(run = %end.run.id, state = %end.state, "a run has ended");
     }
 }
 

@@ -1,3 +1,4 @@
+use super::Jobs;
 use crate::model::{
     AppDefinition, AppId, Deployment, DrainedHost, Goal, Group, GroupId, GroupVersion, Instance,
     InstanceId, OriginalApp, Rollback, Target, TaskFailure, TaskId, Timestamp,
@@ -20,6 +21,7 @@ pub struct State {
     /// Apps and pods.
     pub apps: SharedMap<AppId, Arc<AppDefinition>>,
     pub versions: SharedMap<AppId, Arc<Versions>>,
+    pub jobs: Jobs,
     /// Runs of jobs that have not ended.
     pub runs: SharedMap<AppId, Arc<AppDefinition>>,
     /// The instances that have tasks. Apps without instances have no entry. Instances of deleted

@@ -76,6 +76,10 @@ impl Core {
 
     /// Adds an event with the state that the API shows.
     fn add_status_event(&mut self, instance: &Arc<Instance>, update: &StatusUpdate, now: Now) {
+        // Clients of Marathon would take a job for an app.
+        if instance.app.is_job_run() {
+            return;
+        }
         let mut update = update.clone();
         let is_disconnected = self.on_disconnected_agents.contains_key(&instance.id);
         if update.state == TaskState::Running && is_disconnected {

@@ -30,6 +30,14 @@ pub fn environment(
         };
         env.insert(name.clone(), value);
     }
+    if app.id.is_job_run() {
+        // As in Chronos, a job cannot override these.
+        env.retain(|name, _| app.env.contains_key(name));
+        env.insert("HOST".to_owned(), instance.host.clone());
+        env.extend(
+            ["mesos_task_id", "MESOS_TASK_ID"].map(|it| (it.to_owned(), instance.task_id())),
+        );
+    }
     Ok(env)
 }
 

@@ -32,6 +32,9 @@ pub fn task_info(launch: &Launch, secrets: &SecretFiles) -> Result<TaskInfo, Str
     task.container = container;
     task.health_check = health_check(app, &ports);
     task.discovery = Some(discovery(app, &ports));
+    if let Some(job) = app.job_name() {
+        (task.name, task.discovery) = (format!("ChronosTask:{job}"), None);
+    }
     task.labels = (!app.labels.is_empty()).then(|| app.labels.iter().collect());
     let grace = app.task_kill_grace_period_seconds.map(Duration::from_secs);
     task.kill_policy = grace.map(|grace| KillPolicy { grace_period: Some(grace.into()) });

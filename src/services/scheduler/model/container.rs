@@ -133,7 +133,7 @@ impl DockerImage {
 }
 
 impl Parameter {
-    fn read_all(object: &Object<'_>, problems: &mut Problems) -> Option<Vec<Self>> {
+    pub(super) fn read_all(object: &Object<'_>, problems: &mut Problems) -> Option<Vec<Self>> {
         let list = object.objects("parameters", problems)?;
         let mut read = |parameter: &Object<'_>| {
             let key = parameter.required("key", problems);

@@ -15,6 +15,7 @@ mod health_check;
 mod instance;
 mod instance_id;
 mod ip_address;
+pub mod job;
 mod network;
 mod normalize;
 mod pod;

@@ -78,7 +78,7 @@ fn is_valid_name(name: &str) -> bool {
 }
 
 /// The field `container.docker.network`, used before Marathon 1.5.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "SCREAMING_SNAKE_CASE")]
 pub enum DockerNetwork {
     Bridge,

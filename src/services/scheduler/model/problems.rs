@@ -67,6 +67,12 @@ impl Problems {
         self.errors.is_empty()
     }
 
+    /// Each problem with its path.
+    pub fn errors(&self) -> impl Iterator<Item = (&str, &str)> {
+        let all = self.errors.iter();
+        all.flat_map(|(path, messages)| messages.iter().map(|it| (path.as_str(), it.as_str())))
+    }
+
     /// Whether there is a problem in the top-level field `name`, or in a part of it.
     pub fn has_field(&self, name: &str) -> bool {
         self.errors.keys().any(|path| path.split(['/', '(']).nth(1) == Some(name))

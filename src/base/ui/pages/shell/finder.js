@@ -1,4 +1,4 @@
-// The dialog that finds apps, agents and tasks by name.
+// The dialog that finds apps, jobs, agents and tasks by name.
 
 import { loadOverview } from "../apps/data.js";
 import { appBadge } from "../apps/status.js";
@@ -8,6 +8,7 @@ import { withQuery } from "../core/api.js";
 import { matches, shortId } from "../core/format.js";
 import { load } from "../core/resources.js";
 import { draw, focus } from "../core/state.js";
+import { stateBadge } from "../jobs/status.js";
 import { closeDialog, openDialog } from "../parts/dialog.js";
 import { icon } from "../parts/icons.js";
 import { badge, searchField } from "../parts/layout.js";
@@ -34,12 +35,15 @@ export function openFinder() {
 /** @param {string} text */
 function results(text) {
   const apps = loadOverview().data?.apps.filter((app) => matches(app.id, text)) ?? [];
+  /** @type {JobRow[]} */
+  const jobs = text ? search("jobs", text) : [];
   /** @type {Agent[]} */
   const agents = text ? search("agents", text) : [];
   /** @type {Task[]} */
   const tasks = text ? search("tasks", text) : [];
   return [
     ...apps.slice(0, MAX_OF_A_KIND).map((app) => result("app", app.id, ["apps", app.id], appBadge(app))),
+    ...jobs.map(({ name, state }) => result("job", name, ["jobs", name], stateBadge(state))),
     ...agents.map((agent) => result("agent", agent.host, ["agents", agent.id], badge(...agentState(agent)))),
     ...tasks.map(({ id, app, name, state }) =>
       result("task", `${app ?? name} ${shortId(id)}`, ["tasks", id], taskBadge(state)),
@@ -59,7 +63,7 @@ function search(kind, q) {
 }
 
 /**
- * @param {"app" | "agent" | "task"} kind
+ * @param {"app" | "job" | "agent" | "task"} kind
  * @param {string} name
  * @param {string[]} parts
  * @param {View} state

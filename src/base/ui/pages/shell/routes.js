@@ -11,6 +11,8 @@ import { taskScreen } from "../cluster/task.js";
 import { taskList } from "../cluster/tasks.js";
 import { parameter } from "../core/address.js";
 import { createScreen, editScreen } from "../editor/editor.js";
+import { JOB_TABS, jobScreen } from "../jobs/job.js";
+import { jobList } from "../jobs/list.js";
 import { empty } from "../parts/layout.js";
 import { html } from "../vendor/lit-html.js";
 
@@ -21,6 +23,7 @@ import { html } from "../vendor/lit-html.js";
 export const SECTIONS = [
   { name: "apps", title: "Apps", icon: "app", key: "a" },
   { name: "deployments", title: "Deployments", icon: "deployment", key: "d" },
+  { name: "jobs", title: "Jobs", icon: "job", key: "j" },
   { name: "cluster", title: "Cluster", icon: "cluster", key: "c" },
   { name: "agents", title: "Agents", icon: "agent", key: "n" },
   { name: "tasks", title: "Tasks", icon: "task", key: "t" },
@@ -40,6 +43,8 @@ const ROUTES = [
   ["apps/*/edit", (id) => editScreen(absolute(id))],
   ...APP_TABS.map(({ part }) => /** @type {Route} */ ([`apps/*/${part}`, (id) => appScreen(absolute(id), part)])),
   ["deployments", deploymentList],
+  ["jobs", jobList],
+  ...JOB_TABS.map(({ part }) => /** @type {Route} */ ([`jobs/*/${part}`, (name) => jobScreen(name, part)])),
   ["cluster", clusterScreen],
   ["agents", agentList],
   ["agents/*", agentScreen],

@@ -132,7 +132,8 @@ impl Entry<'_> {
     /// The app of a task with an id of Marathon, such as `shop_web.instance-<uuid>._app.1`.
     fn app(&self) -> Option<String> {
         let (app, _) = self.id().rsplit_once(".instance-")?;
-        Some(format!("/{}", app.replace('_', "/")))
+        // The tasks of jobs have this form, too. No app has capital letters.
+        (!app.starts_with("JOB_")).then(|| format!("/{}", app.replace('_', "/")))
     }
 
     /// When the task has ended, or else when it has started. A running task keeps its place in a list.

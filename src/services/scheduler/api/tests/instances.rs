@@ -32,7 +32,7 @@ async fn changes_name_only_their_topics() {
     let mut events = response.into_body().into_data_stream();
     let mut next = async || events.next().await.unwrap().unwrap();
     let change = |topics: &str| format!("event: change\ndata: {{\"topics\":[{topics}]}}\n\n");
-    assert_eq!(next().await, change(r#""apps","deployments","agents""#));
+    assert_eq!(next().await, change(r#""apps","deployments","jobs","agents""#));
     scheduler.send("PUT", "/v2/apps/web", json!({ "env": { "KEY": "secret" } })).await;
     scheduler.await_deployments().await;
     assert_eq!(next().await, change(r#""apps","deployments""#));

@@ -7,6 +7,7 @@ mod events;
 mod forwarded_changes;
 mod groups;
 mod instances;
+mod jobs;
 mod leading;
 mod marathon_clients;
 mod mistakes;

@@ -10,6 +10,8 @@ mod failing;
 mod fit;
 mod groups;
 mod health_effects;
+mod job_year;
+mod jobs;
 mod launching;
 mod obstacles;
 mod placing;

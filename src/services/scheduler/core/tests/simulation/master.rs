@@ -103,6 +103,10 @@ impl Simulation {
     /// Adds the master's responses about `tasks`.
     fn push_responses(&mut self, tasks: &[TaskRef]) {
         for TaskRef { task_id, .. } in tasks {
+            if task_id.starts_with("JOB_") && !self.tasks.contains_key(task_id) {
+                self.push_lost_launch(task_id);
+                continue;
+            }
             let (agent, state) = match self.tasks.get(task_id) {
                 Some(task) if self.agents[task.agent].reachable => (Some(task.agent), task.state),
                 Some(task) => (Some(task.agent), TaskState::Unreachable),

@@ -5,6 +5,7 @@ mod agents;
 mod assertions;
 mod clock;
 mod commands;
+mod jobs;
 mod master;
 
 use crate::core::{CommandResult, Core, Now, Probe, Refusal, State, StatusUpdate};

@@ -1,0 +1,110 @@
+//! `mesoform job deploy`.
+
+use super::status;
+use crate::cli::ApiOptions;
+use crate::commands::app::definitions::{Definition, Files, Mistake};
+use crate::commands::app::deploy::{body, mistakes_in, report, warn};
+use crate::commands::app::session::{Session, print_event, print_warning};
+use crate::exit::Exit;
+use crate::render::{self, count, one_line};
+use axum::http::Method;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+use std::path::PathBuf;
+
+/// With more jobs, the output does not say when each runs next.
+const MAX_DESCRIBED: usize = 20;
+
+#[derive(Deserialize)]
+struct Deployed {
+    jobs: Vec<Change>,
+    warnings: Vec<String>,
+}
+
+#[derive(Serialize, Deserialize)]
+struct Change {
+    name: String,
+    change: Action,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+enum Action {
+    Create,
+    Update,
+    None,
+}
+
+pub async fn run(api: &ApiOptions, paths: &[PathBuf], check: bool) -> anyhow::Result<Exit> {
+    let Files { definitions, mut mistakes, warnings, .. } = Files::read_jobs(paths);
+    warnings.iter().for_each(|warning| print_warning(api.output, &warning.to_string()));
+    if !mistakes.is_empty() {
+        // The scheduler finds the mistakes in the readable files, if it can be reached.
+        if !definitions.is_empty()
+            && let Ok(session) = Session::new(api).await
+            && let Ok(Err(others)) = send(&session, &definitions, true).await
+        {
+            mistakes.extend(others);
+        }
+        return Err(report(api.output, mistakes));
+    }
+    let session = Session::new(api).await?;
+    let changes =
+        send(&session, &definitions, check).await?.map_err(|it| report(api.output, it))?;
+    let changed = changes.iter().filter(|job| job.change != Action::None).count();
+    if session.is_json() {
+        changes.iter().for_each(|job| print_event("change", job));
+        print_event("summary", json!({ "check": check, "changed": changed }));
+        return Ok(Exit::Success);
+    }
+    let mut text = String::new();
+    for Change { name, change } in &changes {
+        let verb = match (change, check) {
+            (Action::Create, true) => "would be created",
+            (Action::Create, false) => "was created",
+            (Action::Update, true) => "would be updated",
+            (Action::Update, false) => "was updated",
+            (Action::None, _) => "is unchanged",
+        };
+        let next = match check || changes.len() > MAX_DESCRIBED {
+            true => None,
+            false => next_run(&session, name).await,
+        };
+        text += &(one_line(&format!("{name} {verb}{}", next.unwrap_or_default())) + "\n");
+    }
+    if check {
+        text += &format!("{} would be made; nothing was changed\n", count(changed, "change"));
+    }
+    render::print_result(&text)?;
+    Ok(Exit::Success)
+}
+
+/// The changes, or the mistakes in the definitions. Prints the warnings.
+async fn send(
+    session: &Session,
+    definitions: &[Definition],
+    check: bool,
+) -> anyhow::Result<Result<Vec<Change>, Vec<Mistake>>> {
+    let (client, body) = (&session.client, body(definitions));
+    let result: anyhow::Result<Deployed> = match check {
+        true => client.query("/mesoform/jobs?dryRun=true", &body).await,
+        false => client.call(Method::POST, "/mesoform/jobs", Some(&body)).await,
+    };
+    match result {
+        Ok(Deployed { jobs, warnings }) => {
+            warn(session, definitions, &warnings);
+            Ok(Ok(jobs))
+        }
+        Err(error) => mistakes_in(error, session, definitions).map(Err),
+    }
+}
+
+async fn next_run(session: &Session, name: &str) -> Option<String> {
+    let job = status::find(&session.client, name).await.ok()?;
+    Some(match job.next_runs.first() {
+        Some(next) => format!("; next run: {}", next.local),
+        None if job.row.state == "disabled" => "; it is disabled".to_owned(),
+        None if job.row.parents.is_empty() => return None,
+        None => format!("; it runs {}", job.row.trigger()),
+    })
+}

@@ -1,0 +1,116 @@
+//! Decides when a job gets a new run: the rules for missed times, for overlap, and for parents.
+
+use super::{Job, Jobs};
+use crate::model::Timestamp;
+use crate::model::job::{JobName, JobRun, Overlap, Schedule, Skip, Trigger};
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+/// Maximum number of runs of a job that have not ended.
+pub const MAX_RUNS: usize = 100;
+/// A new leader runs each time that was missed for at most this long, unless `epsilon` is set.
+const CATCH_UP_PERIOD: Duration = Duration::from_secs(60);
+/// A run that is this late still counts as punctual, whatever `epsilon` is.
+const MIN_LATENESS: Duration = Duration::from_secs(1);
+
+impl Job {
+    /// When the schedule must be checked again; `None` if the end of a run causes that check.
+    pub(super) fn next_check(&self) -> Option<Timestamp> {
+        self.state.next_due.filter(|_| self.may_get_run())
+    }
+
+    /// Adds at most one run.
+    pub(super) fn add_due_run(&mut self, jobs: &Jobs, leading_since: Timestamp, now: Timestamp) {
+        if !self.may_get_run() {
+            return;
+        }
+        let definition = self.definition.clone();
+        if let Some(schedule) = &definition.schedule {
+            if let Some(due) = self.take_due_time(schedule, leading_since, now) {
+                self.add_run_unless_overlapping(Trigger::Schedule, due);
+            }
+        } else if self.awaited_parents(jobs).next().is_none() && !definition.parents.is_empty() {
+            self.state.parent_completions = self.completions_of_parents(jobs);
+            self.add_run_unless_overlapping(Trigger::Parents, now);
+        }
+    }
+
+    /// The parents that have not succeeded since the latest run was started.
+    pub fn awaited_parents<'a>(&'a self, jobs: &'a Jobs) -> impl Iterator<Item = &'a JobName> {
+        self.definition.parents.iter().filter(move |parent| {
+            let before = self.state.parent_completions.get(*parent).copied().unwrap_or(0);
+            jobs.completions_of(parent) <= before
+        })
+    }
+
+    pub(super) fn completions_of_parents(&self, jobs: &Jobs) -> BTreeMap<JobName, u64> {
+        let parents = self.definition.parents.iter();
+        parents.map(|parent| (parent.clone(), jobs.completions_of(parent))).collect()
+    }
+
+    /// Adds a run that waits for its turn, and returns its number.
+    pub(super) fn add_run(
+        &mut self,
+        trigger: Trigger,
+        due: Timestamp,
+        arguments: Option<Vec<String>>,
+    ) -> u64 {
+        self.state.last_number += 1;
+        let run = JobRun::new(self.state.last_number, trigger, due);
+        self.state.runs.push(JobRun { arguments, ..run });
+        self.state.last_number
+    }
+
+    fn may_get_run(&self) -> bool {
+        let waits = self.definition.overlap == Overlap::Wait && !self.state.runs.is_empty();
+        !self.definition.disabled && !waits
+    }
+
+    /// Advances the schedule, and returns the time to run. `next_due` only grows, so no time is
+    /// returned again after the clock was set back.
+    fn take_due_time(
+        &mut self,
+        schedule: &Schedule,
+        leading_since: Timestamp,
+        now: Timestamp,
+    ) -> Option<Timestamp> {
+        let first = self.state.next_due.filter(|next| *next <= now)?;
+        let max_lateness = self.definition.max_lateness().map(|limit| limit.max(MIN_LATENESS));
+        let oldest = now.plus_millis(-(max_lateness.unwrap_or(CATCH_UP_PERIOD).as_millis() as i64));
+        let recent = if first >= oldest { Some(first) } else { schedule.after(oldest) };
+        // With the other rules, the runs for missed times would skip or kill each other.
+        let catches_up = matches!(self.definition.overlap, Overlap::Wait | Overlap::Allow);
+        let missed = recent.filter(|time| catches_up && *time <= leading_since.min(now));
+        let due = missed.unwrap_or_else(|| schedule.latest(first, now));
+        self.state.next_due = schedule.after(due);
+        // A changed schedule may contain the time of the last run again.
+        if self.state.last_due.replace(due) == Some(due) {
+            return None;
+        }
+        if max_lateness.is_some() && due < oldest {
+            self.skip(due, "it was later than epsilon allows");
+            return None;
+        }
+        if due > first {
+            self.skip(first, "a later time was due, too");
+        }
+        Some(due)
+    }
+
+    fn add_run_unless_overlapping(&mut self, trigger: Trigger, due: Timestamp) {
+        if self.definition.overlap == Overlap::Skip && !self.state.runs.is_empty() {
+            return self.skip(due, "the previous run had not ended");
+        }
+        if self.state.runs.len() >= MAX_RUNS {
+            return self.skip(due, &format!("{MAX_RUNS} runs had not ended"));
+        }
+        if self.definition.overlap == Overlap::Replace {
+            self.kill_runs(|_| true);
+        }
+        self.add_run(trigger, due, None);
+    }
+
+    fn skip(&mut self, due: Timestamp, reason: &str) {
+        self.state.last_skip = Some(Skip { due, reason: reason.to_owned() });
+    }
+}

@@ -1,0 +1,57 @@
+use super::{JobName, JobRun};
+use crate::model::Timestamp;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// The part of a job that changes while it runs. It is one record, so that a due time is consumed
+/// in the same write that creates its run.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct JobState {
+    /// The first time of the schedule that was neither run nor skipped.
+    pub next_due: Option<Timestamp>,
+    /// The latest time of the schedule that was run or skipped.
+    pub last_due: Option<Timestamp>,
+    /// The number of the latest run.
+    pub last_number: u64,
+    /// The runs that have not ended, oldest first.
+    pub runs: Vec<JobRun>,
+    /// The number of runs whose end counts for the children.
+    pub completions: u64,
+    /// The `completions` of each parent when the latest run was started.
+    pub parent_completions: BTreeMap<JobName, u64>,
+    pub counters: Counters,
+    pub last_skip: Option<Skip>,
+}
+
+/// The counters of Chronos. Clients can set them.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Counters {
+    pub success_count: u64,
+    pub error_count: u64,
+    pub errors_since_last_success: u64,
+    pub last_success: Option<Timestamp>,
+    pub last_error: Option<Timestamp>,
+}
+
+/// A due time without a run.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Skip {
+    pub due: Timestamp,
+    pub reason: String,
+}
+
+impl Counters {
+    pub fn add_success(&mut self, now: Timestamp) {
+        self.success_count += 1;
+        self.errors_since_last_success = 0;
+        self.last_success = Some(now);
+    }
+
+    pub fn add_error(&mut self, now: Timestamp) {
+        self.error_count += 1;
+        self.errors_since_last_success += 1;
+        self.last_error = Some(now);
+    }
+}
