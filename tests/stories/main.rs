@@ -45,6 +45,7 @@ mod hosts_are_created;
 mod hosts_boot_from_unit_files;
 mod hosts_boot_minutes_apart;
 mod hosts_set_themselves_up;
+mod jobs_run;
 mod leaders_die;
 mod local_cluster;
 mod local_machines;

@@ -42,7 +42,7 @@ export function editJob(job) {
   confirmChange({
     title: job ? `Edit ${job.name}` : "Create a job",
     body: () => html`<label class="field">Definition
-      <textarea class="job-definition" name="job" rows="16" spellcheck="false" autofocus .defaultValue=${text}></textarea>
+      <textarea class="job-definition" name="job" rows="16" spellcheck="false" autofocus .value=${text}></textarea>
     </label>`,
     verb: job ? "Save" : "Create",
     async run(_, fields) {

@@ -104,7 +104,9 @@ function runColumns(name) {
   };
   const remark = (/** @type {JobRun} */ { trigger, attempts, message }) => {
     const tries = attempts?.at(-1)?.number ?? 0;
-    return [trigger === "manual" && "by hand", tries > 1 && count(tries, "attempt"), message].filter(Boolean).join("; ");
+    return [trigger === "manual" && "by hand", tries > 1 && count(tries, "attempt"), message]
+      .filter(Boolean)
+      .join("; ");
   };
   const kill = (/** @type {JobRun} */ { number, endedAt }) =>
     endedAt || isReadOnly() ? "" : button("Kill", () => killRun(name, number), "small");

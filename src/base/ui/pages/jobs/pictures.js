@@ -59,13 +59,14 @@ function positionsOf(jobs) {
     depths.set(name, depth);
     return depth;
   };
-  const columns = [...Map.groupBy(jobs, ({ name }) => depthOf(name))].toSorted(([a], [b]) => a - b);
-  const rows = Math.max(...columns.map(([, column]) => column.length));
+  const length = Math.max(...jobs.map(({ name }) => depthOf(name))) + 1;
+  const columns = Array.from({ length }, (_, depth) => jobs.filter(({ name }) => depthOf(name) === depth));
+  const rows = Math.max(...columns.map((column) => column.length));
   /** @type {Map<string, { x: number, y: number }>} */
   const positions = new Map();
   const wanted = (/** @type {RelatedJob} */ { parents }) =>
     parents.reduce((total, parent) => total + (positions.get(parent)?.y ?? 0), 0) / (parents.length || 1);
-  for (const [depth, column] of columns) {
+  for (const [depth, column] of columns.entries()) {
     const ordered = column.toSorted((a, b) => wanted(a) - wanted(b) || a.name.localeCompare(b.name));
     for (const [row, { name }] of ordered.entries()) {
       positions.set(name, { x: 2 + depth * STEP.x, y: 2 + (row + (rows - column.length) / 2) * STEP.y });

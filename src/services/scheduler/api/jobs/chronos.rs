@@ -62,6 +62,14 @@ async fn change(
             return define(handle, request, dialect, path == ["dependency"]).await;
         }
         ("PUT", ["job", name]) => {
+            // For Chronos, this is no error.
+            if handle.view().state.jobs.get(name).is_some_and(|job| job.definition.disabled) {
+                let warning = "the job is disabled, so no run was started".to_owned();
+                return Ok(reply::with_warnings(
+                    StatusCode::NO_CONTENT.into_response(),
+                    &[warning],
+                ));
+            }
             let text = request.param("arguments").filter(|text| !text.trim().is_empty());
             let arguments = text.map(read_arguments).transpose();
             let arguments = arguments.map_err(|cause| Problems::single("/arguments", cause))?;

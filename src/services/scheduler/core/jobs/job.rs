@@ -100,7 +100,11 @@ impl Job {
         let number = self.run_with_attempt(&end.run.id).map(|run| run.number);
         let Some(run) = number.and_then(|number| self.run_mut(number)) else { return };
         if let Some(instance) = &end.instance {
-            let (exit_code, message) = (exit_code(end), end.message.clone());
+            let message = match end.state {
+                TaskState::Unreachable => "its agent was unreachable for too long".to_owned(),
+                _ => end.message.clone(),
+            };
+            let exit_code = exit_code(end);
             let attempt = Attempt::of(run, instance);
             run.add_attempt(Attempt { ended_at: Some(now), exit_code, message, ..attempt });
         }
@@ -161,6 +165,7 @@ impl Job {
         if outcome == Outcome::Succeeded {
             self.state.counters.add_success(now);
         } else if outcome.is_error() {
+            tracing::warn!(job = %self.name(), run = number, ?outcome, "a run has failed");
             self.state.counters.add_error(now);
         }
         if outcome == Outcome::Succeeded || outcome.is_error() && self.definition.soft_error {
@@ -169,7 +174,7 @@ impl Job {
         let ended = JobRun { phase: Phase::Ended { outcome, at: now }, stopping_as: None, ..run };
         let history = Arc::make_mut(&mut self.history);
         // The new entry always stays, since a client may wait for its result.
-        while history.len() >= self.definition.kept_runs().max(1) {
+        while history.len() >= self.definition.kept_runs() {
             history.pop_first();
         }
         history.insert(number, Arc::new(ended));

@@ -27,6 +27,9 @@ use std::time::Duration;
 /// The wall clock is read at least this often, since it may be set forward.
 const CLOCK_CHECK_INTERVAL: Duration = Duration::from_secs(60);
 
+/// If more jobs are due at the same time, the first ones are launched while the others are stored.
+const MAX_DUE_PER_INPUT: usize = 200;
+
 /// When each job needs attention. A new leader derives this from the records.
 #[derive(Debug, Default)]
 pub struct JobTimers {
@@ -63,9 +66,9 @@ impl Core {
     /// Handles expired timers, and the jobs that have changed.
     pub(super) fn converge_jobs(&mut self, now: Now, output: &mut Output) {
         self.check_changed_attempts(now, output);
-        while let Some((_, name)) = self.job_timers.due.take_due(since_1970(now.wall)) {
-            self.job_timers.dirty.insert(name);
-        }
+        let JobTimers { due, dirty, .. } = &mut self.job_timers;
+        let due = std::iter::from_fn(|| due.take_due(since_1970(now.wall)));
+        dirty.extend(due.take(MAX_DUE_PER_INPUT).map(|(_, name)| name));
         while let Some((_, (name, number))) = self.job_timers.runs.take_due(now.monotonic) {
             self.change_job(name.as_str(), output, |job| job.expire_timer(number));
         }

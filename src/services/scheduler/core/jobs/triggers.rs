@@ -78,9 +78,13 @@ impl Job {
         let max_lateness = self.definition.max_lateness().map(|limit| limit.max(MIN_LATENESS));
         let oldest = now.plus_millis(-(max_lateness.unwrap_or(CATCH_UP_PERIOD).as_millis() as i64));
         let recent = if first >= oldest { Some(first) } else { schedule.after(oldest) };
-        // With the other rules, the runs for missed times would skip or kill each other.
-        let catches_up = matches!(self.definition.overlap, Overlap::Wait | Overlap::Allow);
-        let missed = recent.filter(|time| catches_up && *time <= leading_since.min(now));
+        let missed = recent.filter(|time| match self.definition.overlap {
+            Overlap::Allow => *time <= now,
+            // Later times have waited for a run, and not for a leader.
+            Overlap::Wait => *time <= leading_since.min(now),
+            // The runs for missed times would skip or kill each other.
+            Overlap::Skip | Overlap::Replace => false,
+        });
         let due = missed.unwrap_or_else(|| schedule.latest(first, now));
         self.state.next_due = schedule.after(due);
         // A changed schedule may contain the time of the last run again.

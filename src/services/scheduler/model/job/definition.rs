@@ -113,7 +113,7 @@ impl JobDefinition {
 
     /// The number of ended runs that are kept.
     pub fn kept_runs(&self) -> usize {
-        self.history_limit.unwrap_or(DEFAULT_HISTORY_LIMIT)
+        self.history_limit.unwrap_or(DEFAULT_HISTORY_LIMIT).max(1)
     }
 
     /// The definition as clients send it.

@@ -133,6 +133,9 @@ fn read_definition(
     let parents = read_parents(object, problems);
     let container = object.object("container", problems);
     let history_limit = object.integer("historyLimit", MAX_HISTORY, problems);
+    if history_limit == Some(0) {
+        problems.add("/historyLimit", "must be at least 1");
+    }
     JobDefinition {
         name,
         schedule: read_schedule(object, !parents.is_empty(), now, problems),
