@@ -44,6 +44,11 @@ pub(crate) fn dns_packages() -> PathBuf {
     output_path("tests/rig/dns", &[])
 }
 
+/// The folder with Debian's PostgreSQL.
+pub(crate) fn postgres() -> PathBuf {
+    output_path("tests/rig/postgres", &[])
+}
+
 /// The binary of a released commit. `tests/oracles/release.sh` builds it if it is missing.
 pub fn released_binary(commit: &str) -> String {
     output_path("tests/oracles/release.sh", &[commit]).display().to_string()

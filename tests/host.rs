@@ -90,6 +90,13 @@ impl Host {
         self.run("systemctl reload dbus && systemctl restart systemd-resolved").expect_success();
     }
 
+    /// Copies Debian's PostgreSQL to `/opt/postgres`, which has the folders `bin` and `libraries`.
+    pub fn install_postgres(&self) {
+        let mut copy = Command::new("cp");
+        copy.arg("-a").arg(crate::base::postgres()).arg(self.root().join("opt/postgres"));
+        run(&mut copy, COMMAND_TIMEOUT).expect_success();
+    }
+
     /// Removes the authorized keys and the host keys, which images of cloud providers also lack.
     pub(crate) fn remove_ssh_keys(&self) {
         for home in ["root", "home/admin", "home/guarded"] {

@@ -29,6 +29,7 @@ mod connections;
 mod container_features;
 mod containers_fail;
 mod containers_reach_each_other;
+mod database_keeps_its_data;
 mod deployments_undo_themselves;
 mod disks_as_cloud_init_does;
 mod docker_is_installed;

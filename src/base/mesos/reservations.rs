@@ -11,6 +11,10 @@ pub struct ReservationList {
     /// The hosts whose reservations are unknown, since their agents have not registered with this leader.
     #[serde(default)]
     pub unknown_hosts: Vec<String>,
+    /// The hosts of the connected agents that have confirmed all operations. Only these certainly
+    /// lack what `agents` does not list.
+    #[serde(default)]
+    pub settled_hosts: Vec<String>,
 }
 
 impl ReservationList {

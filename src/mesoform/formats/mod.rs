@@ -69,13 +69,13 @@ mod tests {
     }
 
     /// The command line of release 6e12f08e checks only the level of the quorum. Its services refuse
-    /// the formats in `refused_by_services` themselves, and only a cluster that uses a new feature
-    /// stores those.
+    /// the formats in `refused_by_services` themselves (its agent never touches the folder with
+    /// `reservations.json`), and only a cluster that uses a new feature stores those.
     #[test]
     fn the_release_refuses_each_format_that_it_cannot_read() {
         let release = SupportedFormats::parse("quorum=3 scheduler=2 agent.json=2 task.json=2");
         let refused_by_services =
-            SupportedFormats::parse("master=2 scheduler=3 agent.json=3 task.json=3");
+            SupportedFormats::parse("scheduler=3 task.json=3 reservations.json=1");
         let is_refused = mesoform_quorum::NEWEST_LEVEL > release.newest("quorum");
         for (kind, format) in formats_of_the_crates() {
             let is_rewritten_by_up = matches!(kind, "plan" | "settings");

@@ -23,6 +23,7 @@ const APP_FIELDS: &[&str] = &[
     "portDefinitions",
     "readinessCheckResults",
     "readinessChecks",
+    "residency",
     "resourceLimits",
     "role",
     "taskStats",

@@ -32,7 +32,7 @@ pub(super) fn visibility(path: &str) -> Option<Visibility> {
         | ["v2", "info" | "leader" | "plugins"]
         | ["mesoform", "session" | "health" | "changes" | "usage"]
         | ["mesoform", "addresses" | "scaling", ..]
-        | ["mesoform", "reservations"]
+        | ["mesoform", "reservations" | "volumes"]
         | ["mesoform", "agents", _, "monitor", "statistics"] => Visibility::Whole,
         ["state" | "state-summary" | "slaves" | "frameworks" | "tasks" | "roles"]
         | ["v2", "apps" | "groups" | "tasks" | "deployments" | "queue" | "events", ..]

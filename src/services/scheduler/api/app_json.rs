@@ -1,5 +1,6 @@
 use super::request::ApiRequest;
 use super::task_counts::{TaskCounts, task_stats};
+use super::volumes::local_volumes;
 use crate::core::{CheckResult, View};
 use crate::model::{AppDefinition, Deployment, Instance, Timestamp};
 use serde_json::{Value, json};
@@ -105,7 +106,7 @@ pub fn task_json(view: &View, instance: &Instance) -> Value {
         "host": instance.host,
         "id": instance.task_id(),
         "ipAddresses": addresses,
-        "localVolumes": [],
+        "localVolumes": local_volumes(instance),
         "ports": instance.ports,
         "servicePorts": app.map(|app| app.service_ports()).unwrap_or_default(),
         "slaveId": instance.agent_id,

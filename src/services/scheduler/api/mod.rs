@@ -38,6 +38,7 @@ mod task_counts;
 mod tasks;
 mod topics;
 mod versions;
+mod volumes;
 
 use mesoform_http::Limits;
 

@@ -76,8 +76,8 @@ fn offer_json(offer: &Offer) -> Value {
         let value = milli as f64 / 1000.0;
         json!({ "name": name, "role": "*", "scalar": value, "set": [], "ranges": [] })
     };
-    let range = |(begin, end): &(u16, u16)| json!({ "begin": begin, "end": end });
-    let ranges: Vec<Value> = offer.ports.iter().map(range).collect();
+    let range = |(begin, end): (u64, u64)| json!({ "begin": begin, "end": end });
+    let ranges: Vec<Value> = offer.ports().iter().map(range).collect();
     let attribute = |(name, text): (&String, &String)| json!({ "name": name, "text": text, "set": [], "ranges": [] });
     let attributes: Vec<Value> = offer.attributes.iter().map(attribute).collect();
     json!({

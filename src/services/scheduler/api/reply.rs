@@ -97,7 +97,7 @@ impl From<Refusal> for ErrorResponse {
             Refusal::Exists(_) | Refusal::GroupExists(_) | Refusal::AppAtPath(_) => {
                 Self::new(StatusCode::CONFLICT, message)
             }
-            Refusal::NotAutoscaled(_) | Refusal::NotPushed(_) => {
+            Refusal::NotAutoscaled(_) | Refusal::NotPushed(_) | Refusal::VolumesInUse(..) => {
                 Self::new(StatusCode::CONFLICT, message)
             }
             Refusal::JobConflict(_) => Self::new(StatusCode::CONFLICT, message),
@@ -109,6 +109,7 @@ impl From<Refusal> for ErrorResponse {
             | Refusal::NoSuchGroup(_)
             | Refusal::NoSuchDeployment(_)
             | Refusal::NoSuchJob(_)
+            | Refusal::NoSuchVolumes(_)
             | Refusal::NotQueued(_) => Self::not_found(message),
         }
     }

@@ -21,6 +21,9 @@ pub async fn route(handle: &LeaderHandle, mut request: ApiRequest) -> HandlerRes
     if let Some(result) = super::jobs::serve(handle, &request).await {
         return result;
     }
+    if let ["mesoform", "volumes", instance @ ..] = &parts[..] {
+        return super::volumes::serve(handle, &request, instance).await;
+    }
     match parts[..] {
         ["mesoform", "instances"] => return super::instances::serve(handle, request).await,
         ["mesoform", "changes", "scheduler"] => return super::topics::serve(handle, &request),

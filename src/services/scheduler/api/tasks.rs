@@ -128,13 +128,16 @@ pub async fn kill_by_id(handle: &LeaderHandle, request: ApiRequest) -> HandlerRe
 }
 
 async fn kill(handle: &LeaderHandle, request: &ApiRequest, scope: KillScope) -> HandlerResult {
-    let scale = request.flag_or("scale", false);
-    if scale && request.flag_or("wipe", false) {
+    let (scale, wipe) = (request.flag_or("scale", false), request.flag_or("wipe", false));
+    if scale && wipe {
         let message = "You cannot use scale and wipe at the same time.";
         return Err(ErrorResponse::new(StatusCode::BAD_REQUEST, message));
     }
     let view = handle.view();
-    let command = Command::Kill { scope, scale, force: request.flag_or("force", false) };
+    let command = match wipe {
+        true => Command::Wipe { scope },
+        false => Command::Kill { scope, scale, force: request.flag_or("force", false) },
+    };
     match handle.execute(request, command).await? {
         CommandResult::Killing(instances) => {
             let tasks: Vec<Value> = instances.iter().map(|i| task_json(&view, i)).collect();
@@ -155,5 +158,5 @@ fn is_go_marathon_path(path: &[&str], instance: &Instance) -> bool {
 
 fn find_instance(view: &View, task: &str) -> Option<Arc<Instance>> {
     let (id, app): (InstanceId, AppId) = InstanceId::of_task(task)?;
-    view.state.instance(&app, &id).cloned()
+    view.state.any_instance(&app, &id).cloned()
 }

@@ -29,6 +29,10 @@ impl Core {
             }
             Command::Restart { app, force } => self.restart(&app, force, now, output),
             Command::Kill { scope, scale, force } => self.kill(&scope, scale, force, now, output),
+            Command::Wipe { scope } => self.wipe(&scope, output),
+            Command::DeleteVolumes { instance, force } => {
+                self.delete_volumes(&instance, force, output)
+            }
             Command::Cancel { deployment, force } => self.cancel(&deployment, force, now, output),
             Command::Job(command) => {
                 self.handle_job_command(command, now, output).map(CommandResult::Job)
@@ -139,23 +143,33 @@ impl Core {
         Ok(CommandResult::Deploying { deployment, version, created: false })
     }
 
-    /// The instances in `scope`, except for those that are being killed without a replacement.
+    /// The instances in `scope` that have tasks, except for those that are being killed without a
+    /// replacement.
     fn instances_in(&self, scope: &KillScope) -> Result<Vec<Arc<Instance>>, Refusal> {
-        let found: Vec<Arc<Instance>> = match scope {
+        let all = self.all_instances_in(scope)?.into_iter();
+        Ok(all.filter(|instance| instance.is_active() && !instance.is_stopped()).collect())
+    }
+
+    pub(super) fn all_instances_in(
+        &self,
+        scope: &KillScope,
+    ) -> Result<Vec<Arc<Instance>>, Refusal> {
+        Ok(match scope {
             KillScope::App { app, host } => {
                 self.existing_app(app)?;
                 let host = host.as_deref().filter(|h| *h != "*");
-                let all = self.state.instances_of(app);
+                let all = self.state.instances_of(app).chain(self.state.stopped_of(app));
                 all.filter(|i| host.is_none_or(|h| i.host == h)).cloned().collect()
             }
             KillScope::Tasks(ids) => {
                 // A request may name a task twice, but must reduce the number of instances only once.
                 let ids: BTreeSet<(InstanceId, AppId)> =
                     ids.iter().filter_map(|id| InstanceId::of_task(id)).collect();
-                ids.iter().filter_map(|(id, app)| self.state.instance(app, id).cloned()).collect()
+                ids.iter()
+                    .filter_map(|(id, app)| self.state.any_instance(app, id).cloned())
+                    .collect()
             }
-        };
-        Ok(found.into_iter().filter(|i| i.goal != Goal::Decommissioned).collect())
+        })
     }
 
     /// Plans to scale down each app by the number of its instances in `instances`.

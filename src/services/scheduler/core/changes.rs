@@ -112,6 +112,9 @@ impl Core {
             }) {
                 check_scalable(&definition)?;
             }
+            if let Some(current) = self.state.apps.get(&app) {
+                current.check_volume_change(&definition).map_err(Refusal::Invalid)?;
+            }
             // Release the app's ports only just before assigning its new ones, so that no app
             // earlier in `definitions` takes them.
             let current_ports = self.state.apps.get(&app).map(|app| app.service_ports());

@@ -83,6 +83,15 @@ pub enum Command {
         scale: bool,
         force: bool,
     },
+    /// Kill tasks, and delete their volumes. New instances replace them.
+    Wipe {
+        scope: KillScope,
+    },
+    /// Delete the volumes of a stopped instance. `force` gives up a deletion that waits for its agent.
+    DeleteVolumes {
+        instance: String,
+        force: bool,
+    },
     /// Roll a deployment back, or only remove it if `force` is set.
     Cancel {
         deployment: String,

@@ -56,6 +56,10 @@ pub enum Refusal {
     NotAutoscaled(AppId),
     #[error("{0} takes no pushed numbers; give it the label MESOFORM_SCALE_METRIC=pushed")]
     NotPushed(AppId),
+    #[error("there is no instance '{0}' with volumes")]
+    NoSuchVolumes(String),
+    #[error("the task {1} uses these volumes; scale {0} down, or kill the task with '?wipe=true'")]
+    VolumesInUse(AppId, String),
     #[error("An app with id [{0}] already exists.")]
     Exists(AppId),
     #[error(

@@ -132,15 +132,8 @@ mod tests {
                 ..AppDefinition::with_defaults(AppId::parse("/web").unwrap())
             };
             let offer = Offer {
-                id: "o1".to_owned(),
-                agent_id: "A".to_owned(),
-                host: "h1".to_owned(),
-                address: None,
                 attributes: BTreeMap::from([("@zone".to_owned(), attribute.to_owned())]),
-                cpus: 0,
-                mem: 0,
-                disk: 0,
-                ports: Vec::new(),
+                ..Offer::default()
             };
             PlacementRules::of(&app).allow(&offer, &[])
         };

@@ -25,6 +25,10 @@ impl Core {
     /// Kills excess and outdated instances, and queues the missing ones for launch.
     pub(super) fn converge(&mut self, app: &AppId, now: Now, output: &mut Output) {
         self.update_scaling_policy(app, output);
+        let definition = self.state.effective_definition(app);
+        if let Some(definition) = &definition {
+            self.disown_unsuitable(definition, output);
+        }
         let instances: Vec<Arc<Instance>> = self.state.instances_of(app).cloned().collect();
         for instance in &instances {
             self.schedule_health_checks(instance, now);
@@ -32,9 +36,13 @@ impl Core {
             self.start_unreachable_timeouts(instance, now);
         }
         self.count_wanted_hosts(app);
+        if let Some(definition) = definition.as_ref().filter(|app| app.is_resident()) {
+            let missing = self.converge_resident(definition, output);
+            return self.queue_launches(app, missing, now);
+        }
         let ready = instances.iter().filter(|i| self.is_ready(i)).map(|i| &i.id).collect();
         let reachable = instances.iter().filter(|i| !self.is_unreachable_too_long(i)).cloned();
-        let diff = match self.state.effective_definition(app) {
+        let diff = match definition {
             Some(definition) if definition.restart_rule() == RestartRule::Never => {
                 InstanceDiff { to_kill: Vec::new(), missing: usize::from(instances.is_empty()) }
             }
@@ -100,13 +108,21 @@ impl Core {
         output: &mut Output,
     ) {
         self.end_run(&instance.app, Some(instance.clone()), state, message, now, output);
-        self.expunge(&instance.app, &instance.id, output);
+        match instance.reservation {
+            Some(_) => self.keep_stopped(instance, state, now, output),
+            None => self.expunge(&instance.app, &instance.id, output),
+        }
     }
 
     /// Removes an instance that will not return.
     pub(super) fn expunge(&mut self, app: &AppId, id: &InstanceId, output: &mut Output) {
         output.delete_instance(id);
         self.state.remove_instance(app, id);
+        self.forget_tasks(app, id);
+    }
+
+    /// Ends the kills, checks and timers of an instance whose tasks have ended.
+    pub(super) fn forget_tasks(&mut self, app: &AppId, id: &InstanceId) {
         self.kills.remove(id);
         self.health.forget(app, id);
         self.readiness.results.remove(id);
@@ -149,7 +165,7 @@ fn diff_instances(
 }
 
 /// The instances to kill so that `wanted` are left.
-fn excess(
+pub(super) fn excess(
     app: &AppDefinition,
     instances: Vec<&Arc<Instance>>,
     wanted: usize,

@@ -71,7 +71,7 @@ impl Core {
         for PlannedChange { app, definition, .. } in draft.apps {
             match definition {
                 Some(definition) => self.store_app(definition, output),
-                None => self.remove_app(&app, output),
+                None => self.remove_app(&app, now, output),
             }
             self.dirty.insert(app);
         }
@@ -142,10 +142,11 @@ impl Core {
         locks.map(|lock| lock.deployment.id.clone()).collect()
     }
 
-    fn remove_app(&mut self, app: &AppId, output: &mut Output) {
+    fn remove_app(&mut self, app: &AppId, now: Now, output: &mut Output) {
         output.delete_app(app);
         if let Some(before) = self.state.apps.remove(app) {
             self.ports.remove(&before);
+            self.retain_volumes(&before, now, output);
         }
         if self.state.failures.remove(app).is_some() {
             output.delete_failure(app);

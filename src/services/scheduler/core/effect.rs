@@ -1,5 +1,6 @@
 use super::{CommandResult, Probe, Refusal};
 use crate::model::{AppDefinition, Instance};
+use mesoform_mesos::Operation;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -44,6 +45,8 @@ pub enum Effect {
     /// Launch instances on an offer.
     Accept {
         offer_id: String,
+        /// Changes of reservations and volumes, which precede the launches.
+        operations: Vec<Operation>,
         launches: Vec<Launch>,
         /// How long the master must not offer the remaining resources again.
         refuse: Duration,
@@ -66,4 +69,6 @@ pub enum Effect {
     Reconcile(Vec<TaskRef>),
     /// Ask the master for the state of all tasks that have not ended.
     ReconcileAll,
+    /// Ask the master for the reservations on all agents.
+    ListReservations,
 }

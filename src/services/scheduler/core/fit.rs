@@ -5,7 +5,7 @@ use super::offer_plan::OfferPlan;
 use super::placing::new_instance;
 use super::random::Random;
 use super::rejections::Rejections;
-use super::{AppChange, Offer, State, milli};
+use super::{AppChange, Offer, State};
 use crate::model::{AppDefinition, AppId, Instance, InstanceId, ScalingPolicy};
 use serde::Serialize;
 use std::cmp::Reverse;
@@ -67,6 +67,11 @@ impl<'a> FitEstimate<'a> {
         let wanted = change.after.as_ref().map_or(0, |app| app.instances as usize);
         let config = change.after.as_ref().map(|app| app.config_version());
         let (mut kept, mut outdated) = (Vec::new(), Vec::new());
+        if change.after.as_ref().is_some_and(|app| app.is_resident()) {
+            // These instances return to their reservations.
+            kept.extend(state.with_reservation_of(&change.app).take(wanted).cloned());
+            return (kept, outdated);
+        }
         for instance in state.instances_of(&change.app) {
             let is_current = Some(instance.config_version) == config;
             if instance.is_active() && is_current && kept.len() < wanted {
@@ -122,7 +127,7 @@ impl<'a> FitEstimate<'a> {
     fn place_round(&mut self, app: &AppDefinition, placed: &mut Vec<Arc<Instance>>) {
         let rules = PlacementRules::of(app);
         let mut agents: Vec<_> = self.agents.values_mut().filter(|agent| agent.fits(app)).collect();
-        agents.sort_by_key(|agent| Reverse((agent.offer.cpus, agent.offer.mem)));
+        agents.sort_by_key(|agent| Reverse((agent.offer.cpus(), agent.offer.mem())));
         for agent in agents {
             if placed.len() == app.instances as usize || self.placements_left == 0 {
                 return;
@@ -168,8 +173,7 @@ impl<'a> FitEstimate<'a> {
 pub(super) fn add_resources(state: &State, instance: &Instance, offer: &mut Offer) {
     let launched = state.versions.get(&instance.app).and_then(|all| all.get(&instance.version));
     let Some(app) = launched.or_else(|| state.apps.get(&instance.app)) else { return };
-    offer.cpus = offer.cpus.saturating_add(milli(app.cpus));
-    offer.mem = offer.mem.saturating_add(milli(app.mem));
-    offer.disk = offer.disk.saturating_add(milli(app.disk));
-    offer.ports.extend(instance.ports.iter().map(|port| (*port, *port)));
+    offer
+        .resources
+        .add(&instance.apply_reservation(app.task_resources(&instance.ports)).unreserved());
 }

@@ -1,4 +1,6 @@
-use super::{Command, Demand, Offer, ProbeResult, ReadinessProbeResult, RequestSource};
+use super::{
+    Command, Demand, Offer, ProbeResult, ReadinessProbeResult, RequestSource, ReservationList,
+};
 use crate::model::AppId;
 use mesoform_mesos::TaskState;
 
@@ -30,6 +32,8 @@ pub enum Input {
     /// The answer to [`super::View::survey`]: one offer for each agent, with the resources that no
     /// task uses. `None`: the master has not answered.
     UnusedResources(Option<Vec<Offer>>),
+    /// The answer to `Effect::ListReservations`.
+    Reservations(ReservationList),
     /// The master has removed this agent. If the agent was lost before the current master was
     /// elected, the master does not know the agent's tasks, and reports them as lost only in
     /// response to a reconciliation.

@@ -1,9 +1,8 @@
 //! Reasons why an offer does not match an app, for `/v2/queue`.
 
 use super::constraints::PlacementRules;
-use super::offer::milli;
 use super::offer_plan::{OfferPlan, fixed_ports};
-use crate::model::{AppDefinition, HostPort, Instance};
+use crate::model::{AppDefinition, HostPort, Instance, milli};
 use std::sync::Arc;
 
 /// The first requirement that an offer does not meet, in Marathon's order.
@@ -77,14 +76,15 @@ impl OfferPlan {
     /// The resource that the offer lacks for one more instance of `app`.
     pub fn shortage(&self, app: &AppDefinition) -> Option<OfferMismatch> {
         let offer = &self.offer;
-        let has_ports = self.free_ports() >= host_ports(app)
-            && fixed_ports(app).iter().all(|port| self.has_port(*port));
+        let ports = offer.ports();
+        let has_ports = ports.len() >= host_ports(app) as u64
+            && fixed_ports(app).into_iter().all(|port| ports.contains_value(port.into()));
         let checks = [
             (offer.obstacle(app).is_none(), OfferMismatch::AgentObstacle),
             (!app.needs_image() || offer.runs_images(), OfferMismatch::NoContainerEngine),
             (offer.cpus() >= milli(app.cpus), OfferMismatch::InsufficientCpus),
             (offer.mem() >= milli(app.mem), OfferMismatch::InsufficientMemory),
-            (offer.disk() >= milli(app.disk), OfferMismatch::InsufficientDisk),
+            (offer.disk() >= milli(app.total_disk()), OfferMismatch::InsufficientDisk),
             (has_ports, OfferMismatch::InsufficientPorts),
         ];
         checks.into_iter().find(|(enough, _)| !enough).map(|(_, mismatch)| mismatch)

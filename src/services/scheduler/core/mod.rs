@@ -59,6 +59,7 @@ mod totals;
 mod unreachable;
 mod versions;
 mod view;
+mod volumes;
 mod waiting;
 
 pub use app_problems::{AppProblem, Kind as ProblemKind};
@@ -76,13 +77,14 @@ pub use load::LoadError;
 pub use mesoform_coordination::Op;
 pub use mismatch::OfferMismatch;
 pub use now::Now;
-pub use offer::{Offer, decimal, milli};
+pub use offer::{Offer, decimal};
 pub use offer_stats::OfferStats;
 pub use output::Output;
 pub use readiness::{ReadinessProbeResult, ReadinessResponse, ReadinessResult};
 pub use state::{Instances, State};
 pub use totals::Totals;
 pub use view::{QueueItem, View};
+pub use volumes::ReservationList;
 
 use crate::model::{AppId, GroupId, InstanceId, Timestamp};
 use crate::shared_map::{SharedMap, SharedSet};
@@ -104,6 +106,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use subscription::Subscription;
 use unreachable::UnreachableInstances;
+use volumes::ReservationPolling;
 
 /// Maximum number of concurrent health checks and readiness checks.
 pub const MAX_PROBES: usize = 2 * health::MAX_RUNNING;
@@ -139,6 +142,7 @@ pub struct Core {
     new_failures: BTreeSet<AppId>,
     unreachable_instances: UnreachableInstances,
     reconciliation: Reconciliation,
+    reservation_polling: ReservationPolling,
     /// Instances whose agent does not answer the master.
     on_disconnected_agents: SharedSet<InstanceId>,
     events: EventLog,
@@ -183,6 +187,7 @@ impl Core {
             new_failures: BTreeSet::new(),
             unreachable_instances: UnreachableInstances::default(),
             reconciliation: Reconciliation::new(now),
+            reservation_polling: ReservationPolling::new(now),
             on_disconnected_agents: SharedSet::default(),
             events: EventLog::default(),
             source: RequestSource::default(),
@@ -221,6 +226,7 @@ impl Core {
                 }
             }
             Input::UnusedResources(unused) => self.preempt(unused, now, &mut output),
+            Input::Reservations(list) => self.handle_reservations(&list, now, &mut output),
             Input::AgentLost(agent) => self.handle_agent_lost(&agent, now),
             Input::FrameworkRemoved => self.handle_framework_removed(now, &mut output),
             Input::Wake => {}
@@ -242,6 +248,7 @@ impl Core {
             .chain(self.autoscaler.next())
             .chain(self.preemption.next())
             .chain(self.reconciliation.next())
+            .chain([self.reservation_polling.next()])
             .chain(self.unreachable_instances.next())
             .chain(self.deployment_deadlines.next())
             .chain(checks)
@@ -279,6 +286,7 @@ impl Core {
         self.end_delays(now);
         self.begin_survey_if_due(now);
         self.update_offer_filters(output);
+        self.request_reservations(now, output);
     }
 
     /// The master has accepted the subscription: records the framework's id, and reconciles all
@@ -299,6 +307,7 @@ impl Core {
         // not sent them yet.
         self.kills.add_all(self.state.being_killed());
         self.reconciliation.reconcile_all(now);
+        self.reservation_polling = ReservationPolling::new(now);
         self.unreachable_instances.forget_reports();
     }
 

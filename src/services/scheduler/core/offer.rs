@@ -1,9 +1,9 @@
 use crate::model::AppDefinition;
-use mesoform_mesos::obstacle;
+use mesoform_mesos::{RangeSet, Resources, obstacle};
 use std::collections::BTreeMap;
 
-/// The free resources of an agent, without those that are reserved for a role in the master.
-#[derive(Debug, Clone, PartialEq)]
+/// The free resources of an agent.
+#[derive(Debug, Clone, Default, PartialEq)]
 pub struct Offer {
     pub id: String,
     pub agent_id: String,
@@ -13,30 +13,36 @@ pub struct Offer {
     /// The agent's attributes as text (numbers are formatted by [`decimal`]), including `@region`
     /// and `@zone` if the agent has a fault domain.
     pub attributes: BTreeMap<String, String>,
-    /// Thousandths of a core.
-    pub cpus: i64,
-    /// Thousandths of a MiB.
-    pub mem: i64,
-    /// Thousandths of a MiB.
-    pub disk: i64,
-    /// Inclusive ranges.
-    pub ports: Vec<(u16, u16)>,
+    /// What every task may use.
+    pub resources: Resources,
+    /// What is reserved, including volumes.
+    pub reserved: Resources,
+    /// False for agents of earlier versions.
+    pub can_reserve: bool,
 }
 
 impl Offer {
     /// Thousandths of a core.
     pub fn cpus(&self) -> i64 {
-        self.cpus
+        self.amount("cpus")
     }
 
     /// Thousandths of a MiB.
     pub fn mem(&self) -> i64 {
-        self.mem
+        self.amount("mem")
     }
 
     /// Thousandths of a MiB.
     pub fn disk(&self) -> i64 {
-        self.disk
+        self.amount("disk")
+    }
+
+    fn amount(&self, name: &str) -> i64 {
+        self.resources.milli(name).try_into().unwrap_or(i64::MAX)
+    }
+
+    pub fn ports(&self) -> RangeSet {
+        self.resources.ranges("ports")
     }
 
     /// The value of a constraint's field on this agent.
@@ -49,13 +55,16 @@ impl Offer {
 
     /// Whether an app with `role` in its `acceptedResourceRoles` may use the agent. Each agent has
     /// the role `*`, and the role in its attribute `role`, which takes the place of Mesos'
-    /// reservations.
+    /// static reservations.
     pub fn has_role(&self, role: &str) -> bool {
         role == "*" || self.attributes.get("role").is_some_and(|agent_role| agent_role == role)
     }
 
     /// Why the agent cannot start tasks of `app` at the moment, such as a full disk.
     pub fn obstacle(&self, app: &AppDefinition) -> Option<&str> {
+        if !self.can_reserve && app.is_resident() {
+            return Some("this version of the agent has no persistent volumes; run `mesoform up`");
+        }
         let for_containers = || self.field(obstacle::CONTAINERS).filter(|_| app.needs_image());
         self.field(obstacle::ALL_TASKS).or_else(for_containers)
     }
@@ -67,13 +76,27 @@ impl Offer {
     }
 }
 
-/// Converts a resource amount to thousandths, the precision that Mesos uses.
-pub fn milli(amount: f64) -> i64 {
-    (amount * 1000.0).round() as i64
-}
-
 /// Formats a number for constraints, with at most three decimals and no trailing zeros.
 pub fn decimal(number: f64) -> String {
     let text = format!("{number:.3}");
     text.trim_end_matches('0').trim_end_matches('.').to_owned()
+}
+
+#[cfg(test)]
+impl Offer {
+    /// An offer of the host `h1` with `cpus` thousandths of a core, plenty of memory and disk, and the
+    /// ports from 31000 to 31999.
+    pub fn for_test(cpus: u64) -> Self {
+        let resources = Resources::new().with_ranges("ports", RangeSet::new([(31000, 31999)]));
+        let resources =
+            resources.with_milli("mem", 1_000_000_000).with_milli("disk", 1_000_000_000);
+        Self {
+            id: "o1".to_owned(),
+            agent_id: "S1".to_owned(),
+            host: "h1".to_owned(),
+            resources: resources.with_milli("cpus", cpus),
+            can_reserve: true,
+            ..Self::default()
+        }
+    }
 }

@@ -1,7 +1,8 @@
 use super::Launch;
-use super::offer::{Offer, milli};
+use super::offer::Offer;
 use super::random::Random;
-use crate::model::{AppDefinition, AppPort, HostPort, SecretSource, Volume};
+use crate::model::{AppDefinition, AppPort, HostPort, SecretSource, Volume, port_resources};
+use mesoform_mesos::Operation;
 use std::collections::BTreeSet;
 
 /// No more tasks are added to an offer once they total this many bytes. The master sends them to the agent in one
@@ -12,6 +13,7 @@ const MAX_TASKS_SIZE: usize = 8 << 20;
 #[derive(Debug)]
 pub struct OfferPlan {
     pub offer: Offer,
+    pub operations: Vec<Operation>,
     pub launches: Vec<Launch>,
     /// The total size of the tasks in `launches`, as estimated by [`max_task_size`].
     tasks_size: usize,
@@ -19,7 +21,7 @@ pub struct OfferPlan {
 
 impl OfferPlan {
     pub fn new(offer: Offer) -> Self {
-        Self { offer, launches: Vec::new(), tasks_size: 0 }
+        Self { offer, operations: Vec::new(), launches: Vec::new(), tasks_size: 0 }
     }
 
     pub fn add(&mut self, launch: Launch, task_size: usize) {
@@ -40,61 +42,38 @@ impl OfferPlan {
     /// Reserves the resources of an instance of `app`, and returns its host ports in order. Returns
     /// `None` if the instance does not fit.
     pub fn reserve(&mut self, app: &AppDefinition, random: &mut Random) -> Option<Vec<u16>> {
+        self.reserve_preferring(app, &[], random)
+    }
+
+    /// Like [`Self::reserve`], but takes the host ports in `preferred` if they are free.
+    pub fn reserve_preferring(
+        &mut self,
+        app: &AppDefinition,
+        preferred: &[u16],
+        random: &mut Random,
+    ) -> Option<Vec<u16>> {
         if !self.fits(app) {
             return None;
         }
-        self.offer.cpus -= milli(app.cpus);
-        self.offer.mem -= milli(app.mem);
-        self.offer.disk -= milli(app.disk);
-        for port in fixed_ports(app) {
-            self.remove_port(port);
-        }
-        let host_ports = app.ports().filter_map(|port| match port.host {
-            HostPort::None => None,
-            HostPort::Any => Some(self.take_random_port(random)),
-            HostPort::Fixed(port) => Some(Some(port)),
-        });
-        host_ports.collect()
+        self.offer.resources.subtract(&app.total_resources(&Vec::from_iter(fixed_ports(app))));
+        let host_ports = app.ports().filter(|port| port.host != HostPort::None).enumerate();
+        let take = |(index, port): (usize, AppPort<'_>)| match port.host {
+            HostPort::Fixed(port) => Some(port),
+            _ => self.take_port(preferred.get(index).copied(), random),
+        };
+        host_ports.map(take).collect()
     }
 
-    pub(super) fn free_ports(&self) -> usize {
-        self.offer.ports.iter().map(|(first, last)| usize::from(last - first) + 1).sum()
-    }
-
-    pub(super) fn has_port(&self, port: u16) -> bool {
-        self.offer.ports.iter().any(|(first, last)| (*first..=*last).contains(&port))
-    }
-
-    /// Takes a free port at random, so that a new task rarely reuses the port of an old task and
-    /// gets requests from that task's clients.
-    fn take_random_port(&mut self, random: &mut Random) -> Option<u16> {
-        let mut index = random.below(self.free_ports());
-        for (first, last) in &self.offer.ports {
-            let size = usize::from(last - first) + 1;
-            if index < size {
-                let port = first + index as u16;
-                self.remove_port(port);
-                return Some(port);
-            }
-            index -= size;
-        }
-        None
-    }
-
-    fn remove_port(&mut self, port: u16) {
-        let ranges = std::mem::take(&mut self.offer.ports);
-        for (first, last) in ranges {
-            if !(first..=last).contains(&port) {
-                self.offer.ports.push((first, last));
-                continue;
-            }
-            if first < port {
-                self.offer.ports.push((first, port - 1));
-            }
-            if port < last {
-                self.offer.ports.push((port + 1, last));
-            }
-        }
+    /// Takes the `preferred` port, or else a free one at random, so that a new task rarely reuses
+    /// the port of another task and gets requests from that task's clients.
+    fn take_port(&mut self, preferred: Option<u16>, random: &mut Random) -> Option<u16> {
+        let free = self.offer.ports();
+        let port = match preferred.filter(|port| free.contains_value((*port).into())) {
+            Some(port) => port,
+            None => free.values().nth(random.below(free.len() as usize))?.try_into().ok()?,
+        };
+        self.offer.resources.subtract(&port_resources([port]));
+        Some(port)
     }
 }
 

@@ -24,13 +24,11 @@ impl Core {
     /// and declines the other offers.
     pub(super) fn place(&mut self, offers: Vec<Offer>, now: Now, output: &mut Output) {
         self.end_delays(now);
-        let is_drained = |offer: &Offer| self.state.drained.contains_key(offer.host.as_str());
-        let (drained, usable): (Vec<_>, Vec<_>) = offers.into_iter().partition(is_drained);
-        if !drained.is_empty() {
-            let offer_ids = drained.into_iter().map(|offer| offer.id).collect();
-            output.add_effect(Effect::Decline { offer_ids, refuse: IDLE_REFUSAL });
-        }
-        let mut offer_plans: Vec<OfferPlan> = usable.into_iter().map(OfferPlan::new).collect();
+        let mut offer_plans: Vec<OfferPlan> = offers.into_iter().map(OfferPlan::new).collect();
+        offer_plans.iter_mut().for_each(|offer_plan| self.release_reservations(offer_plan, now));
+        let is_drained =
+            |it: &mut OfferPlan| self.state.drained.contains_key(it.offer.host.as_str());
+        answer_offers(offer_plans.extract_if(.., is_drained), IDLE_REFUSAL, output);
         for app in self.launchable_by_priority() {
             let unclaimed = self.unclaimed(&app, &mut offer_plans);
             self.place_app(&app, unclaimed, now, output);
@@ -44,17 +42,7 @@ impl Core {
         }
         let refuse =
             if self.launch_queue.any_launchable() { MISMATCH_REFUSAL } else { IDLE_REFUSAL };
-        let mut declined = Vec::new();
-        for OfferPlan { offer, launches, .. } in offer_plans {
-            if launches.is_empty() {
-                declined.push(offer.id);
-            } else {
-                output.add_effect(Effect::Accept { offer_id: offer.id, launches, refuse });
-            }
-        }
-        if !declined.is_empty() {
-            output.add_effect(Effect::Decline { offer_ids: declined, refuse });
-        }
+        answer_offers(offer_plans, refuse, output);
     }
 
     fn place_app(
@@ -74,15 +62,29 @@ impl Core {
         };
         let mut placed: Vec<Arc<Instance>> =
             self.state.instances_of(id).filter(is_current).cloned().collect();
+        // The stopped instances that no offer has matched.
+        let mut waiting = 0;
+        if app.is_resident() {
+            waiting = self.relaunch(&app, offer_plans, &mut pending, now, output);
+            if pending.missing <= waiting || !self.reservation_polling.allows_new_volumes(now) {
+                return self.launch_queue.set(id, pending);
+            }
+            placed = self.members(&app);
+        }
         let launches_before: Vec<usize> =
             offer_plans.iter().map(|offer_plan| offer_plan.launches.len()).collect();
         let task_size = LazyCell::new(|| max_task_size(&app));
-        while pending.missing > 0 {
+        while pending.missing > waiting {
             let best = best_offer(offer_plans, &app, &rules, &placed, &self.backoffs);
             let Some(offer_plan) = best else { break };
-            let Some(launch) = self.launch_on(offer_plan, &app, now, output) else { break };
-            placed.push(launch.instance.clone());
-            offer_plan.add(launch, *task_size);
+            if app.is_resident() {
+                let Some(instance) = self.reserve_on(offer_plan, &app, now, output) else { break };
+                placed.push(instance);
+            } else {
+                let Some(launch) = self.launch_on(offer_plan, &app, now, output) else { break };
+                placed.push(launch.instance.clone());
+                offer_plan.add(launch, *task_size);
+            }
             pending.missing -= 1;
         }
         if pending.missing == 0 {
@@ -117,6 +119,25 @@ impl Core {
         let instance = Arc::new(Instance { index: self.free_index(app), ..instance });
         self.store_instance(instance.clone(), output);
         Some(Launch { instance, app: app.clone() })
+    }
+}
+
+/// Accepts the offers on which anything is planned, and declines the others.
+fn answer_offers(
+    offer_plans: impl IntoIterator<Item = OfferPlan>,
+    refuse: Duration,
+    output: &mut Output,
+) {
+    let mut declined = Vec::new();
+    for OfferPlan { offer, operations, launches, .. } in offer_plans {
+        if operations.is_empty() && launches.is_empty() {
+            declined.push(offer.id);
+        } else {
+            output.add_effect(Effect::Accept { offer_id: offer.id, operations, launches, refuse });
+        }
+    }
+    if !declined.is_empty() {
+        output.add_effect(Effect::Decline { offer_ids: declined, refuse });
     }
 }
 

@@ -60,6 +60,12 @@ impl Rejections {
         self.agents.values().map(|rejection| rejection.mismatch)
     }
 
+    /// Why one agent cannot run `app`, if its last offer has not matched.
+    pub fn explain_agent(&self, app: &AppDefinition, agent_id: &str) -> Option<String> {
+        let is_current = self.config_version == app.config_version();
+        self.agents.get(agent_id).filter(|_| is_current).map(|rejection| clause(app, 1, rejection))
+    }
+
     /// For example "3 agents lack memory: 512 MB asked, 300 MB free", where the free amount is the
     /// largest of these agents. `drained` is the number of drained hosts.
     pub fn explain(&self, app: &AppDefinition, drained: usize) -> String {
@@ -116,7 +122,7 @@ fn clause(app: &AppDefinition, count: usize, closest: &Rejection) -> String {
         OfferMismatch::NoContainerEngine => format!("{agents} {have} no Docker or Podman"),
         OfferMismatch::InsufficientCpus => shortage("CPUs", app.cpus, ""),
         OfferMismatch::InsufficientMemory => shortage("memory", app.mem, " MB"),
-        OfferMismatch::InsufficientDisk => shortage("disk space", app.disk, " MB"),
+        OfferMismatch::InsufficientDisk => shortage("disk space", app.total_disk(), " MB"),
         OfferMismatch::InsufficientPorts => {
             format!("{agents} {lack} ports: {} asked, {detail} free", asked_ports(app))
         }
@@ -133,12 +139,13 @@ fn asked_ports(app: &AppDefinition) -> String {
 }
 
 fn ports(offer: &Offer) -> String {
-    let range = |(first, last): &(u16, u16)| match first == last {
+    let range = |(first, last): (u64, u64)| match first == last {
         true => first.to_string(),
         false => format!("{first}-{last}"),
     };
-    let ranges: Vec<String> = offer.ports.iter().take(MAX_RANGES).map(range).collect();
-    match offer.ports.len() {
+    let ports = offer.ports();
+    let ranges: Vec<String> = ports.iter().take(MAX_RANGES).map(range).collect();
+    match ports.iter().count() {
         0 => "none".to_owned(),
         1..=MAX_RANGES => ranges.join(", "),
         _ => format!("{} and others", ranges.join(", ")),

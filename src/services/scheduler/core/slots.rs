@@ -4,7 +4,7 @@
 use super::constraints::PlacementRules;
 use super::converge::{InstanceDiff, Ready, kill_order};
 use super::{Core, Offer};
-use crate::model::{AppDefinition, AppId, Instance};
+use crate::model::{AppDefinition, AppId, Claim, Instance};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -122,8 +122,8 @@ impl Core {
         app.has_stable_index().then_some(())?;
         let running =
             self.state.instances_of(&app.id).filter(|it| !self.is_unreachable_too_long(it));
-        let taken: BTreeSet<u32> =
-            running.chain(self.state.stopped_of(&app.id)).filter_map(|it| it.index).collect();
+        let stopped = self.state.stopped_of(&app.id).filter(|it| it.claim() == Some(Claim::Held));
+        let taken: BTreeSet<u32> = running.chain(stopped).filter_map(|it| it.index).collect();
         (0..).find(|index| !taken.contains(index))
     }
 }

@@ -17,6 +17,8 @@ pub type Versions = BTreeMap<Timestamp, Arc<AppDefinition>>;
 /// lookup does not depend on the number of apps.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct State {
+    /// The quorum that the records were loaded from. A restore changes its id.
+    pub quorum_id: u64,
     pub framework_id: Option<String>,
     /// Apps and pods.
     pub apps: SharedMap<AppId, Arc<AppDefinition>>,
@@ -100,6 +102,26 @@ impl State {
     /// The stopped instances of `app`, in the order of their ids.
     pub fn stopped_of(&self, app: &AppId) -> impl Iterator<Item = &Arc<Instance>> {
         self.stopped.get(app).into_iter().flat_map(|all| all.values())
+    }
+
+    /// An instance, whether it has tasks or is stopped.
+    pub fn any_instance(&self, app: &AppId, id: &InstanceId) -> Option<&Arc<Instance>> {
+        self.instance(app, id).or_else(|| self.stopped.get(app)?.get(id))
+    }
+
+    /// The instances of `app` that have a reservation, with or without tasks.
+    pub fn with_reservation_of(
+        &self,
+        app: &AppId,
+    ) -> impl Iterator<Item = &Arc<Instance>> + use<'_> {
+        let all = [self.instances.get(app), self.stopped.get(app)].into_iter().flatten();
+        all.flat_map(|all| all.values()).filter(|instance| instance.reservation.is_some())
+    }
+
+    /// All instances that have a reservation.
+    pub fn with_reservation(&self) -> Vec<Arc<Instance>> {
+        let all = self.instances.values().chain(self.stopped.values()).flat_map(|all| all.values());
+        all.filter(|instance| instance.reservation.is_some()).cloned().collect()
     }
 
     /// The instance of a task that has not ended.

@@ -48,7 +48,7 @@ impl Core {
         if !self.subscription.is_connected() {
             return;
         }
-        let wanted = self.launch_queue.any_launchable();
+        let wanted = self.launch_queue.any_launchable() || self.reservation_polling.needs_offers;
         if wanted
             && (self.subscription.suppressed
                 || self.subscription.filtered && self.subscription.revive_requested)

@@ -133,15 +133,15 @@ impl Core {
     fn unreachable_timeouts(&self, instance: &Instance) -> UnreachableTimeouts {
         let app = self.state.definition(&instance.app);
         match app.map(|app| app.unreachable_strategy).unwrap_or_default() {
-            UnreachableStrategy::Wait(_) => {
-                UnreachableTimeouts { inactive_after: None, expunge_after: None }
-            }
-            UnreachableStrategy::Replace { inactive_after_seconds, expunge_after_seconds } => {
+            UnreachableStrategy::Replace { inactive_after_seconds, expunge_after_seconds }
+                if instance.reservation.is_none() =>
+            {
                 UnreachableTimeouts {
                     inactive_after: Some(inactive_after_seconds),
                     expunge_after: Some(expunge_after_seconds),
                 }
             }
+            _ => UnreachableTimeouts { inactive_after: None, expunge_after: None },
         }
     }
 

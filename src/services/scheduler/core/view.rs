@@ -35,6 +35,10 @@ pub struct View {
     pub readiness: SharedMap<InstanceId, Arc<ReadinessResult>>,
     /// Instances whose agent does not answer the master.
     pub(super) on_disconnected_agents: SharedSet<InstanceId>,
+    /// Instances whose agent has lost their volumes.
+    pub(super) missing_volumes: SharedSet<InstanceId>,
+    /// Whether new volumes wait until the master has listed the existing ones.
+    pub(super) delays_new_volumes: bool,
     /// `host:port` of the master at which the scheduler is subscribed.
     pub master: Option<String>,
     /// The apps with labels for autoscaling or priorities.
@@ -58,6 +62,8 @@ impl View {
             health: core.health.results().clone(),
             readiness: core.readiness.results.clone(),
             on_disconnected_agents: core.on_disconnected_agents.clone(),
+            missing_volumes: core.reservation_polling.missing.clone(),
+            delays_new_volumes: core.reservation_polling.delays_new_volumes(),
             master: core.subscription.master().map(str::to_owned),
             scaled: core.autoscaler.apps.clone(),
             survey: core.preemption.open_survey(),

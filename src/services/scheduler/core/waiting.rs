@@ -1,7 +1,7 @@
 //! Messages for users about apps with missing instances.
 
 use super::{QueueItem, View};
-use crate::model::{AppId, Deployment, Timestamp};
+use crate::model::{AppId, Claim, Deployment, Instance, Timestamp};
 
 /// An app with missing instances.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -47,10 +47,42 @@ impl View {
             let cause = failure.map(|message| format!(" ({message})")).unwrap_or_default();
             return format!("the next launch is in {seconds} s, since tasks failed{cause}");
         }
-        match self.master {
-            Some(_) => item.offers.agents.explain(&item.app, self.state.drained.len()),
-            None => "the scheduler is not connected to a master".to_owned(),
+        if self.master.is_none() {
+            return "the scheduler is not connected to a master".to_owned();
         }
+        let mut stopped = self.state.stopped_of(&item.app.id);
+        match stopped.find(|it| it.is_active() && it.claim() == Some(Claim::Held)) {
+            Some(instance) => {
+                let cause = self.relaunch_obstacle(item, instance);
+                format!("waits for its volumes on {}: {cause}", instance.host)
+            }
+            None if item.app.is_resident() && self.delays_new_volumes => {
+                "waits until the master has listed the volumes of all agents; a master of an \
+                 earlier version needs `mesoform up`"
+                    .to_owned()
+            }
+            None => item.offers.agents.explain(&item.app, self.state.drained.len()),
+        }
+    }
+
+    /// Whether the host of `instance` is connected, but does not have the instance's volumes.
+    pub fn lacks_volumes(&self, instance: &Instance) -> bool {
+        self.missing_volumes.contains_key(&instance.id)
+    }
+
+    fn relaunch_obstacle(&self, item: &QueueItem, instance: &Instance) -> String {
+        if self.state.drained.contains_key(instance.host.as_str()) {
+            return "the host is drained".to_owned();
+        }
+        if self.lacks_volumes(instance) {
+            return "the agent does not have them; restore its work directory, or wipe the instance \
+                    to start with empty volumes"
+                .to_owned();
+        }
+        item.offers.agents.explain_agent(&item.app, &instance.agent_id).unwrap_or_else(|| {
+            "the agent has not offered them yet; it may be down, or a task may still use them"
+                .to_owned()
+        })
     }
 
     /// The apps of `deployment` that wait for their dependencies.

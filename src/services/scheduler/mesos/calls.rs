@@ -15,8 +15,8 @@ pub fn call(
     failed: &mut Vec<StatusUpdate>,
 ) -> Option<CallBody> {
     let body = match effect {
-        Effect::Reply { .. } | Effect::Probe(_) => return None,
-        Effect::Accept { offer_id, launches, refuse } => {
+        Effect::Reply { .. } | Effect::Probe(_) | Effect::ListReservations => return None,
+        Effect::Accept { offer_id, mut operations, launches, refuse } => {
             let mut tasks = Vec::new();
             for launch in &launches {
                 match task_info(launch, secrets) {
@@ -24,12 +24,10 @@ pub fn call(
                     Err(cause) => failed.push(not_launched(launch, cause)),
                 }
             }
+            operations.extend((!tasks.is_empty()).then(|| Operation::launch(tasks)));
             CallBody::Accept(Accept {
                 offer_ids: vec![OfferId::new(offer_id)],
-                operations: (!tasks.is_empty())
-                    .then(|| Operation::launch(tasks))
-                    .into_iter()
-                    .collect(),
+                operations,
                 filters: filters(refuse),
             })
         }

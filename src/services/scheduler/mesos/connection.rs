@@ -1,7 +1,8 @@
 use super::calls::call;
 use super::offers;
 use super::secrets::SecretFiles;
-use crate::core::{Effect, Input, View};
+use crate::core::{Effect, Input, ReservationList, View};
+use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt, StreamExt};
 use mesoform_coordination::Leader;
@@ -23,12 +24,17 @@ const MAX_CONCURRENT_ACKS: usize = 16;
 /// Returns the framework's description for a subscription, with its id if it has one.
 pub type DescribeFramework = Box<dyn Fn(Option<FrameworkId>) -> FrameworkInfo + Send + Sync>;
 
+/// Asks the master at `host:port` for all reservations; the error is the cause.
+pub type ListReservations =
+    Arc<dyn Fn(String) -> BoxFuture<'static, Result<ReservationList, String>> + Send + Sync>;
+
 /// Maintains the subscription at the leading master while this scheduler leads.
 pub struct FrameworkConnection {
     pub client: SchedulerClient,
     pub describe_framework: DescribeFramework,
     pub inputs: mpsc::Sender<Input>,
     pub view: watch::Receiver<Arc<View>>,
+    pub list_reservations: ListReservations,
     pub secrets: SecretFiles,
     /// The leading master according to the election in the key-value store. If the master's host
     /// crashes, the subscription's TCP connection is not closed, so the scheduler also watches the
@@ -65,13 +71,14 @@ impl FrameworkConnection {
             call_failed: Notify::new(),
         };
         let (acks, mut ack_queue) = mpsc::channel(1024);
+        let list_requested = Notify::new();
         let ordered = async {
             let mut calls = calls;
             while let Some(effect) = calls.recv().await {
-                if matches!(effect, Effect::Acknowledge { .. }) {
-                    let _ = acks.send(effect).await;
-                } else {
-                    call_queue.send(effect).await;
+                match effect {
+                    Effect::Acknowledge { .. } => drop(acks.send(effect).await),
+                    Effect::ListReservations => list_requested.notify_one(),
+                    _ => call_queue.send(effect).await,
                 }
             }
         };
@@ -91,6 +98,31 @@ impl FrameworkConnection {
             () = self.stop.cancelled() => {}
             () = async { tokio::join!(ordered, acknowledge); } => {}
             () = self.keep_subscribed(&call_queue) => {}
+            () = self.read_reservations(&call_queue, &list_requested) => {}
+        }
+    }
+
+    /// Passes the master's list of reservations to the core whenever it is `requested`. Returns when
+    /// the core has stopped.
+    async fn read_reservations(&self, call_queue: &CallQueue, requested: &Notify) {
+        loop {
+            requested.notified().await;
+            let mut caller = call_queue.caller.subscribe();
+            let master =
+                caller.borrow_and_update().as_ref().map(|it| it.master().authority().to_owned());
+            let Some(master) = master else { continue };
+            let listed = tokio::select! {
+                biased;
+                _ = caller.changed() => continue,
+                listed = (self.list_reservations)(master) => listed,
+            };
+            match listed {
+                Ok(list) => {
+                    let Ok(()) = self.inputs.send(Input::Reservations(list)).await else { return };
+                }
+                // Masters of earlier versions do not have the route. The core asks again.
+                Err(cause) => tracing::debug!(cause, "the master has not listed the reservations"),
+            }
         }
     }
 

@@ -27,8 +27,8 @@ pub fn container(
     if app.tty == Some(true) {
         info.extra.insert("tty_info".to_owned(), serde_json::json!({}));
     }
-    info.volumes =
-        container.volumes.iter().map(|v| volume(v, secrets)).collect::<Result<_, _>>()?;
+    let volumes = container.volumes.iter().filter_map(|v| volume(v, secrets).transpose());
+    info.volumes = volumes.collect::<Result<_, _>>()?;
     Ok(Some(info))
 }
 
@@ -132,8 +132,13 @@ fn mappings(port: &AssignedPort<'_>) -> Vec<PortMapping> {
     port.port.protocol.names().iter().map(mapping).collect()
 }
 
-fn volume(volume: &Volume, secrets: AppSecrets<'_>) -> Result<mesoform_mesos::Volume, String> {
-    Ok(match volume {
+/// `None` for a persistent volume, which is a resource of the task.
+fn volume(
+    volume: &Volume,
+    secrets: AppSecrets<'_>,
+) -> Result<Option<mesoform_mesos::Volume>, String> {
+    Ok(Some(match volume {
+        Volume::Persistent { .. } => return Ok(None),
         Volume::Host { container_path, host_path, mode } => mesoform_mesos::Volume {
             mode: match mode {
                 VolumeMode::Ro => mesoform_mesos::VolumeMode::Ro,
@@ -156,5 +161,5 @@ fn volume(volume: &Volume, secrets: AppSecrets<'_>) -> Result<mesoform_mesos::Vo
             }),
             extra: Extra::new(),
         },
-    })
+    }))
 }

@@ -10,8 +10,8 @@ mod offers;
 mod secrets;
 mod task;
 
-pub use connection::{DescribeFramework, FrameworkConnection};
-pub use offers::offer as read_offer;
+pub use connection::{DescribeFramework, FrameworkConnection, ListReservations};
+pub use offers::{offer as read_offer, reservations as read_reservations};
 pub use secrets::SecretFiles;
 
 #[cfg(test)]

@@ -1,14 +1,10 @@
-use crate::core::{Offer, StatusUpdate, decimal, milli};
-use mesoform_mesos::{Attribute, Resource, Resources, TaskStatus, ValueType};
+use crate::core::{Offer, ReservationList, StatusUpdate, decimal};
+use mesoform_mesos::{Attribute, RangeSet, Resources, TaskStatus, ValueType, agent_capability};
 use std::collections::BTreeMap;
 
-/// Converts an offer, without resources that only some tasks can use, such as reserved ones.
+/// Converts an offer, without resources of unsupported kinds, such as revocable ones.
 pub fn offer(offer: mesoform_mesos::Offer) -> Offer {
-    let mut attributes: BTreeMap<String, String> = offer
-        .attributes
-        .iter()
-        .filter_map(|a| Some((a.name.clone(), attribute_text(a)?)))
-        .collect();
+    let mut attributes = attributes(&offer.attributes);
     // Constraints refer to the parts of the fault domain as `@region` and `@zone`.
     for part in ["region", "zone"] {
         let name = &offer.extra.get("domain").unwrap_or_default()["fault_domain"][part]["name"];
@@ -16,35 +12,42 @@ pub fn offer(offer: mesoform_mesos::Offer) -> Offer {
             attributes.insert(format!("@{part}"), name.to_owned());
         }
     }
-    let unrestricted: Vec<&Resource> = offer
-        .resources
-        .iter()
-        .filter(|r| Resources::read([*r]).is_ok_and(|r| !r.has_reservations()))
-        .collect();
+    let mut resources = Resources::new();
+    for resource in offer.resources.iter().filter_map(|resource| Resources::read([resource]).ok()) {
+        resources.add(&resource);
+    }
+    let beyond_ports = RangeSet::new([(u64::from(u16::MAX) + 1, u64::MAX)]);
+    resources.subtract(&Resources::new().with_ranges("ports", beyond_ports));
     Offer {
         id: offer.id.value,
         agent_id: offer.agent_id.value,
         address: offer.url.and_then(|url| url.address.ip.or(url.address.hostname)),
         host: offer.hostname,
         attributes,
-        cpus: amount(&unrestricted, "cpus"),
-        mem: amount(&unrestricted, "mem"),
-        disk: amount(&unrestricted, "disk"),
-        ports: ports(&unrestricted),
+        resources: resources.unreserved(),
+        reserved: resources.reserved(),
+        can_reserve: offer.agent_capabilities.iter().any(|it| it == agent_capability::RESERVATIONS),
     }
 }
 
-/// The sum of the resource `name`, in thousandths of its unit.
-fn amount(resources: &[&Resource], name: &str) -> i64 {
-    let named = resources.iter().filter(|r| r.name == name);
-    named.filter_map(|r| r.scalar).map(|s| milli(s.value)).sum()
+pub fn reservations(list: mesoform_mesos::ReservationList) -> ReservationList {
+    let connected = list.agents.into_iter().filter(|agent| agent.is_connected);
+    let agents = connected.map(|agent| Offer {
+        agent_id: agent.agent_id.value,
+        host: agent.hostname,
+        attributes: attributes(&agent.attributes),
+        reserved: agent.reserved,
+        ..Offer::default()
+    });
+    ReservationList {
+        agents: agents.collect(),
+        hosts: list.settled_hosts.into_iter().collect(),
+        is_complete: list.unknown_hosts.is_empty(),
+    }
 }
 
-fn ports(resources: &[&Resource]) -> Vec<(u16, u16)> {
-    let named = resources.iter().filter(|r| r.name == "ports");
-    let ranges = named.filter_map(|r| r.ranges.as_ref()).flat_map(|r| &r.range);
-    let valid = ranges.filter(|r| r.begin <= r.end);
-    valid.filter_map(|r| Some((u16::try_from(r.begin).ok()?, u16::try_from(r.end).ok()?))).collect()
+fn attributes(all: &[Attribute]) -> BTreeMap<String, String> {
+    all.iter().filter_map(|it| Some((it.name.clone(), attribute_text(it)?))).collect()
 }
 
 /// An attribute as text for constraints, in Marathon's format.

@@ -8,7 +8,7 @@ use mesoform_mesos::{
     AgentId, CommandInfo, CommandUri, DiscoveryInfo, Environment, Extra, KillPolicy, Limit, Port,
     Ports, Resource, TaskInfo, Visibility,
 };
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// The task for the agent.
@@ -66,17 +66,9 @@ fn command(app: &AppDefinition, environment: BTreeMap<String, String>) -> Comman
 }
 
 fn resources(app: &AppDefinition, instance: &Instance) -> Vec<Resource> {
-    let scalars = [("cpus", app.cpus), ("mem", app.mem), ("disk", app.disk)];
-    let scalars = scalars.into_iter().filter(|(_, amount)| *amount > 0.0);
-    let mut resources: Vec<Resource> =
-        scalars.map(|(name, amount)| Resource::scalar(name, amount)).collect();
-    if !instance.ports.is_empty() {
-        // Two protocols may use the same port.
-        let ports: BTreeSet<u16> = instance.ports.iter().copied().collect();
-        let ranges = ports.into_iter().map(|port| (u64::from(port), u64::from(port)));
-        resources.push(Resource::ranges("ports", ranges));
-    }
-    resources
+    let mut resources = instance.apply_reservation(app.task_resources(&instance.ports));
+    resources.add(&instance.volume_resources());
+    resources.to_message()
 }
 
 fn limits(app: &AppDefinition) -> BTreeMap<String, Limit> {

@@ -182,7 +182,10 @@ impl AppDefinition {
     /// Whether versions of mesoform that only know the record format 2 would run the specification
     /// wrongly.
     pub fn needs_format_3(&self) -> bool {
-        !self.is_app() || !self.readiness_checks.is_empty() || self.has_policy_labels()
+        !self.is_app()
+            || self.is_resident()
+            || !self.readiness_checks.is_empty()
+            || self.has_policy_labels()
     }
 
     /// Size of the app's record, in bytes.
@@ -207,6 +210,10 @@ impl AppDefinition {
                 fields.shift_remove("portDefinitions");
             }
             fields.extend(always_shown);
+            if self.is_resident() {
+                let residency = json!({ "relaunchEscalationTimeoutSeconds": 3600, "taskLostBehavior": "WAIT_FOREVER" });
+                fields.insert("residency".to_owned(), residency);
+            }
         }
         value
     }

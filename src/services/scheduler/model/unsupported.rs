@@ -30,10 +30,9 @@ const REFUSED: [(&str, IsDefault, &str); 3] = [
 
 /// Fields that cause a warning unless they have their default value. The entries are as in
 /// `REFUSED`.
-const WITHOUT_EFFECT: [(&str, IsDefault, &str); 5] = [
+const WITHOUT_EFFECT: [(&str, IsDefault, &str); 4] = [
     ("check", |_| false, "has no effect; use 'healthChecks'"),
     ("executorResources", |_| false, "has no effect: tasks have no separate executors"),
-    ("residency", |_| false, "has no effect: persistent volumes are not supported"),
     ("storeUrls", is_empty, "has no effect; use 'fetch'"),
     ("role", |v| v.as_str() == Some("*"), ROLE_WARNING),
 ];
@@ -54,6 +53,7 @@ pub fn check(object: &Object<'_>, problems: &mut Problems) {
     {
         problems.warn(&object.path(name), message);
     }
+    super::persistent::check_residency(object, problems);
     let container = object.get("container");
     let image = container.and_then(|c| c.get("docker").or_else(|| c.get("image")));
     if object.get("tty").is_some_and(|tty| *tty == true) && image.is_none() {

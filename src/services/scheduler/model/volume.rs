@@ -1,4 +1,5 @@
 use super::Problems;
+use super::persistent::Persistent;
 use super::read::{MISSING_FIELD, Object};
 use serde::{Deserialize, Serialize};
 
@@ -18,23 +19,26 @@ pub enum Volume {
     Host { container_path: String, host_path: String, mode: VolumeMode },
     /// A file that contains the value of a secret.
     Secret { container_path: String, secret: String },
+    /// A folder in the sandbox whose data outlives the task.
+    Persistent { container_path: String, persistent: Persistent, mode: VolumeMode },
 }
 
 /// Unsupported kinds of volumes, each with an error message that suggests an alternative.
-const REFUSED: [(&str, &str); 2] = [
-    (
-        "persistent",
-        "persistent volumes are not supported by mesoform; use a 'hostPath' and a constraint on the \
-         hostname",
-    ),
-    (
-        "external",
-        "external volumes are not supported by mesoform; mount the volume on the hosts and name it \
+const REFUSED: [(&str, &str); 1] = [(
+    "external",
+    "external volumes are not supported by mesoform; mount the volume on the hosts and name it \
          as 'hostPath'",
-    ),
-];
+)];
 
 impl Volume {
+    pub fn container_path(&self) -> &str {
+        match self {
+            Self::Host { container_path, .. }
+            | Self::Secret { container_path, .. }
+            | Self::Persistent { container_path, .. } => container_path,
+        }
+    }
+
     /// Reads the list `volumes` of a container.
     pub(super) fn read_all(container: &Object<'_>, problems: &mut Problems) -> Option<Vec<Self>> {
         let list = container.objects("volumes", problems)?;
@@ -52,10 +56,22 @@ impl Volume {
             let secret = object.required("secret", problems)?;
             return Some(Self::Secret { container_path: container_path?, secret });
         }
-        let host_path = object.required("hostPath", problems);
         if object.get("mode").is_none() {
             problems.add(&object.path("mode"), MISSING_FIELD);
         }
+        if object.get("persistent").is_some() {
+            if object.get("hostPath").is_some_and(|path| path != "") {
+                problems.add(&object.path("hostPath"), "must not be set for a persistent volume");
+            }
+            let persistent = Persistent::read(object, problems);
+            let mode = object.choice("mode", problems)?;
+            return Some(Self::Persistent {
+                container_path: container_path?,
+                persistent: persistent?,
+                mode,
+            });
+        }
+        let host_path = object.required("hostPath", problems);
         let mode = object.choice("mode", problems)?;
         Some(Self::Host { container_path: container_path?, host_path: host_path?, mode })
     }

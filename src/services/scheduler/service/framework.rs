@@ -3,6 +3,7 @@
 use crate::SchedulerError;
 use crate::api::Candidate;
 use crate::mesos::DescribeFramework;
+use crate::model::ROLE;
 use mesoform_identity::{Identity, Role};
 use mesoform_mesos::agent_protocol::QuorumId;
 use mesoform_mesos::{ClientOptions, FrameworkId, FrameworkInfo, SchedulerClient, capability};
@@ -32,6 +33,7 @@ pub fn description(settings: &SchedulerSettings, own_candidate: &Candidate) -> D
     let base = FrameworkInfo {
         failover_timeout: Some(settings.failover_timeout_ms as f64 / 1000.0),
         checkpoint: Some(true),
+        role: Some(ROLE.to_owned()),
         hostname: Some(settings.hostname.clone()),
         webui_url: Some(format!("{scheme}://{}", own_candidate.http)),
         ..FrameworkInfo::new(NAME, USER)

@@ -1,5 +1,5 @@
 use super::demand::DemandSources;
-use super::{agent_list, framework, free_resources, probes};
+use super::{agent_list, framework, master_views, probes};
 use crate::SchedulerError;
 use crate::api::{Candidate, ElectedLeader, LeaderHandle, Role};
 use crate::core::{Core, MAX_PROBES, State, View};
@@ -245,7 +245,7 @@ impl LeaderLoop {
         inputs: &mpsc::Sender<crate::core::Input>,
         end_of_term: &CancellationToken,
     ) -> Result<(), SchedulerError> {
-        let read = free_resources::reader(&self.identity)?;
+        let read = master_views::free_resources(&self.identity)?;
         let surveys = super::surveys::run(read, view.clone(), inputs.clone());
         let demand = self.demand.clone().run(view.clone(), inputs.clone());
         tokio::spawn(end_of_term.clone().run_until_cancelled_owned(surveys));
@@ -257,13 +257,14 @@ impl LeaderLoop {
     /// Returns the leadership, the last committed state, and why the engine has stopped.
     async fn run_engine(
         &self,
-        state: State,
+        mut state: State,
         leadership: Leadership,
         stop: &CancellationToken,
     ) -> Result<(Leadership, watch::Receiver<Arc<View>>, StopCause), SchedulerError> {
         let term = leadership.revision();
         let end_of_term = stop.child_token();
         let (lost, quorum) = (leadership.lost(), QuorumId(leadership.quorum_id()));
+        state.quorum_id = quorum.0;
         let (commands, command_queue) = mpsc::channel(CHANNEL_CAPACITY);
         let (inputs, input_queue) = mpsc::channel(CHANNEL_CAPACITY);
         let (effects, effect_queue) = mpsc::channel(CHANNEL_CAPACITY);
@@ -275,8 +276,11 @@ impl LeaderLoop {
         let core = |now| Core::new(state, seed, now);
         let engine = Engine::new(core, leadership, inbox, effects, probe_sender, view_sender);
         let probing = tokio::spawn(probes::run(probe_queue, inputs.clone(), end_of_term.clone()));
-        let listing =
-            agent_list::run(free_resources::reader(&self.identity)?, view.clone(), inputs.clone());
+        let listing = agent_list::run(
+            master_views::free_resources(&self.identity)?,
+            view.clone(),
+            inputs.clone(),
+        );
         tokio::spawn(end_of_term.clone().run_until_cancelled_owned(listing));
         self.spawn_scaling_tasks(&view, &inputs, &end_of_term)?;
         let connection = FrameworkConnection {
@@ -284,6 +288,7 @@ impl LeaderLoop {
             describe_framework: framework::description(&self.settings, &self.own_candidate),
             inputs,
             view: view.clone(),
+            list_reservations: master_views::reservations(&self.identity)?,
             secrets: SecretFiles::new(self.settings.secrets.clone()),
             masters: self.coordination.observe(MASTER_ELECTION),
             stop: end_of_term.clone(),

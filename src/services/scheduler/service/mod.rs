@@ -3,8 +3,8 @@
 mod agent_list;
 mod demand;
 mod framework;
-mod free_resources;
 mod leader_loop;
+mod master_views;
 mod probes;
 mod status_notifier;
 mod surveys;
@@ -129,7 +129,7 @@ fn api_server(
         feed: EndpointFeed::new(settings.discovery.clone()),
         streams: None,
         check_consensus: consensus_check(coordination.clone()),
-        free_resources: free_resources::reader(identity)?,
+        free_resources: master_views::free_resources(identity)?,
         uses_external_etcd: settings.quorum.etcd.is_some(),
         failover_timeout: settings.failover_timeout_ms / 1000,
         leader_wait: LEADER_WAIT_TIMEOUT,

@@ -27,9 +27,12 @@ impl Core {
         });
         let unknown = self.unreachable.values().filter(|agent| agent.reserved.is_none());
         let unknown = unknown.map(|agent| &agent.record).chain(self.recovering.values());
+        let connected = self.agents.values().filter(|agent| agent.is_active());
+        let settled = connected.filter(|agent| agent.pending_operations.is_empty());
         ReservationList {
             agents: registered.chain(unreachable).collect(),
             unknown_hosts: unknown.map(|record| record.hostname.clone()).collect(),
+            settled_hosts: settled.map(|agent| agent.info.hostname.clone()).collect(),
         }
     }
 }

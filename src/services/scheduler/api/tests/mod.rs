@@ -14,3 +14,4 @@ mod mistakes;
 mod reads;
 mod scaling;
 pub mod test_scheduler;
+mod volumes;

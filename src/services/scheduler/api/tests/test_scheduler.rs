@@ -4,8 +4,8 @@
 use crate::api::role::Term;
 use crate::api::{ApiServer, Candidate, ElectedLeader, LeaderHandle, Proxy, Role, Standby};
 use crate::core::{
-    Core, Effect, Input, Launch, MAX_PROBES, Now, Offer, Probe, ProbeResult, State, StatusUpdate,
-    TaskRef, View,
+    Core, Effect, Input, Launch, MAX_PROBES, Now, Offer, Probe, ProbeResult, ReservationList,
+    State, StatusUpdate, TaskRef, View,
 };
 use crate::engine::tests::memory::{InMemoryStore, QuorumState};
 use crate::engine::{Engine, Inbox};
@@ -14,7 +14,7 @@ use axum::Router;
 use axum::body::Body;
 use http::{HeaderMap, Request, StatusCode};
 use mesoform_http::SharedResponses;
-use mesoform_mesos::TaskState;
+use mesoform_mesos::{Conversion, Resources, TaskState};
 use mesoform_settings::DiscoverySettings;
 use regex::Regex;
 use serde_json::Value;
@@ -136,7 +136,7 @@ pub fn scheduler_with_feed(settings: DiscoverySettings) -> TestScheduler {
 }
 
 /// Each offer contains `cpus` thousandths of a core.
-fn scheduler_with(cpus: Option<i64>, feed: Option<EndpointFeed>) -> TestScheduler {
+fn scheduler_with(cpus: Option<u64>, feed: Option<EndpointFeed>) -> TestScheduler {
     let store = InMemoryStore::default();
     let (commands, command_queue) = mpsc::channel(64);
     let (inputs, input_queue) = mpsc::channel(64);
@@ -187,7 +187,7 @@ async fn answer_probes(inputs: mpsc::Sender<Input>, mut probes: mpsc::Receiver<P
 }
 
 async fn fake_master(
-    cpus: Option<i64>,
+    cpus: Option<u64>,
     address: Option<String>,
     inputs: mpsc::Sender<Input>,
     mut calls: mpsc::Receiver<Effect>,
@@ -195,20 +195,33 @@ async fn fake_master(
     let (framework_id, master) = ("F-1".to_owned(), "h1:5050".to_owned());
     let _ = inputs.send(Input::Connected { framework_id, master }).await;
     let mut offers = 0;
-    let mut next_offer = || {
+    let mut reserved = Resources::new();
+    let mut next_offer = |reserved: &Resources| {
         let number = offers;
         offers += 1;
         cpus.map(|cpus| {
-            Input::Offers(vec![Offer { address: address.clone(), ..offer(number, cpus) }])
+            let (address, reserved) = (address.clone(), reserved.clone());
+            Input::Offers(vec![Offer { address, reserved, ..offer(number, cpus) }])
         })
     };
-    if let Some(offer) = next_offer() {
+    if let Some(offer) = next_offer(&reserved) {
         let _ = inputs.send(offer).await;
     }
     while let Some(call) = calls.recv().await {
         let responses: Vec<Input> = match call {
-            Effect::Revive => next_offer().into_iter().collect(),
-            Effect::Accept { launches, .. } => launches.iter().map(running_status).collect(),
+            Effect::Revive => next_offer(&reserved).into_iter().collect(),
+            Effect::Accept { operations, launches, .. } => {
+                for conversion in operations.iter().map(|it| Conversion::of(it).unwrap()) {
+                    reserved.subtract(&conversion.consumed);
+                    reserved.add(&conversion.converted.reserved());
+                }
+                launches.iter().map(running_status).collect()
+            }
+            Effect::ListReservations => {
+                let agent = Offer { reserved: reserved.clone(), ..offer(0, 0) };
+                let (hosts, agents) = ([agent.host.clone()].into(), vec![agent]);
+                vec![Input::Reservations(ReservationList { agents, hosts, is_complete: true })]
+            }
             Effect::Kill(task) => vec![status(task, TaskState::Killed)],
             _ => Vec::new(),
         };
@@ -218,18 +231,8 @@ async fn fake_master(
     }
 }
 
-fn offer(number: usize, cpus: i64) -> Offer {
-    Offer {
-        id: format!("o{number}"),
-        agent_id: "S1".to_owned(),
-        host: "h2".to_owned(),
-        address: None,
-        attributes: Default::default(),
-        cpus,
-        mem: 1_000_000_000,
-        disk: 0,
-        ports: vec![(31000, 31999)],
-    }
+fn offer(number: usize, cpus: u64) -> Offer {
+    Offer { id: format!("o{number}"), host: "h2".to_owned(), ..Offer::for_test(cpus) }
 }
 
 fn running_status(launch: &Launch) -> Input {

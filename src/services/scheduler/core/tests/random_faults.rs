@@ -192,11 +192,12 @@ fn perform(simulation: &mut Simulation, step: Step) {
 }
 
 /// Checks that a new leader would load the same state.
-fn check_records(simulation: &Simulation) {
+pub(super) fn check_records(simulation: &Simulation) {
     let records = simulation.records.iter().map(|(k, v)| (k.as_str(), v.as_bytes()));
     let mut loaded = crate::core::State::load(records).unwrap();
     let state = simulation.state();
     loaded.wanted_hosts.clone_from(&state.wanted_hosts);
+    loaded.quorum_id = state.quorum_id;
     assert_eq!(loaded, state);
 }
 
@@ -220,7 +221,7 @@ fn end_all_faults(simulation: &mut Simulation) {
 const REGRESSIONS: &str =
     concat!(env!("CARGO_MANIFEST_DIR"), "/core/tests/random_faults.regressions");
 
-fn config() -> ProptestConfig {
+pub(super) fn config() -> ProptestConfig {
     let regressions_file = FileFailurePersistence::Direct(REGRESSIONS);
     let failure_persistence = Some(Box::new(regressions_file) as _);
     ProptestConfig { failure_persistence, ..ProptestConfig::default() }

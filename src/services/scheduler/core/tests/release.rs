@@ -4,7 +4,7 @@
 use crate::core::State;
 use crate::records::{
     FRAMEWORK, app_key, deployment_key, drained_key, encode, group_key, group_version_key,
-    instance_key, version_key,
+    instance_key, run_key, version_key,
 };
 use std::collections::BTreeMap;
 
@@ -47,8 +47,11 @@ fn read_and_write(stored: &Records) -> Records {
     for app in state.versions.values().flat_map(|versions| versions.values()) {
         written.insert(version_key(&app.id, app.version), encode(&**app));
     }
-    for instance in state.all_instances() {
+    for instance in state.all_instances().into_iter().chain(state.with_reservation()) {
         written.insert(instance_key(&instance.id), encode(&*instance));
+    }
+    for run in state.runs.values() {
+        written.insert(run_key(&run.id), encode(&**run));
     }
     for deployment in state.deployments().values() {
         written.insert(deployment_key(&deployment.id), encode(&**deployment));

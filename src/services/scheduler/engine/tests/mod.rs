@@ -73,17 +73,7 @@ impl Harness {
 }
 
 fn big_offer() -> Offer {
-    Offer {
-        id: "o1".to_owned(),
-        agent_id: "A".to_owned(),
-        host: "h1".to_owned(),
-        address: None,
-        attributes: Default::default(),
-        cpus: 1_000_000,
-        mem: 1_000_000_000,
-        disk: 0,
-        ports: vec![(31000, 32000)],
-    }
+    Offer::for_test(1_000_000)
 }
 
 #[tokio::test]
@@ -156,6 +146,7 @@ async fn a_deposed_leader_sends_no_calls() {
     harness.connect().await;
     assert_eq!(harness.call().await, Effect::ReconcileAll);
     assert_eq!(harness.call().await, Effect::Suppress);
+    assert_eq!(harness.call().await, Effect::ListReservations);
     harness.store.set_quorum_state(QuorumState::Deposed);
     harness.inputs.send(Input::Offers(vec![big_offer()])).await.unwrap();
     assert!(matches!(harness.engine.await.unwrap().1, StopCause::Deposed));

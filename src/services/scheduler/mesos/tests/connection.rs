@@ -98,6 +98,7 @@ async fn harness() -> Harness {
         }),
         inputs: input_sender,
         view: watch::channel(Arc::new(View::default())).1,
+        list_reservations: Arc::new(|_| Box::pin(std::future::pending())),
         secrets: SecretFiles::new("/nowhere".into()),
         masters,
         stop: stop.clone(),

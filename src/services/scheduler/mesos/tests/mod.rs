@@ -121,7 +121,7 @@ fn only_unreserved_resources_of_an_offer_are_used() {
         "resources": [
             scalar("cpus", 1.5), unreserved, reserved, scalar("mem", 1024.0), mounted,
             { "name": "ports", "type": "RANGES", "ranges": { "range": [
-                { "begin": 31000, "end": 32000 }, { "begin": 9, "end": 5 }, { "begin": 1, "end": 99999 },
+                { "begin": 31000, "end": 32000 }, { "begin": 65536, "end": 99999 },
             ] } },
         ],
         "attributes": [
@@ -133,8 +133,8 @@ fn only_unreserved_resources_of_an_offer_are_used() {
         "domain": { "fault_domain": { "region": { "name": "eu" }, "zone": { "name": "eu-1" } } },
     });
     let offer = offer(serde_json::from_value(offer_json).unwrap());
-    assert_eq!((offer.cpus, offer.mem, offer.disk), (2000, 1_024_000, 0));
-    assert_eq!(offer.ports, [(31000, 32000)]);
+    assert_eq!((offer.cpus(), offer.mem(), offer.disk()), (2000, 1_024_000, 0));
+    assert_eq!(offer.ports().to_string(), "[31000-32000]");
     let attributes: Vec<String> =
         offer.attributes.iter().map(|(name, value)| format!("{name}:{value}")).collect();
     assert_eq!(

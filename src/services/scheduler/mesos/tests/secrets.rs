@@ -24,7 +24,12 @@ fn app() -> Value {
 
 fn accept() -> Effect {
     let launches = vec![launch(app(), &[31005])];
-    Effect::Accept { offer_id: "o1".to_owned(), launches, refuse: Duration::ZERO }
+    Effect::Accept {
+        offer_id: "o1".to_owned(),
+        operations: Vec::new(),
+        launches,
+        refuse: Duration::ZERO,
+    }
 }
 
 #[test]

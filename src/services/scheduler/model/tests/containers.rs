@@ -111,10 +111,6 @@ fn a_definition_is_refused_with_the_path_of_the_invalid_field() {
         |volume: Value| json!({ "container": { "docker": { "image": "x" }, "volumes": [volume] } });
     let path = "/container/volumes(0)";
     expect_refused(
-        volume(json!({ "containerPath": "a", "persistent": { "size": 1 } })),
-        &format!("{path}/persistent"),
-    );
-    expect_refused(
         volume(json!({ "containerPath": "a", "external": {} })),
         &format!("{path}/external"),
     );

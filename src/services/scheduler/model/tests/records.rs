@@ -36,7 +36,7 @@ fn apps_with_fields_that_older_versions_would_drop_have_a_newer_format() {
     ] {
         let app = app(json!({ "cmd": "x", name: value })).unwrap();
         let record = encode(&app);
-        assert_eq!(format(&record), u64::from(FORMAT), "{name}");
+        assert_eq!(format(&record), 2, "{name}");
         assert_eq!(decode::<AppDefinition>(record.as_bytes()).unwrap(), app);
         let original = OriginalApp {
             app: app.id.clone(),
@@ -52,7 +52,7 @@ fn apps_with_fields_that_older_versions_would_drop_have_a_newer_format() {
             groups: Vec::new(),
             last_started_step: 0,
         };
-        assert_eq!(format(&encode(&deployment)), u64::from(FORMAT), "{name}");
+        assert_eq!(format(&encode(&deployment)), 2, "{name}");
     }
 }
 

@@ -120,7 +120,11 @@ impl AppUpdate {
         problems
     }
 
-    fn merge_into(self, base: AppDefinition) -> AppDefinition {
+    fn merge_into(self, mut base: AppDefinition) -> AppDefinition {
+        let has_volumes = self.container.iter().flat_map(Container::persistent_volumes).count() > 0;
+        if has_volumes && !base.is_resident() {
+            base = base.with_resident_defaults();
+        }
         // If the update sets no ports, the app keeps its current ports, unless they are defaults or
         // belong to another type of network.
         let keeps_ports =

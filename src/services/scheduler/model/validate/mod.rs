@@ -4,7 +4,8 @@ mod health;
 mod network;
 
 use super::{
-    AppDefinition, ContainerKind, EnvValue, Problems, ReadinessCheck, ResourceLimit, Volume, policy,
+    AppDefinition, ContainerKind, EnvValue, Problems, ReadinessCheck, ResourceLimit, Volume,
+    persistent, policy,
 };
 use std::collections::BTreeSet;
 
@@ -36,6 +37,7 @@ const CHECKS: &[(Check, &[&str])] = &[
         &["readinessChecks", "ports", "portDefinitions", "container", "networks", "ipAddress"],
     ),
     (policy::validate, &[]),
+    (persistent::check, &["container", "upgradeStrategy", "unreachableStrategy"]),
     (check_roles, &[]),
     (check_timing, &[]),
     (check_size, &[]),
@@ -75,8 +77,7 @@ fn check_container(app: &AppDefinition, problems: &mut Problems) {
         {
             problems.add(&path, "volume.secret must refer to an existing secret");
         }
-        let (Volume::Host { container_path, .. } | Volume::Secret { container_path, .. }) = volume;
-        if container_path.split('/').any(|part| part == "..") {
+        if volume.container_path().split('/').any(|part| part == "..") {
             problems.add(&format!("{path}/containerPath"), "must not contain '..'");
         }
     }

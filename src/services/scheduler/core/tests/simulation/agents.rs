@@ -5,7 +5,6 @@ use crate::core::{
     Check, Input, Offer, Probe, ProbeResult, ReadinessProbeResult, ReadinessResponse, StatusUpdate,
 };
 use mesoform_mesos::TaskState;
-use std::collections::BTreeSet;
 
 impl Simulation {
     /// The master offers the free resources of all reachable agents, unless the core has asked for
@@ -33,19 +32,17 @@ impl Simulation {
     pub(super) fn offer_of(&mut self, agent: usize) -> Offer {
         let id = format!("o{}", self.offered.len());
         self.offered.insert(id.clone(), agent);
-        let Agent { host, cpus, ports, attributes, .. } = &self.agents[agent];
-        let agent_tasks = || self.tasks.values().filter(|t| t.agent == agent);
-        let used: BTreeSet<u16> = agent_tasks().flat_map(|t| t.ports.clone()).collect();
+        let free = self.free_resources(agent);
+        let Agent { id: agent_id, host, attributes, .. } = &self.agents[agent];
         Offer {
             id,
-            agent_id: format!("A{agent}"),
+            agent_id: agent_id.clone(),
             host: host.clone(),
             address: None,
             attributes: attributes.clone(),
-            cpus: cpus - agent_tasks().map(|t| t.cpus).sum::<i64>(),
-            mem: 1_000_000_000,
-            disk: 1_000_000_000,
-            ports: (ports.0..=ports.1).filter(|p| !used.contains(p)).map(|p| (p, p)).collect(),
+            resources: free.unreserved(),
+            reserved: free.reserved(),
+            can_reserve: true,
         }
     }
 
@@ -69,7 +66,8 @@ impl Simulation {
     /// Passes the results of all requested health checks to the core.
     pub(super) fn answer_probes(&mut self) {
         for Probe { instance, index, check, .. } in std::mem::take(&mut self.probes) {
-            let task = format!("{instance}._app.1");
+            let is_of_instance = |task: &&String| task.starts_with(instance.as_str());
+            let task = self.tasks.keys().find(is_of_instance).cloned().unwrap_or_default();
             let running = self.tasks.get(&task).filter(|t| t.state == TaskState::Running);
             let reachable = running.is_some_and(|t| self.agents[t.agent].reachable);
             let passes = reachable && !self.unhealthy.contains(&task) && !self.all_unhealthy;

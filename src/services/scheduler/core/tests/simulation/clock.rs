@@ -46,12 +46,16 @@ impl Simulation {
 
     /// Passes all pending status updates and results of health checks to the core.
     pub(super) fn flush(&mut self) -> &mut Self {
-        while !self.updates.is_empty() || !self.probes.is_empty() {
+        while !self.updates.is_empty() || !self.probes.is_empty() || self.is_list_requested {
             while let Some(update) = self.updates.pop_front() {
                 let output = self.core.handle(Input::Update(update), self.now);
                 self.carry_out(output);
             }
             self.answer_probes();
+            if std::mem::take(&mut self.is_list_requested) {
+                let output = self.core.handle(self.list_reservations(), self.now);
+                self.carry_out(output);
+            }
         }
         self
     }

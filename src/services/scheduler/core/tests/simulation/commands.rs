@@ -24,7 +24,8 @@ impl Simulation {
         self.probes.clear();
         self.seed += 1;
         let records = self.records.iter().map(|(k, v)| (k.as_str(), v.as_bytes()));
-        let state = State::load(records).unwrap();
+        let mut state = State::load(records).unwrap();
+        state.quorum_id = self.quorum_id;
         self.core = Core::new(state, self.seed, self.now);
         self.connect()
     }

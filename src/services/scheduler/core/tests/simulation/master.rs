@@ -11,7 +11,12 @@ impl Simulation {
         for effect in output.effects {
             match effect {
                 Effect::Reply { id, answer } => drop(self.replies.insert(id, answer)),
-                Effect::Accept { offer_id, launches, .. } => self.accept(&offer_id, launches),
+                Effect::Accept { offer_id, operations, launches, .. } => {
+                    let agent = self.offered[&offer_id];
+                    operations.iter().for_each(|operation| self.apply_operation(agent, operation));
+                    self.accept(&offer_id, launches);
+                }
+                Effect::ListReservations => self.is_list_requested = true,
                 Effect::Probe(probe) => self.probes.push(probe),
                 Effect::Decline { .. } => self.calls.push("DECLINE"),
                 Effect::Revive => {
@@ -35,19 +40,20 @@ impl Simulation {
         for Launch { instance, app } in launches {
             let key = crate::records::instance_key(&instance.id);
             assert!(self.records.contains_key(&key), "{} is launched unrecorded", instance.id);
-            let agent_tasks = || self.tasks.values().filter(|t| t.agent == agent);
-            let taken = agent_tasks().any(|t| t.ports.iter().any(|p| instance.ports.contains(p)));
-            assert!(!taken, "a port is used twice on h{}", agent + 1);
-            let cpus = (app.cpus * 1000.0) as i64;
-            let used: i64 = agent_tasks().map(|t| t.cpus).sum();
-            assert!(used + cpus <= self.agents[agent].cpus, "h{} is overbooked", agent + 1);
+            let mut resources = instance.apply_reservation(app.task_resources(&instance.ports));
+            resources.add(&instance.volume_resources());
+            assert!(
+                self.free_resources(agent).contains(&resources),
+                "h{} is overbooked",
+                agent + 1
+            );
             self.check_capacity(&instance.app);
             // The first task of a pod stands for the resources of the instance.
-            let mut resources = Some((cpus, instance.ports.clone()));
+            let mut resources = Some(resources);
             for id in instance.live_task_ids() {
-                let (cpus, ports) = resources.take().unwrap_or_default();
+                let resources = resources.take().unwrap_or_default();
                 let state = TaskState::Staging;
-                let task = Task { app: app.id.to_string(), agent, state, cpus, ports };
+                let task = Task { app: app.id.to_string(), agent, state, resources };
                 assert!(self.tasks.insert(id, task).is_none(), "{} is launched twice", instance.id);
             }
             self.launched += 1;

@@ -7,21 +7,27 @@ mod clock;
 mod commands;
 mod jobs;
 mod master;
+mod reservations;
+
+pub use reservations::Backup;
 
 use crate::core::{CommandResult, Core, Now, Probe, Refusal, State, StatusUpdate};
 use crate::model::{AppId, AppUpdate, Timestamp};
-use mesoform_mesos::TaskState;
+use mesoform_mesos::{Resources, TaskState};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 pub struct Agent {
+    id: String,
     pub host: String,
     /// Thousandths of a core.
     pub cpus: i64,
     ports: (u16, u16),
     pub attributes: BTreeMap<String, String>,
     pub reachable: bool,
+    /// Includes volumes, and what tasks use.
+    pub reserved: Resources,
 }
 
 pub struct Task {
@@ -29,8 +35,7 @@ pub struct Task {
     /// An index into [`Simulation::agents`].
     pub agent: usize,
     pub state: TaskState,
-    cpus: i64,
-    ports: Vec<u16>,
+    resources: Resources,
 }
 
 pub struct Simulation {
@@ -41,6 +46,9 @@ pub struct Simulation {
     pub tasks: BTreeMap<String, Task>,
     now: Now,
     seed: u128,
+    quorum_id: u64,
+    /// Whether the core waits for the list of reservations.
+    is_list_requested: bool,
     /// The number of commands, which is also the id of the last one.
     commands: u64,
     replies: BTreeMap<u64, Result<CommandResult, Refusal>>,
@@ -83,11 +91,13 @@ impl Simulation {
         let now =
             Now { wall: Timestamp::from_millis(1_700_000_000_000), monotonic: Duration::ZERO };
         let agent = |n: usize| Agent {
+            id: format!("A{n}"),
             host: format!("h{}", n + 1),
             cpus: 4000,
             ports: (31000, 31099),
             attributes: BTreeMap::from([("rack".to_owned(), format!("r{}", n % 2 + 1))]),
             reachable: true,
+            reserved: Resources::new(),
         };
         let mut simulation = Self {
             core: Core::new(State::default(), 7, now),
@@ -96,6 +106,8 @@ impl Simulation {
             tasks: BTreeMap::new(),
             now,
             seed: 7,
+            quorum_id: 0,
+            is_list_requested: false,
             commands: 0,
             replies: BTreeMap::new(),
             updates: VecDeque::new(),

@@ -1,0 +1,115 @@
+//! Brings the instances of a resident app in line with its definition. Unlike other instances, they
+//! are restarted in place, and keep their volumes when the app is scaled down.
+
+use crate::core::converge::{Ready, excess, kill_order};
+use crate::core::{Core, Now, Output};
+use crate::model::{AppDefinition, Claim, Goal, Instance};
+use mesoform_mesos::TaskState;
+use std::cmp::Reverse;
+use std::sync::Arc;
+
+impl Core {
+    /// Returns the number of instances that must be launched.
+    pub(in crate::core) fn converge_resident(
+        &mut self,
+        app: &AppDefinition,
+        output: &mut Output,
+    ) -> usize {
+        let wanted = self.state.wanted_instances(app);
+        for instance in self.surplus(app, wanted) {
+            self.set_claim(&instance, Claim::Held, Goal::Decommissioned, output);
+        }
+        let lacking = wanted.saturating_sub(self.members(app).len());
+        for instance in self.spare_instances(app, wanted).into_iter().take(lacking) {
+            let goal = if instance.is_stopped() { Goal::Running } else { Goal::Replaced };
+            self.set_claim(&instance, Claim::Held, goal, output);
+        }
+        self.restart_outdated(app, wanted, output);
+
+        let members = self.members(app);
+        let stopped = members.iter().filter(|instance| instance.is_stopped()).count();
+        // A wiped instance is replaced only after it has ended.
+        let others = self.state.instances_of(&app.id).filter(|i| i.claim() != Some(Claim::Held));
+        stopped + wanted.saturating_sub(members.len() + others.count())
+    }
+
+    /// Keeps the record of an instance whose tasks have ended in `state`.
+    pub(in crate::core) fn keep_stopped(
+        &mut self,
+        instance: &Instance,
+        state: TaskState,
+        now: Now,
+        output: &mut Output,
+    ) {
+        self.forget_tasks(&instance.app, &instance.id);
+        if instance.claim() != Some(Claim::Held) {
+            self.reservation_polling.request_now();
+        }
+        let goal = if instance.is_active() { Goal::Running } else { Goal::Decommissioned };
+        let stopped_at = Some(now.wall);
+        let stopped =
+            Instance { goal, state, stopped_at, unreachable_since: None, ..instance.clone() };
+        self.store_instance(Arc::new(stopped), output);
+    }
+
+    /// The instances with volumes that count towards the number of instances of `app`.
+    pub(in crate::core) fn members(&self, app: &AppDefinition) -> Vec<Arc<Instance>> {
+        let all = self.state.with_reservation_of(&app.id);
+        all.filter(|i| i.claim() == Some(Claim::Held) && i.is_active()).cloned().collect()
+    }
+
+    /// The members that must be suspended.
+    fn surplus(&self, app: &AppDefinition, wanted: usize) -> Vec<Arc<Instance>> {
+        let mut members = self.members(app);
+        let candidates = members.iter().filter(|i| has_wanted_index(i, app, wanted)).collect();
+        let excess = excess(app, candidates, wanted, &self.ready_ids(&members));
+        members.retain(|i| excess.contains(&i.id) || !has_wanted_index(i, app, wanted));
+        members
+    }
+
+    /// The instances whose volumes `app` takes before it gets new ones: first those that ran last.
+    fn spare_instances(&self, app: &AppDefinition, wanted: usize) -> Vec<Arc<Instance>> {
+        let is_spare = |instance: &&Arc<Instance>| {
+            let reservation = instance.reservation.as_ref();
+            !instance.is_active()
+                && has_wanted_index(instance, app, wanted)
+                && reservation.is_some_and(|it| it.claim != Claim::Deleting && it.suits(app))
+        };
+        let mut spare: Vec<_> =
+            self.state.with_reservation_of(&app.id).filter(is_spare).cloned().collect();
+        spare.sort_by_key(|i| (i.claim() != Some(Claim::Held), i.stopped_at.map(Reverse)));
+        spare
+    }
+
+    /// Stops instances that have an old configuration or are on a drained host, as far as the
+    /// upgrade strategy allows.
+    fn restart_outdated(&mut self, app: &AppDefinition, wanted: usize, output: &mut Output) {
+        let should_run = self.state.instances_of(&app.id).filter(|i| i.goal == Goal::Running);
+        let (current, outdated): (Vec<_>, Vec<_>) = should_run
+            .cloned()
+            .partition(|i| i.config_version == app.config_version() && !self.is_on_drained_host(i));
+        let mut available = current.iter().filter(|instance| self.is_ready(instance)).count()
+            + outdated.iter().filter(|instance| instance.is_running()).count();
+        // There is no room for an additional instance, so one may always be down.
+        let minimum = app.upgrade_strategy.min_healthy(wanted).min(wanted.saturating_sub(1));
+        for instance in kill_order(app, outdated.iter().collect(), &self.ready_ids(&outdated)) {
+            if instance.is_running() {
+                if available <= minimum {
+                    return;
+                }
+                available -= 1;
+            }
+            // An instance from before the app had volumes cannot return.
+            let goal = instance.claim().map_or(Goal::Decommissioned, |_| Goal::Replaced);
+            self.stop_instance(instance, goal, output);
+        }
+    }
+
+    fn ready_ids<'a>(&self, instances: &'a [Arc<Instance>]) -> Ready<'a> {
+        instances.iter().filter(|i| self.is_ready(i)).map(|i| &i.id).collect()
+    }
+}
+
+fn has_wanted_index(instance: &Instance, app: &AppDefinition, wanted: usize) -> bool {
+    !app.has_stable_index() || instance.index.is_none_or(|index| (index as usize) < wanted)
+}

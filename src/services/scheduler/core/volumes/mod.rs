@@ -1,0 +1,12 @@
+//! Instances with persistent volumes. `docs/design/volumes.md` explains the rules.
+//!
+//! The agents store the reservations; the records only say what should become of them. Each step is
+//! derived from the records and from what the master reports, so a new leader needs to know nothing
+//! about the operations that its predecessor has sent.
+
+mod claims;
+mod converge;
+mod listing;
+mod placing;
+
+pub use listing::{ReservationList, ReservationPolling};

@@ -1,0 +1,175 @@
+//! The operations on offers that create, resize and release reservations.
+
+use crate::core::constraints::PlacementRules;
+use crate::core::launch_queue::PendingLaunches;
+use crate::core::offer_plan::{OfferPlan, max_task_size};
+use crate::core::placing::new_instance;
+use crate::core::{Core, Launch, Now, Offer, Output};
+use crate::model::{
+    AppDefinition, Claim, Instance, InstanceId, LocalVolume, Reservation, owner_of,
+};
+use mesoform_mesos::{Operation, Resources};
+use std::sync::Arc;
+
+impl Core {
+    /// Records a new instance without tasks, and creates its volumes. It is launched on a later
+    /// offer, which proves that the agent has stored them.
+    pub(in crate::core) fn reserve_on(
+        &mut self,
+        offer_plan: &mut OfferPlan,
+        app: &AppDefinition,
+        now: Now,
+        output: &mut Output,
+    ) -> Option<Arc<Instance>> {
+        let ports = offer_plan.reserve(app, &mut self.random)?;
+        let id = InstanceId::new(&app.id, self.random.uuid());
+        let volume = |(path, size): (&str, u64)| LocalVolume {
+            persistence_id: format!("{}#{path}#{}", app.id.safe_path(), self.random.uuid()),
+            container_path: path.to_owned(),
+            size,
+        };
+        let volumes = app.volume_sizes().into_iter().map(volume).collect();
+        let reservation = Reservation { volumes, is_created: false, claim: Claim::Held };
+        let instance = new_instance(id, app, &offer_plan.offer, ports, now.wall);
+        let instance = Instance { index: self.free_index(app), ..instance };
+        let instance = Arc::new(instance.before_first_launch(reservation));
+        let reserved = instance.apply_reservation(app.total_resources(&instance.ports));
+        offer_plan.operations.push(Operation::reserve(&reserved));
+        offer_plan.operations.push(Operation::create(&instance.volume_resources()));
+        self.store_instance(instance.clone(), output);
+        self.reservation_polling.expect_change(now);
+        Some(instance)
+    }
+
+    /// Launches the stopped instances of `app` whose volumes are offered. Returns the number of
+    /// those that still wait.
+    pub(in crate::core) fn relaunch(
+        &mut self,
+        app: &Arc<AppDefinition>,
+        offer_plans: &mut [OfferPlan],
+        pending: &mut PendingLaunches,
+        now: Now,
+        output: &mut Output,
+    ) -> usize {
+        let mut waiting = 0;
+        for stopped in self.members(app).into_iter().filter(|instance| instance.is_stopped()) {
+            let has_volumes = |offer_plan: &&mut OfferPlan| {
+                let reservation = stopped.reservation.as_ref();
+                !offer_plan.is_full()
+                    && reservation.is_some_and(|it| it.is_in(&offer_plan.offer.reserved))
+            };
+            let launch = offer_plans.iter_mut().find(has_volumes).and_then(|offer_plan| {
+                self.relaunch_on(offer_plan, app, &stopped, pending, now, output)
+            });
+            match launch {
+                Some(()) => pending.missing = pending.missing.saturating_sub(1),
+                None => waiting += 1,
+            }
+        }
+        waiting
+    }
+
+    fn relaunch_on(
+        &mut self,
+        offer_plan: &mut OfferPlan,
+        app: &Arc<AppDefinition>,
+        stopped: &Instance,
+        pending: &mut PendingLaunches,
+        now: Now,
+        output: &mut Output,
+    ) -> Option<()> {
+        // Plan as if the reservation were released, and then keep what is still needed.
+        let reserved = stopped.reserved_part_of(&offer_plan.offer.reserved);
+        let mut released = OfferPlan::new(offer_plan.offer.clone());
+        released.offer.reserved.subtract(&reserved);
+        released.offer.resources.add(&reserved.flatten());
+        // The instance cannot move, so constraints on the distribution of instances do not apply.
+        if let Some(mismatch) = released.mismatch(app, &PlacementRules::of(app), &[]) {
+            let offers = Arc::make_mut(&mut pending.offers);
+            offers.agents.add(app, &released.offer, mismatch);
+            offers.count_unused(&released.offer, mismatch, now);
+            return None;
+        }
+        let ports = released.reserve_preferring(app, &stopped.ports, &mut self.random)?;
+        let instance = next_incarnation(stopped, app, &released.offer, ports, now);
+        let index = self.free_index(app).map(|free| stopped.index.unwrap_or(free));
+        let instance = Arc::new(Instance { index, ..instance });
+        offer_plan.offer = released.offer;
+        offer_plan.operations.extend(resize(&reserved, &instance, app));
+        self.store_instance(instance.clone(), output);
+        offer_plan.add(Launch { instance, app: app.clone() }, max_task_size(app));
+        Some(())
+    }
+
+    /// Releases what an offer has reserved for destroyed apps and wiped instances.
+    pub(in crate::core) fn release_reservations(&mut self, offer_plan: &mut OfferPlan, now: Now) {
+        let OfferPlan { offer, operations, .. } = offer_plan;
+        let owners: Vec<_> = offer.reserved.reservations().filter_map(owner_of).collect();
+        for instance in owners.iter().filter_map(|(id, app)| self.state.any_instance(app, id)) {
+            let released = instance.releasable_part_of(&instance.reserved_part_of(&offer.reserved));
+            if released.is_empty() {
+                continue;
+            }
+            let volumes = difference(&released, &released.without_volumes());
+            if !volumes.is_empty() {
+                tracing::info!(host = offer.host, %volumes, "deleting volumes");
+                operations.push(Operation::destroy(&volumes));
+            }
+            operations.push(Operation::unreserve(&instance.apply_reservation(released.flatten())));
+            offer.reserved.subtract(&released);
+            offer.resources.add(&released.flatten());
+            self.reservation_polling.expect_change(now);
+        }
+    }
+}
+
+/// `stopped` as it is launched from `app` on the agent of `offer`.
+fn next_incarnation(
+    stopped: &Instance,
+    app: &AppDefinition,
+    offer: &Offer,
+    ports: Vec<u16>,
+    now: Now,
+) -> Instance {
+    let sizes = app.volume_sizes();
+    let resized = |volume: &LocalVolume| LocalVolume {
+        size: sizes.get(volume.container_path.as_str()).copied().unwrap_or(volume.size),
+        ..volume.clone()
+    };
+    let volumes = stopped.volumes().iter().map(resized).collect();
+    Instance {
+        incarnation: stopped.incarnation.saturating_add(1),
+        reservation: Some(Reservation { volumes, is_created: true, claim: Claim::Held }),
+        ..new_instance(stopped.id.clone(), app, offer, ports, now.wall)
+    }
+}
+
+/// The operations that turn `reserved` into what `instance` needs.
+fn resize(reserved: &Resources, instance: &Instance, app: &AppDefinition) -> Vec<Operation> {
+    let disk = |milli| instance.apply_reservation(Resources::new().with_milli("disk", milli));
+    let mut present = reserved.without_volumes();
+    let mut needed = instance.apply_reservation(app.task_resources(&instance.ports));
+    let (mut operations, mut growths) = (Vec::new(), Vec::new());
+    for volume in instance.volumes() {
+        let Some(old) = volume.find_in(reserved) else { continue };
+        let size = volume.size.saturating_mul(1000);
+        if size < old.milli {
+            operations.push(Operation::shrink_volume(old, old.milli - size));
+            present.add(&disk(old.milli - size));
+        } else if size > old.milli {
+            growths.push(Operation::grow_volume(old, size - old.milli));
+            needed.add(&disk(size - old.milli));
+        }
+    }
+    let (surplus, lacking) = (difference(&present, &needed), difference(&needed, &present));
+    operations.extend((!surplus.is_empty()).then(|| Operation::unreserve(&surplus)));
+    operations.extend((!lacking.is_empty()).then(|| Operation::reserve(&lacking)));
+    operations.extend(growths);
+    operations
+}
+
+fn difference(resources: &Resources, other: &Resources) -> Resources {
+    let mut rest = resources.clone();
+    rest.subtract(other);
+    rest
+}

@@ -1,0 +1,191 @@
+//! Persistent volumes in definitions. An app that has any is *resident*, as Marathon calls it.
+
+use super::policy::EVERY_AGENT;
+use super::read::{MAX_SECONDS, MISSING_FIELD, Object};
+use super::strategy::Disabled;
+use super::unknown_fields::warn_unknown;
+use super::{
+    AppDefinition, Container, Problems, ScalingPolicy, UnreachableStrategy, UpgradeStrategy,
+    Volume, VolumeMode,
+};
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The label for the time that the volumes of a destroyed app are kept.
+const RETENTION_LABEL: &str = "MESOFORM_VOLUME_RETENTION_SECONDS";
+const DEFAULT_RETENTION_SECONDS: u64 = 24 * 3600;
+/// MiB.
+const MAX_SIZE: u64 = 1_000_000_000;
+/// A volume's id is a file name of at most 255 bytes, of which a UUID and separators take 37.
+const MAX_ID_AND_PATH: usize = 218;
+
+/// The field `persistent` of a volume.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Persistent {
+    #[serde(rename = "type")]
+    kind: DiskKind,
+    /// MiB.
+    pub size: u64,
+    /// Marathon shows this list, which selects among disks.
+    constraints: [String; 0],
+}
+
+/// Agents have one disk, the one of their work directory.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+enum DiskKind {
+    Root,
+}
+
+impl Persistent {
+    /// Reads the field `persistent` of `volume`.
+    pub(super) fn read(volume: &Object<'_>, problems: &mut Problems) -> Option<Self> {
+        let object = volume.object("persistent", problems)?;
+        let selecting_fields = ["type", "maxSize", "constraints", "profileName"];
+        warn_unknown(&object, &[&selecting_fields[..], &["size"]].concat(), problems);
+        let is_default = |name: &&str| {
+            object.get(name).is_none_or(|value| {
+                value.as_str().is_some_and(|text| *name == "type" && text == "root")
+                    || value.as_array().is_some_and(Vec::is_empty)
+            })
+        };
+        for name in selecting_fields.into_iter().filter(|name| !is_default(name)) {
+            let message = "is not supported by mesoform, whose agents only have a disk of type \
+                           'root'; leave the field out";
+            problems.add(&object.path(name), message);
+        }
+        if object.get("size").is_none() {
+            problems.add(&object.path("size"), MISSING_FIELD);
+        }
+        let size = object.integer("size", MAX_SIZE, problems)?;
+        if size == 0 {
+            problems.add(&object.path("size"), "must be greater than 0");
+        }
+        Some(Self { kind: DiskKind::Root, size, constraints: [] })
+    }
+}
+
+impl Container {
+    /// The path and the size of each persistent volume.
+    pub(super) fn persistent_volumes(&self) -> impl Iterator<Item = (&str, u64)> {
+        self.volumes.iter().filter_map(|volume| match volume {
+            Volume::Persistent { container_path, persistent, .. } => {
+                Some((container_path.as_str(), persistent.size))
+            }
+            _ => None,
+        })
+    }
+}
+
+impl AppDefinition {
+    /// Whether the instances have persistent volumes, and so never change their agent.
+    pub fn is_resident(&self) -> bool {
+        self.container.iter().flat_map(Container::persistent_volumes).next().is_some()
+    }
+
+    /// The size of each persistent volume in MiB, by its path.
+    pub fn volume_sizes(&self) -> BTreeMap<&str, u64> {
+        self.container.iter().flat_map(Container::persistent_volumes).collect()
+    }
+
+    /// How long the volumes are kept after the app was destroyed.
+    pub fn retention_seconds(&self) -> u64 {
+        let label = self.labels.get(RETENTION_LABEL);
+        label.and_then(|text| parse_retention(text)).unwrap_or(DEFAULT_RETENTION_SECONDS)
+    }
+
+    /// Sets Marathon's default strategies for resident apps.
+    pub(super) fn with_resident_defaults(self) -> Self {
+        let upgrade_strategy =
+            UpgradeStrategy { minimum_health_capacity: 0.5, maximum_over_capacity: 0.0 };
+        let unreachable_strategy = UnreachableStrategy::Wait(Disabled::Disabled);
+        Self { upgrade_strategy, unreachable_strategy, ..self }
+    }
+
+    /// # Errors
+    /// The instances of this app could not keep their volumes as instances of `next`.
+    pub fn check_volume_change(&self, next: &Self) -> Result<(), Problems> {
+        let sizes = self.volume_sizes();
+        if sizes.is_empty() || sizes.keys().eq(next.volume_sizes().keys()) {
+            return Ok(());
+        }
+        let paths: Vec<&str> = sizes.into_keys().collect();
+        let message = format!(
+            "{} must keep its persistent volumes ({}), and cannot get further ones; only their \
+             sizes may change",
+            self.id,
+            paths.join(", ")
+        );
+        Err(Problems::single("/container/volumes", message))
+    }
+}
+
+fn parse_retention(text: &str) -> Option<u64> {
+    text.trim().parse().ok().filter(|seconds| *seconds <= MAX_SECONDS)
+}
+
+/// Warns about the field `residency`, which is deprecated in Marathon, unless it describes what
+/// happens anyway.
+pub(super) fn check_residency(app: &Object<'_>, problems: &mut Problems) {
+    let Some(residency) = app.get("residency") else { return };
+    let volumes = app.get("container").and_then(|container| container["volumes"].as_array());
+    if !volumes.into_iter().flatten().any(|volume| volume["persistent"].is_object()) {
+        problems.warn(&app.path("residency"), "has no effect without a persistent volume");
+    } else if residency["taskLostBehavior"] == "RELAUNCH_AFTER_TIMEOUT" {
+        let message = "has no effect: an instance waits for its volumes until it is wiped";
+        problems.warn(&app.path("residency"), message);
+    }
+}
+
+/// Validates the persistent volumes of `app`, and the fields that they restrict.
+pub(super) fn check(app: &AppDefinition, problems: &mut Problems) {
+    if app.labels.get(RETENTION_LABEL).is_some_and(|text| parse_retention(text).is_none()) {
+        let message = format!("must be a whole number from 0 to {MAX_SECONDS}");
+        problems.add(&format!("/labels/{RETENTION_LABEL}"), message);
+    }
+    let mut paths = BTreeSet::new();
+    let volumes = app.container.iter().flat_map(|container| &container.volumes);
+    for (index, volume) in volumes.enumerate() {
+        let Volume::Persistent { container_path, mode, .. } = volume else { continue };
+        let field = |name: &str| format!("/container/volumes({index})/{name}");
+        let defect = path_defect(app, container_path);
+        let repeated = (!paths.insert(container_path)).then_some("must be unique");
+        if let Some(message) = defect.or(repeated) {
+            problems.add(&field("containerPath"), message);
+        }
+        if *mode != VolumeMode::Rw {
+            problems.add(&field("mode"), "must be RW for a persistent volume");
+        }
+    }
+    if !app.is_resident() {
+        return;
+    }
+    if app.runs_on_every_agent() {
+        let message = "excludes persistent volumes; use a 'hostPath'";
+        problems.add(&format!("/labels/{EVERY_AGENT}"), message);
+    }
+    if ScalingPolicy::of(app).is_preemptible {
+        let message = "an app with persistent volumes cannot be preemptible, since its resources \
+                       stay reserved";
+        problems.add("/labels", message);
+    }
+    if app.upgrade_strategy.maximum_over_capacity != 0.0 {
+        let message = "must be 0 for an app with persistent volumes, since an instance must stop \
+                       before its successor can use them";
+        problems.add("/upgradeStrategy/maximumOverCapacity", message);
+    }
+    if !matches!(app.unreachable_strategy, UnreachableStrategy::Wait(_)) {
+        problems.add("/unreachableStrategy", "must be disabled for an app with persistent volumes");
+    }
+}
+
+fn path_defect(app: &AppDefinition, path: &str) -> Option<&'static str> {
+    if path == "." || path.contains(|c: char| matches!(c, '/' | '\\') || c.is_control()) {
+        return Some(
+            "must be the name of a folder, without slashes; to mount the volume elsewhere, add a \
+             volume that has this name as its 'hostPath'",
+        );
+    }
+    let length = app.id.as_str().len() + path.len();
+    (length > MAX_ID_AND_PATH).then_some("is too long for an app with this id")
+}
