@@ -142,9 +142,9 @@ impl Rig {
         self.host_on(&base::cloud_image(), name)
     }
 
-    /// Boots a host with ufw, firewalld and iptables, all switched off.
-    pub fn firewall_host(&self, name: &str) -> Host {
-        let host = self.host_on(&base::output_path("tests/rig/firewalls", &[]), name);
+    /// Boots a host with Python, its library for apt, and ufw, firewalld and iptables, which are switched off.
+    pub fn server_host(&self, name: &str) -> Host {
+        let host = self.host_on(&base::output_path("tests/rig/server", &[]), name);
         host.boot();
         host
     }

@@ -1,11 +1,11 @@
 #!/bin/sh
-# Installs the public roles of DebOps from PyPI into `target`, for tests that run them unmodified, and prints the folder
-# for Ansible's `collections_path`. If they are already installed, this only prints the folder.
+# Installs the public roles of DebOps, and the collections that they need, from PyPI into `target`, for tests that run them
+# unmodified. Prints the folder for Ansible's `collections_path`. If they are already installed, this only prints the folder.
 set -eu
 
-version=3.3.2
+packages="debops==3.3.2 ansible==12.1.0"
 here=$(cd "$(dirname "$0")/../.." && pwd)
-home=$here/target/oracles/debops-$version
+home=$here/target/oracles/roles-$(echo "$packages" | sha256sum | cut -c1-16)
 python=$("$here/tests/oracles/ansible.sh")/python
 
 if [ ! -e "$home/.complete" ]; then
@@ -14,9 +14,22 @@ if [ ! -e "$home/.complete" ]; then
     flock 9
     if [ ! -e "$home/.complete" ]; then
         rm -rf "$home"
-        "$python" -m pip install --quiet --disable-pip-version-check --no-compile --no-deps --target "$home" \
-            "debops==$version" >&2
+        # $packages is split into words.
+        # shellcheck disable=SC2086
+        "$python" -m pip download --quiet --disable-pip-version-check --no-deps --dest "$home/wheels" $packages >&2
+        # All collections of the package `ansible` would need 500 MB.
+        "$python" - "$home" "$home"/wheels/*.whl <<'PYTHON'
+import re, sys, zipfile
+
+for wheel in map(zipfile.ZipFile, sys.argv[2:]):
+    for file in wheel.infolist():
+        wanted = re.search("ansible_collections/(debops/debops|community/general|ansible/posix)/.*", file.filename)
+        if wanted:
+            file.filename = wanted.group()
+            wheel.extract(file, sys.argv[1])
+PYTHON
+        rm -r "$home/wheels"
         : >"$home/.complete"
     fi
 fi
-echo "$home/debops/_data/ansible/collections"
+echo "$home"

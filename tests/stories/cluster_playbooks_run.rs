@@ -16,7 +16,7 @@ fn playbook(name: &str) -> String {
 #[test]
 fn firewalls_are_opened_long() {
     let Some(rig) = Rig::new("firewalls_are_opened") else { return };
-    let [h1, h2, h3] = ["h1", "h2", "h3"].map(|name| rig.firewall_host(name));
+    let [h1, h2, h3] = ["h1", "h2", "h3"].map(|name| rig.server_host(name));
     h1.run("ufw allow 22/tcp && ufw logging off && ufw --force enable").expect_success();
     h2.run("systemctl start firewalld").expect_success();
     h3.run(

@@ -38,16 +38,12 @@ const PUBLIC_ROLES: &str = "\
   roles: [debops.debops.machine, debops.debops.pam_access, debops.debops.sudo]
 ";
 
-fn python_host(rig: &Rig, name: &str) -> Host {
-    let host = rig.cloud_host(name);
-    host.boot();
-    host
-}
-
 #[test]
 fn python_modules_run() {
     let Some(rig) = Rig::with_binary("python_modules_run") else { return };
-    let (_h1, _h2) = (python_host(&rig, "h1"), rig.host("h2"));
+    // cloud-init brings Python.
+    rig.cloud_host("h1").boot();
+    rig.host("h2");
     rig.write_inventory("[python]\nh1 ansible_user=admin\n\n[all:vars]\nansible_user=root\n");
     fs::create_dir(rig.dir().join("library")).unwrap();
     fs::write(rig.dir().join("library/whoami.py"), WHOAMI).unwrap();
@@ -72,7 +68,7 @@ fn python_modules_run() {
 #[test]
 fn public_roles_leave_the_same_files_long() {
     let Some(rig) = Rig::with_binary("public_roles_leave_the_same_files") else { return };
-    let hosts = ["h1", "h2"].map(|name| python_host(&rig, name));
+    let hosts = ["h1", "h2"].map(|name| rig.server_host(name));
     rig.write_inventory("[all:vars]\nansible_user=admin\n");
     fs::write(rig.dir().join("site.yml"), PUBLIC_ROLES).unwrap();
     let ansible = rig.ansible().with_public_roles();

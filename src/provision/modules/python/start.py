@@ -4,7 +4,10 @@ root, name = sys.argv[1:]
 del sys.argv[1:]
 sys.path = [root] + [folder for folder in sys.path if folder]
 
+# Compiling the library takes longer than most modules run.
+setting, sys.dont_write_bytecode = sys.dont_write_bytecode, False
 from ansible.module_utils import basic
+sys.dont_write_bytecode = setting
 
 basic._ANSIBLE_ARGS = getattr(sys.stdin, "buffer", sys.stdin).read()
 basic._ANSIBLE_PROFILE = "legacy"

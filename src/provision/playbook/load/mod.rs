@@ -179,6 +179,12 @@ impl<'a> Loader<'a> {
         self.find_custom_modules(&folder.join("library"));
         self.python_uses.add_folder(folder);
         self.options.python.add_folder(folder);
+        for file in files_below(&folder.join("action_plugins"), 1, &|_| true) {
+            if let Some(name) = module_name(&file).filter(|name| is_supported(name)) {
+                let file = file.display();
+                self.warn_once(format!("{file}: action plugins do not run; '{name}' is built in"));
+            }
+        }
     }
 
     fn find_custom_modules(&mut self, folder: &Path) {

@@ -2,12 +2,15 @@
 
 use super::Builder;
 use super::call::WrittenCall;
+use super::files::role_file;
+use super::keywords::items_of;
 use crate::model::{ACTIONS, Context};
 use crate::python::{FoundModule, MissingModule, ModuleQuery};
 use crate::{Action, PlaybookError};
 use mesoform_inventory::closest_name;
-use mesoform_modules::{Module, lacking_arguments, static_argument_errors};
+use mesoform_modules::{Module, lacking_arguments, static_argument_errors, text_of};
 use serde_json::{Map, Value};
+use std::path::Path;
 
 impl Builder<'_, '_> {
     /// The action for a module that is not built in.
@@ -34,20 +37,31 @@ impl Builder<'_, '_> {
         call: &WrittenCall,
         context: &Context,
     ) -> Result<Action, MissingModule> {
-        let role = context.role.and_then(|role| self.program.roles.get(role));
-        let of_role = role.and_then(|role| {
-            let mut parts = role.path.iter().skip_while(|part| *part != "ansible_collections");
-            Some(format!("{}.{}", parts.nth(1)?.to_str()?, parts.next()?.to_str()?))
-        });
         let query = ModuleQuery {
             name: call.name_as_written.clone(),
-            collections: of_role.into_iter().chain(self.program.collections.clone()).collect(),
+            collections: self.collections(context),
             arguments: Map::new(),
         };
         let FoundModule { name, groups, .. } = self.loader.options.python.find_module(&query)?;
         self.loader.needs_python_on_hosts(&call.location, &format!("the module '{name}'"));
         self.loader.python_groups.insert(name.clone(), groups);
         Ok(Action::Python(name))
+    }
+
+    /// The collections to search for a module without one. A role has its own list, which starts with its collection.
+    fn collections(&mut self, context: &Context) -> Vec<String> {
+        let Some(role) = context.role.and_then(|role| self.program.roles.get(role)) else {
+            return self.program.collections.clone();
+        };
+        let own = |path: &Path| {
+            let mut parts = path.iter().skip_while(|part| *part != "ansible_collections");
+            Some(format!("{}.{}", parts.nth(1)?.to_str()?, parts.next()?.to_str()?))
+        };
+        let meta = role_file(&role.path.join("meta"), "main");
+        let meta = meta.and_then(|file| self.loader.read_file(&file));
+        let listed = items_of(meta.and_then(|meta| Some(meta.get("collections")?.value())));
+        let of_role = own(&role.path).into_iter().chain(listed.iter().map(text_of));
+        of_role.chain(self.program.collections.clone()).collect()
     }
 
     /// The errors in those arguments of a built-in module that contain no templates. Arguments that it lacks are no

@@ -5,7 +5,7 @@ use crate::python::PluginKind;
 use crate::request::{Answer, ControllerRequest};
 use crate::template::{Layer, TaskContext, resolve};
 use crate::{LoadOptions, Program, SourceLocation, Task};
-use serde_json::{Map, Value, json};
+use serde_json::{Map, Value};
 use std::path::Path;
 use std::sync::Arc;
 
@@ -56,10 +56,7 @@ pub fn render_early(
         {
             Answer::Failed(format!("the lookup '{}' is evaluated only during the run", call.name))
         }
-        ControllerRequest::Plugin(call) => {
-            let reply = options.python.call_plugin(call);
-            reply.map_or_else(Answer::Failed, |reply| Answer::Value(json!(reply)))
-        }
+        ControllerRequest::Plugin(call) => Answer::of_plugin(options.python.call_plugin(call)),
         ControllerRequest::File { task, kind, name } => {
             local.read_files(*task, *kind, name).unwrap_or_else(Answer::Failed)
         }

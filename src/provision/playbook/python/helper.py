@@ -9,6 +9,7 @@ import sys
 sys.path = [folder for folder in sys.path if folder]
 
 import collections.abc
+import functools
 import glob
 import importlib
 import importlib.util
@@ -74,12 +75,19 @@ class Variables(collections.abc.MutableMapping):
         return Variables(self._names, dict(self._known))
 
 
+@functools.lru_cache(maxsize=None)
+def shared_templar():
+    """For filters and tests. Old versions read the folders of plugins once for each templar."""
+    return template.Templar(loader=DataLoader())
+
+
 def describe():
     return {"has_ansible": bool(HAS_ANSIBLE)}
 
 
 def add_folders(folders, module_folders):
     FOLDERS.extend(folders)
+    shared_templar.cache_clear()
     if HAS_ANSIBLE:
         for folder in folders:
             loader.add_all_plugin_dirs(folder)
@@ -108,6 +116,8 @@ def find_module(name, collections, arguments):
     if missing_collection(name):
         return {"missing": {"collection": missing_collection(name)}}
     found = loader.module_loader.find_plugin_with_context(name, collection_list=collections)
+    if not found.resolved and not arguments and loader.action_loader.has_plugin(name, collection_list=collections):
+        return "action"
     if not found.resolved:
         # ansible-core knows to which collection each of its former modules has moved.
         return {"missing": {"collection": missing_collection((found.redirect_list or [name])[-1])}}
@@ -219,8 +229,7 @@ def find_plugin(kind, name):
         return False
     if kind == "lookup":
         return loader.lookup_loader.has_plugin(name)
-    environment = template.Templar(loader=DataLoader())
-    environment = getattr(environment, "_engine", environment).environment
+    environment = getattr(shared_templar(), "_engine", shared_templar()).environment
     try:
         return (environment.filters if kind == "filter" else environment.tests).get(name) is not None
     except Exception as error:
@@ -283,7 +292,7 @@ def as_data(value):
 
 def evaluate(code, variable_sets):
     """The values of an expression, one for each set of variables."""
-    templar, values = template.Templar(loader=DataLoader()), []
+    templar, values = shared_templar(), []
     for variables in variable_sets:
         if hasattr(template, "trust_as_template"):
             templar.available_variables = variables

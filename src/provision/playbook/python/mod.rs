@@ -34,8 +34,8 @@ struct State {
     folders: Vec<PathBuf>,
     /// The folders of `--module-path`.
     module_folders: Vec<PathBuf>,
-    /// How many of `folders` the process knows.
-    known_folders: usize,
+    /// How many of `folders` the process knows. `None`: it does not know `module_folders` either.
+    known_folders: Option<usize>,
     packed: modules::Packed,
 }
 
@@ -74,7 +74,8 @@ impl State {
     /// The process, which is started if it does not run. `None`: there is no Python.
     fn process(&mut self) -> Option<&mut Process> {
         if self.process.as_ref().is_none_or(|process| process.has_ended) {
-            (self.process, self.known_folders) = (Process::start(&interpreters_in(&self.path)), 0);
+            (self.process, self.known_folders) =
+                (Process::start(&interpreters_in(&self.path)), None);
         }
         if self.process.is_none() {
             self.path.clear();
@@ -89,15 +90,17 @@ impl State {
     fn call<T: DeserializeOwned>(&mut self, function: &str, arguments: Value) -> Result<T, String> {
         self.process();
         let process = self.process.as_mut().ok_or(INSTALL_ANSIBLE)?;
-        if self.known_folders < self.folders.len() {
+        if self.known_folders != Some(self.folders.len()) {
             let texts = |paths: &[PathBuf]| -> Vec<String> {
                 paths.iter().map(|path| path.display().to_string()).collect()
             };
-            let (folders, module_folders) =
-                (texts(&self.folders[self.known_folders..]), texts(&self.module_folders));
+            let (folders, module_folders) = (
+                texts(&self.folders[self.known_folders.unwrap_or(0)..]),
+                texts(&self.module_folders),
+            );
             let new = json!({ "folders": folders, "module_folders": module_folders });
             process.call::<()>("add_folders", new)?;
-            self.known_folders = self.folders.len();
+            self.known_folders = Some(self.folders.len());
         }
         process.call(function, arguments)
     }

@@ -11,6 +11,8 @@ use std::path::PathBuf;
 const OPTIONAL_ACTION_PLUGINS: &[&str] =
     &["assemble", "command", "copy", "dnf", "unarchive", "uri"];
 
+const NEEDS_ACTION: &str = "it needs an action plugin, which mesoform does not run";
+
 /// Paths on this machine, by their name in a package.
 type Files = BTreeMap<String, PathBuf>;
 
@@ -67,7 +69,11 @@ pub enum MissingModule {
 #[serde(rename_all = "lowercase")]
 enum Reply {
     Module(Box<FoundModule>),
-    Missing { collection: Option<String> },
+    /// There is only an action plugin of this name.
+    Action,
+    Missing {
+        collection: Option<String>,
+    },
 }
 
 /// The modules that tasks have used, so that all hosts get the same files.
@@ -140,6 +146,7 @@ impl State {
         }
         let found = match self.call("find_module", json!(query)).map_err(MissingModule::Unusable)? {
             Reply::Module(found) => *found,
+            Reply::Action => return Err(MissingModule::Unusable(NEEDS_ACTION.to_owned())),
             Reply::Missing { collection: None } => return Err(MissingModule::Unknown),
             Reply::Missing { collection: Some(name) } => {
                 return Err(MissingModule::NoCollection(install_collection(&name)));
@@ -150,9 +157,7 @@ impl State {
         let unusable = |cause: &str| Err(MissingModule::Unusable(cause.to_owned()));
         match found {
             FoundModule { accepts_arguments: false, .. } => Err(MissingModule::Unknown),
-            FoundModule { has_action_plugin: true, .. } if !is_optional => {
-                unusable("it needs an action plugin, which mesoform does not run")
-            }
+            FoundModule { has_action_plugin: true, .. } if !is_optional => unusable(NEEDS_ACTION),
             FoundModule { is_python: false, .. } => unusable("it is not written in Python"),
             found => Ok(found),
         }

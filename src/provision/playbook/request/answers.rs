@@ -2,6 +2,7 @@
 //! with each segment (the part of the play that the host runs next).
 
 use super::{Answer, ControllerRequest, FileKind, HostVars};
+use crate::python::Python;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -29,9 +30,22 @@ struct StoredAnswers {
     /// The current task may have changed files on the controller, so later tasks must read them
     /// again.
     is_outdated: bool,
+    /// Set only on the operator's machine.
+    #[serde(skip)]
+    python: Option<Python>,
 }
 
 impl Answers {
+    /// An empty cache for the operator's machine.
+    pub fn with_python(python: &Python) -> Self {
+        StoredAnswers { python: Some(python.clone()), ..StoredAnswers::default() }.into()
+    }
+
+    /// The Python that runs plugins. Hosts have none.
+    pub fn python(&self) -> Option<Python> {
+        self.lock().python.clone()
+    }
+
     /// Returns the cached answer. The answer to an action (a request with side effects) is removed,
     /// since it may be used only once. Host variables that this method has returned are sent with
     /// the next segment.

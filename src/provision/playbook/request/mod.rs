@@ -9,7 +9,7 @@ mod answers;
 pub use answers::{AllHostVars, Answers};
 
 use crate::model::Vars;
-use crate::python::{ModuleQuery, PluginCall};
+use crate::python::{ModuleQuery, PluginCall, PluginReply};
 use mesoform_modules::{Attachment, Become, Call};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -191,6 +191,10 @@ pub enum Answer {
 }
 
 impl Answer {
+    pub(crate) fn of_plugin(reply: Result<PluginReply, String>) -> Self {
+        reply.map_or_else(Self::Failed, |reply| Self::Value(serde_json::json!(reply)))
+    }
+
     /// The value, for requests that are answered with a serialized `T`.
     ///
     /// # Errors

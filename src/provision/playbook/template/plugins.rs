@@ -121,6 +121,14 @@ pub fn apply(
     let inputs = inputs.iter().map(to_json).collect::<Result<_, _>>()?;
     let call = PluginCall { inputs, ..new_call(kind, name, values, named) };
     let scope = scope(state)?;
+    let request = || ControllerRequest::Plugin(Box::new(call.clone()));
+    let answers = &scope.context.answers;
+    // A rendering that stopped at each call would take quadratic time for a loop. So it goes on to collect the answers to
+    // all its calls. It still ends with a request, as it does on the host.
+    if let Some(python) = answers.python().filter(|_| answers.get(&request()).is_none()) {
+        drop(scope.request(request()));
+        answers.add(request(), Answer::of_plugin(python.call_plugin(&call)));
+    }
     match reply(&scope, &call) {
         Ok(PluginReply::Values(values)) => Ok(values.iter().map(from_json).collect()),
         Ok(PluginReply::Needs(_)) => Err(failed(format!("{kind} {name} cannot read variables"))),

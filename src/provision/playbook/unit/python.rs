@@ -68,6 +68,9 @@ fn site(tasks: &str) -> Site {
         (&collection("plugins/module_utils/numbers.py"), "def double(n): return 2 * n\n"),
         (&collection("plugins/filter/own.py"), FILTERS),
         (&collection("meta/runtime.yml"), "action_groups: {all: [count]}\n"),
+        ("roles/counting/meta/main.yml", "collections: [own.tools]\n"),
+        ("roles/counting/tasks/main.yml", "- {name: collection, count: {}}\n"),
+        ("action_plugins/paired.py", ""),
         ("filter_plugins/own.py", FILTERS),
         ("test_plugins/own.py", TESTS),
         ("lookup_plugins/echo.py", LOOKUP),
@@ -87,7 +90,7 @@ fn modules_of_library_and_collections_run() {
     let site = site(
         "  - {name: own, greet: name=a, register: own}
   - {name: check, greet: name=b, check_mode: yes}
-  - {name: collection, own.tools.count: {}}
+  - import_role: {name: counting}
   - {name: delegated, greet: {name: c}, delegate_to: localhost, register: delegated}
   - {name: see, debug: {msg: '{{ own.text }}, {{ delegated.text }}, {{ doubled }}'}}
   - {name: failing, greet: name=nobody}
@@ -97,7 +100,7 @@ fn modules_of_library_and_collections_run() {
     let expected = "\
 own: h=changed
 check: h=ok
-collection: h=ok
+counting : collection: h=ok
 delegated: h=changed
 see: h=hello a, hello c, 8
 failing: h=failed(no such name)
@@ -145,6 +148,7 @@ fn filters_tests_and_lookups_run() {
     let site = site(
         r#"  - {name: filter, debug: {msg: "{{ 'a' | repeat }} {{ 'b' | own.tools.repeat(3) }}"}}
   - {name: items, debug: {msg: "{{ [1, 2, 3] | select('above', 1) | map('repeat') | join }}"}}
+  - {name: many, debug: {msg: "{% for n in [1, 2, 1] %}{{ n | repeat | repeat }}{% endfor %}"}}
   - {name: test, debug: {msg: big}, when: 3 is above 2 and 1 is not above(2)}
   - {name: included, debug: {msg: "{{ lookup('template', 'page.j2') }}"}}
   - {name: undefined, debug: {msg: "{{ broken | repeat | default('none') }}"}}
@@ -157,6 +161,7 @@ fn filters_tests_and_lookups_run() {
     let expected = "\
 filter: h=aa bbb
 items: h=46
+many: h=484
 test: h=big
 included: h=xxx
 undefined: h=none
@@ -208,13 +213,15 @@ site.yml:8:5: the module 'ansible.builtin.subversion' needs Python on the host
 site.yml:7:19: filter nosuch is unknown
 site.yml:8:24: lookup no.such.secret is unknown; install the collection no.such (ansible-galaxy collection install no.such)";
     assert_eq!(uses, expected);
-    let (errors, _) =
-        load("  - coppy: {}\n  - no.such.tool: {}\n  - own.tools.paired: {}\n  - ping: dta=1\n");
+    let (errors, _) = load(
+        "  - coppy: {}\n  - no.such.tool: {}\n  - own.tools.paired: {}\n  - ping: dta=1\n  - paired: {}\n",
+    );
     let expected = "\
 site.yml:6:5: there is no module 'coppy'; did you mean 'copy'?
 site.yml:7:5: there is no module 'no.such.tool'; to run it in Python, install the collection no.such (ansible-galaxy collection install no.such)
 site.yml:8:5: the module 'own.tools.paired' cannot run: it needs an action plugin, which mesoform does not run
-site.yml:9:5: ping: unsupported parameter for (ping) module: dta; did you mean 'data'?";
+site.yml:9:5: ping: unsupported parameter for (ping) module: dta; did you mean 'data'?
+site.yml:10:5: the module 'paired' cannot run: it needs an action plugin, which mesoform does not run";
     assert_eq!(errors, expected);
 }
 

@@ -65,7 +65,7 @@ impl<'a> Controller<'a> {
                 self.local().lookup(*task, plugin, terms, options).map(Answer::Value)
             }
             ControllerRequest::Plugin(call) => {
-                self.options.python.call_plugin(call).map(|reply| Answer::Value(json!(reply)))
+                Ok(Answer::of_plugin(self.options.python.call_plugin(call)))
             }
             ControllerRequest::PythonModule(query) => {
                 Ok(Answer::Value(json!(self.options.python.pack_module(query))))
