@@ -27,7 +27,7 @@ pub enum Goal {
 }
 
 impl Goal {
-    fn remark(self, mesoform: &Sample, peer: &Sample) -> String {
+    pub fn remark(self, mesoform: &Sample, peer: &Sample) -> String {
         match self {
             Self::TimesFaster(goal) => {
                 format!("{:.1} times mesoform's time; goal: {goal}", peer.ratio(mesoform))

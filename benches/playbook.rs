@@ -1,4 +1,5 @@
-//! Compares `mesoform play` with ansible-core and Mitogen, for a play of 60 tasks with templates and files.
+//! Compares `mesoform play` with ansible-core and Mitogen, for a play of 60 tasks with templates and files, and with
+//! `scp` for a large file.
 
 #![allow(
     clippy::unwrap_used,
@@ -7,9 +8,11 @@
     reason = "benches print their results and stop at the first error"
 )]
 
-use mesoform_benches::{Comparison, Goal, Peer, Provisioners};
+use mesoform_benches::{Comparison, Goal, Peer, Provisioners, Sample, SshHosts, Table, runs};
 use mesoform_tests::Rig;
-use std::fs;
+use std::fs::{self, File};
+use std::io::{self, Read as _};
+use std::path::Path;
 
 fn main() {
     let Some(rig) = Rig::new("bench playbook") else { return };
@@ -25,17 +28,46 @@ fn main() {
     let peers = vec![
         Peer {
             name: "ansible-core",
-            goal: Goal::TimesFaster(20.0),
+            goal: Goal::TimesFaster(50.0),
             run: Box::new(|targets, dir| programs.ansible(targets, dir)),
         },
         Peer {
             name: "Mitogen",
-            goal: Goal::TimesFaster(5.0),
+            goal: Goal::TimesFaster(10.0),
             run: Box::new(|targets, dir| programs.mitogen(targets, dir)),
         },
     ];
     comparison.run(&hosts, &programs, peers);
     println!("\npeak memory of mesoform: {} MB; goal: under 200 MB", programs.peak_memory() / 1024);
+    copy_large_file(&rig, &hosts);
+}
+
+/// Copies 200 MB that cannot be compressed to one host.
+fn copy_large_file(rig: &Rig, hosts: &SshHosts<'_>) {
+    let (file, targets) = (rig.dir().join("large"), hosts.targets(1, 0));
+    let mut random = File::open("/dev/urandom").unwrap().take(200_000_000);
+    io::copy(&mut random, &mut File::create(&file).unwrap()).unwrap();
+    let play =
+        "- {hosts: all, gather_facts: false, tasks: [copy: {src: large, dest: '{{ dir }}'}]}\n";
+    fs::write(rig.dir().join("site.yml"), play).unwrap();
+    let programs = Provisioners::new(rig);
+    let (mut mesoform, mut scp) = (Sample::default(), Sample::default());
+    for run in 0..runs(3) {
+        mesoform.add(programs.mesoform(&targets, &format!("/srv/large-mesoform-{run}")));
+        let mut command = programs.command(Path::new("scp"));
+        command.args(hosts.ssh_options().split(' ')).arg("-i").arg(rig.key()).arg(&file);
+        command.arg(format!("root@{}:/srv/large-scp-{run}", targets.addresses[0]));
+        scp.add(programs.time(command));
+    }
+    println!();
+    let mut table = Table::default();
+    table.row(
+        "200 MB: mesoform",
+        &mesoform,
+        format!("peak memory: {} MB", programs.peak_memory() / 1024),
+    );
+    table.row("200 MB: scp", &scp, Goal::AtMostTimesAsLong(1.5).remark(&mesoform, &scp));
+    table.print();
 }
 
 /// Each of the 20 rounds changes two files and edits one of them.

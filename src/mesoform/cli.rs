@@ -214,9 +214,13 @@ pub enum Command {
     /// Print the state of this host's services as JSON (used by `status` over SSH)
     #[command(hide = true)]
     Report(ReportArgs),
-    /// Run one module of a playbook with another user's rights (`play` does this)
+    /// Run one module of a playbook in the background (`play` does this)
     #[command(hide = true)]
-    Module,
+    Module {
+        /// Run modules for another user's process, until standard input ends
+        #[arg(long)]
+        calls: bool,
+    },
     /// Ask the leading scheduler about a drained host (used by `drain` over SSH)
     #[command(hide = true)]
     Drained(DrainedArgs),

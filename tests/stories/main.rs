@@ -62,6 +62,7 @@ mod no_request_is_lost;
 mod old_clients;
 mod one_port_serves_the_cluster;
 mod packages_as_cloud_init_does;
+mod plays_connect;
 mod plays_run;
 mod podman_runs;
 mod prune_is_killed;

@@ -33,6 +33,7 @@ const ROLLING: &str = "\
 const BLOCKING_PLAYBOOK: &str = "\
 - hosts: web
   gather_facts: false
+  strategy: free
   tasks:
     - shell: touch /tmp/begun; until test -e /tmp/go; do sleep 0.1; done
     - command: touch /tmp/next
@@ -185,7 +186,7 @@ fn plays_continue_after_a_lost_connection() {
     let second = rig.mesoform(&["play", "long.yml", "-i", "cluster.ini"]);
     assert!(!second.success(), "the first play has locked the host: {second}");
     second.expect_output("is changing this host");
-    h1.run("kill $(pgrep -f 'apply --sessio[n]')").expect_success();
+    h1.run("kill $(ps -o ppid= -p $(pgrep -f 'apply --pla[y]'))").expect_success();
     h1.run("touch /tmp/go").expect_success();
     play.wait(TIMEOUT).expect_success().expect_output("ok=2    changed=2");
 }

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 /// Options of `mesoform apply`. Operators use `--cloud-config`; `mesoform up`, `push` and `play` use the hidden ones.
 #[derive(Debug, Args)]
 #[command(override_usage = "mesoform apply --cloud-config <FILE> [OPTIONS]")]
-#[group(id = "what", required = true, multiple = false, args = ["cloud_config", "session", "job"])]
+#[group(id = "what", required = true, multiple = false, args = ["cloud_config", "session", "job", "play"])]
 pub struct ApplyArgs {
     /// The document; `-` for standard input
     #[arg(long, value_name = "FILE")]
@@ -13,6 +13,9 @@ pub struct ApplyArgs {
     /// Apply the plans and documents that another mesoform sends on standard input
     #[arg(long, hide = true)]
     pub session: bool,
+    /// Run the tasks of playbooks that another mesoform sends on standard input
+    #[arg(long, hide = true)]
+    pub play: bool,
     /// Apply the plan or document that is stored in this folder
     #[arg(long, value_name = "DIR", hide = true)]
     pub job: Option<PathBuf>,

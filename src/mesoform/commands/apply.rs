@@ -3,11 +3,11 @@ use crate::cli::{ApplyArgs, DocumentOptions, OutputFormat};
 use crate::exit::{CommandError, Exit};
 use crate::render::{self, count};
 use anyhow::{Context as _, bail};
-use mesoform_apply::DocumentExecutor;
+use mesoform_apply::DocumentExecutor as _;
 use mesoform_cloudinit::{CloudConfigExecutor, Document, MAX_DOCUMENT_SIZE};
 use mesoform_cluster::{RunError, RunEvent, RunObserver};
 use mesoform_inventory::decode_text;
-use mesoform_plan::{DocumentRequest, Event, Language, Outcome, Secret};
+use mesoform_plan::{DocumentRequest, Event, Outcome, Secret};
 use nix::unistd::geteuid;
 use serde_json::json;
 use std::io::Read as _;
@@ -17,32 +17,21 @@ use std::sync::Arc;
 /// `mesoform apply`: applies plans and documents on this host.
 pub fn run(args: ApplyArgs) -> anyhow::Result<Exit> {
     match (args.job, args.cloud_config) {
+        _ if args.play => play::serve()?,
         // `--job` applies the plan or document that is stored in `dir`, and writes the outcome to
         // that folder. An `apply --session` process reads the outcome from there.
-        (Some(dir), _) => drop(mesoform_apply::job(&dir, &AnyDocumentExecutor)?),
+        (Some(dir), _) => drop(mesoform_apply::job(&dir, &CloudConfigExecutor)?),
         (None, Some(file)) => return apply_document(&file, args.options),
-        // `--session` is set here, since clap requires one of the three options.
+        // `--session` is set here, since clap requires one of the four options.
         (None, None) => {
             mesoform_apply::session(
                 std::io::stdin(),
                 std::io::stdout(),
-                Arc::new(AnyDocumentExecutor),
+                Arc::new(CloudConfigExecutor),
             )?;
         }
     }
     Ok(Exit::Success)
-}
-
-/// Executes both kinds of documents: a `#cloud-config`, or a part of a play.
-struct AnyDocumentExecutor;
-
-impl DocumentExecutor for AnyDocumentExecutor {
-    fn execute(&self, request: &DocumentRequest, on_event: &mut dyn FnMut(Event)) -> Outcome {
-        match request.language {
-            Language::CloudConfig => CloudConfigExecutor.execute(request, on_event),
-            Language::Play => play::execute_request(request, on_event),
-        }
-    }
 }
 
 /// Reads and checks a `#cloud-config` document before anything is changed.
@@ -68,8 +57,8 @@ pub fn read_document(file: &Path, options: DocumentOptions) -> anyhow::Result<Do
         bail!("{name}: the document is not UTF-8 or UTF-16 text; save it as UTF-8")
     };
     Document::parse(&name, &text)?;
-    let (language, text) = (Language::CloudConfig, Secret::new(text));
-    Ok(DocumentRequest { language, name, text, check: options.check, diff: options.diff })
+    let text = Secret::new(text);
+    Ok(DocumentRequest { name, text, check: options.check, diff: options.diff })
 }
 
 /// Decodes a document. Converts UTF-16 to UTF-8, and CR line endings to LF if the text has no LF.
@@ -132,10 +121,7 @@ fn report(observer: &dyn RunObserver, host: &str, event: Event) {
         }
         Event::Progress { text } => RunEvent::Host { host, text },
         Event::Note { text } => RunEvent::Notice { message: text },
-        Event::RunStarted { .. }
-        | Event::RunEnded { .. }
-        | Event::Report { .. }
-        | Event::Unit { .. } => {
+        Event::RunStarted { .. } | Event::RunEnded { .. } | Event::Unit { .. } => {
             return;
         }
     });

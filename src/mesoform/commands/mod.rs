@@ -73,7 +73,10 @@ pub fn run(cli: Cli) -> anyhow::Result<Exit> {
         Command::Push(args) => run_async(push::run(args)),
         Command::Play(args) => run_async(play::run(*args)),
         Command::Run(args) => run_async(play::ad_hoc::run(*args)),
-        Command::Module => {
+        Command::Module { calls: true } => {
+            Ok(mesoform_modules::serve_calls().map(|()| Exit::Success)?)
+        }
+        Command::Module { calls: false } => {
             mesoform_modules::serve(std::io::stdin(), std::io::stdout())?;
             Ok(Exit::Success)
         }

@@ -1,5 +1,5 @@
-//! A job is the process that executes a run: it applies one plan or document (a `#cloud-config` or
-//! a part of an Ansible play) to this host.
+//! A job is the process that executes a run: it applies one plan or document (a `#cloud-config`)
+//! to this host.
 
 use crate::journal::Journal;
 use crate::plan_changes::{make_changes, pending_changes};

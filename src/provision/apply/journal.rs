@@ -6,7 +6,7 @@ use std::os::unix::fs::FileExt;
 use std::path::Path;
 
 /// Maximum line length in bytes, the same as in the protocol between the operator's `mesoform` and
-/// this host. An event of an Ansible play can contain all variables of a host.
+/// this host.
 const MAX_LINE: usize = 16 * 1024 * 1024;
 
 /// The log of a job (the process that applies a plan or document): one event per line.

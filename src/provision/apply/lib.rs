@@ -13,7 +13,7 @@
 //! - `session`: answers the requests of the operator's side. `lock`: the host's lock. `wave`: decides
 //!   which units to start.
 //! - `job`: a process that executes a run. `runs`, `journal`: the folder and the events of a run.
-//! - `documents`: the interface to the crates that apply `#cloud-config` documents and playbooks.
+//! - `documents`: the interface to the crate that applies `#cloud-config` documents.
 //! - `join`, `renewal`: install new certificates without a session.
 //! - `commands`: runs other programs. `rootfs`: accesses files, and follows no untrusted symlinks.
 //! - `package_runner`: waits for the locks of package managers, and repairs dpkg.

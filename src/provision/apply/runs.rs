@@ -1,11 +1,11 @@
 //! The folder of each run on this host: its plan or document, secrets, events and outcome. A run
 //! applies one plan or document, in a separate process called a job. A document is a
-//! `#cloud-config` or a part of an Ansible play.
+//! `#cloud-config`.
 
 use crate::journal::{self, Journal};
 use crate::state::{StateDir, make_folder, write_file, write_unflushed};
 use crate::{ApplyError, PlanSecrets, Result};
-use mesoform_plan::{DocumentRequest, Failure, Language, LastRun, Outcome, Plan};
+use mesoform_plan::{DocumentRequest, Failure, LastRun, Outcome, Plan};
 use nix::fcntl::{Flock, FlockArg};
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write};
@@ -55,12 +55,7 @@ impl RunFolder {
         id: &str,
         document: &DocumentRequest,
     ) -> Result<Self> {
-        Self::create_with(state, id, |run| {
-            if document.language == Language::Play {
-                write_unflushed(&run.play_file(), "", 0o600)?;
-            }
-            run.write_secret(&run.document_file(), document)
-        })
+        Self::create_with(state, id, |run| run.write_secret(&run.document_file(), document))
     }
 
     fn create_with(
@@ -114,15 +109,6 @@ impl RunFolder {
 
     fn document_file(&self) -> PathBuf {
         self.dir.join("document")
-    }
-
-    /// An empty file, which exists if the run executes a part of an Ansible play.
-    fn play_file(&self) -> PathBuf {
-        self.dir.join("play")
-    }
-
-    pub fn is_play(&self) -> bool {
-        self.play_file().exists()
     }
 
     /// The document of this run, or `None` if the run applies a plan.
@@ -186,12 +172,6 @@ impl RunFolder {
         }
         self.write_outcome(&Outcome::Failed { changed: 0, step: None, failure })?;
         Ok(true)
-    }
-
-    /// Deletes the journal. Called after a play has ended, since its events may contain secrets:
-    /// variables, and results of tasks with `no_log`.
-    pub fn delete_journal(&self) {
-        drop(fs::remove_file(self.journal_file()));
     }
 
     /// Overwrites secrets before it deletes them, also in the hidden files of interrupted writes.
@@ -275,14 +255,6 @@ fn check_id(id: &str) -> Result<()> {
         return Err(ApplyError::InvalidRunId { id: id.to_owned() });
     }
     Ok(())
-}
-
-/// Deletes the journals of all plays that have ended.
-pub fn delete_play_journals(state: &StateDir) {
-    let runs = fs::read_dir(state.runs_folder()).into_iter().flatten().flatten();
-    let runs = runs.filter_map(|entry| RunFolder::at(&entry.path()).ok());
-    runs.filter(|run| run.is_play() && run.outcome().is_some())
-        .for_each(|run| run.delete_journal());
 }
 
 /// Removes the oldest runs, so that at most [`MAX_RUNS`] exist once the next run is created.

@@ -40,15 +40,15 @@ pub use join_claims::{JoinClaimsError, join_claims, join_claims_for_new_hosts};
 pub use local_cluster::{LocalCluster, LocalClusterError, LocalService};
 pub use operator_dir::{AdminCredential, OperatorDir, OperatorDirError};
 pub use phases::{
-    AdoptResult, DocumentError, DocumentPosition, HostConnection, LogPosition, NewClusterPreview,
-    QuorumAcceptance, Removals, RestoreOptions, RestorePreview, VoterData, accept_quorum, adopt,
-    backup, check_machines, connect_hosts, down, drain, force_new_cluster, has_quorum_data, push,
-    restart, restore, status, undrain, up,
+    AdoptResult, HostConnection, LogPosition, NewClusterPreview, QuorumAcceptance, Removals,
+    RestoreOptions, RestorePreview, VoterData, accept_quorum, adopt, backup, check_machines,
+    connect_hosts, down, drain, force_new_cluster, has_quorum_data, push, restart, restore, status,
+    undrain, up,
 };
 pub use preflight::PreflightProblem;
 pub use progress::{RunEvent, RunObserver};
 pub use report::Reports;
-pub use run::{Run, RunOptions, RunSummary};
+pub use run::{FoundBinaries, Run, RunOptions, RunSummary};
 pub use run_error::RunError;
 pub use secrets::Secrets;
 pub use service::{Service, UnknownService};
@@ -58,5 +58,5 @@ pub use spec::{
     EtcdSpec, ExtraUnit, Extras, FormerRoles, HostSpec, JoinUrl, NewHost, Options, OverlayOptions,
     Ports, RegistryConfig, SecretsFolder, SpecError, SpecErrors, Timing, check_keys, has_masters,
     has_member, ignored_settings, inventory_folder, new_host_lines, resolve, resolve_hosts,
-    resolve_path,
+    resolve_login, resolve_path,
 };

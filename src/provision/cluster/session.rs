@@ -22,7 +22,7 @@ const LINE_MAX: u64 = 16 * 1024 * 1024;
 /// Idle timeout for the host's output. A busy host resends the progress event of its current
 /// change every 30 s.
 const HOST_TIMEOUT: Duration = Duration::from_secs(180);
-/// Idle timeout for documents (a `#cloud-config` or a part of a playbook), whose commands may run
+/// Idle timeout for documents (`#cloud-config`), whose commands may run
 /// for a long time without output.
 const DOCUMENT_TIMEOUT: Duration = Duration::from_secs(4 * 3600);
 /// How long to wait for the exit status after EOF.
@@ -116,8 +116,6 @@ struct Replies {
     /// Whether a request has no answer yet. If the session stopped waiting for that answer, further
     /// requests fail, since they would mistake the late answer for their own.
     is_answer_missing: bool,
-    /// The offset of the last event that the current request has received.
-    last_event: u64,
 }
 
 /// Receives the events of a host during a request.
@@ -136,7 +134,7 @@ impl Session {
         let Channel { stdin, stdout, end } = channel;
         let requests = Arc::new(Mutex::new(stdin));
         let lines = BufReader::new(stdout);
-        let replies = Mutex::new(Replies { lines, end, is_answer_missing: false, last_event: 0 });
+        let replies = Mutex::new(Replies { lines, end, is_answer_missing: false });
         let mut session = Self { replies, requests, protocol: 0, heartbeats: None };
         match session.send_request(&Request::Hello { protocol: PROTOCOL }, &|_| ()).await? {
             Reply::Hello { protocol, .. } => session.protocol = protocol,
@@ -201,7 +199,7 @@ impl Session {
         }
     }
 
-    /// Applies a `#cloud-config` or a part of a playbook. Returns the number of changes.
+    /// Applies a `#cloud-config`. Returns the number of changes.
     pub async fn apply_document(
         &mut self,
         run_id: &str,
@@ -209,32 +207,7 @@ impl Session {
         on_event: EventHandler<'_>,
     ) -> Result<usize, SessionError> {
         let request = Request::Document { run_id: run_id.into(), document };
-        self.document_outcome(&request, on_event).await
-    }
-
-    /// Receives the events of a document that an earlier session has sent, skipping the first
-    /// `offset` events. Returns the number of changes.
-    pub async fn follow_document(
-        &mut self,
-        run_id: &str,
-        offset: u64,
-        on_event: EventHandler<'_>,
-    ) -> Result<usize, SessionError> {
-        let request = Request::Follow { run_id: run_id.into(), offset };
-        self.document_outcome(&request, on_event).await
-    }
-
-    /// The offset of the last event that the last request has received.
-    pub async fn last_event(&self) -> u64 {
-        self.replies.lock().await.last_event
-    }
-
-    async fn document_outcome(
-        &self,
-        request: &Request,
-        on_event: EventHandler<'_>,
-    ) -> Result<usize, SessionError> {
-        match self.send_request_within(DOCUMENT_TIMEOUT, request, on_event).await? {
+        match self.send_request_within(DOCUMENT_TIMEOUT, &request, on_event).await? {
             Reply::Applied { outcome: Outcome::Done { changed }, .. } => Ok(changed),
             Reply::Applied { outcome, .. } => Err(SessionError::Incomplete(outcome)),
             other => Err(unexpected(&other)),
@@ -311,7 +284,6 @@ impl Session {
             return Err(SessionError::Lost("the host has not answered an earlier request".into()));
         }
         replies.is_answer_missing = true;
-        replies.last_event = 0;
         let answer = match timeout(limit, send).await {
             Ok(Ok(())) => replies.answer(limit, on_event).await,
             Ok(Err(error)) => Err(SessionError::Lost(error.to_string())),
@@ -331,11 +303,7 @@ impl Replies {
     ) -> Result<Reply, SessionError> {
         loop {
             match self.next(limit).await? {
-                Reply::Event { offset, event } => {
-                    // Events that belong to no run have the offset 0.
-                    self.last_event = self.last_event.max(offset);
-                    on_event(&event);
-                }
+                Reply::Event { event, .. } => on_event(&event),
                 Reply::Failed { failure } => return Err(SessionError::Failed(failure)),
                 Reply::Busy { lock, now_ms, has_active_job } => {
                     return Err(SessionError::Busy { lock, now_ms, has_active_job });

@@ -62,7 +62,7 @@ pub use address::name_and_port;
 pub use ansible_settings::{AnsibleSettings, PasswordSource};
 pub use closest_name::closest_name;
 pub use connection::{
-    Become, BecomeVariables, Connection, ConnectionVars, strip_collection_prefix,
+    Become, BecomeVariables, Connection, ConnectionVars, login_variables, strip_collection_prefix,
 };
 pub use constructed::{Expression, ExpressionEngine, ExpressionError, RunExpressions};
 pub use error::{InventoryError, InventoryErrorKind, InventoryErrors, RangeError};

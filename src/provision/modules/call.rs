@@ -18,7 +18,7 @@ pub struct Call {
     pub predicted: PredictedFiles,
     /// Total time limit in seconds for all commands and HTTP requests that the module runs.
     pub limit: Option<u64>,
-    /// The user to run the module as. A child process starts as root and switches to this user.
+    /// The user to run the module as. Set for a process that has started as root, and must switch to this user.
     pub user: Option<String>,
     /// `async`: the result includes the job status fields.
     #[serde(default)]

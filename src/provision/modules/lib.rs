@@ -8,19 +8,24 @@
 //!   the files as the earlier ones would have left them.
 //! - `python`: runs the modules that this crate lacks with the Python of this machine.
 //! - `facts`: the facts of `setup`.
+//! - `worker`: runs a call, with `become` in a `user_process`. `messages` carries calls and files between processes.
 
 mod argument;
 mod arguments;
 mod background;
+mod become_user;
 mod call;
 mod checksum;
 mod custom_module;
 mod error;
 mod facts;
+mod fetch;
 mod http;
 mod json;
+mod messages;
 mod module;
 mod modules;
+mod operator_files;
 mod outcome;
 mod package_changes;
 mod password_hash;
@@ -32,16 +37,21 @@ mod shell_words;
 mod substitute;
 mod system;
 mod unflushed;
+mod user_process;
 mod worker;
 
 pub use argument::{Argument, ArgumentKind};
 pub use arguments::{Arguments, text_of, to_bool, to_integer};
+pub use become_user::Become;
 pub use call::Call;
 pub use checksum::{digest, md5_hex, sha1_hex};
 pub use custom_module::imports_module_utils;
 pub use error::ModuleError;
+pub use fetch::FETCH_MODULE;
 pub use json::JsonStyle;
+pub use messages::{ForwardedFiles, Messages};
 pub use module::{Module, lacking_arguments, static_argument_errors};
+pub use operator_files::{OfferedFiles, OperatorFiles};
 pub use outcome::{Diff, Outcome};
 pub use package_changes::{CHANGED_PACKAGES, PACKAGE_ARGUMENTS};
 pub use password_hash::password_hash;
@@ -51,9 +61,12 @@ pub use registry::{ALL, find, names};
 pub use rule::Rule;
 pub use shell_words::split_words;
 pub use substitute::substitute;
-pub use system::{Attachment, Command, Output, PredictedFiles, System, user_name};
+pub use system::{
+    Attachment, Command, MAX_INLINE, Output, PredictedFiles, StreamedFile, System, user_name,
+};
 pub use unflushed::UnflushedFiles;
-pub use worker::{Become, Worker, serve};
+pub use user_process::UserProcesses;
+pub use worker::{Worker, serve, serve_calls};
 
 #[cfg(test)]
 mod tests;

@@ -79,17 +79,6 @@ fn a_second_run_changes_nothing() {
     assert_eq!(text, format!("one\nthree\n{block}TWo\n"));
 }
 
-/// If sudo has cached the credentials, it does not read the password from standard input, so
-/// mesoform receives the password before the module call.
-#[test]
-fn a_password_that_sudo_has_not_read_is_ignored() {
-    let call = Call { module: "ping".to_owned(), ..Call::default() };
-    let input = format!("secret\n{}", serde_json::to_string(&call).unwrap());
-    let mut output = Vec::new();
-    crate::serve(input.as_bytes(), &mut output).unwrap();
-    assert!(String::from_utf8(output).unwrap().contains("pong"));
-}
-
 #[test]
 fn command_and_shell_return_the_same_fields_as_in_ansible() {
     let result = run("shell", json!({"_raw_params": "printf 'a\\n\\nb\\n\\n'; exit 3"}));
@@ -127,8 +116,7 @@ fn custom_modules_read_their_arguments_from_a_file() {
     // The file with the arguments must not overwrite a module with the name `args`.
     for name in ["own:greet", "own:args"] {
         let content = Some(script.as_bytes().to_vec());
-        let file =
-            Attachment { path: String::new(), content, mode: 0o755, is_secret: false, link: None };
+        let file = Attachment { content, mode: 0o755, ..Attachment::default() };
         let call = Call { attachments: vec![file], ..call(name, json!({ "text": "hello" })) };
         let (result, _) = Worker::default().run(call, None);
         assert_eq!(result["answer"], "hello", "{name}: {result:?}");

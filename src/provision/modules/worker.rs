@@ -2,40 +2,19 @@
 
 use crate::package_changes::PackageChanges;
 use crate::system::{PredictedFiles, absolute, current_user};
+use crate::user_process::{CallResult, Request};
 use crate::{
-    Arguments, Call, Command, ModuleError, Outcome, System, UnflushedFiles, background,
-    custom_module, find, substitute,
+    Arguments, Become, Call, ForwardedFiles, Messages, ModuleError, OfferedFiles, OperatorFiles,
+    Outcome, System, UnflushedFiles, UserProcesses, background, custom_module, fetch, find,
+    substitute,
 };
-use nix::unistd::{Gid, Uid, initgroups, setgid, setgroups, setuid};
-use serde::{Deserialize, Serialize};
+use nix::unistd::{AccessFlags, Gid, Uid, access, initgroups, setgid, setgroups, setuid};
 use serde_json::{Map, Value};
 use std::ffi::CString;
-use std::io::{Read, Write};
+use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
-
-/// The reply of a child process that has run a call as another user.
-#[derive(Debug, Serialize, Deserialize)]
-struct Reply {
-    result: Map<String, Value>,
-    predicted: PredictedFiles,
-}
-
-/// The user of a task, and the method to become this user.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Become {
-    pub user: String,
-    /// `sudo` or `doas`. Root needs neither, and ignores the method.
-    pub method: String,
-    pub password: Option<String>,
-}
-
-impl Become {
-    /// For tasks without `become`: the user who logs in to the host.
-    pub fn login(user: String) -> Self {
-        Self { user, method: "sudo".to_owned(), password: None }
-    }
-}
 
 /// Modules whose changes check mode cannot predict, such as the files that a package installs. If
 /// such a module or a custom module would have changed the host, and a later module misses a file,
@@ -78,37 +57,52 @@ const UNPREDICTABLE_MODULES: &[&str] = &[
 const FILE_MODULES: &[&str] =
     &["blockinfile", "copy", "ini_file", "lineinfile", "replace", "stat", "template"];
 
+/// Modules that read streamed attachments themselves. For all others, they are loaded into memory.
+const STREAMING_MODULES: &[&str] = &["copy", "synchronize", "unarchive"];
+
 /// Runs module calls.
-#[derive(Debug, Default)]
+#[derive(Default)]
 pub struct Worker {
     /// The path of this program, which also runs calls as other users. `None`: tasks for other users fail.
     pub program: Option<PathBuf>,
     /// Collects the files that modules such as `copy` write. The caller must flush them before it
-    /// reports the results of these modules. `None`: each call flushes its own files.
+    /// ends. `None`: each call flushes its own files.
     pub unflushed: Option<UnflushedFiles>,
+    /// Keeps the processes of other users for further calls. `None`: each call starts its own.
+    pub processes: Option<UserProcesses>,
+    /// `None`: this is the operator's machine.
+    pub operator: Option<Arc<dyn OperatorFiles>>,
 }
 
 impl Worker {
+    /// A worker on a host, for all calls of a run.
+    pub fn of_host(operator: Arc<dyn OperatorFiles>) -> Self {
+        Self {
+            program: std::env::current_exe().ok(),
+            unflushed: Some(UnflushedFiles::default()),
+            processes: Some(UserProcesses::default()),
+            operator: Some(operator),
+        }
+    }
+
     /// Runs one call. Returns its result, and the files that check mode predicts.
-    pub fn run(
-        &self,
-        mut call: Call,
-        target: Option<&Become>,
-    ) -> (Map<String, Value>, PredictedFiles) {
+    pub fn run(&self, call: Call, target: Option<&Become>) -> (Map<String, Value>, PredictedFiles) {
         if !FILE_MODULES.contains(&call.module.as_str())
             && let Err(error) = self.flush()
         {
             return (error.result(), call.predicted);
         }
+        let operator =
+            self.operator.clone().unwrap_or_else(|| Arc::new(OfferedFiles::of_call(&call)));
+        // As in Ansible, `become` has no effect for the user who has logged in.
         let is_other = |target: &&Become| current_user().is_none_or(|own| own.name != target.user);
         let Some(target) = target.filter(is_other) else {
-            return run_as_current_user(call, self.program.as_deref(), self.unflushed.as_ref());
+            let (program, unflushed) = (self.program.as_deref(), self.unflushed.as_ref());
+            return run_as_current_user(call, program, unflushed, operator);
         };
         let predicted = call.predicted.clone();
-        match self.run_as_other_user(&mut call, target) {
-            Ok(reply) => (reply.result, reply.predicted),
-            Err(error) => (error.result(), predicted),
-        }
+        let result = self.run_as_other_user(call, target, &*operator);
+        result.unwrap_or_else(|error| (error.result(), predicted))
     }
 
     /// Waits until the files of all calls are synced to disk.
@@ -116,63 +110,34 @@ impl Worker {
     /// # Errors
     /// A file could not be flushed.
     pub fn flush(&self) -> Result<(), ModuleError> {
+        self.processes.as_ref().map_or(Ok(()), UserProcesses::flush)?;
         self.unflushed.as_ref().map_or(Ok(()), UnflushedFiles::flush)
     }
 
-    fn run_as_other_user(&self, call: &mut Call, target: &Become) -> Result<Reply, ModuleError> {
+    fn run_as_other_user(
+        &self,
+        call: Call,
+        target: &Become,
+        operator: &dyn OperatorFiles,
+    ) -> Result<CallResult, ModuleError> {
         let program = self.program.as_ref().ok_or_else(|| {
             let cause = "the path of the mesoform program is unknown";
             ModuleError::new(format!("cannot run tasks as {}: {cause}", target.user))
         })?;
-        let program = program.display().to_string();
-        let is_root = nix::unistd::geteuid().is_root();
-        let mut input = Vec::new();
-        let command = match target.method.as_str() {
-            _ if is_root => {
-                call.user = Some(target.user.clone());
-                let command = Command::new(&program).args(["module"]);
-                command.env("USER", &target.user).env("LOGNAME", &target.user)
-            }
-            "sudo" => {
-                let words = ["-H", "-u", &target.user];
-                let command = Command::new("sudo").args(words);
-                let command = match &target.password {
-                    Some(password) => {
-                        input.extend_from_slice(format!("{password}\n").as_bytes());
-                        command.args(["-S", "-p", ""])
-                    }
-                    None => command.args(["-n"]),
-                };
-                command.args(["--", &program, "module"])
-            }
-            "doas" => Command::new("doas").args(["-n", "-u", &target.user, &program, "module"]),
-            other => {
-                let message =
-                    format!("become_method {other} is not supported for this user; use sudo");
-                return Err(ModuleError::new(message));
-            }
-        };
-        let request = serde_json::to_vec(call).map_err(|e| ModuleError::new(e.to_string()))?;
-        input.extend(request);
-        let mut system = System::new()?;
-        // The margin lets the child process report its own timeout first.
-        let timeout = |seconds: u64| Duration::from_secs(seconds.saturating_add(5));
-        system.time_limit = call.limit.map(timeout);
-        let output = system.run(&command.stdin(input))?;
-        serde_json::from_slice(&output.stdout).map_err(|_| {
-            let stderr = output.error_text();
-            let stderr = stderr.trim();
-            let cause = if stderr.is_empty() { "mesoform returned no result" } else { stderr };
-            ModuleError::new(format!("cannot become {}: {cause}", target.user))
-                .with("rc", output.code)
-        })
+        if let Some(processes) = &self.processes {
+            return processes.run(program, target, call, operator);
+        }
+        let processes = UserProcesses::default();
+        let result = processes.run(program, target, call, operator)?;
+        processes.flush().map(|()| result)
     }
 }
 
 fn run_as_current_user(
-    call: Call,
+    mut call: Call,
     program: Option<&Path>,
     unflushed: Option<&UnflushedFiles>,
+    operator: Arc<dyn OperatorFiles>,
 ) -> (Map<String, Value>, PredictedFiles) {
     let predicted_before = call.predicted.clone();
     let mut system = match System::new() {
@@ -183,14 +148,22 @@ fn run_as_current_user(
     if let Some(result) = missing {
         return (result, predicted_before);
     }
+    system.operator = operator;
+    system.attachments = std::mem::take(&mut call.attachments);
+    // A background job has no connection to the operator's machine.
+    if (call.is_detached || !STREAMING_MODULES.contains(&call.module.as_str()))
+        && let Err(error) = system.load_attachments()
+    {
+        return (error.result(), predicted_before);
+    }
     if call.is_detached {
+        call.attachments = system.attachments;
         let started = background::start(call, &system.home, program);
         return (started.map_or_else(ModuleError::result, Outcome::result), predicted_before);
     }
     system.check = call.check;
     system.diff = call.diff;
     system.environment = call.environment;
-    system.attachments = call.attachments;
     // In check mode, single tasks can have `check_mode: no`. They see the files on disk.
     if call.check {
         system.predicted = call.predicted;
@@ -274,6 +247,9 @@ fn run(
     system: &mut System,
     unflushed: Option<&UnflushedFiles>,
 ) -> Result<Outcome, ModuleError> {
+    if name == fetch::FETCH_MODULE {
+        return fetch::run(&arguments, system);
+    }
     if let Some(name) = name.strip_prefix(custom_module::PREFIX) {
         return custom_module::run(name, arguments, system);
     }
@@ -303,32 +279,58 @@ fn file_fields(path: &Value, system: &System) -> Option<Map<String, Value>> {
     exists.then(|| system.result_fields(&absolute(path)))
 }
 
-/// Runs one call that another mesoform process writes to standard input.
+/// Runs the call of a background job, which another mesoform process writes to standard input.
 ///
 /// # Errors
-/// The call cannot be read, or the process cannot switch to the user.
-pub fn serve(mut from: impl Read, mut to: impl Write) -> Result<(), ModuleError> {
-    let mut bytes = Vec::new();
-    from.read_to_end(&mut bytes).map_err(ModuleError::io("cannot read", "standard input"))?;
-    // The call is the last line. A password may precede it, if sudo did not need to read it.
-    let line = bytes.rsplit(|byte| *byte == b'\n').next().unwrap_or_default();
-    let mut call: Call =
-        serde_json::from_slice(line).map_err(|e| ModuleError::new(format!("invalid call: {e}")))?;
-    if let Some(file) = call.results_file.take() {
-        // A background job starts its own session, so that it outlives the SSH connection. The
-        // parent process waits for the newline, which tells it that the job has detached.
-        let _ = nix::unistd::setsid();
-        let _ = to.write_all(b"\n").and_then(|()| to.flush());
-        return background::finish(&file, run_as_current_user(call, None, None).0);
+/// The call cannot be read, or its result cannot be stored.
+pub fn serve(from: impl Read, mut to: impl Write) -> Result<(), ModuleError> {
+    let invalid = |cause: String| ModuleError::new(format!("invalid call: {cause}"));
+    let call = serde_json::from_reader(io::BufReader::new(from));
+    let mut call: Call = call.map_err(|error| invalid(error.to_string()))?;
+    let file = call.results_file.take().ok_or_else(|| invalid("it has no results file".into()))?;
+    // The job starts its own session, so that it outlives the SSH connection. The parent process
+    // waits for the newline, which tells it that the job has detached.
+    let _ = nix::unistd::setsid();
+    let _ = to.write_all(b"\n").and_then(|()| to.flush());
+    background::finish(&file, Worker::default().run(call, None).0)
+}
+
+/// Runs the calls that a mesoform process of another user sends, until standard input ends.
+///
+/// # Errors
+/// A reply cannot be sent.
+pub fn serve_calls() -> io::Result<()> {
+    let connection = Arc::new(ForwardedFiles::new(Messages::accept_on_stdio()?));
+    let worker = Worker::of_host(Arc::clone(&connection) as _);
+    loop {
+        let Ok(request) = connection.messages().receive() else { return Ok(()) };
+        match request {
+            Request::Call(call) => {
+                let result = match enter_as(call.user.as_deref()) {
+                    Ok(()) => worker.run(*call, None),
+                    Err(error) => (error.result(), call.predicted),
+                };
+                connection.messages().send_reply(&result)?;
+            }
+            Request::Flush => {
+                let error = worker.flush().err().map(|error| error.to_string());
+                connection.messages().send_reply(&error)?;
+            }
+        }
     }
-    if let Some(user) = &call.user {
+}
+
+/// Switches from root to `user`, if there is one. Like Ansible's modules, leaves a working folder that the user of this
+/// process cannot read.
+fn enter_as(user: Option<&str>) -> Result<(), ModuleError> {
+    if let Some(user) = user.filter(|_| nix::unistd::geteuid().is_root()) {
         drop_privileges(user)?;
     }
-    let program = std::env::current_exe().ok();
-    let (result, predicted) = run_as_current_user(call, program.as_deref(), None);
-    let reply = serde_json::to_vec(&Reply { result, predicted });
-    let reply = reply.map_err(|e| ModuleError::new(e.to_string()))?;
-    to.write_all(&reply).map_err(ModuleError::io("cannot write", "standard output"))
+    if access(".", AccessFlags::R_OK | AccessFlags::X_OK).is_err() {
+        let home = current_user().map(|user| user.home).unwrap_or_default();
+        drop(std::env::set_current_dir(home).or_else(|_| std::env::set_current_dir("/")));
+    }
+    Ok(())
 }
 
 /// Changes the user of this process from root to another one, permanently.
@@ -345,8 +347,5 @@ fn drop_privileges(user: &str) -> Result<(), ModuleError> {
         .map_or_else(|| initgroups(&name, gid), |groups| setgroups(&groups))
         .and_then(|()| setgid(gid))
         .and_then(|()| setuid(Uid::from_raw(account.uid)))
-        .map_err(|errno| fail(errno.to_string()))?;
-    // The user may have no access to the current folder.
-    drop(std::env::set_current_dir(&account.home).or_else(|_| std::env::set_current_dir("/")));
-    Ok(())
+        .map_err(|errno| fail(errno.to_string()))
 }

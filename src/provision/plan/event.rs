@@ -77,8 +77,6 @@ pub enum Event {
     Unit { unit: String, active: String, status: String },
     /// Information for the operator that does not stop the run.
     Note { text: String },
-    /// Progress of a playbook. The crate `playbook` defines the content.
-    Report { report: serde_json::Value },
     #[serde(rename = "ended")]
     RunEnded { run_id: String, outcome: Outcome },
 }

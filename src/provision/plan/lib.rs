@@ -46,8 +46,8 @@ pub use paths::{inputs_file, unit_file, wants_link};
 pub use plan::{FORMAT, Plan};
 pub use probe::{parse_probe, probe_script};
 pub use protocol::{
-    DocumentRequest, HEARTBEATS_SINCE, Language, PROTOCOL, REPORTS_SINCE, Reply, Request,
-    SignedChain, SigningRequest, StartUnit, StartedUnit,
+    DocumentRequest, HEARTBEATS_SINCE, PROTOCOL, REPORTS_SINCE, Reply, Request, SignedChain,
+    SigningRequest, StartUnit, StartedUnit,
 };
 pub use state_query::{Checksum, PathDetail, StateQuery, VersionPaths, state_query};
 pub use step::{Ownership, Step};

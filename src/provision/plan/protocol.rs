@@ -9,7 +9,7 @@ use std::path::PathBuf;
 /// The newest session protocol that this version supports.
 ///
 /// Protocol 2 added [`Request::Heartbeat`] (a session times out without heartbeats) and [`Request::Report`].
-/// Protocol 3 added [`Request::Document`]. Protocol 4 added [`DocumentRequest::language`] and [`Event::Report`].
+/// Protocol 3 added [`Request::Document`]. Protocol 4 carried playbooks, which have their own process.
 pub const PROTOCOL: u32 = 4;
 
 /// The first protocol with heartbeats.
@@ -25,11 +25,9 @@ pub struct StartUnit {
     pub inputs: Vec<PathBuf>,
 }
 
-/// A document to apply: a `#cloud-config`, or a part of a playbook.
+/// A document to apply: a `#cloud-config`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DocumentRequest {
-    #[serde(default)]
-    pub language: Language,
     /// File name, for messages.
     pub name: String,
     /// May contain passwords.
@@ -38,16 +36,6 @@ pub struct DocumentRequest {
     pub check: bool,
     /// Include diffs of files.
     pub diff: bool,
-}
-
-/// The language that a document is written in.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Language {
-    #[default]
-    CloudConfig,
-    /// A part of an Ansible playbook.
-    Play,
 }
 
 /// A request from the operator's machine to `mesoform apply --session` on a host: one JSON object

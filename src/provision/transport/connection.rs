@@ -30,6 +30,8 @@ pub struct Connection {
     /// since hosts lock accounts after several wrong passwords.
     become_error: OnceLock<TransportError>,
     slow_sudo: Option<SlowSudoCallback>,
+    /// The password that sudo has refused in [`Self::keep_root_if_allowed`].
+    pub wrong_password: Option<Secret>,
 }
 
 /// Called with the time that sudo has taken so far.
@@ -45,7 +47,14 @@ impl Connection {
         };
         let (target, root_shell, become_error) =
             (target.clone(), Mutex::default(), OnceLock::new());
-        Ok(Self { target, transport, root_shell, become_error, slow_sudo: None })
+        Ok(Self {
+            target,
+            transport,
+            root_shell,
+            become_error,
+            slow_sudo: None,
+            wrong_password: None,
+        })
     }
 
     /// Calls `on_slow` if sudo takes more than a few seconds.
@@ -56,6 +65,27 @@ impl Connection {
 
     pub fn target(&self) -> &Target {
         &self.target
+    }
+
+    /// Returns whether the login user is root, or can become root. If not, all further commands run as the login user.
+    ///
+    /// # Errors
+    /// The connection failed.
+    pub async fn keep_root_if_allowed(&mut self) -> Result<bool> {
+        if self.target.sudo.is_none() {
+            return Ok(self.target.user == "root");
+        }
+        match self.start_root_shell().await {
+            Ok(shell) => *self.root_shell.get_mut() = Some(shell),
+            Err(error @ TransportError::Lost { .. }) => return Err(error),
+            Err(error) => {
+                let password = self.target.sudo.take().and_then(|sudo| sudo.password);
+                let is_wrong = matches!(error, TransportError::SudoWrongPassword { .. });
+                self.wrong_password = password.filter(|_| is_wrong);
+                self.become_error.take();
+            }
+        }
+        Ok(self.target.sudo.is_some())
     }
 
     /// Runs a command as the login user, for at most 60 s.

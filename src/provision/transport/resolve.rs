@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 
+use crate::session_options::SessionOptions;
 use crate::ssh_config::SshConfig;
 use crate::sudo::SudoOptions;
 use crate::target::{ConnectionKind, HostKeyChecking, Target};
@@ -130,6 +131,10 @@ fn merge(host_options: &TargetOptions, alias: &str, config: &SshConfig) -> Targe
         revoked_host_keys: config.revoked_host_keys.as_ref().map(|file| tokens.path(file)),
         proxy_command: config.proxy_command.as_ref().map(|command| tokens.expand(command)),
         control_path: control_path(config, &tokens),
+        session: match host_options.has_session_options {
+            true => SessionOptions::new(host_options, config, &tokens),
+            false => SessionOptions::default(),
+        },
         ..target
     };
     if config.no_public_keys || !prefers("publickey") {

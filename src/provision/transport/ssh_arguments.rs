@@ -1,11 +1,13 @@
 /// Options of `ssh` that have an argument (`getopt` in ssh.c).
 const WITH_ARGUMENT: &str = "BbcDEeFIiJLlmOopPQRSWw";
 
-/// Command-line arguments of `ssh`. Of options without an argument, only `-4` and `-6` are kept, as `AddressFamily`.
+/// Command-line arguments of `ssh`. `-4` and `-6` become the option `AddressFamily`.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct SshArguments {
     /// Letter and argument of each option.
     pub options: Vec<(char, String)>,
+    /// The other options without an argument.
+    pub flags: Vec<char>,
     /// The positional arguments: the host, followed by the remote command, if any.
     pub words: Vec<String>,
 }
@@ -32,7 +34,7 @@ impl SshArguments {
                         parsed.options.push((option, value));
                         break;
                     }
-                    _ => {}
+                    flag => parsed.flags.push(flag),
                 }
             }
         }

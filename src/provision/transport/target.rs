@@ -1,6 +1,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use crate::session_options::SessionOptions;
 use crate::sudo::SudoOptions;
 use mesoform_secret::Secret;
 
@@ -70,6 +71,7 @@ pub struct Target {
     pub retries: u32,
     /// How to become root, unless the login user is root.
     pub sudo: Option<SudoOptions>,
+    pub session: SessionOptions,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -134,6 +136,7 @@ impl Target {
             timeout: Duration::from_secs(10),
             retries: 0,
             sudo: None,
+            session: SessionOptions::default(),
         }
     }
 

@@ -40,4 +40,6 @@ pub struct TargetOptions {
     pub sudo_flags: Option<String>,
     /// `ansible_become_method`
     pub sudo_method: BecomeMethod,
+    /// Apply [`crate::SessionOptions`]. Only the tasks of playbooks need them.
+    pub has_session_options: bool,
 }

@@ -1,193 +1,141 @@
-//! The part of `play` that runs on hosts.
+//! The part of `play` that runs on hosts: `mesoform apply --play`. One process serves a connection for the whole run, as
+//! the user who has logged in.
 
-use mesoform_modules::{Become, Call, PredictedFiles, UnflushedFiles, Worker};
-use mesoform_plan::{DocumentRequest, Event, Failure, Outcome};
-use mesoform_playbook::run::{LocalRunner, ModuleResult, Segment, run_ahead};
+use super::journal::{self, Journal, JournalPosition};
+use mesoform_modules::{Become, Call, ForwardedFiles, Messages, OperatorFiles, Worker};
+use mesoform_playbook::run::{LocalRunner, ModuleResult, SegmentUpdate, Target, run_ahead};
 use serde::{Deserialize, Serialize};
-use serde_json::{Map, Value, json};
-use std::iter::once;
-use std::sync::mpsc::channel;
-use std::sync::{Arc, Mutex, PoisonError};
+use serde_json::{Map, Value};
+use std::io::{self, Read, Write};
+use std::sync::Arc;
+use std::time::Duration;
 
 /// Stack size of the interpreter thread in bytes. Templates that refer to each other are rendered recursively.
 const STACK_SIZE: usize = 256 * 1024 * 1024;
+/// After a lost connection, the process keeps its replies this long for a new one.
+const RECONNECT_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// A request to a host. The receiving process runs as root, so each request names the user who runs its tasks.
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum HostRequest {
-    /// Run a segment: the tasks of a play up to the first task that needs the operator's machine or another host.
-    Segment {
-        segment: Box<Segment>,
-        /// The SSH login user. Tasks without `become` run as this user.
-        login: String,
-        /// The files as earlier tasks would have left them, for check mode.
-        predicted: PredictedFiles,
-    },
-    /// Run one module. `with` names the user who runs it.
-    Call { call: Box<Call>, with: Become },
+    /// Run the tasks of a play up to the first one that needs the operator's machine or another host.
+    Segment { update: Box<SegmentUpdate>, target: Target },
+    /// Run one module.
+    Call { call: Box<Call>, user: Option<Become> },
+    /// Send the remaining replies of a process whose connection was lost.
+    Follow(JournalPosition),
+    /// Do not try this password, which sudo has refused. There is no reply.
+    WrongPassword(String),
+    /// Flush the files, and end.
+    Close,
 }
 
-/// A reply from the host.
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum HostReply {
+    /// The first message of the process. The position is that before its first request.
+    Started(JournalPosition),
     /// The result of one module of a segment.
     Module(ModuleResult),
-    /// The host has finished the segment.
-    End { predicted: PredictedFiles },
     /// The result of a [`HostRequest::Call`].
     Result(Map<String, Value>),
+    /// The host has finished the request.
+    End,
+    Failed(String),
 }
 
-/// Runs a request of `play` on a host.
-pub fn execute_request(request: &DocumentRequest, on_event: &mut dyn FnMut(Event)) -> Outcome {
-    let fail = |cause: &str, remedy: &str| {
-        let failure = Failure::new(&request.name, cause, remedy);
-        Outcome::Failed { changed: 0, step: None, failure }
-    };
-    let host_request: HostRequest = match serde_json::from_str(request.text.expose()) {
-        Ok(host_request) => host_request,
-        Err(error) => return fail(&error.to_string(), "use one version of mesoform"),
-    };
-    let unflushed = Some(UnflushedFiles::default());
-    let worker = Worker { program: std::env::current_exe().ok(), unflushed };
-    let mut flush_result = Ok(());
-    let mut reply = |reply: &HostReply| on_event(Event::Report { report: json!(reply) });
-    match host_request {
-        HostRequest::Segment { segment, login, predicted } => {
-            let predicted = Arc::new(Mutex::new(predicted));
-            let runner = LocalRunner { worker: &worker, predicted: Arc::clone(&predicted) };
-            let (send, results) = channel();
-            let finished = std::thread::scope(|scope| {
-                let work = move || {
-                    run_ahead(*segment, login, runner, &mut |result| send.send(result).is_ok());
-                };
-                let thread =
-                    std::thread::Builder::new().stack_size(STACK_SIZE).spawn_scoped(scope, work);
-                // The interpreter runs the next tasks while this thread flushes the files of
-                // earlier tasks to disk.
-                while flush_result.is_ok()
-                    && let Ok(first) = results.recv()
-                {
-                    let ready: Vec<ModuleResult> = once(first).chain(results.try_iter()).collect();
-                    flush_result = worker.flush();
-                    if flush_result.is_ok() {
-                        ready.into_iter().for_each(|result| reply(&HostReply::Module(result)));
-                    }
+/// Answers the requests on standard input.
+///
+/// # Errors
+/// The connection ends before the first request.
+pub fn serve() -> io::Result<()> {
+    let messages = Messages::accept_on_stdio()?;
+    let thread = std::thread::Builder::new().stack_size(STACK_SIZE);
+    let served = thread.spawn(|| answer_requests(messages))?.join();
+    served.unwrap_or_else(|_| Err(io::Error::other("the interpreter panicked, which is a bug")))
+}
+
+fn answer_requests(messages: Messages) -> io::Result<()> {
+    let operator =
+        Arc::new(Operator { files: ForwardedFiles::new(messages), journal: Journal::new() });
+    operator.files.messages().send_reply(&HostReply::Started(operator.journal.start()))?;
+    let worker = Worker::of_host(Arc::clone(&operator) as _);
+    // The files as earlier tasks would have left them, for check mode.
+    let predicted = Arc::default();
+    let mut last_segment = None;
+    for number in 1.. {
+        let Ok(request) = operator.files.messages().receive() else { break };
+        operator.journal.begin_request(number);
+        match request {
+            HostRequest::Segment { update, target } => {
+                last_segment = update.apply(last_segment);
+                if let Some(segment) = last_segment.clone() {
+                    let runner = LocalRunner { worker: &worker, predicted: Arc::clone(&predicted) };
+                    run_ahead(segment, &target, runner, &mut |result| {
+                        operator.reply(&HostReply::Module(result))
+                    });
                 }
-                // After a failed flush, dropping the receiver ends the interpreter.
-                drop(results);
-                thread.ok().and_then(|thread| thread.join().ok())
-            });
-            if finished.is_none() {
-                return fail("the interpreter panicked, which is a bug", "report it");
+                operator.reply(&HostReply::End);
             }
-            if flush_result.is_ok() {
-                let predicted = predicted.lock().unwrap_or_else(PoisonError::into_inner).clone();
-                reply(&HostReply::End { predicted });
+            HostRequest::Call { call, user } => {
+                operator.reply(&HostReply::Result(worker.run(*call, user.as_ref()).0));
             }
-        }
-        HostRequest::Call { call, with } => {
-            let (result, _) = worker.run(*call, Some(&with));
-            flush_result = worker.flush();
-            if flush_result.is_ok() {
-                reply(&HostReply::Result(result));
+            HostRequest::Follow(position) => {
+                let followed = journal::follow(&position, &mut |reply| {
+                    operator.files.messages().send_reply(reply)
+                });
+                followed
+                    .unwrap_or_else(|error| operator.reply(&HostReply::Failed(error.to_string())));
+            }
+            HostRequest::WrongPassword(password) => {
+                if let Some(processes) = &worker.processes {
+                    processes.add_wrong_password(password);
+                }
+            }
+            HostRequest::Close => {
+                let failure =
+                    worker.flush().err().map(|error| HostReply::Failed(error.to_string()));
+                operator.reply(&failure.unwrap_or(HostReply::End));
+                return Ok(());
             }
         }
     }
-    match flush_result {
-        Ok(()) => Outcome::Done { changed: 0 },
-        Err(error) => fail(&error.to_string(), "check the disk of the host"),
+    drop(worker);
+    std::thread::sleep(RECONNECT_TIMEOUT);
+    Ok(())
+}
+
+/// The connection to the operator's machine.
+struct Operator {
+    files: ForwardedFiles,
+    journal: Journal,
+}
+
+impl Operator {
+    /// Ignores a lost connection: the tasks continue, and the journal has their results.
+    fn reply(&self, reply: &HostReply) {
+        self.journal.add(reply);
+        drop(self.files.messages().send_reply(reply));
+    }
+
+    /// A new connection cannot take over a transfer. The journal says so, since this process may wait for a long time
+    /// before it notices the loss.
+    fn begin_transfer(&self) -> &ForwardedFiles {
+        self.journal.add(&HostReply::Failed("a file was being transferred".to_owned()));
+        &self.files
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use mesoform_plan::{Language, Secret};
-    use mesoform_playbook::run::{HostState, Permit, PlayContext};
-    use mesoform_playbook::{LoadOptions, load};
-    use mesoform_tests::eventually;
-    use nix::unistd::{User, geteuid};
-    use std::os::unix::net::UnixListener;
-    use std::path::Path;
-    use std::time::Duration;
-
-    fn document(request: String) -> DocumentRequest {
-        DocumentRequest {
-            language: Language::Play,
-            name: "playbook".to_owned(),
-            text: Secret::new(request),
-            check: false,
-            diff: false,
-        }
+impl OperatorFiles for Operator {
+    fn checksum(&self, path: &str, size: u64) -> io::Result<Option<String>> {
+        self.begin_transfer().checksum(path, size)
     }
 
-    /// A request to run the first play of a playbook.
-    fn segment(playbook: &Path) -> DocumentRequest {
-        let playbook = load(&[playbook.to_owned()], &LoadOptions::default()).unwrap();
-        let program = Arc::clone(&playbook.plays[0].program);
-        let mut state = HostState::default();
-        state.reset_for_play(&program);
-        let segment = Segment {
-            host: "a".to_owned(),
-            program,
-            state,
-            common: Arc::new(PlayContext::default()),
-            inventory: Arc::default(),
-            answers: Arc::default(),
-            permit: Permit::UntilBarrier,
-        };
-        let login = User::from_uid(geteuid()).unwrap().unwrap().name;
-        let predicted = PredictedFiles::default();
-        let request = HostRequest::Segment { segment: Box::new(segment), login, predicted };
-        document(serde_json::to_string(&request).unwrap())
+    fn read(&self, path: &str, size: u64, to: &mut dyn Write) -> io::Result<()> {
+        self.begin_transfer().read(path, size, to)
     }
 
-    /// The test makes the flush fail, as a full disk would, by replacing a file with a socket.
-    #[test]
-    fn no_task_runs_after_a_failed_flush() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = |name: &str| folder.path().join(name);
-        let playbook = "\
-- hosts: all
-  gather_facts: false
-  tasks:
-    - {stat: {path: DIR/go}, register: go, until: go.stat.exists, retries: 3000, delay: 0.01}
-    - {copy: {content: a, dest: DIR/unflushed}}
-    - {copy: {content: a, dest: DIR/written}}
-    - {stat: {path: DIR/gone}, register: gone, until: gone.stat.exists, retries: 500, delay: 0.01, ignore_errors: true}
-    - {copy: {content: a, dest: DIR/later}}
-";
-        let playbook = playbook.replace("DIR", folder.path().to_str().unwrap());
-        std::fs::write(path("site.yml"), playbook).unwrap();
-        // Files are flushed only between reports, so no flush runs during this callback.
-        let outcome = execute_request(&segment(&path("site.yml")), &mut |_| {
-            if !path("go").exists() {
-                std::fs::write(path("go"), "").unwrap();
-                let limit = Duration::from_secs(30);
-                eventually("the files are written", limit, || path("written").exists());
-                std::fs::remove_file(path("unflushed")).unwrap();
-                drop(UnixListener::bind(path("unflushed")).unwrap());
-            }
-        });
-        let Outcome::Failed { failure, .. } = outcome else { panic!("{outcome:?}") };
-        assert!(failure.to_string().contains("unflushed"), "{failure}");
-        assert!(!path("later").exists());
-    }
-
-    /// Calls without a user would run as root.
-    #[test]
-    fn calls_without_a_user_are_refused() {
-        let call = Call { module: "ping".to_owned(), ..Call::default() };
-        for user in [json!({}), json!({ "with": null })] {
-            let mut request = json!({ "call": { "call": call } });
-            request["call"].as_object_mut().unwrap().extend(user.as_object().cloned().unwrap());
-            let mut replies = 0;
-            let outcome = execute_request(&document(request.to_string()), &mut |_| replies += 1);
-            assert!(matches!(outcome, Outcome::Failed { .. }), "{user}");
-            assert_eq!(replies, 0, "{user}");
-        }
+    fn write(&self, path: &str, size: u64, from: &mut dyn Read) -> io::Result<()> {
+        self.begin_transfer().write(path, size, from)
     }
 }

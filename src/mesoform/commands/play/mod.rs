@@ -1,12 +1,16 @@
 //! `mesoform play`: Ansible's playbooks, without Python on the hosts.
 
 pub(super) mod ad_hoc;
+mod connector;
 mod grouped_output;
 mod host;
+mod host_process;
+mod journal;
 mod list;
 pub(super) mod prompt;
 mod sessions;
 mod text_output;
+mod transfers;
 
 use crate::cli::{DialectChoice, OutputFormat, PlayArgs, PlayCommandArgs, PlaybookArgs};
 use crate::commands::spec::load::{load_as_written, load_rendered, vault_passwords};
@@ -15,10 +19,12 @@ use crate::commands::spec::machines::Machines;
 use crate::exit::Exit;
 use crate::render::{self, Style};
 use anyhow::{Context as _, bail};
+use connector::Connector;
 use grouped_output::GroupedOutput;
-pub use host::execute_request;
+pub use host::serve;
 use mesoform_inventory::{
-    AnsibleSettings, ExtraVars, Host, Inventory, LoadOptions, PasswordSource, inline_pattern_files,
+    AnsibleSettings, BecomeVariables, ExtraVars, Host, Inventory, LoadOptions, PasswordSource,
+    inline_pattern_files,
 };
 use mesoform_playbook::run::{
     self as playbook_run, BecomeOptions, Event, Observer, Outcome, Recap, RunOptions,
@@ -85,41 +91,30 @@ impl Setup {
         playbook: Playbook,
         printer: Printer,
     ) -> anyhow::Result<Exit> {
-        let Self { mut load_options, mut inventory, options } = self;
-        if let Some(password) = options.elevation.password.as_ref().filter(|text| !text.is_empty())
-        {
-            // The password is also needed to start the sessions on the hosts, which run as root.
-            load_options.settings.set("ansible_become_password", password, "--ask-become-pass");
-        }
-        if let Some(user) = playbook_run::remote_user(&playbook, &inventory, &options) {
-            // Playbook keywords have priority over the command line.
-            load_options.settings.set("ansible_user", &user, "remote_user");
-        }
+        let Self { load_options, mut inventory, options } = self;
         let (machines, additional_lines) = find_machines(&inventory, &load_options).await?;
         if machines.is_some() {
             inventory = load_options.load(&additional_lines).map_err(|(errors, _)| errors)?;
             inventory.decrypt_values();
         }
-        let remote_hosts = playbook_run::remote_hosts(&playbook, &inventory, &options)
+        playbook_run::check_patterns(&playbook, &inventory, &options)
             .map_err(anyhow::Error::msg)?;
-        let sessions = HostSessions::open(
-            args,
-            load_options,
-            &additional_lines,
-            machines.as_ref(),
-            remote_hosts,
-        )
-        .await?;
+        let host_keys = machines.map(|machines| machines.host_keys()).unwrap_or_default();
+        let connector = Connector::new(args, inventory.clone(), host_keys).await?;
+        let sessions = HostSessions::new(connector, args.check);
         let printer = Arc::new(printer);
         let observer = Arc::clone(&printer);
         let work = move || {
             let outcome = playbook_run::run(&playbook, inventory, &options, &sessions, &*observer);
-            (outcome, sessions)
+            (outcome, sessions.close())
         };
-        let (outcome, sessions) =
+        let (outcome, flush_errors) =
             tokio::task::spawn_blocking(work).await.context("the run panicked")?;
-        sessions.close().await;
-        printer.finish(&outcome)
+        let exit = printer.finish(&outcome)?;
+        match flush_errors.is_empty() {
+            true => Ok(exit),
+            false => Err(mesoform_cluster::RunError::Failed(flush_errors.join("\n")).into()),
+        }
     }
 }
 
@@ -212,6 +207,10 @@ fn options(
     let settings = &load_options.settings;
     let is_become = settings.default_of("ansible_become").and_then(|var| var.as_bool());
     let method = || settings.default_of("ansible_become_method").and_then(|var| var.as_text());
+    let become_names =
+        BecomeVariables::of(&args.become_method.clone().or_else(method).unwrap_or_default());
+    let configured =
+        |names: [&str; 2]| names.iter().rev().find_map(|name| settings.default_of(name)?.as_text());
     let dialect = match files.dialect {
         Some(DialectChoice::Modern) => Some(Dialect::Modern),
         Some(DialectChoice::Legacy) => Some(Dialect::Legacy),
@@ -250,6 +249,8 @@ fn options(
             user: args.become_user.clone().or_else(|| settings.become_user.clone()),
             method: args.become_method.clone().or_else(method),
             password: password.map(|password| password.expose().to_owned()),
+            exe: configured(become_names.exe),
+            flags: configured(become_names.flags),
         },
         limit,
         limit_pattern: args.limit.clone(),

@@ -4,6 +4,7 @@ use anyhow::bail;
 use mesoform_cluster::{ClusterSpec, HostSpec, RunError, RunEvent, RunObserver, resolve};
 use mesoform_inventory::{Host, Inventory};
 use mesoform_provider::{Device, Fleet, FleetError, FleetMachines, Timing};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// The machines of a cluster.
@@ -66,12 +67,21 @@ impl Machines {
 
     /// Adds the machines' host keys, which the provider stores as labels, to the connections in `spec`.
     pub fn put_host_keys(&self, spec: &mut ClusterSpec) {
-        for (_, name, device) in self.found.hosts() {
-            let keys = device.labels.keys.accepted();
-            if let Some(host) = spec.hosts.iter_mut().find(|host| host.name == name) {
-                host.connection.host_keys = keys.into_iter().map(|key| key.to_openssh()).collect();
+        let mut host_keys = self.host_keys();
+        for host in &mut spec.hosts {
+            if let Some(keys) = host_keys.remove(&host.name) {
+                host.connection.host_keys = keys;
             }
         }
+    }
+
+    /// The accepted host keys of the machines, by host.
+    pub fn host_keys(&self) -> BTreeMap<String, Vec<String>> {
+        let keys = self.found.hosts().map(|(_, name, device)| {
+            let keys = device.labels.keys.accepted().into_iter().map(|key| key.to_openssh());
+            (name.to_owned(), keys.collect())
+        });
+        keys.collect()
     }
 
     /// Refuses hosts that should use a private address but have none. Without this check, they

@@ -76,7 +76,7 @@ impl Session {
         self.start_run(run_id, &pending.plan, &plan_secrets)
     }
 
-    /// Applies a cloud-config, or a part of an Ansible play.
+    /// Applies a cloud-config.
     pub(super) fn apply_document(
         &mut self,
         run_id: &str,
@@ -95,9 +95,7 @@ impl Session {
         self.require_lock()?;
         self.require_no_active_job()?;
         let run = RunFolder::create_for_document(&self.state, run_id, request)?;
-        let reply = self.launch_and_follow(&run)?;
-        self.keep_journal_until_next_request(run);
-        Ok(reply)
+        self.launch_and_follow(&run)
     }
 
     fn start_run(

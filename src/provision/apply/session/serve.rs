@@ -35,9 +35,6 @@ pub struct Session {
     pub(super) pending_run: Option<PendingRun>,
     /// The runs whose systemd units still have to be removed.
     pub(super) ended_runs: Vec<RunFolder>,
-    /// The run of an Ansible play whose last reply may not have reached the operator. Its journal
-    /// is deleted at the next request.
-    answered_play: Option<RunFolder>,
 }
 
 impl Session {
@@ -57,7 +54,6 @@ impl Session {
             held_lock: None,
             pending_run: None,
             ended_runs: Vec::new(),
-            answered_play: None,
         }
     }
 
@@ -100,7 +96,6 @@ impl Session {
     }
 
     fn answer(&mut self, request: Request) -> Result<Reply> {
-        self.delete_journal_of_answered_play(&request);
         match request {
             Request::Hello { protocol } => self.hello(protocol),
             Request::Observe { query } => {
@@ -114,9 +109,7 @@ impl Session {
             }
             Request::Follow { run_id, offset } => {
                 let run = RunFolder::of(&self.state, &run_id)?;
-                let followed = self.follow(&run, offset)?;
-                self.keep_journal_until_next_request(run);
-                Ok(followed)
+                self.follow(&run, offset)
             }
             Request::Start { units, restart, deadline_ms } => {
                 self.start(&units, restart, Duration::from_millis(deadline_ms))
@@ -165,31 +158,9 @@ impl Session {
 
     fn unlock(&mut self) -> Result<Reply> {
         if let Some(held_lock) = self.held_lock.take() {
-            // A session whose connection was lost leaves the journal of its Ansible play behind.
-            // Only the holder of the lock deletes these journals.
-            if held_lock.renew().is_ok() {
-                runs::delete_play_journals(&self.state);
-            }
             held_lock.release()?;
         }
         Ok(Reply::Released)
-    }
-
-    /// Keeps the journal of a play until the next request. If the last reply gets lost, the
-    /// operator reads the journal in another session.
-    pub(super) fn keep_journal_until_next_request(&mut self, run: RunFolder) {
-        self.answered_play = Some(run).filter(RunFolder::is_play);
-    }
-
-    /// Deletes the journal of the previous play: a new request shows that the operator has received its last reply.
-    fn delete_journal_of_answered_play(&mut self, request: &Request) {
-        let followed = match request {
-            Request::Follow { run_id, .. } => Some(run_id),
-            _ => None,
-        };
-        if let Some(play) = self.answered_play.take().filter(|play| followed != Some(&play.id)) {
-            play.delete_journal();
-        }
     }
 
     /// Renews the lock. Requests that change the host call this first.

@@ -3,9 +3,7 @@
 use super::applying::{CERTIFICATE_STEP, certificate_plan};
 use super::test_host::{Client, TestHost, failure, file, names, plan, small_plan};
 use mesoform_identity::{Authority, CertificateSpec, Identity, Role};
-use mesoform_plan::{
-    DocumentRequest, Event, Language, Outcome, Reply, Request, Secret, SignedChain, Step,
-};
+use mesoform_plan::{Event, Outcome, Reply, Request, SignedChain, Step};
 use mesoform_settings::PkiPaths;
 use std::fs;
 
@@ -43,60 +41,6 @@ fn session_applies_plan_and_sends_events() {
     assert_eq!(reply, Reply::Applied { run_id: "r1".into(), outcome: done });
     operator.close().unwrap();
     assert!(!test_host.at("/var/lib/mesoform/lock").exists());
-}
-
-/// A request to run part of an Ansible play. It fails immediately, since test jobs have no `DocumentExecutor`.
-fn play(run_id: &str) -> Request {
-    let document = DocumentRequest {
-        language: Language::Play,
-        name: "playbook".into(),
-        text: Secret::new("{}"),
-        check: false,
-        diff: false,
-    };
-    Request::Document { run_id: run_id.into(), document }
-}
-
-/// The connection may break while the last reply is in flight.
-#[test]
-fn result_of_play_remains_until_the_next_request() {
-    let test_host = TestHost::new();
-    let journal = test_host.at("/var/lib/mesoform/runs/r1/journal.jsonl");
-    let mut operator = test_host.session();
-    operator.lock("ann");
-    let answer = operator.request(play("r1"));
-    assert!(matches!(answer.1, Reply::Applied { .. }), "{answer:?}");
-    operator.close().unwrap();
-    let follow = Request::Follow { run_id: "r1".into(), offset: 0 };
-    let mut second = test_host.session();
-    assert_eq!(second.request(follow.clone()), answer);
-    second.close().unwrap();
-    let mut third = test_host.session();
-    assert_eq!(third.request(follow), answer);
-    assert!(journal.exists());
-    // A further request in the same session shows that the result has arrived.
-    third.lock("ann");
-    assert!(!journal.exists());
-}
-
-#[test]
-fn unlocking_deletes_play_journals_of_disconnected_sessions() {
-    let test_host = TestHost::new();
-    for run_id in ["r1", "r2"] {
-        let mut lost = test_host.session();
-        lost.lock("ann");
-        lost.request(play(run_id));
-        lost.close().unwrap();
-    }
-    let mut operator = test_host.session();
-    operator.lock("bob");
-    operator.apply("r3", &small_plan());
-    let files = |run: &str| names(&test_host.at("/var/lib/mesoform/runs").join(run));
-    assert_eq!(files("r1"), ["journal.jsonl", "outcome.json", "play", "running"]);
-    assert_eq!(operator.request(Request::ReleaseLock).1, Reply::Released);
-    assert_eq!(files("r1"), ["outcome.json", "play", "running"]);
-    assert_eq!(files("r2"), ["outcome.json", "play", "running"]);
-    assert_eq!(files("r3"), ["journal.jsonl", "outcome.json", "plan.json", "running"]);
 }
 
 #[test]

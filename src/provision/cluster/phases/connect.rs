@@ -127,7 +127,7 @@ fn report_new_host_keys(run: &Run, new_host_keys: &NewHostKeys) {
 }
 
 /// Connects to all hosts, and starts sessions on those that have the same binary as this machine.
-/// These hosts need no inspection. Returns the binary.
+/// These hosts need no inspection. Marks the hosts on which the user cannot become root. Returns the binary.
 pub(super) async fn start_sessions_with_local_binary(run: &mut Run) -> Option<Artifact> {
     let (observer, check) = (Arc::clone(&run.observer), run.options.check);
     let auth = Auth::from_environment();
@@ -138,6 +138,16 @@ pub(super) async fn start_sessions_with_local_binary(run: &mut Run) -> Option<Ar
         let (observer, auth, binary) = (Arc::clone(&observer), auth.clone(), binary.clone());
         Box::pin(async move {
             open_connection(host, check, &observer, &auth).await?;
+            let warnings = host.connection()?.target().session.warnings.clone();
+            warnings
+                .into_iter()
+                .for_each(|message| observer.on_event(RunEvent::Notice { message }));
+            if let Some(connection) = &mut host.connection
+                && !connection.keep_root_if_allowed().await?
+            {
+                host.is_unprivileged = true;
+                return Ok(());
+            }
             match binary.await {
                 Some(artifact) => start_session_if_installed(host, artifact).await,
                 None => Ok(()),
@@ -148,6 +158,9 @@ pub(super) async fn start_sessions_with_local_binary(run: &mut Run) -> Option<Ar
     // long as opening a fast connection.
     let (found, ()) = tokio::join!(search, starts);
     report_new_host_keys(run, &new_host_keys);
+    if let Some(found) = &found {
+        run.artifacts.0.entry(found.arch.clone()).or_insert_with(|| Ok(found.clone()));
+    }
     found
 }
 
@@ -158,11 +171,6 @@ async fn start_session_if_installed(
 ) -> Result<(), RunError> {
     use TransportError::{BinaryMissing, BinaryNotInstalled};
     let connection = host.connection()?;
-    let target = connection.target();
-    if target.sudo.is_none() && target.user != "root" {
-        // A user not named root may still have uid 0, but only the inspection detects that.
-        return Ok(());
-    }
     let started = connection.session(&artifact.binary, UploadMode::Never, &|_, _| ()).await;
     let channel = match started {
         Ok(channel) => channel,

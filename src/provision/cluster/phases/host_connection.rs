@@ -1,32 +1,36 @@
-//! Connections that stay open and apply several documents, for example the parts of a playbook.
+//! Connections for playbooks. They stay open, and run the binary as the user who logs in.
+//!
+//! If this user can become root, the binary is installed for all users, and a session locks the host. Otherwise the
+//! binary is installed in the user's home folder, and the host is not locked.
 
-use super::{apply, push};
-use crate::run::{Run, RunError};
-use crate::session::{Session, SessionError};
-use mesoform_plan::{DocumentRequest, Event};
-use mesoform_transport::Connection;
-use std::sync::atomic::{AtomicU32, Ordering};
-use tokio::sync::Mutex;
+use super::{apply, connect, push};
+use crate::RunEvent;
+use crate::run::{HostRun, Run, RunError};
+use crate::session::Session;
+use mesoform_transport::{Channel, Connection, Secret, TransportError, UploadMode, VERSIONS_DIR};
+use std::sync::Arc;
 
-/// Number of documents that this process has sent. Gives each document a unique run id, even
-/// across reconnects.
-static DOCUMENT_COUNT: AtomicU32 = AtomicU32::new(0);
+/// The folder for the binaries of a user who cannot become root, relative to the home folder.
+const USER_VERSIONS_DIR: &str = ".cache/mesoform/versions";
 
-/// A connected and locked host, which applies documents one after the other: `#cloud-config`, or
-/// parts of playbooks.
+/// A connected host that has the binary.
 pub struct HostConnection {
     /// The user as whom the connection has logged in.
     pub user: String,
-    session: Mutex<Session>,
-    run_id: String,
-    /// Dropping the connection ends the session.
-    _connection: Connection,
+    /// The path of the binary.
+    program: String,
+    /// Holds the lock of the host.
+    session: Option<Session>,
+    connection: Connection,
 }
 
-/// Connects to all hosts of a run, and locks them. Returns an error for each host that failed; the
-/// others can continue.
-pub async fn connect_hosts(run: &mut Run) -> Vec<(String, Result<HostConnection, RunError>)> {
-    let mut run_error = push::inspect_despite_errors(run).await.err();
+/// Connects to all hosts of a run, and locks them. Returns a result for each host, in the order of the run.
+pub async fn connect_hosts(run: &mut Run) -> Vec<Result<HostConnection, RunError>> {
+    let binary = connect::start_sessions_with_local_binary(run).await;
+    let is_unprivileged: Vec<bool> = run.hosts.iter().map(|host| host.is_unprivileged).collect();
+    let (unprivileged, others) = run.hosts.drain(..).partition(|host| host.is_unprivileged);
+    run.hosts = others;
+    let mut run_error = push::inspect_despite_errors(run, binary).await.err();
     if run_error.is_none() {
         // Errors are recorded in each host's `failure`, and returned per host below.
         drop(push::open_sessions(run).await);
@@ -34,88 +38,92 @@ pub async fn connect_hosts(run: &mut Run) -> Vec<(String, Result<HostConnection,
     if run_error.is_none() && !run.options.check {
         run_error = apply::lock_usable(run).await.err();
     }
-    let run_id = run.id.clone();
-    let connection = |host: &mut crate::run::HostRun| {
-        let is_usable = host.failure.is_none() && run_error.is_none();
-        let session = host.session.take().filter(|_| is_usable);
-        let connection = match (session, host.connection.take(), host.failure.clone()) {
-            (Some(session), Some(connection), _) => Ok(HostConnection {
-                user: connection.target().user.clone(),
-                session: Mutex::new(session),
-                run_id: run_id.clone(),
-                _connection: connection,
-            }),
-            (_, _, Some(error)) => Err(error),
-            _ => Err(run_error.clone().unwrap_or_else(|| {
-                RunError::Unreachable("there is no session with this host".into())
-            })),
-        };
-        (host.spec.name.clone(), connection)
+    let mut others = std::mem::replace(&mut run.hosts, unprivileged).into_iter();
+    install_without_root(run).await;
+    let mut unprivileged = run.hosts.drain(..);
+    let next_host = |is_unprivileged| match is_unprivileged {
+        true => unprivileged.next(),
+        false => others.next(),
     };
-    run.hosts.iter_mut().map(connection).collect()
+    let connection = |host: HostRun| {
+        let error = host.failure.or_else(|| run_error.clone().filter(|_| !host.is_unprivileged));
+        match (error, host.connection, host.artifact) {
+            (None, Some(connection), Some(artifact)) => {
+                let (folder, version) = (host.versions_dir, artifact.binary.version());
+                let (user, program) =
+                    (connection.target().user.clone(), format!("{folder}/{version}/mesoform"));
+                Ok(HostConnection { user, program, session: host.session, connection })
+            }
+            (error, ..) => Err(error.unwrap_or_else(|| {
+                RunError::Unreachable("there is no connection to this host".into())
+            })),
+        }
+    };
+    is_unprivileged.into_iter().filter_map(next_host).map(connection).collect()
 }
 
-/// Applying a document failed.
-#[derive(Debug)]
-pub struct DocumentError {
-    pub error: RunError,
-    /// Set if the connection was lost. The host keeps applying the document, and the caller can resume from here.
-    pub position: Option<DocumentPosition>,
-}
-
-/// Where to resume following a document: its run id, and the number of events received so far.
-#[derive(Debug)]
-pub struct DocumentPosition {
-    run_id: String,
-    events: u64,
+/// Uploads the binary to the hosts that lack it.
+async fn install_without_root(run: &mut Run) {
+    run.for_each_host(|host| {
+        Box::pin(async move {
+            let output = host.connection()?.exec("echo; uname -m", &[]).await?;
+            let output = String::from_utf8_lossy(&output.stdout);
+            host.facts.arch = output.lines().last().unwrap_or_default().trim().to_owned();
+            Ok(())
+        })
+    })
+    .await;
+    let observer = Arc::clone(&run.observer);
+    if let Err(error) = connect::choose_binaries(run).await {
+        let waiting = run.hosts.iter_mut().filter(|host| host.failure.is_none());
+        waiting.for_each(|host| host.fail(error.clone(), &*observer));
+    }
+    run.for_each_host(|host| {
+        let observer = Arc::clone(&observer);
+        Box::pin(async move {
+            let Some(artifact) = &host.artifact else { return Ok(()) };
+            let (connection, name) = (host.connection()?, &host.spec.name);
+            let progress = |sent, total| {
+                observer.on_event(RunEvent::Bytes { host: name.clone(), sent, total })
+            };
+            let install = |folder, mode| {
+                connection.session_in(folder, "--version", &artifact.binary, mode, &progress)
+            };
+            let folder = match install(VERSIONS_DIR, UploadMode::Never).await {
+                Err(TransportError::BinaryMissing { .. }) => {
+                    install(USER_VERSIONS_DIR, UploadMode::IfMissing)
+                        .await
+                        .map(|_| USER_VERSIONS_DIR)
+                }
+                installed => installed.map(|_| VERSIONS_DIR),
+            };
+            host.versions_dir = folder?;
+            Ok(())
+        })
+    })
+    .await;
 }
 
 impl HostConnection {
-    /// Applies a document on the host, and passes its events to `on_event`.
+    /// Starts the binary with these arguments, as the user who has logged in.
     ///
     /// # Errors
-    /// The connection is lost, or the document failed as a whole.
-    pub async fn apply_document(
-        &self,
-        document: DocumentRequest,
-        on_event: &(dyn Fn(&Event) + Send + Sync),
-    ) -> Result<(), DocumentError> {
-        let run_id = format!("{}-{}", self.run_id, DOCUMENT_COUNT.fetch_add(1, Ordering::Relaxed));
-        let mut session = self.session.lock().await;
-        let applied = session.apply_document(&run_id, document, on_event).await;
-        result_of(applied, DocumentPosition { run_id, events: session.last_event().await })
+    /// The connection is lost.
+    pub async fn start(&self, arguments: &str) -> Result<Channel, RunError> {
+        Ok(self.connection.stream(&format!("exec {} {arguments}", self.program)).await?)
     }
 
-    /// Passes the remaining events of a document to `on_event`, after its connection was lost.
-    ///
-    /// # Errors
-    /// Same as [`Self::apply_document`], or the host has no record of the document.
-    pub async fn follow_document(
-        &self,
-        position: DocumentPosition,
-        on_event: &(dyn Fn(&Event) + Send + Sync),
-    ) -> Result<(), DocumentError> {
-        let DocumentPosition { run_id, events } = position;
-        let mut session = self.session.lock().await;
-        let applied = session.follow_document(&run_id, events, on_event).await;
-        // `last_event` is 0 if the connection was lost again before an event arrived.
-        let events = events.max(session.last_event().await);
-        result_of(applied, DocumentPosition { run_id, events })
+    /// The password that sudo has refused, if any.
+    pub fn wrong_password(&self) -> Option<&Secret> {
+        self.connection.wrong_password.as_ref()
     }
 
-    /// Unlocks the host.
+    /// Unlocks the host, and ends the connection.
     pub async fn close(self) {
-        // After an error, the host releases the lock when its session ends.
-        drop(self.session.into_inner().unlock().await);
+        if let Some(mut session) = self.session {
+            // After an error, the host releases the lock when its session ends.
+            drop(session.unlock().await);
+        }
+        self.connection.close().await;
     }
-}
-
-fn result_of(
-    applied: Result<usize, SessionError>,
-    position: DocumentPosition,
-) -> Result<(), DocumentError> {
-    applied.map(|_| ()).map_err(|error| {
-        let position = matches!(error, SessionError::Lost(_)).then_some(position);
-        DocumentError { error: error.into(), position }
-    })
 }

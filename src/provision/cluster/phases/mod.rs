@@ -45,7 +45,7 @@ pub use backup::backup;
 pub use down::{Removals, down};
 pub use drain::{drain, undrain};
 pub use force::{NewClusterPreview, force_new_cluster};
-pub use host_connection::{DocumentError, DocumentPosition, HostConnection, connect_hosts};
+pub use host_connection::{HostConnection, connect_hosts};
 pub use push::push;
 pub use restart::restart;
 pub use restore::{RestoreOptions, RestorePreview, restore};

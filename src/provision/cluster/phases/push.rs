@@ -1,9 +1,10 @@
-//! Applies one document (a `#cloud-config` or a part of a playbook) on all hosts.
+//! Applies one document (a `#cloud-config`) on all hosts.
 
 use super::{apply, connect};
 use crate::hostplan::{BinaryRef, binary_plan};
 use crate::run::{HostRun, Run, RunError, RunSummary, event_reporter};
 use crate::session::Session;
+use mesoform_artifact::Artifact;
 use mesoform_plan::{ChangeKind, DocumentRequest, changes};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -49,13 +50,15 @@ pub(super) async fn inspect(run: &mut Run) -> Result<(), RunError> {
     run.check_reachable_hosts()
 }
 
-/// Same as [`inspect`], but the error of a host does not stop the others. If a host already has
-/// the binary of this machine, opens a session at once, and skips the inspection of that host.
+/// Same as [`inspect`], but the error of a host does not stop the others. Skips the hosts that
+/// have a session. `binary` is that of this machine.
 ///
 /// # Errors
 /// There is no binary for any host.
-pub(super) async fn inspect_despite_errors(run: &mut Run) -> Result<(), RunError> {
-    let binary = connect::start_sessions_with_local_binary(run).await;
+pub(super) async fn inspect_despite_errors(
+    run: &mut Run,
+    binary: Option<Artifact>,
+) -> Result<(), RunError> {
     if run.hosts.iter().any(lacks_session) {
         binary.into_iter().for_each(|binary| run.keep_local_artifact(binary));
         plan_local_binary(run).await;
@@ -143,8 +146,7 @@ mod tests {
     use super::*;
     use crate::phases::unselected_hosts::tests::limited_run;
     use crate::session::tests::{EVENT, HELLO, session_with_answers};
-    use mesoform_artifact::Artifact;
-    use mesoform_plan::{Language, Secret};
+    use mesoform_plan::Secret;
 
     #[tokio::test]
     async fn host_with_a_session_needs_no_upload() {
@@ -166,8 +168,8 @@ mod tests {
         let session = session_with_answers(&[HELLO, EVENT, EVENT]).await.unwrap();
         run.hosts[0].session = Some(session);
         let text = Secret::new("#cloud-config");
-        let (language, name) = (Language::CloudConfig, "web.yaml".to_owned());
-        let document = DocumentRequest { language, name, text, check: false, diff: false };
+        let name = "web.yaml".to_owned();
+        let document = DocumentRequest { name, text, check: false, diff: false };
         tokio::select! {
             biased;
             result = apply_and_unlock(&mut run, &document) => panic!("{result:?}"),

@@ -3,7 +3,7 @@ use crate::session::Session;
 use crate::{HostSpec, RunEvent, RunObserver, Service};
 use mesoform_artifact::Artifact;
 use mesoform_plan::{Change, ChangeKind, Event, Facts, HostState, Plan, ResourceKind};
-use mesoform_transport::Connection;
+use mesoform_transport::{Connection, VERSIONS_DIR};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -27,6 +27,10 @@ pub(crate) struct HostRun {
     pub in_membership_change: bool,
     /// Services to remove from the host.
     pub services_to_remove: BTreeSet<Service>,
+    /// For playbooks: the user who logs in cannot become root.
+    pub is_unprivileged: bool,
+    /// The folder on the host that has the binary's version.
+    pub versions_dir: &'static str,
 }
 
 impl HostRun {
@@ -44,6 +48,8 @@ impl HostRun {
             failure: None,
             in_membership_change: false,
             services_to_remove: BTreeSet::new(),
+            is_unprivileged: false,
+            versions_dir: VERSIONS_DIR,
         }
     }
 
@@ -129,7 +135,7 @@ pub(crate) fn event_reporter(
             Event::RunStarted { changes, .. } => {
                 RunEvent::Host { host, text: format!("{changes} changes to make") }
             }
-            Event::RunEnded { .. } | Event::Report { .. } => return,
+            Event::RunEnded { .. } => return,
         });
     }
 }

@@ -43,6 +43,10 @@ impl Default for RunOptions {
     }
 }
 
+/// Results of the search for binaries, by architecture.
+#[derive(Clone, Default)]
+pub struct FoundBinaries(pub(crate) BTreeMap<String, Result<Artifact, RunError>>);
+
 /// A run of a command: its hosts, their state, and the results so far.
 pub struct Run {
     pub spec: ClusterSpec,
@@ -74,8 +78,8 @@ pub struct Run {
     changes: Arc<ChangeCounter>,
     /// Name and title of the current phase.
     current_phase: Option<(&'static str, &'static str)>,
-    /// Results of the search for binaries so far, by architecture.
-    artifacts: BTreeMap<String, Result<Artifact, RunError>>,
+    /// The binaries that were found so far. A later run of the same command can start with them.
+    pub artifacts: FoundBinaries,
     /// Binaries that are used without a search, such as those of `--binary`.
     binaries: ExplicitBinaries,
 }
@@ -107,7 +111,7 @@ impl Run {
             etcd: None,
             membership_changes: Vec::new(),
             drained: Vec::new(),
-            artifacts: BTreeMap::new(),
+            artifacts: FoundBinaries::default(),
             binaries: ExplicitBinaries::default(),
             spec,
             options,
@@ -165,7 +169,7 @@ impl Run {
     /// until the host is first queried.
     pub(crate) async fn local_artifact(&mut self) -> Option<Artifact> {
         let arch = std::env::consts::ARCH;
-        if let Some(cached) = self.artifacts.get(arch) {
+        if let Some(cached) = self.artifacts.0.get(arch) {
             return cached.clone().ok();
         }
         let found = self.search_local_artifact().await?;
@@ -176,8 +180,12 @@ impl Run {
     /// the run, so it can run while the connections are opened.
     pub(crate) fn search_local_artifact(&self) -> impl Future<Output = Option<Artifact>> + use<> {
         let (binaries, observer) = (self.binaries.clone(), Arc::clone(&self.observer));
+        let (arch, url, scope) = (std::env::consts::ARCH, None, SearchScope::Local);
+        let cached = self.artifacts.0.get(arch).cloned();
         async move {
-            let (arch, url, scope) = (std::env::consts::ARCH, None, SearchScope::Local);
+            if let Some(cached) = cached {
+                return cached.ok();
+            }
             find_artifact(arch, &binaries, url, scope, &*observer).await.ok()
         }
     }
@@ -189,7 +197,7 @@ impl Run {
 
     /// The binary for hosts of `arch`. Searched once per run.
     pub(crate) async fn artifact(&mut self, arch: &str) -> Result<Artifact, RunError> {
-        if let Some(cached) = self.artifacts.get(arch) {
+        if let Some(cached) = self.artifacts.0.get(arch) {
             return cached.clone();
         }
         let url = self.spec.options.artifact_url.as_ref();
@@ -212,7 +220,7 @@ impl Run {
                 tokio::spawn(async move { binary.prepare().await });
             }
         }
-        self.artifacts.insert(arch.to_owned(), found.clone());
+        self.artifacts.0.insert(arch.to_owned(), found.clone());
         found
     }
 

@@ -1,5 +1,5 @@
 use super::*;
-use mesoform_plan::{FORMAT, Language, Ownership, Step};
+use mesoform_plan::{FORMAT, Ownership, Step};
 use mesoform_transport::{Auth, Connection, Target};
 
 /// A session with a host that answers each request with the next of `answers`, and then exits.
@@ -40,23 +40,6 @@ async fn plan_is_applied_with_certificates() {
     let changed = session.apply("r", plan(), BTreeMap::new(), sign, &record).await.unwrap();
     let note = Event::Note { text: "well".into() };
     assert_eq!((changed, events.into_inner().unwrap()), (3, vec![note.clone(), note]));
-}
-
-#[tokio::test]
-async fn events_of_a_playbook_run_resume_after_a_lost_connection() {
-    let document = DocumentRequest {
-        language: Language::Play,
-        name: "playbook".into(),
-        text: Secret::new("{}"),
-        check: false,
-        diff: false,
-    };
-    let mut session = session_with_answers(&[HELLO, EVENT]).await.unwrap();
-    let error = session.apply_document("r", document, &|_| ()).await.unwrap_err();
-    assert!(matches!(error, SessionError::Lost(_)), "{error}");
-    assert_eq!(session.last_event().await, 1);
-    let mut session = session_with_answers(&[HELLO, DONE]).await.unwrap();
-    assert_eq!(session.follow_document("r", 1, &|_| ()).await.unwrap(), 3);
 }
 
 #[tokio::test]

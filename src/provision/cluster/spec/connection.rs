@@ -10,7 +10,7 @@ pub(super) fn target_options(
     host: &Host,
     spec_errors: &mut SpecErrors,
 ) -> TargetOptions {
-    let vars = match inventory.connection(host.name()) {
+    let vars = match inventory.connection_of(host) {
         Ok(vars) => vars,
         Err(errors) => {
             spec_errors.extend(errors);
@@ -40,6 +40,7 @@ pub(super) fn target_options(
         sudo_exe,
         sudo_flags: vars.elevation.flags,
         sudo_method,
+        has_session_options: false,
     }
 }
 

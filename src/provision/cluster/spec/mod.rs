@@ -44,7 +44,7 @@ pub(crate) use options::ENROLMENT_PORT;
 pub use options::{Auth, Options, Ports, TASK_USER, Timing};
 pub use overlay::OverlayOptions;
 pub use paths::{inventory_folder, resolve_path};
-pub use resolve::{resolve, resolve_hosts};
+pub use resolve::{resolve, resolve_hosts, resolve_login};
 pub use roles::FormerRoles;
 pub use secrets::SecretsFolder;
 

@@ -70,9 +70,26 @@ pub fn resolve(inventory: &Inventory) -> Result<ClusterSpec, SpecErrors> {
 /// # Errors
 /// All errors in the connection variables.
 pub fn resolve_hosts(inventory: &Inventory) -> Result<ClusterSpec, SpecErrors> {
+    without_services(inventory, inventory.hosts())
+}
+
+/// Describes one host for a task of a playbook. `host` comes from [`Inventory::host_with_login`].
+///
+/// # Errors
+/// All errors in the connection variables.
+pub fn resolve_login(inventory: &Inventory, host: &Host) -> Result<ClusterSpec, SpecErrors> {
+    let mut spec = without_services(inventory, std::iter::once(host))?;
+    spec.hosts.iter_mut().for_each(|host| host.connection.has_session_options = true);
+    Ok(spec)
+}
+
+fn without_services<'a>(
+    inventory: &Inventory,
+    members: impl Iterator<Item = &'a Host>,
+) -> Result<ClusterSpec, SpecErrors> {
     let mut spec_errors = SpecErrors::default();
     let name = common_cluster_name(inventory).unwrap_or_else(|| name_from_file(inventory));
-    let members = inventory.hosts().map(|host| (host, BTreeSet::new())).collect();
+    let members = members.map(|host| (host, BTreeSet::new())).collect();
     let has_shared_voter_group = false;
     let hosts = hosts(inventory, members, has_shared_voter_group, &mut spec_errors);
     let state_dir = inventory_folder(inventory).join(".mesoform").join(&name);

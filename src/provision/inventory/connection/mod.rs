@@ -1,12 +1,14 @@
 //! Reads Ansible's connection variables, with all their alternative names.
 
 mod elevation;
+mod login;
 mod reader;
 #[cfg(test)]
 mod tests;
 pub(crate) mod typos;
 
 pub use elevation::{Become, BecomeVariables, strip_collection_prefix};
+pub use login::login_variables;
 pub use reader::Connection;
 
 use crate::{Host, Inventory, InventoryErrors, Vars};
@@ -91,7 +93,15 @@ impl Inventory {
     /// The host does not exist, variables have wrong types, or their templates were not rendered.
     pub fn connection(&self, host: &str) -> Result<ConnectionVars, InventoryErrors> {
         let found = self.hosts.get(host).ok_or_else(|| self.unknown_host(host))?;
-        read(found, &self.defaults)
+        self.connection_of(found)
+    }
+
+    /// As [`Self::connection`], for a host that need not be in the inventory.
+    ///
+    /// # Errors
+    /// Variables have wrong types, or their templates were not rendered.
+    pub fn connection_of(&self, host: &Host) -> Result<ConnectionVars, InventoryErrors> {
+        read(host, &self.defaults)
     }
 }
 

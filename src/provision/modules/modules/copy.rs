@@ -1,8 +1,10 @@
 use super::find::links_to_non_ancestor_folder;
 use crate::argument::FILE_ATTRIBUTES;
+use crate::checksum::md5_unless_large;
 use crate::error::Result;
 use crate::system::{
-    Attachment, Attributes, FileKind, FileState, Mode, System, WriteResult, expand_path, validate,
+    Attachment, Attributes, FileKind, FileState, MAX_INLINE, Mode, StreamedFile, System,
+    WriteResult, expand_path, validate, validate_file,
 };
 use crate::{Argument, Arguments, Module, ModuleError, Outcome, Rule, md5_hex, sha1_hex, text_of};
 use serde_json::Value;
@@ -72,7 +74,7 @@ impl Module for Copy {
         let is_dest_folder = system.stat(&dest)?.is_some_and(|file| file.kind == FileKind::Folder);
         if let [file] = &files[..]
             && file.path.is_empty()
-            && file.content.is_some()
+            && file.is_file()
         {
             let mut path = dest.clone();
             if is_folder_wanted || is_dest_folder {
@@ -147,7 +149,7 @@ fn inline_content(content: &Value) -> Attachment {
         other => text_of(other),
     };
     let content = Some(text.into_bytes());
-    Attachment { path: String::new(), content, mode: 0o644, is_secret: false, link: None }
+    Attachment { content, mode: 0o644, ..Attachment::default() }
 }
 
 /// Reads `src` on the host, for `remote_src`.
@@ -156,11 +158,21 @@ fn remote_file(source: Option<&str>, system: &System) -> Result<Attachment> {
     let path = expand_path(source, &system.home);
     let file = system.stat(&path)?;
     let file = file.ok_or_else(|| ModuleError::new(format!("Source {source} not found")))?;
-    let content = match file.kind {
-        FileKind::Folder => None,
-        _ => system.read(&path)?,
-    };
-    Ok(Attachment { path: String::new(), content, mode: file.mode, is_secret: false, link: None })
+    host_file(&path, &file, system)
+}
+
+/// A file or folder of the host as the source of a copy.
+fn host_file(path: &Path, file: &FileState, system: &System) -> Result<Attachment> {
+    let source = Attachment { mode: file.mode, ..Attachment::default() };
+    Ok(match (&file.kind, path.to_str()) {
+        (FileKind::Folder, _) => source,
+        (FileKind::File, Some(path)) if file.size > MAX_INLINE && !file.is_predicted => {
+            let (path, size) = (path.to_owned(), file.size);
+            let streamed = Some(StreamedFile { path, size, sha1: None, is_on_host: true });
+            Attachment { streamed, ..source }
+        }
+        _ => Attachment { content: system.read(path)?, ..source },
+    })
 }
 
 /// Lists a folder on the host recursively, parents before children. If symlinks are followed, a symlink to one of its
@@ -196,17 +208,14 @@ fn copy_remote_entry(
     let file = if follows_links { system.stat(source)? } else { system.lstat(source)? };
     // The symlink may be dangling, or another process may have removed the file.
     let Some(file) = file else { return Ok(WriteResult::default()) };
-    let content = match &file.kind {
-        FileKind::Folder => None,
-        FileKind::Link(target) => return copy_link(path, target, new_folder_attributes, system),
-        _ => match system.read(source)? {
-            None => return Ok(WriteResult::default()),
-            content => content,
-        },
-    };
-    let file =
-        Attachment { path: String::new(), content, mode: file.mode, is_secret: false, link: None };
-    copy_entry(path, &file, new_folder_attributes, arguments, system)
+    if let FileKind::Link(target) = &file.kind {
+        return copy_link(path, target, new_folder_attributes, system);
+    }
+    let source = host_file(source, &file, system)?;
+    if file.kind != FileKind::Folder && !source.is_file() {
+        return Ok(WriteResult::default());
+    }
+    copy_entry(path, &source, new_folder_attributes, arguments, system)
 }
 
 /// Creates a symlink at `path`, with the owner and group of `new_folder_attributes`.
@@ -238,7 +247,7 @@ fn copy_entry(
     }
     let keeps_mode = arguments.flag("remote_src");
     let source_mode = keeps_mode.then_some(Mode::Exact(file.mode));
-    if file.content.is_none() {
+    if !file.is_file() {
         let mode = source_mode.or_else(|| new_folder_attributes.mode.clone());
         let changed =
             system.make_folders(path, &Attributes { mode, ..new_folder_attributes.clone() })?;
@@ -250,10 +259,13 @@ fn copy_entry(
     let mut attributes = file_attributes(file, arguments)?;
     if keeps_mode {
         // As in Ansible, an existing file with the same content keeps its own mode.
-        let is_same = system.read(path)? == file.content;
+        let is_same = match &file.streamed {
+            Some(streamed) => system.sha1_if_same(path, streamed)?.is_some(),
+            None => system.read(path)? == file.content,
+        };
         attributes.mode = source_mode.filter(|_| !is_same);
     }
-    write_file(path, file, &attributes, arguments, system)
+    Ok(write_file(path, file, &attributes, arguments, system)?.write_result)
 }
 
 fn folder_attributes(arguments: &Arguments) -> Result<Attributes> {
@@ -271,14 +283,12 @@ fn copy_file(
     if exists && !arguments.flag("force") {
         return Ok(already_exists(path, arguments));
     }
-    let content = file.content.as_deref().unwrap_or_default();
-    let old = if exists { system.read(path)? } else { None };
-    let write_result =
+    let Copied { write_result, sha1, had_content } =
         write_file(path, file, &file_attributes(file, arguments)?, arguments, system)?;
     let dest = path.display().to_string();
     let mut outcome =
         Outcome::new(write_result.changed).with_diff(write_result.diff).with("dest", dest.clone());
-    if old.as_deref() == Some(content) {
+    if had_content {
         // For an unchanged file, Ansible returns the result of its `file` module, which includes
         // the field `path`.
         outcome = outcome.with("path", dest);
@@ -289,7 +299,11 @@ fn copy_file(
     if let Some(source) = arguments.text("src") {
         outcome = outcome.with("src", source);
     }
-    Ok(outcome.with("checksum", sha1_hex(content)).with("md5sum", md5_hex(content)))
+    let md5 = match &file.content {
+        Some(content) => Some(md5_hex(content)),
+        None => md5_unless_large(path).filter(|_| had_content || !system.check),
+    };
+    Ok(outcome.with("checksum", sha1).with("md5sum", md5))
 }
 
 /// The result if the destination exists and `force: no` prevents overwriting it.
@@ -307,41 +321,83 @@ fn file_attributes(file: &Attachment, arguments: &Arguments) -> Result<Attribute
     Ok(attributes)
 }
 
+/// The result of writing one file.
+struct Copied {
+    write_result: WriteResult,
+    sha1: String,
+    /// The destination already had this content.
+    had_content: bool,
+}
+
 fn write_file(
     path: &Path,
     file: &Attachment,
     attributes: &Attributes,
     arguments: &Arguments,
     system: &mut System,
-) -> Result<WriteResult> {
+) -> Result<Copied> {
     let content = file.content.as_deref().unwrap_or_default();
     let path = if arguments.flag("follow") { system.real_path(path)? } else { path.to_owned() };
-    if let Some(wanted) = arguments.text("checksum").filter(|wanted| *wanted != sha1_hex(content)) {
-        return Err(ModuleError::new(
-            "Copied file does not match the expected checksum. Transfer failed.",
-        )
-        .with("checksum", sha1_hex(content))
-        .with("expected_checksum", wanted));
+    if let Some(streamed) = &file.streamed {
+        return write_streamed(&path, streamed, attributes, arguments, system);
     }
-    let old = system.read(&path)?;
+    let sha1 = sha1_hex(content);
+    verify_checksum(&sha1, arguments)?;
+    let had_content = system.read(&path)?.as_deref() == Some(content);
     let is_link = matches!(system.lstat(&path)?, Some(FileState { kind: FileKind::Link(_), .. }));
-    if is_link && old.as_deref() == Some(content) {
+    if is_link && had_content {
         // As in Ansible, a regular file replaces the link. `write_with_backup` below would
         // replace it only if the content differed.
         system.write_file(&path, content, attributes)?;
         system.set_attributes(&path, attributes)?;
-        return Ok(WriteResult { changed: true, ..WriteResult::default() });
+        let write_result = WriteResult { changed: true, ..WriteResult::default() };
+        return Ok(Copied { write_result, sha1, had_content });
     }
-    if let Some(command) = arguments.text("validate").filter(|_| old.as_deref() != Some(content)) {
-        validate(system, &path, content, &command).map_err(|error| match error {
-            ModuleError::Failed { fields, .. } if fields.contains_key("exit_status") => {
-                ModuleError::Failed { message: "failed to validate".to_owned(), fields }
-            }
-            other => other,
-        })?;
+    if let Some(command) = arguments.text("validate").filter(|_| !had_content) {
+        validate(system, &path, content, &command).map_err(validation_error)?;
     }
     let write_result =
         system.write_with_backup(&path, content, attributes, arguments.flag("backup"))?;
     let diff = write_result.diff.filter(|_| !file.is_secret);
-    Ok(WriteResult { diff, ..write_result })
+    Ok(Copied { write_result: WriteResult { diff, ..write_result }, sha1, had_content })
+}
+
+fn write_streamed(
+    path: &Path,
+    file: &StreamedFile,
+    attributes: &Attributes,
+    arguments: &Arguments,
+    system: &mut System,
+) -> Result<Copied> {
+    if let Some(sha1) = system.sha1_if_same(path, file)? {
+        verify_checksum(&sha1, arguments)?;
+        let changed = system.set_attributes(path, attributes)?;
+        let write_result = WriteResult { changed, ..WriteResult::default() };
+        return Ok(Copied { write_result, sha1, had_content: true });
+    }
+    let staged = system.stage_copy(path, file)?;
+    let sha1 = staged.sha1.clone();
+    verify_checksum(&sha1, arguments)?;
+    if let Some(command) = arguments.text("validate") {
+        validate_file(system, staged.path(), &command).map_err(validation_error)?;
+    }
+    let write_result = system.install(staged, path, attributes, arguments.flag("backup"))?;
+    Ok(Copied { write_result, sha1, had_content: false })
+}
+
+fn verify_checksum(sha1: &str, arguments: &Arguments) -> Result<()> {
+    let Some(wanted) = arguments.text("checksum").filter(|wanted| wanted != sha1) else {
+        return Ok(());
+    };
+    let cause = "Copied file does not match the expected checksum. Transfer failed.";
+    Err(ModuleError::new(cause).with("checksum", sha1).with("expected_checksum", wanted))
+}
+
+fn validation_error(error: ModuleError) -> ModuleError {
+    match error {
+        ModuleError::Failed { fields, .. } if fields.contains_key("exit_status") => {
+            ModuleError::Failed { message: "failed to validate".to_owned(), fields }
+        }
+        other => other,
+    }
 }

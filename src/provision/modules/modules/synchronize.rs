@@ -60,8 +60,7 @@ impl Module for Synchronize {
         let name = Path::new(&source).file_name().unwrap_or_default();
         // Attachments are the files that the operator's machine has sent. If the source is a single
         // file, its attachment has an empty path.
-        let is_folder =
-            !matches!(&files[..], [file] if file.path.is_empty() && file.content.is_some());
+        let is_folder = !matches!(&files[..], [file] if file.path.is_empty() && file.is_file());
         let keeps_name = match is_folder {
             true => !source.ends_with('/'),
             false => {
@@ -85,9 +84,10 @@ impl Module for Synchronize {
             let path = if file.path.is_empty() { dest.clone() } else { dest.join(&file.path) };
             let mode = keeps_mode.then_some(Mode::Exact(file.mode));
             let attributes = Attributes { mode, ..Attributes::default() };
-            let changed = match &file.content {
-                Some(content) => system.write(&path, content, &attributes)?.changed,
-                None => {
+            let changed = match (&file.content, &file.streamed) {
+                (Some(content), _) => system.write(&path, content, &attributes)?.changed,
+                (None, Some(streamed)) => system.write_streamed(&path, streamed, &attributes)?,
+                (None, None) => {
                     system.make_folders(&path, &attributes)?
                         | system.set_attributes(&path, &attributes)?
                 }

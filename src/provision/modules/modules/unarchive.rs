@@ -1,17 +1,18 @@
-use super::archive_file::{Archive, Content, Entry, MAX_ARCHIVE, read_entries};
+use super::archive_file::{Archive, Content, Entry, read_entries};
 use super::find::Glob;
 use crate::argument::FILE_ATTRIBUTES;
 use crate::error::Result;
 use crate::http::Request;
 use crate::system::{
-    Attributes, FileKind, FileState, Mode, System, expand_path, file_id, set_file_times, time_spec,
+    Attributes, FileKind, FileState, Mode, System, expand_path, file_id, large_temporary_file,
+    set_file_times, time_spec,
 };
 use crate::{Argument, Arguments, Module, ModuleError, Outcome, Rule};
 use mesoform_archives::Owner;
 use nix::sys::time::TimeSpec;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
-use std::io::{self, Cursor, Seek as _, Write as _};
+use std::io::{Cursor, Seek as _, Write as _};
 use std::path::{Component, Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
@@ -95,8 +96,11 @@ fn open_archive(
     }
     if !arguments.flag("remote_src") && arguments.flag("copy") {
         let attached = std::mem::take(&mut system.attachments).into_iter().next();
-        let content = attached.and_then(|file| file.content).ok_or_else(missing)?;
-        return Ok(Some(Box::new(Cursor::new(content))));
+        let attached = attached.ok_or_else(missing)?;
+        return Ok(Some(match &attached.streamed {
+            Some(streamed) => Box::new(system.open_streamed(streamed)?),
+            None => Box::new(Cursor::new(attached.content.ok_or_else(missing)?)),
+        }));
     }
     let path = system.real_path(&expand_path(source, &system.home))?;
     match system.lstat(&path)? {
@@ -123,21 +127,13 @@ fn download(url: &str, arguments: &Arguments, system: &System) -> Result<File> {
         validates_certificates: arguments.flag("validate_certs"),
         ..Request::get(url, Duration::from_secs(60), system)
     };
-    let fail = || ModuleError::io("cannot write", std::env::temp_dir());
-    let mut file = tempfile::tempfile().map_err(fail())?;
-    let mut length = 0;
-    let response = request.send_to(&mut |part| {
-        length += part.len() as u64;
-        match length > MAX_ARCHIVE {
-            true => Err(io::Error::other("it is larger than 8 GiB")),
-            false => file.write_all(part),
-        }
-    })?;
+    let mut file = large_temporary_file()?;
+    let response = request.send_to(&mut |part| file.write_all(part))?;
     if response.status != 200 {
         let message = format!("Failure downloading {url}, HTTP Error {}", response.status);
         return Err(ModuleError::new(message));
     }
-    file.rewind().map_err(fail())?;
+    file.rewind().map_err(ModuleError::io("cannot read", url))?;
     Ok(file)
 }
 
@@ -190,7 +186,7 @@ impl<'a> Unpacker<'a> {
         })
     }
 
-    fn unpack(&mut self, mut entry: Entry) -> Result<()> {
+    fn unpack(&mut self, mut entry: Entry<'_>) -> Result<()> {
         let Some(relative_path) = path_below(&entry.path, self.options.strip) else {
             return Ok(());
         };
@@ -215,7 +211,7 @@ impl<'a> Unpacker<'a> {
         if matches!(entry.content, Content::Folder) {
             return self.make_folder(path, attributes);
         }
-        let changed = write_entry(&path, &entry.content, &attributes, self.system)?;
+        let changed = write_entry(&path, &mut entry.content, &attributes, self.system)?;
         if let (true, Content::File(_), Some(time)) = (changed, &entry.content, entry.modified)
             && !self.system.check
         {
@@ -259,7 +255,7 @@ impl<'a> Unpacker<'a> {
     }
 
     /// The content of a hard link to `target`. As in tar, a hard link to a symbolic link is a symbolic link, too.
-    fn hard_link(&self, target: &Path) -> Result<Content> {
+    fn hard_link<'c>(&self, target: &Path) -> Result<Content<'c>> {
         self.refuse_below_links(target)?;
         let source = self.dest.join(target);
         Ok(match self.system.lstat(&source)? {
@@ -285,7 +281,7 @@ impl<'a> Unpacker<'a> {
     }
 
     /// The task's attributes, with defaults from the archive entry. As in tar, only root preserves owners.
-    fn attributes_of(&mut self, entry: &Entry) -> Attributes {
+    fn attributes_of(&mut self, entry: &Entry<'_>) -> Attributes {
         let mode = match &self.attributes.mode {
             Some(mode) => mode.apply(entry.mode, matches!(entry.content, Content::Folder), 0),
             // Apply the umask only to tar entries, which are the entries with owners. `unzip`
@@ -397,7 +393,7 @@ fn path_below(path: &Path, strip: usize) -> Option<PathBuf> {
 /// Creates a file or link. Returns whether something has changed.
 fn write_entry(
     path: &Path,
-    content: &Content,
+    content: &mut Content<'_>,
     attributes: &Attributes,
     system: &mut System,
 ) -> Result<bool> {
@@ -405,7 +401,7 @@ fn write_entry(
     let mut changed = system.make_folders(parent, &Attributes::default())?;
     match content {
         Content::Folder => {}
-        Content::File(bytes) => changed |= system.write(path, bytes, attributes)?.changed,
+        Content::File(content) => changed |= system.write_from(path, content, attributes)?,
         Content::Link(target) => {
             let existing = system.lstat(path)?.map(|file| file.kind);
             if existing != Some(FileKind::Link(target.clone())) {

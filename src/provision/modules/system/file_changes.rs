@@ -1,6 +1,6 @@
 //! Writes, links and removes files. Check mode only predicts these changes.
 
-use super::attributes::Attributes;
+use super::attributes::{Attributes, Mode};
 use super::replacement::diff;
 use super::{FileKind, FileState, System};
 use crate::error::Result;
@@ -80,11 +80,7 @@ impl System {
         content: &[u8],
         attributes: &Attributes,
     ) -> Result<bool> {
-        let folder = path.parent().unwrap_or(Path::new("/"));
-        if self.stat(folder)?.is_none_or(|file| file.kind != FileKind::Folder) {
-            let message = format!("Destination directory {} does not exist", folder.display());
-            return Err(ModuleError::new(message));
-        }
+        self.existing_parent(path)?;
         let existing = self.lstat(path)?.filter(|file| file.kind == FileKind::File);
         let default_mode = existing.as_ref().map_or(0o666 & !umask(), |file| file.mode);
         let mode = match &attributes.mode {
@@ -119,6 +115,16 @@ impl System {
         self.restore_context(path, context.as_deref());
         self.unflushed.insert(path.to_owned());
         Ok(mode != default_mode)
+    }
+
+    /// The folder of a file that is to be written.
+    pub(super) fn existing_parent<'p>(&self, path: &'p Path) -> Result<&'p Path> {
+        let folder = path.parent().unwrap_or(Path::new("/"));
+        if self.stat(folder)?.is_none_or(|file| file.kind != FileKind::Folder) {
+            let message = format!("Destination directory {} does not exist", folder.display());
+            return Err(ModuleError::new(message));
+        }
+        Ok(folder)
     }
 
     /// Sets the attributes of a path. Returns whether they have changed.
@@ -262,8 +268,19 @@ impl System {
     /// # Errors
     /// The temporary file cannot be renamed.
     pub fn replace(&mut self, temp_file: NamedTempFile, path: &Path) -> Result<()> {
+        self.replace_with_mode(temp_file, path, None)
+    }
+
+    /// As [`Self::replace`]. The file has the mode `wanted` before others can see it.
+    pub(super) fn replace_with_mode(
+        &mut self,
+        temp_file: NamedTempFile,
+        path: &Path,
+        wanted: Option<&Mode>,
+    ) -> Result<()> {
         let existing = self.lstat(path)?.filter(|file| file.kind == FileKind::File);
         let mode = existing.as_ref().map_or(0o666 & !umask(), |file| file.mode);
+        let mode = wanted.map_or(mode, |wanted| wanted.apply(mode, false, umask()));
         let fail = || ModuleError::io("cannot write", path);
         let context = if existing.is_some() { self.context(path)? } else { None };
         let file = temp_file.as_file();

@@ -11,6 +11,7 @@ mod packages;
 mod predicted;
 mod private;
 mod replacement;
+mod streamed;
 mod terminal;
 
 pub use accounts::{current_user, group_name, user_name};
@@ -22,22 +23,25 @@ pub use files::{FileKind, FileState, file_id};
 pub use mesoform_hostfiles::User as Account;
 pub use predicted::PredictedFiles;
 pub use private::private_folder;
-pub use replacement::{MAX_DIFF, validate};
+pub use replacement::{MAX_DIFF, validate, validate_file};
+pub use streamed::{MAX_INLINE, StreamedFile, large_temporary_file};
 pub use terminal::{TerminalEvent, TerminalProcess};
 
 use crate::error::Result;
+use crate::{OfferedFiles, OperatorFiles};
 use mesoform_apply::RootFs;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::path::{Component, Path, PathBuf};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 /// A file from the operator's machine that a task needs, such as the source of `copy`, `script` or `unarchive`.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Attachment {
     /// The path relative to the task's source folder. Empty if the source is a single file.
     pub path: String,
-    /// `None` for a folder or symlink.
+    /// `None` for a folder, a symlink or a streamed file.
     #[serde(with = "content")]
     pub content: Option<Vec<u8>>,
     pub mode: u32,
@@ -47,6 +51,15 @@ pub struct Attachment {
     /// The target of a symlink that `copy` does not follow.
     #[serde(default)]
     pub link: Option<String>,
+    #[serde(default)]
+    pub streamed: Option<StreamedFile>,
+}
+
+impl Attachment {
+    /// Whether this is neither a folder nor a symlink.
+    pub fn is_file(&self) -> bool {
+        self.content.is_some() || self.streamed.is_some()
+    }
 }
 
 /// This machine, as one module call sees it.
@@ -64,6 +77,7 @@ pub struct System {
     pub time_limit: Option<Duration>,
     created_at: Instant,
     pub attachments: Vec<Attachment>,
+    pub(crate) operator: Arc<dyn OperatorFiles>,
     /// The files as earlier tasks would have left them, for check mode.
     pub predicted: PredictedFiles,
     /// Whether SELinux is enabled (enforcing or permissive).
@@ -88,6 +102,7 @@ impl System {
             time_limit: None,
             created_at: Instant::now(),
             attachments: Vec::new(),
+            operator: Arc::new(OfferedFiles::default()),
             predicted: PredictedFiles::default(),
             has_selinux: Path::new("/sys/fs/selinux/enforce").exists(),
             tree: RootFs::of_this_machine()?,

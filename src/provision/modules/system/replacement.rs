@@ -55,19 +55,28 @@ fn copy_to_new(from: &Path, to: &Path) -> io::Result<()> {
 /// # Errors
 /// The program rejects the content. The result has its exit code and outputs.
 pub fn validate(system: &System, path: &Path, content: &[u8], command: &str) -> Result<()> {
-    if !command.contains("%s") {
-        return Err(ModuleError::new(format!("validate must contain %s: {command}")));
-    }
     if system.check {
-        return Ok(());
+        return validate_file(system, None, command);
     }
     let folder = private_folder()?;
     // Some programs, such as `systemd-analyze verify`, need the extension.
     let temp_path =
         folder.path().join("content").with_extension(path.extension().unwrap_or_default());
     fs::write(&temp_path, content).map_err(ModuleError::io("cannot write", &temp_path))?;
+    validate_file(system, Some(&temp_path), command)
+}
+
+/// As [`validate`], for new content in a file. Without one, checks only the form of the command.
+///
+/// # Errors
+/// As [`validate`].
+pub fn validate_file(system: &System, file: Option<&Path>, command: &str) -> Result<()> {
+    if !command.contains("%s") {
+        return Err(ModuleError::new(format!("validate must contain %s: {command}")));
+    }
+    let Some(file) = file else { return Ok(()) };
     // The path may contain spaces and quotes, so replace `%s` after splitting the command.
-    let path_text = temp_path.display().to_string();
+    let path_text = file.display().to_string();
     let words: Vec<String> =
         split_words(command)?.iter().map(|word| word.replace("%s", &path_text)).collect();
     let (program, args) =

@@ -105,8 +105,7 @@ fn check_mode_predicts_a_change_for_scripts_with_creates_or_removes() {
 fn check_mode_tolerates_missing_files_after_a_custom_module() {
     let script = "#!/bin/sh\necho '{\"changed\": true}'\n";
     let content = Some(script.as_bytes().to_vec());
-    let file =
-        Attachment { path: String::new(), content, mode: 0o755, is_secret: false, link: None };
+    let file = Attachment { content, mode: 0o755, ..Attachment::default() };
     let module = "own:install".to_owned();
     let call = Call { module, check: true, attachments: vec![file], ..Call::default() };
     let (result, mut predicted) = Worker::default().run(call, None);

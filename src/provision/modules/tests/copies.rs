@@ -40,8 +40,7 @@ fn a_copied_folder_replaces_files_only_with_force() {
             path: name.to_owned(),
             content: Some(b"new".to_vec()),
             mode: 0o644,
-            is_secret: false,
-            link: None,
+            ..Attachment::default()
         };
         let attachments = if remote_src { Vec::new() } else { vec![file("old"), file("added")] };
         let arguments = json!({
@@ -68,7 +67,7 @@ fn copying_a_folder_returns_dest_with_a_trailing_slash() {
     let dest = folder.path().join("www").display().to_string();
     let content = Some(b"a".to_vec());
     let file =
-        Attachment { path: "a.css".to_owned(), content, mode: 0o644, is_secret: false, link: None };
+        Attachment { path: "a.css".to_owned(), content, mode: 0o644, ..Attachment::default() };
     let arguments = json!({ "src": "site", "dest": dest });
     let call = Call { attachments: vec![file], ..call("copy", arguments) };
     let (result, _) = Worker::default().run(call, None);
@@ -149,8 +148,7 @@ fn synchronize_copies_and_deletes_as_rsync_does() {
         path: path.to_owned(),
         content: content.map(|text| text.as_bytes().to_vec()),
         mode,
-        is_secret: false,
-        link: None,
+        ..Attachment::default()
     };
     let sync = |source: &str| {
         let arguments = json!({
@@ -187,8 +185,7 @@ fn synchronize_does_not_delete_through_symlinks() {
         path: "media".to_owned(),
         content: None,
         mode: 0o755,
-        is_secret: false,
-        link: None,
+        ..Attachment::default()
     };
     let arguments = json!({ "src": "site/", "dest": path("www"), "delete": true });
     let call = Call { attachments: vec![media], ..call("synchronize", arguments) };

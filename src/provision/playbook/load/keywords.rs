@@ -32,7 +32,7 @@ pub const INHERITED: &[&str] = &[
 ];
 
 /// Keywords that mesoform accepts, but ignores with a warning.
-const IGNORED: &[&str] = &["become_exe", "become_flags", "debugger", "port"];
+const IGNORED: &[&str] = &["debugger"];
 
 /// Keywords that are valid on plays, blocks and tasks, in addition to `INHERITED`.
 pub const COMMON: &[&str] =

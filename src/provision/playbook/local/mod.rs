@@ -10,15 +10,31 @@ pub use early::{Lookups, render_early};
 use crate::paths::{expanded, module_name};
 use crate::request::{Answer, FileKind};
 use crate::{LoadOptions, Program, Role, Task};
-use mesoform_modules::{Attachment, to_bool};
+use mesoform_modules::{Attachment, MAX_INLINE, StreamedFile, sha1_hex, to_bool};
 use serde_json::{Value, json};
 use std::fs;
+use std::io::Read as _;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 /// Maximum depth of folders that are sent to hosts.
 pub const MAX_DEPTH: usize = 64;
+
+/// The small files of a folder are sent with the task, up to this number of bytes. The host asks for the others if it
+/// needs them.
+const MAX_INLINE_TOTAL: u64 = 8 * 1024 * 1024;
+
+/// The attachments of a file or folder, while they are collected.
+struct Collected {
+    files: Vec<Attachment>,
+    /// Whether files of Ansible Vault are decrypted.
+    decrypts: bool,
+    /// Whether symlinks in the folder are replaced by their targets.
+    follows_links: bool,
+    /// The rest of [`MAX_INLINE_TOTAL`]. `None`: no file is streamed.
+    inline_bytes: Option<u64>,
+}
 
 /// The files and lookups of the operator's machine, for the tasks of one program.
 pub struct LocalMachine<'a> {
@@ -81,7 +97,14 @@ impl LocalMachine<'_> {
             value.and_then(to_bool) != Some(false)
         };
         // `decrypt: no` copies Vault files encrypted. `local_follow: no` copies symlinks in folders as symlinks.
-        let mut files = self.attachments(&path, is_on("decrypt"), is_on("local_follow"))?;
+        let mut collected = Collected {
+            files: Vec::new(),
+            decrypts: is_on("decrypt"),
+            follows_links: is_on("local_follow"),
+            inline_bytes: (kind == FileKind::File).then_some(MAX_INLINE_TOTAL),
+        };
+        self.attach(&path, "", &mut collected, 0)?;
+        let mut files = collected.files;
         // For a folder, the first attachment is the folder itself. Send only its contents.
         if path.is_dir() {
             files.remove(0);
@@ -110,27 +133,12 @@ impl LocalMachine<'_> {
         Err(format!("there is no module {name} in library/"))
     }
 
-    /// Reads a file, or a folder with its contents. `decrypts`: whether files of Ansible Vault are decrypted.
-    /// `follows_links`: whether symlinks in the folder are replaced by their targets.
-    fn attachments(
-        &self,
-        path: &Path,
-        decrypts: bool,
-        follows_links: bool,
-    ) -> Result<Vec<Attachment>> {
-        let mut files = Vec::new();
-        self.attach(path, "", &mut files, decrypts, follows_links, 0)?;
-        Ok(files)
-    }
-
-    /// Adds a file, or a folder with its contents, to `files`. `relative_path` is relative to the requested folder.
+    /// Adds a file, or a folder with its contents, to `to`. `relative_path` is relative to the requested folder.
     fn attach(
         &self,
         path: &Path,
         relative_path: &str,
-        files: &mut Vec<Attachment>,
-        decrypts: bool,
-        follows_links: bool,
+        to: &mut Collected,
         depth: usize,
     ) -> Result<()> {
         let fail = |error: std::io::Error| format!("{} cannot be read: {error}", path.display());
@@ -140,7 +148,7 @@ impl LocalMachine<'_> {
                 path.display()
             ));
         }
-        if !follows_links
+        if !to.follows_links
             && depth > 0
             && let Ok(target) = fs::read_link(path)
         {
@@ -148,24 +156,23 @@ impl LocalMachine<'_> {
                 format!("{} cannot be copied, since its target is not UTF-8 text", path.display())
             })?;
             let (path, link) = (relative_path.to_owned(), Some(link));
-            files.push(Attachment { path, content: None, mode: 0o777, is_secret: false, link });
+            to.files.push(Attachment { path, mode: 0o777, link, ..Attachment::default() });
             return Ok(());
         }
         let found = fs::metadata(path).map_err(fail)?;
         let mode = found.permissions().mode() & 0o7777;
+        let mut attachment =
+            Attachment { path: relative_path.to_owned(), mode, ..Attachment::default() };
         if !found.is_dir() {
-            let (content, is_secret) = self.read(path, decrypts)?;
-            let (path, content) = (relative_path.to_owned(), Some(content));
-            files.push(Attachment { path, content, mode, is_secret, link: None });
+            attachment.streamed = to.streamed(path, found.len()).map_err(fail)?;
+            if attachment.streamed.is_none() {
+                let (content, is_secret) = self.read(path, to.decrypts)?;
+                (attachment.content, attachment.is_secret) = (Some(content), is_secret);
+            }
+            to.files.push(attachment);
             return Ok(());
         }
-        files.push(Attachment {
-            path: relative_path.to_owned(),
-            content: None,
-            mode,
-            is_secret: false,
-            link: None,
-        });
+        to.files.push(attachment);
         let mut names = Vec::new();
         for entry in fs::read_dir(path).map_err(fail)? {
             let name = entry.map_err(fail)?.file_name().into_string();
@@ -182,12 +189,12 @@ impl LocalMachine<'_> {
                 format!("{relative_path}/{name}")
             };
             let path = path.join(&name);
-            self.attach(&path, &inner, files, decrypts, follows_links, depth + 1)?;
+            self.attach(&path, &inner, to, depth + 1)?;
         }
         Ok(())
     }
 
-    /// The content of a file, and whether it was decrypted. `decrypts`: see [`Self::attachments`].
+    /// The content of a file, and whether it was decrypted. `decrypts`: see [`Collected::decrypts`].
     fn read(&self, path: &Path, decrypts: bool) -> Result<(Vec<u8>, bool)> {
         let content = fs::read(path);
         let content = content.map_err(|e| format!("{} cannot be read: {e}", path.display()))?;
@@ -196,6 +203,27 @@ impl LocalMachine<'_> {
         }
         let text = self.options.secrets.decrypt(&String::from_utf8_lossy(&content))?;
         Ok((text.into_bytes(), true))
+    }
+}
+
+impl Collected {
+    /// Returns `None` if the content of the file is sent with the task.
+    fn streamed(&mut self, path: &Path, size: u64) -> std::io::Result<Option<StreamedFile>> {
+        let (Some(inline_bytes), Some(name)) = (&mut self.inline_bytes, path.to_str()) else {
+            return Ok(None);
+        };
+        if size <= MAX_INLINE.min(*inline_bytes) {
+            *inline_bytes -= size;
+            return Ok(None);
+        }
+        let mut start = Vec::new();
+        fs::File::open(path)?.take(MAX_INLINE).read_to_end(&mut start)?;
+        // Files of Ansible Vault can only be decrypted as a whole.
+        if self.decrypts && is_encrypted(&start) {
+            return Ok(None);
+        }
+        let sha1 = (size <= MAX_INLINE).then(|| sha1_hex(&start));
+        Ok(Some(StreamedFile { path: name.to_owned(), size, sha1, is_on_host: false }))
     }
 }
 

@@ -77,6 +77,16 @@ impl Answers {
         cache.answers.push((request, answer));
     }
 
+    /// The paths of the streamed files in the answers. The host may read them.
+    pub fn streamed_paths(&self) -> Vec<String> {
+        let cache = self.lock();
+        let files = cache.answers.iter().flat_map(|(_, answer)| match answer {
+            Answer::Files { files, .. } => &files[..],
+            _ => &[],
+        });
+        files.filter_map(|file| Some(file.streamed.as_ref()?.path.clone())).collect()
+    }
+
     /// Provides the variables of all hosts, for the `hostvars` requests of the current task.
     pub fn set_vars_of_all_hosts(&self, hosts: &Arc<AllHostVars>) {
         self.lock().all_hosts = Arc::clone(hosts);
@@ -165,8 +175,7 @@ mod tests {
         let request =
             |kind, name: &str| ControllerRequest::File { task: 0, kind, name: name.to_owned() };
         let content = Some(vec![0; 6]);
-        let file =
-            Attachment { path: String::new(), content, mode: 0o644, is_secret: false, link: None };
+        let file = Attachment { content, mode: 0o644, ..Attachment::default() };
         let answer = Answer::Files { path: String::new(), files: vec![file] };
         let answers = Answers::default();
         answers.add(request(FileKind::Module, "m"), answer.clone());

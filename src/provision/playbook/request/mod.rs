@@ -59,11 +59,6 @@ pub enum ControllerRequest {
     PythonModule(ModuleQuery),
     /// The Python packages that a host lacks, by their digests.
     PythonArchives(Vec<String>),
-    /// `fetch`: writes a file from the host to `path` on the controller. `content` is base64.
-    StoreFetchedFile {
-        path: String,
-        content: String,
-    },
     /// The variables of a host.
     HostVars {
         host: String,
@@ -76,11 +71,10 @@ pub enum ControllerRequest {
         /// Assign the facts in the result to `host`, and not to the task's own host.
         delegate_facts: bool,
     },
-    /// `reboot` or `wait_for_connection` for the task's own host.
-    RebootOrWait {
+    /// Runs a call that the task's own host cannot make by itself, such as `reboot` or `fetch`.
+    RunOnHost {
+        target: Target,
         call: Box<Call>,
-        // `with` is the serialized name.
-        #[serde(rename = "with")]
         user: Option<Become>,
     },
     /// An action that affects other hosts or the whole run: `add_host`, `group_by`, `pause`, `clear_host_errors`, or a
@@ -96,9 +90,39 @@ pub enum ControllerRequest {
 pub enum RemoteUser {
     /// `connection: local`: the `become` settings, already resolved from the variables of the task's host.
     LocalConnection(Option<Become>),
-    /// `delegate_to`: the task's `become` keywords (`elevation`) and its `connection` keyword.
-    /// Variables of the target host override them.
-    Delegated { task: usize, elevation: BecomeOptions, connection: Option<String> },
+    /// `delegate_to`: the task's keywords, which variables of the target host override.
+    Delegated {
+        task: usize,
+        elevation: BecomeOptions,
+        keywords: ConnectionKeywords,
+        /// The variables of the enclosing includes and of the loop item.
+        params: Vec<Vars>,
+    },
+}
+
+/// The machine on which a module runs, and the login there. Tasks with equal targets share a connection.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Target {
+    /// The name in the inventory or in `delegate_to`.
+    pub host: String,
+    /// The module runs on the operator's machine.
+    pub is_local: bool,
+    /// The rendered connection variables, such as `ansible_host`.
+    pub vars: Map<String, Value>,
+}
+
+impl Target {
+    pub fn local(host: &str) -> Self {
+        Self { host: host.to_owned(), is_local: true, vars: Map::new() }
+    }
+}
+
+/// The rendered keywords of a task that concern its connection.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ConnectionKeywords {
+    pub connection: Option<String>,
+    pub remote_user: Option<String>,
+    pub port: Option<String>,
 }
 
 /// Options for `become`, from the command line or from a task. A task's keywords override the
@@ -109,6 +133,8 @@ pub struct BecomeOptions {
     pub user: Option<String>,
     pub method: Option<String>,
     pub password: Option<String>,
+    pub exe: Option<String>,
+    pub flags: Option<String>,
 }
 
 impl ControllerRequest {
@@ -132,17 +158,13 @@ impl ControllerRequest {
                 Self::RunModule { host, call, .. },
                 Self::RunModule { host: other_host, call: other_call, .. },
             ) => host == other_host && call.module == other_call.module,
-            (Self::RebootOrWait { call, .. }, Self::RebootOrWait { call: other_call, .. }) => {
+            (Self::RunOnHost { call, .. }, Self::RunOnHost { call: other_call, .. }) => {
                 call.module == other_call.module
             }
             (
                 Self::GlobalAction { action, .. },
                 Self::GlobalAction { action: other_action, .. },
             ) => action == other_action,
-            (
-                Self::StoreFetchedFile { path, .. },
-                Self::StoreFetchedFile { path: other_path, .. },
-            ) => path == other_path,
             // A task that is evaluated again does not know which packages were missing.
             (Self::PythonArchives(_), Self::PythonArchives(_)) => true,
             _ => self == other,
@@ -151,11 +173,7 @@ impl ControllerRequest {
 
     /// Whether the request is an action: it has side effects, so its answer may be used only once.
     fn is_action(&self) -> bool {
-        use ControllerRequest::{GlobalAction, RebootOrWait, RunModule, StoreFetchedFile};
-        matches!(
-            self,
-            RunModule { .. } | RebootOrWait { .. } | GlobalAction { .. } | StoreFetchedFile { .. }
-        )
+        matches!(self, Self::RunModule { .. } | Self::RunOnHost { .. } | Self::GlobalAction { .. })
     }
 }
 

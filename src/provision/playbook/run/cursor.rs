@@ -3,6 +3,7 @@
 use crate::model::Vars;
 use crate::{Program, Role, Step};
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 use std::collections::BTreeSet;
 
 /// The position of a task in its play. Positions are ordered as the tasks run.
@@ -42,7 +43,19 @@ enum Frame {
     /// Handlers run in the order of their definition; handlers that they notify run in another round.
     Handlers { round: u32, index: usize },
     /// Files that one task has included, one for each item of its loop.
-    Included { items: Vec<(usize, Vars)>, index: usize },
+    Included { items: Vec<IncludedFile>, index: usize },
+}
+
+/// A file or role that a task has included.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct IncludedFile {
+    pub block: usize,
+    /// The variables for its tasks.
+    pub vars: Vars,
+    /// The item of the task's loop, or null.
+    pub item: Value,
+    /// Its place among the files that all hosts have included in this task, once that is known.
+    pub rank: Option<usize>,
 }
 
 impl Frame {
@@ -52,7 +65,9 @@ impl Frame {
         match self {
             Self::Block { part, index, .. } => vec![*part as u32, narrow(*index)],
             Self::Handlers { round, index } => vec![*round, narrow(*index)],
-            Self::Included { index, .. } => vec![narrow(*index)],
+            Self::Included { items, index } => {
+                vec![narrow(items.get(*index).and_then(|file| file.rank).unwrap_or(*index))]
+            }
         }
     }
 }
@@ -129,7 +144,7 @@ impl Cursor {
                     }
                 }
                 Frame::Included { items, index } => match items.get(*index).cloned() {
-                    Some((id, params)) => self.frames.push(block_frame(id, Some(params))),
+                    Some(file) => self.frames.push(block_frame(file.block, Some(file.vars))),
                     None => self.leave_frame(),
                 },
             }
@@ -195,8 +210,30 @@ impl Cursor {
     }
 
     /// Schedules the included blocks, each with its variables, before the next task.
-    pub fn include(&mut self, items: Vec<(usize, Vars)>) {
+    pub fn include(&mut self, items: Vec<IncludedFile>) {
         self.frames.push(Frame::Included { items, index: 0 });
+    }
+
+    /// The number of includes around the current task.
+    pub fn include_depth(&self) -> usize {
+        self.frames.iter().filter(|frame| matches!(frame, Frame::Included { .. })).count()
+    }
+
+    /// If the last task has included files that have no rank yet: a position between that task and theirs.
+    pub fn before_unranked_files(&self) -> Option<Position> {
+        let Some(Frame::Included { items, .. }) = self.frames.last() else { return None };
+        let is_unranked = items.first()?.rank.is_none();
+        is_unranked.then(|| self.frames.iter().flat_map(Frame::position).collect())
+    }
+
+    /// Ranks the files that the last task has included, and runs them in this order.
+    pub fn rank_included(&mut self, mut rank: impl FnMut(&IncludedFile) -> usize) {
+        if let Some(Frame::Included { items, index: 0 }) = self.frames.last_mut() {
+            for file in items.iter_mut().filter(|file| file.rank.is_none()) {
+                file.rank = Some(rank(file));
+            }
+            items.sort_by_key(|file| file.rank);
+        }
     }
 
     /// Ends the play for this host without a failure.

@@ -1,7 +1,6 @@
 //! Runs the tasks of a play on one host.
 
 use super::actions::INCLUDE_ERROR;
-use super::barrier::Barrier;
 use super::cursor::{AfterFailure, TaskPosition};
 use super::report::take_warnings;
 use super::runner::{CallId, ModuleRunner, Unreachable};
@@ -67,6 +66,13 @@ impl Interpreter<'_> {
         let program = Arc::clone(&self.segment.program);
         loop {
             let state = &mut self.segment.state;
+            // The positions of included tasks depend on the files that the other hosts include.
+            if self.segment.common.is_stepwise
+                && !state.cursor.is_forcing_handlers
+                && let Some(position) = state.cursor.before_unranked_files()
+            {
+                return EndReason::Wait { position, wait: Wait::Others };
+            }
             let Some(at) = state.cursor.current_task(&program, &state.notified) else {
                 if !state.cursor.is_failed {
                     return EndReason::Done;
@@ -140,9 +146,7 @@ impl Interpreter<'_> {
         }
         if !has_started {
             self.report_begin(task, at, &scope)?;
-            let barrier = Barrier::after(task, at, &scope, &self.segment);
             let state = &mut self.segment.state;
-            state.barrier = barrier.or(state.barrier.take());
             state.progress = Default::default();
             state.progress.started_task = Some(at.position.clone());
             state.changes = TaskChanges::default();
@@ -174,13 +178,7 @@ impl Interpreter<'_> {
             || stop_if_unanswered(task.flag(scope, "run_once"))?.unwrap_or(false);
         let throttle = stop_if_unanswered(task.text_keyword(scope, "throttle"))?.ok().flatten();
         let throttle: usize = throttle.and_then(|limit| limit.trim().parse().ok()).unwrap_or(0);
-        let barrier = self.segment.state.barrier.take_if(|barrier| barrier.blocks(task, at));
-        if barrier.as_ref().is_some_and(|barrier| barrier.changes_files) {
-            // Files on the operator's machine may have changed, so this host must read them again.
-            self.segment.answers.mark_outdated();
-            self.segment.answers.end_task();
-        }
-        let must_wait = has_used_permit || self.segment.common.is_stepwise || barrier.is_some();
+        let must_wait = has_used_permit || self.segment.common.is_stepwise;
         match (is_once, throttle) {
             (true, _) => Err(Stop::Wait(Wait::Once)),
             (false, limit @ 1..) => Err(Stop::Wait(Wait::Throttle(limit))),

@@ -1,7 +1,7 @@
 //! Keywords of tasks that can have templates.
 
+use crate::Task;
 use crate::template::{EvalError, OMIT, Scope};
-use crate::{Dialect, Task};
 use mesoform_modules::{text_of, to_bool};
 use serde_json::Value;
 use std::sync::Arc;
@@ -29,18 +29,5 @@ impl Task {
     ) -> Result<Option<String>, EvalError> {
         let value = self.keyword(scope, name)?;
         Ok(value.map(|value| text_of(&value)).filter(|text| !text.is_empty()))
-    }
-
-    /// The keyword `connection` of a delegated task. It applies if the target host has no
-    /// `ansible_connection`.
-    pub(super) fn connection_of_delegate(
-        &self,
-        scope: &Arc<Scope>,
-    ) -> Result<Option<String>, EvalError> {
-        match scope.context.dialect {
-            Dialect::Modern => self.text_keyword(scope, "connection"),
-            // Old versions used SSH, also in plays with `connection: local`.
-            Dialect::Legacy => Ok(None),
-        }
     }
 }

@@ -114,8 +114,8 @@ impl Interpreter<'_> {
     fn vars_of_earlier_items(&self, task: &Task) -> Map<String, Value> {
         let state = &self.segment.state;
         let has_run = |result: &&Map<String, Value>| !result.get("skipped").is_some_and(is_truthy);
-        let last = state.progress.results.iter().rev().find(has_run);
-        let registered = task.register.iter().zip(last);
+        let last = |name| Some((name, state.progress.results.iter().rev().find(has_run)?));
+        let registered = task.register.as_ref().and_then(last);
         let mut vars = state.changes.set.clone();
         vars.extend(registered.map(|(name, last)| (name.clone(), Value::Object(last.clone()))));
         vars

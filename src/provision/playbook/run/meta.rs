@@ -29,6 +29,9 @@ impl Interpreter<'_> {
         if action == "clear_host_errors" && matches!(condition_holds, Ok(true)) {
             drop(stop_if_unanswered(self.request_global_action(&action, Map::new()))?);
         }
+        if action == "reset_connection" && matches!(condition_holds, Ok(true)) {
+            drop(stop_if_unanswered(self.reset_connection(task, scope))?);
+        }
         self.report_begin(task, at, scope)?;
         self.segment.answers.end_task();
         let should_run = match condition_holds {

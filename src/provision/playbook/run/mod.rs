@@ -16,7 +16,6 @@
 
 mod actions;
 mod argument_spec;
-mod barrier;
 mod batch_scheduler;
 mod controller;
 mod cursor;
@@ -32,22 +31,25 @@ mod report_queue;
 mod result;
 mod runner;
 mod segment;
+mod segment_update;
 mod state;
+mod target;
 mod task;
 mod variables;
 
 pub use crate::local::{Lookups, render_early};
 pub use crate::model::ACTIONS;
 pub use crate::request::{
-    AllHostVars, Answer, Answers, BecomeOptions, ControllerRequest, FileKind, HostVars, RemoteUser,
+    AllHostVars, Answer, Answers, BecomeOptions, ConnectionKeywords, ControllerRequest, FileKind,
+    HostVars, RemoteUser, Target,
 };
 pub use crate::template::resolve;
 pub use batch_scheduler::{BatchScheduler, HostAction, Limits};
 pub use controller::Controller;
 pub use cursor::{Cursor, Position, TaskPosition};
 pub use drive::{
-    Event, Hosts, Observer, Outcome, PlayKeywords, RunOptions, groups_of, hosts_of, remote_hosts,
-    remote_user, run, tasks_in_order,
+    Event, Hosts, Observer, Outcome, PlayKeywords, RunOptions, check_patterns, groups_of, hosts_of,
+    run, tasks_in_order,
 };
 pub use interpreter::interpret;
 pub use report::{Counts, Recap, Report, Status};
@@ -56,4 +58,5 @@ pub use runner::{
     CallId, HostLink, LocalRunner, ModuleResult, ModuleRunner, RemoteRunner, Unreachable, run_ahead,
 };
 pub use segment::{EndReason, Permit, PlayContext, Segment, SegmentEnd, Wait};
+pub use segment_update::SegmentUpdate;
 pub use state::{FatalError, HostState, TaskChanges};

@@ -5,7 +5,7 @@
 //! the module results. The results are only data: a host cannot choose what the operator's machine
 //! does.
 
-use super::{Position, Segment, interpret};
+use super::{Position, Segment, Target, interpret};
 use mesoform_modules::{Become, Call, PredictedFiles, Worker};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 
 type Fields = Map<String, Value>;
 
-/// Maximum size of a result in bytes. A host sends it as one line, and lines are limited to 16 MiB.
+/// Maximum size of a result in bytes.
 const MAX_RESULT_SIZE: usize = 15 * 1024 * 1024;
 
 /// Why a host cannot be reached.
@@ -47,6 +47,7 @@ pub trait ModuleRunner {
     fn run(
         &mut self,
         segment: &Segment,
+        target: &Target,
         id: &CallId,
         call: Call,
         user: Option<&Become>,
@@ -56,8 +57,12 @@ pub trait ModuleRunner {
     ///
     /// # Errors
     /// The host cannot be reached.
-    fn receive_result(&mut self, id: &CallId) -> Result<Option<Fields>, Unreachable> {
-        let _ = id;
+    fn receive_result(
+        &mut self,
+        target: &Target,
+        id: &CallId,
+    ) -> Result<Option<Fields>, Unreachable> {
+        let _ = (target, id);
         Ok(None)
     }
 
@@ -86,6 +91,7 @@ impl ModuleRunner for LocalRunner<'_> {
     fn run(
         &mut self,
         segment: &Segment,
+        _: &Target,
         _: &CallId,
         call: Call,
         user: Option<&Become>,
@@ -102,16 +108,15 @@ impl ModuleRunner for LocalRunner<'_> {
     }
 }
 
-/// Runs a segment (a part of a play) on its host, and sends the results of its modules to the
-/// operator's machine. Tasks without `become` run as the login user `login`, although this process
-/// runs as root. After `send` has returned `false`, no further module runs.
+/// Runs a segment (a part of a play) on the machine of `target`, and sends the results of its modules to the operator's
+/// machine. Stops at the first task with another target.
 pub fn run_ahead(
     segment: Segment,
-    login: String,
+    target: &Target,
     runner: LocalRunner<'_>,
-    send: &mut dyn FnMut(ModuleResult) -> bool,
+    send: &mut dyn FnMut(ModuleResult),
 ) {
-    let mut runner = SendingRunner { runner, login: Become::login(login), send, is_closed: false };
+    let mut runner = SendingRunner { runner, target, send, has_stopped: false };
     // The result is not needed: the operator's machine determines the end of the segment with its
     // own interpreter.
     drop(interpret(segment, &mut runner, &mut |_| ()));
@@ -119,43 +124,42 @@ pub fn run_ahead(
 
 struct SendingRunner<'a> {
     runner: LocalRunner<'a>,
-    login: Become,
-    send: &'a mut dyn FnMut(ModuleResult) -> bool,
-    /// A result could not be sent. This flag keeps further modules from running, since the
+    target: &'a Target,
+    send: &'a mut dyn FnMut(ModuleResult),
+    /// A task had another target. This flag keeps further modules from running, since the
     /// interpreter continues after the error if the task has `ignore_unreachable`.
-    is_closed: bool,
+    has_stopped: bool,
 }
 
 impl ModuleRunner for SendingRunner<'_> {
     fn run(
         &mut self,
         segment: &Segment,
+        target: &Target,
         id: &CallId,
         call: Call,
         user: Option<&Become>,
     ) -> Result<Fields, Unreachable> {
-        let closed =
-            || Unreachable("the connection to the operator's machine is closed".to_owned());
-        if self.is_closed {
-            return Err(closed());
+        self.has_stopped |= target != self.target;
+        if self.has_stopped {
+            return Err(Unreachable("the task needs another connection".to_owned()));
         }
-        let user = user.unwrap_or(&self.login);
-        let mut result = self.runner.run(segment, id, call, Some(user))?;
+        let mut result = self.runner.run(segment, target, id, call, user)?;
         // The operator's machine removes these fields. Remove them here, too, so that both
         // interpreters evaluate the same result.
         result.retain(|name, _| !name.starts_with("_ansible_"));
         if serde_json::to_string(&result).is_ok_and(|text| text.len() > MAX_RESULT_SIZE) {
             result = too_large_result(&result);
         }
-        self.is_closed = !(self.send)(ModuleResult { id: id.clone(), result: result.clone() });
-        if self.is_closed { Err(closed()) } else { Ok(result) }
+        (self.send)(ModuleResult { id: id.clone(), result: result.clone() });
+        Ok(result)
     }
 }
 
 fn too_large_result(result: &Fields) -> Fields {
     let mut failed = super::task::failed(
         "the result is larger than 15 MiB, which is the limit for hosts; let the task return less, or copy a large \
-         file with another program"
+         file with fetch"
             .to_owned(),
     );
     failed.extend(result.get("changed").map(|changed| ("changed".to_owned(), changed.clone())));
@@ -168,7 +172,7 @@ pub trait HostLink {
     ///
     /// # Errors
     /// The host cannot be reached.
-    fn start(&mut self, segment: &Segment) -> Result<(), Unreachable>;
+    fn start(&mut self, target: &Target, segment: &Segment) -> Result<(), Unreachable>;
 
     /// The next result. `None`: the host has ended the segment.
     ///
@@ -181,6 +185,8 @@ pub trait HostLink {
 /// none are sent.
 pub struct RemoteRunner<L> {
     link: L,
+    /// The target of the last segment.
+    target: Target,
     is_running: bool,
     next: Option<ModuleResult>,
     /// The connection error, kept until the next call returns it.
@@ -189,7 +195,13 @@ pub struct RemoteRunner<L> {
 
 impl<L: HostLink> RemoteRunner<L> {
     pub fn new(link: L) -> Self {
-        Self { link, is_running: false, next: None, connection_error: None }
+        Self {
+            link,
+            target: Target::default(),
+            is_running: false,
+            next: None,
+            connection_error: None,
+        }
     }
 
     /// Waits for the next result of a running host.
@@ -214,17 +226,22 @@ impl<L: HostLink> ModuleRunner for RemoteRunner<L> {
     fn run(
         &mut self,
         segment: &Segment,
+        target: &Target,
         id: &CallId,
         _: Call,
         _: Option<&Become>,
     ) -> Result<Fields, Unreachable> {
-        if let Some(result) = self.receive_result(id)? {
+        if *target != self.target {
+            self.finish()?;
+            self.target.clone_from(target);
+        }
+        if let Some(result) = self.receive_result(target, id)? {
             return Ok(result);
         }
         if !self.is_running {
-            self.link.start(segment)?;
+            self.link.start(target, segment)?;
             self.is_running = true;
-            if let Some(result) = self.receive_result(id)? {
+            if let Some(result) = self.receive_result(target, id)? {
                 return Ok(result);
             }
         }
@@ -235,7 +252,14 @@ impl<L: HostLink> ModuleRunner for RemoteRunner<L> {
         )))
     }
 
-    fn receive_result(&mut self, id: &CallId) -> Result<Option<Fields>, Unreachable> {
+    fn receive_result(
+        &mut self,
+        target: &Target,
+        id: &CallId,
+    ) -> Result<Option<Fields>, Unreachable> {
+        if *target != self.target {
+            return Ok(None);
+        }
         self.receive();
         if let Some(connection_error) = self.connection_error.take() {
             return Err(connection_error);

@@ -2,7 +2,6 @@ use super::{Answers, BecomeOptions, ControllerRequest, HostState, Position};
 use crate::Program;
 use crate::model::Vars;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// The part of a play that one host runs without waiting, with all the data that the host needs for it.
@@ -40,14 +39,9 @@ pub struct PlayContext {
     pub allows_any_condition: bool,
     /// No host starts a task until all hosts have completed the previous one.
     pub is_stepwise: bool,
-    /// Hosts wait for each other where their order matters (`Barrier`): in plays with several hosts, but not with
-    /// `strategy: free`.
-    pub has_barriers: bool,
-    /// Variables of the inventory whose values differ between the hosts.
-    pub differing_names: Arc<BTreeSet<String>>,
     /// Handlers run on hosts that have failed, too.
     pub force_handlers: bool,
-    /// The host's tasks run on the operator's machine.
+    /// The host's tasks run on the operator's machine, unless they name another connection.
     pub is_local: bool,
     /// The seed for random numbers in templates.
     pub seed: String,

@@ -1,4 +1,4 @@
-use super::barrier::Barrier;
+use super::cursor::IncludedFile;
 use super::facts::add_facts;
 use super::{Cursor, Position};
 use crate::model::Vars;
@@ -28,8 +28,6 @@ pub struct HostState {
     /// Variables from the `vars_files` whose names depend on facts.
     pub file_vars: Vars,
     pub progress: Progress,
-    /// The task that all hosts must complete before this host starts a task that may depend on it.
-    pub barrier: Option<Barrier>,
     /// A task with `any_errors_fatal` has failed on this host, and the failure has not yet been
     /// propagated to the other hosts.
     pub fatal_error: Option<FatalError>,
@@ -68,9 +66,8 @@ pub struct Progress {
     pub attempts: u64,
     /// For each loop item, which of `any_errors_fatal`, `ignore_errors` and `ignore_unreachable` were true.
     pub keywords: Vec<BTreeSet<String>>,
-    /// For each file that the task has included: the index of its block, and the variables for its
-    /// tasks.
-    pub included: Vec<(usize, Vars)>,
+    /// The files that the task has included.
+    pub included: Vec<IncludedFile>,
 }
 
 /// Variables that a task has set, and handlers that it has notified.
@@ -93,7 +90,6 @@ impl HostState {
         self.roles.clear();
         self.file_vars = Vars::default();
         self.progress = Progress::default();
-        self.barrier = None;
         self.fatal_error = None;
         self.has_ended_play = false;
         self.changes = TaskChanges::default();

@@ -18,6 +18,7 @@
 mod blocks;
 mod cache;
 mod conditions;
+mod conversions;
 mod environment;
 mod filters;
 mod lookups;

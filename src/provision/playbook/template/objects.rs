@@ -1,5 +1,6 @@
 //! Variables as objects of the template engine.
 
+use super::conversions::Container;
 use super::is_template;
 use super::scope::{Layer, ScopeData};
 use super::values::from_json;
@@ -42,29 +43,31 @@ impl Object for ScopeHandle {
 /// A list or mapping with templates in it.
 #[derive(Debug)]
 pub struct Lazy {
-    pub json: Json,
+    pub container: Arc<Container>,
     pub scope: Arc<ScopeData>,
 }
 
 impl Object for Lazy {
     fn repr(self: &Arc<Self>) -> ObjectRepr {
-        if self.json.is_array() { ObjectRepr::Seq } else { ObjectRepr::Map }
+        if self.container.json.is_array() { ObjectRepr::Seq } else { ObjectRepr::Map }
     }
 
     fn get_value(self: &Arc<Self>, key: &Value) -> Option<Value> {
-        let item = match &self.json {
+        let item = match &self.container.json {
             Json::Array(items) => items.get(key.as_usize()?),
             Json::Object(map) => map.get(key.as_str()?),
             _ => None,
         };
         item.map(|item| match item {
-            Json::String(text) if is_template(text) => self.scope.nested().lazy(item),
-            _ => self.scope.lazy(item),
+            Json::String(text) if is_template(text) => {
+                self.scope.nested().converted(item, true, None)
+            }
+            _ => self.scope.converted(item, true, Some(&self.container.items)),
         })
     }
 
     fn enumerate(self: &Arc<Self>) -> Enumerator {
-        match &self.json {
+        match &self.container.json {
             Json::Array(items) => Enumerator::Seq(items.len()),
             Json::Object(map) => {
                 Enumerator::Values(map.keys().map(|key| Value::from(key.as_str())).collect())

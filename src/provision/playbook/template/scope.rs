@@ -2,6 +2,7 @@
 
 use super::blocks::Delimiters;
 use super::cache::{Cache, Caches};
+use super::conversions::{Conversions, Converted};
 use super::environment::{environment, value_of};
 use super::magic::{FILE_VARS, INTERNAL};
 use super::objects::{Lazy, Root, ScopeHandle};
@@ -70,18 +71,22 @@ pub struct Scope(Arc<ScopeData>);
 impl Scope {
     pub fn new(layers: Vec<Layer>, context: TaskContext) -> Arc<Self> {
         let nesting = 0;
-        Self::of_rendering(Arc::default(), layers, context, nesting)
+        let task_layers =
+            TaskLayers { layers: layers.clone(), conversions: Conversions::default() };
+        Self::of_rendering(Arc::default(), Arc::new(task_layers), layers, context, nesting)
     }
 
     fn of_rendering(
         rendering: Arc<Rendering>,
+        task_layers: Arc<TaskLayers>,
         layers: Vec<Layer>,
         context: TaskContext,
         nesting: usize,
     ) -> Arc<Self> {
         let caches = Arc::new(Caches::default());
         let (cache, nested) = (caches.create(), OnceLock::new());
-        let data = ScopeData { layers, context, cache, caches, nesting, nested, rendering };
+        let data =
+            ScopeData { layers, context, cache, caches, nesting, nested, rendering, task_layers };
         Arc::new(Self(Arc::new(data)))
     }
 }
@@ -111,6 +116,13 @@ pub struct ScopeData {
     nesting: usize,
     nested: OnceLock<Arc<ScopeData>>,
     rendering: Arc<Rendering>,
+    task_layers: Arc<TaskLayers>,
+}
+
+/// The layers that the scopes of all items of a task share, and their converted values.
+struct TaskLayers {
+    layers: Vec<Layer>,
+    conversions: Conversions,
 }
 
 impl fmt::Debug for ScopeData {
@@ -124,7 +136,8 @@ impl ScopeData {
     fn derived(&self, layers: Vec<Layer>, context: TaskContext, cache: Arc<Cache>) -> Arc<Self> {
         let (caches, rendering) = (Arc::clone(&self.caches), Arc::clone(&self.rendering));
         let (nesting, nested) = (self.nesting + 1, OnceLock::new());
-        Arc::new(Self { layers, context, cache, caches, nesting, nested, rendering })
+        let task_layers = Arc::clone(&self.task_layers);
+        Arc::new(Self { layers, context, cache, caches, nesting, nested, rendering, task_layers })
     }
 
     /// The same variables at the next nesting depth, for rendering items. The depth detects lists that contain
@@ -146,8 +159,8 @@ impl ScopeData {
     #[must_use]
     pub fn with_layer(&self, layer: Layer) -> Arc<Scope> {
         let layers = std::iter::once(layer).chain(self.layers.iter().cloned()).collect();
-        let rendering = Arc::clone(&self.rendering);
-        Scope::of_rendering(rendering, layers, self.context.clone(), self.nesting)
+        let (rendering, task_layers) = (Arc::clone(&self.rendering), Arc::clone(&self.task_layers));
+        Scope::of_rendering(rendering, task_layers, layers, self.context.clone(), self.nesting)
     }
 
     /// The variables of a host, for `hostvars`.
@@ -338,8 +351,9 @@ impl ScopeData {
         let value = match (raw, name) {
             (_, HANDLE) => return Some(Value::from_object(ScopeHandle(Arc::clone(self)))),
             (_, name) if name.starts_with(INTERNAL) => return None,
-            (Some((json, true)), _) => self.lazy(json),
-            (Some((json, false)), _) => from_json(json),
+            (Some((json, is_template)), _) => {
+                self.converted(json, is_template, self.conversions_of(name, json))
+            }
             (None, "vars") => return Some(self.nested().root()),
             (None, "hostvars") => return Some(super::objects::host_vars(self)),
             (None, "ansible_facts") => from_json(&json!({})),
@@ -361,15 +375,35 @@ impl ScopeData {
         Some(value)
     }
 
-    /// A value whose strings are rendered on access.
-    pub(super) fn lazy(self: &Arc<Self>, json: &Json) -> Value {
+    /// The cache for the variable `name` with the value `json`, unless it belongs to a single item or to another host.
+    fn conversions_of(&self, name: &str, json: &Json) -> Option<&Conversions> {
+        let has_value =
+            |layer: &Layer| layer.vars.get(name).is_some_and(|own| std::ptr::eq(own, json));
+        self.task_layers.layers.iter().any(has_value).then_some(&self.task_layers.conversions)
+    }
+
+    /// A value for templates. With `is_template`, its strings are rendered on access.
+    pub(super) fn converted(
+        self: &Arc<Self>,
+        json: &Json,
+        is_template: bool,
+        cache: Option<&Conversions>,
+    ) -> Value {
         let rendering = &self.rendering;
         match json {
-            Json::String(text) if is_template(text) => rendering
+            Json::String(text) if is_template && super::is_template(text) => rendering
                 .value(|| rendering.nested(self.nesting, text, || self.evaluate_text(text))),
-            Json::Object(map) if is_tagged(map) => rendering.value(|| tagged_value(map)),
-            Json::Array(_) | Json::Object(_) if has_template(json) => {
-                Value::from_object(Lazy { json: json.clone(), scope: Arc::clone(self) })
+            Json::Object(map) if is_template && is_tagged(map) => {
+                rendering.value(|| tagged_value(map))
+            }
+            Json::Array(_) | Json::Object(_) => {
+                let new = || Converted::new(json, is_template);
+                match cache.map_or_else(new, |cache| cache.get(json, is_template)) {
+                    Converted::Constant(value) => value,
+                    Converted::WithTemplates(container) => {
+                        Value::from_object(Lazy { container, scope: Arc::clone(self) })
+                    }
+                }
             }
             other => from_json(other),
         }
@@ -412,7 +446,7 @@ fn is_tagged(map: &Map<String, Json>) -> bool {
     map.len() == 1 && (map.contains_key(UNSAFE) || map.contains_key(VAULT))
 }
 
-fn has_template(json: &Json) -> bool {
+pub(super) fn has_template(json: &Json) -> bool {
     match json {
         Json::String(text) => is_template(text),
         Json::Array(items) => items.iter().any(has_template),

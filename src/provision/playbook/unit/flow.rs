@@ -90,39 +90,6 @@ fn old_playbooks_name_the_package_manager_by_a_variable() {
     assert_eq!(site.run("a\n").normalized().text(), "install: a=skipped\n");
 }
 
-/// Host `a` creates a file that host `b` needs. Each host still gets all its tasks in a single
-/// segment (the part of a play that is sent to a host at once).
-#[test]
-fn hosts_wait_after_tasks_with_host_specific_conditions() {
-    let play = r#"- hosts: all
-  gather_facts: no
-  vars: {made: '{{ playbook_dir }}/made', leads: "{{ inventory_hostname == 'a' }}"}
-  tasks:
-  - {name: choose, set_fact: {chosen: '{{ leads }}'}}
-  - {name: create, shell: 'sleep 0.2; touch {{ made }}', when: "CONDITION"}
-  - {name: check, command: 'test -e {{ made }}', when: "CONDITION"}
-  - {name: join, command: 'rm {{ made }}', when: "not (CONDITION)"}
-"#;
-    for condition in [
-        "inventory_hostname == 'a'",
-        "'first' in group_names",
-        "is_first | default(false)",
-        "leads",
-        "chosen",
-    ] {
-        let site = Site::new(&[("site.yml", &play.replace("CONDITION", condition))]);
-        let log = site.run("[first]\na is_first=True\n[second]\nb\n").normalized();
-        let expected = "\
-choose: a=ok b=ok
-create: a=changed b=skipped
-check: a=changed b=skipped
-join: a=skipped b=changed
-";
-        assert_eq!(log.text(), expected, "{condition}");
-        assert_eq!(log.segments_sent, 2, "{condition}");
-    }
-}
-
 #[test]
 fn hosts_wait_for_included_tasks_of_other_hosts() {
     let site = Site::new(&[

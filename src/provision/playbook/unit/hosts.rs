@@ -2,13 +2,12 @@
 //! serialized as for remote hosts.
 
 use crate::run::{
-    HostLink, Hosts, LocalRunner, ModuleResult, ModuleRunner, RemoteRunner, Segment, Unreachable,
-    run_ahead,
+    HostLink, Hosts, LocalRunner, ModuleResult, ModuleRunner, RemoteRunner, Segment, SegmentUpdate,
+    Target, Unreachable, run_ahead,
 };
-use mesoform_modules::{Become, Call, PredictedFiles, Worker};
+use mesoform_modules::{Become, Call, FETCH_MODULE, OfferedFiles, PredictedFiles, Worker};
 use serde_json::{Map, Value, json};
 use std::collections::{BTreeMap, VecDeque};
-use std::process::Command;
 use std::sync::{Arc, Mutex};
 
 /// The host (`None`: this machine), module and password of a call.
@@ -19,8 +18,6 @@ pub type DirectCall = (Option<String>, String, Option<String>);
 pub struct TestHosts {
     /// Changes the results that hosts send.
     pub modify_result: Option<fn(&mut ModuleResult)>,
-    /// The login user on the hosts. `None`: the user who runs the tests.
-    pub login: Option<&'static str>,
     /// The number of initial connection attempts that fail. Later attempts succeed.
     pub failing_connections: Mutex<usize>,
     /// The calls of [`Hosts::call`], such as delegated tasks and reboots.
@@ -29,6 +26,12 @@ pub struct TestHosts {
     pub boots: Mutex<usize>,
     /// The number of segments (parts of a play) that were sent to hosts.
     pub segments_sent: Mutex<usize>,
+    /// The target of each module that has run on a host, and of each call.
+    pub targets: Mutex<Vec<Target>>,
+    /// The size in bytes of each update of a segment.
+    pub update_sizes: Mutex<Vec<usize>>,
+    /// By host: the last segment that was sent, and the host's copy of it.
+    pub segments: Mutex<BTreeMap<String, (Segment, Segment)>>,
     /// The files that check mode predicts, by host.
     pub predicted: Mutex<BTreeMap<String, Arc<Mutex<PredictedFiles>>>>,
 }
@@ -42,14 +45,16 @@ impl Hosts for TestHosts {
 
     fn call(
         &self,
-        host: Option<&str>,
+        target: &Target,
         call: Call,
         user: Option<Become>,
     ) -> Result<Map<String, Value>, Unreachable> {
+        self.targets.lock().unwrap().push(target.clone());
+        let host = (!target.is_local).then_some(target.host.as_str());
         let password = user.and_then(|user| user.password);
         let entry = (host.map(str::to_owned), call.module.clone(), password);
         self.calls.lock().unwrap().push(entry);
-        if host.is_none() {
+        if host.is_none() || call.module == FETCH_MODULE {
             return Ok(Worker::default().run(call, None).0);
         }
         let line = call.arguments.get("_raw_params").and_then(Value::as_str).unwrap_or_default();
@@ -67,19 +72,11 @@ impl Hosts for TestHosts {
         Ok(json!({ "rc": 0, "stdout": output, "changed": true }).as_object().cloned().unwrap())
     }
 
-    fn reconnect(&self, _: &str) -> Result<(), Unreachable> {
-        Ok(())
-    }
+    fn disconnect(&self, _: &Target) {}
 
     fn login(&self, _: &str) -> Option<String> {
-        self.login.map(str::to_owned)
+        None
     }
-}
-
-/// The user of this process.
-fn own_user() -> String {
-    let output = Command::new("id").arg("-un").output().unwrap();
-    String::from_utf8(output.stdout).unwrap().trim().to_owned()
 }
 
 struct Link<'a> {
@@ -90,7 +87,7 @@ struct Link<'a> {
 }
 
 impl HostLink for Link<'_> {
-    fn start(&mut self, segment: &Segment) -> Result<(), Unreachable> {
+    fn start(&mut self, target: &Target, segment: &Segment) -> Result<(), Unreachable> {
         let mut failing = self.hosts.failing_connections.lock().unwrap();
         if self.is_lost || *failing > 0 {
             *failing = failing.saturating_sub(1);
@@ -98,14 +95,21 @@ impl HostLink for Link<'_> {
         }
         drop(failing);
         *self.hosts.segments_sent.lock().unwrap() += 1;
-        let login = self.hosts.login.map_or_else(own_user, str::to_owned);
-        let segment = serde_json::from_str(&serde_json::to_string(segment).unwrap()).unwrap();
-        let worker = Worker::default();
+        let (sent, received) = self.hosts.segments.lock().unwrap().remove(&target.host).unzip();
+        let update =
+            serde_json::to_string(&SegmentUpdate::between(sent.as_ref(), segment.clone())).unwrap();
+        self.hosts.update_sizes.lock().unwrap().push(update.len());
+        let received =
+            serde_json::from_str::<SegmentUpdate>(&update).unwrap().apply(received).unwrap();
+        let both = (segment.clone(), received.clone());
+        self.hosts.segments.lock().unwrap().insert(target.host.clone(), both);
+        let files = OfferedFiles::readable(segment.answers.streamed_paths());
+        let worker = Worker { operator: Some(Arc::new(files)), ..Worker::default() };
         let runner = LocalRunner { worker: &worker, predicted: Arc::clone(&self.predicted) };
-        run_ahead(segment, login, runner, &mut |mut result| {
+        run_ahead(received, target, runner, &mut |mut result| {
+            self.hosts.targets.lock().unwrap().push(target.clone());
             self.hosts.modify_result.iter().for_each(|modify_result| modify_result(&mut result));
             self.results.push_back(serde_json::to_string(&result).unwrap());
-            true
         });
         Ok(())
     }

@@ -14,6 +14,7 @@ mod loading;
 mod old_ansible;
 mod old_playbooks;
 mod oracle;
+mod order;
 mod plays;
 mod python;
 mod remote;

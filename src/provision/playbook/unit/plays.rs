@@ -1,5 +1,5 @@
 use super::harness::Site;
-use crate::run::{Counts, RunOptions, remote_hosts, remote_user};
+use crate::run::{Counts, RunOptions, check_patterns};
 use crate::{LoadOptions, load};
 use mesoform_inventory::{ExtraVars, Inventory};
 use std::path::Path;
@@ -81,45 +81,6 @@ fn hosts_wait_for_each_other_where_it_matters() {
 }
 
 #[test]
-fn connections_include_hosts_that_tasks_are_delegated_to() {
-    let site = Site::new(&[(
-        "site.yml",
-        "\
-- hosts: web
-  gather_facts: no
-  vars: {proxy: '{{ groups.lb[0] }}'}
-  tasks:
-  - {ping: {}, delegate_to: '{{ proxy }}'}
-  - {ping: {}, delegate_to: '{{ item }}', loop: '{{ groups.db }}'}
-  - {ping: {}, delegate_to: localhost}
-  - {ping: {}, delegate_to: x, connection: local}
-  - {ping: {}, delegate_to: y, connection: local, vars: {ansible_connection: ssh}}
-",
-    )]);
-    let playbook = load(&[site.path("site.yml")], &LoadOptions::default()).unwrap();
-    let hosts = "[web]\na\n[lb]\nb\nx\ny\n[db]\nc\nd ansible_connection=local\n";
-    let inventory = Inventory::parse(hosts, Path::new("hosts"), &ExtraVars::default()).unwrap();
-    let remote = remote_hosts(&playbook, &inventory, &RunOptions::default()).unwrap();
-    assert_eq!(remote.into_iter().collect::<Vec<_>>(), ["a", "b", "c", "y"]);
-}
-
-#[test]
-fn first_remote_user_of_the_plays_is_the_login_user() {
-    let site = Site::new(&[(
-        "site.yml",
-        "\
-- {hosts: a, gather_facts: no}
-- {hosts: b, gather_facts: no, vars: {who: ann}, remote_user: '{{ who }}'}
-- {hosts: b, gather_facts: no, remote_user: bob}
-",
-    )]);
-    let playbook = load(&[site.path("site.yml")], &LoadOptions::default()).unwrap();
-    let inventory = Inventory::parse("a\nb\n", Path::new("hosts"), &ExtraVars::default()).unwrap();
-    let user = remote_user(&playbook, &inventory, &RunOptions::default());
-    assert_eq!(user.as_deref(), Some("ann"));
-}
-
-#[test]
 fn hosts_of_a_play_can_depend_on_groups_and_lookups() {
     let hosts = "[web]\na\nb\n[db]\nc\n";
     for (pattern, expected) in [
@@ -142,7 +103,7 @@ fn empty_patterns_of_hosts_are_errors() {
     let site = play_on("{{ '' }}");
     let playbook = load(&[site.path("site.yml")], &LoadOptions::default()).unwrap();
     let inventory = Inventory::parse("a\n", Path::new("hosts"), &ExtraVars::default()).unwrap();
-    let error = remote_hosts(&playbook, &inventory, &RunOptions::default()).unwrap_err();
+    let error = check_patterns(&playbook, &inventory, &RunOptions::default()).unwrap_err();
     assert!(error.contains("the pattern is empty"), "{error}");
 }
 

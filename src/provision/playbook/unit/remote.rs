@@ -184,45 +184,56 @@ after: a=x
     assert_eq!(log.recap.0["lost"], counts);
 }
 
-/// The process on the host runs as root, and must switch to the login user. In tests the switch
-/// fails, and the error message shows which user was tried.
 #[test]
-fn tasks_run_as_the_user_who_logs_in_after_a_failed_connection() {
-    let site = Site::new(&[(
-        "site.yml",
-        "\
-- hosts: all
-  gather_facts: no
-  tasks:
-  - {name: lost, command: id, ignore_unreachable: yes}
-  - {name: again, command: id}
-",
-    )]);
-    let test_hosts = TestHosts {
-        login: Some("ann"),
-        failing_connections: Mutex::new(1),
-        ..TestHosts::default()
-    };
-    let text = site.run_on("a\n", remote(), &test_hosts).normalized().text();
-    let failed = "failed(cannot run tasks as ann: the path of the mesoform program is unknown)";
-    assert_eq!(text, format!("lost: a=unreachable\nagain: a={failed}\n"));
+fn hosts_are_connected_again_after_a_failed_connection() {
+    let tasks =
+        "  - {name: lost, command: id, ignore_unreachable: yes}\n  - {name: again, command: id}\n";
+    let test_hosts = TestHosts { failing_connections: Mutex::new(1), ..TestHosts::default() };
+    let text =
+        Site::with_handlers(tasks, "").run_on("a\n", remote(), &test_hosts).normalized().text();
+    assert_eq!(text, "lost: a=unreachable\nagain: a=changed\n");
 }
 
-/// If a task with `connection: ssh` ran in a local play, it would change the operator's machine
-/// instead of the task's host.
 #[test]
-fn tasks_that_need_their_host_fail_in_local_plays() {
+fn connection_variables_count_from_every_source_and_for_each_task() {
     let play = "\
-- hosts: all
+- hosts: a
+  gather_facts: no
+  remote_user: play
+  vars: {ansible_port: 1}
+  tasks:
+  - ping:
+  - {ping: , remote_user: '{{ item }}', port: 2, loop: [ann, bob]}
+  - {ping: , vars: {ansible_user: task}}
+  - set_fact: {ansible_host: '{{ hostvars.b.ansible_host }}'}
+  - {ping: , ignore_unreachable: yes}
+  - {ping: , delegate_to: b}
+  - {ping: , delegate_to: outside, vars: {ansible_host: '{{ item }}'}, loop: [third]}
+  - add_host: {name: new, ansible_host: fourth}
+- hosts: new
   connection: local
   gather_facts: no
   tasks:
-  - {name: here, ping: }
-  - {name: there, ping: , connection: ssh}
+  - ping:
+  - {ping: , connection: ssh, port: 3}
 ";
-    let text = Site::new(&[("site.yml", play)]).run("a\n").normalized().text();
-    assert!(
-        text.starts_with("here: a=ok\nthere: a=failed(the task has the connection ssh, but"),
-        "{text}"
-    );
+    let (site, test_hosts) = (Site::new(&[("site.yml", play)]), TestHosts::default());
+    site.run_on("a ansible_host=first\nb ansible_host=second\n", remote(), &test_hosts);
+    let line = |target: &crate::run::Target| {
+        let values =
+            target.vars.values().map(|value| format!(" {}", mesoform_modules::text_of(value)));
+        format!("{}:{}\n", target.host, values.collect::<String>())
+    };
+    let expected = "\
+a: first 1 play
+a: first 1 ann
+a: first 1 bob
+a: first 1 task
+a: second 1 play
+b: second 1 play
+outside: third 1 play
+new:
+new: fourth 3
+";
+    assert_eq!(test_hosts.targets.lock().unwrap().iter().map(line).collect::<String>(), expected);
 }

@@ -118,7 +118,7 @@ fn random_conditions_are_the_same_on_both_machines() {
 #[test]
 fn results_that_are_too_large_to_send_are_errors() {
     let site = site(
-        r#"  - {name: big, fetch: {src: '{{ playbook_dir }}/big', dest: got}, register: r, ignore_errors: yes}
+        r#"  - {name: big, slurp: {src: '{{ playbook_dir }}/big'}, register: r, ignore_errors: yes}
   - {name: more, command: echo x}
   - {name: see, debug: {msg: "{{ '15 MiB' in r.msg }}"}}
 "#,

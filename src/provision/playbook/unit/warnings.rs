@@ -9,7 +9,7 @@ fn keywords_without_effect_are_reported() {
         "site.yml",
         "\
 - hosts: all
-  port: 22
+  debugger: always
   tasks:
   - meta: refresh_inventory
   - {ping: {}, ignore_unreachable: no}
@@ -18,7 +18,7 @@ fn keywords_without_effect_are_reported() {
     let playbook = load(&[site.path("site.yml")], &LoadOptions::default()).unwrap();
     let warnings = playbook.warnings.join("\n");
     assert_eq!(playbook.warnings.len(), 2, "{warnings}");
-    assert!(warnings.contains("'port' has no effect"), "{warnings}");
+    assert!(warnings.contains("'debugger' has no effect"), "{warnings}");
     assert!(warnings.contains("'meta: refresh_inventory' has no effect"), "{warnings}");
 }
 

@@ -79,8 +79,20 @@ impl russh::Signer for Probe {
     }
 }
 
+/// The agent that commands on the host may use (`ForwardAgent`).
+pub(crate) fn forwarded_socket(target: &Target, auth: &Auth) -> Option<PathBuf> {
+    match target.session.forward_agent.as_deref()? {
+        "yes" => socket(target, auth),
+        agent => named_socket(Some(agent), auth),
+    }
+}
+
 fn socket(target: &Target, auth: &Auth) -> Option<PathBuf> {
-    match target.identity_agent.as_deref() {
+    named_socket(target.identity_agent.as_deref(), auth)
+}
+
+fn named_socket(agent: Option<&str>, auth: &Auth) -> Option<PathBuf> {
+    match agent {
         None | Some("SSH_AUTH_SOCK") => auth.agent.clone(),
         Some("none") => None,
         Some(variable) if variable.starts_with('$') => {

@@ -14,6 +14,7 @@ use std::sync::Arc;
 
 use crate::known_hosts::NewHostKeys;
 
+pub(crate) use agent::forwarded_socket;
 pub(crate) use keys::{Keys, key_error};
 pub(crate) use login::log_in;
 pub use prompt::Prompt;

@@ -65,7 +65,7 @@ pub(super) fn parse_proxy_command(
     if words.next()?.rsplit('/').next()? != "ssh" {
         return None;
     }
-    let SshArguments { options, words } = SshArguments::parse(words)?;
+    let SshArguments { options, words, .. } = SshArguments::parse(words)?;
     // A second word is a command for the jump host, such as `nc`.
     let [host] = words.as_slice() else { return None };
     let forwards = |(option, value): &(char, String)| {

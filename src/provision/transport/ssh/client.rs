@@ -1,9 +1,9 @@
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use russh::client::DisconnectReason;
+use russh::client::{ChannelOpenHandle, DisconnectReason, Msg};
 use russh::keys::ssh_key::certificate::CertType;
 use russh::keys::ssh_key::public::KeyData;
 use russh::keys::{Certificate, HashAlg, PublicKey, PublicKeyOrCertificate};
@@ -29,6 +29,8 @@ pub(crate) struct Client {
     pub new_host_keys: NewHostKeys,
     /// Set if host key checking is off and known_hosts has another key.
     pub key_differs: Arc<AtomicBool>,
+    /// The socket of the agent that the host may use.
+    pub forwarded_agent: Option<PathBuf>,
 }
 
 /// A protocol error, or a refused host key.
@@ -49,6 +51,26 @@ impl russh::client::Handler for Client {
         _: &mut russh::client::Session,
     ) -> Result<(), ClientError> {
         self.messages.add(banner);
+        Ok(())
+    }
+
+    /// Dropping `reply` refuses the channel. As in OpenSSH, a host whose key has changed gets no agent.
+    async fn server_channel_open_agent_forward(
+        &mut self,
+        channel: russh::Channel<Msg>,
+        reply: ChannelOpenHandle,
+        _: &mut russh::client::Session,
+    ) -> Result<(), ClientError> {
+        if let Some(socket) = &self.forwarded_agent
+            && !self.key_differs.load(Ordering::Relaxed)
+            && let Ok(mut agent) = tokio::net::UnixStream::connect(socket).await
+        {
+            reply.accept().await;
+            let mut stream = channel.into_stream();
+            tokio::spawn(
+                async move { tokio::io::copy_bidirectional(&mut stream, &mut agent).await },
+            );
+        }
         Ok(())
     }
 

@@ -11,9 +11,9 @@ use tokio::time::timeout;
 use super::Client;
 use super::client::{ClientError, add_lines_of_command};
 use super::host_stream::{host_and_port, open_stream, proxy_command_permit};
-use crate::auth::{Auth, Keys, log_in};
+use crate::auth::{Auth, Keys, forwarded_socket, log_in};
 use crate::host_messages::HostMessages;
-use crate::known_hosts::{KnownHosts, NewHostKeys};
+use crate::known_hosts::KnownHosts;
 use crate::target::{HostKeyChecking, Target};
 use crate::{ByteStream, Result, TransportError};
 
@@ -86,7 +86,7 @@ async fn attempt(
         // Held until the host has answered, since the ProxyCommand may log in to a jump host.
         let _permit = proxy_command_permit(target).await;
         let stream = open_stream(target, jump_host, &messages).await?;
-        exchange_keys(target, stream, &messages, &auth.new_host_keys).await?
+        exchange_keys(target, stream, &messages, auth).await?
     };
     // A changed host key may indicate a man-in-the-middle attack, so send no password, as in OpenSSH.
     let allows_password = !key_differs;
@@ -103,7 +103,7 @@ async fn exchange_keys(
     target: &Target,
     stream: Box<dyn ByteStream>,
     messages: &HostMessages,
-    new_host_keys: &NewHostKeys,
+    auth: &Auth,
 ) -> Result<(Handle<Client>, bool), Failure> {
     let mut known = match target.host_keys.is_empty() {
         true => KnownHosts::read(&target.known_hosts_files(), &target.lookup_name()),
@@ -118,7 +118,8 @@ async fn exchange_keys(
         known: Arc::new(known),
         portless: Arc::new(portless),
         messages: messages.clone(),
-        new_host_keys: new_host_keys.clone(),
+        new_host_keys: auth.new_host_keys.clone(),
+        forwarded_agent: forwarded_socket(target, auth),
         key_differs: Arc::clone(&key_differs),
     };
     let limit = target.timeout.saturating_mul(KEY_EXCHANGE_FACTOR);

@@ -31,13 +31,21 @@ const UNUSED_HOST_NAME: &str = "host";
 pub(super) struct ControlMaster {
     host: Arc<str>,
     socket: PathBuf,
+    /// Options of `ssh` for the agent and the variables of commands.
+    session_options: Vec<String>,
 }
 
 impl ControlMaster {
     /// `None` if `ssh` has no connection to the host.
     pub async fn find(target: &Target) -> Option<Self> {
         let socket = target.control_path.clone()?;
-        let master = Self { host: target.name.as_str().into(), socket };
+        let variables = target.session.environment.iter();
+        let variables: Vec<_> =
+            variables.map(|(name, value)| quote(&format!("{name}={value}"))).collect();
+        let set = (!variables.is_empty()).then(|| format!("-oSetEnv={}", variables.join(" ")));
+        let agent = target.session.forward_agent.as_ref().map(|_| "-A".to_owned());
+        let session_options = set.into_iter().chain(agent).collect();
+        let master = Self { host: target.name.as_str().into(), socket, session_options };
         let mut check = master.ssh();
         check.args(["-O", "check", UNUSED_HOST_NAME]);
         check.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
@@ -66,7 +74,7 @@ impl Transport for ControlMaster {
     fn start<'a>(&'a self, command: &'a str) -> BoxFuture<'a, Result<Channel>> {
         Box::pin(async move {
             let mut session = self.ssh();
-            session.args(["-T", "--", UNUSED_HOST_NAME, command]);
+            session.args(&self.session_options).args(["-T", "--", UNUSED_HOST_NAME, command]);
             local::start(&self.host, session, Some(LOST_EXIT_CODE)).map_err(|cause| {
                 TransportError::Lost {
                     host: self.host.to_string(),

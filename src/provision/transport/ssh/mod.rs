@@ -16,7 +16,7 @@ use russh::client::Handle;
 use russh::{ChannelOpenFailure, Disconnect};
 use tokio::time::{Duration, timeout};
 
-use crate::auth::Auth;
+use crate::auth::{Auth, forwarded_socket};
 use crate::channel::Channel;
 use crate::target::Target;
 use crate::transport::{ByteStream, Transport};
@@ -32,6 +32,9 @@ pub(crate) struct Ssh {
     host: Arc<str>,
     handle: Handle<Client>,
     timeout: Duration,
+    forwards_agent: bool,
+    /// Variables for the commands.
+    environment: Vec<(String, String)>,
     /// The jump host that carries this connection. Other hosts may use it, too.
     _jump_host: Option<Arc<JumpHost>>,
 }
@@ -54,7 +57,16 @@ async fn log_in(target: &Target, auth: &Auth) -> Result<Ssh> {
     let through = jump_host.as_deref().map(|jump_host| &jump_host.handle);
     let handle = connect_with_retries(&target, auth, through).await?;
     let host = target.name.as_str().into();
-    Ok(Ssh { host, handle, timeout: target.timeout, _jump_host: jump_host })
+    let forwards_agent = forwarded_socket(&target, auth).is_some();
+    let environment = target.session.environment.clone();
+    Ok(Ssh {
+        host,
+        handle,
+        timeout: target.timeout,
+        forwards_agent,
+        environment,
+        _jump_host: jump_host,
+    })
 }
 
 /// Connects to the last jump host, if there is one, and returns that connection and the target to
@@ -88,7 +100,14 @@ impl Transport for Ssh {
                 Err(_) => return Err(self.lost("the host did not open a channel in time")),
             };
             let (read, write) = channel.split();
-            write.exec(true, command).await.map_err(|error| self.lost(&error.to_string()))?;
+            let lost = |error: russh::Error| self.lost(&error.to_string());
+            if self.forwards_agent {
+                write.agent_forward(false).await.map_err(lost)?;
+            }
+            for (name, value) in &self.environment {
+                write.set_env(false, name.as_str(), value.as_str()).await.map_err(lost)?;
+            }
+            write.exec(true, command).await.map_err(lost)?;
             Ok(channel_io::channel(self.host.clone(), read, write))
         })
     }

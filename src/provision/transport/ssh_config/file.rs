@@ -11,7 +11,7 @@ use crate::tokens::{Tokens, local_shell, local_user, tilde};
 /// Maximum nesting depth of `Include`, as in OpenSSH.
 const MAX_DEPTH: usize = 16;
 /// Keywords that may have several values. For all others, the first value wins.
-const REPEATABLE: [&str; 2] = ["identityfile", "certificatefile"];
+const REPEATABLE: [&str; 4] = ["identityfile", "certificatefile", "sendenv", "setenv"];
 const DEFAULTS: [(&str, &str); 3] = [
     ("stricthostkeychecking", "ask"),
     ("userknownhostsfile", "~/.ssh/known_hosts ~/.ssh/known_hosts2"),
@@ -28,6 +28,9 @@ pub(super) fn read(host: &str, arguments: &[String]) -> Result<SshConfig, String
     let arguments = SshArguments::parse(arguments.iter().cloned());
     let arguments = arguments.ok_or("the last option of ssh has no value")?;
     let mut reader = Reader { original_host: host.to_owned(), ..Reader::default() };
+    if let Some(flag) = arguments.flags.iter().rfind(|flag| matches!(flag, 'A' | 'a')) {
+        reader.set("forwardagent", if *flag == 'A' { "yes" } else { "no" }.to_owned());
+    }
     let mut file = None;
     for (option, value) in arguments.options {
         match option {
@@ -107,6 +110,7 @@ impl Reader {
                         self.read_file(&file, folder, depth + 1)?;
                     }
                 }
+                "setenv" if applies => words.into_iter().for_each(|pair| self.set("setenv", pair)),
                 _ if applies => self.set(&keyword, words.join(" ")),
                 _ => {}
             }

@@ -53,6 +53,14 @@ pub(crate) struct SshConfig {
     pub connect_timeout: Option<Duration>,
     pub address_family: Option<AddressFamily>,
     pub bind_address: Option<String>,
+    /// `yes`, or the socket of an agent.
+    pub forward_agent: Option<String>,
+    /// The patterns of `SendEnv`.
+    pub sent_variables: Vec<String>,
+    /// `SetEnv`, as `NAME=value`.
+    pub set_variables: Vec<String>,
+    /// The keywords that are set and would affect commands, but that mesoform does not apply.
+    pub ignored: Vec<String>,
 }
 
 impl SshConfig {
@@ -156,6 +164,22 @@ impl SshConfig {
             "proxycommand" => self.proxy_command = value_unless_none,
             "proxyusefdpass" => self.passes_socket = is_yes(value),
             "controlpath" => self.control_path = value_unless_none,
+            "forwardagent" if is_yes(value) => self.forward_agent = Some("yes".to_owned()),
+            "forwardagent" => self.forward_agent = value_unless_none.filter(|_| !is_no(value)),
+            "sendenv" => self.sent_variables.extend(value.split_whitespace().map(str::to_owned)),
+            "setenv" => self.set_variables.push(value.to_owned()),
+            "bindinterface"
+            | "dynamicforward"
+            | "forwardx11"
+            | "gssapidelegatecredentials"
+            | "localforward"
+            | "permitlocalcommand"
+            | "remotecommand"
+            | "remoteforward"
+            | "tunnel" => {
+                let is_on = value_unless_none.is_some() && !is_no(value);
+                self.ignored.extend(is_on.then(|| keyword.to_owned()));
+            }
             // In OpenSSH, 0 stands for no limit.
             "connecttimeout" => {
                 let seconds = value.parse::<u64>().ok().filter(|seconds| *seconds != 0);

@@ -1,11 +1,11 @@
-use super::{Fields, Result, fields, is_set, to_bool, unexpected};
+use super::{Fields, Result, fields, is_set, to_bool};
 use crate::Task;
+use crate::paths::expanded;
 use crate::run::cursor::TaskPosition;
 use crate::run::interpreter::Interpreter;
-use crate::run::{Answer, ControllerRequest};
 use crate::template::{EvalError, Scope};
-use mesoform_modules::{Call, text_of};
-use serde_json::{Map, Value, json};
+use mesoform_modules::{Call, FETCH_MODULE, text_of};
+use serde_json::json;
 use std::path::{Component, Path, PathBuf};
 use std::sync::Arc;
 
@@ -24,34 +24,21 @@ impl Interpreter<'_> {
             })));
         }
         let source = args.get("src").map(text_of).unwrap_or_default();
-        let path = destination(&args, &source, &self.segment.host)?;
-        // The task is evaluated twice. The first time, `slurp` reads the file, and the task asks the operator's machine
-        // to store it (below). The second time, the answer is cached under this request with an empty `content`.
-        let request =
-            ControllerRequest::StoreFetchedFile { path: path.clone(), content: String::new() };
-        match self.answer(request) {
-            Ok(Answer::Value(Value::Object(result))) => return Ok(result),
-            Ok(other) => return Ok(unexpected(&other)),
-            Err(EvalError::Unanswered(_)) => {}
-            Err(error) => return Err(error),
+        let dest = destination(&args, &source, &self.segment.host)?;
+        let dest = self.segment.program.playbook_dir.join(expanded(&dest));
+        let dest = std::path::absolute(&dest).unwrap_or(dest);
+        let arguments = fields(json!({ "src": source, "dest": dest.display().to_string() }));
+        let call = Call { module: FETCH_MODULE.to_owned(), arguments, ..Call::default() };
+        let result = self.call_from_operator(task, at, scope, call)?;
+        // A failed result has the field `file` if the source cannot be read.
+        let is_missing = is_set(&result, "failed") && result.contains_key("file");
+        if is_missing && !args.get("fail_on_missing").is_none_or(to_bool) {
+            return Ok(fields(json!({
+                "changed": false, "file": source,
+                "msg": "the remote file does not exist, not transferring, ignored",
+            })));
         }
-        let arguments = Map::from_iter([("src".to_owned(), json!(source))]);
-        let call = Call { module: "slurp".to_owned(), arguments, ..Call::default() };
-        let found = self.call_module(task, at, scope, call)?;
-        let Some(Value::String(content)) = found.get("content") else {
-            let is_needed = args.get("fail_on_missing").is_none_or(to_bool);
-            return Ok(match is_needed {
-                true => found,
-                false => fields(json!({
-                    "changed": false, "file": source,
-                    "msg": "the remote file does not exist, not transferring, ignored",
-                })),
-            });
-        };
-        Err(EvalError::Unanswered(Box::new(ControllerRequest::StoreFetchedFile {
-            path,
-            content: content.clone(),
-        })))
+        Ok(result)
     }
 }
 

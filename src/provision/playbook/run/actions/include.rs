@@ -2,7 +2,7 @@
 
 use super::{Fields, Result, fields, unexpected};
 use crate::Task;
-use crate::run::cursor::TaskPosition;
+use crate::run::cursor::{IncludedFile, TaskPosition};
 use crate::run::interpreter::Interpreter;
 use crate::run::loops::label_of_item;
 use crate::run::task::failed;
@@ -10,12 +10,16 @@ use crate::run::variables::VARS_FILES;
 use crate::run::{Answer, ControllerRequest, Report};
 use crate::template::{EvalError, Scope, is_template, unsafe_value};
 use mesoform_inventory::merged_value;
+use mesoform_modules::text_of;
 use serde_json::{Value, json};
 use std::sync::Arc;
 
 /// The result field that holds the error if a file cannot be included. As in Ansible,
 /// `ignore_errors` does not apply to such errors.
 pub(in crate::run) const INCLUDE_ERROR: &str = "reason";
+
+/// Maximum number of includes within each other. A file that includes itself to retry its tasks needs one per attempt.
+const MAX_INCLUDE_DEPTH: usize = 1000;
 
 impl Interpreter<'_> {
     pub(super) fn include(
@@ -27,7 +31,11 @@ impl Interpreter<'_> {
     ) -> Result<Fields> {
         // The variables of the old syntax `include: f.yml a=1`.
         let include_vars = args.get("vars").and_then(Value::as_object).cloned();
-        let (block, path) = match self.answer(ControllerRequest::Include { task: at.task, args }) {
+        let answer = match self.segment.state.cursor.include_depth() < MAX_INCLUDE_DEPTH {
+            true => self.answer(ControllerRequest::Include { task: at.task, args }),
+            false => Err(too_deep(task, &args)),
+        };
+        let (block, path) = match answer {
             Ok(Answer::Block { block, path }) => (block, path),
             Ok(other) => return Ok(unexpected(&other)),
             Err(EvalError::Failed(cause)) => {
@@ -40,7 +48,7 @@ impl Interpreter<'_> {
         // Render the loop variables and the task's variables now. A variable that cannot be
         // rendered yet is rendered when an included task uses it.
         let mut vars = include_vars.unwrap_or_default();
-        let mut label = None;
+        let (mut label, mut own_item) = (None, Value::Null);
         if let Some(loop_spec) = &task.loop_spec {
             let name = loop_spec.control.loop_var.clone().unwrap_or_else(|| "item".to_owned());
             let names =
@@ -49,6 +57,7 @@ impl Interpreter<'_> {
                 vars.extend(scope.raw(&name).map(|(value, _)| (name.clone(), value.clone())));
             }
             let item = vars.get(loop_spec.control.loop_var.as_deref().unwrap_or("item"));
+            own_item = item.cloned().unwrap_or_default();
             label = item.map(|item| label_of_item(task, scope, loop_spec, item));
         }
         for own in task.own_vars() {
@@ -60,7 +69,8 @@ impl Interpreter<'_> {
                 }
             }
         }
-        self.segment.state.progress.included.push((block, Arc::new(vars)));
+        let file = IncludedFile { block, vars: Arc::new(vars), item: own_item, rank: None };
+        self.segment.state.progress.included.push(file);
         let position = at.position.clone();
         (self.report)(Report::Included { position, path: path.clone(), label });
         Ok(fields(json!({ "changed": false, "include": path })))
@@ -128,4 +138,13 @@ impl Interpreter<'_> {
             other => Ok(unexpected(&other)),
         }
     }
+}
+
+fn too_deep(task: &Task, args: &Fields) -> EvalError {
+    let name = args.get("file").or_else(|| args.get("name")).map(text_of).unwrap_or_default();
+    EvalError::Failed(format!(
+        "{}: cannot include {name}: includes are nested {MAX_INCLUDE_DEPTH} levels deep; add a condition that ends the \
+         recursion",
+        task.location
+    ))
 }

@@ -4,6 +4,7 @@
 //! - `named_module`: tasks whose module is the value of a variable.
 //! - `packages`: runs a loop over a package module as one call of the package manager.
 //! - `python`: modules that run in Python.
+//! - `routing`: the machine on which a module runs.
 //! - `user`: the user of a task, and how to become this user.
 //! - `template`, `include`, `fetch`: read or write files on the operator's machine.
 //! - `encoding`: the encodings that templates can have.
@@ -15,6 +16,7 @@ mod module;
 mod named_module;
 mod packages;
 mod python;
+mod routing;
 mod template;
 mod user;
 
@@ -142,11 +144,7 @@ impl Interpreter<'_> {
             }));
         }
         let call = Call { module, arguments, ..Call::default() };
-        if self.delegate_host(task, scope)?.is_some() {
-            return self.call_module(task, at, scope, call);
-        }
-        let user = self.user(task, scope)?;
-        self.action_result(ControllerRequest::RebootOrWait { call: Box::new(call), user })
+        self.call_from_operator(task, at, scope, call)
     }
 
     /// Whether the task runs in check mode.

@@ -4,7 +4,7 @@ use super::{Fields, Result, arguments, is_set, to_bool};
 use crate::run::cursor::TaskPosition;
 use crate::run::interpreter::Interpreter;
 use crate::run::runner::Unreachable;
-use crate::run::{Answer, ControllerRequest, FileKind, RemoteUser};
+use crate::run::{Answer, ControllerRequest, FileKind};
 use crate::template::{EvalError, Scope};
 use crate::words::RAW;
 use crate::{Action, Task};
@@ -26,12 +26,10 @@ impl Interpreter<'_> {
         scope: &Arc<Scope>,
     ) -> Result<Fields> {
         let module = module_name(&task.action);
-        let runs_on_host = self.delegate_host(task, scope)?.is_none()
-            && !self.runs_on_operators_machine(task, scope)?;
         // The host evaluates the same tasks without waiting for the operator's machine. If it has
         // already started this module, use its result.
-        if runs_on_host
-            && let Some(result) = self.runner.receive_result(&self.call_id(at, &module))?
+        if let Some(target) = self.target_of_runner(task, scope)?
+            && let Some(result) = self.runner.receive_result(&target, &self.call_id(at, &module))?
         {
             return self.unless_packages_are_missing(result);
         }
@@ -162,70 +160,6 @@ impl Interpreter<'_> {
             Answer::Files { files, .. } => Ok(files),
             other => Err(EvalError::Failed(text_of(&super::unexpected(&other)["msg"]))),
         }
-    }
-
-    /// Runs a module on the task's own host, on its `delegate_to` host, or on the operator's
-    /// machine.
-    pub(super) fn call_module(
-        &mut self,
-        task: &Task,
-        at: &TaskPosition,
-        scope: &Arc<Scope>,
-        call: Call,
-    ) -> Result<Fields> {
-        if let Some(host) = self.delegate_host(task, scope)? {
-            let elevation = self.become_options(task, scope)?;
-            let connection = task.connection_of_delegate(scope)?;
-            let user = RemoteUser::Delegated { task: at.task, elevation, connection };
-            let delegate_facts = task.flag(scope, "delegate_facts")?;
-            return self.action_result(ControllerRequest::RunModule {
-                host,
-                call: Box::new(call),
-                user,
-                delegate_facts,
-            });
-        }
-        if self.runs_on_operators_machine(task, scope)? {
-            let user =
-                RemoteUser::LocalConnection(self.become_options(task, scope)?.for_host(scope)?);
-            let (host, call) = ("localhost".to_owned(), Box::new(call));
-            return self.action_result(ControllerRequest::RunModule {
-                host,
-                call,
-                user,
-                delegate_facts: false,
-            });
-        }
-        let user = self.user(task, scope)?;
-        let id = self.call_id(at, &call.module);
-        Ok(self.runner.run(&self.segment, &id, call, user.as_ref())?)
-    }
-
-    /// The host that a task is delegated to, unless that is the task's own host.
-    pub(super) fn delegate_host(&self, task: &Task, scope: &Arc<Scope>) -> Result<Option<String>> {
-        let host = task.text_keyword(scope, "delegate_to")?;
-        Ok(host.filter(|host| *host != self.segment.host))
-    }
-
-    /// Whether `connection: local` makes this task run on the operator's machine, although its play
-    /// runs on a remote host.
-    ///
-    /// # Errors
-    /// The task sets a remote connection, but the play runs on the operator's machine.
-    fn runs_on_operators_machine(&self, task: &Task, scope: &Arc<Scope>) -> Result<bool> {
-        let connection = match scope.raw("ansible_connection") {
-            Some(_) => Some(text_of(&scope.value("ansible_connection")?)),
-            None => task.text_keyword(scope, "connection")?,
-        };
-        let Some(connection) = connection else { return Ok(false) };
-        let is_local = connection.rsplit('.').next() == Some("local");
-        if self.segment.common.is_local && !is_local {
-            return Err(EvalError::Failed(format!(
-                "the task has the connection {connection}, but its play runs on the operator's machine; move it to a \
-                 play without connection: local"
-            )));
-        }
-        Ok(is_local && !self.segment.common.is_local)
     }
 }
 

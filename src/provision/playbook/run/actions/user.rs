@@ -14,10 +14,7 @@ impl Interpreter<'_> {
     /// The user that runs a task on the task's own host. `None` means the login user, or the user
     /// of this process if the task runs on the operator's machine.
     pub(super) fn user(&self, task: &Task, scope: &Arc<Scope>) -> Result<Option<Become>> {
-        match self.become_options(task, scope)?.for_host(scope)? {
-            Some(user) => Ok(Some(user)),
-            None => self.remote_user(task, scope),
-        }
+        self.become_options(task, scope)?.for_host(scope)
     }
 
     /// The options for `become`: keywords have priority over the command line.
@@ -35,16 +32,10 @@ impl Interpreter<'_> {
         };
         let user = text_keyword("become_user")?.or_else(|| command_line.user.clone());
         let method = text_keyword("become_method")?.or_else(|| command_line.method.clone());
-        Ok(BecomeOptions { is_on, user, method, password: command_line.password.clone() })
-    }
-
-    /// The user from the keyword `remote_user`, unless a variable sets the login user.
-    fn remote_user(&self, task: &Task, scope: &Arc<Scope>) -> Result<Option<Become>> {
-        let variables = ["ansible_user", "ansible_ssh_user"];
-        if self.segment.common.is_local || variables.iter().any(|name| scope.raw(name).is_some()) {
-            return Ok(None);
-        }
-        Ok(task.text_keyword(scope, "remote_user")?.map(Become::login))
+        let exe = text_keyword("become_exe")?.or_else(|| command_line.exe.clone());
+        let flags = text_keyword("become_flags")?.or_else(|| command_line.flags.clone());
+        let password = command_line.password.clone();
+        Ok(BecomeOptions { is_on, user, method, password, exe, flags })
     }
 }
 
@@ -79,6 +70,8 @@ impl BecomeOptions {
             user: user.unwrap_or_else(|| "root".to_owned()),
             method: method.to_owned(),
             password: variable(&names.password)?.or_else(|| self.password.clone()),
+            exe: variable(&names.exe)?.or_else(|| self.exe.clone()),
+            flags: variable(&names.flags)?.or_else(|| self.flags.clone()),
         }))
     }
 }

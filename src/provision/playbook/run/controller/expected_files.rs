@@ -1,7 +1,6 @@
 //! Prefetches the files of `copy` and `template` tasks, since each request for a file makes the host wait.
 
 use super::Controller;
-use crate::run::barrier::changes_files;
 use crate::run::{Answer, Answers, ControllerRequest, FileKind, tasks_in_order};
 use crate::template::{Scope, TaskContext, is_template};
 use crate::{Program, Task};
@@ -57,7 +56,11 @@ impl Controller<'_> {
 /// Whether files of the operator's machine may change while the task runs: by the task itself, by tasks that it
 /// includes, or by the operator during a `pause`.
 fn files_may_change_during(task: &Task) -> bool {
-    matches!(task.action.name(), "include_role" | "include_tasks" | "pause") || changes_files(task)
+    let is_remote = |name: &Value| matches!(text_of(name).as_str(), "ssh" | "smart");
+    matches!(task.action.name(), "fetch" | "include_role" | "include_tasks" | "pause")
+        || task.settings.contains_key("delegate_to")
+        || task.settings.get("connection").is_some_and(|name| !is_remote(name))
+        || task.vars.iter().any(|vars| vars.contains_key("ansible_connection"))
 }
 
 /// Whether lookups may run commands on the operator's machine.

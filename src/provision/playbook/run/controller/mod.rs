@@ -8,13 +8,8 @@ use crate::Program;
 use crate::load::{LoadOptions, add_included_role, add_included_tasks, files_below, read_vars};
 use crate::local::{LocalMachine, MAX_DEPTH};
 use crate::paths::expanded;
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
 use mesoform_modules::{Pattern, text_of};
 use serde_json::{Map, Value, json};
-use std::fs;
-use std::io::Write as _;
-use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -73,14 +68,10 @@ impl<'a> Controller<'a> {
             ControllerRequest::PythonArchives(digests) => {
                 Ok(Answer::Value(json!(self.options.python.archives(digests))))
             }
-            ControllerRequest::StoreFetchedFile { path, content } => {
-                store_fetched(&self.program().playbook_dir.join(expanded(path)), content)
-                    .map(Answer::Value)
-            }
             // `Run` answers these, since it has the connections to all hosts.
             ControllerRequest::HostVars { .. }
             | ControllerRequest::RunModule { .. }
-            | ControllerRequest::RebootOrWait { .. }
+            | ControllerRequest::RunOnHost { .. }
             | ControllerRequest::GlobalAction { .. } => Err("it depends on other hosts".to_owned()),
         };
         answer.unwrap_or_else(Answer::Failed)
@@ -196,32 +187,6 @@ fn files_with_vars(folder: &Path, args: &Map<String, Value>) -> Result<Vec<PathB
         extensions.iter().any(|allowed| *allowed == extension)
             && wanted.as_ref().is_none_or(|pattern| pattern.is_match(&name))
             && !ignored.iter().any(|pattern| pattern.is_match(&name))
-    }))
-}
-
-/// Stores a file that was fetched from a host. `path` can be a symlink to a file, or a device.
-fn store_fetched(path: &Path, content: &str) -> Result<Value> {
-    let content = STANDARD.decode(content).map_err(|error| error.to_string())?;
-    let fail = |error: std::io::Error| format!("{}: {error}", path.display());
-    let is_changed = !path.is_file() || fs::read(path).ok().as_deref() != Some(&*content);
-    if is_changed {
-        fs::create_dir_all(path.parent().unwrap_or(Path::new("."))).map_err(fail)?;
-        // A new file has the permissions that the umask allows.
-        let mut file = fs::OpenOptions::new().create(true).append(true).open(path).map_err(fail)?;
-        let found = file.metadata().map_err(fail)?;
-        if found.is_file() {
-            let target = path.canonicalize().map_err(fail)?;
-            let mode = found.permissions().mode() & 0o7777;
-            mesoform_files::write_atomic(&target, &content, mode).map_err(fail)?;
-        } else {
-            file.write_all(&content).map_err(fail)?;
-        }
-    }
-    let dest = path.canonicalize().unwrap_or_else(|_| path.to_owned());
-    let sum = mesoform_modules::sha1_hex(&content);
-    Ok(json!({
-        "changed": is_changed, "dest": dest.display().to_string(), "checksum": sum, "remote_checksum": sum,
-        "md5sum": mesoform_modules::md5_hex(&content), "remote_md5sum": null,
     }))
 }
 

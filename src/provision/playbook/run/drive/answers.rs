@@ -3,9 +3,9 @@
 
 use super::additions::{FactsByHost, groups_of};
 use super::batch::BatchHost;
-use super::connection::{is_reboot_or_wait, reboot_or_wait};
+use super::connection::call_on;
 use super::selection::is_local;
-use super::variables::{HOSTS_OF_PLAY, group_names, inventory_vars};
+use super::variables::{HOSTS_OF_PLAY, group_names, inventory_vars, magic};
 use super::{Event, Run};
 use crate::VarsPrompt;
 use crate::model::Vars;
@@ -13,11 +13,11 @@ use crate::run::facts::{add_facts, fact_vars};
 use crate::run::variables::HostVariables;
 use crate::run::{
     AllHostVars, Answer, Controller, ControllerRequest, HostState, HostVars, PlayContext,
-    RemoteUser, Unreachable, resolve,
+    RemoteUser, Target, resolve,
 };
 use crate::template::{PLAY_HOSTS, TaskContext};
 use mesoform_inventory::short_name;
-use mesoform_modules::{Become, Call, text_of, to_bool};
+use mesoform_modules::{Become, text_of, to_bool};
 use serde_json::{Map, Value, json};
 use std::borrow::Cow;
 use std::collections::HashMap;
@@ -107,15 +107,24 @@ impl Run<'_> {
                 "only module calls can be delegated to a host; this is a bug".to_owned(),
             );
         };
-        match self.resolve_user(other, remote_user, &hosts[host], hosts, facts, controller) {
-            Ok((user, runs_locally)) => self.run_on(other, call, remote_user, user, runs_locally),
+        let resolved =
+            self.resolve_target(other, remote_user, &hosts[host], hosts, facts, controller);
+        let mut answer = match resolved {
+            Ok((target, user)) => call_on(self.hosts, &target, call, user),
             Err(cause) => Answer::Failed(cause),
+        };
+        if let (Answer::Value(Value::Object(result)), RemoteUser::Delegated { .. }) =
+            (&mut answer, remote_user)
+        {
+            let delegated = json!({ "ansible_delegated_host": other });
+            result.insert("_ansible_delegated_vars".into(), delegated);
         }
+        answer
     }
 
-    /// The user of a module call on the host `other`, and whether the call runs on the operator's
-    /// machine. For a delegated task, the variables of the target host apply.
-    fn resolve_user(
+    /// The target and the user of a module call on the host `other`. For a delegated task, the
+    /// variables of that host apply.
+    fn resolve_target(
         &self,
         other: &str,
         remote_user: &RemoteUser,
@@ -123,22 +132,28 @@ impl Run<'_> {
         hosts: &[BatchHost],
         facts: &FactsByHost,
         controller: &Controller<'_>,
-    ) -> Result<(Option<Become>, bool), String> {
-        let (task, elevation, connection_keyword) = match remote_user {
-            RemoteUser::LocalConnection(user) => return Ok((user.clone(), true)),
-            RemoteUser::Delegated { task, elevation, connection } => (*task, elevation, connection),
+    ) -> Result<(Target, Option<Become>), String> {
+        let (task, elevation, keywords, params) = match remote_user {
+            RemoteUser::LocalConnection(user) => return Ok((Target::local(other), user.clone())),
+            RemoteUser::Delegated { task, elevation, keywords, params } => {
+                (*task, elevation, keywords, params)
+            }
         };
         let program = controller.program();
-        let Some(task_definition) = program.tasks.get(task) else { return Ok((None, false)) };
-        let magic = json!({ "inventory_hostname": other });
-        let magic = Arc::new(magic.as_object().cloned().unwrap_or_default());
+        let task_definition =
+            program.tasks.get(task).ok_or("the task is unknown; this is a bug")?;
+        let inventory = self.inventory.current();
+        let magic = Arc::new(magic(&inventory, other));
         let connection = Vars::default();
         let common = PlayContext { magic, connection, ..(*requesting_host.common).clone() };
         let empty = HostState::default();
-        let vars = inventory_vars(&self.inventory.current(), other);
-        let state = self.state_of(other, hosts).unwrap_or(&empty);
-        let variables = HostVariables { state, common: &common, inventory: &vars };
-        let layers = variables.of_task(task_definition, &[], &program);
+        let vars = inventory_vars(&inventory, other);
+        let mut state = Cow::Borrowed(self.state_of(other, hosts).unwrap_or(&empty));
+        if let Some(facts) = facts.get(other) {
+            facts.clone().add_to(state.to_mut());
+        }
+        let variables = HostVariables { state: &state, common: &common, inventory: &vars };
+        let layers = variables.of_task(task_definition, params, &program);
         let context = TaskContext { dialect: program.dialect, task, ..TaskContext::default() };
         let answer = |request: &ControllerRequest| match request {
             ControllerRequest::HostVars { host } => {
@@ -146,46 +161,11 @@ impl Run<'_> {
             }
             request => controller.answer(request),
         };
+        let is_local = is_local(other, &vars, None, self.options);
         let resolved = resolve(&layers, &context, &answer, |scope| {
-            let connection = match scope.raw("ansible_connection") {
-                Some(_) => Some(scope.value("ansible_connection")?),
-                None => None,
-            };
-            Ok((elevation.for_host(scope)?, connection))
+            Ok((keywords.target(other, scope, is_local)?, elevation.for_host(scope)?))
         });
-        let (user, connection) =
-            resolved.map_err(|cause| format!("the user on {other} is unknown: {cause}"))?;
-        // Use the resolved `ansible_connection`, since the task and the play can set it, too.
-        let mut vars = (*vars).clone();
-        vars.extend(connection.map(|connection| ("ansible_connection".to_owned(), connection)));
-        Ok((user, is_local(other, &vars, connection_keyword.as_deref(), self.options)))
-    }
-
-    /// Runs a module call as `user`: on the host that the task is delegated to, or on this machine.
-    fn run_on(
-        &self,
-        host: &str,
-        call: &Call,
-        remote_user: &RemoteUser,
-        user: Option<Become>,
-        runs_locally: bool,
-    ) -> Answer {
-        let is_delegated = matches!(remote_user, RemoteUser::Delegated { .. });
-        let remote = (!runs_locally).then_some(host);
-        if is_reboot_or_wait(call) {
-            return reboot_or_wait(self.hosts, remote, call, user);
-        }
-        let mut result = match self.hosts.call(remote, call.clone(), user) {
-            Ok(result) => result,
-            Err(Unreachable(cause)) => return Answer::Unreachable(format!("{host}: {cause}")),
-        };
-        // Modules may not set these internal fields.
-        result.retain(|name, _| !name.starts_with("_ansible_"));
-        if is_delegated {
-            let delegated = json!({ "ansible_delegated_host": host });
-            result.insert("_ansible_delegated_vars".into(), delegated);
-        }
-        Answer::Value(Value::Object(result))
+        resolved.map_err(|cause| format!("the connection to {other} is unknown: {cause}"))
     }
 
     /// Runs an action that changes the variables of other hosts, or that pauses the run.

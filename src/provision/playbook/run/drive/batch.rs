@@ -1,11 +1,11 @@
 //! Runs the hosts of a batch in parallel, each in a thread.
 
-use super::connection::reboot_or_wait;
+use super::connection::call_on;
 use super::{Event, Hosts, Observer};
 use crate::model::Vars;
 use crate::run::{
-    Answer, Answers, Controller, ControllerRequest, Cursor, EndReason, HostState, Permit,
-    PlayContext, Position, Recap, Report, ReportQueue, Segment, SegmentEnd, interpret,
+    Answers, Controller, ControllerRequest, Cursor, EndReason, HostState, Permit, PlayContext,
+    Position, Recap, Report, ReportQueue, Segment, SegmentEnd, interpret,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::mpsc::{Sender, channel};
@@ -14,8 +14,7 @@ use std::sync::{Arc, Condvar, Mutex, PoisonError};
 /// Stack size in bytes. Rendering a template recurses into other templates. Unused pages take no memory.
 pub const STACK_SIZE: usize = 256 * 1024 * 1024;
 
-/// Maximum total size in bytes of the files that are sent to a host for one task. They are sent as
-/// base64, which adds a third to their size.
+/// Beyond this size in bytes, the files of earlier loop items are not sent again.
 const MAX_SENT_SIZE: usize = 10 * 1024 * 1024;
 
 /// A host of a batch.
@@ -147,6 +146,9 @@ impl HostRunner<'_> {
             let (position, request) = match reason {
                 EndReason::Ask { position, request } => (position, request),
                 EndReason::Wait { position, wait } => {
+                    // Meanwhile, tasks of other hosts may change files of the operator's machine.
+                    host.answers.mark_outdated();
+                    host.answers.end_task();
                     self.sink.forward(|queue| queue.reached(&host.name, Some(&position)));
                     return EndReason::Wait { position, wait };
                 }
@@ -168,24 +170,15 @@ impl HostRunner<'_> {
         }
     }
 
-    fn answer(&self, host: &BatchHost, mut request: ControllerRequest) {
-        let mut answer = match &request {
-            ControllerRequest::RebootOrWait { call, user } => {
-                let remote = (!host.common.is_local).then_some(host.name.as_str());
-                reboot_or_wait(self.hosts, remote, call, user.clone())
+    fn answer(&self, host: &BatchHost, request: ControllerRequest) {
+        let answer = match &request {
+            ControllerRequest::RunOnHost { target, call, user } => {
+                // `fetch` changes a file of the operator's machine.
+                host.answers.mark_outdated();
+                self.slots.run_in_slot(|| call_on(self.hosts, target, call, user.clone()))
             }
             other => self.controller.answer(other),
         };
-        if let ControllerRequest::StoreFetchedFile { content, .. } = &mut request {
-            // The request is cached and sent to the host, which does not need the file's content.
-            content.clear();
-            host.answers.mark_outdated();
-        }
-        if !host.common.is_local && answer.size() > MAX_SENT_SIZE {
-            let cause = "the files of the task are larger than 10 MiB together; have the host download them \
-                         (get_url)";
-            answer = Answer::Failed(cause.to_owned());
-        }
         host.answers.evict_to_fit(answer.size(), MAX_SENT_SIZE);
         host.answers.add(request, answer);
     }

@@ -3,14 +3,15 @@
 use super::Run;
 use super::additions::{FactsByHost, groups_of};
 use super::batch::{BatchHost, HostRunner, STACK_SIZE, Slots};
+use super::includes::rank_included_files;
 use super::steps::ConfirmedTasks;
-use super::variables::{HOSTS_OF_PLAY, differing_names, group_names, inventory_vars};
-use crate::model::Vars;
+use super::variables::{HOSTS_OF_PLAY, group_names, inventory_vars};
 use crate::run::facts::{add_facts, fact_vars};
 use crate::run::{
     AllHostVars, Answer, BatchScheduler, Controller, ControllerRequest, FatalError, HostAction,
     Permit,
 };
+use mesoform_modules::FETCH_MODULE;
 use serde_json::{Map, Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -18,6 +19,7 @@ use std::sync::Arc;
 /// Modules that wait or take long. Delegated calls of these modules from several hosts run
 /// concurrently. Other delegated calls run sequentially, since they may change the same file.
 const SLOW_MODULES: &[&str] = &[
+    FETCH_MODULE,
     "command",
     "expect",
     "get_url",
@@ -94,6 +96,11 @@ impl<'a> BatchRun<'a> {
     /// permits, for the caller to run.
     fn apply_actions(&mut self, actions: Vec<HostAction>, slots: &Slots) -> Vec<(usize, Permit)> {
         let mut delegated = self.run_slow_modules(&actions, slots);
+        let running = actions.iter().filter_map(|next| match next {
+            HostAction::Run { host, .. } => Some(*host),
+            _ => None,
+        });
+        rank_included_files(&mut self.hosts, running);
         let (mut runs, mut host_vars) = (Vec::new(), None);
         for next in actions {
             match next {
@@ -272,13 +279,9 @@ impl<'a> BatchRun<'a> {
     /// Makes added hosts and groups, and the variables of these groups, visible to the next tasks of the play.
     fn publish_inventory(&mut self) {
         let inventory = self.run.inventory.current();
-        let vars = self.hosts.iter().map(|host| inventory_vars(&inventory, &host.name));
-        let vars: Vec<Vars> = vars.collect();
-        let differing_names = Arc::new(differing_names(&vars));
-        for (host, vars) in self.hosts.iter_mut().zip(vars) {
-            host.inventory = vars;
+        for host in &mut self.hosts {
+            host.inventory = inventory_vars(&inventory, &host.name);
             let common = Arc::make_mut(&mut host.common);
-            common.differing_names = Arc::clone(&differing_names);
             let group_names = group_names(&inventory, &host.name);
             Arc::make_mut(&mut common.magic).insert("group_names".into(), group_names);
         }

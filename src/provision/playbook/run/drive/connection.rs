@@ -1,8 +1,9 @@
-//! `reboot` and `wait_for_connection`, with Ansible's results and messages.
+//! Calls that the operator's machine makes: modules, and `reboot` and `wait_for_connection` with Ansible's results and
+//! messages.
 
 use super::Hosts;
-use crate::run::{Answer, Unreachable};
-use mesoform_modules::{Become, Call, text_of};
+use crate::run::{Answer, Target, Unreachable};
+use mesoform_modules::{Become, Call, FETCH_MODULE, text_of};
 use serde_json::{Map, Value, json};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
@@ -14,40 +15,48 @@ const BOOT_ID_COMMAND: &str = "cat /proc/sys/kernel/random/boot_id";
 /// Maximum pause between attempts to connect to a host that reboots.
 const MAX_PAUSE: Duration = Duration::from_secs(12);
 
-/// Whether [`reboot_or_wait`] handles this call.
-pub fn is_reboot_or_wait(call: &Call) -> bool {
-    matches!(call.module.as_str(), "reboot" | "wait_for_connection")
-}
-
-/// Runs `reboot` or `wait_for_connection` as `user`. `host` is `None` for this machine.
-pub fn reboot_or_wait(
-    hosts: &dyn Hosts,
-    host: Option<&str>,
-    call: &Call,
-    user: Option<Become>,
-) -> Answer {
-    let is_reboot = call.module == "reboot";
-    let target = host.map(|host| Target { hosts, host, user, arguments: &call.arguments });
-    let result = match target {
-        Some(target) if is_reboot => target.reboot(),
-        Some(target) => target.wait_for_connection(),
-        None if is_reboot => {
+/// Runs a module, or an action that concerns the connection, as `user`.
+pub fn call_on(hosts: &dyn Hosts, target: &Target, call: &Call, user: Option<Become>) -> Answer {
+    let action = Action { hosts, target, user, arguments: &call.arguments };
+    let result = match (call.module.as_str(), target.is_local) {
+        ("reboot", false) => action.reboot(),
+        ("reboot", true) => {
             let cause = "Running reboot with local connection would reboot the control node.";
             failed(cause, json!({ "elapsed": 0, "rebooted": false }))
         }
-        None => fields(json!({ "changed": false, "elapsed": 0 })),
+        ("wait_for_connection", false) => action.wait_for_connection(),
+        ("wait_for_connection", true) => fields(json!({ "changed": false, "elapsed": 0 })),
+        ("reset_connection", _) => {
+            hosts.disconnect(target);
+            Fields::new()
+        }
+        _ => match hosts.call(target, call.clone(), action.user) {
+            Ok(result) => without_reserved_fields(result, call),
+            Err(Unreachable(cause)) => {
+                return Answer::Unreachable(format!("{}: {cause}", target.host));
+            }
+        },
     };
     Answer::Value(Value::Object(result))
 }
 
-struct Target<'a> {
+/// Hosts may not set internal fields, or name other files of the operator's machine.
+fn without_reserved_fields(mut result: Fields, call: &Call) -> Fields {
+    result.retain(|name, _| !name.starts_with("_ansible_"));
+    if call.module == FETCH_MODULE && result.contains_key("dest") {
+        result.insert("dest".to_owned(), call.arguments.get("dest").cloned().unwrap_or_default());
+    }
+    result
+}
+
+struct Action<'a> {
     hosts: &'a dyn Hosts,
-    host: &'a str,
+    target: &'a Target,
     user: Option<Become>,
     arguments: &'a Fields,
 }
 
-impl Target<'_> {
+impl Action<'_> {
     fn reboot(&self) -> Fields {
         let old_boot_id = match self.output(BOOT_ID_COMMAND) {
             Ok(id) => id,
@@ -76,7 +85,7 @@ impl Target<'_> {
         let is_new = |id: &String| !id.is_empty() && *id != old_boot_id;
         let pauses = (Duration::from_secs(1), MAX_PAUSE);
         let boot = retry(limit, pauses, "last boot time check", || {
-            self.reconnect()?;
+            self.hosts.disconnect(self.target);
             let id = self.output(BOOT_ID_COMMAND)?;
             is_new(&id).then_some(()).ok_or_else(|| "boot time has not changed".to_owned())
         });
@@ -85,7 +94,7 @@ impl Target<'_> {
             retry(limit, pauses, "post-reboot test command", || {
                 let tested = self.output(&test);
                 // The host may have rebooted once more.
-                tested.map(drop).inspect_err(|_| drop(self.reconnect()))
+                tested.map(drop).inspect_err(|_| self.hosts.disconnect(self.target))
             })
         });
         let elapsed = start.elapsed().as_secs();
@@ -100,22 +109,18 @@ impl Target<'_> {
         sleep(self.seconds("delay", 0));
         let ping = || {
             let call = Call { module: "ping".to_owned(), ..Call::default() };
-            let answer = self.hosts.call(Some(self.host), call, self.user.clone());
+            let answer = self.hosts.call(self.target, call, self.user.clone());
             answer.map(drop).map_err(|Unreachable(cause)| cause)
         };
         let (limit, pause) = (self.seconds("timeout", 600), self.seconds("sleep", 1));
         let reached = retry(limit, (pause, pause), "ping module test", || {
-            ping().or_else(|_| self.reconnect().and_then(|()| ping()))
+            ping().inspect_err(|_| self.hosts.disconnect(self.target))
         });
         let elapsed = start.elapsed().as_secs();
         match reached {
             Ok(()) => fields(json!({ "changed": false, "elapsed": elapsed })),
             Err(cause) => failed(&cause, json!({ "elapsed": elapsed })),
         }
-    }
-
-    fn reconnect(&self) -> Result<(), String> {
-        self.hosts.reconnect(self.host).map_err(|Unreachable(cause)| cause)
     }
 
     /// Runs a shell command, and returns its stdout.
@@ -130,7 +135,7 @@ impl Target<'_> {
     fn shell(&self, line: &str) -> Result<Fields, Unreachable> {
         let arguments = Map::from_iter([(crate::words::RAW.to_owned(), json!(line))]);
         let call = Call { module: "shell".to_owned(), arguments, ..Call::default() };
-        self.hosts.call(Some(self.host), call, self.user.clone())
+        self.hosts.call(self.target, call, self.user.clone())
     }
 
     fn text(&self, name: &str) -> Option<String> {

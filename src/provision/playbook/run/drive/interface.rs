@@ -1,6 +1,6 @@
 //! The interface between a run and the command line: options, host connections, events and the outcome.
 
-use crate::run::{BecomeOptions, ModuleRunner, Recap, Report, Unreachable};
+use crate::run::{BecomeOptions, ModuleRunner, Recap, Report, Target, Unreachable};
 use crate::{LoadOptions, VarsPrompt};
 use mesoform_modules::{Become, Call};
 use serde_json::{Map, Value};
@@ -12,24 +12,20 @@ pub trait Hosts: Sync {
     /// machine.
     fn runner(&self, host: &str, is_local: bool) -> Box<dyn ModuleRunner + '_>;
 
-    /// Runs one module call on `host`, or on this machine if `host` is `None`. Without `user`, the
-    /// call runs as the user who logs in to the host, and on this machine as the user of this
-    /// process.
+    /// Runs one module call. Without `user`, the call runs as the user who logs in to the host, and
+    /// on this machine as the user of this process.
     ///
     /// # Errors
     /// The host cannot be reached.
     fn call(
         &self,
-        host: Option<&str>,
+        target: &Target,
         call: Call,
         user: Option<Become>,
     ) -> Result<Map<String, Value>, Unreachable>;
 
-    /// Replaces the connection to a host, for example after a reboot.
-    ///
-    /// # Errors
-    /// The host cannot be reached.
-    fn reconnect(&self, host: &str) -> Result<(), Unreachable>;
+    /// Closes a connection, for example after a reboot. The next call opens a new one.
+    fn disconnect(&self, target: &Target);
 
     /// The user who logs in to a host, for the variable `ansible_user`. `None`: unknown before the first connection.
     fn login(&self, host: &str) -> Option<String>;

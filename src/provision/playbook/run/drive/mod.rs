@@ -8,13 +8,15 @@
 //! - `batch`, `batch_run`: run the hosts of a batch in parallel, as `BatchScheduler` decides.
 //! - `steps`: asks the operator before each task.
 //! - `answers`: answers the requests of tasks that depend on several hosts.
-//! - `connection`: `reboot` and `wait_for_connection`.
+//! - `connection`: calls that the operator's machine makes, such as `reboot`.
+//! - `includes`: the order of the files that hosts include.
 
 mod additions;
 mod answers;
 mod batch;
 mod batch_run;
 mod connection;
+mod includes;
 mod interface;
 mod play_keywords;
 mod selection;
@@ -24,7 +26,7 @@ mod variables;
 pub use additions::groups_of;
 pub use interface::{Event, Hosts, Observer, Outcome, RunOptions};
 pub use play_keywords::PlayKeywords;
-pub use selection::{hosts_of, remote_hosts, remote_user, tasks_in_order};
+pub use selection::{check_patterns, hosts_of, tasks_in_order};
 
 use super::batch_scheduler::Limits;
 use super::{BatchScheduler, Controller, HostState, Lookups, PlayContext, Recap};
@@ -41,7 +43,7 @@ use serde_json::{Map, Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
-use variables::{differing_names, inventory_vars, magic};
+use variables::{inventory_vars, magic};
 
 /// Carries out all plays. Tasks can add hosts and groups to the inventory.
 pub fn run(
@@ -257,9 +259,9 @@ impl Run<'_> {
         let run_inventory = &self.inventory;
         let select = |pattern: &str| select(&run_inventory.current(), pattern).unwrap_or_default();
         let controller = Controller::new(&self.options.load, Arc::clone(program), &select);
-        // Prefetch files only if all hosts are remote. Any task of a host with a local connection
-        // may change files of the operator's machine.
-        if batch_hosts.iter().all(|host| !host.common.is_local) {
+        // Prefetch files only for remote hosts that run ahead. Any task of a host with a local
+        // connection may change files of the operator's machine.
+        if !limits.is_stepwise && batch_hosts.iter().all(|host| !host.common.is_local) {
             let files = controller.prefetch_files(batch_hosts.len());
             batch_hosts.iter_mut().for_each(|host| host.answers = Arc::new(files.clone()));
         }
@@ -312,14 +314,18 @@ impl Run<'_> {
         let shared_magic =
             Arc::new(self.shared_magic(play, &groups_of(&inventory), batch, play_hosts));
         let vars: Vec<Vars> = batch.iter().map(|host| inventory_vars(&inventory, host)).collect();
-        let differing_names = Arc::new(differing_names(&vars));
+        let remote_user = play.remote_user.as_ref().and_then(|user| self.rendered(play, user).ok());
+        let remote_user = remote_user.as_ref().map(text_of);
         let prompted = Arc::new(self.prompted.clone());
         let mut batch_hosts: Vec<BatchHost> = Vec::new();
         for (host, vars) in batch.iter().zip(vars) {
             let mut state = self.states.remove(host).unwrap_or_default();
             state.reset_for_play(program);
             let is_local = is_local(host, &vars, play.connection.as_deref(), self.options);
-            let login = if is_local { std::env::var("USER").ok() } else { self.hosts.login(host) };
+            let login = match is_local {
+                true => std::env::var("USER").ok(),
+                false => remote_user.clone().or_else(|| self.hosts.login(host)),
+            };
             let connection = if is_local { "local" } else { "ssh" };
             let connection = json!({
                 "ansible_connection": connection, "ansible_host": host, "ansible_user": login,
@@ -336,8 +342,6 @@ impl Run<'_> {
                 diff: self.options.diff,
                 verbosity: self.options.verbosity,
                 is_stepwise,
-                has_barriers: batch.len() > 1 && !is_free(play),
-                differing_names: Arc::clone(&differing_names),
                 force_handlers: self.options.force_handlers || play.force_handlers,
                 is_local,
                 elevation: self.options.elevation.clone(),
@@ -373,17 +377,10 @@ impl Run<'_> {
             }
             None => None,
         };
-        // With fewer forks than hosts, each task must wait for all hosts. Otherwise some hosts
-        // could complete the play before others start it.
-        let has_few_forks = self.options.forks.is_some_and(|forks| forks < count);
-        // Unlike in Ansible, hosts wait for each other after every task only if the play names the
-        // strategy explicitly.
-        let is_linear = matches!(play.strategy.as_deref(), Some("debug" | "linear"));
         let asks_before_tasks = self.asks_before_tasks.load(Ordering::Relaxed);
-        let is_stepwise = has_fatal_tasks
+        let is_stepwise = (count > 1 && !is_free(play))
+            || has_fatal_tasks
             || percentage.is_some()
-            || has_few_forks
-            || is_linear
             || asks_before_tasks;
         Ok(Limits { is_stepwise, any_errors_fatal, max_fail_percentage: percentage })
     }

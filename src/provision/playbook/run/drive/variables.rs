@@ -26,18 +26,6 @@ pub(super) fn implicit_localhost_var(host: &str) -> Option<(String, Value)> {
     is_localhost.then(|| ("ansible_connection".to_owned(), "local".into()))
 }
 
-/// The names of variables whose values differ between hosts.
-pub(super) fn differing_names(hosts: &[Vars]) -> BTreeSet<String> {
-    let mut names = BTreeSet::new();
-    let Some((first, others)) = hosts.split_first() else { return names };
-    for vars in others {
-        let changed = vars.iter().filter(|(name, value)| first.get(*name) != Some(*value));
-        names.extend(changed.map(|(name, _)| name.clone()));
-        names.extend(first.keys().filter(|name| !vars.contains_key(*name)).cloned());
-    }
-    names
-}
-
 /// The variables of a host in the inventory, and those that `add_host` has set.
 pub(super) fn inventory_vars(inventory: &Inventory, host: &str) -> Vars {
     let found = inventory.host(host);
@@ -46,7 +34,7 @@ pub(super) fn inventory_vars(inventory: &Inventory, host: &str) -> Vars {
         Some(host) => {
             vars.extend(host.vars().map(|(name, var)| (name.to_owned(), var.value.clone())));
         }
-        // `localhost`: as in Ansible, the variables of `all` apply.
+        // `localhost`, or a host that only `delegate_to` names: as in Ansible, the variables of `all` apply.
         None => {
             let common = inventory.common_vars();
             vars.extend(common.map(|(name, var)| (name.to_owned(), var.value.clone())));

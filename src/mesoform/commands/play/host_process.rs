@@ -1,0 +1,142 @@
+//! The operator's side of a connection to `mesoform apply --play` on a host.
+
+use super::host::{HostReply, HostRequest};
+use super::journal::JournalPosition;
+use futures::FutureExt as _;
+use mesoform_cluster::HostConnection;
+use mesoform_modules::{Messages, OfferedFiles, OperatorFiles};
+use mesoform_playbook::run::Segment;
+use mesoform_transport::{Channel, ChannelEnd};
+use std::io::{self, Read, Write};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
+use tokio::runtime::Handle;
+
+/// Time limit for the start of the process. Tasks have none: the keepalives of SSH detect a lost host.
+const START_TIMEOUT: Duration = Duration::from_secs(120);
+/// Time limit for unlocking the host. After it, the host releases its lock by itself.
+const UNLOCK_TIMEOUT: Duration = Duration::from_secs(5);
+
+pub struct HostProcess {
+    messages: Messages,
+    end: ChannelEnd,
+    connection: HostConnection,
+    waiter: Waiter,
+    /// Identifies the last request.
+    position: JournalPosition,
+    /// The last segment that the process has received.
+    pub last_segment: Option<Segment>,
+}
+
+impl HostProcess {
+    pub fn start(connection: HostConnection, runtime: &Handle) -> Result<Self, String> {
+        let channel = runtime.block_on(connection.start("apply --play"));
+        let Channel { stdin, stdout, end } = channel.map_err(|error| error.to_string())?;
+        let waiter = Waiter { runtime: runtime.clone(), limit: Arc::default() };
+        waiter.set_limit(Some(START_TIMEOUT));
+        let mut messages =
+            Messages::new(Blocking(stdout, waiter.clone()), Blocking(stdin, waiter.clone()));
+        let started =
+            messages.connect().and_then(|()| messages.receive_reply(&OfferedFiles::default()));
+        let position = match started {
+            Ok(HostReply::Started(position)) => position,
+            Ok(_) => return Err("the host sent an unexpected message".to_owned()),
+            Err(error) => return Err(with_error_output(&error, &end)),
+        };
+        waiter.set_limit(None);
+        let wrong_password =
+            connection.wrong_password().map(|password| password.expose().to_owned());
+        let mut process = Self { messages, end, connection, waiter, position, last_segment: None };
+        if let Some(password) = wrong_password {
+            process.send(&HostRequest::WrongPassword(password))?;
+        }
+        Ok(process)
+    }
+
+    /// Whether the process or its connection is known to have ended.
+    pub fn has_ended(&mut self) -> bool {
+        self.end.wait().now_or_never().is_some()
+    }
+
+    /// Returns the position before the replies to this request.
+    pub fn send(&mut self, request: &HostRequest) -> Result<JournalPosition, String> {
+        self.messages.send(request).map_err(|error| with_error_output(&error, &self.end))?;
+        self.position.request += 1;
+        Ok(self.position.clone())
+    }
+
+    /// Waits for the next reply, and meanwhile lets the host use `files`.
+    pub fn receive(&mut self, files: &dyn OperatorFiles) -> Result<HostReply, String> {
+        self.messages.receive_reply(files).map_err(|error| with_error_output(&error, &self.end))
+    }
+
+    /// Ends the process and the connection. Waits at most `limit` until the host has flushed its files, and returns the
+    /// error of the flush.
+    pub fn close(mut self, limit: Duration) -> Option<String> {
+        self.waiter.set_limit(Some(limit));
+        let reply =
+            self.send(&HostRequest::Close).and_then(|_| self.receive(&OfferedFiles::default()));
+        self.abandon();
+        match reply {
+            Ok(HostReply::Failed(cause)) => Some(cause),
+            _ => None,
+        }
+    }
+
+    /// Ends the connection. The process completes its request, and keeps the replies.
+    pub fn abandon(self) {
+        let Self { connection, waiter, .. } = self;
+        waiter.runtime.block_on(async {
+            drop(tokio::time::timeout(UNLOCK_TIMEOUT, connection.close()).await);
+        });
+    }
+}
+
+fn with_error_output(error: &io::Error, end: &ChannelEnd) -> String {
+    match end.stderr().trim().lines().last() {
+        Some(line) => format!("{error}: {line}"),
+        None => error.to_string(),
+    }
+}
+
+/// Waits for IO in a thread outside of the runtime.
+#[derive(Clone)]
+struct Waiter {
+    runtime: Handle,
+    limit: Arc<Mutex<Option<Duration>>>,
+}
+
+impl Waiter {
+    fn set_limit(&self, limit: Option<Duration>) {
+        *self.limit.lock().unwrap_or_else(PoisonError::into_inner) = limit;
+    }
+
+    fn wait<T>(&self, work: impl Future<Output = io::Result<T>>) -> io::Result<T> {
+        let limit = *self.limit.lock().unwrap_or_else(PoisonError::into_inner);
+        self.runtime.block_on(async {
+            match limit {
+                Some(limit) => tokio::time::timeout(limit, work).await?,
+                None => work.await,
+            }
+        })
+    }
+}
+
+struct Blocking<T>(T, Waiter);
+
+impl<T: AsyncRead + Unpin> Read for Blocking<T> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        self.1.wait(self.0.read(buffer))
+    }
+}
+
+impl<T: AsyncWrite + Unpin> Write for Blocking<T> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.1.wait(self.0.write_all(bytes)).map(|()| bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.1.wait(self.0.flush())
+    }
+}
