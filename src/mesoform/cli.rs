@@ -199,6 +199,9 @@ pub enum Command {
         #[arg(long)]
         dir: PathBuf,
     },
+    /// Do nothing, to hold the network of a pod (used by the agent)
+    #[command(hide = true)]
+    Pause,
     /// Manage the voter of this host (used by `up`, `restart`, `backup` and `restore` over SSH)
     #[command(hide = true)]
     Voter(VoterArgs),

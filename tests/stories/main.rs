@@ -65,6 +65,7 @@ mod packages_as_cloud_init_does;
 mod plays_connect;
 mod plays_run;
 mod podman_runs;
+mod pods_run;
 mod prune_is_killed;
 mod python_modules_run;
 mod quorum_grows_and_shrinks;

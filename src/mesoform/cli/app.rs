@@ -115,7 +115,7 @@ impl AppAction {
 
 #[derive(Debug, Args)]
 pub struct DeployArgs {
-    /// JSON or YAML with an app, a group, or a list of them; - is standard input
+    /// JSON or YAML with an app, a pod, a group, or a list of them; - is standard input
     #[arg(value_name = "FILE", required_unless_present = "example")]
     pub files: Vec<PathBuf>,
     /// Deploy an example that is built into mesoform

@@ -14,6 +14,9 @@ session fails.";
 pub struct LogsArgs {
     /// Id of an app, or id or short name of an instance
     pub id: String,
+    /// Only print the output of this container of a pod
+    #[arg(short, long, value_name = "NAME")]
+    pub container: Option<String>,
     /// Keep printing new lines, also of new instances
     #[arg(short, long)]
     pub follow: bool,
@@ -63,6 +66,9 @@ pub struct ExecArgs {
     /// The program and its arguments [default: bash, or else sh]
     #[arg(value_name = "COMMAND", last = true)]
     pub command: Vec<String>,
+    /// The container of a pod [default: the first one that runs]
+    #[arg(short, long, value_name = "NAME")]
+    pub container: Option<String>,
     /// Give the command a terminal [default: if standard input and output are terminals]
     #[arg(short, long, overrides_with = "no_tty")]
     pub tty: bool,

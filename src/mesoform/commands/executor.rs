@@ -6,3 +6,10 @@ pub fn run(dir: &Path) -> anyhow::Result<Exit> {
     mesoform_agent::executor::run(dir)?;
     Ok(Exit::Success)
 }
+
+/// `mesoform pause`: waits until the process is killed.
+pub fn pause() -> ! {
+    loop {
+        std::thread::park();
+    }
+}

@@ -94,6 +94,7 @@ pub fn run(cli: Cli) -> anyhow::Result<Exit> {
         Command::Dns(args) => run_async(service::dns(args)),
         Command::Balancer(args) => run_async(service::balancer(args)),
         Command::Executor { dir } => executor::run(&dir),
+        Command::Pause => executor::pause(),
         Command::Apply(args) => apply::run(args),
         Command::Backup(args) => run_async(backup::run(args)),
         Command::Restore(args) => run_async(restore::run(args)),

@@ -1,7 +1,9 @@
 //! Describes the host to the masters: its resources, as Mesos determines them, and its attributes.
 
 use crate::AgentError;
-use mesoform_mesos::{AgentInfo, Attribute, Extra, Resource, online_cores};
+use mesoform_mesos::{
+    AgentInfo, Attribute, Extra, Range, Ranges, Resource, ValueType, online_cores,
+};
 use mesoform_settings::{AgentSettings, ResourceSettings};
 use nix::sys::statvfs::statvfs;
 use std::path::Path;
@@ -103,7 +105,7 @@ pub fn disk_usage(dir: &Path) -> Option<f64> {
 
 fn attributes(settings: &AgentSettings) -> Vec<Attribute> {
     let mut all: Vec<Attribute> =
-        settings.attributes.iter().map(|a| Attribute::text(&a.name, &a.value)).collect();
+        settings.attributes.iter().map(|a| attribute(&a.name, &a.value)).collect();
     for (name, value) in [("arch", std::env::consts::ARCH), ("os", std::env::consts::OS)] {
         if !all.iter().any(|a| a.name == name) {
             all.push(Attribute::text(name, value));
@@ -112,9 +114,51 @@ fn attributes(settings: &AgentSettings) -> Vec<Attribute> {
     all
 }
 
+/// As in Mesos, a value is a number, ranges such as `[1-5,8-9]`, or text. Numbers that would lose
+/// digits, such as serial numbers, stay text.
+fn attribute(name: &str, value: &str) -> Attribute {
+    const MAX_DIGITS: usize = 15;
+    let is_decimal =
+        value.len() <= MAX_DIGITS && value.bytes().all(|b| b.is_ascii_digit() || b == b'.');
+    if let Some(number) = value.parse().ok().filter(|_| is_decimal) {
+        return Attribute::scalar(name, number);
+    }
+    let range = |text: &str| {
+        let (begin, end) = text.split_once('-')?;
+        let (begin, end) = (begin.trim().parse().ok()?, end.trim().parse().ok()?);
+        (begin <= end).then_some(Range { begin, end })
+    };
+    let list = value.strip_prefix('[').and_then(|rest| rest.strip_suffix(']'));
+    let text = Attribute::text(name, value);
+    match list.and_then(|list| list.split(',').map(range).collect()) {
+        Some(range) => Attribute {
+            kind: ValueType::Ranges,
+            ranges: Some(Ranges { range }),
+            text: None,
+            ..text
+        },
+        None => text,
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn attributes_have_the_types_of_mesos() {
+        for (value, kind, shown) in [
+            ("1.0", ValueType::Scalar, "1"),
+            ("[1-5, 8-9]", ValueType::Ranges, "[1-5,8-9]"),
+            ("1.2.3", ValueType::Text, "1.2.3"),
+            ("1e5", ValueType::Text, "1e5"),
+            ("[a-b]", ValueType::Text, "[a-b]"),
+            ("12345678901234567", ValueType::Text, "12345678901234567"),
+        ] {
+            let found = attribute("level", value);
+            assert_eq!((found.kind, found.value_text().as_str()), (kind, shown));
+        }
+    }
 
     #[test]
     fn some_memory_is_kept_for_the_system() {

@@ -60,7 +60,8 @@ pub async fn run_with(
     let store = Store::open(settings.work_dir.clone(), settings.run_dir.clone())?;
     let _lock = lock(&store)?;
     let server = HttpServer::bind(&settings.http, Some(&identity)).await?;
-    let info = host::info(&settings, &store.paths.work_dir, server.local_addr().port())?;
+    let port = server.local_addr().port();
+    let info = host::info(&settings, &store.paths.work_dir, port)?;
     let stored = store.apply_accepted_quorum(store.agent_state()?)?;
     let stored = stored.drop_id_if_renamed(&settings.hostname);
     let core = Tracked::new(core(&settings, &store, &stored)?);
@@ -98,7 +99,7 @@ pub async fn run_with(
         info,
         store,
         stored,
-        defaults: TaskDefaults::of(&settings)?,
+        defaults: TaskDefaults::of(&settings, port)?,
         launcher: launcher::of(&settings, command),
         condition: monitor.condition.clone(),
         engine_used: monitor.engine_used.clone(),

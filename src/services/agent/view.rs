@@ -40,7 +40,11 @@ impl View {
             newest_leader: core.newest_leader(),
             registered: core.registered_leader().is_some(),
             reserved: core.reserved().clone(),
-            tasks: core.tasks().map(|(key, task)| TaskView::of(key, task, paths)).collect(),
+            tasks: core
+                .tasks()
+                .filter(|(_, task)| !task.is_owner())
+                .map(|(key, task)| TaskView::of(key, task, paths))
+                .collect(),
             ended_tasks: core.ended_tasks().clone(),
         }
     }

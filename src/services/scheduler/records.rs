@@ -179,7 +179,14 @@ impl Record for Deployment {
         // did not exist before the deployment, and a rollback would delete the app.
         let by_version = self.originals.iter().any(|original| original.version.is_some());
         let definitions = self.originals.iter().filter_map(|original| original.definition.as_ref());
-        let oldest = if by_version { 2 } else { 1 };
+        let has_pod = self.targets.iter().any(|target| target.is_pod);
+        let oldest = if has_pod {
+            3
+        } else if by_version {
+            2
+        } else {
+            1
+        };
         definitions.map(|app| app.format()).fold(oldest, u32::max)
     }
 }

@@ -43,6 +43,7 @@ fn apps_are_managed_in_a_browser() {
     follow_old_bookmarks(browser, cluster);
     rig.log("the master's screens work");
     destroy(browser, cluster);
+    manage_pod(browser);
     browser.expect_no_errors();
 }
 
@@ -215,4 +216,27 @@ fn destroy(browser: &Browser, cluster: &Cluster<'_>) {
     cluster.call_api("GET", "/v2/apps/shop/web", None).expect_status(404);
     browser.click("Tasks");
     browser.expect("No active tasks");
+}
+
+fn manage_pod(browser: &Browser) {
+    let container = |name: &str| {
+        let command = json!({ "shell": format!("echo I am {name}; exec sleep 600") });
+        json!({ "name": name, "exec": { "command": command }, "resources": { "cpus": 0.05, "mem": 16 } })
+    };
+    let pod = json!({ "id": "/pair", "containers": [container("left"), container("right")] });
+    browser.go("/new");
+    browser.click("JSON");
+    browser.expect_true("field('Definition as JSON')?.value.includes('cpus')");
+    browser.evaluate(&format!("paste('Definition as JSON', {})", json!(pod.to_string())));
+    browser.expect("The agents have room for 1 instance");
+    browser.click("Deploy");
+    browser.expect("left Running right Running");
+    browser.check_screen();
+    browser.click("Logs");
+    browser.expect("I am right");
+    browser.click("Configuration");
+    browser.expect("Container right");
+    browser.check_screen();
+    browser.click("Edit");
+    browser.expect("Does not change /pair");
 }

@@ -34,9 +34,39 @@ const APP_FIELDS: &[&str] = &[
     "versionInfo",
 ];
 
+/// The same for a pod.
+const POD_FIELDS: &[&str] = &[
+    "containers",
+    "deployments",
+    "executorResources",
+    "id",
+    "labels",
+    "lastTaskFailure",
+    "networks",
+    "role",
+    "scaling",
+    "scheduling",
+    "taskStats",
+    "tasks",
+    "user",
+    "version",
+    "versionInfo",
+    "volumes",
+];
+
 /// Fields that are hidden wherever they appear: in checks, containers and Mesos' tasks.
-const SECRET_FIELDS: &[&str] =
-    &["args", "body", "cmd", "command", "credential", "env", "environment", "fetch", "uris"];
+const SECRET_FIELDS: &[&str] = &[
+    "args",
+    "artifacts",
+    "body",
+    "cmd",
+    "command",
+    "credential",
+    "env",
+    "environment",
+    "fetch",
+    "uris",
+];
 
 /// The filtered document. `None` if `json` is invalid.
 pub(super) fn filter(json: &[u8]) -> Option<Vec<u8>> {
@@ -56,6 +86,7 @@ fn filter_value(value: &mut Value) {
 fn filter_object(object: &mut Map<String, Value>) {
     let has = |name: &str| object.contains_key(name);
     let is_app = has("id") && has("instances") && has("backoffFactor");
+    let is_pod = has("id") && has("containers") && has("scheduling");
     for (name, value) in object {
         match name.as_str() {
             // Users choose the keys of these, so the keys are no fields.
@@ -69,6 +100,7 @@ fn filter_object(object: &mut Map<String, Value>) {
             }
             name if SECRET_FIELDS.contains(&name) => hide(value),
             name if is_app && !APP_FIELDS.contains(&name) => hide(value),
+            name if is_pod && !POD_FIELDS.contains(&name) => hide(value),
             _ => filter_value(value),
         }
     }

@@ -35,7 +35,8 @@ pub(super) fn visibility(path: &str) -> Option<Visibility> {
         | ["mesoform", "reservations" | "volumes"]
         | ["mesoform", "agents", _, "monitor", "statistics"] => Visibility::Whole,
         ["state" | "state-summary" | "slaves" | "frameworks" | "tasks" | "roles"]
-        | ["v2", "apps" | "groups" | "tasks" | "deployments" | "queue" | "events", ..]
+        | ["v2", "apps" | "pods" | "groups" | "tasks" | "deployments" | "queue" | "events", ..]
+        | ["mesoform", "apps", ..]
         | ["mesoform", "status" | "drained" | "overview" | "instances" | "rollbacks"]
         | ["mesoform", "agents" | "tasks" | "frameworks"]
         | ["mesoform", "agents" | "tasks" | "frameworks", _] => Visibility::Filtered,

@@ -50,6 +50,8 @@ interface AppOverview {
   cpus: number;
   mem: number;
   image: string | null;
+  /** The names of the containers of a pod. */
+  containers?: string[];
   deployment: string | null;
   waiting: string | null;
   problem: { kind: string; cause: string } | null;
@@ -102,6 +104,8 @@ interface Instance {
   version: string;
   stagedAt: string;
   startedAt?: string;
+  /** Only in a pod. `id` is that of the task. */
+  containers?: { id: string; name: string; state: string; healthy: boolean | null }[];
   healthCheckResults?: { alive: boolean; consecutiveFailures: number; lastFailureCause?: string }[];
 }
 
@@ -109,13 +113,15 @@ interface Deployment {
   id: string;
   version: string;
   affectedApps: string[];
-  currentActions: { action: string; app: string }[];
+  affectedPods: string[];
+  currentActions: { action: string; app?: string; pod?: string }[];
   currentStep: number;
   totalSteps: number;
 }
 
 interface QueueItem {
-  app: { id: string };
+  app?: { id: string };
+  pod?: { id: string };
   count: number;
   since: string;
   delay: { overdue: boolean };

@@ -13,10 +13,22 @@ const TEXT_FIELDS_OF_JOBS: [&str; 4] = ["command", "arguments", "parents", "envi
 /// The scheduler's limit for a request.
 const MAX_BYTES: u64 = 16 << 20;
 /// Fields whose values are text, although YAML would read `8080`, `1.10` or `yes` as other types.
-const TEXT_FIELDS: [&str; 8] =
-    ["id", "cmd", "args", "user", "env", "labels", "constraints", "parameters"];
+const TEXT_FIELDS: [&str; 12] = [
+    "id",
+    "name",
+    "cmd",
+    "args",
+    "shell",
+    "argv",
+    "user",
+    "env",
+    "environment",
+    "labels",
+    "constraints",
+    "parameters",
+];
 
-/// An app or a group.
+/// An app, a pod or a group.
 pub struct Definition {
     pub value: Value,
     file: String,

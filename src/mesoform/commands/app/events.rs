@@ -24,6 +24,7 @@ const RECONNECT_DELAY: Duration = Duration::from_millis(500);
 struct MarathonEvent {
     event_type: String,
     timestamp: String,
+    #[serde(alias = "podId")]
     app_id: Option<String>,
     group_id: Option<String>,
     app_definition: Option<Named>,
@@ -54,6 +55,7 @@ struct Step {
 
 #[derive(Deserialize)]
 struct Action {
+    #[serde(alias = "pod")]
     app: String,
 }
 
@@ -132,12 +134,19 @@ impl Event {
                 let state = event.task_status.as_deref().unwrap_or_default();
                 let state = state.trim_start_matches("TASK_").to_lowercase();
                 let host = event.host.as_deref().unwrap_or_default();
+                let container = event.task_id.as_deref().and_then(|id| id.rsplit('.').nth(1));
+                let container = container
+                    .filter(|name| *name != "_app")
+                    .map(|name| format!("/{name}"))
+                    .unwrap_or_default();
                 let separator = if event.message.is_empty() { "" } else { ": " };
-                format!("{instance} on {host}: {state}{separator}{}", event.message)
+                format!("{instance}{container} on {host}: {state}{separator}{}", event.message)
             }
             "health_status_changed_event" if event.alive => format!("{instance} is healthy"),
             "health_status_changed_event" => format!("{instance} is unhealthy"),
-            "api_post_event" | "group_change_success" => "changed".to_owned(),
+            "api_post_event" | "pod_updated_event" | "group_change_success" => "changed".to_owned(),
+            "pod_created_event" => "created".to_owned(),
+            "pod_deleted_event" => "removed".to_owned(),
             "deployment_info" => "a step of the deployment has begun".to_owned(),
             "deployment_success" => "the deployment has finished".to_owned(),
             "deployment_failed" if !event.reason.is_empty() => {

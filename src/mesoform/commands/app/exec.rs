@@ -59,7 +59,7 @@ pub async fn run(session: &Session, args: &ExecArgs) -> anyhow::Result<Exit> {
 fn path(args: &ExecArgs, has_terminal: bool) -> String {
     let parameter =
         |name: &str, value: &str| format!("&{name}={}", utf8_percent_encode(value, ESCAPED));
-    let mut path = format!("{PATH}?{}", target(&args.id));
+    let mut path = format!("{PATH}?{}", target(&args.id, args.container.as_deref()));
     match args.command.is_empty() {
         true => path.extend(DEFAULT_COMMAND.map(|argument| parameter("command", argument))),
         false => path.extend(args.command.iter().map(|argument| parameter("command", argument))),

@@ -30,15 +30,20 @@ pub async fn run(session: &Session, args: &LogsArgs) -> anyhow::Result<Exit> {
     }
 }
 
-/// The query parameter that selects the app or instance `id`.
-pub fn target(id: &str) -> String {
+/// The query that selects the app or instance `id`, or one container of it.
+pub fn target(id: &str, container: Option<&str>) -> String {
     let name = if id.contains(".instance-") { "task" } else { "app" };
-    format!("{name}={}", query_value(id))
+    let container = container.map(|name| format!("&container={}", query_value(name)));
+    format!("{name}={}{}", query_value(id), container.unwrap_or_default())
 }
 
 fn path(args: &LogsArgs) -> String {
-    let mut path =
-        format!("{PATH}?{}&follow={}&ended={}", target(&args.id), args.follow, args.ended);
+    let mut path = format!(
+        "{PATH}?{}&follow={}&ended={}",
+        target(&args.id, args.container.as_deref()),
+        args.follow,
+        args.ended
+    );
     if let Some(Tail::Lines(count)) = args.tail.or(args.follow.then_some(FOLLOW_TAIL)) {
         path += &format!("&tail={count}");
     }

@@ -56,7 +56,7 @@ pub async fn run(
     for path in paths {
         // As in Marathon, the removal of a single app always replaces its deployment.
         let url = match apps.iter().any(|app| app.id == path) {
-            true => format!("/v2/apps{path}"),
+            true => format!("/mesoform/apps{path}"),
             false => format!("/v2/groups{path}?force={}", options.force),
         };
         let started: Started = session.change(Method::DELETE, &url, None).await?;

@@ -25,6 +25,7 @@ struct Versions {
 struct Deployment {
     id: String,
     affected_apps: Vec<String>,
+    affected_pods: Vec<String>,
     steps: Vec<Step>,
 }
 
@@ -36,6 +37,7 @@ struct Step {
 #[derive(Deserialize)]
 struct Action {
     action: String,
+    #[serde(alias = "pod")]
     app: String,
 }
 
@@ -60,11 +62,11 @@ pub async fn run(session: &Session, args: &RollbackArgs) -> anyhow::Result<Exit>
 
 /// The stored versions of an app, beginning with the current one.
 pub async fn versions(client: &ApiClient, app: &str) -> anyhow::Result<Vec<String>> {
-    Ok(client.get::<Versions>(&format!("/v2/apps{app}/versions")).await?.versions)
+    Ok(client.get::<Versions>(&format!("/mesoform/apps{app}/versions")).await?.versions)
 }
 
 pub async fn definition(client: &ApiClient, app: &str, version: &str) -> anyhow::Result<Value> {
-    client.get(&format!("/v2/apps{app}/versions/{}", query_value(version))).await
+    client.get(&format!("/mesoform/apps{app}/versions/{}", query_value(version))).await
 }
 
 fn named<'a>(app: &str, versions: &'a [String], start: &str) -> anyhow::Result<&'a str> {
@@ -100,15 +102,16 @@ async fn undo_deployment(session: &Session, id: &str, args: &RollbackArgs) -> an
     let running: Vec<Deployment> = session.client.get("/v2/deployments").await?;
     let deployment = running.into_iter().find(|deployment| deployment.id == id);
     let deployment = deployment.context("the deployment has just ended; nothing was changed")?;
+    let affected = [&deployment.affected_apps[..], &deployment.affected_pods].concat();
     let actions = deployment.steps.iter().flat_map(|step| &step.actions);
     let created: Vec<&String> =
-        actions.filter(|it| it.action == "StartApplication").map(|it| &it.app).collect();
+        actions.filter(|it| it.action.starts_with("Start")).map(|it| &it.app).collect();
     if !created.is_empty() && !args.yes {
         let line = |app: &&String| format!("{app}, which the running deployment has created");
         session.confirm_removal(created.iter().map(line).collect()).await?;
     }
     if !session.is_json() {
-        let apps = one_line(&deployment.affected_apps.join(", "));
+        let apps = one_line(&affected.join(", "));
         render::print_result(&format!("undoing the running deployment of {apps}\n"))?;
     }
     let path = format!("/v2/deployments/{}", query_value(id));
@@ -117,6 +120,6 @@ async fn undo_deployment(session: &Session, id: &str, args: &RollbackArgs) -> an
         true => Goal::removed(app),
         false => Goal::running(app, &started.version),
     };
-    let goals: Vec<Goal> = deployment.affected_apps.iter().map(goal).collect();
+    let goals: Vec<Goal> = affected.iter().map(goal).collect();
     wait::finish(session, Some(&started.deployment_id), &goals, args.change).await
 }

@@ -21,7 +21,7 @@ pub async fn run(
         let goal = Goal::running(&app.id, &app.version.unwrap_or_default());
         return wait::finish(session, None, &[goal], options).await;
     }
-    let path = format!("/v2/apps{}?force={}", app.id, options.force);
+    let path = format!("/mesoform/apps{}?force={}", app.id, options.force);
     let body = json!({ "instances": instances });
     let mut started: Started = session.change(Method::PATCH, &path, Some(&body)).await?;
     if is_autoscaled {
@@ -40,7 +40,7 @@ pub async fn run(
 
 pub async fn restart(session: &Session, id: &str, options: ChangeOptions) -> anyhow::Result<Exit> {
     let app = find_app(&session.client, id).await?;
-    let path = format!("/v2/apps{}/restart?force={}", app.id, options.force);
+    let path = format!("/mesoform/apps{}/restart?force={}", app.id, options.force);
     let started: Started = session.change(Method::POST, &path, None).await?;
     let goal = Goal::running(&app.id, &started.version);
     wait::finish(session, Some(&started.deployment_id), &[goal], options).await

@@ -31,10 +31,12 @@ struct Details {
 struct Definition {
     cmd: String,
     args: Vec<String>,
+    #[serde(alias = "environment")]
     env: BTreeMap<String, Value>,
     labels: BTreeMap<String, String>,
     constraints: Vec<Vec<String>>,
     dependencies: Vec<String>,
+    containers: Vec<Value>,
 }
 
 pub async fn run(session: &Session, id: &str) -> anyhow::Result<Exit> {
@@ -78,6 +80,9 @@ fn text(session: &Session, details: &Details) -> String {
         ("version", app.version.clone().unwrap_or_default()),
     ];
     let mut text = format!("{title}: {}\n{}", app.readiness(), addresses.fields());
+    for (index, container) in definition.containers.iter().enumerate() {
+        text += &field(if index == 0 { "containers" } else { "" }, &describe_container(container));
+    }
     text.extend(fields.iter().map(|(name, value)| field(name, value)));
     text.extend(app.scaling.iter().map(|scaling| scaling.fields()));
     for (index, version) in versions.iter().skip(1).take(MAX_VERSIONS).enumerate() {
@@ -102,6 +107,15 @@ fn text(session: &Session, details: &Details) -> String {
     }
 }
 
+/// The name of a pod's container, with its image and its command.
+fn describe_container(container: &Value) -> String {
+    let command = &container["exec"]["command"];
+    let arguments = command["argv"].as_array().into_iter().flatten();
+    let words = [&container["image"]["id"], &command["shell"]].into_iter().chain(arguments);
+    let words: Vec<&str> = words.filter_map(Value::as_str).collect();
+    format!("{}: {}", container["name"].as_str().unwrap_or_default(), words.join(" "))
+}
+
 fn instances(app: &AppStatus) -> Table {
     let mut table = Table::new(&["INSTANCE", "ADDRESS", "STATE", "AGE", "VERSION"]);
     for instance in app.instances() {
@@ -114,6 +128,16 @@ fn instances(app: &AppStatus) -> Table {
             age(instance.seconds as u64),
             format!("{}{outdated}", instance.version),
         ]);
+        for container in &instance.containers {
+            let name = format!("  {}", container.name);
+            table.row(vec![
+                name,
+                String::new(),
+                container.condition(),
+                String::new(),
+                String::new(),
+            ]);
+        }
     }
     table
 }

@@ -28,6 +28,9 @@ pub struct AppStatus {
     pub cpus: f64,
     pub mem: f64,
     pub image: Option<String>,
+    /// The names of the containers of a pod.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub containers: Vec<String>,
     pub deployment: Option<String>,
     pub waiting: Option<String>,
     pub problem: Option<Problem>,
@@ -94,6 +97,29 @@ pub struct Instance {
     pub outdated: bool,
     pub version: String,
     pub seconds: f64,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub containers: Vec<Container>,
+}
+
+/// A container in an instance of a pod.
+#[derive(Debug, Clone, Default, PartialEq, Deserialize, Serialize)]
+#[serde(default)]
+pub struct Container {
+    pub name: String,
+    /// Such as `TASK_RUNNING`.
+    pub state: String,
+    pub healthy: Option<bool>,
+}
+
+impl Container {
+    /// The state in the words for instances.
+    pub fn condition(&self) -> String {
+        match (self.state.as_str(), self.healthy) {
+            ("TASK_RUNNING", Some(true)) => "healthy".to_owned(),
+            ("TASK_RUNNING", Some(false)) => "unhealthy".to_owned(),
+            (state, _) => state.trim_start_matches("TASK_").to_lowercase(),
+        }
+    }
 }
 
 #[derive(Debug, Clone, Default, Deserialize, Serialize)]

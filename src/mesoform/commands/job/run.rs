@@ -148,6 +148,7 @@ impl Printer<'_> {
         follow: bool,
     ) -> anyhow::Result<Exit> {
         let args = LogsArgs {
+            container: None,
             id: attempt.task_id.clone(),
             follow,
             tail: Some(Tail::All),

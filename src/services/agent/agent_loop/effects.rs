@@ -67,6 +67,7 @@ impl AgentLoop {
         tracing::info!(task = %key, dir = %paths.task(&key).display(), "starting");
         let (agent, defaults) = (self.core.agent_id().cloned(), self.defaults.clone());
         let (condition, task_key) = (self.condition.borrow().clone(), key.clone());
+        let group = self.core.group_of(&task);
         let has_image = task.has_image();
         self.engine_used.fetch_or(has_image, Ordering::Relaxed);
         // The framework may have accepted an offer before the master learned of the obstacle. A
@@ -76,7 +77,7 @@ impl AgentLoop {
             Some(reason) => Err(format!("this host cannot start the task: {reason}")),
             None => {
                 let (agent, engine) = (agent.as_ref(), condition.engine());
-                prepare::prepare(&task_key, &task, agent, &paths, &defaults, engine)
+                prepare::prepare(&task_key, &task, group.as_ref(), agent, &paths, &defaults, engine)
             }
         };
         self.watch(key, ConnectMode::Launch(Box::new(prepare)));

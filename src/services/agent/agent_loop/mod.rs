@@ -31,7 +31,7 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 /// What this agent announces to the masters.
-const CAPABILITIES: &[&str] = &[agent_capability::RESERVATIONS];
+const CAPABILITIES: &[&str] = &[agent_capability::RESERVATIONS, agent_capability::TASK_GROUPS];
 /// Maximum number of executors that start concurrently.
 const MAX_STARTS: usize = 8;
 /// Interval of the clean-up.

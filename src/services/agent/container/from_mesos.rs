@@ -255,6 +255,9 @@ pub fn volumes(
         }
         // `join` replaces the whole path if the second one is absolute.
         let target = sandbox.join(path);
+        if shared_path(volume).is_some() {
+            continue;
+        }
         match mount_source(volume, dir, index, &mut secrets) {
             Ok(source) => mounts.push(Mount {
                 source,
@@ -265,6 +268,15 @@ pub fn volumes(
         }
     }
     if errors.is_empty() { Ok((mounts, secrets)) } else { Err(errors) }
+}
+
+/// The path of a volume in the sandbox of a task group's executor. [`volumes`] leaves such volumes out.
+pub fn shared_path(volume: &Volume) -> Option<PathBuf> {
+    let source = volume.source.as_ref().filter(|source| source.kind == "SANDBOX_PATH")?;
+    let path = source.extra.get("sandbox_path").filter(|path| path["type"] == "PARENT")?;
+    let path = mesoform_files::normalize(Path::new(path["path"].as_str()?));
+    // `normalize` returns an absolute path.
+    Some(path.components().skip(1).collect::<PathBuf>()).filter(|path| !path.as_os_str().is_empty())
 }
 
 /// The source of a volume. The content of a secret is added to `secrets`, for a file that is named after `index`.

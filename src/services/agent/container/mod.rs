@@ -11,6 +11,7 @@ mod image;
 mod overlay;
 mod parameters;
 mod paths;
+pub mod pause;
 mod resolver;
 mod secure_open;
 #[cfg(test)]
@@ -18,7 +19,7 @@ mod tests;
 
 pub use credentials::{Credentials, credentials_in_sandbox};
 pub use external::volume_request;
-pub use from_mesos::{ContainerInputs, SecretFile, from_mesos, volumes};
+pub use from_mesos::{ContainerInputs, SecretFile, from_mesos, shared_path, volumes};
 pub use image::ImageName;
 pub use overlay::join_overlay;
 pub use paths::HostPathPolicy;

@@ -1,6 +1,7 @@
 //! Handles messages from masters.
 
 use super::refusal::{self, Refusal};
+use super::status::StatusBuilder;
 use super::{Core, Effect, Launch, Now, Task, TaskKey};
 use mesoform_mesos::agent_protocol::{MasterMessage, MasterMessageKind, Pong};
 use mesoform_mesos::{
@@ -28,7 +29,12 @@ impl Core {
                 self.handle_registered(agent_id, message.revision, now)
             }
             MasterMessageKind::Ping => self.pong(),
-            MasterMessageKind::Launch { framework, tasks } => self.launch(&framework, tasks, now),
+            MasterMessageKind::Launch { framework, tasks } => {
+                match super::group::executor_of(&tasks) {
+                    Some(executor) => self.launch_group(&framework, &executor, tasks, now),
+                    None => self.launch(&framework, tasks, now),
+                }
+            }
             MasterMessageKind::ApplyOperations { sequence, conversions } => {
                 self.apply_operations(sequence, conversions)
             }
@@ -80,18 +86,7 @@ impl Core {
     fn launch(&mut self, framework: &FrameworkInfo, tasks: Vec<TaskInfo>, now: Now) -> Vec<Effect> {
         let mut effects = Vec::new();
         for info in tasks {
-            if self.shutdown_reason.is_some() {
-                continue;
-            }
-            let mut key = TaskKey::of(framework, &info);
-            if let Some(earlier) = self.latest_run(&key) {
-                // Frameworks reuse an id only after they have acknowledged the end of the earlier
-                // task. Until then, a launch with the same id is a duplicate.
-                if !self.tasks.get(&earlier).is_some_and(Task::is_ended_and_acknowledged) {
-                    continue;
-                }
-                key.run = earlier.run.saturating_add(1);
-            }
+            let Some(key) = self.key_for_launch(framework, &info) else { continue };
             let refusal = refusal::of(&info).or_else(|| self.check_volumes(&info));
             let launch =
                 Launch::new(framework.clone(), info, self.boot_id.clone(), now.unix_seconds);
@@ -102,32 +97,42 @@ impl Core {
         effects
     }
 
-    /// Adds a task, and launches it unless there is a `refusal`.
-    fn add_task(
+    /// The key of a new task; `None` if the request to launch it must be ignored.
+    pub(super) fn key_for_launch(
+        &self,
+        framework: &FrameworkInfo,
+        info: &TaskInfo,
+    ) -> Option<TaskKey> {
+        let mut key = TaskKey::of(framework, info);
+        if let Some(earlier) = self.latest_run(&key) {
+            // Frameworks reuse an id only after they have acknowledged the end of the earlier
+            // task. Until then, a launch with the same id is a duplicate.
+            self.tasks.get(&earlier).filter(|task| task.is_ended_and_acknowledged())?;
+            key.run = earlier.run.saturating_add(1);
+        }
+        self.shutdown_reason.is_none().then_some(key)
+    }
+
+    /// Adds a task, and launches it unless there is a `refusal`, or it waits for its group.
+    pub(super) fn add_task(
         &mut self,
         key: TaskKey,
         launch: Launch,
         refusal: Option<Refusal>,
         now: Now,
     ) -> Vec<Effect> {
+        let mut effects =
+            vec![Effect::StoreLaunch { key: key.clone(), launch: Box::new(launch.clone()) }];
         let mut task = Task::new(launch);
-        let status = match &refusal {
-            Some(refusal) => refusal.status(&task),
-            None => TaskStatus::new(task.launch.task.task_id.clone(), TaskState::Starting),
-        };
-        let update = self.status_builder.update(status, &task, self.agent_id.as_ref(), now);
-        task.add_update(update, now);
-        let launch = Box::new(task.launch.clone());
-        let mut effects = vec![
-            Effect::StoreLaunch { key: key.clone(), launch },
-            Effect::store_progress(&key, &task),
-        ];
+        let (builder, agent) = (&self.status_builder, self.agent_id.as_ref());
         match refusal {
-            Some(_) => *self.ended_tasks.entry(task.progress.state).or_default() += 1,
-            None => {
-                task.launch_timer.start(now.monotonic);
-                effects.push(Effect::Launch { key: key.clone() });
+            Some(refusal) => {
+                task.add_update(builder.update(refusal.status(&task), &task, agent, now), now);
+                *self.ended_tasks.entry(task.progress.state).or_default() += 1;
+                effects.push(Effect::store_progress(&key, &task));
             }
+            None if task.waits_for_owner => effects.push(Effect::store_progress(&key, &task)),
+            None => effects.extend(start(&key, &mut task, builder, agent, now)),
         }
         self.tasks.insert(key, task);
         effects
@@ -144,7 +149,7 @@ impl Core {
             return self.report_unknown_task(framework, id, now);
         };
         let Some(task) = self.tasks.get_mut(&key) else { return vec![] };
-        if task.is_ended() {
+        if task.has_stopped() {
             return vec![];
         }
         let is_first_request = !task.progress.killing;
@@ -182,7 +187,8 @@ impl Core {
     fn kill_without_updates(&mut self, is_affected: impl Fn(&TaskKey) -> bool) -> Vec<Effect> {
         let mut effects = Vec::new();
         for (key, task) in self.tasks.iter_mut().filter(|(key, _)| is_affected(key)) {
-            if task.is_ended_and_acknowledged() {
+            // An owner ends after the members of its group.
+            if task.is_ended_and_acknowledged() || task.is_owner() {
                 continue;
             }
             let grace = task.request_kill(None);
@@ -194,4 +200,19 @@ impl Core {
         }
         effects
     }
+}
+
+/// Reports that a task is starting, and launches its executor.
+pub(super) fn start(
+    key: &TaskKey,
+    task: &mut Task,
+    builder: &StatusBuilder,
+    agent: Option<&AgentId>,
+    now: Now,
+) -> [Effect; 2] {
+    let status = TaskStatus::new(task.launch.task.task_id.clone(), TaskState::Starting);
+    task.add_update(builder.update(status, task, agent, now), now);
+    task.waits_for_owner = false;
+    task.launch_timer.start(now.monotonic);
+    [Effect::store_progress(key, task), Effect::Launch { key: key.clone() }]
 }

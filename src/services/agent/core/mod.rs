@@ -4,6 +4,7 @@
 //! in sequence.
 
 mod effect;
+mod group;
 mod input;
 mod key;
 mod launch_timer;
@@ -20,6 +21,7 @@ mod proptests;
 mod tests;
 
 pub use effect::Effect;
+pub use group::{Group, GroupRole};
 pub use input::{ExecutorEvent, Input, Now, Running};
 pub use key::TaskKey;
 pub use progress::{Launch, Progress};
@@ -55,6 +57,7 @@ pub struct Core {
     /// The election revision of the leader with which the agent is registered.
     registered_leader: Option<i64>,
     tasks: BTreeMap<TaskKey, Task>,
+    groups: group::Groups,
     reservations: Reservations,
     /// The number of tasks that have ended since the start of this process, by final state.
     ended_tasks: BTreeMap<TaskState, u64>,
@@ -82,6 +85,7 @@ impl Core {
             agent_id,
             newest_leader,
             registered_leader: None,
+            groups: group::groups_of(&tasks),
             tasks,
             reservations: Reservations::default(),
             ended_tasks: BTreeMap::new(),
@@ -129,7 +133,7 @@ impl Core {
     pub fn task_reports(&self) -> Vec<TaskReport> {
         self.tasks
             .values()
-            .filter(|task| !task.is_ended_and_acknowledged())
+            .filter(|task| !task.is_ended_and_acknowledged() && !task.is_owner())
             .map(Task::report)
             .collect()
     }
@@ -142,6 +146,12 @@ impl Core {
     }
 
     pub fn handle(&mut self, input: Input, now: Now) -> Vec<Effect> {
+        let mut effects = self.handle_input(input, now);
+        effects.extend(self.advance_groups(now));
+        effects
+    }
+
+    fn handle_input(&mut self, input: Input, now: Now) -> Vec<Effect> {
         match input {
             Input::Recovered => self.recover(now),
             Input::Message(message) => self.handle_message(message, now),
@@ -167,7 +177,8 @@ impl Core {
     /// Connects to the executors of all tasks that had not ended.
     fn recover(&mut self, now: Now) -> Vec<Effect> {
         let mut effects = Vec::new();
-        for (key, task) in self.tasks.iter_mut().filter(|(_, task)| !task.is_ended()) {
+        let launched = self.tasks.iter_mut().filter(|(_, task)| !task.waits_for_owner);
+        for (key, task) in launched.filter(|(_, task)| !task.is_ended()) {
             let rebooted = task.launch.boot_id != self.boot_id;
             let may_be_starting = task.progress.state != TaskState::Running && !rebooted;
             effects.push(Effect::Reconnect { key: key.clone(), may_be_starting });
@@ -198,6 +209,11 @@ impl Core {
         executor_event: ExecutorEvent,
         now: Now,
     ) -> Vec<Effect> {
+        if let ExecutorEvent::Ended(exit) = &executor_event
+            && self.hold_exit(key, exit)
+        {
+            return vec![];
+        }
         let Some(task) = self.tasks.get_mut(key) else { return vec![] };
         match &executor_event {
             ExecutorEvent::Preparing(step) => {
@@ -213,7 +229,7 @@ impl Core {
                 let update = self.status_builder.update(status, task, self.agent_id.as_ref(), now);
                 task.add_update(update, now);
             }
-            if ended {
+            if ended && !task.is_owner() {
                 *self.ended_tasks.entry(task.progress.state).or_default() += 1;
             }
             effects.push(Effect::store_progress(key, task));

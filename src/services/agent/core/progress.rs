@@ -1,4 +1,4 @@
-use super::TaskKey;
+use super::{GroupRole, TaskKey};
 use crate::disk::Stored;
 use mesoform_mesos::agent_protocol::StatusUpdate;
 use mesoform_mesos::{FrameworkInfo, TaskInfo, TaskState, TaskStatus};
@@ -19,6 +19,8 @@ pub struct Launch {
     /// [`TaskKey::run`].
     #[serde(default, skip_serializing_if = "is_first")]
     pub run: u32,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub group: Option<GroupRole>,
 }
 
 /// `progress.json`: the state of a task.
@@ -57,7 +59,7 @@ impl Launch {
         unix_seconds: f64,
     ) -> Self {
         let requested_ms = (unix_seconds * 1e3) as u64;
-        Self { format: Self::FORMAT, framework, task, boot_id, requested_ms, run: 0 }
+        Self { format: Self::FORMAT, framework, task, boot_id, requested_ms, run: 0, group: None }
     }
 
     pub fn key(&self) -> TaskKey {

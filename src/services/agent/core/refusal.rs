@@ -1,9 +1,12 @@
 //! Rejects tasks that this agent cannot run, with a message for users.
 
 use super::Task;
+use crate::container::shared_path;
 use crate::executor::health;
 use mesoform_mesos::{CommandInfo, ContainerInfo, ContainerType, TaskInfo, TaskState, TaskStatus};
 use mesoform_mesos::{reason, source};
+use std::collections::BTreeSet;
+use std::path::PathBuf;
 
 /// Why a task is rejected.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -43,6 +46,26 @@ pub fn of(task: &TaskInfo) -> Option<Refusal> {
         None if has_image => None,
         None => Some(invalid("the task has no command")),
     }
+}
+
+/// The reason to reject all tasks of a group, if any.
+pub fn of_group(tasks: &[TaskInfo]) -> Option<Refusal> {
+    let of_member = |task: &TaskInfo| {
+        of(task).map(|refusal| Refusal {
+            message: format!("{}: {}", task.name, refusal.message),
+            ..refusal
+        })
+    };
+    let volumes = tasks.iter().flat_map(|task| &task.container).flat_map(|it| &it.volumes);
+    let paths: BTreeSet<PathBuf> = volumes.filter_map(shared_path).collect();
+    // A path is followed by those inside of it.
+    let nested =
+        paths.iter().zip(paths.iter().skip(1)).find(|(outer, inner)| inner.starts_with(outer));
+    let nested = nested.map(|(outer, inner)| {
+        let (outer, inner) = (outer.display(), inner.display());
+        unsupported(&format!("the shared folder '{inner}' must not be inside of '{outer}'"))
+    });
+    tasks.iter().find_map(of_member).or(nested)
 }
 
 /// The reason to reject a container, if any. Errors in an image name and its options are found later, when the task

@@ -27,7 +27,7 @@ impl StatusBuilder {
     ) -> StatusUpdate {
         let agent_id = agent.unwrap_or(&task.launch.task.agent_id).clone();
         let framework_id = task.launch.framework.id.clone();
-        status.executor_id = Some(ExecutorId::new(status.task_id.value.clone()));
+        status.executor_id = Some(ExecutorId::new(task.executor_id()));
         status.container_status = Some(self.container_status(task));
         status.source.get_or_insert_with(|| source::EXECUTOR.to_owned());
         self.complete_update(
@@ -158,7 +158,8 @@ fn final_status(task: &Task, exit: &Exit, boot_id: &str) -> TaskStatus {
     let rebooted = task.launch.boot_id != boot_id;
     let (state, reason) = final_state(exit, task, rebooted);
     let mut status = new_status(task, state);
-    status.message = Some(task.launch_timer.failure().unwrap_or_else(|| message(exit, rebooted)));
+    let cause = task.launch_timer.failure().or_else(|| task.kill_cause.clone());
+    status.message = Some(cause.unwrap_or_else(|| message(exit, rebooted)));
     status.reason = reason.map(str::to_owned);
     status.healthy = (exit.reason == Some(FailureReason::Unhealthy)).then_some(false);
     if exit.outcome == Outcome::Lost {

@@ -1,7 +1,8 @@
 use super::launch_timer::LaunchTimer;
-use super::{Launch, Now, Progress, Running};
+use super::{GroupRole, Launch, Now, Progress, Running};
+use crate::executor::Exit;
 use mesoform_mesos::agent_protocol::{StatusUpdate, TaskReport};
-use mesoform_mesos::{Binary, CommandInfo, ContainerInfo, TaskInfo, capability};
+use mesoform_mesos::{Binary, CommandInfo, ContainerInfo, TaskInfo, TaskState, capability};
 use std::time::Duration;
 
 /// Time after which an unacknowledged update is sent again. The delay doubles with each resend.
@@ -19,6 +20,12 @@ pub struct Task {
     /// Details of the running task.
     pub running: Option<Running>,
     pub(super) launch_timer: LaunchTimer,
+    /// Whether this member of a group has no executor yet.
+    pub(super) waits_for_owner: bool,
+    /// See `Core::hold_exit`.
+    pub(super) held_exit: Option<Exit>,
+    /// The message of the last status, if the agent kills the task with its group.
+    pub(super) kill_cause: Option<String>,
     /// When the oldest unacknowledged update is sent next, on the clock of [`Now::monotonic`].
     due: Duration,
     /// The current backoff between resends.
@@ -27,12 +34,17 @@ pub struct Task {
 
 impl Task {
     pub(crate) fn new(launch: Launch) -> Self {
-        Self::recovered(launch, Progress::default())
+        let updates_discarded = launch.group == Some(GroupRole::Owner);
+        Self::recovered(launch, Progress { updates_discarded, ..Progress::default() })
     }
 
     pub(super) fn recovered(launch: Launch, progress: Progress) -> Self {
         let (due, resend_delay) = (Duration::ZERO, FIRST_RESEND_DELAY);
+        let is_member = matches!(launch.group, Some(GroupRole::Member { .. }));
         Self {
+            waits_for_owner: is_member && progress.state == TaskState::Staging,
+            held_exit: None,
+            kill_cause: None,
             launch,
             progress,
             running: None,

@@ -151,7 +151,10 @@ impl ExecutorLoop {
         self.handle(Input::Ended(ended));
     }
 
-    fn handle_started(&mut self, started: Started) {
+    fn handle_started(&mut self, mut started: Started) {
+        if let Some(network) = &self.task.network {
+            started.addresses.clone_from(&network.addresses);
+        }
         if let Some(container) = &self.task.container {
             self.memory_watch = MemoryWatch::of_container(started.pid, container.memory_limit());
         }

@@ -34,7 +34,7 @@ pub use exit::{Exit, FailureReason, Outcome, StopCause};
 pub use mesoform_notify::SUPERVISOR_FD;
 pub(crate) use runtime::create_container_early;
 pub use socket::short_path;
-pub use task_file::{Program, TaskFile};
+pub use task_file::{Program, SharedNetwork, TaskFile};
 
 use crate::disk;
 use nix::errno::Errno;

@@ -5,6 +5,7 @@ use mesoform_mesos::{CommandUri, HealthCheck};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt;
+use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
 /// The program of a task.
@@ -52,10 +53,20 @@ pub struct TaskFile {
     /// The container of the task, in which `program` runs; `None`: a plain process.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub container: Option<Container>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub network: Option<SharedNetwork>,
+}
+
+/// The network of a task group, if it is not the host's.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SharedNetwork {
+    /// A process in the network's namespace.
+    pub pid: i32,
+    pub addresses: Vec<IpAddr>,
 }
 
 impl TaskFile {
-    /// The format of a task with external volumes, or with folders that the agent manages.
+    /// The format of a task in a group, with external volumes, or with folders that the agent manages.
     pub const FORMAT_WITH_VOLUMES: u32 = 3;
 
     /// The format version of the file. A task with a container has format 2, so that versions of

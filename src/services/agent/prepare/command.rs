@@ -6,8 +6,9 @@ use crate::executor::{Program, TaskFile};
 use crate::launcher::{LaunchSettings, amount};
 use crate::paths::AgentPaths;
 use mesoform_fetch::Proxies;
-use mesoform_mesos::{AgentId, CommandInfo, TaskInfo};
+use mesoform_mesos::{AgentId, CommandInfo, DockerNetwork, TaskInfo};
 use std::collections::BTreeMap;
+use std::net::{IpAddr, Ipv4Addr};
 
 /// The default PATH, if neither the task nor the agent has one.
 pub(super) const PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
@@ -27,7 +28,7 @@ pub fn task_file(
         format: TaskFile::format_of(None),
         task: key.task.clone(),
         program: program(&command),
-        environment: environment(key, &command, agent, paths, defaults),
+        environment: environment(key, task, &command, agent, paths, defaults),
         sandbox: paths.sandbox(key),
         socket: paths.socket(key),
         user: user(&command, &task.launch, defaults),
@@ -42,6 +43,7 @@ pub fn task_file(
         },
         health_check: task.info().health_check.clone(),
         volumes: None,
+        network: None,
         container: None,
     }
 }
@@ -79,6 +81,7 @@ pub(super) fn program(command: &CommandInfo) -> Program {
 
 fn environment(
     key: &TaskKey,
+    task: &Task,
     command: &CommandInfo,
     agent: Option<&AgentId>,
     paths: &AgentPaths,
@@ -87,22 +90,43 @@ fn environment(
     let path = defaults.path.clone().unwrap_or_else(|| PATH.to_owned());
     let mut environment = BTreeMap::from([("PATH".to_owned(), path)]);
     environment.extend(defaults.executable.clone().map(|path| (EXECUTABLE.to_owned(), path)));
+    environment.insert("LIBPROCESS_IP".to_owned(), listen_address(task.info(), defaults));
     let variables = command.environment.iter().flat_map(|e| &e.variables);
     let usable = variables.filter(|v| !v.name.is_empty() && !v.name.contains('='));
     environment.extend(usable.map(|v| (v.name.clone(), v.value.clone().unwrap_or_default())));
     let sandbox = paths.sandbox(key).display().to_string();
     let agent = agent.map_or_else(String::new, |id| id.value.clone());
+    let (host, port) = (&defaults.agent_address, defaults.agent_port);
+    let endpoint =
+        if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") };
+    let role =
+        task.info().resources.iter().find_map(|it| it.allocation_info.as_ref()?.role.clone());
     let mesos_variables = [
         ("MESOS_SANDBOX", sandbox.clone()),
         ("MESOS_DIRECTORY", sandbox),
         ("MESOS_TASK_ID", key.task.clone()),
-        ("MESOS_EXECUTOR_ID", key.task.clone()),
+        ("MESOS_EXECUTOR_ID", task.executor_id().to_owned()),
+        ("MESOS_AGENT_ENDPOINT", endpoint),
+        ("MESOS_ALLOCATION_ROLE", role.unwrap_or_else(|| "*".to_owned())),
         ("MESOS_FRAMEWORK_ID", key.framework.clone()),
         ("MESOS_AGENT_ID", agent.clone()),
         ("MESOS_SLAVE_ID", agent),
     ];
     environment.extend(mesos_variables.map(|(name, value)| (name.to_owned(), value)));
     environment
+}
+
+/// The address on which a task that is a framework listens: the agent's, unless that is a name, or
+/// the task has a network of its own.
+fn listen_address(task: &TaskInfo, defaults: &TaskDefaults) -> String {
+    let of_group = task.executor.as_ref().and_then(|executor| executor.container.as_ref());
+    let has_own_network = task.container.iter().chain(of_group).any(|container| {
+        let mode = container.docker.as_ref().and_then(|docker| docker.network);
+        mode.is_some_and(|mode| mode != DockerNetwork::Host)
+            || container.network_infos.iter().any(|network| network.name.is_some())
+    });
+    let address = defaults.agent_address.parse::<IpAddr>().ok().filter(|_| !has_own_network);
+    address.unwrap_or(Ipv4Addr::UNSPECIFIED.into()).to_string()
 }
 
 /// The user of the task: the one in the task's command, or else the framework's user, or else the

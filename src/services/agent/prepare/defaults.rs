@@ -12,6 +12,9 @@ use std::path::PathBuf;
 /// Settings that all tasks of an agent share.
 #[derive(Debug, Clone)]
 pub struct TaskDefaults {
+    /// Where the agent's API is reached: an IP address or a host name, and a port.
+    pub agent_address: String,
+    pub agent_port: u16,
     /// The agent's own PATH, for tasks without one.
     pub path: Option<String>,
     /// The agent's own program, which the example apps run.
@@ -50,7 +53,7 @@ impl TaskDefaults {
     /// # Errors
     /// The default user for tasks does not exist. The agent reports this error at startup, before
     /// any task fails because of the missing user.
-    pub fn of(settings: &AgentSettings) -> Result<Self, AgentError> {
+    pub fn of(settings: &AgentSettings, agent_port: u16) -> Result<Self, AgentError> {
         let is_root = nix::unistd::geteuid().is_root();
         let task_user = settings.task_user.clone().filter(|_| is_root);
         if let Some(user) = &task_user {
@@ -61,7 +64,17 @@ impl TaskDefaults {
         let proxies = Proxies::of_this_process();
         let containers = ContainerDefaults::of(settings);
         let executable = std::env::current_exe().ok().map(|path| path.display().to_string());
-        Ok(Self { path, executable, is_root, task_user, log_bytes, proxies, containers })
+        Ok(Self {
+            agent_address: settings.address.clone(),
+            agent_port,
+            path,
+            executable,
+            is_root,
+            task_user,
+            log_bytes,
+            proxies,
+            containers,
+        })
     }
 }
 

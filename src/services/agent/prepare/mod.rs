@@ -4,6 +4,7 @@ mod command;
 mod container;
 mod defaults;
 mod folders;
+mod group;
 #[cfg(test)]
 mod tests;
 mod volumes;
@@ -11,7 +12,7 @@ mod volumes;
 pub use defaults::TaskDefaults;
 
 use crate::container::SecretFile;
-use crate::core::{Task, TaskKey};
+use crate::core::{Group, Task, TaskKey};
 use crate::disk;
 use crate::engine::EngineInfo;
 use crate::executor::TaskFile;
@@ -30,20 +31,31 @@ pub struct Prepared {
     pub secrets: Vec<SecretFile>,
 }
 
-/// Prepares the start of a task.
+/// Prepares the start of a task. `group` is set for a member of one.
 /// # Errors
 /// The task is invalid, forbidden, or not possible on this host. The error is a message
 /// for users.
 pub fn prepare(
     key: &TaskKey,
     task: &Task,
+    group: Option<&Group>,
     agent: Option<&AgentId>,
     paths: &AgentPaths,
     defaults: &TaskDefaults,
     engine: Option<&EngineInfo>,
 ) -> Result<Prepared, String> {
-    let folders = folders::persistent_volumes(task.info(), paths)?;
     let mut prepared = prepare_program(key, task, agent, paths, defaults, engine)?;
+    if task.launch.group.is_some() {
+        prepared.file.format = TaskFile::FORMAT_WITH_VOLUMES;
+    }
+    if task.is_owner() {
+        return group::complete_owner(&mut prepared, defaults).map(|()| prepared);
+    }
+    let mut folders = folders::persistent_volumes(task.info(), paths)?;
+    folders.extend(group::shared_folders(task.info(), group, paths, defaults)?);
+    if let Some(group) = group {
+        group::join_network(&mut prepared, group, paths);
+    }
     folders::attach(&folders, &mut prepared, defaults)?;
     Ok(prepared)
 }

@@ -57,6 +57,8 @@ fn unprivileged() -> TaskDefaults {
     };
     let proxies = Proxies::default();
     TaskDefaults {
+        agent_address: "10.0.0.1".into(),
+        agent_port: 5051,
         path: None,
         executable: None,
         is_root: false,
@@ -80,9 +82,12 @@ fn a_task_sees_its_own_variables_and_those_of_mesos() {
     let names: Vec<&str> = file.environment.keys().map(String::as_str).collect();
     assert_eq!(
         names.join(" "),
-        "MESOS_AGENT_ID MESOS_DIRECTORY MESOS_EXECUTOR_ID MESOS_FRAMEWORK_ID MESOS_SANDBOX \
-         MESOS_SLAVE_ID MESOS_TASK_ID PATH PORT0"
+        "LIBPROCESS_IP MESOS_AGENT_ENDPOINT MESOS_AGENT_ID MESOS_ALLOCATION_ROLE MESOS_DIRECTORY \
+         MESOS_EXECUTOR_ID MESOS_FRAMEWORK_ID MESOS_SANDBOX MESOS_SLAVE_ID MESOS_TASK_ID PATH PORT0"
     );
+    let values = ["LIBPROCESS_IP", "MESOS_AGENT_ENDPOINT", "MESOS_ALLOCATION_ROLE"]
+        .map(|name| &file.environment[name]);
+    assert_eq!(values, ["10.0.0.1", "10.0.0.1:5051", "*"]);
     assert!(file.environment["MESOS_SANDBOX"].starts_with("/w/tasks/"));
     assert_eq!(file.environment["PATH"], PATH);
     assert!(!format!("{file:?}").contains("31000"), "secrets are not shown");
@@ -149,7 +154,7 @@ fn the_agents_files_are_hidden_from_commands_and_downloads() {
         info.container = image.map(|image| serde_json::from_value(container(image)).unwrap());
         let key = TaskKey::of(&framework, &info);
         let task = Task::new(Launch::new(framework.clone(), info, "boot".into(), 0.0));
-        prepare(&key, &task, None, &paths, &unprivileged(), Some(&engine))
+        prepare(&key, &task, None, None, &paths, &unprivileged(), Some(&engine))
             .unwrap()
             .launch
             .hides_agent_files
@@ -187,7 +192,7 @@ fn prepared_volumes(
     let task = Task::new(Launch::new(framework, info, "boot".into(), 0.0));
     let mut defaults = unprivileged();
     defaults.containers.host_paths = host_paths;
-    let Prepared { file, launch, .. } = prepare(&key, &task, None, &paths, &defaults, None)?;
+    let Prepared { file, launch, .. } = prepare(&key, &task, None, None, &paths, &defaults, None)?;
     let CommandVolumes { mounts, .. } = file.volumes.unwrap();
     Ok((mounts, launch.binds))
 }
@@ -244,7 +249,7 @@ fn mounts_of_a_persistent_volumes_place_in_the_sandbox_get_the_volume() {
     std::fs::create_dir_all(&root).unwrap();
 
     let Prepared { file, launch, .. } =
-        prepare(&key, &task, None, &paths, &unprivileged(), None).unwrap();
+        prepare(&key, &task, None, None, &paths, &unprivileged(), None).unwrap();
     assert_eq!((file.format, &launch.binds[0].source), (3, &root));
     let mounts = file.volumes.unwrap().mounts;
     let source = |target: &str| &mounts.iter().find(|m| m.target.ends_with(target)).unwrap().source;

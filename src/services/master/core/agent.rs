@@ -1,3 +1,4 @@
+use super::executor::Executors;
 use super::{StreamId, TaskKey};
 use mesoform_mesos::{AgentInfo, FrameworkId, OfferId, OperationStatus, Resources, VolumeUsage};
 use std::collections::BTreeSet;
@@ -16,11 +17,12 @@ pub struct Agent {
     /// Oldest first.
     pub pending_operations: Vec<PendingOperations>,
     pub volume_usage: Vec<VolumeUsage>,
-    /// Resources of its tasks that have not ended.
+    /// Resources of its tasks that have not ended, and of their executors.
     pub used: Resources,
     pub offered: Resources,
     pub offers: BTreeSet<OfferId>,
     pub tasks: BTreeSet<TaskKey>,
+    pub executors: Executors,
     /// When the agent last responded, on the master's monotonic clock.
     pub last_heard: Duration,
     /// When the last ping was sent, on the master's monotonic clock.

@@ -16,6 +16,7 @@ mod allocate;
 mod amounts;
 mod calls;
 mod effect;
+mod executor;
 mod framework;
 mod frameworks;
 mod limits;

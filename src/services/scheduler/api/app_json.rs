@@ -44,6 +44,9 @@ fn without_prefix(embed: &str) -> &str {
 pub fn app_json(view: &View, app: &AppDefinition, embed: Embed) -> Value {
     let mut value = app.to_json();
     let Some(fields) = value.as_object_mut() else { return value };
+    if !app.is_app() {
+        fields.insert("versionInfo".to_owned(), json!(app.version_info));
+    }
     let state = &view.state;
     let counts = TaskCounts::of(view, state.instances_of(&app.id));
     fields.insert("tasksStaged".to_owned(), counts.staged.into());

@@ -19,7 +19,8 @@ pub fn list(handle: &LeaderHandle, request: &ApiRequest) -> HandlerResult {
     let contains = |text: &str, part: &str| text.to_lowercase().contains(&part.to_lowercase());
     let is_selected = |app: &AppDefinition| {
         let cmd = app.cmd.as_deref().unwrap_or_default();
-        request.param("cmd").is_none_or(|part| contains(cmd, part))
+        request.includes(app)
+            && request.param("cmd").is_none_or(|part| contains(cmd, part))
             && request.param("id").is_none_or(|part| contains(app.id.as_str(), part))
             && selector.as_ref().is_none_or(|selector| selector.matches(&app.labels))
     };
@@ -27,11 +28,13 @@ pub fn list(handle: &LeaderHandle, request: &ApiRequest) -> HandlerResult {
 }
 
 /// `GET /v2/apps/<group>/*`. As in Marathon, the key of the list in the response is `*`.
-pub fn list_in_group(handle: &LeaderHandle, group: &[&str]) -> Response {
+pub fn list_in_group(handle: &LeaderHandle, request: &ApiRequest, group: &[&str]) -> Response {
     let group = format!("/{}", group.join("/"));
     reply::list(
         "*",
-        selected_apps_json(&handle.view(), Embed::SINGLE, |app| app.id.is_within(&group)),
+        selected_apps_json(&handle.view(), Embed::SINGLE, |app| {
+            request.includes(app) && app.id.is_within(&group)
+        }),
     )
 }
 

@@ -11,8 +11,8 @@ use crate::core::{
     AppChange, Command, CommandResult, Definitions, DeployResult, Fit, FitEstimate, Offer, State,
 };
 use crate::model::{
-    Action, AppDefinition, AppId, AppUpdate, Extent, GroupChange, GroupId, GroupUpdate, Problems,
-    Timestamp,
+    Action, AppDefinition, AppId, AppUpdate, Extent, GroupChange, GroupId, GroupUpdate, Pod,
+    Problems, Timestamp,
 };
 use axum::Json;
 use axum::response::IntoResponse;
@@ -147,7 +147,7 @@ fn name_of(action: Action) -> &'static str {
     }
 }
 
-/// Reads an app, a group, or a list of them. Also returns the warnings.
+/// Reads an app, a pod, a group, or a list of them. Also returns the warnings.
 fn read(body: &Value) -> Result<(Definitions, Vec<String>), Problems> {
     let mut reader = Reader::default();
     let mut problems = Problems::default();
@@ -163,6 +163,12 @@ fn read(body: &Value) -> Result<(Definitions, Vec<String>), Problems> {
     problems.ok_if_empty((reader.definitions, warnings))
 }
 
+fn read_app(item: &Value) -> Result<(AppDefinition, Vec<String>), Problems> {
+    let (id, update) = AppUpdate::read_with_id(item, "/", Extent::Complete)?;
+    let warnings = update.warnings_for(None);
+    Ok((update.apply_to(AppDefinition::with_defaults(id))?, warnings))
+}
+
 #[derive(Default)]
 struct Reader {
     definitions: Definitions,
@@ -173,7 +179,7 @@ struct Reader {
 impl Reader {
     /// Returns the problems and warnings of the item.
     fn add(&mut self, item: &Value) -> Problems {
-        let is_group = ["apps", "groups"].iter().any(|name| item.get(name).is_some());
+        let is_group = ["apps", "pods", "groups"].iter().any(|name| item.get(name).is_some());
         let added = if is_group { self.add_group(item) } else { self.add_app(item) };
         added.map_or_else(
             |problems| problems,
@@ -182,9 +188,8 @@ impl Reader {
     }
 
     fn add_app(&mut self, item: &Value) -> Result<Vec<String>, Problems> {
-        let (id, update) = AppUpdate::read_with_id(item, "/", Extent::Complete)?;
-        let warnings = update.warnings_for(None);
-        let app = update.apply_to(AppDefinition::with_defaults(id))?;
+        let (app, warnings) =
+            if Pod::is_pod(item) { Pod::read(item, "/")? } else { read_app(item)? };
         self.register(&app.id)?;
         self.definitions.apps.push(app);
         Ok(warnings)
@@ -213,7 +218,12 @@ impl Reader {
     /// Registers the apps of the group. Omitted dependencies get their default, as in apps.
     fn complete(&mut self, group: &mut GroupUpdate) -> Result<(), Problems> {
         group.dependencies.get_or_insert_default();
-        group.apps.iter().flatten().try_for_each(|app| self.register(&app.id))?;
+        group
+            .apps
+            .iter()
+            .chain(&group.pods)
+            .flatten()
+            .try_for_each(|app| self.register(&app.id))?;
         group.groups.iter_mut().flatten().try_for_each(|child| self.complete(child))
     }
 

@@ -41,8 +41,9 @@ pub fn differences(before: Option<&AppDefinition>, after: &AppDefinition) -> Vec
 fn may_be_secret(field: &str, value: &Value) -> bool {
     let has_credentials = || value.as_str().is_some_and(|uri| uri.contains(['@', '?']));
     field.starts_with("env.")
+        || field.contains("environment.")
         || field.starts_with("container.docker.parameters") && field.ends_with(".value")
-        || field.starts_with("fetch") && has_credentials()
+        || (field.starts_with("fetch") || field.contains(".artifacts[")) && has_credentials()
 }
 
 /// All values that are set, by their paths.

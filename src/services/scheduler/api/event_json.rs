@@ -49,6 +49,14 @@ impl Converter<'_> {
             Event::App { app, source } => self.add("api_post_event", |_| {
                 json!({ "clientIp": source.client, "uri": source.path, "appDefinition": app.to_json() })
             }),
+            Event::Pod { pod, action, source } => {
+                let event_type = match action {
+                    Action::Start => "pod_created_event",
+                    Action::Scale | Action::Restart => "pod_updated_event",
+                    Action::Stop => "pod_deleted_event",
+                };
+                self.add(event_type, |_| json!({ "clientIp": source.client, "uri": source.path, "podId": pod }));
+            }
             Event::Status { instance, update } => {
                 self.add("status_update_event", |_| status_fields(instance, update));
                 if instance.tasks.is_empty() {
@@ -192,7 +200,7 @@ fn status_fields(instance: &Instance, update: &StatusUpdate) -> Value {
 }
 
 /// Marathon's name for the state of an instance.
-fn condition(state: TaskState) -> &'static str {
+pub fn condition(state: TaskState) -> &'static str {
     match state {
         TaskState::Staging => "Staging",
         TaskState::Starting => "Starting",

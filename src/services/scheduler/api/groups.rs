@@ -16,6 +16,7 @@ struct GroupEmbed<'a> {
     /// The subgroups.
     groups: bool,
     apps: bool,
+    pods: bool,
     /// The optional parts of the apps; `None`: only their definitions.
     details: Option<Embed>,
 }
@@ -83,35 +84,43 @@ fn apps(view: &View, id: &GroupId) -> HandlerResult {
     if !view.state.has_group(id) {
         return Err(no_such_group(id));
     }
-    let apps = view.state.apps_in(id);
+    let apps = view.state.apps_in(id).filter(|app| app.is_app());
     Ok(reply::ok(apps.map(|app| app_json(view, app, Embed::SINGLE)).collect()))
 }
 
 /// The root group with only these apps.
 pub fn root_group_with(view: &View, apps: impl IntoIterator<Item = Arc<AppDefinition>>) -> Value {
     let tree = Tree { state: State::with(apps, Vec::new()), version: None };
-    let embed = GroupEmbed { view, groups: true, apps: true, details: None };
+    let embed = GroupEmbed { view, groups: true, apps: true, pods: true, details: None };
     embed.group_json(&tree, &GroupId::root())
 }
 
 impl<'a> GroupEmbed<'a> {
-    /// By default, groups and apps are included.
+    /// By default, groups, apps and pods are included.
     fn of(view: &'a View, request: &ApiRequest) -> Self {
         let embeds: Vec<&str> = request.params("embed").collect();
         let has = |name: &str| embeds.iter().any(|embed| embed.starts_with(name));
         let details = has("group.apps.").then(|| Embed::of(request));
         let all = embeds.is_empty();
-        Self { view, groups: all || has("group.groups"), apps: all || has("group.apps"), details }
+        Self {
+            view,
+            groups: all || has("group.groups"),
+            apps: all || has("group.apps"),
+            pods: all || has("group.pods"),
+            details,
+        }
     }
 
     fn group_json(&self, tree: &Tree, id: &GroupId) -> Value {
-        let direct_apps =
-            tree.state.apps_in(id).filter(|app| GroupId::parent_of_app(&app.id) == *id);
+        let direct = tree.state.apps_in(id).filter(|app| GroupId::parent_of_app(&app.id) == *id);
+        let (apps, pods): (Vec<_>, Vec<_>) = direct.partition(|app| app.is_app());
+        let pods_json: Vec<Value> =
+            pods.iter().filter(|_| self.pods).map(|pod| pod.to_json()).collect();
         let app = |app: &Arc<AppDefinition>| match self.details {
             Some(embed) => app_json(self.view, app, embed),
             None => app.to_json(),
         };
-        let apps_json: Vec<Value> = direct_apps.filter(|_| self.apps).map(app).collect();
+        let apps_json: Vec<Value> = apps.into_iter().filter(|_| self.apps).map(app).collect();
         let children: Vec<Value> = match self.groups {
             true => {
                 let subgroups = tree.state.subgroups(id);
@@ -124,7 +133,7 @@ impl<'a> GroupEmbed<'a> {
             "id": id,
             "apps": apps_json,
             "groups": children,
-            "pods": [],
+            "pods": pods_json,
             "dependencies": dependencies.unwrap_or_default(),
             "version": tree.version.unwrap_or_else(|| tree.state.version_of(id)),
         });
@@ -146,7 +155,10 @@ pub async fn change(
     let path = format!("/{}", path.join("/"));
     let base =
         GroupId::parse_in(&path, &GroupId::root()).map_err(|e| Problems::single("/id", e))?;
-    let change = Box::new(GroupChange::read(&request.json()?, &base)?);
+    let mut change = Box::new(GroupChange::read(&request.json()?, &base)?);
+    if let GroupChange::Update(update) = &mut *change {
+        update.ignore_empty_pod_lists();
+    }
     let location = change.group().to_string();
     let warnings = change.warnings().to_vec();
     let options = GroupOptions {

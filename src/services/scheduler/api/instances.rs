@@ -5,11 +5,12 @@ use super::reply::{ErrorResponse, HandlerResult, READ_METHODS};
 use super::request::{ApiRequest, app_id};
 use super::role::LeaderHandle;
 use crate::core::View;
-use crate::model::Instance;
+use crate::model::{Instance, Task};
 use axum::Json;
 use axum::response::IntoResponse;
 use mesoform_gateway::views::{ListQuery, Order, compare_names};
 use mesoform_mesos::TaskState;
+use serde_json::{Value, json};
 
 pub async fn serve(handle: &LeaderHandle, request: ApiRequest) -> HandlerResult {
     if !request.is_read() {
@@ -40,6 +41,20 @@ fn list(view: &View, request: &ApiRequest) -> HandlerResult {
         ("started", |a, b| a.0.staged_at.cmp(&b.0.staged_at)),
         ("version", |a, b| a.0.version.cmp(&b.0.version)),
     ];
-    let page = query.page(entries.collect(), &orders, |(instance, _)| task_json(view, instance))?;
+    let page =
+        query.page(entries.collect(), &orders, |(instance, _)| instance_json(view, instance))?;
     Ok(Json(page).into_response())
+}
+
+/// Marathon's task, and for a pod its containers.
+fn instance_json(view: &View, instance: &Instance) -> Value {
+    let mut task = task_json(view, instance);
+    let container = |it: &Task| {
+        let id = instance.task_id_of(&it.name);
+        json!({ "id": id, "name": it.name, "state": it.state, "healthy": it.healthy })
+    };
+    if !instance.tasks.is_empty() {
+        task["containers"] = instance.tasks.iter().map(container).collect();
+    }
+    task
 }

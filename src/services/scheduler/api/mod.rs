@@ -22,6 +22,7 @@ mod labels;
 mod leader;
 mod metrics;
 mod overview;
+mod pods;
 mod proxy;
 mod queue;
 mod reply;

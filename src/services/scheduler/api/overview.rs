@@ -8,7 +8,7 @@ use super::request::ApiRequest;
 use super::role::LeaderHandle;
 use super::scaling::Scaling;
 use crate::core::{AppProblem, ProblemKind, View};
-use crate::model::{AppDefinition, AppId, Goal, Instance, Rollback, TaskFailure, Timestamp};
+use crate::model::{AppDefinition, AppId, Goal, Instance, Rollback, Task, TaskFailure, Timestamp};
 use axum::Json;
 use axum::response::IntoResponse;
 use mesoform_mesos::TaskState;
@@ -42,6 +42,9 @@ struct AppStatus<'a> {
     cpus: f64,
     mem: f64,
     image: Option<&'a str>,
+    /// The names of the containers of a pod.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    containers: Vec<String>,
     deployment: Option<&'a str>,
     /// Why instances are not launched.
     waiting: Option<String>,
@@ -82,6 +85,8 @@ struct InstanceStatus<'a> {
     version: Timestamp,
     /// The time since its start, or else since its launch.
     seconds: f64,
+    #[serde(skip_serializing_if = "<[Task]>::is_empty")]
+    containers: &'a [Task],
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Serialize)]
@@ -172,6 +177,7 @@ fn app_status<'a>(
         cpus: app.map_or(0.0, |app| app.cpus),
         mem: app.map_or(0.0, |app| app.mem),
         image: docker.map(|docker| docker.image.as_str()),
+        containers: app.map(AppDefinition::container_names).unwrap_or_default(),
         deployment,
         waiting,
         problem,
@@ -226,5 +232,6 @@ fn instance_status<'a>(
         outdated: app.is_none_or(|app| app.config_version() != instance.config_version),
         version: instance.version,
         seconds: instance.started_at.unwrap_or(instance.staged_at).seconds_until(now),
+        containers: &instance.tasks,
     }
 }

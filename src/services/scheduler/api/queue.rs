@@ -19,8 +19,9 @@ pub fn list(handle: &LeaderHandle, request: &ApiRequest) -> Response {
 /// in `processedOffersSummary`.
 fn item_json(view: &View, item: &QueueItem, with_offers: bool, now: Timestamp) -> Value {
     let remaining = item.delayed_until.map_or(0.0, |until| now.seconds_until(until));
+    let kind = if item.app.is_app() { "app" } else { "pod" };
     let mut rendered = json!({
-        "app": item.app.to_json(),
+        kind: item.app.to_json(),
         "count": item.count,
         "delay": { "timeLeftSeconds": remaining.ceil() as u64, "overdue": remaining <= 0.0 },
         "since": item.since,

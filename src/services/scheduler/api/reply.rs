@@ -94,9 +94,10 @@ impl From<Refusal> for ErrorResponse {
                 let body = json!({ "message": message, "deployments": ids });
                 Self::with_body(StatusCode::CONFLICT, body)
             }
-            Refusal::Exists(_) | Refusal::GroupExists(_) | Refusal::AppAtPath(_) => {
-                Self::new(StatusCode::CONFLICT, message)
-            }
+            Refusal::Exists(_)
+            | Refusal::PodExists(_)
+            | Refusal::GroupExists(_)
+            | Refusal::AppAtPath(_) => Self::new(StatusCode::CONFLICT, message),
             Refusal::NotAutoscaled(_) | Refusal::NotPushed(_) | Refusal::VolumesInUse(..) => {
                 Self::new(StatusCode::CONFLICT, message)
             }

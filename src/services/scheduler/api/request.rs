@@ -1,5 +1,5 @@
 use super::reply::ErrorResponse;
-use crate::model::AppId;
+use crate::model::{AppDefinition, AppId};
 use axum::extract::{ConnectInfo, Query, Request};
 use bytes::Bytes;
 use http::{HeaderMap, Method, StatusCode, Uri};
@@ -54,6 +54,12 @@ impl ApiRequest {
     /// The segments of the path, for pattern matching.
     pub fn parts(&self) -> Vec<&str> {
         self.path.iter().map(String::as_str).collect()
+    }
+
+    /// Whether the route includes `definition`. Marathon's routes for apps leave out pods, but
+    /// `/mesoform/apps` does not.
+    pub fn includes(&self, definition: &AppDefinition) -> bool {
+        definition.is_app() || self.path.first().is_some_and(|first| first == "mesoform")
     }
 
     pub fn is_read(&self) -> bool {

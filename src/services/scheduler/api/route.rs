@@ -3,7 +3,9 @@
 use super::reply::{self, ErrorResponse, HandlerResult, READ_METHODS};
 use super::request::{ApiRequest, app_id};
 use super::role::LeaderHandle;
-use super::{apps, deployments, drained, events, groups, leader, overview, queue, tasks, versions};
+use super::{
+    apps, deployments, drained, events, groups, leader, overview, pods, queue, tasks, versions,
+};
 use axum::response::{IntoResponse, Response};
 use http::Method;
 
@@ -34,10 +36,15 @@ pub async fn route(handle: &LeaderHandle, mut request: ApiRequest) -> HandlerRes
         ["mesoform", "demand", ref app @ ..] => {
             return super::scaling::push(handle, &request, app).await;
         }
+        ["v2", "pods", ref rest @ ..] => return pods::serve(handle, &request, rest).await,
+        ["v2", "apps", ref rest @ ..] => {
+            pods::check_is_no_pod(&handle.view().state, &request, rest)?
+        }
         ["mesoform", "overview"] => return overview::serve(handle, request).await,
         _ => {}
     }
-    let ["v2", resource, rest @ ..] = &parts[..] else {
+    let (["v2", resource, rest @ ..] | ["mesoform", resource @ "apps", rest @ ..]) = &parts[..]
+    else {
         return Err(ErrorResponse::no_such_route());
     };
     let Some(allowed) = allowed_methods(resource, rest) else {
@@ -114,10 +121,10 @@ fn allowed_methods(resource: &str, rest: &[&str]) -> Option<&'static str> {
 /// Handles a read from the committed state. `None`: the resource cannot be read.
 fn read(handle: &LeaderHandle, request: &ApiRequest) -> Option<HandlerResult> {
     let parts = request.parts();
-    let ["v2", resource, rest @ ..] = &parts[..] else { return None };
+    let [_, resource, rest @ ..] = &parts[..] else { return None };
     Some(match (*resource, rest) {
         ("apps", []) => apps::list(handle, request),
-        ("apps", [group @ .., "*"]) => Ok(apps::list_in_group(handle, group)),
+        ("apps", [group @ .., "*"]) => Ok(apps::list_in_group(handle, request, group)),
         ("apps", [_, .., "restart"]) => return None,
         ("apps", [app @ .., "tasks"]) if !app.is_empty() => {
             tasks::list_of_app(handle, request, app)

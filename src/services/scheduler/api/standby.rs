@@ -66,9 +66,9 @@ impl Standby {
 
     /// Whether the request can be served from the copy of the records alone.
     pub fn can_answer(request: &ApiRequest) -> bool {
-        let resources = ["apps", "groups", "tasks", "deployments"];
+        let resources = ["apps", "pods", "groups", "tasks", "deployments"];
         request.is_read()
-            && matches!(request.parts()[..], ["v2", resource, ..] if resources.contains(&resource))
+            && matches!(request.parts()[..], ["v2" | "mesoform", resource, ..] if resources.contains(&resource))
     }
 
     /// Waits until no leader answers, and returns a handle for the copy of the records. Does not

@@ -16,7 +16,7 @@ use std::sync::Arc;
 pub fn list(handle: &LeaderHandle, request: &ApiRequest) -> HandlerResult {
     let view = handle.view();
     if request.wants_text() {
-        return Ok(list_as_text(&view, view.state.apps.values()));
+        return Ok(list_as_text(&view, view.state.apps.values().filter(|app| app.is_app())));
     }
     let is_requested = |name: &str| {
         let mut statuses = request.params("status").chain(request.params("status[]"));
@@ -28,7 +28,7 @@ pub fn list(handle: &LeaderHandle, request: &ApiRequest) -> HandlerResult {
         (false, false) => true,
         _ => running && is_running(&view, instance) || staging && is_staged(instance),
     };
-    let instances = view.state.app_instances();
+    let instances = view.state.app_instances().filter(|instance| instance.tasks.is_empty());
     Ok(reply::list("tasks", instances.filter(|i| is_selected(i)).map(|i| task_json(&view, i))))
 }
 
@@ -39,7 +39,11 @@ pub fn list_of_app(handle: &LeaderHandle, request: &ApiRequest, path: &[&str]) -
     let apps: Vec<&Arc<AppDefinition>> = match path {
         [group @ .., "*"] => {
             let group = format!("/{}", group.join("/"));
-            view.state.apps.values().filter(|app| app.id.is_within(&group)).collect()
+            view.state
+                .apps
+                .values()
+                .filter(|app| request.includes(app) && app.id.is_within(&group))
+                .collect()
         }
         _ => {
             let id = app_id(path)?;

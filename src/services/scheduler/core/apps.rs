@@ -19,6 +19,9 @@ impl Core {
             Command::Update { changes, partial, may_create, force } => {
                 self.update(changes, partial, may_create, force, now, output)
             }
+            Command::PutPod { pod, is_new, force } => {
+                self.put_pod(*pod, is_new, force, now, output)
+            }
             Command::Delete { app, force } => self.delete(&app, force, now, output),
             Command::ChangeGroup { change, options } => {
                 self.change_group(*change, options, now, output)
@@ -55,8 +58,8 @@ impl Core {
         now: Now,
         output: &mut Output,
     ) -> Result<CommandResult, Refusal> {
-        if self.state.apps.contains_key(&change.app) {
-            return Err(Refusal::Exists(change.app));
+        if let Some(existing) = self.state.apps.get(&change.app) {
+            return Err(Refusal::exists(existing));
         }
         let id = change.app.clone();
         let (partial, may_create) = (false, true);

@@ -112,6 +112,7 @@ impl Core {
             }) {
                 check_scalable(&definition)?;
             }
+            self.check_kind(&definition)?;
             if let Some(current) = self.state.apps.get(&app) {
                 current.check_volume_change(&definition).map_err(Refusal::Invalid)?;
             }
@@ -145,6 +146,9 @@ impl Core {
         };
         if let Some(version) = update.version {
             return self.older_definition(app, version, &update);
+        }
+        if !current.is_app() {
+            return super::pods::scaled(current, update);
         }
         let base = if partial { (**current).clone() } else { defaults };
         update.apply_to(base).map_err(Refusal::Invalid)

@@ -1,5 +1,5 @@
 use super::{Definitions, JobCommand};
-use crate::model::{AppId, AppUpdate, GroupChange, GroupId};
+use crate::model::{AppDefinition, AppId, AppUpdate, GroupChange, GroupId};
 use std::net::IpAddr;
 
 /// A change of one app.
@@ -51,6 +51,12 @@ pub enum Command {
         changes: Vec<Change>,
         partial: bool,
         may_create: bool,
+        force: bool,
+    },
+    /// `POST /v2/pods` if `is_new`, and otherwise `PUT`.
+    PutPod {
+        pod: Box<AppDefinition>,
+        is_new: bool,
         force: bool,
     },
     Delete {

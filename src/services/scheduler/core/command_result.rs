@@ -62,6 +62,8 @@ pub enum Refusal {
     VolumesInUse(AppId, String),
     #[error("An app with id [{0}] already exists.")]
     Exists(AppId),
+    #[error("A pod with id [{0}] already exists.")]
+    PodExists(AppId),
     #[error(
         "App is locked by one or more deployments. Override with the option '?force=true'. View \
          details at '/v2/deployments/<DEPLOYMENT_ID>'."
@@ -71,4 +73,11 @@ pub enum Refusal {
     Invalid(Problems),
     #[error("a change may include at most {max} apps, this one has {count}; split it")]
     TooMany { count: usize, max: usize },
+}
+
+impl Refusal {
+    pub(super) fn exists(existing: &AppDefinition) -> Self {
+        let id = existing.id.clone();
+        if existing.is_app() { Self::Exists(id) } else { Self::PodExists(id) }
+    }
 }

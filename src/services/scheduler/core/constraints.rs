@@ -72,7 +72,7 @@ fn normalized_value(constraint: &Constraint) -> String {
 /// first instance.
 fn cluster(constraint: &Constraint, value: &str, placed: &[Arc<Instance>]) -> bool {
     match &constraint.value {
-        Some(wanted) => wanted == value,
+        Some(wanted) => wanted == value || normalized_value(constraint) == value,
         None => placed.first().is_none_or(|i| i.field(&constraint.field) == Some(value)),
     }
 }

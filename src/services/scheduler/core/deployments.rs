@@ -48,12 +48,16 @@ impl Core {
             self.store_group_version(None, output);
         }
         // As in Marathon, only a change of a single app causes an `Event::App`.
-        if let [PlannedChange { app, definition, .. }] = &draft.apps[..]
+        if let [PlannedChange { app, definition, action }] = &draft.apps[..]
             && !draft.changes_groups
             && let Some(app) = definition.as_ref().or_else(|| self.state.apps.get(app))
         {
             let (app, source) = (app.clone(), self.source.clone());
-            self.events.add(now, Event::App { app, source });
+            let event = match app.is_app() {
+                true => Event::App { app, source },
+                false => Event::Pod { pod: app.id.clone(), action: *action, source },
+            };
+            self.events.add(now, event);
         }
         if !draft.changes_groups && !draft.apps.is_empty() {
             self.events.add(now, Event::Group { group: GroupId::root(), version });
@@ -115,6 +119,11 @@ impl Core {
         let target = |(planned, order): (&PlannedChange, &u32)| Target {
             app: planned.app.clone(),
             action: planned.action,
+            is_pod: planned
+                .definition
+                .clone()
+                .or_else(|| current(planned))
+                .is_some_and(|it| !it.is_app()),
             step_number: *order,
         };
         let deployment = Deployment {

@@ -12,12 +12,6 @@ pub struct TaskRef {
 }
 
 impl TaskRef {
-    /// The first task of `instance`.
-    #[cfg(test)]
-    pub fn of(instance: &Instance) -> Self {
-        Self { task_id: instance.task_id(), agent_id: Some(instance.agent_id.clone()) }
-    }
-
     /// The tasks of `instance` that have not ended.
     pub fn all(instance: &Instance) -> impl Iterator<Item = Self> {
         let agent_id = Some(instance.agent_id.clone());

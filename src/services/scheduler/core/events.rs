@@ -1,7 +1,7 @@
 //! The latest changes, which the API sends to clients as events.
 
 use super::{Now, RequestSource, StatusUpdate};
-use crate::model::{AppDefinition, Deployment, GroupId, Instance, Timestamp};
+use crate::model::{Action, AppDefinition, AppId, Deployment, GroupId, Instance, Timestamp};
 use crate::shared_map::SharedMap;
 use mesoform_mesos::TaskState;
 use std::sync::Arc;
@@ -14,6 +14,12 @@ pub enum Event {
     /// A request has created, changed or deleted a single app.
     App {
         app: Arc<AppDefinition>,
+        source: RequestSource,
+    },
+    /// A request has created, changed or deleted a single pod.
+    Pod {
+        pod: AppId,
+        action: Action,
         source: RequestSource,
     },
     /// The state of a task has changed.

@@ -105,13 +105,17 @@ impl Core {
     }
 
     pub(super) fn update_group(&self, update: GroupUpdate, version: Timestamp, edits: &mut Edits) {
-        let GroupUpdate { id, apps, groups, dependencies, .. } = update;
-        if let Some(apps) = apps {
-            let direct_apps =
+        let GroupUpdate { id, apps, pods, groups, dependencies, .. } = update;
+        let mut defined = Vec::new();
+        for (list, are_apps) in [(apps, true), (pods, false)] {
+            let Some(list) = list else { continue };
+            let direct =
                 self.state.apps_in(&id).filter(|app| GroupId::parent_of_app(&app.id) == id);
-            edits.apps.extend(direct_apps.map(|app| (app.id.clone(), None)));
-            edits.apps.extend(apps.into_iter().map(|app| (app.id.clone(), Some(app))));
+            let replaced = direct.filter(|app| app.is_app() == are_apps);
+            edits.apps.extend(replaced.map(|app| (app.id.clone(), None)));
+            defined.extend(list);
         }
+        edits.apps.extend(defined.into_iter().map(|app| (app.id.clone(), Some(app))));
         if let Some(groups) = groups {
             for child in self.state.subgroups(&id) {
                 if !groups.iter().any(|group| group.id == child) {

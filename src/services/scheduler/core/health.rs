@@ -255,15 +255,29 @@ impl Health {
         Some((app, change))
     }
 
-    /// Records the health that the executor reports. Returns whether it has changed.
-    pub fn report(&mut self, instance: &Instance, alive: bool, cause: &str, now: Now) -> bool {
-        let is_new = |check: &CheckResult| check.is_run_by_executor && check.alive != Some(alive);
-        if !self.results_of(instance).is_some_and(|checks| checks.iter().any(is_new)) {
+    /// Records the health that the executor reports: for the check with the `index`, or else for all
+    /// checks that it runs. Returns whether the health has changed.
+    pub fn report(
+        &mut self,
+        instance: &Instance,
+        index: Option<usize>,
+        alive: bool,
+        cause: &str,
+        now: Now,
+    ) -> bool {
+        let is_new = |at: usize, check: &CheckResult| {
+            check.is_run_by_executor
+                && index.is_none_or(|it| it == at)
+                && check.alive != Some(alive)
+        };
+        let mut checks = self.results_of(instance).into_iter().flatten().enumerate();
+        if !checks.any(|(at, check)| is_new(at, check)) {
             return false;
         }
         let results = self.results.get_mut(&instance.app);
         let Some(checks) = results.and_then(|all| all.get_mut(&instance.id)) else { return false };
-        for check in Arc::make_mut(checks).iter_mut().filter(|check| check.is_run_by_executor) {
+        let checks = Arc::make_mut(checks).iter_mut().enumerate();
+        for (_, check) in checks.filter(|(at, check)| is_new(*at, check)) {
             let cause = cause.to_owned();
             check.update(alive, (!alive).then_some(&cause), u32::from(!alive), now.wall);
         }

@@ -72,7 +72,7 @@ impl Core {
         now: Now,
     ) {
         self.schedule_health_checks(instance, now);
-        if self.health.report(instance, healthy, cause, now) {
+        if self.health.report(instance, None, healthy, cause, now) {
             self.dirty.insert(instance.app.clone());
             let instance = Arc::new(instance.clone());
             self.events.add(now, Event::Health { instance, alive: healthy });

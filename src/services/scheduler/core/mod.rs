@@ -43,6 +43,7 @@ mod offer_stats;
 mod output;
 mod placing;
 mod pod_tasks;
+mod pods;
 mod preemption;
 mod random;
 mod readiness;

@@ -54,7 +54,17 @@ fn task_after(task: &Task, update: &StatusUpdate, now: Now) -> Task {
 
 fn summarize(instance: &Instance, update: &StatusUpdate) -> StatusUpdate {
     let live = || instance.tasks.iter().filter(|task| !task.has_ended()).map(|task| task.state);
-    let summary = |state| StatusUpdate { state, healthy: None, ..update.clone() };
+    // A task that does not run has the address of its host.
+    let addresses = match update.state {
+        TaskState::Running => update.addresses.clone(),
+        _ => Vec::new(),
+    };
+    let summary = |state| StatusUpdate {
+        state,
+        healthy: None,
+        addresses: addresses.clone(),
+        ..update.clone()
+    };
     // The states are ordered: staging, starting, running.
     match (live().min(), instance.failed_task()) {
         (None, None) => summary(TaskState::Finished),

@@ -125,6 +125,9 @@ impl Core {
     /// Records the health that the executor reports. The health is not written to the key-value
     /// store, since the master knows it and reports it to the next leading scheduler.
     fn update_health(&mut self, instance: &Instance, update: &StatusUpdate, now: Now) {
+        if !instance.tasks.is_empty() {
+            return self.update_pod_health(instance, &update.message, now);
+        }
         if let Some(healthy) = update.healthy.filter(|_| instance.is_running()) {
             self.handle_reported_health(instance, healthy, &update.message, now);
         }

@@ -6,6 +6,8 @@ use crate::core::TaskRef;
 use crate::model::{AppId, InstanceId};
 use mesoform_endpoints::{Health, Position, Table};
 use std::collections::BTreeMap;
+use std::ops::Bound::{Included, Unbounded};
+use std::sync::Arc;
 use tokio::time::Instant;
 
 /// The kills of instances that may still have requests, by task id.
@@ -15,6 +17,8 @@ pub struct HeldKills(BTreeMap<String, HeldKill>);
 #[derive(Debug)]
 struct HeldKill {
     task: TaskRef,
+    /// The id of the instance in the table, which for a pod is that of its first task.
+    id_in_table: Arc<str>,
     app: AppId,
     earliest: Instant,
     latest: Instant,
@@ -40,18 +44,19 @@ impl HeldKills {
         if self.0.contains_key(&task.task_id) {
             return None;
         }
-        let Some((_, app)) = InstanceId::of_task(&task.task_id) else { return Some(task) };
+        let Some((id, app)) = InstanceId::of_task(&task.task_id) else { return Some(task) };
         let Some(entry) = table.apps.get(app.as_str()) else { return Some(task) };
-        let instance = entry.instances.get(task.task_id.as_str());
+        let mut from_id = entry.instances.range::<str, _>((Included(id.as_str()), Unbounded));
+        let found = from_id.next().filter(|(task_id, _)| task_id.starts_with(id.as_str()));
+        let Some((id_in_table, instance)) = found else { return Some(task) };
         let DrainLimits { delay, timeout, .. } = DrainLimits::of(&entry.app.labels);
         // An unhealthy instance may hang, and its requests would delay its replacement.
-        if instance.is_none_or(|instance| instance.health == Health::Unhealthy)
-            || (delay.is_zero() && !balancers.exist(now))
-        {
+        if instance.health == Health::Unhealthy || (delay.is_zero() && !balancers.exist(now)) {
             return Some(task);
         }
         let (earliest, latest) = (now + delay, now + delay.max(timeout));
-        let held = HeldKill { task, app, earliest, latest, withdrawn_at: None };
+        let id_in_table = id_in_table.clone();
+        let held = HeldKill { task, id_in_table, app, earliest, latest, withdrawn_at: None };
         self.0.insert(held.task.task_id.clone(), held);
         None
     }
@@ -70,7 +75,7 @@ impl HeldKills {
 
 impl HeldKill {
     fn is_due(&mut self, table: &Table, balancers: &Balancers, now: Instant) -> bool {
-        let task_id = self.task.task_id.as_str();
+        let task_id = &*self.id_in_table;
         let entry = table.apps.get(self.app.as_str());
         if entry.and_then(|entry| entry.instances.get(task_id)).is_none_or(|i| i.is_draining) {
             self.withdrawn_at.get_or_insert(table.position);

@@ -1,6 +1,7 @@
 use super::secrets::SecretFiles;
 use super::task::task_info;
-use crate::core::{Effect, Launch, StatusUpdate, TaskRef};
+use super::task_group::launch_group;
+use crate::core::{Effect, StatusUpdate, TaskRef};
 use mesoform_mesos::scheduler::{
     Accept, Acknowledge, CallBody, Decline, Kill, Reconcile, ReconcileTask, Revive, Suppress,
 };
@@ -19,9 +20,15 @@ pub fn call(
         Effect::Accept { offer_id, mut operations, launches, refuse } => {
             let mut tasks = Vec::new();
             for launch in &launches {
-                match task_info(launch, secrets) {
-                    Ok(task) => tasks.push(task),
-                    Err(cause) => failed.push(not_launched(launch, cause)),
+                let built = match launch.app.pod() {
+                    Some(pod) => {
+                        launch_group(launch, pod, secrets).map(|group| operations.push(group))
+                    }
+                    None => task_info(launch, secrets).map(|task| tasks.push(task)),
+                };
+                if let Err(cause) = built {
+                    let ids = launch.instance.live_task_ids().into_iter();
+                    failed.extend(ids.map(|id| not_launched(id, &cause)));
                 }
             }
             operations.extend((!tasks.is_empty()).then(|| Operation::launch(tasks)));
@@ -56,13 +63,13 @@ pub fn call(
 }
 
 /// The status that an agent would send for a failed launch.
-fn not_launched(launch: &Launch, cause: String) -> StatusUpdate {
+fn not_launched(task_id: String, cause: &str) -> StatusUpdate {
     StatusUpdate {
-        task_id: launch.instance.task_id(),
+        task_id,
         agent_id: None,
         state: TaskState::Failed,
         uuid: None,
-        message: cause,
+        message: cause.to_owned(),
         reason: None,
         healthy: None,
         addresses: Vec::new(),

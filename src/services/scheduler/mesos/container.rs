@@ -79,15 +79,15 @@ fn mesos(
     secrets: AppSecrets<'_>,
 ) -> Result<ContainerInfo, String> {
     let image = container.docker.as_ref().map(|docker| image(docker, secrets)).transpose()?;
-    let networks = app.networks.iter().filter(|network| network.mode != NetworkMode::Host);
+
     Ok(ContainerInfo {
         mesos: Some(MesosInfo { image, extra: Extra::new() }),
-        network_infos: networks.map(|network| network_info(network, ports)).collect(),
+        network_infos: network_infos(app, ports),
         ..ContainerInfo::new(ContainerType::Mesos)
     })
 }
 
-fn image(docker: &DockerImage, secrets: AppSecrets<'_>) -> Result<Image, String> {
+pub fn image(docker: &DockerImage, secrets: AppSecrets<'_>) -> Result<Image, String> {
     let config = docker.pull_config.as_ref().map(|config| secrets.bytes(&config.secret));
     let image = mesoform_mesos::DockerImage {
         name: docker.image.clone(),
@@ -100,6 +100,11 @@ fn image(docker: &DockerImage, secrets: AppSecrets<'_>) -> Result<Image, String>
         cached: Some(!docker.force_pull_image),
         extra: Extra::new(),
     })
+}
+
+pub fn network_infos(app: &AppDefinition, ports: &[AssignedPort<'_>]) -> Vec<NetworkInfo> {
+    let networks = app.networks.iter().filter(|network| network.mode != NetworkMode::Host);
+    networks.map(|network| network_info(network, ports)).collect()
 }
 
 fn network_info(network: &Network, ports: &[AssignedPort<'_>]) -> NetworkInfo {

@@ -1,5 +1,5 @@
 use super::secrets::AppSecrets;
-use crate::model::{AppDefinition, AssignedPort, ContainerKind, EnvValue, Instance};
+use crate::model::{AppDefinition, AssignedPort, ContainerKind, Instance};
 use std::collections::BTreeMap;
 
 /// A label whose variable name or value has at least this many bytes does not become a variable, as
@@ -17,18 +17,14 @@ pub fn environment(
     secrets: AppSecrets<'_>,
 ) -> Result<BTreeMap<String, String>, String> {
     let mut env = app_variables(app, instance);
-    env.extend(labels(app));
+    env.extend(labels(&app.labels));
     env.extend(ports(&app.assigned_ports(instance)));
     env.extend(
         instance.index.map(|index| ("MESOFORM_INSTANCE_INDEX".to_owned(), index.to_string())),
     );
     env.insert("HOST".to_owned(), instance.host.clone());
     for (name, value) in &app.env {
-        let value = match value {
-            EnvValue::Text(text) => text.clone(),
-            EnvValue::Secret { secret } => secrets.text(secret)?,
-        };
-        env.insert(name.clone(), value);
+        env.insert(name.clone(), secrets.value(value)?);
     }
     if app.id.is_job_run() {
         // As in Chronos, a job cannot override these.
@@ -52,6 +48,7 @@ fn app_variables(app: &AppDefinition, instance: &Instance) -> BTreeMap<String, S
         ("MARATHON_APP_RESOURCE_MEM", format!("{:?}", app.mem)),
         ("MARATHON_APP_RESOURCE_DISK", format!("{:?}", app.disk)),
         ("MARATHON_APP_RESOURCE_GPUS", "0".to_owned()),
+        ("MARATHON_APP_ENFORCE_GROUP_ROLE", "FALSE".to_owned()),
     ];
     let container = app.container.as_ref().filter(|c| c.kind == ContainerKind::Docker);
     let image = container.and_then(|container| container.docker.as_ref());
@@ -60,8 +57,8 @@ fn app_variables(app: &AppDefinition, instance: &Instance) -> BTreeMap<String, S
 }
 
 /// `MARATHON_APP_LABELS` with the names of the labels, and a variable for each label.
-fn labels(app: &AppDefinition) -> BTreeMap<String, String> {
-    let short = app.labels.iter().filter(|(name, value)| {
+pub fn labels(labels: &BTreeMap<String, String>) -> BTreeMap<String, String> {
+    let short = labels.iter().filter(|(name, value)| {
         name.len() < MAX_LABEL_VALUE - LABEL_PREFIX.len() && value.len() < MAX_LABEL_VALUE
     });
     let valid: BTreeMap<String, &String> = short.map(|(name, v)| (escape(name), v)).collect();
@@ -72,7 +69,7 @@ fn labels(app: &AppDefinition) -> BTreeMap<String, String> {
 }
 
 /// Replaces each sequence of invalid characters by one underscore.
-fn escape(name: &str) -> String {
+pub fn escape(name: &str) -> String {
     let mut escaped = String::with_capacity(name.len());
     let mut follows_invalid = false;
     for c in name.chars() {

@@ -13,21 +13,32 @@ pub fn health_check(
     checks.find_map(|check| convert(check, ports))
 }
 
-fn convert(check: &HealthCheck, ports: &[AssignedPort<'_>]) -> Option<mesoform_mesos::HealthCheck> {
-    let mut info = mesoform_mesos::HealthCheck {
+/// A check with the times of `check`.
+fn with_times(check: &HealthCheck) -> mesoform_mesos::HealthCheck {
+    mesoform_mesos::HealthCheck {
         delay_seconds: Some(check.delay_seconds.into()),
         interval_seconds: Some(check.interval_seconds.into()),
         timeout_seconds: Some(check.timeout_seconds.into()),
         consecutive_failures: Some(check.max_consecutive_failures),
         grace_period_seconds: Some(check.grace_period_seconds.into()),
         ..Default::default()
-    };
+    }
+}
+
+pub fn with_command(check: &HealthCheck, command: CommandInfo) -> mesoform_mesos::HealthCheck {
+    let kind = Some(HealthCheckType::Command);
+    mesoform_mesos::HealthCheck { kind, command: Some(command), ..with_times(check) }
+}
+
+pub fn convert(
+    check: &HealthCheck,
+    ports: &[AssignedPort<'_>],
+) -> Option<mesoform_mesos::HealthCheck> {
+    let mut info = with_times(check);
     let protocol = (check.ip_protocol == IpProtocol::V6).then(|| "IPv6".to_owned());
     let scheme = match check.protocol {
         HealthProtocol::Command => {
-            info.kind = Some(HealthCheckType::Command);
-            info.command = Some(CommandInfo::shell(&check.command.as_ref()?.value));
-            return Some(info);
+            return Some(with_command(check, CommandInfo::shell(&check.command.as_ref()?.value)));
         }
         HealthProtocol::MesosTcp => {
             info.kind = Some(HealthCheckType::Tcp);

@@ -9,6 +9,7 @@ mod health;
 mod offers;
 mod secrets;
 mod task;
+mod task_group;
 
 pub use connection::{DescribeFramework, FrameworkConnection, ListReservations};
 pub use offers::{offer as read_offer, reservations as read_reservations};

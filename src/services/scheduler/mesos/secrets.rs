@@ -1,7 +1,7 @@
 //! Secrets of apps are files on the schedulers' hosts, which are read when a task is launched.
 //! Their values are not in records, logs or responses.
 
-use crate::model::{AppDefinition, SecretSource};
+use crate::model::{AppDefinition, EnvValue, SecretSource};
 use std::fs::File;
 use std::io::{self, Read};
 use std::path::PathBuf;
@@ -59,6 +59,16 @@ impl AppSecrets<'_> {
         let source = self.app.secrets.get(name);
         let source = source.ok_or_else(|| format!("the secret '{name}' is not defined"))?;
         self.files.read(source).map_err(|cause| format!("the secret '{name}': {cause}"))
+    }
+
+    /// The value of a variable.
+    /// # Errors
+    /// As for [`AppSecrets::text`].
+    pub fn value(&self, value: &EnvValue) -> Result<String, String> {
+        match value {
+            EnvValue::Text(text) => Ok(text.clone()),
+            EnvValue::Secret { secret } => self.text(secret),
+        }
     }
 
     /// The value as text, without the trailing newline that editors add.

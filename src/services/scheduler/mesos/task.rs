@@ -3,7 +3,7 @@ use super::environment::environment;
 use super::health::health_check;
 use super::secrets::SecretFiles;
 use crate::core::Launch;
-use crate::model::{AppDefinition, Artifact, AssignedPort, Instance};
+use crate::model::{AppDefinition, Artifact, AssignedPort, Instance, ResourceLimits};
 use mesoform_mesos::{
     AgentId, CommandInfo, CommandUri, DiscoveryInfo, Environment, Extra, KillPolicy, Limit, Port,
     Ports, Resource, TaskInfo, Visibility,
@@ -28,7 +28,7 @@ pub fn task_info(launch: &Launch, secrets: &SecretFiles) -> Result<TaskInfo, Str
         resources(app, instance),
     );
     task.name = app.id.discovery_name();
-    task.limits = limits(app);
+    task.limits = limits(app.resource_limits);
     task.container = container;
     task.health_check = health_check(app, &ports);
     task.discovery = Some(discovery(app, &ports));
@@ -52,27 +52,30 @@ fn command(app: &AppDefinition, environment: BTreeMap<String, String>) -> Comman
             ..CommandInfo::default()
         },
     };
-    let uri = |artifact: &Artifact| CommandUri {
+    let environment = Some(environment.into_iter().collect::<Environment>());
+    let uris = app.fetch.iter().map(uri).collect();
+    CommandInfo { environment, uris, user: app.user.clone(), ..base }
+}
+
+pub fn uri(artifact: &Artifact) -> CommandUri {
+    CommandUri {
         value: artifact.uri.clone(),
         executable: Some(artifact.executable),
         extract: Some(artifact.extract),
         cache: Some(artifact.cache),
         output_file: artifact.dest_path.clone(),
         extra: Extra::new(),
-    };
-    let environment = Some(environment.into_iter().collect::<Environment>());
-    let uris = app.fetch.iter().map(uri).collect();
-    CommandInfo { environment, uris, user: app.user.clone(), ..base }
+    }
 }
 
-fn resources(app: &AppDefinition, instance: &Instance) -> Vec<Resource> {
+pub fn resources(app: &AppDefinition, instance: &Instance) -> Vec<Resource> {
     let mut resources = instance.apply_reservation(app.task_resources(&instance.ports));
     resources.add(&instance.volume_resources());
     resources.to_message()
 }
 
-fn limits(app: &AppDefinition) -> BTreeMap<String, Limit> {
-    let limits = app.resource_limits.unwrap_or_default();
+pub fn limits(limits: Option<ResourceLimits>) -> BTreeMap<String, Limit> {
+    let limits = limits.unwrap_or_default();
     let limits = [("cpus", limits.cpus), ("mem", limits.mem)].into_iter();
     limits
         .filter_map(|(name, limit)| Some((name.to_owned(), Limit::new(limit?.amount()))))
@@ -81,7 +84,7 @@ fn limits(app: &AppDefinition) -> BTreeMap<String, Limit> {
 
 /// The discovery info has one entry for each port and protocol. For container networks, an entry
 /// also names the port's network.
-fn discovery(app: &AppDefinition, ports: &[AssignedPort<'_>]) -> DiscoveryInfo {
+pub fn discovery(app: &AppDefinition, ports: &[AssignedPort<'_>]) -> DiscoveryInfo {
     let discovery_ports = ports.iter().flat_map(|assigned| {
         let protocols = assigned.port.protocol.names();
         protocols.iter().flat_map(move |protocol| discovery_entries(app, assigned, protocol))

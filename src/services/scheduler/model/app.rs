@@ -154,8 +154,10 @@ impl AppDefinition {
     }
 
     /// Whether the app has a container image, so that only agents with a container engine can run it.
+    /// A container also holds the network of a pod.
     pub fn needs_image(&self) -> bool {
         self.container.as_ref().is_some_and(|container| container.docker.is_some())
+            || self.pod().is_some_and(|pod| pod.has_image() || !self.has_host_network())
     }
 
     /// Whether the tasks use the host's network, and with it `port_definitions`.
@@ -195,6 +197,9 @@ impl AppDefinition {
 
     /// The JSON of the API: the stored fields, and Marathon's defaults for all others.
     pub fn to_json(&self) -> Value {
+        if let Some(pod) = self.pod() {
+            return pod.to_json(self);
+        }
         let mut value = serde_json::to_value(self).unwrap_or_default();
         let always_shown = json!({
             "acceptedResourceRoles": self.accepted_resource_roles,

@@ -51,7 +51,7 @@ impl Artifact {
         Some(artifacts)
     }
 
-    fn read(item: &Object<'_>, problems: &mut Problems) -> Option<Self> {
+    pub(super) fn read(item: &Object<'_>, problems: &mut Problems) -> Option<Self> {
         warn_unknown(item, &FIELDS, problems);
         let uri = item.required("uri", problems);
         let mut flag = |name, default| item.boolean(name, problems).unwrap_or(default);

@@ -27,6 +27,22 @@ pub struct Target {
     /// starts immediately, and is used for deletions. The field is stored under the name `order`.
     #[serde(default, rename = "order")]
     pub step_number: u32,
+    #[serde(default, rename = "pod", skip_serializing_if = "std::ops::Not::not")]
+    pub is_pod: bool,
+}
+
+impl Target {
+    /// An action on this target in Marathon's JSON.
+    fn action_json(&self, action: Action) -> Value {
+        let action = match action {
+            _ if !self.is_pod => return json!({ "action": action, "app": self.app }),
+            Action::Start => "StartPod",
+            Action::Scale => "ScalePod",
+            Action::Restart => "RestartPod",
+            Action::Stop => "StopPod",
+        };
+        json!({ "action": action, "pod": self.app })
+    }
 }
 
 /// The state of an app before the deployment, for a rollback.
@@ -81,21 +97,25 @@ impl Deployment {
     /// The JSON of `/v2/deployments`; `unfinished` are apps that have not reached their goal yet.
     pub fn to_json(&self, unfinished: &SharedSet<AppId>) -> Value {
         let steps = self.steps();
-        let apps: Vec<&AppId> = self.targets.iter().map(|t| &t.app).collect();
+        let affected = |pods: bool| -> Vec<&AppId> {
+            self.targets.iter().filter(|t| t.is_pod == pods).map(|t| &t.app).collect()
+        };
         let current = self.current_step(&steps, unfinished);
         let actions: Vec<Value> = steps
             .get(current)
             .into_iter()
             .flatten()
             .map(|(action, target)| {
-                json!({ "action": action, "app": target.app, "readinessCheckResults": [] })
+                let mut action = target.action_json(*action);
+                action["readinessCheckResults"] = json!([]);
+                action
             })
             .collect();
         json!({
             "id": self.id,
             "version": self.version,
-            "affectedApps": apps,
-            "affectedPods": [],
+            "affectedApps": affected(false),
+            "affectedPods": affected(true),
             "steps": Self::steps_json(&steps),
             "currentActions": actions,
             "currentStep": current + 1,
@@ -117,8 +137,7 @@ impl Deployment {
     }
 
     fn steps_json(steps: &[Step<'_>]) -> Vec<Value> {
-        let action =
-            |(action, target): &(Action, &Target)| json!({ "action": action, "app": target.app });
+        let action = |(action, target): &(Action, &Target)| target.action_json(*action);
         let step = |step: &Step<'_>| {
             let actions: Vec<Value> = step.iter().map(action).collect();
             json!({ "actions": actions })

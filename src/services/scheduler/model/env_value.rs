@@ -25,12 +25,13 @@ impl EnvValue {
         }
     }
 
-    /// Reads the field `env`. Numbers and booleans are converted to text.
+    /// Reads the variables in the field `name`. Numbers and booleans are converted to text.
     pub(super) fn read_all(
         object: &Object<'_>,
+        name: &str,
         problems: &mut Problems,
     ) -> Option<BTreeMap<String, Self>> {
-        let env = object.object("env", problems)?;
+        let env = object.object(name, problems)?;
         let mut values = BTreeMap::new();
         for name in env.names() {
             let value = if env.get(name).is_some_and(Value::is_object) {

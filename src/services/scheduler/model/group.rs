@@ -4,7 +4,7 @@ use super::read::{MISSING_FIELD, Object};
 use super::unknown_fields::warn_unknown;
 use super::unsupported::ROLE_WARNING;
 use super::update::read_dependencies;
-use super::{AppDefinition, AppId, AppUpdate, Extent, Problems, Timestamp};
+use super::{AppDefinition, AppId, AppUpdate, Extent, Pod, Problems, Timestamp};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::borrow::Borrow;
@@ -142,11 +142,22 @@ pub struct GroupUpdate {
     pub id: GroupId,
     /// All apps directly in the group.
     pub apps: Option<Vec<AppDefinition>>,
+    /// All pods directly in the group.
+    pub pods: Option<Vec<AppDefinition>>,
     /// All direct subgroups.
     pub groups: Option<Vec<GroupUpdate>>,
     pub dependencies: Option<Vec<AppId>>,
     /// Warnings about parts of the request that have no effect.
     pub warnings: Vec<String>,
+}
+
+impl GroupUpdate {
+    /// Marathon ignores `pods` in a change of a group, so its clients send an empty list although the
+    /// group has pods.
+    pub fn ignore_empty_pod_lists(&mut self) {
+        self.pods.take_if(|pods| pods.is_empty());
+        self.groups.iter_mut().flatten().for_each(Self::ignore_empty_pod_lists);
+    }
 }
 
 /// The kinds of changes in `PUT /v2/groups`.
@@ -192,7 +203,8 @@ impl GroupChange {
             };
         }
         let others = ["apps", "groups", "dependencies"];
-        if others.iter().any(|name| object.get(name).is_some()) {
+        let has_pods = object.list("pods", &mut problems).is_some_and(|pods| !pods.is_empty());
+        if has_pods || others.iter().any(|name| object.get(name).is_some()) {
             let path = if version.is_some() { "/version" } else { "/scaleBy" };
             problems.add(path, NOT_COMBINABLE);
         }
@@ -259,6 +271,11 @@ fn read_update(
         apps.filter_map(|(n, app)| read_app(app, &format!("{path}/apps({n})"), &id, problems))
             .collect()
     });
+    let pods: Option<Vec<AppDefinition>> = object.list("pods", problems).map(|list| {
+        let pods = list.iter().enumerate();
+        pods.filter_map(|(n, pod)| read_pod(pod, &format!("{path}/pods({n})"), &id, problems))
+            .collect()
+    });
     let groups: Option<Vec<GroupUpdate>> = object.list("groups", problems).map(|list| {
         let groups = list.iter().enumerate();
         let read = |(n, group)| {
@@ -266,7 +283,7 @@ fn read_update(
         };
         groups.filter_map(read).collect()
     });
-    let names = apps.iter().flatten().map(|app| app.id.as_str());
+    let names = apps.iter().chain(&pods).flatten().map(|app| app.id.as_str());
     let names = names.chain(groups.iter().flatten().map(|group| group.id.as_str()));
     let mut unique_names = BTreeSet::new();
     for name in names.filter(|name| !unique_names.insert(*name)) {
@@ -274,7 +291,7 @@ fn read_update(
         problems.add(path, format!("{name} is defined more than once"));
     }
     let dependencies = read_dependencies(&object, id.as_str(), problems);
-    Some(GroupUpdate { id, apps, groups, dependencies, warnings: Vec::new() })
+    Some(GroupUpdate { id, apps, pods, groups, dependencies, warnings: Vec::new() })
 }
 
 fn not_child(parent: &GroupId) -> String {
@@ -285,13 +302,6 @@ fn not_child(parent: &GroupId) -> String {
 fn check_unsupported(object: &Object<'_>, problems: &mut Problems) {
     if object.boolean("enforceRole", problems) == Some(true) {
         problems.warn(&object.path("enforceRole"), ROLE_WARNING);
-    }
-    if object.get("pods").is_some_and(|value| value.as_array().is_none_or(|pods| !pods.is_empty()))
-    {
-        problems.add(
-            &object.path("pods"),
-            "pods are not supported by mesoform; define an app for each container",
-        );
     }
 }
 
@@ -322,4 +332,19 @@ fn read_app(
             None
         }
     }
+}
+
+fn read_pod(
+    value: &Value,
+    path: &str,
+    group: &GroupId,
+    problems: &mut Problems,
+) -> Option<AppDefinition> {
+    let read = Pod::read(value, group.as_str());
+    let (pod, warnings) = read.map_err(|found| problems.add_at(path, found)).ok()?;
+    problems.add_at(path, Problems::default().with_warnings(warnings));
+    if GroupId::parent_of_app(&pod.id) != *group {
+        problems.add(&format!("{path}/id"), not_child(group));
+    }
+    Some(pod)
 }

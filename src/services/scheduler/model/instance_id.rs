@@ -56,6 +56,10 @@ impl<'a> TaskId<'a> {
         let (instance, app) = InstanceId::parse(instance)?;
         Some(Self { instance, app, container, incarnation })
     }
+
+    pub fn is_of_pod(&self) -> bool {
+        self.container != APP_CONTAINER
+    }
 }
 
 impl fmt::Display for InstanceId {

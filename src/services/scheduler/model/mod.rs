@@ -58,7 +58,9 @@ pub use health_check::{HealthCheck, HealthProtocol, IpProtocol};
 pub use instance::{Goal, Instance, delays_next_launch, is_active_state};
 pub use instance_id::{InstanceId, TaskId};
 pub use network::{MESOS_BRIDGE, NO_NETWORK, Network, NetworkMode};
-pub use pod::Pod;
+pub use pod::{
+    Pod, PodCommand, PodContainer, PodImage, PodProbe, PodResources, PodVolumeSource, VolumeMount,
+};
 pub use policy::EVERY_AGENT;
 pub use port_definition::{PortDefinition, Protocol};
 pub use port_mapping::PortMapping;

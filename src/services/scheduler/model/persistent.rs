@@ -116,7 +116,10 @@ impl AppDefinition {
             self.id,
             paths.join(", ")
         );
-        Err(Problems::single("/container/volumes", message))
+        Err(Problems::single(
+            if self.is_app() { "/container/volumes" } else { "/volumes" },
+            message,
+        ))
     }
 }
 

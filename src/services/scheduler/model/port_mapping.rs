@@ -82,7 +82,7 @@ impl PortMapping {
 const FIELDS: [&str; 7] =
     ["containerPort", "hostPort", "labels", "name", "protocol", "servicePort", "networkNames"];
 
-fn is_valid_name(name: &str) -> bool {
+pub(super) fn is_valid_name(name: &str) -> bool {
     let fits = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-';
     !name.is_empty() && name.chars().all(fits) && !name.starts_with('-') && !name.ends_with('-')
 }

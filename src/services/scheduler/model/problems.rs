@@ -43,6 +43,16 @@ impl Problems {
         self.warnings.extend(other.warnings);
     }
 
+    /// The same problems at other paths.
+    #[must_use]
+    pub fn with_paths(self, rename: impl Fn(&str) -> String) -> Self {
+        let mut renamed = Self { warnings: self.warnings, ..Self::default() };
+        for (path, messages) in self.errors {
+            messages.into_iter().for_each(|message| renamed.add(&rename(&path), message));
+        }
+        renamed
+    }
+
     /// Adds a warning about a field at `path` that has no effect.
     pub fn warn(&mut self, path: &str, message: &str) {
         let warning = format!("{path}: {message}");

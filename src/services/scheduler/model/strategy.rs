@@ -17,9 +17,9 @@ impl Default for UpgradeStrategy {
 }
 
 impl UpgradeStrategy {
-    /// Reads the field `upgradeStrategy`.
-    pub(super) fn read(object: &Object<'_>, problems: &mut Problems) -> Option<Self> {
-        let strategy = object.object("upgradeStrategy", problems)?;
+    /// Reads the field `name`.
+    pub(super) fn read(object: &Object<'_>, name: &str, problems: &mut Problems) -> Option<Self> {
+        let strategy = object.object(name, problems)?;
         let default = Self::default();
         let mut share = |name, default| strategy.number(name, problems).unwrap_or(default);
         Some(Self {

@@ -14,11 +14,7 @@ pub const ROLE_WARNING: &str = "has no effect: the role of each app is '*'";
 /// Fields that are rejected unless they have their default value. Each entry is the name, a test
 /// for the default, and the message.
 const REFUSED: [(&str, IsDefault, &str); 3] = [
-    (
-        "containers",
-        is_empty,
-        "pods are not supported by mesoform; create an app for each of the containers",
-    ),
+    ("containers", is_empty, "only pods have containers; send this definition to /v2/pods"),
     ("gpus", is_zero, "GPUs are not supported by mesoform; leave the field out"),
     (
         "executor",

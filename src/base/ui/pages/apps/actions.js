@@ -38,7 +38,7 @@ export function scale({ id, wanted, scaling }, proposed = wanted) {
     async run(force, fields) {
       const instances = Number(fields.get("instances"));
       // Unlike PUT, PATCH does not create an app that someone has destroyed in the meantime.
-      await change("PATCH", pathOf("/v2/apps", id), force, { instances });
+      await change("PATCH", pathOf("/mesoform/apps", id), force, { instances });
       return `Scaling ${id} to ${count(instances, "instance")}`;
     },
   });
@@ -52,10 +52,11 @@ export async function resume(app) {
 /** @param {string} id */
 async function formerInstances(id) {
   /** @type {{ versions: string[] }} */
-  const { versions } = await request("GET", `${pathOf("/v2/apps", id)}/versions`);
+  const { versions } = await request("GET", `${pathOf("/mesoform/apps", id)}/versions`);
   for (const version of versions.slice(0, MAX_VERSIONS)) {
-    /** @type {{ instances: number }} */
-    const { instances } = await request("GET", versionPath(id, version));
+    /** @type {Definition} */
+    const definition = await request("GET", versionPath(id, version));
+    const { instances } = definition.scaling ?? definition;
     if (instances > 0) return instances;
   }
   return 1;
@@ -73,7 +74,7 @@ function suspend(name, apps) {
     isDangerous: true,
     async run(force) {
       const changes = apps.map(({ id }) => ({ id, instances: 0 }));
-      await change("PATCH", "/v2/apps", force, changes);
+      await change("PATCH", "/mesoform/apps", force, changes);
       return `Suspending ${name}`;
     },
   });
@@ -92,7 +93,7 @@ export function restart(name, apps) {
     verb: "Restart",
     async run(force) {
       for (const app of remaining) {
-        await change("POST", `${pathOf("/v2/apps", app.id)}/restart`, force);
+        await change("POST", `${pathOf("/mesoform/apps", app.id)}/restart`, force);
         remaining.delete(app);
       }
       return `Restarting ${name}`;
@@ -191,7 +192,7 @@ function resumeGroup(id, apps) {
     verb: "Resume",
     async run(force) {
       const changes = await Promise.all(apps.map(async ({ id }) => ({ id, instances: await formerInstances(id) })));
-      await change("PATCH", "/v2/apps", force, changes);
+      await change("PATCH", "/mesoform/apps", force, changes);
       return `Resuming ${id}`;
     },
   });
@@ -225,31 +226,33 @@ export function rollBackTo(current, earlier) {
       ${changes.length > 0 ? differenceList(changes) : html`<p>It has the same definition as the current one.</p>`}`,
     verb: "Roll back",
     async run(force) {
-      await change("PATCH", pathOf("/v2/apps", current.id), force, { version: earlier.version });
+      await change("PATCH", pathOf("/mesoform/apps", current.id), force, { version: earlier.version });
       return `Rolling back ${current.id}`;
     },
   });
 }
 
 /** @param {Deployment} deployment */
-export function rollBackDeployment({ id, affectedApps }) {
+export function rollBackDeployment(deployment) {
+  const [id, affected] = [deployment.id, affectedBy(deployment)];
   confirmChange({
     title: "Roll back the deployment?",
-    body: () => html`<p>This returns ${namesOf(affectedApps)} to the state before the deployment. Apps that it has
+    body: () => html`<p>This returns ${namesOf(affected)} to the state before the deployment. Apps that it has
       created are destroyed.</p>`,
     verb: "Roll back",
     async run() {
       await request("DELETE", `/v2/deployments/${encodeURIComponent(id)}`);
-      return `Rolling back ${namesOf(affectedApps)}`;
+      return `Rolling back ${namesOf(affected)}`;
     },
   });
 }
 
 /** @param {Deployment} deployment */
-export function stopDeployment({ id, affectedApps }) {
+export function stopDeployment(deployment) {
+  const [id, affected] = [deployment.id, affectedBy(deployment)];
   confirmChange({
     title: "Stop the deployment?",
-    body: () => html`<p>This keeps the new definition of ${namesOf(affectedApps)}, and ends the deployment without a
+    body: () => html`<p>This keeps the new definition of ${namesOf(affected)}, and ends the deployment without a
       rollback.</p>`,
     verb: "Stop",
     isDangerous: true,
@@ -258,6 +261,11 @@ export function stopDeployment({ id, affectedApps }) {
       return "Stopped the deployment";
     },
   });
+}
+
+/** @param {Deployment} deployment */
+export function affectedBy({ affectedApps, affectedPods }) {
+  return [...affectedApps, ...affectedPods];
 }
 
 /** @param {string[]} apps */

@@ -1,7 +1,7 @@
 // The tab of an app with its definition.
 
 import { address, parameter, setParameters } from "../core/address.js";
-import { definitionOf } from "../core/definition.js";
+import { definitionOf, isPod } from "../core/definition.js";
 import { mebibytes, number } from "../core/format.js";
 import { isReadOnly } from "../core/session.js";
 import { card, choice, code, facts, lines, link, whenLoaded } from "../parts/layout.js";
@@ -20,7 +20,7 @@ export function configuration({ id }) {
   /** @param {Definition | null} app */
   const show = (app) => {
     if (!app) return nothing;
-    if (!format) return summary(app);
+    if (!format) return isPod(app) ? podSummary(app) : summary(app);
     return html`<pre class="card text">${JSON.stringify(definitionOf(app), null, 2)}</pre>`;
   };
   return html`<div>${choice("Format", FORMATS, format, (value) => setParameters({ format: value }))}</div>
@@ -62,9 +62,74 @@ function summary(app) {
   ]);
   return html`<div class="columns">
     ${card("Program and resources", program)}${card("Network and placement", network)}
-    ${pairs("Environment", app.env, (_, value) => code(value.secret ? `secret ${value.secret}` : value || '""'))}
+    ${pairs("Environment", app.env, (_, value) => variable(value))}
     ${pairs("Labels", app.labels, labelLink)}
   </div>`;
+}
+
+/** @param {Definition} pod */
+function podSummary(pod) {
+  /** @param {Definition} constraint */
+  const rule = ({ fieldName, operator, value = "" }) => code(`${fieldName} ${operator} ${value}`.trim());
+  const shared = facts([
+    ["Instances", number(pod.scaling.instances)],
+    ["Network", each(pod.networks, ({ mode, name }) => name ?? mode)],
+    ["Volumes", each(pod.volumes, podVolume)],
+    ["Constraints", each(pod.scheduling.placement.constraints, rule)],
+  ]);
+  return html`<div class="columns">
+    ${card("Pod", shared)}${pod.containers.map(containerCard)}
+    ${pairs("Environment", pod.environment, (_, value) => variable(value))}
+    ${pairs("Labels", pod.labels, labelLink)}
+  </div>`;
+}
+
+/** @param {Definition} container */
+function containerCard({
+  name,
+  image,
+  exec,
+  resources,
+  endpoints,
+  volumeMounts,
+  healthCheck: check,
+  environment = {},
+}) {
+  const command = (/** @type {Definition | undefined} */ it) => it && (it.shell ?? JSON.stringify(it.argv));
+  const checked = check && (check.http?.endpoint ?? check.tcp?.endpoint ?? command(check.exec.command));
+  const variables = Object.entries(environment).map(([key, value]) => html`${key} ${variable(value)}`);
+  return card(
+    `Container ${name}`,
+    facts([
+      ["Image", code(image?.id)],
+      ["Command", code(command(exec?.command))],
+      ["CPUs", number(resources.cpus)],
+      ["Memory", mebibytes(resources.mem)],
+      [
+        "Endpoints",
+        each(endpoints, (endpoint) => port({ ...endpoint, protocol: endpoint.protocol?.join("+") ?? "tcp" })),
+      ],
+      [
+        "Mounts",
+        each(volumeMounts, (it) =>
+          volume({ hostPath: it.name, containerPath: it.mountPath, mode: it.readOnly && "RO" }),
+        ),
+      ],
+      ["Health check", check ? html`${code(checked)} every ${check.intervalSeconds} s` : "none"],
+      ["Environment", lines(variables)],
+    ]),
+  );
+}
+
+/** @param {Definition} volume */
+function podVolume({ name, host, secret, persistent }) {
+  const kept = persistent && `persistent, ${mebibytes(persistent.size)}`;
+  return html`${code(name)} ${host ?? (secret && `secret ${secret}`) ?? kept ?? "ephemeral"}`;
+}
+
+/** @param {Definition[string]} value */
+function variable(value) {
+  return code(value.secret ? `secret ${value.secret}` : value || '""');
 }
 
 /**

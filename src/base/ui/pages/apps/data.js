@@ -20,9 +20,9 @@ export function loadOverview(id) {
  * @param {string} id
  */
 export function loadDefinition(id) {
-  // `/v2/apps/ID` would contain all tasks. This route has none, but also returns apps whose ids contain `id`.
+  // `/mesoform/apps/ID` would contain all tasks. This route has none, but also returns apps whose ids contain `id`.
   /** @type {Resource<{ apps: Definition[] }>} */
-  const { data, error } = load(withQuery("/v2/apps", { id }), LIVE);
+  const { data, error } = load(withQuery("/mesoform/apps", { id }), LIVE);
   return { data: data && (data.apps.find((app) => app.id === id) ?? null), error };
 }
 
@@ -31,7 +31,7 @@ export function loadDefinition(id) {
  * @param {string} version
  */
 export function versionPath(id, version) {
-  return `${pathOf("/v2/apps", id)}/versions/${encodeURIComponent(version)}`;
+  return `${pathOf("/mesoform/apps", id)}/versions/${encodeURIComponent(version)}`;
 }
 
 /**

@@ -6,7 +6,7 @@ import { bar } from "../parts/graphics.js";
 import { button, card, empty, link, time, whenLoaded } from "../parts/layout.js";
 import { pageOf, pager, table } from "../parts/table.js";
 import { html, nothing } from "../vendor/lit-html.js";
-import { namesOf, rollBackDeployment, stopDeployment } from "./actions.js";
+import { affectedBy, namesOf, rollBackDeployment, stopDeployment } from "./actions.js";
 import { loadDeployments, loadOverview } from "./data.js";
 import { toneOf, troubleOf } from "./status.js";
 
@@ -15,10 +15,10 @@ const APPS_PER_DEPLOYMENT = 10;
 
 /** @type {Record<string, string>} */
 const ACTIONS = {
-  StartApplication: "Starting",
-  ScaleApplication: "Scaling",
-  RestartApplication: "Replacing instances",
-  StopApplication: "Stopping",
+  Start: "Starting",
+  Scale: "Scaling",
+  Restart: "Replacing instances",
+  Stop: "Stopping",
 };
 
 /** @returns {Content} */
@@ -45,8 +45,11 @@ export function deploymentList() {
  * @param {Map<string, AppOverview>} apps
  */
 function deploymentCard(deployment, apps) {
-  const actions = new Map(deployment.currentActions.map(({ app, action }) => [app, ACTIONS[action] ?? action]));
-  const ids = [...new Set([...actions.keys(), ...deployment.affectedApps])];
+  const describe = (/** @type {string} */ action) => ACTIONS[action.replace(/(Application|Pod)$/, "")] ?? action;
+  const actions = new Map(
+    deployment.currentActions.map(({ app, pod, action }) => [app ?? pod ?? "", describe(action)]),
+  );
+  const ids = [...new Set([...actions.keys(), ...affectedBy(deployment)])];
   /** @param {string} id */
   const activity = (id) => {
     const app = apps.get(id);
@@ -61,7 +64,7 @@ function deploymentCard(deployment, apps) {
   ];
   const hidden = ids.length - APPS_PER_DEPLOYMENT;
   return card(
-    namesOf(deployment.affectedApps),
+    namesOf(affectedBy(deployment)),
     html`<div class="deployment">${table(`Deployment ${deployment.id}`, columns, ids.slice(0, APPS_PER_DEPLOYMENT))}</div>
       ${hidden > 0 ? html`<footer>and ${count(hidden, "further app")}</footer>` : nothing}`,
     html`<span class="muted">${stepOf(deployment)}</span><div class="actions">${deploymentButtons(deployment)}</div>`,

@@ -39,7 +39,7 @@ export function diagnosis(app) {
   const query = { app: app.id, state: "ended", sort: "-updated", limit: MAX_ENDED_TASKS };
   /** @type {Resource<Page<Task>>} */
   const ended = load(withQuery("/mesoform/tasks", query), { on: ["tasks"] });
-  const item = queue.data?.queue.find((found) => found.app.id === app.id);
+  const item = queue.data?.queue.find((found) => (found.app ?? found.pod)?.id === app.id);
   const cards = [
     item && waitingCard(item),
     app.rollback && rollbackCard(app.rollback),
@@ -51,7 +51,7 @@ export function diagnosis(app) {
 }
 
 /** @param {QueueItem} item */
-function waitingCard({ app, count: instances, since, delay, processedOffersSummary: offers }) {
+function waitingCard({ app, pod, count: instances, since, delay, processedOffersSummary: offers }) {
   const steps = offers.rejectSummaryLastOffers.filter((step) => step.processed > 0);
   const agents = steps[0]?.processed ?? 0;
   /** @type {[string, View][]} */
@@ -64,7 +64,7 @@ function waitingCard({ app, count: instances, since, delay, processedOffersSumma
     const text = `${number(processed - declined)} of ${count(processed, "agent")}`;
     return [REQUIREMENTS[reason] ?? reason, html`<span class="requirement">${bar(parts, agents)}${text}</span>`];
   });
-  const retry = button("Start now", () => resetDelay(app.id), "small");
+  const retry = button("Start now", () => resetDelay((app ?? pod)?.id ?? ""), "small");
   return card(
     `${count(instances, "instance")} waiting`,
     facts([["Reason", capitalize(offers.reason)], ["Since", time(since)], ...(delay.overdue ? requirements : [])]),

@@ -13,6 +13,7 @@ import {
   empty,
   externalLink,
   facts,
+  lines,
   link,
   list,
   stat,
@@ -41,7 +42,7 @@ export function instances(app) {
   const shown = columns(app, usage, (page.data?.total ?? 0) <= PAGE_SIZE);
   const none = empty("task", q ? "No instance matches" : app.wanted > 0 ? "No instance runs" : "This app is suspended");
   const hasFilter = parameter("q") || (page.data?.total ?? 0) > MIN_ROWS_FOR_FILTER;
-  return html`<div class="stats">${countStat(app)}${usageStats(usage.average, app, " per instance")}</div>
+  return html`<div class="stats">${countStat(app)}${app.containers ? nothing : usageStats(usage.average, app, " per instance")}</div>
     <section class="card">
       ${hasFilter ? html`<div class="toolbar">${tableSearch("Filter by ID or host")}</div>` : nothing}
       ${whenLoaded(page, (data) => pagedTable("Instances", shown, data, none))}
@@ -82,25 +83,38 @@ function columns(app, usage, isSortable) {
     return html`${taskBadge(instance.state, isHealthy)}<div class="trouble bad">${healthProblem(instance)}</div>`;
   };
   /** @param {Instance} instance */
-  const controls = ({ id }) => {
+  const controls = ({ id, containers }) => {
+    // The id of an instance selects the logs of all its containers.
+    const subject = containers ? id.split(".").slice(0, -2).join(".") : id;
     const suffix = html`<span class="invisible"> ${shortId(id)}</span>`;
     return html`<div class="actions">
-      <a class="button small" href=${address(["tasks", id, "logs"])}>Log${suffix}</a>
+      <a class="button small" href=${address(["tasks", subject, "logs"])}>Log${suffix}</a>
       ${button(html`Kill${suffix}`, () => killInstance(app.id, id), "small")}
     </div>`;
   };
   /** @type {Column<Instance>} */
   const controlsColumn = { title: "Actions", kind: "controls", cell: controls };
+  /** @type {Column<Instance>[]} */
+  const usageColumns = [
+    { title: "CPUs", cell: ({ id }) => usageCell("cpu", usage.tasks.get(id), app.cpus) },
+    { title: "Memory", cell: ({ id }) => usageCell("memory", usage.tasks.get(id), app.mem) },
+  ];
   return [
     { title: "Instance", cell: name },
     { title: "State", sort: sort("state"), cell: state },
     { title: "Agent", sort: sort("host"), cell: ({ host, slaveId }) => link(host, "agents", slaveId) },
     { title: "Ports", cell: (instance) => list(portLinks(instance)) },
-    { title: "CPUs", cell: ({ id }) => usageCell("cpu", usage.tasks.get(id), app.cpus) },
-    { title: "Memory", cell: ({ id }) => usageCell("memory", usage.tasks.get(id), app.mem) },
+    ...(app.containers ? [{ title: "Containers", cell: containerList }] : usageColumns),
     { title: "Started", sort: sort("-started"), kind: "number", cell: ({ startedAt }) => time(startedAt) },
     ...(isReadOnly() ? [] : [controlsColumn]),
   ];
+}
+
+/** @param {Instance} instance */
+function containerList({ containers = [] }) {
+  return lines(
+    containers.map(({ id, name, state, healthy }) => html`${link(name, "tasks", id)} ${taskBadge(state, healthy)}`),
+  );
 }
 
 /** @param {string} id */

@@ -99,7 +99,7 @@ function appsWithLabel(label) {
   const parts = value.length > 0 ? [name, value.join("=")] : [name];
   const selector = parts.map((part) => part.replace(/[^\w.-]/gu, "\\$&")).join("==");
   /** @type {{ apps: { id: string }[] } | undefined} */
-  const found = load(withQuery("/v2/apps", { label: selector }), { on: ["apps"] }).data;
+  const found = load(withQuery("/mesoform/apps", { label: selector }), { on: ["apps"] }).data;
   return new Set(found?.apps.map((app) => app.id));
 }
 
@@ -189,7 +189,8 @@ function detailsCell(app, addresses) {
 
 /** @param {Row} row */
 function nameCell({ id, name, depth, app, apps }) {
-  const detail = app ? app.image?.split("/").at(-1) : count(apps.length, "app");
+  const pod = app?.containers && `pod of ${app.containers.join(", ")}`;
+  const detail = app ? (pod ?? app.image?.split("/").at(-1)) : count(apps.length, "app");
   return html`<div class="name" .style=${`--depth: ${depth}`}>
     ${icon(app ? "app" : "folder")}<a href=${app ? address(["apps", id]) : groupAddress(id)} title=${id}>${name}</a>
     <span class="muted">${detail}</span>

@@ -19,7 +19,7 @@ const VERSIONS_PER_PAGE = 10;
 /** @param {AppOverview} app */
 export function versions(app) {
   /** @type {import("../core/resources.js").Resource<{ versions: string[] }>} */
-  const list = load(`${pathOf("/v2/apps", app.id)}/versions`, { on: ["apps"] });
+  const list = load(`${pathOf("/mesoform/apps", app.id)}/versions`, { on: ["apps"] });
   return whenLoaded(list, ({ versions: newestFirst }) => {
     const page = pageOf(newestFirst, VERSIONS_PER_PAGE);
     const cards = page.items.map((version, index) => versionCard(app, version, newestFirst[page.offset + index + 1]));

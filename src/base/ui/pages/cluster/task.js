@@ -60,8 +60,8 @@ export function taskScreen(id, tab) {
  */
 function loadInstance(app, id) {
   /** @type {Resource<Page<Instance>>} */
-  const page = load(withQuery("/mesoform/instances", { app, q: id }), { on: ["apps"] });
-  return page.data?.items.find((instance) => instance.id === id);
+  const page = load(withQuery("/mesoform/instances", { app, q: shortId(id) }), { on: ["apps"] });
+  return page.data?.items.find((instance) => (instance.containers ?? [instance]).some((task) => task.id === id));
 }
 
 /**

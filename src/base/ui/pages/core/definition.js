@@ -22,6 +22,11 @@ export function isObject(value) {
   return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
+/** @param {unknown} value */
+export function isPod(value) {
+  return isObject(value) && Array.isArray(value.containers) && value.containers.length > 0;
+}
+
 /**
  * @param {Definition} definition
  * @param {Path} path

@@ -1,7 +1,7 @@
 // A definition while the user edits it. The form changes single fields of it, so that all others stay as they are.
 
 import { ApiError, request } from "../core/api.js";
-import { errorPath, isObject, setValue, valueAt } from "../core/definition.js";
+import { errorPath, isObject, isPod, setValue, valueAt } from "../core/definition.js";
 import { draw, redraw } from "../core/state.js";
 
 /** @import { Mistake } from "../core/api.js" */
@@ -44,6 +44,7 @@ export class Draft {
   constructor(definition, original) {
     this.definition = definition;
     this.original = original;
+    if (isPod(definition)) this.setMode("json");
   }
 
   /** @param {Path} path */
@@ -100,7 +101,7 @@ export class Draft {
     if (mode === this.mode) return true;
     const { value } = this.content();
     if (mode === "json") this.text = JSON.stringify(value, null, 2);
-    else if (isApp(value)) this.definition = value;
+    else if (isApp(value) && !isPod(value)) this.definition = value;
     else return false;
     this.#pairs.clear();
     this.mode = mode;
@@ -182,10 +183,10 @@ async function dryRun(value, signal) {
 }
 
 /**
- * Whether `value` is a single app, and no group or list.
+ * Whether `value` is a single app or pod, and no group or list.
  * @param {unknown} value
  * @returns {value is Definition}
  */
 function isApp(value) {
-  return isObject(value) && !("apps" in value) && !("groups" in value);
+  return isObject(value) && !("apps" in value) && !("pods" in value) && !("groups" in value);
 }

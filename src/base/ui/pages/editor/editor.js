@@ -3,7 +3,7 @@
 import { loadDefinition, loadDeployments, loadVersion } from "../apps/data.js";
 import { address, crumbsOf, go, groupAddress, parameter } from "../core/address.js";
 import { ApiError, request, withQuery } from "../core/api.js";
-import { definitionOf } from "../core/definition.js";
+import { definitionOf, isPod } from "../core/definition.js";
 import { count, fullTime } from "../core/format.js";
 import { isReadOnly } from "../core/session.js";
 import { afterDrawing, focus, keep, redraw } from "../core/state.js";
@@ -134,7 +134,7 @@ function jsonEditor(draft) {
  * @param {Draft["mode"]} mode
  */
 function setMode(draft, mode) {
-  if (!draft.setMode(mode)) announce("The form needs the valid JSON of a single app.", "bad");
+  if (!draft.setMode(mode)) announce("The form needs the valid JSON of a single app, and cannot show a pod.", "bad");
   redraw();
 }
 
@@ -188,8 +188,9 @@ function confirmRemoval(draft, value, removed) {
 async function deploy(draft, value, force) {
   const apps = draft.dryRun?.apps ?? [];
   const app = draft.isSingleApp() ? apps[0] : undefined;
-  // Marathon's route refuses to replace an existing app.
-  await request("POST", withQuery(app && !draft.original ? "/v2/apps" : "/mesoform/deploy", { force }), value);
+  // Marathon's routes refuse to replace an existing app or pod.
+  const creation = isPod(value) ? "/v2/pods" : "/v2/apps";
+  await request("POST", withQuery(app && !draft.original ? creation : "/mesoform/deploy", { force }), value);
   draft.changed.clear();
   go(address(app ? ["apps", app.id] : ["apps"]));
   return app?.action === "none" ? `${app.id} is unchanged` : `Deploying ${app?.id ?? count(apps.length, "app")}`;

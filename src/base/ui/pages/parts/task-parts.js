@@ -71,7 +71,7 @@ export function killInstance(app, task) {
     verb: "Kill",
     isDangerous: true,
     async run(force, fields) {
-      const path = `${pathOf("/v2/apps", app)}/tasks/${encodeURIComponent(task)}`;
+      const path = `${pathOf("/mesoform/apps", app)}/tasks/${encodeURIComponent(task)}`;
       await request("DELETE", withQuery(path, { force, scale: fields.has("scale") }));
       return `Killing instance ${shortId(task)}`;
     },

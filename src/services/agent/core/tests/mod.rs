@@ -1,4 +1,5 @@
 mod ending;
+mod groups;
 mod launching;
 mod masters;
 mod recovering;

@@ -14,6 +14,7 @@
 mod container;
 mod process;
 mod sandbox_files;
+mod shared_network;
 mod volumes;
 
 pub use container::{create_container_early, run_in_container};

@@ -1,7 +1,7 @@
 //! Runs tasks as plain processes.
 
 use super::volumes::mount_volumes;
-use super::{Runtime, StartResult, sandbox_files};
+use super::{Runtime, StartResult, sandbox_files, shared_network};
 use crate::container::ManagedFolder;
 use crate::executor::account::Account;
 use crate::executor::background::Background;
@@ -162,6 +162,9 @@ fn start(task: &TaskFile) -> Result<(Pid, Vec<Output>), String> {
     // files. New folders get the sandbox's new owner.
     if let Some(volumes) = &task.volumes {
         mount_volumes(volumes, &task.sandbox)?;
+    }
+    if let Some(network) = &task.network {
+        shared_network::enter(network, mesoform_files::folder_of(&task.sandbox))?;
     }
     let mut command = command(&task.program);
     configure_command(&mut command, task, account);

@@ -57,7 +57,7 @@ fn link(volume: &Mount, sandbox: &Path) -> Result<(), String> {
         .map_err(|error| format!("{}: cannot be linked to its volume: {error}", volume.target))
 }
 
-fn enter_new_namespace() -> io::Result<()> {
+pub fn enter_new_namespace() -> io::Result<()> {
     unshare(CloneFlags::CLONE_NEWNS)?;
     // Later mounts on the host appear in the new namespace, but not the other way round.
     let flags = MsFlags::MS_SLAVE | MsFlags::MS_REC;
@@ -112,7 +112,7 @@ impl Mounter<'_> {
 }
 
 /// Mounts `source` with all mounts below it.
-fn bind(source: &Path, target: &Path) -> io::Result<()> {
+pub fn bind(source: &Path, target: &Path) -> io::Result<()> {
     let flags = MsFlags::MS_BIND | MsFlags::MS_REC;
     Ok(mount(Some(source), target, None::<&str>, flags, None::<&str>)?)
 }

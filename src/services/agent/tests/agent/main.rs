@@ -9,6 +9,7 @@
 mod api;
 mod exec;
 mod full_disk;
+mod groups;
 mod logs;
 mod masters;
 mod recovery;

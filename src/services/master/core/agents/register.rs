@@ -69,6 +69,7 @@ impl Core {
             offered: Resources::new(),
             offers: BTreeSet::new(),
             tasks: BTreeSet::new(),
+            executors: Default::default(),
             last_heard: self.now.since_start,
             last_ping: Duration::ZERO,
             is_unresponsive: false,

@@ -15,6 +15,13 @@ impl Core {
         if agent.tasks.insert(key.clone()) && task.holds_resources() {
             agent.used.add(&task.resources);
             framework.allocated.add(&task.resources);
+            let executor = task.info.executor.as_ref();
+            if let Some(own) =
+                executor.and_then(|it| agent.executors.add_task(framework_id, it, task_id))
+            {
+                agent.used.add(own);
+                framework.allocated.add(own);
+            }
         }
     }
 
@@ -28,6 +35,13 @@ impl Core {
         if task.holds_resources() && agent.tasks.contains(key) {
             agent.used.subtract(&task.resources);
             framework.allocated.subtract(&task.resources);
+            let executor = task.info.executor.as_ref();
+            if let Some(own) =
+                executor.and_then(|it| agent.executors.remove_task(framework_id, it, task_id))
+            {
+                agent.used.subtract(&own);
+                framework.allocated.subtract(&own);
+            }
             self.allocate_soon();
         }
     }

@@ -3,8 +3,8 @@ use crate::core::{Core, TaskKey};
 use mesoform_mesos::agent_protocol::MasterMessageKind;
 use mesoform_mesos::scheduler::{Accept, Event};
 use mesoform_mesos::{
-    AgentId, AllocationInfo, Filters, FrameworkId, LaunchGroup, OfferId, Operation, Resources,
-    TaskInfo, TaskState, operation_kind, reason,
+    AgentId, AllocationInfo, Filters, FrameworkId, OfferId, Operation, Resources, TaskInfo,
+    TaskState, operation_kind, reason,
 };
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -79,20 +79,23 @@ impl Core {
         operations: Vec<Operation>,
         filters: Option<Filters>,
     ) {
-        let mut launched = Vec::new();
+        let (mut launched, mut groups) = (Vec::new(), Vec::new());
         let mut applied = Vec::new();
         for operation in operations {
             if !is_launch(&operation) {
                 applied.extend(self.apply_operation(id, &mut accepted, operation));
                 continue;
             }
-            match (operation.kind.as_str(), operation.launch) {
-                (operation_kind::LAUNCH, Some(launch)) => {
+            match (operation.kind.as_str(), operation.launch, operation.launch_group) {
+                (operation_kind::LAUNCH, Some(launch), _) => {
                     for task in launch.task_infos {
                         launched.extend(self.launch(id, &mut accepted, task));
                     }
                 }
-                _ => self.reject_operation(id, &operation.kind, operation.launch_group),
+                (operation_kind::LAUNCH_GROUP, _, Some(group)) => {
+                    groups.extend(self.launch_group(id, &mut accepted, group));
+                }
+                (kind, ..) => tracing::warn!(framework = %id, kind, "an operation has no tasks"),
             }
         }
         // As in Mesos, the results of operations do not count as refused.
@@ -101,6 +104,8 @@ impl Core {
         }
         self.send_operations(id, &accepted, applied);
         self.send_launch(id, &accepted.agent_id, launched);
+        // The agent knows a group by its having a message of its own.
+        groups.into_iter().for_each(|group| self.send_launch(id, &accepted.agent_id, group));
         self.add_offer_filter(id, &accepted.agent_id, accepted.remaining, filters);
     }
 
@@ -109,7 +114,7 @@ impl Core {
         &mut self,
         id: &FrameworkId,
         accepted: &mut AcceptedOffers,
-        mut task: TaskInfo,
+        task: TaskInfo,
     ) -> Option<TaskInfo> {
         let resources = match self.check_task(id, &accepted.agent_id, &accepted.remaining, &task) {
             Ok(resources) => resources,
@@ -123,6 +128,17 @@ impl Core {
                 return None;
             }
         };
+        self.add_task(id, accepted, task, resources)
+    }
+
+    /// Takes the resources of a valid task from the offers, and records it.
+    pub(super) fn add_task(
+        &mut self,
+        id: &FrameworkId,
+        accepted: &mut AcceptedOffers,
+        mut task: TaskInfo,
+        resources: Resources,
+    ) -> Option<TaskInfo> {
         accepted.remaining.subtract(&resources);
         // The role is stored in the task, so that the agent reports it to the next leading master.
         for resource in &mut task.resources {
@@ -160,16 +176,6 @@ impl Core {
             })
             .collect();
         for status in statuses {
-            self.send_event(id, Event::update(status));
-        }
-    }
-
-    fn reject_operation(&mut self, id: &FrameworkId, kind: &str, group: Option<LaunchGroup>) {
-        tracing::warn!(framework = %id, operation = kind, "operation is not supported");
-        for task in group.map(|g| g.task_group.tasks).unwrap_or_default() {
-            let message = "Task groups are not supported";
-            let (agent, reason) = (Some(&task.agent_id), reason::TASK_INVALID);
-            let status = self.status(&task.task_id, agent, TaskState::Error, reason, message);
             self.send_event(id, Event::update(status));
         }
     }

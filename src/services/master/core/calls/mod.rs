@@ -4,6 +4,7 @@ mod accept;
 mod acknowledge;
 mod decline;
 mod kill;
+mod launch_group;
 mod operations;
 mod reconcile;
 mod update_framework;

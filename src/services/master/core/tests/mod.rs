@@ -9,6 +9,7 @@ mod random_faults;
 mod reconciling;
 mod reservations;
 mod simulation;
+mod task_groups;
 mod updating;
 
 use simulation::{FENCE, Simulation, cpus, task_report};

@@ -27,9 +27,14 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 pub async fn exec(streams: &Streams, handle: &LeaderHandle, request: &ApiRequest) -> HandlerResult {
     let upgrade = upgrade(request, exec::PROTOCOL)?;
     let view = handle.view();
-    let (command, instance) = (command(request)?, choose_instance(request, &view.state)?);
+    let (command, target) = (command(request)?, Target::of(request, &view.state)?);
+    let instance = choose_instance(&target, &view.state)?;
+    // Of a pod, the first container that runs.
+    let task = target.live_tasks(&instance).into_iter().next();
+    let task =
+        task.ok_or_else(|| ErrorResponse::new(StatusCode::CONFLICT, "the container has ended"))?;
     let permit = take_slot(&streams.commands, "commands")?;
-    let exec = Exec { task: task_of(&instance, &view.state), command };
+    let exec = Exec { task: task_of(task, &view.state), command };
     let agent = streams.agents.exec(&instance.agent_id, &exec).await.map_err(|cause| {
         let (name, host) = (short_name(&exec.task.task), &instance.host);
         let message = format!("the agent {host} cannot run the command in {name}: {cause}");
@@ -49,7 +54,8 @@ pub async fn connect(
     request: &ApiRequest,
 ) -> HandlerResult {
     let upgrade = upgrade(request, TCP_PROTOCOL)?;
-    let instance = choose_instance(request, &handle.view().state)?;
+    let view = handle.view();
+    let instance = choose_instance(&Target::of(request, &view.state)?, &view.state)?;
     let port: u16 = number(request, "port")?.ok_or_else(|| bad_request("`port` is missing"))?;
     if !instance.ports.contains(&port) {
         return Err(ErrorResponse::not_found(format!("{} has no host port {port}", instance.id)));
@@ -83,8 +89,7 @@ fn command(request: &ApiRequest) -> Result<Command, ErrorResponse> {
 }
 
 /// Of an app, the oldest instance that is not being stopped, so that several commands meet the same one.
-fn choose_instance(request: &ApiRequest, state: &State) -> Result<Arc<Instance>, ErrorResponse> {
-    let target = Target::of(request, state)?;
+fn choose_instance(target: &Target, state: &State) -> Result<Arc<Instance>, ErrorResponse> {
     let conflict = |message| ErrorResponse::new(StatusCode::CONFLICT, message);
     let mut instances = target.instances(state);
     match &instances[..] {

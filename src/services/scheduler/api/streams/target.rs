@@ -1,10 +1,10 @@
-//! The tasks that the parameters `app` and `task` select.
+//! The tasks that the parameters `app` or `task`, and `container` select.
 
 use super::bad_request;
 use crate::api::reply::ErrorResponse;
 use crate::api::request::{ApiRequest, app_id};
 use crate::core::State;
-use crate::model::{AppId, Instance, InstanceId};
+use crate::model::{AppId, Instance, InstanceId, TaskId};
 use mesoform_streams::agent::{IdPattern, TaskRef};
 use std::sync::Arc;
 
@@ -24,29 +24,60 @@ pub struct Target {
     task: Option<String>,
     /// The start of an instance's UUID.
     short_name: Option<String>,
+    /// Restricts the selection to this container of a pod.
+    container: Option<String>,
 }
 
 impl Target {
     pub fn of(request: &ApiRequest, state: &State) -> Result<Self, ErrorResponse> {
-        match (request.param("app"), request.param("task")) {
-            (Some(app), None) => Self::of_app(app, state),
-            (None, Some(task)) => Ok(Self::of_task(task)),
-            _ => Err(bad_request("the request needs one of the parameters `app` and `task`")),
+        let target = match (request.param("app"), request.param("task")) {
+            (Some(app), None) => Self::of_app(app, state)?,
+            (None, Some(task)) => Self::of_task(task),
+            _ => {
+                return Err(bad_request(
+                    "the request needs one of the parameters `app` and `task`",
+                ));
+            }
+        };
+        let Some(container) = request.param("container") else { return Ok(target) };
+        target.check_container(container, state)?;
+        Ok(Self { container: Some(container.to_owned()), ..target })
+    }
+
+    fn check_container(&self, name: &str, state: &State) -> Result<(), ErrorResponse> {
+        let instances = self.instances(state);
+        let app = instances.first().map(|instance| &instance.app).or(self.app.as_ref());
+        let Some(app) = app.and_then(|app| state.apps.get(app)) else { return Ok(()) };
+        let names = app.container_names();
+        // Instances of an older version may have other containers.
+        let older = instances.iter().flat_map(|instance| &instance.tasks).map(|task| &task.name);
+        if names.iter().chain(older).any(|known| known == name) {
+            return Ok(());
         }
+        Err(ErrorResponse::not_found(match app.is_app() {
+            true => format!("{} is an app; only pods have containers", app.id),
+            false => format!("{} has no container '{name}'; it has {}", app.id, names.join(", ")),
+        }))
     }
 
     /// If no such app exists, `text` may be the short name of an instance.
     pub fn of_app(text: &str, state: &State) -> Result<Self, ErrorResponse> {
         let app = app_id(&[text.trim_start_matches('/')])?;
         let short_name = as_short_name(text).filter(|_| !state.apps.contains_key(&app));
-        Ok(Self { text: text.to_owned(), app: Some(app), task: None, short_name })
+        Ok(Self { text: text.to_owned(), app: Some(app), task: None, short_name, container: None })
     }
 
     pub fn of_task(text: &str) -> Self {
         // The id of an instance selects all its tasks, like its short name.
         let uuid = InstanceId::parse(text).and_then(|_| text.rsplit_once(BEFORE_UUID));
         let short_name = as_short_name(uuid.map_or(text, |(_, uuid)| uuid));
-        Self { text: text.to_owned(), app: None, task: Some(text.to_owned()), short_name }
+        Self {
+            text: text.to_owned(),
+            app: None,
+            task: Some(text.to_owned()),
+            short_name,
+            container: None,
+        }
     }
 
     /// Whether instances that start later are selected, too.
@@ -59,8 +90,17 @@ impl Target {
             let has_name = |name: &String| id.as_str().contains(&format!("{BEFORE_UUID}{name}"));
             self.app == Some(app) || self.short_name.as_ref().is_some_and(has_name)
         };
-        self.task.as_deref() == Some(task_id)
-            || InstanceId::of_task(task_id).is_some_and(is_selected_instance)
+        let is_in = |name: &String| TaskId::parse(task_id).is_some_and(|it| it.container == name);
+        self.container.as_ref().is_none_or(is_in)
+            && (self.task.as_deref() == Some(task_id)
+                || InstanceId::of_task(task_id).is_some_and(is_selected_instance))
+    }
+
+    /// The ids of the selected tasks of `instance` that have not ended.
+    pub fn live_tasks(&self, instance: &Instance) -> Vec<String> {
+        let mut ids = instance.live_task_ids();
+        ids.retain(|id| self.matches(id));
+        ids
     }
 
     /// Like [`Self::matches`]. Another Marathon may have an app with the same id.
@@ -85,7 +125,7 @@ impl Target {
             Some(app) if self.is_app() => state.instances_of(app).cloned().collect(),
             _ => state.all_instances(),
         };
-        instances.retain(|instance| self.is_app() || self.matches(&instance.task_id()));
+        instances.retain(|instance| self.is_app() || !self.live_tasks(instance).is_empty());
         instances.sort_by_key(|instance| instance.staged_at);
         instances
     }
@@ -116,9 +156,18 @@ pub fn short_name(task_id: &str) -> &str {
     uuid.and_then(|uuid| uuid.get(..SHORT_NAME_LENGTH)).unwrap_or(task_id)
 }
 
-pub fn task_of(instance: &Instance, state: &State) -> TaskRef {
+/// The short name, followed by the container if the task is one of a pod.
+pub fn display_name(task_id: &str) -> String {
+    let name = short_name(task_id);
+    match TaskId::parse(task_id).filter(TaskId::is_of_pod) {
+        Some(task) => format!("{name}/{}", task.container),
+        None => name.to_owned(),
+    }
+}
+
+pub fn task_of(task: String, state: &State) -> TaskRef {
     let framework = state.framework_id.clone().unwrap_or_default();
-    TaskRef { framework, task: instance.task_id(), run: 0 }
+    TaskRef { framework, task, run: 0 }
 }
 
 #[cfg(test)]

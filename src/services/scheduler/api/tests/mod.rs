@@ -11,6 +11,8 @@ mod jobs;
 mod leading;
 mod marathon_clients;
 mod mistakes;
+mod pods;
+mod python_client;
 mod reads;
 mod scaling;
 pub mod test_scheduler;

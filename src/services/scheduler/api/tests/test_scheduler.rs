@@ -215,7 +215,7 @@ async fn fake_master(
                     reserved.subtract(&conversion.consumed);
                     reserved.add(&conversion.converted.reserved());
                 }
-                launches.iter().map(running_status).collect()
+                launches.iter().flat_map(running_statuses).collect()
             }
             Effect::ListReservations => {
                 let agent = Offer { reserved: reserved.clone(), ..offer(0, 0) };
@@ -235,8 +235,8 @@ fn offer(number: usize, cpus: u64) -> Offer {
     Offer { id: format!("o{number}"), host: "h2".to_owned(), ..Offer::for_test(cpus) }
 }
 
-fn running_status(launch: &Launch) -> Input {
-    status(TaskRef::of(&launch.instance), TaskState::Running)
+fn running_statuses(launch: &Launch) -> impl Iterator<Item = Input> {
+    TaskRef::all(&launch.instance).map(|task| status(task, TaskState::Running))
 }
 
 fn status(task: TaskRef, state: TaskState) -> Input {

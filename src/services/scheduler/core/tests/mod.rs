@@ -15,6 +15,7 @@ mod jobs;
 mod launching;
 mod obstacles;
 mod placing;
+mod pods;
 mod policies;
 mod preemption;
 mod random_faults;

@@ -2,16 +2,14 @@
 
 use super::simulation::{Simulation, id};
 use crate::core::{Command, Definitions};
-use crate::model::{AppDefinition, Pod, RunKind};
+use crate::model::Pod;
 use mesoform_mesos::TaskState;
 use serde_json::json;
-use std::sync::Arc;
 
 fn with_pod() -> Simulation {
-    let pod = json!({ "containers": [{ "name": "init" }, { "name": "log" }, { "name": "web" }] });
-    let pod: Pod = serde_json::from_value(pod).unwrap();
-    let kind = RunKind::Pod(Arc::new(pod));
-    let apps = vec![AppDefinition { kind, ..AppDefinition::with_defaults(id("/pod")) }];
+    let container = |name| json!({ "name": name, "exec": { "command": { "shell": name } }, "resources": { "cpus": 0.1 } });
+    let pod = json!({ "id": "/pod", "containers": (["init", "log", "web"].map(container)) });
+    let apps = vec![Pod::read(&pod, "/").unwrap().0];
     let definitions = Definitions { apps, groups: Vec::new() };
     let mut simulation = Simulation::with_agents(1);
     simulation.command(Command::Deploy { definitions, force: false, dry_run: false }).unwrap();

@@ -1,5 +1,6 @@
 mod connection;
 mod guides;
+mod pods;
 mod secrets;
 
 use super::environment::environment;

@@ -47,7 +47,12 @@ fn apps_with_fields_that_older_versions_would_drop_have_a_newer_format() {
             is_rollback: false,
             id: "d".to_owned(),
             version: Timestamp::default(),
-            targets: vec![Target { app: app.id, action: Action::Stop, step_number: 0 }],
+            targets: vec![Target {
+                app: app.id,
+                action: Action::Stop,
+                step_number: 0,
+                is_pod: false,
+            }],
             originals: vec![original],
             groups: Vec::new(),
             last_started_step: 0,

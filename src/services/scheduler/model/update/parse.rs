@@ -64,7 +64,7 @@ impl AppUpdate {
             disk: object.number("disk", problems),
             resource_limits: ResourceLimits::read(object, problems),
             tty: object.boolean("tty", problems),
-            env: EnvValue::read_all(object, problems),
+            env: EnvValue::read_all(object, "env", problems),
             secrets: SecretSource::read_all(object, problems),
             labels: object.text_map("labels", problems),
             fetch: Artifact::read_all(object, problems),
@@ -85,7 +85,7 @@ impl AppUpdate {
                 MAX_SECONDS,
                 problems,
             ),
-            upgrade_strategy: UpgradeStrategy::read(object, problems),
+            upgrade_strategy: UpgradeStrategy::read(object, "upgradeStrategy", problems),
             unreachable_strategy: UnreachableStrategy::read(object, problems),
             kill_selection: object.choice("killSelection", problems),
             task_kill_grace_period_seconds: object.integer(

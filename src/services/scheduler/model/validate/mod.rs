@@ -4,14 +4,16 @@ mod health;
 mod network;
 
 use super::{
-    AppDefinition, ContainerKind, EnvValue, Problems, ReadinessCheck, ResourceLimit, Volume,
-    persistent, policy,
+    AppDefinition, ContainerKind, EnvValue, Problems, ReadinessCheck, ResourceLimit,
+    ResourceLimits, Volume, persistent, policy,
 };
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Maximum size of a definition, in bytes, so that it fits into a record of the key-value store.
 pub const MAX_BYTES: usize = 128 * 1024;
 const MAX_PORTS: usize = 1000;
+const ZERO_CHARACTER: &str =
+    "a command, an argument or a variable must not contain a zero character";
 
 type Check = fn(&AppDefinition, &mut Problems);
 
@@ -95,9 +97,13 @@ fn check_command(app: &AppDefinition, problems: &mut Problems) {
 }
 
 fn check_user(app: &AppDefinition, problems: &mut Problems) {
-    // If the app has an image, `user` may also name a group: `1000:1000`.
-    let is_invalid = |c: char| matches!(c, '\0' | '/') || c == ':' && !app.needs_image();
-    if app.user.as_deref().is_some_and(|user| user.is_empty() || user.contains(is_invalid)) {
+    user(app.user.as_deref(), app.needs_image(), problems);
+}
+
+pub fn user(user: Option<&str>, has_image: bool, problems: &mut Problems) {
+    // With an image, `user` may also name a group: `1000:1000`.
+    let is_invalid = |c: char| matches!(c, '\0' | '/') || c == ':' && !has_image;
+    if user.is_some_and(|user| user.is_empty() || user.contains(is_invalid)) {
         problems.add("/user", "is not a valid user name");
     }
 }
@@ -107,23 +113,37 @@ fn check_texts(app: &AppDefinition, problems: &mut Problems) {
     if app.cmd.as_deref().is_some_and(|cmd| cmd.trim().is_empty()) {
         problems.add("/cmd", "must not be an empty string");
     }
-    let names = app.env.keys();
-    for name in names.filter(|n| n.is_empty() || n.contains(['=', '\0'])) {
-        problems.add(&format!("/env/{name}"), "is not a valid variable name");
+    variables(&app.env, "/env", problems);
+    if app.args.iter().chain(&app.cmd).any(|text| text.contains('\0')) {
+        problems.add("/", ZERO_CHARACTER);
     }
-    let texts = app.env.values().filter_map(EnvValue::text);
-    let commands = app.args.iter().chain(&app.cmd).map(String::as_str);
-    if texts.chain(commands).any(|text| text.contains('\0')) {
-        problems.add("/", "a command, an argument or a variable must not contain a zero character");
+}
+
+pub fn variables(env: &BTreeMap<String, EnvValue>, path: &str, problems: &mut Problems) {
+    for name in env.keys().filter(|n| n.is_empty() || n.contains(['=', '\0'])) {
+        problems.add(&format!("{path}/{name}"), "is not a valid variable name");
+    }
+    if env.values().filter_map(EnvValue::text).any(|text| text.contains('\0')) {
+        problems.add("/", ZERO_CHARACTER);
     }
 }
 
 fn check_secret_variables(app: &AppDefinition, problems: &mut Problems) {
-    for (name, value) in &app.env {
+    secret_variables(&app.env, "/env", app, problems);
+}
+
+/// Checks that the variables `env` refer to secrets of `app`.
+pub fn secret_variables(
+    env: &BTreeMap<String, EnvValue>,
+    path: &str,
+    app: &AppDefinition,
+    problems: &mut Problems,
+) {
+    for (name, value) in env {
         if let EnvValue::Secret { secret } = value
             && !app.secrets.contains_key(secret)
         {
-            problems.add(&format!("/env/{name}/secret"), "references an undefined secret");
+            problems.add(&format!("{path}/{name}/secret"), "references an undefined secret");
         }
     }
 }
@@ -138,8 +158,12 @@ fn check_resources(app: &AppDefinition, problems: &mut Problems) {
 }
 
 fn check_limits(app: &AppDefinition, problems: &mut Problems) {
-    let limits = app.resource_limits.unwrap_or_default();
-    for (name, reserved, limit) in [("cpus", app.cpus, limits.cpus), ("mem", app.mem, limits.mem)] {
+    limits(app.resource_limits, app.cpus, app.mem, problems);
+}
+
+pub fn limits(limits: Option<ResourceLimits>, cpus: f64, mem: f64, problems: &mut Problems) {
+    let limits = limits.unwrap_or_default();
+    for (name, reserved, limit) in [("cpus", cpus, limits.cpus), ("mem", mem, limits.mem)] {
         let amount = limit.and_then(ResourceLimit::amount);
         if amount.is_some_and(|amount| !(reserved..=1e9).contains(&amount)) {
             problems.add(

@@ -3,13 +3,13 @@
 use super::error::StartError;
 use crate::container::{Container, Credentials, ImageName, credentials_in_sandbox};
 use crate::disk;
-use crate::engine::{Engine, EngineError, PulledImage};
+use crate::engine::{Engine, EngineError, PulledImage, SLOW_REQUEST_TIMEOUT};
 use crate::executor::FailureReason;
 use crate::executor::events::{Event, EventSender};
 use bollard::auth::DockerCredentials;
 use bollard::models::{CreateImageInfo, ImageConfig};
 use bollard::query_parameters::CreateImageOptionsBuilder;
-use futures::StreamExt as _;
+use futures::{StreamExt as _, TryStreamExt as _};
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
@@ -53,6 +53,22 @@ pub async fn pull(
         );
     }
     Ok(image)
+}
+
+/// Creates an image without files.
+/// # Errors
+/// The engine refuses, or does not respond.
+pub async fn create_empty(engine: &Engine, name: &ImageName) -> Result<Image, StartError> {
+    /// Two blocks of zeros end a tar archive.
+    static EMPTY_ARCHIVE: [u8; 1024] = [0; 1024];
+    let options =
+        CreateImageOptionsBuilder::default().from_src("-").repo(&name.to_string()).build();
+    let import = engine.send_request(SLOW_REQUEST_TIMEOUT, |docker| async move {
+        let archive = bollard::body_full(EMPTY_ARCHIVE.as_slice().into());
+        docker.create_image(Some(options), Some(archive), None).try_collect::<Vec<_>>().await
+    });
+    import.await.map_err(|error| format!("the image {name} cannot be created: {error}"))?;
+    find(engine, name).await?.ok_or_else(|| format!("the engine has lost the image {name}").into())
 }
 
 fn failed(name: &ImageName, cause: &str) -> StartError {

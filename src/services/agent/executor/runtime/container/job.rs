@@ -5,7 +5,7 @@ use super::exit::{ContainerExit, wait_for_exit, watch_memory};
 use super::shell::CommandShell;
 use super::streams::{OutputStream, Sinks, attach};
 use super::{DesiredState, body, checked_mounts, create, exec, image, open_files, overlay, owner};
-use crate::container::{Container, ManagedFolder};
+use crate::container::{Container, ManagedFolder, pause};
 use crate::engine::{
     Engine, EngineError, REQUEST_TIMEOUT, RETRY_PAUSE, SLOW_REQUEST_TIMEOUT, SocketState,
     containers,
@@ -134,6 +134,9 @@ impl Job {
         let is_new = found.is_none();
         if let Some(image) = found.filter(|_| !container.force_pull) {
             return Ok(image);
+        }
+        if pause::has_pause_image(container) {
+            return image::create_empty(engine, &container.image).await;
         }
         let (sandbox, events) = (&self.task.sandbox, &self.events);
         self.unless_killed(image::pull(engine, container, is_new, sandbox, &self.dir, events)).await

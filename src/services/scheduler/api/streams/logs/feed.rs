@@ -181,14 +181,19 @@ impl Feed {
         if self.target.is_app() {
             // An instance that fails at once may appear only in events.
             let reported = view.events.since(first_event).filter_map(|(_, event)| match &**event {
-                Event::Status { instance, .. } => Some(instance.clone()),
+                Event::Status { instance, update } => {
+                    Some((instance.clone(), update.task_id.clone()))
+                }
                 _ => None,
             });
-            let mut instances: Vec<_> = reported.collect();
-            instances.retain(|instance| self.target.matches(&instance.task_id()));
-            instances.extend(self.target.instances(&view.state));
-            for instance in instances {
-                if let Some(event) = self.tasks.add(Task::of_instance(&instance, &view.state)) {
+            let mut tasks: Vec<_> = reported.collect();
+            tasks.retain(|(_, id)| self.target.matches(id));
+            for instance in self.target.instances(&view.state) {
+                let ids = self.target.live_tasks(&instance).into_iter();
+                tasks.extend(ids.map(|id| (instance.clone(), id)));
+            }
+            for (instance, id) in tasks {
+                if let Some(event) = self.tasks.add(Task::of_instance(&instance, id, &view.state)) {
                     agents.insert(instance.agent_id.clone());
                     self.send([event]).await;
                 }

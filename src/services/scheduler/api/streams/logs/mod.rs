@@ -106,11 +106,17 @@ async fn find_tasks(
     state: &State,
 ) -> (Vec<Task>, Option<String>) {
     let instances = query.target.instances(state);
-    let mut tasks: Vec<Task> = instances.iter().map(|it| Task::of_instance(it, state)).collect();
+    let mut tasks = Vec::new();
+    for instance in &instances {
+        let ids = query.target.live_tasks(instance).into_iter();
+        tasks.extend(ids.map(|id| Task::of_instance(instance, id, state)));
+    }
     let is_resumed = !query.resume.positions.is_empty();
     let needs_search = match query.target.is_app() {
         true => query.ended > 0 || is_resumed,
-        false => tasks.is_empty(),
+        false => {
+            tasks.is_empty() || instances.iter().flat_map(|it| &it.tasks).any(|it| it.has_ended())
+        }
     };
     if !needs_search {
         return (tasks, None);

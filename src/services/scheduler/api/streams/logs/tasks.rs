@@ -1,6 +1,6 @@
 //! The tasks of one stream of logs, and how far each was read. No IO.
 
-use crate::api::streams::target::{short_name, task_of};
+use crate::api::streams::target::{display_name, task_of};
 use crate::core::State;
 use crate::model::Instance;
 use indexmap::IndexMap;
@@ -39,8 +39,8 @@ pub struct Tasks {
 }
 
 impl Task {
-    pub fn of_instance(instance: &Instance, state: &State) -> Self {
-        let task = Self::new(task_of(instance, state), &instance.agent_id, &instance.host);
+    pub fn of_instance(instance: &Instance, task_id: String, state: &State) -> Self {
+        let task = Self::new(task_of(task_id, state), &instance.agent_id, &instance.host);
         Self { is_recorded: true, ..task }
     }
 
@@ -67,7 +67,7 @@ impl Task {
     fn announcement(&self) -> LogEvent {
         LogEvent::Instance {
             task: self.id.task.clone(),
-            name: short_name(&self.id.task).to_owned(),
+            name: display_name(&self.id.task),
             host: self.host.clone(),
             ended: self.has_ended,
             position: self.position(),
@@ -169,7 +169,7 @@ impl Tasks {
             *cursor = chunk.next;
             if chunk.has_gap {
                 task.gaps = task.gaps.saturating_add(1);
-                let name = short_name(&task.id.task);
+                let name = display_name(&task.id.task);
                 let message = format!("lines of {name} were removed before they could be read");
                 events.push(LogEvent::Notice { message });
             }
