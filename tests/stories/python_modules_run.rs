@@ -22,7 +22,7 @@ const USERS: &str = "\
     - debug: {msg: '{{ login.user }} {{ homeless.user }} {{ job.user }}'}
 ";
 
-/// `machine` and `pam_access` have a module in Python, and `sudo` and `pam_access` use filters and lookups in Python.
+/// `machine` and `pam_access` use a module and a filter in Python.
 const PUBLIC_ROLES: &str = "\
 - hosts: all
   become: true
@@ -80,12 +80,13 @@ fn public_roles_leave_the_same_files_long() {
     play().expect_success().expect_output("the module 'debops.debops.dpkg_divert' needs Python");
     rig.log("mesoform has run");
 
-    // The programs keep their own files in these folders.
+    // The programs keep their own files and caches in these folders.
     let own = [
         "/home/admin/.",
         "/root/.",
         "/opt/mesoform",
         "/var/lib/mesoform",
+        "/var/cache/apt",
         "/var/log",
         "/tmp",
         "/var/tmp",
