@@ -36,9 +36,9 @@ struct StoredAnswers {
 }
 
 impl Answers {
-    /// An empty cache for the operator's machine.
-    pub fn with_python(python: &Python) -> Self {
-        StoredAnswers { python: Some(python.clone()), ..StoredAnswers::default() }.into()
+    /// Lets templates on the operator's machine call filters without a request for each call.
+    pub fn set_python(&self, python: &Python) {
+        self.lock().python = Some(python.clone());
     }
 
     /// The Python that runs plugins. Hosts have none.

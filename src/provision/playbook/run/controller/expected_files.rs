@@ -16,7 +16,7 @@ impl Controller<'_> {
     /// Reads the small files of unconditional tasks into a cache for each host. Stops at the first task that may change
     /// files of the operator's machine, since later tasks must read the changed files.
     pub fn prefetch_files(&self, host_count: usize) -> Answers {
-        let (program, answers) = (self.program(), Answers::with_python(&self.options.python));
+        let (program, answers) = (self.program(), Answers::default());
         let mut handlers = program.handlers.iter().filter_map(|task| program.tasks.get(*task));
         // Handlers and lookups can run at any point of the play. If they may change files, prefetch
         // nothing.

@@ -265,6 +265,7 @@ impl Run<'_> {
             let files = controller.prefetch_files(batch_hosts.len());
             batch_hosts.iter_mut().for_each(|host| host.answers = Arc::new(files.clone()));
         }
+        batch_hosts.iter().for_each(|host| host.answers.set_python(&self.options.load.python));
         let recap = std::mem::take(&mut self.recap);
         let sink = ReportSink::new(batch, is_free(play), recap, self.observer, &self.warnings);
         let runner = HostRunner {
