@@ -93,3 +93,16 @@ fn a_user_without_sudo_installs_the_binary_at_home_long() {
     h1.run("cd /home/guarded && test -e file -a -d .cache/mesoform -a ! -e /opt/mesoform")
         .expect_success();
 }
+
+#[test]
+fn plays_about_connections_pass_as_under_ansible_long() {
+    let Some(folder) = mesoform_skip::shared("inputs/plays-ssh") else { return };
+    let Some(rig) = Rig::with_binary("plays_about_connections") else { return };
+    let _hosts = rig.hosts(["h1", "h2"]);
+    rig.write_inventory("[web]\nh1 ansible_user=admin\nh2 ansible_user=admin\n");
+    for file in fs::read_dir(folder).unwrap() {
+        let path = file.unwrap().path();
+        let run = rig.mesoform(&["play", path.to_str().unwrap(), "-i", "cluster.ini"]);
+        run.expect_success().expect_output("All assertions passed");
+    }
+}

@@ -1,6 +1,6 @@
 //! The request to run one module.
 
-use crate::{Attachment, PredictedFiles, PythonCall};
+use crate::{Attachment, FETCH_MODULE, OfferedFiles, PredictedFiles, PythonCall, text_of};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 use std::path::PathBuf;
@@ -35,4 +35,13 @@ pub struct Call {
     /// Set if Ansible's own module runs, in Python.
     #[serde(default)]
     pub python: Option<Box<PythonCall>>,
+}
+
+impl OfferedFiles {
+    /// The files of the operator's machine that a call names.
+    pub fn of_call(call: &Call) -> Self {
+        let files = call.attachments.iter().filter_map(|file| file.streamed.as_ref());
+        let dest = call.arguments.get("dest").filter(|_| call.module == FETCH_MODULE);
+        Self::readable(files.map(|file| file.path.clone())).with_writable(dest.map(text_of))
+    }
 }

@@ -1,6 +1,6 @@
 //! The files of the operator's machine, as modules see them.
 
-use crate::{Call, checksum, fetch, text_of};
+use crate::checksum;
 use std::collections::BTreeSet;
 use std::fs::{self, File, Permissions};
 use std::io::{self, Read, Write};
@@ -33,10 +33,9 @@ impl OfferedFiles {
         Self { readable: paths.into_iter().collect(), writable: None }
     }
 
-    pub fn of_call(call: &Call) -> Self {
-        let files = call.attachments.iter().filter_map(|file| file.streamed.as_ref());
-        let dest = call.arguments.get("dest").filter(|_| call.module == fetch::FETCH_MODULE);
-        Self { writable: dest.map(text_of), ..Self::readable(files.map(|file| file.path.clone())) }
+    /// Also offers the destination of `fetch`.
+    pub(crate) fn with_writable(self, writable: Option<String>) -> Self {
+        Self { writable, ..self }
     }
 
     fn is_writable(&self, path: &str) -> bool {

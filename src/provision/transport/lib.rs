@@ -44,10 +44,10 @@ pub use exit::{Exit, Output};
 pub use file_line::FileLine;
 pub use known_hosts::{KeyStatus, KnownHost, KnownHosts, Marker, NewHostKey, NewHostKeys};
 pub use mesoform_secret::Secret;
-pub use session_options::{SessionOptions, ignored_ssh_arguments};
+pub use session_options::ignored_ssh_arguments;
 pub use shell::shell_word;
 pub use sudo::{BecomeMethod, SudoOptions};
-pub use target::{AddressFamily, ConnectionKind, HostKeyChecking, Target};
+pub use target::{AddressFamily, ConnectionKind, HostKeyChecking, SessionOptions, Target};
 pub use target_options::TargetOptions;
 pub use transport::{ByteStream, Transport};
 

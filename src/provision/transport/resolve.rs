@@ -9,10 +9,9 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 
-use crate::session_options::SessionOptions;
 use crate::ssh_config::SshConfig;
 use crate::sudo::SudoOptions;
-use crate::target::{ConnectionKind, HostKeyChecking, Target};
+use crate::target::{ConnectionKind, HostKeyChecking, SessionOptions, Target};
 use crate::target_options::TargetOptions;
 use crate::tokens::{Tokens, local_user, tilde, uid};
 use crate::{Result, TransportError};

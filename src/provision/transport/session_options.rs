@@ -3,6 +3,7 @@
 use crate::known_hosts::matches_wildcards;
 use crate::ssh_arguments::SshArguments;
 use crate::ssh_config::SshConfig;
+use crate::target::SessionOptions;
 use crate::target_options::TargetOptions;
 use crate::tokens::Tokens;
 
@@ -20,17 +21,6 @@ const HARMLESS: &str = "compression controlmaster controlpersist ipqos loglevel 
 
 /// The letters of the options of both kinds, and of those that turn off what mesoform does not do.
 const KNOWN_LETTERS: &str = "FIJSbilp46ACTaknqvx";
-
-/// What the commands on a host receive from the operator's machine.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct SessionOptions {
-    /// `ForwardAgent`: `yes` for the agent of the login, or else a socket or `$VARIABLE`.
-    pub forward_agent: Option<String>,
-    /// `SendEnv` and `SetEnv`. As with `ssh`, the host takes only those of its `AcceptEnv`.
-    pub environment: Vec<(String, String)>,
-    /// A warning for each option that has no effect.
-    pub warnings: Vec<String>,
-}
 
 impl SessionOptions {
     pub(crate) fn new(options: &TargetOptions, config: &SshConfig, tokens: &Tokens) -> Self {

@@ -1,7 +1,6 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use crate::session_options::SessionOptions;
 use crate::sudo::SudoOptions;
 use mesoform_secret::Secret;
 
@@ -72,6 +71,17 @@ pub struct Target {
     /// How to become root, unless the login user is root.
     pub sudo: Option<SudoOptions>,
     pub session: SessionOptions,
+}
+
+/// What the commands on a host receive from the operator's machine.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct SessionOptions {
+    /// `ForwardAgent`: `yes` for the agent of the login, or else a socket or `$VARIABLE`.
+    pub forward_agent: Option<String>,
+    /// `SendEnv` and `SetEnv`. As with `ssh`, the host takes only those of its `AcceptEnv`.
+    pub environment: Vec<(String, String)>,
+    /// A warning for each option that has no effect.
+    pub warnings: Vec<String>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

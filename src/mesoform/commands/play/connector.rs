@@ -76,7 +76,7 @@ impl Connector {
         })
     }
 
-    /// The user who logs in, if the inventory, the command line or `ansible.cfg` names one.
+    /// The user who logs in, if the command line or `ansible.cfg` names one.
     pub fn login(&self, host: &str) -> Option<String> {
         let host = self.inventory.host_with_login(host, &Default::default());
         self.inventory.connection_of(&host).ok()?.user
