@@ -18,7 +18,7 @@ fn microscaling() {
     expect_example(&user);
     rig.log("the example has run");
 
-    let labels = labels("requests", "10", &[("MIN", "0"), ("DOWN_DELAY_SECONDS", "1")]);
+    let labels = labels("requests", "1", &[("MIN", "0"), ("DOWN_DELAY_SECONDS", "1")]);
     let app = json!({
         "id": "/idle", "cmd": "exec \"$MESOFORM_EXECUTABLE\" hello --port $PORT0", "cpus": 0.1,
         "mem": 32, "instances": 0, "healthChecks": [{ "path": "/health" }], "labels": labels,
@@ -31,6 +31,11 @@ fn microscaling() {
         status != 404
     });
     assert_eq!(status, 200, "the first request waits for the first instance");
+    eventually("more requests add instances", TIMEOUT, || {
+        rig.http(&Request::get("http://idle.localhost:8088/")).expect_status(200);
+        rig.http(&Request::get(&format!("{APPS}/idle"))).json()["app"]["instances"].as_u64()
+            > Some(1)
+    });
     eventually("the app returns to zero", TIMEOUT, || {
         rig.http(&Request::get(&format!("{APPS}/idle/tasks"))).json()["tasks"] == json!([])
     });
@@ -108,7 +113,6 @@ fn expect_example(user: &User<'_>) {
     {
         rest = rest.split_once(state).unwrap_or_else(|| panic!("no {state:?}:\n{}", run.stdout)).1;
     }
-    println!("{}", run.stdout);
 }
 
 fn labels(metric: &str, target: &str, others: &[(&str, &str)]) -> Value {

@@ -6,6 +6,7 @@
 //! request, and may then relay it with its own certificate.
 
 mod audit;
+mod demand;
 mod list;
 mod protect;
 mod read_only;

@@ -20,7 +20,7 @@ const RESERVED_NAMES: [&str; 2] = ["admin", "anonymous"];
 pub struct NewToken {
     pub name: String,
     pub access: Access,
-    /// With [`Access::Kv`], the start of all keys that the token opens.
+    /// See [`mesoform_http::TokenHolder::prefix`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub prefix: Option<String>,
     #[serde(default)]
@@ -70,7 +70,7 @@ pub(crate) enum TokenError {
     #[error("the name `{0}` is reserved; choose another one")]
     ReservedName(String),
     #[error(
-        "a prefix needs the access `kv`, has 1 to {MAX_PREFIX_BYTES} bytes, and does not begin with `/`"
+        "a prefix needs the access `kv` or `demand`, has 1 to {MAX_PREFIX_BYTES} bytes, and does not begin with `/`"
     )]
     InvalidPrefix,
     #[error("a token `{0}` exists; choose another name, or first run `mesoform token revoke {0}`")]
@@ -100,7 +100,9 @@ impl CreatedToken {
         }
         let is_prefix =
             |text: &str| (1..=MAX_PREFIX_BYTES).contains(&text.len()) && !text.starts_with('/');
-        if prefix.as_deref().is_some_and(|prefix| access != Access::Kv || !is_prefix(prefix)) {
+        if prefix.as_deref().is_some_and(|prefix| {
+            !matches!(access, Access::Kv | Access::Demand) || !is_prefix(prefix)
+        }) {
             return Err(TokenError::InvalidPrefix);
         }
         if let Some(end) = expires.filter(|end| *end <= now) {

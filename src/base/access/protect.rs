@@ -1,6 +1,6 @@
 use crate::audit::AuditEntry;
-use crate::read_only;
 use crate::refusal::refuse;
+use crate::{demand, read_only};
 use axum::Router;
 use axum::body::{Body, HttpBody};
 use axum::extract::{Request, State};
@@ -38,6 +38,15 @@ async fn serve(State(verifier): State<Verifier>, request: Request, next: Next) -
             let response = match holder.access {
                 Access::Full => next.run(request).await,
                 Access::Read => read_only::serve(&holder.name, request, next).await,
+                Access::Demand => {
+                    let prefix = holder.prefix.as_deref();
+                    if demand::is_allowed(request.method(), request.uri().path(), prefix) {
+                        next.run(request).await
+                    } else {
+                        let message = "this token allows only PUT /mesoform/demand/APP, for the apps of its prefix";
+                        refuse(request, message).await
+                    }
+                }
                 Access::Kv => {
                     let message = "this token opens only the key-value store, at /v1/kv/ on the port of a scheduler";
                     refuse(request, message).await
@@ -152,6 +161,18 @@ mod tests {
         assert_eq!(
             text(send(Access::Read, "GET", "/v2/apps/db").await).await,
             r#"{"app":{"id":"/db","instances":1,"cpus":1,"env":{"KEY":"(hidden)"}}}"#
+        );
+    }
+
+    #[tokio::test]
+    async fn demand_tokens_only_push() {
+        assert_eq!(
+            send(Access::Demand, "PUT", "/mesoform/demand/db").await.status(),
+            StatusCode::OK
+        );
+        assert_eq!(
+            send(Access::Demand, "GET", "/v2/apps/db").await.status(),
+            StatusCode::FORBIDDEN
         );
     }
 

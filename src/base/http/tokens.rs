@@ -44,6 +44,8 @@ pub enum Access {
     Full,
     /// Only the key-value store for apps.
     Kv,
+    /// Only pushes to the autoscaler.
+    Demand,
 }
 
 /// A client with a valid token.
@@ -51,7 +53,8 @@ pub enum Access {
 pub struct TokenHolder {
     pub name: String,
     pub access: Access,
-    /// With [`Access::Kv`], the start of all keys that the token opens.
+    /// With [`Access::Kv`], the start of all keys that the token opens. With [`Access::Demand`],
+    /// its app or group.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub prefix: Option<String>,
     pub digest: TokenDigest,

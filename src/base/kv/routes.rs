@@ -97,7 +97,7 @@ async fn serve(
 fn authorize(caller: &Caller, key: &str) -> Result<(), KvError> {
     match caller {
         Caller::Token(holder) => match (holder.access, &holder.prefix) {
-            (Access::Read, _) => Err(KvError::NoAccess),
+            (Access::Read | Access::Demand, _) => Err(KvError::NoAccess),
             (_, Some(prefix)) if !key.starts_with(prefix) => {
                 Err(KvError::OutsidePrefix(prefix.clone()))
             }

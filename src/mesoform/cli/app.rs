@@ -152,7 +152,7 @@ pub struct AutoscaleArgs {
     #[arg(long)]
     pub resume: bool,
     /// Set the demand of an app with MESOFORM_SCALE_METRIC=pushed
-    #[arg(long, value_name = "NUMBER", value_parser = parse_demand)]
+    #[arg(long, value_name = "NUMBER", value_parser = parse_demand, conflicts_with_all = ["pause", "resume"])]
     pub demand: Option<f64>,
     #[command(flatten)]
     pub api: ApiOptions,

@@ -27,7 +27,7 @@ pub enum TokenAction {
         /// What the token allows
         #[arg(long, value_enum, default_value = "read")]
         access: TokenAccess,
-        /// With `--access kv`: open only the keys that begin with this text
+        /// With `--access kv`: open only the keys that begin with this text; with `--access demand`: only this app or group
         #[arg(long, value_name = "TEXT")]
         prefix: Option<String>,
         /// Time after which the token ends, such as 12h or 90d [default: never]
@@ -61,6 +61,8 @@ pub enum TokenAccess {
     Full,
     /// Only the key-value store for apps
     Kv,
+    /// Only push the demand of apps to the autoscaler
+    Demand,
 }
 
 impl TokenAction {

@@ -18,6 +18,7 @@ pub async fn run(action: TokenAction) -> anyhow::Result<Exit> {
                 TokenAccess::Read => Access::Read,
                 TokenAccess::Full => Access::Full,
                 TokenAccess::Kv => Access::Kv,
+                TokenAccess::Demand => Access::Demand,
             };
             let request = json!(NewToken { name, access, prefix, expires });
             let created: CreatedToken =
@@ -77,6 +78,8 @@ fn access(token: &TokenInfo) -> String {
     match (token.access, &token.prefix) {
         (Access::Read, _) => "read-only".into(),
         (Access::Full, _) => "full".into(),
+        (Access::Demand, None) => "demand".into(),
+        (Access::Demand, Some(prefix)) => format!("demand:{}", one_line(prefix)),
         (Access::Kv, None) => "kv".into(),
         (Access::Kv, Some(prefix)) => format!("kv:{}", one_line(prefix)),
     }

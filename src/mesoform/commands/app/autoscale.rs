@@ -1,15 +1,16 @@
 //! `mesoform app autoscale`.
 
-use super::lookup::find_app;
+use super::lookup::{absolute, find_app};
 use super::session::{Session, print_event};
 use super::status::{Scaling, field};
 use crate::cli::AutoscaleArgs;
+use crate::commands::api::query_value;
 use crate::exit::Exit;
 use crate::render::{self, Table, count, one_line};
 use anyhow::bail;
 use axum::http::Method;
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
+use serde_json::json;
 
 const BARS: [char; 8] = ['▁', '▂', '▃', '▄', '▅', '▆', '▇', '█'];
 const CHART_WIDTH: usize = 50;
@@ -42,6 +43,9 @@ struct Sample {
 }
 
 pub async fn run(session: &Session, args: &AutoscaleArgs) -> anyhow::Result<Exit> {
+    if let Some(demand) = args.demand {
+        return push(session, &absolute(&args.id), demand).await;
+    }
     let client = &session.client;
     let app = find_app(client, &args.id).await?;
     if app.scaling.is_none() {
@@ -52,10 +56,6 @@ pub async fn run(session: &Session, args: &AutoscaleArgs) -> anyhow::Result<Exit
         );
     }
     let path = format!("/mesoform/scaling{}", app.id);
-    if let Some(demand) = args.demand {
-        let path = format!("/mesoform/demand{}", app.id);
-        client.call::<Value>(Method::PUT, &path, Some(&json!(demand))).await?;
-    }
     let details: Details = match args.pause || args.resume {
         true => client.call(Method::PATCH, &path, Some(&json!({ "paused": args.pause }))).await?,
         false => client.get(&path).await?,
@@ -67,13 +67,35 @@ pub async fn run(session: &Session, args: &AutoscaleArgs) -> anyhow::Result<Exit
     let title = format!("{} wants {}", details.id, count(details.instances, "instance"));
     let mut text =
         format!("{}\n{}", session.style.good(&one_line(&title)), details.scaling.fields());
-    if args.demand.is_none() && !args.pause && !args.resume {
+    if !args.pause && !args.resume {
         text += &history(&details);
     }
     if let Some((label, remark)) = details.scaling.remark() {
         text += &format!("{} {}\n", session.style.bad(label), one_line(remark));
     }
     render::print_result(&text)?;
+    Ok(Exit::Success)
+}
+
+/// Reads nothing else, since a token may allow only this request.
+async fn push(session: &Session, id: &str, demand: f64) -> anyhow::Result<Exit> {
+    #[derive(Deserialize, Serialize)]
+    struct Pushed {
+        instances: usize,
+        paused: bool,
+    }
+    let is_plain = |c: char| c.is_ascii_alphanumeric() || "/.-".contains(c);
+    let app =
+        if id.chars().all(is_plain) { id.to_owned() } else { format!("/{}", query_value(id)) };
+    let (path, body) = (format!("/mesoform/demand{app}"), json!(demand));
+    let pushed: Pushed = session.client.call(Method::PUT, &path, Some(&body)).await?;
+    if session.is_json() {
+        print_event("demand", &pushed);
+    } else {
+        let pause = if pushed.paused { "; autoscaling is paused" } else { "" };
+        let text = format!("{id} wants {}{pause}", count(pushed.instances, "instance"));
+        render::print_result(&(one_line(&text) + "\n"))?;
+    }
     Ok(Exit::Success)
 }
 

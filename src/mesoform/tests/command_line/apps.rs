@@ -26,7 +26,8 @@ fn with_stdin(folder: &Folder, line: &str, input: &str) -> CommandOutput {
 fn examples_are_valid_and_a_group_goes_through_its_life() {
     let cluster = start();
     let app = |line: &str| cluster.folder.call(&format!("app {line}"));
-    for file in std::fs::read_dir(EXAMPLES).unwrap().map(|entry| entry.unwrap().path()) {
+    let paths = std::fs::read_dir(EXAMPLES).unwrap().map(|entry| entry.unwrap().path());
+    for file in paths.filter(|path| path.is_file()) {
         let name = file.file_stem().unwrap().display().to_string();
         let check = app(&format!("deploy --check --example {name}"));
         assert!(check.stdout.contains("create with") && check.stderr.is_empty(), "{check:?}");

@@ -196,7 +196,10 @@ impl Check<'_> {
 
     fn long_wait(&self) -> Option<String> {
         let item = self.view.queue_item(&self.app.id)?;
-        if self.view.state.lacks_only_optional_instances(self.app) {
+        // Without room, such an app is updated in steps, and each waits for the one before.
+        let is_updating = self.view.state.required_instances(self.app).is_some()
+            && (1..self.instances().count()).contains(&self.current().count());
+        if is_updating || self.view.state.lacks_only_optional_instances(self.app) {
             return None;
         }
         let since = item.since.max(self.app.version);

@@ -55,13 +55,7 @@ impl Core {
         let Some(app) = self.state.effective_definition(id) else { return };
         let Some(mut pending) = self.launch_queue.remove(id) else { return };
         let rules = PlacementRules::of(&app);
-        // Constraints count a killed instance until it has ended.
-        let is_current = |i: &&Arc<Instance>| {
-            app.runs_on_every_agent()
-                || i.config_version == app.config_version() && !self.is_on_drained_host(i)
-        };
-        let mut placed: Vec<Arc<Instance>> =
-            self.state.instances_of(id).filter(is_current).cloned().collect();
+        let mut placed = self.placed_instances(&app);
         // The stopped instances that no offer has matched.
         let mut waiting = 0;
         if app.is_resident() {
@@ -103,6 +97,15 @@ impl Core {
             }
         }
         self.launch_queue.set(id, pending);
+    }
+
+    /// The instances that the constraints of `app` count. A killed one counts until it has ended.
+    pub(super) fn placed_instances(&self, app: &AppDefinition) -> Vec<Arc<Instance>> {
+        let is_current = |i: &&Arc<Instance>| {
+            app.runs_on_every_agent()
+                || i.config_version == app.config_version() && !self.is_on_drained_host(i)
+        };
+        self.state.instances_of(&app.id).filter(is_current).cloned().collect()
     }
 
     /// Records a new instance. Its task is launched after the record is committed.

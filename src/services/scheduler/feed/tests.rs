@@ -5,6 +5,7 @@ use super::balancers::Balancers;
 use super::held_kills::HeldKills;
 use crate::core::TaskRef;
 use crate::model::{AppId, InstanceId};
+use mesoform_endpoints::traffic::AppTraffic;
 use mesoform_endpoints::{
     Acknowledgement, App, AppEntry, Health, Instance, Position, Report, Table,
 };
@@ -148,4 +149,24 @@ fn invalid_limit_is_reported() {
     let limits = DrainLimits::of(&[("MESOFORM_DRAIN_TIMEOUT_SECONDS".into(), "1m".into())].into());
     assert_eq!(limits.timeout, Duration::from_secs(30));
     insta::assert_snapshot!(limits.warnings.concat(), @r#"the label MESOFORM_DRAIN_TIMEOUT_SECONDS has no effect, since it is "1m"; set it to an integer from 0 to 86400"#);
+}
+
+#[test]
+fn requests_are_added_up_and_incomplete_while_a_balancer_is_silent_or_old() {
+    let now = Instant::now();
+    let mut balancers = Balancers::new(&["h1".to_owned(), "h2".to_owned()], now);
+    let mut report = |host: &str, rate: Option<f64>, at| {
+        let web = |requests_per_second| AppTraffic { requests_per_second, open_requests: 1.0 };
+        let traffic = rate.map(|rate| [("/web".into(), web(rate))].into());
+        let (address, services) = (host.to_owned(), [].into());
+        let report = Report { process: 1, address, services, acknowledgement: None, traffic };
+        balancers.record(host, &report, at);
+        let sum = balancers.traffic("/web", at).unwrap().requests_per_second;
+        (sum, balancers.missing_traffic(at).unwrap_or_default())
+    };
+    let silent = "the load balancer on h2 does not report its requests".to_owned();
+    assert_eq!(report("h1", Some(3.0), now), (3.0, silent.clone()));
+    assert!(report("h2", None, now).1.contains("h2 has an older version"));
+    assert_eq!(report("h2", Some(4.0), now), (7.0, String::new()));
+    assert_eq!(report("h1", Some(5.0), now + Duration::from_secs(7)), (5.0, silent));
 }

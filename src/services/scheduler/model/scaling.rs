@@ -120,7 +120,13 @@ impl ScalingPolicy {
             let message = "excludes MESOFORM_EVERY_AGENT and MARATHON_SINGLE_INSTANCE_APP";
             reader.report(METRIC_LABEL, message.to_owned());
         }
-        reader.policy();
+        let policy = reader.policy();
+        if app.is_resident() && (policy.is_preemptible || policy.autoscaling.is_some()) {
+            let label = if policy.autoscaling.is_some() { METRIC_LABEL } else { PREEMPTIBLE_LABEL };
+            let message =
+                "excludes persistent volumes, whose stopped instances keep their resources";
+            problems.add(&format!("/labels/{label}"), message);
+        }
     }
 
     pub fn metric(&self) -> Option<&Metric> {

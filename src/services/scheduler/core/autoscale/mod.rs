@@ -187,6 +187,10 @@ impl Core {
         if self.state.is_scaling_paused(id) {
             return scaled.controller.hold(from);
         }
+        if from > 0 && self.unfinished.contains_key(id) {
+            // Without instances, the deployment would end although its version has never worked.
+            scaled.controller.note_request(now.monotonic);
+        }
         let decided = scaled.controller.decide(&scaled.policy, from, now.monotonic);
         let Some((to, reason)) = decided else { return };
         let app = Arc::new(AppDefinition { instances: to, ..(**app).clone() });

@@ -81,7 +81,8 @@ impl Core {
         app: &AppId,
         offers: &'a mut [OfferPlan],
     ) -> &'a mut [OfferPlan] {
-        if self.preemption.claims.is_empty() {
+        // A stopped instance returns to its own reservation.
+        if self.preemption.claims.is_empty() || self.state.stopped_of(app).next().is_some() {
             return offers;
         }
         let is_claimed = |plan: &OfferPlan| {
@@ -100,11 +101,11 @@ impl Core {
             return;
         }
         self.preemption.due = None;
+        self.preemption.earliest = now.monotonic + MIN_SURVEY_INTERVAL;
         if self.claimants().is_empty() {
             self.preemption.without_room.clear();
             return self.set_claims(BTreeMap::new());
         }
-        self.preemption.earliest = now.monotonic + MIN_SURVEY_INTERVAL;
         self.preemption.surveys += 1;
         self.preemption.surveyed = Some(self.state.clone());
     }
@@ -220,6 +221,7 @@ impl Core {
 
     fn find_room(&self, plan: &mut Plan<'_>, app: &AppDefinition) -> Vec<Placement> {
         match self.claim_size(app) {
+            count if app.is_resident() => self.find_room_with_volumes(plan, app, count),
             // Only finds out whether there is free room.
             0 => plan.make_room(&mut self.claimant(app, Takes::Nothing), 1),
             count => {
@@ -227,6 +229,30 @@ impl Core {
                 plan.make_room(&mut self.claimant(app, takes), count)
             }
         }
+    }
+
+    /// A stopped instance has its reservation. It needs room only to grow, and only on its own agent.
+    fn find_room_with_volumes(
+        &self,
+        plan: &mut Plan<'_>,
+        app: &AppDefinition,
+        missing: usize,
+    ) -> Vec<Placement> {
+        let takes = Takes::BelowPriority(self.priority(&app.id));
+        let stopped: Vec<_> = self.members(app).into_iter().filter(|it| it.is_stopped()).collect();
+        let mut placements = Vec::new();
+        for instance in &stopped {
+            let Some(old) = self.state.launched_from(instance) else { continue };
+            if old.cpus < app.cpus || old.mem < app.mem || old.total_disk() < app.total_disk() {
+                let home = Some((instance.agent_id.clone(), old.total_resources(&instance.ports)));
+                placements.extend(
+                    plan.make_room(&mut Claimant { app, takes, placed: Vec::new(), home }, 1),
+                );
+            }
+        }
+        let new = missing.saturating_sub(stopped.len());
+        placements.extend(plan.make_room(&mut self.claimant(app, takes), new));
+        placements
     }
 
     /// An app that grows until the cluster is full could never be updated if its old instances waited
@@ -263,8 +289,8 @@ impl Core {
     }
 
     fn claimant<'a>(&self, app: &'a AppDefinition, takes: Takes) -> Claimant<'a> {
-        let placed = self.state.instances_of(&app.id).filter(|it| !self.is_outdated(app, it));
-        Claimant { app, takes, placed: placed.cloned().collect() }
+        let placed = if app.is_resident() { self.members(app) } else { self.placed_instances(app) };
+        Claimant { app, takes, placed, home: None }
     }
 
     fn is_outdated(&self, app: &AppDefinition, instance: &Instance) -> bool {

@@ -7,6 +7,7 @@ use crate::core::placing::new_instance;
 use crate::core::random::Random;
 use crate::core::{Offer, State};
 use crate::model::{AppDefinition, AppId, Instance, InstanceId};
+use mesoform_mesos::Resources;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -39,6 +40,8 @@ pub struct Claimant<'a> {
     pub takes: Takes,
     /// Its instances that constraints count.
     pub placed: Vec<Arc<Instance>>,
+    /// For an instance with volumes: the id of its agent, and what it has reserved there.
+    pub home: Option<(String, Resources)>,
 }
 
 /// How many instances an app has above its minimum.
@@ -138,8 +141,13 @@ impl<'a> Plan<'a> {
         claimant: &Claimant<'_>,
         rules: &PlacementRules<'_>,
     ) -> Option<Vec<Candidate>> {
+        if claimant.home.as_ref().is_some_and(|(id, _)| *id != agent.free.agent_id) {
+            return None;
+        }
         let suffice = |victims: &[Candidate]| {
-            self.after(agent, victims).mismatch(claimant.app, rules, &claimant.placed).is_none()
+            self.after(agent, victims, claimant)
+                .mismatch(claimant.app, rules, &claimant.placed)
+                .is_none()
         };
         let is_eligible = |candidate: &&Candidate| match claimant.takes {
             Takes::Nothing => false,
@@ -171,10 +179,11 @@ impl<'a> Plan<'a> {
             && (!candidate.is_ready || same_app().filter(|it| it.is_ready).count() < spare.ready)
     }
 
-    /// The free resources of `agent` after `victims` have ended.
-    fn after(&self, agent: &Agent, victims: &[Candidate]) -> OfferPlan {
+    /// What `claimant` can use on `agent` after `victims` have ended.
+    fn after(&self, agent: &Agent, victims: &[Candidate], claimant: &Claimant<'_>) -> OfferPlan {
         let mut free = agent.free.clone();
         victims.iter().for_each(|victim| add_resources(self.state, &victim.instance, &mut free));
+        claimant.home.iter().for_each(|(_, reserved)| free.resources.add(reserved));
         OfferPlan::new(free)
     }
 
@@ -185,7 +194,7 @@ impl<'a> Plan<'a> {
         claimant: &mut Claimant<'_>,
     ) -> Option<Placement> {
         let app = claimant.app;
-        let mut room = self.after(self.agents.get(&agent_id)?, &victims);
+        let mut room = self.after(self.agents.get(&agent_id)?, &victims, claimant);
         let ports = room.reserve(app, &mut self.random)?;
         let id = InstanceId::new(&app.id, self.random.uuid());
         claimant.placed.push(Arc::new(new_instance(id, app, &room.offer, ports, app.version)));

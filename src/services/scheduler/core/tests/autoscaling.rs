@@ -142,6 +142,13 @@ fn an_app_that_has_outgrown_the_cluster_can_be_updated() {
 }
 
 #[test]
+fn a_version_that_never_starts_does_not_succeed_by_falling_to_zero() {
+    let mut simulation = Simulation::with_agents(1);
+    simulation.create(web(0, 4)).push(0.0).send_offers().wait(100.0).expect_deploying();
+    simulation.run_for(15).expect_deployed().expect_running("/web", 0);
+}
+
+#[test]
 fn a_request_starts_the_first_instance_and_its_health_check_at_once() {
     let (mut simulation, mut app) = (Simulation::with_agents(1), web(0, 4));
     app["instances"] = json!(0);

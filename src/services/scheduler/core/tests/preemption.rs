@@ -2,6 +2,7 @@
 
 use super::autoscaling::web;
 use super::simulation::Simulation;
+use super::volumes::database;
 use crate::core::{Command, Input};
 use mesoform_mesos::TaskState;
 use proptest::prelude::*;
@@ -102,6 +103,19 @@ fn an_app_for_every_agent_takes_room_on_each() {
     simulation.input(Input::Agents(agents)).run_for(5).expect_deployed();
     assert_eq!(simulation.hosts("/shipper"), ["h1", "h2", "h3"]);
     assert_eq!(simulation.kills(), 3);
+}
+
+#[test]
+fn a_database_takes_room_to_start_and_to_grow_but_not_to_restart() {
+    let mut simulation = Simulation::with_agents(2);
+    simulation.create(filler()).run_for(1).create(database(1, 100)).run_for(1).settle();
+    simulation.expect_running("/db", 1).expect_running("/fill", 7);
+    simulation.kill("/db").unwrap();
+    simulation.run_for(1).settle().expect_running("/db", 1).expect_running("/fill", 7);
+    simulation.put("/db", json!({ "cpus": 3 })).unwrap();
+    simulation.run_for(1).settle().expect_deployed().expect_running("/fill", 5);
+    assert_eq!(simulation.kills(), 2 + 3);
+    assert!(simulation.put("/db", json!({ "labels": filler()["labels"] })).is_err());
 }
 
 #[test]
