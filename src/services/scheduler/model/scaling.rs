@@ -120,13 +120,12 @@ impl ScalingPolicy {
             let message = "excludes MESOFORM_EVERY_AGENT and MARATHON_SINGLE_INSTANCE_APP";
             reader.report(METRIC_LABEL, message.to_owned());
         }
-        let policy = reader.policy();
-        if app.is_resident() && (policy.is_preemptible || policy.autoscaling.is_some()) {
-            let label = if policy.autoscaling.is_some() { METRIC_LABEL } else { PREEMPTIBLE_LABEL };
+        if reader.has(METRIC_LABEL) && app.is_resident() {
             let message =
                 "excludes persistent volumes, whose stopped instances keep their resources";
-            problems.add(&format!("/labels/{label}"), message);
+            reader.report(METRIC_LABEL, message.to_owned());
         }
+        reader.policy();
     }
 
     pub fn metric(&self) -> Option<&Metric> {

@@ -183,9 +183,7 @@ impl Core {
         let below_expected =
             self.state.expected_instances(app).saturating_sub(self.state.kept_instances(&app.id));
         let limit = if ScalingPolicy::of(app).fills() { below_expected } else { MAX_PLACEMENTS };
-        // Room elsewhere does not help an instance that waits for its volumes.
-        let stopped = self.state.stopped_of(&app.id).filter(|it| it.is_active()).count();
-        missing.saturating_sub(stopped).min(limit).min(MAX_PLACEMENTS)
+        missing.min(limit).min(MAX_PLACEMENTS)
     }
 
     fn start_plan<'a>(&self, state: &'a State, surveyed: &State, unused: Vec<Offer>) -> Plan<'a> {

@@ -119,6 +119,14 @@ fn a_database_takes_room_to_start_and_to_grow_but_not_to_restart() {
 }
 
 #[test]
+fn a_run_of_a_job_takes_room() {
+    let mut simulation = Simulation::with_agents(1);
+    let job = json!({ "name": "report", "command": "run", "cpus": 2, "schedule": "R/2100-01-01T00:00:00Z/P1D" });
+    simulation.create(filler()).run_for(1).define(job).run_job("report").run_for(1);
+    simulation.expect_running("/fill", 2).expect_launches(5);
+}
+
+#[test]
 fn a_late_survey_stops_no_instance_too_many() {
     let mut simulation = Simulation::with_agents(1);
     simulation.create(filler()).run_for(1).slow_kills = true;
