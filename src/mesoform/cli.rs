@@ -26,7 +26,7 @@ mod voter;
 pub use ad_hoc::AdHocArgs;
 pub use api::{ApiOptions, PipeArgs};
 pub use app::{
-    AppAction, AppArgs, AutoscaleArgs, ChangeOptions, DeployArgs, Example, RollbackArgs,
+    AppAction, AppArgs, AutoscaleArgs, ChangeOptions, DeployArgs, Example, RollbackArgs, WipeArgs,
 };
 pub use binary::BinaryOptions;
 pub use bundle::BundleArgs;
@@ -298,6 +298,9 @@ pub struct UpArgs {
     /// Remove what is not in the inventory: voters from the quorum, and services with their data from hosts
     #[arg(long)]
     pub prune: bool,
+    /// With --prune, also remove agents that have persistent volumes, and delete their data
+    #[arg(long, requires = "prune")]
+    pub delete_volumes: bool,
     /// Do not ask before voters or schedulers move to other hosts because of their groups
     #[arg(short, long)]
     pub yes: bool,
@@ -372,9 +375,12 @@ pub struct DownArgs {
     pub hosts: InventoryOptions,
     #[command(flatten)]
     pub output: OutputOptions,
-    /// Keep the data of the quorum, sandboxes and certificates
+    /// Keep the data of the quorum, persistent volumes, sandboxes and certificates
     #[arg(long)]
     pub keep_data: bool,
+    /// Also remove hosts that have persistent volumes, and delete their data
+    #[arg(long, conflicts_with = "keep_data")]
+    pub delete_volumes: bool,
     /// Delete the machines that `up` created at a cloud provider
     #[arg(long, conflicts_with = "keep_data")]
     pub destroy: bool,

@@ -85,6 +85,7 @@ mod two_operators_at_once;
 mod unknown_agents_join;
 mod unknown_masters_join;
 mod up_in_a_terminal;
+mod volumes_and_their_hosts;
 mod voters;
 mod voters_follow_inventory_groups;
 mod web_ui;

@@ -23,6 +23,7 @@ pub const FILES: &[(&str, &str)] = embed![
     "apps/scaling.js",
     "apps/status.js",
     "apps/versions.js",
+    "apps/volumes.js",
     "cluster/agents.js",
     "cluster/frameworks.js",
     "cluster/overview.js",

@@ -81,6 +81,15 @@ pub enum AppAction {
         #[command(flatten)]
         api: ApiOptions,
     },
+    /// List persistent volumes with their use, also those of removed apps
+    Volumes {
+        /// Only list the volumes of this app or group
+        id: Option<String>,
+        #[command(flatten)]
+        api: ApiOptions,
+    },
+    /// Delete the persistent volumes of an app with their data
+    Wipe(WipeArgs),
     /// Print the output of an app's instances, also of ended ones
     #[command(alias = "log")]
     Logs(LogsArgs),
@@ -101,6 +110,7 @@ impl AppAction {
             Self::Deploy(args) => &args.api,
             Self::Autoscale(args) => &args.api,
             Self::Rollback(args) => &args.api,
+            Self::Wipe(args) => &args.api,
             Self::Logs(args) => &args.api,
             Self::Exec(args) => &args.api,
             Self::List { api, .. }
@@ -108,6 +118,7 @@ impl AppAction {
             | Self::Scale { api, .. }
             | Self::Restart { api, .. }
             | Self::Remove { api, .. }
+            | Self::Volumes { api, .. }
             | Self::Events { api, .. } => api,
         }
     }
@@ -191,4 +202,21 @@ pub struct ChangeOptions {
     /// Seconds to wait for the end of the deployment
     #[arg(long, value_name = "SECONDS", default_value_t = 600, value_parser = clap::value_parser!(u64).range(1..=86_400))]
     pub timeout: u64,
+}
+
+#[derive(Debug, Args)]
+pub struct WipeArgs {
+    /// Id of the app, which may have been removed
+    pub id: String,
+    /// Only wipe these instances, as `mesoform app volumes` names them
+    #[arg(value_name = "INSTANCE")]
+    pub instances: Vec<String>,
+    /// Do not ask for confirmation
+    #[arg(short, long)]
+    pub yes: bool,
+    /// Also wipe during a deployment, and forget wiped volumes whose host is lost
+    #[arg(long)]
+    pub force: bool,
+    #[command(flatten)]
+    pub api: ApiOptions,
 }

@@ -8,14 +8,17 @@ use anyhow::{Context as _, bail};
 use mesoform_cluster::report::ForeignTasks;
 use mesoform_cluster::{RunSummary, drain, undrain};
 use mesoform_identity::Role;
+use mesoform_mesos::{ReservationList, Resources};
 use mesoform_settings::{SchedulerSettings, load};
-use reqwest::{Method, RequestBuilder};
+use reqwest::{Client, Method, RequestBuilder};
 use serde_json::{Value, json};
 use std::time::Duration;
 
 /// Timeout for the request to the local scheduler. It is longer than the 45 s that the scheduler
 /// waits for a leader, and shorter than the minute after which the operator's command times out.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(50);
+/// Together with [`REQUEST_TIMEOUT`], less than that minute.
+const RESERVATIONS_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// `mesoform drain HOST -i INV`.
 pub async fn run(args: DrainArgs) -> anyhow::Result<Exit> {
@@ -80,10 +83,24 @@ pub async fn run_drained(args: DrainedArgs) -> anyhow::Result<Exit> {
         DrainedAction::Undrain => Method::DELETE,
         DrainedAction::Show => Method::GET,
     };
-    let url = format!("https://{}/mesoform/drained/{}", settings.http.advertise, args.host);
-    let body = send(client.request(method, url), REQUEST_TIMEOUT).await?;
+    let base = format!("https://{}", settings.http.advertise);
+    let (url, is_drain) = (format!("{base}/mesoform/drained/{}", args.host), method == Method::PUT);
+    let mut body = send(client.request(method, url), REQUEST_TIMEOUT).await?;
+    if let Some(fields) = body.as_object_mut().filter(|_| is_drain)
+        && let Some(reserved) = reservations(&client, &base, &args.host).await
+    {
+        fields.insert("reserved".to_owned(), json!(reserved));
+    }
     render::json_line(&body);
     Ok(Exit::Success)
+}
+
+/// What the leading master knows of the reservations on `host`, which may be down.
+async fn reservations(client: &Client, base: &str, host: &str) -> Option<Resources> {
+    let request = client.get(format!("{base}{}", ReservationList::PATH));
+    let body = send(request, RESERVATIONS_TIMEOUT).await.ok()?;
+    let list: ReservationList = serde_json::from_value(body).ok()?;
+    list.agents.into_iter().find(|agent| agent.hostname == host).map(|agent| agent.reserved)
 }
 
 /// Sends the request and returns the scheduler's JSON response.

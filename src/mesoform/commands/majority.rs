@@ -44,7 +44,7 @@ pub async fn check(
 }
 
 /// Keeps the check out of the command's output.
-struct NoProgress;
+pub struct NoProgress;
 
 impl RunObserver for NoProgress {
     fn on_event(&self, _: RunEvent) {}

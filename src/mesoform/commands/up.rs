@@ -52,7 +52,10 @@ async fn set_up(
         ..RunSettings::new(dir_use).with_timeout(args.timeout)
     };
     let run = scope.run(&args.hosts, observer.clone(), settings)?;
-    let run = run.with_prune(args.prune).with_role_moves(args.yes);
+    let run = run
+        .with_prune(args.prune)
+        .with_volume_deletion(args.delete_volumes)
+        .with_role_moves(args.yes);
     // With `--check`, the voters of machines that `up` would create cannot be counted.
     let lacks_machines = args.check && to_create > 0;
     let run = run.with_majority_loss(args.majority.allow_majority_loss || lacks_machines);

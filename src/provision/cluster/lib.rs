@@ -40,10 +40,10 @@ pub use join_claims::{JoinClaimsError, join_claims, join_claims_for_new_hosts};
 pub use local_cluster::{LocalCluster, LocalClusterError, LocalService};
 pub use operator_dir::{AdminCredential, OperatorDir, OperatorDirError};
 pub use phases::{
-    AdoptResult, HostConnection, LogPosition, NewClusterPreview, QuorumAcceptance, Removals,
-    RestoreOptions, RestorePreview, VoterData, accept_quorum, adopt, backup, check_machines,
-    connect_hosts, down, drain, force_new_cluster, has_quorum_data, push, restart, restore, status,
-    undrain, up,
+    AdoptResult, HostConnection, HostVolume, LogPosition, NewClusterPreview, QuorumAcceptance,
+    Removals, RestoreOptions, RestorePreview, VoterData, accept_quorum, adopt, backup,
+    check_machines, connect_hosts, down, drain, find_volumes, force_new_cluster, has_quorum_data,
+    push, refuse_deletion, restart, restore, status, undrain, up,
 };
 pub use preflight::PreflightProblem;
 pub use progress::{RunEvent, RunObserver};

@@ -4,6 +4,7 @@ mod browser;
 mod jobs;
 mod scaling;
 mod variants;
+mod volumes;
 
 use mesoform_tests::{Cluster, Host, Rig};
 use serde_json::json;

@@ -98,6 +98,8 @@ fn filter_object(object: &mut Map<String, Value>) {
                 let parameters = value.as_array_mut().into_iter().flatten();
                 parameters.filter_map(|parameter| parameter.get_mut("value")).for_each(hide);
             }
+            // The options of a volume driver may contain the password of a file server.
+            "options" | "driver_options" => hide(value),
             name if SECRET_FIELDS.contains(&name) => hide(value),
             name if is_app && !APP_FIELDS.contains(&name) => hide(value),
             name if is_pod && !POD_FIELDS.contains(&name) => hide(value),

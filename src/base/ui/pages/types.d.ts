@@ -82,6 +82,19 @@ interface ScalingDetails extends Scaling {
   samples: { time: string; demand: number | null; wanted: number; running: number }[];
 }
 
+interface Volume {
+  id: string;
+  app: string;
+  instance: string;
+  containerPath: string;
+  sizeMiB: number;
+  host: string;
+  agentId: string;
+  task: string | null;
+  state: string;
+  deleteAt: string | null;
+}
+
 interface Group {
   id: string;
   groups: Group[];

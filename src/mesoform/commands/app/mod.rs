@@ -23,7 +23,9 @@ mod scale;
 pub mod session;
 mod show;
 pub mod status;
+mod volumes;
 mod wait;
+mod wipe;
 
 use crate::cli::AppAction;
 use crate::exit::Exit;
@@ -45,6 +47,8 @@ pub async fn run(action: AppAction) -> anyhow::Result<Exit> {
         AppAction::Remove { ids, yes, change, api } => {
             remove::run(&Session::new(&api).await?, &ids, yes, change).await
         }
+        AppAction::Volumes { id, api } => volumes::run(&Session::new(&api).await?, id).await,
+        AppAction::Wipe(args) => wipe::run(&Session::new(&args.api).await?, &args).await,
         AppAction::Logs(args) => logs::run(&Session::new(&args.api).await?, &args).await,
         AppAction::Exec(args) => exec::run(&Session::new(&args.api).await?, &args).await,
         AppAction::Events { id, api } => events::run(&Session::new(&api).await?, id).await,

@@ -4,6 +4,7 @@ use super::lookup::find_app;
 use super::rollback;
 use super::session::{Session, print_event};
 use super::status::{self, Addresses, AppStatus, field, short_name};
+use super::volumes::{self, Volume};
 use crate::exit::Exit;
 use crate::render::{self, Table, one_line};
 use serde::{Deserialize, Serialize};
@@ -21,6 +22,8 @@ struct Details {
     addresses: Addresses,
     /// The newest one is first.
     versions: Vec<String>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    volumes: Vec<Volume>,
     /// The definition, under the same name as in Marathon's API, so that `deploy` accepts this object.
     app: Value,
 }
@@ -46,6 +49,8 @@ pub async fn run(session: &Session, id: &str) -> anyhow::Result<Exit> {
     let details = Details {
         app: rollback::definition(client, &status.id, version).await?,
         versions: rollback::versions(client, &status.id).await?,
+        volumes: volumes::with_usage(client, volumes::read_if_supported(client, &status.id).await?)
+            .await,
         addresses: status::addresses(client).await?.remove(&status.id).unwrap_or_default(),
         status,
     };
@@ -98,6 +103,10 @@ fn text(session: &Session, details: &Details) -> String {
     text += &field("last failure", &failure.unwrap_or_default());
     if !app.instances().is_empty() {
         text += &format!("\n{}", instances(app).text(render::width()));
+    }
+    if !details.volumes.is_empty() {
+        let table = volumes::table(&details.volumes).text(render::width());
+        text += &format!("\n{table}{}", volumes::remarks(session, &details.volumes));
     }
     let remarks = status::remarks(app, addresses);
     let remarks = remarks.map(|(label, it)| format!("{} {}\n", style.bad(label), one_line(it)));

@@ -38,6 +38,7 @@ pub async fn run(folder: &Folder, args: VagrantUpArgs) -> anyhow::Result<Exit> {
         output: args.output,
         check: false,
         prune: false,
+        delete_volumes: false,
         yes: false,
         majority: crate::cli::MajorityOptions::default(),
         diff: false,

@@ -4,10 +4,12 @@ use crate::kit::{CommandOutput, Folder, HOST_FAILED, REFUSED, UNREACHABLE, USAGE
 use crate::local_cluster::Cluster;
 use crate::port::Port;
 use insta::assert_snapshot;
+use mesoform_tests::eventually;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::process::Stdio;
+use std::time::Duration;
 
 const EXAMPLES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../examples");
 
@@ -145,4 +147,37 @@ fn a_missing_cluster_is_reported() {
     assert!(refused.expect_code(UNREACHABLE).stderr.contains("connection refused"));
     let without_credentials = Folder::with_inventory("[masters]\nh1\n").call("app list");
     assert!(without_credentials.expect_code(REFUSED).stderr.contains("`mesoform adopt`"));
+}
+
+#[test]
+fn volumes_are_listed_recovered_and_wiped() {
+    let cluster = start();
+    let folder = &cluster.folder;
+    let app = |line: &str| folder.call(&format!("app {line}"));
+    let volume = "{containerPath: data, mode: RW, persistent: {size: 8}}";
+    let cmd = "echo start >>data/log; exec sleep 1000";
+    let definition =
+        format!("{{id: db, cmd: {cmd}, container: {{type: MESOS, volumes: [{volume}]}}}}");
+    folder.write("db.yml", definition.as_bytes());
+    let expect_log = |expected: &str| {
+        let log = || {
+            Some(app("volumes db -o json").events().first()?["path"].as_str()?.to_owned() + "/log")
+        };
+        let has_content = |path| std::fs::read_to_string(path).is_ok_and(|log| log == expected);
+        eventually(expected, Duration::from_secs(60), || log().is_some_and(has_content));
+    };
+    app("deploy db.yml").expect_code(0);
+    expect_log("start\n");
+    assert!(app("show db").expect_code(0).stdout.contains("8 MiB  in-use"));
+
+    let removed = app("remove db --yes").expect_code(0).stdout;
+    assert!(removed.contains("to recover it, deploy /db with the volume data"), "{removed}");
+    assert!(app("volumes").expect_code(0).stdout.contains("retained"));
+    app("deploy db.yml").expect_code(0);
+    expect_log("start\nstart\n");
+
+    assert!(app("wipe db").expect_code(REFUSED).stderr.contains("the volume data of /db"));
+    assert!(app("wipe db 1234 --yes").expect_code(REFUSED).stderr.contains("nothing was deleted"));
+    app("wipe db --yes").expect_code(0);
+    expect_log("start\n");
 }

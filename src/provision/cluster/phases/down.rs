@@ -1,6 +1,6 @@
 //! Removes a cluster from its hosts.
 
-use super::{apply, connect, preflight, voter, voter_states, voter_stops};
+use super::{apply, connect, preflight, volumes, voter, voter_states, voter_stops};
 use crate::hostplan::removal_plan;
 use crate::membership::{Stop, check_stop};
 use crate::run::{Run, RunError, RunSummary};
@@ -15,7 +15,8 @@ pub type Removals = Vec<(String, Vec<Change>)>;
 /// the hosts that it has drained. If other hosts stay, the removed voters leave the quorum.
 ///
 /// # Errors
-/// The quorum would lose its majority, `confirm` refused, or a host failed. The message names the drained hosts.
+/// The quorum would lose its majority, persistent volumes would be deleted without consent, `confirm` refused,
+/// or a host failed. The message names the drained hosts.
 pub async fn down(
     run: &mut Run,
     keep_data: bool,
@@ -51,6 +52,10 @@ async fn remove(
         .filter(|host| !host.changes.is_empty())
         .map(|host| (host.spec.name.clone(), host.changes.clone()))
         .collect();
+    match keep_data {
+        true => volumes::report_kept(run).await?,
+        false => volumes::check_deletion(run, |_| true, "--keep-data to keep it").await?,
+    }
     let voters = check_leaving_voters(run).await?;
     if !removals.is_empty() || !voters.is_empty() {
         if !confirm(removals).await {

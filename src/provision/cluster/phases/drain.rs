@@ -1,10 +1,11 @@
 //! Drains hosts for maintenance: the scheduler starts replacements of their instances on other
 //! hosts, then stops the old ones.
 
-use super::{connect, host_reports, voter};
+use super::{connect, host_reports, volumes, voter};
 use crate::report::{ForeignTasks, foreign_tasks};
 use crate::run::{Run, RunError, RunSummary};
 use crate::{HostPaths, HostSpec, RunEvent, RunObserver, Service};
+use mesoform_mesos::Resources;
 use mesoform_transport::Exit;
 use serde::Deserialize;
 use std::collections::BTreeMap;
@@ -27,6 +28,9 @@ struct DrainStatus {
     /// Apps whose instances cannot be replaced yet.
     #[serde(default)]
     waiting: Vec<BlockedApp>,
+    /// The reservations on the host. `mesoform drained` adds them when a drain begins.
+    #[serde(default)]
+    reserved: Resources,
 }
 
 #[derive(Debug, Deserialize)]
@@ -67,8 +71,13 @@ pub async fn drain(
 
 /// Same as [`drain`], for a run that is connected to the hosts of the schedulers.
 pub(super) async fn move_instances(run: &Run, hosts: &[AgentHost]) -> Result<(), RunError> {
-    for (_, hostname) in hosts {
-        run_drained_command(run, "drain", hostname).await?;
+    for (name, hostname) in hosts {
+        let status = run_drained_command(run, "drain", hostname).await?;
+        for volume in status.reserved.volumes().map(volumes::describe) {
+            let message =
+                format!("{name}: {volume} cannot move, so its instance waits for this host");
+            run.observer.on_event(RunEvent::Notice { message });
+        }
     }
     let deadline = Instant::now() + run.options.deadline;
     for (name, hostname) in hosts {

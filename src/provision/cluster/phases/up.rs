@@ -2,7 +2,7 @@
 
 use super::{
     apply, connect, etcd, formats, master_ca, membership, operator_folder, preflight,
-    remove_services, start, voter_data, wait_healthy,
+    remove_services, start, volumes, voter_data, wait_healthy,
 };
 use crate::run::{HostRun, Run, RunError, RunSummary};
 use crate::{HostPaths, Service};
@@ -59,5 +59,8 @@ async fn compare(run: &mut Run) -> Result<(), RunError> {
     formats::check(run).await?;
     apply::compare(run).await?;
     membership::compare(run).await?;
+    let loses_agent = |host: &HostRun| host.services_to_remove.contains(&Service::Agent);
+    volumes::check_deletion(run, loses_agent, "keep these hosts as agents in the inventory")
+        .await?;
     start::check_planned_voter_stops(run).await
 }

@@ -59,6 +59,8 @@ pub struct Run {
     pub(crate) id: String,
     /// Remove services and voters that are not in the inventory.
     pub(crate) prune: bool,
+    /// Remove agents even if they have persistent volumes.
+    pub(crate) deletes_volumes: bool,
     /// Stop voters even if the quorum loses its majority.
     pub(crate) allows_majority_loss: bool,
     /// The inventory's voters that are not among `hosts`, once they were asked for their state.
@@ -104,6 +106,7 @@ impl Run {
                 rand::random::<u32>()
             ),
             prune: false,
+            deletes_volumes: false,
             allows_majority_loss: false,
             excluded_voters: None,
             role_moves: Vec::new(),
@@ -126,6 +129,12 @@ impl Run {
     #[must_use]
     pub fn with_prune(self, prune: bool) -> Self {
         Self { prune, ..self }
+    }
+
+    /// Sets whether persistent volumes may be deleted with their agents.
+    #[must_use]
+    pub fn with_volume_deletion(self, deletes_volumes: bool) -> Self {
+        Self { deletes_volumes, ..self }
     }
 
     /// Sets whether voters may be stopped even if the quorum loses its majority.

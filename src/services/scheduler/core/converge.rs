@@ -70,7 +70,7 @@ impl Core {
     fn capacity(&self, app: &AppDefinition) -> usize {
         let scaling = self.state.locks(&app.id).filter(|lock| lock.target.action == Action::Scale);
         let previous = scaling.filter_map(|lock| self.state.definition_of(lock.original?));
-        let capacity = app.upgrade_strategy.max_capacity(self.state.wanted_instances(app));
+        let capacity = app.replacement_strategy().max_capacity(self.state.wanted_instances(app));
         previous.map(|previous| previous.instances as usize).fold(capacity, usize::max)
     }
 
@@ -150,7 +150,7 @@ fn diff_instances(
     if old.is_empty() {
         return InstanceDiff { to_kill, missing };
     }
-    let strategy = &app.upgrade_strategy;
+    let strategy = app.replacement_strategy();
     let ready_count =
         new.iter().filter(|i| ready.contains(&i.id) && !to_kill.contains(&i.id)).count();
     let (running, not_running): (Vec<_>, Vec<_>) = old.into_iter().partition(|i| i.is_running());

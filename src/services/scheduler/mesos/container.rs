@@ -145,15 +145,34 @@ fn volume(
     Ok(Some(match volume {
         Volume::Persistent { .. } => return Ok(None),
         Volume::Host { container_path, host_path, mode } => mesoform_mesos::Volume {
-            mode: match mode {
-                VolumeMode::Ro => mesoform_mesos::VolumeMode::Ro,
-                VolumeMode::Rw => mesoform_mesos::VolumeMode::Rw,
-            },
+            mode: volume_mode(*mode),
             container_path: container_path.clone(),
             host_path: Some(host_path.clone()),
             source: None,
             extra: Extra::new(),
         },
+        Volume::External { container_path, external, mode } => {
+            let options = external.driver_options().into_iter();
+            let parameter =
+                options.map(|(key, value)| mesoform_mesos::Parameter { key, value }).collect();
+            let volume = mesoform_mesos::DockerVolume {
+                driver: external.driver().map(str::to_owned),
+                name: external.name.clone(),
+                driver_options: Some(mesoform_mesos::Parameters { parameter }),
+            };
+            mesoform_mesos::Volume {
+                mode: volume_mode(*mode),
+                container_path: container_path.clone(),
+                host_path: None,
+                source: Some(VolumeSource {
+                    kind: "DOCKER_VOLUME".to_owned(),
+                    secret: None,
+                    docker_volume: Some(volume),
+                    extra: Extra::new(),
+                }),
+                extra: Extra::new(),
+            }
+        }
         Volume::Secret { container_path, secret } => mesoform_mesos::Volume {
             mode: mesoform_mesos::VolumeMode::Ro,
             container_path: container_path.clone(),
@@ -167,4 +186,11 @@ fn volume(
             extra: Extra::new(),
         },
     }))
+}
+
+fn volume_mode(mode: VolumeMode) -> mesoform_mesos::VolumeMode {
+    match mode {
+        VolumeMode::Ro => mesoform_mesos::VolumeMode::Ro,
+        VolumeMode::Rw => mesoform_mesos::VolumeMode::Rw,
+    }
 }

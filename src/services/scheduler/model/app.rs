@@ -186,6 +186,7 @@ impl AppDefinition {
     pub fn needs_format_3(&self) -> bool {
         !self.is_app()
             || self.is_resident()
+            || self.has_external_volumes()
             || !self.readiness_checks.is_empty()
             || self.has_policy_labels()
     }

@@ -9,6 +9,7 @@ mod container_2014;
 mod deployment;
 mod drained_host;
 mod env_value;
+mod external;
 mod failure;
 mod group;
 mod health_check;

@@ -1,4 +1,5 @@
 use super::Problems;
+use super::external::External;
 use super::persistent::Persistent;
 use super::read::{MISSING_FIELD, Object};
 use serde::{Deserialize, Serialize};
@@ -21,20 +22,16 @@ pub enum Volume {
     Secret { container_path: String, secret: String },
     /// A folder in the sandbox whose data outlives the task.
     Persistent { container_path: String, persistent: Persistent, mode: VolumeMode },
+    /// A volume of the container engine.
+    External { container_path: String, external: External, mode: VolumeMode },
 }
-
-/// Unsupported kinds of volumes, each with an error message that suggests an alternative.
-const REFUSED: [(&str, &str); 1] = [(
-    "external",
-    "external volumes are not supported by mesoform; mount the volume on the hosts and name it \
-         as 'hostPath'",
-)];
 
 impl Volume {
     pub fn container_path(&self) -> &str {
         match self {
             Self::Host { container_path, .. }
             | Self::Secret { container_path, .. }
+            | Self::External { container_path, .. }
             | Self::Persistent { container_path, .. } => container_path,
         }
     }
@@ -46,11 +43,6 @@ impl Volume {
     }
 
     fn read(object: &Object<'_>, problems: &mut Problems) -> Option<Self> {
-        let refused = REFUSED.iter().find(|(name, _)| object.get(name).is_some());
-        if let Some((name, message)) = refused {
-            problems.add(&object.path(name), *message);
-            return None;
-        }
         let container_path = object.required("containerPath", problems);
         if object.get("secret").is_some() {
             let secret = object.required("secret", problems)?;
@@ -58,6 +50,22 @@ impl Volume {
         }
         if object.get("mode").is_none() {
             problems.add(&object.path("mode"), MISSING_FIELD);
+        }
+        if object.get("external").is_some() {
+            let has_host_path = object.get("hostPath").is_some_and(|path| path != "");
+            if has_host_path || object.get("persistent").is_some() {
+                problems.add(
+                    &object.path("external"),
+                    "must not be set with 'hostPath' or 'persistent'",
+                );
+            }
+            let (external, mode) =
+                (External::read(object, problems), object.choice("mode", problems));
+            return Some(Self::External {
+                container_path: container_path?,
+                external: external?,
+                mode: mode?,
+            });
         }
         if object.get("persistent").is_some() {
             if object.get("hostPath").is_some_and(|path| path != "") {

@@ -116,7 +116,8 @@ function destroy(kind, id, apps) {
   const lost = kind === "apps" ? "the app with its versions" : "the group with all that it contains";
   confirmChange({
     title: `Destroy ${id}?`,
-    body: () => html`<p>This stops ${instancesOf(apps)}, and deletes ${lost}. It cannot be undone.</p>`,
+    body: () => html`<p>This stops ${instancesOf(apps)}, and deletes ${lost}. It cannot be undone. Persistent volumes
+      can be recovered for some time, on the page Volumes.</p>`,
     verb: "Destroy",
     isDangerous: true,
     async run(force) {

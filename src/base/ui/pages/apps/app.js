@@ -8,19 +8,21 @@ import { menu } from "../parts/menu.js";
 import { html, nothing } from "../vendor/lit-html.js";
 import { appActions } from "./actions.js";
 import { configuration } from "./configuration.js";
-import { loadAddresses, loadDeployments, loadOverview } from "./data.js";
+import { loadAddresses, loadDefinition, loadDeployments, loadOverview } from "./data.js";
 import { deploymentButtons, progress, stepOf } from "./deployments.js";
 import { diagnosis } from "./diagnosis.js";
 import { instances } from "./instances.js";
 import { pauseNotice, scaling } from "./scaling.js";
 import { appBadge, toneOf, troubleOf } from "./status.js";
 import { versions } from "./versions.js";
+import { volumeTable } from "./volumes.js";
 
 /** @type {{ part: string, title: string, view: (app: AppOverview) => View }[]} */
 export const APP_TABS = [
   { part: "", title: "Instances", view: instances },
   { part: "logs", title: "Logs", view: (app) => logs({ app: app.id }) },
   { part: "scaling", title: "Scaling", view: scaling },
+  { part: "volumes", title: "Volumes", view: (app) => volumeTable(app.id) },
   { part: "configuration", title: "Configuration", view: configuration },
   { part: "versions", title: "Versions", view: versions },
   { part: "debug", title: "Diagnosis", view: diagnosis },
@@ -47,8 +49,14 @@ export function appScreen(id, tab) {
     return { ...heading, body: html`<div class="card">${empty("app", "This app was destroyed", text)}</div>` };
   }
   const { urls: [url] = [], names: [name] = [] } = loadAddresses(id).data ?? {};
+  /** @type {Definition[]} */
+  const volumes = loadDefinition(id).data?.container?.volumes ?? [];
+  const hasVolumes = tab === "volumes" || volumes.some((volume) => volume.persistent);
   /** @type {[string, string][]} */
-  const titles = APP_TABS.map(({ part, title }) => [part, title]);
+  const titles = APP_TABS.filter(({ part }) => part !== "volumes" || hasVolumes).map(({ part, title }) => [
+    part,
+    title,
+  ]);
   return {
     ...heading,
     badge: appBadge(app),

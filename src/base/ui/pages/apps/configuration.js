@@ -154,8 +154,10 @@ function labelLink(name, value) {
 }
 
 /** @param {Definition} volume */
-function volume({ hostPath, secret, containerPath, mode }) {
-  return html`${code(hostPath ?? `secret ${secret}`)} at ${code(containerPath)}${mode === "RO" ? ", read-only" : ""}`;
+function volume({ hostPath, secret, persistent, external, containerPath, mode }) {
+  const named = external ? `external volume ${external.name}` : (hostPath ?? `secret ${secret}`);
+  const source = persistent ? `${persistent.size} MiB persistent` : code(named);
+  return html`${source} at ${code(containerPath)}${mode === "RO" ? ", read-only" : ""}`;
 }
 
 /** @param {Definition} port */

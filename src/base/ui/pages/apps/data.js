@@ -60,3 +60,12 @@ export function loadGroups() {
 export function loadAddresses(id) {
   return load(pathOf("/mesoform/addresses", id), { on: ["apps"] });
 }
+
+/**
+ * @param {string} [app] default: all apps
+ * @returns {Resource<{ volumes: Volume[] }>}
+ */
+export function loadVolumes(app) {
+  // The deletion of a volume without an app is not reported as a change.
+  return load(withQuery("/mesoform/volumes", { app }), { ...LIVE, every: 3000 });
+}

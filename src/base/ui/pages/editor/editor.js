@@ -1,6 +1,6 @@
 // The screens that create and edit an app.
 
-import { loadDefinition, loadDeployments, loadVersion } from "../apps/data.js";
+import { loadDefinition, loadDeployments, loadVersion, loadVolumes } from "../apps/data.js";
 import { address, crumbsOf, go, groupAddress, parameter } from "../core/address.js";
 import { ApiError, request, withQuery } from "../core/api.js";
 import { definitionOf, isPod } from "../core/definition.js";
@@ -30,6 +30,7 @@ const unfinished = new Map();
 
 /** @returns {Content} */
 export function createScreen() {
+  if (parameter("recover")) return recoverScreen(parameter("recover"));
   const [group, copied] = [parameter("group"), parameter("copy")];
   const exit = groupAddress(group || "/");
   const copy = (/** @type {Definition} */ app) => new Draft({ ...withoutServicePorts(app), id: `${app.id}-copy` });
@@ -37,6 +38,27 @@ export function createScreen() {
     ? withApp(copied, (app) => editor(() => copy(app), exit))
     : editor(() => new Draft(newApp(group)), exit);
   return { title: "New app", crumbs: crumbsOf(`${group}/`), body: content };
+}
+
+/**
+ * A new app takes the volumes that were kept for its id.
+ * @param {string} id
+ * @returns {Content}
+ */
+function recoverScreen(id) {
+  /** @param {Volume[]} kept */
+  const create = (kept) => {
+    const sizes = new Map(kept.map(({ containerPath, sizeMiB }) => [containerPath, sizeMiB]));
+    const volumes = [...sizes].map(([containerPath, size]) => ({ containerPath, mode: "RW", persistent: { size } }));
+    const [app, instances] = [newApp(""), new Set(kept.map(({ instance }) => instance)).size];
+    return new Draft({ ...app, id, instances, container: { ...app.container, volumes } });
+  };
+  return {
+    title: `Recover ${id}`,
+    crumbs: [["Volumes", "#/volumes"]],
+    subtitle: "Enter the definition again. With this ID and these volumes, the app gets its data back.",
+    body: whenLoaded(loadVolumes(id), ({ volumes }) => editor(() => create(volumes), "#/volumes")),
+  };
 }
 
 /**

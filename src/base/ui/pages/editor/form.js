@@ -235,8 +235,14 @@ function constraints(fields) {
 /** @param {Fields} fields */
 function files(fields) {
   /** @param {Path} path */
+  const source = (path) => {
+    if (fields.draft.get([...path, "persistent"])) return fields.number("Size (MiB)", [...path, "persistent", "size"]);
+    if (fields.draft.get([...path, "external"])) return fields.text("External volume", [...path, "external", "name"]);
+    return fields.text("Path on the host", [...path, "hostPath"]);
+  };
+  /** @param {Path} path */
   const volume = (path) => [
-    fields.text("Path on the host", [...path, "hostPath"]),
+    source(path),
     fields.text("Path in the container", [...path, "containerPath"]),
     fields.select("Access", [...path, "mode"], { RW: "Read and write", RO: "Read only" }),
   ];

@@ -24,6 +24,7 @@ const PATHS = {
   settings: "M2 4.5h7M12 4.5h2M2 11.5h2M7 11.5h7M10.5 2.5v4M5.5 9.5v4",
   task: "M2 2.5h12v11H2zM4.5 6l2 2-2 2M8.5 10.5h3",
   up: "M8 13V3M4 7l4-4 4 4",
+  volume: "M2.5 4a5.5 2 0 1 0 11 0 5.5 2 0 1 0-11 0v8a5.5 2 0 0 0 11 0V4M2.5 8a5.5 2 0 0 0 11 0",
 };
 
 /** @typedef {keyof typeof PATHS} Icon */

@@ -14,7 +14,6 @@ const MOVED = [
   ["roles", () => "#/frameworks"],
   ["offers", () => "#/frameworks"],
   ["maintenance", () => "#/agents"],
-  ["apps/*/volumes", (app) => address(["apps", app, "configuration"])],
   ["apps/*/*", (_app, task) => address(["tasks", task])],
   ["agents/*/frameworks/*", (agent) => address(["agents", agent])],
   // Each task has an executor with the same id.

@@ -3,6 +3,7 @@
 import { APP_TABS, appScreen } from "../apps/app.js";
 import { deploymentList } from "../apps/deployments.js";
 import { appList } from "../apps/list.js";
+import { volumeList } from "../apps/volumes.js";
 import { agentList, agentScreen } from "../cluster/agents.js";
 import { frameworkList, frameworkScreen } from "../cluster/frameworks.js";
 import { clusterScreen } from "../cluster/overview.js";
@@ -24,6 +25,7 @@ export const SECTIONS = [
   { name: "apps", title: "Apps", icon: "app", key: "a" },
   { name: "deployments", title: "Deployments", icon: "deployment", key: "d" },
   { name: "jobs", title: "Jobs", icon: "job", key: "j" },
+  { name: "volumes", title: "Volumes", icon: "volume", key: "v" },
   { name: "cluster", title: "Cluster", icon: "cluster", key: "c" },
   { name: "agents", title: "Agents", icon: "agent", key: "n" },
   { name: "tasks", title: "Tasks", icon: "task", key: "t" },
@@ -45,6 +47,7 @@ const ROUTES = [
   ["deployments", deploymentList],
   ["jobs", jobList],
   ...JOB_TABS.map(({ part }) => /** @type {Route} */ ([`jobs/*/${part}`, (name) => jobScreen(name, part)])),
+  ["volumes", volumeList],
   ["cluster", clusterScreen],
   ["agents", agentList],
   ["agents/*", agentScreen],

@@ -1,4 +1,5 @@
 mod connection;
+mod external;
 mod guides;
 mod pods;
 mod secrets;

@@ -111,8 +111,8 @@ fn a_definition_is_refused_with_the_path_of_the_invalid_field() {
         |volume: Value| json!({ "container": { "docker": { "image": "x" }, "volumes": [volume] } });
     let path = "/container/volumes(0)";
     expect_refused(
-        volume(json!({ "containerPath": "a", "external": {} })),
-        &format!("{path}/external"),
+        volume(json!({ "containerPath": "a", "mode": "RW", "external": {} })),
+        &format!("{path}/external/name"),
     );
     expect_refused(
         volume(json!({ "containerPath": "a", "mode": "RW" })),

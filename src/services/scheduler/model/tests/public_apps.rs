@@ -101,7 +101,6 @@ fn invalid_fields(definition: &Value) -> Vec<&'static str> {
     for (is_refused, name) in [
         (is_non_empty_list("containers"), "containers"),
         (set("gpus").and_then(Value::as_f64).is_some_and(|gpus| gpus > 0.0), "gpus"),
-        (set("external").is_some(), "external"),
         (set("cmd").is_some_and(|cmd| cmd == ""), "cmd"),
         (
             !docker_network.is_null() && is_non_empty_list("networks"),

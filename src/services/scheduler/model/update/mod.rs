@@ -125,6 +125,11 @@ impl AppUpdate {
         if has_volumes && !base.is_resident() {
             base = base.with_resident_defaults();
         }
+        if self.container.iter().any(Container::has_exclusive_volume)
+            && !base.has_exclusive_volume()
+        {
+            base.upgrade_strategy = base.clone().with_resident_defaults().upgrade_strategy;
+        }
         // If the update sets no ports, the app keeps its current ports, unless they are defaults or
         // belong to another type of network.
         let keeps_ports =

@@ -40,6 +40,7 @@ const CHECKS: &[(Check, &[&str])] = &[
     ),
     (policy::validate, &[]),
     (persistent::check, &["container", "upgradeStrategy", "unreachableStrategy"]),
+    (super::external::check, &["container", "instances", "upgradeStrategy"]),
     (check_roles, &[]),
     (check_timing, &[]),
     (check_size, &[]),
