@@ -14,6 +14,7 @@ mod binary;
 pub mod client;
 mod command;
 mod container;
+mod conversion;
 mod discovery;
 mod executor;
 mod framework;
@@ -46,6 +47,7 @@ pub use container::{
     ContainerInfo, ContainerType, DockerInfo, DockerNetwork, DockerVolume, NetworkInfo, Parameter,
     Parameters, PortMapping, Volume, VolumeMode, VolumeSource,
 };
+pub use conversion::Conversion;
 pub use discovery::{DiscoveryInfo, Port, Ports, Visibility};
 pub use executor::ExecutorInfo;
 pub use framework::{Capability, FrameworkInfo, capability};
@@ -66,7 +68,7 @@ pub use resource::{
     AllocationInfo, DiskInfo, Persistence, ReservationInfo, ReservationKind, Resource,
 };
 pub use resources::{
-    Conversion, OperationError, PersistentVolume, RangeSet, Reservation, ResourceError, Resources,
+    OperationError, PersistentVolume, RangeSet, Reservation, ResourceError, Resources,
 };
 pub use secret::{Secret, SecretType, SecretValue};
 pub use status::{

@@ -1,7 +1,6 @@
 //! Arithmetic on resources. Amounts (the values of scalar resources) are stored in thousandths, as
 //! in Mesos, so that sums of fractions are exact. Ranges are sorted and merged.
 
-mod conversion;
 mod error;
 mod pool;
 mod ranges;
@@ -12,9 +11,9 @@ mod tests;
 mod volume;
 mod write;
 
-pub use conversion::Conversion;
 pub use error::{OperationError, ResourceError};
 pub use ranges::RangeSet;
+pub(crate) use read::milli;
 pub use reservation::Reservation;
 pub use volume::PersistentVolume;
 
@@ -160,6 +159,15 @@ impl Resources {
             ..volume.clone()
         }));
         reserved
+    }
+
+    /// Removes the topmost reservation of each part. Leaves out the volumes.
+    pub(crate) fn without_top_reservation(&self) -> Self {
+        let mut below = Self::new();
+        for (stack, pool) in self.pools() {
+            below.add_pool(stack.split_last().map_or(&[][..], |(_, rest)| rest), pool);
+        }
+        below
     }
 
     /// Whether `self` includes all of `other`, with the same reservations.

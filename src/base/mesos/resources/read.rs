@@ -84,7 +84,7 @@ fn pool(resource: &Resource) -> Result<Pool, ResourceError> {
 }
 
 #[allow(clippy::cast_possible_truncation, clippy::cast_sign_loss)] // The range is checked.
-pub(super) fn milli(name: &str, value: f64) -> Result<u64, ResourceError> {
+pub(crate) fn milli(name: &str, value: f64) -> Result<u64, ResourceError> {
     let milli = (value * 1000.0).round();
     if (0.0..=MAX_MILLI).contains(&milli) {
         return Ok(milli as u64);

@@ -1,5 +1,5 @@
 use super::*;
-use crate::{Operation, VolumeMode};
+use crate::{Conversion, Operation, VolumeMode};
 use proptest::prelude::*;
 use serde_json::{Value, json};
 

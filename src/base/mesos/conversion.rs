@@ -1,4 +1,4 @@
-use super::{OperationError, PersistentVolume, Reservation, Resources, read};
+use crate::resources::{OperationError, PersistentVolume, Reservation, Resources, milli};
 use crate::{GrowVolume, Operation, ReservationKind, Resource, ShrinkVolume, operation_kind};
 use serde::{Deserialize, Serialize};
 
@@ -67,11 +67,7 @@ impl Conversion {
         if !others.is_empty() {
             return Err(OperationError::NotDynamicallyReserved(others.to_string()));
         }
-        let mut consumed = Resources::new();
-        for (stack, pool) in converted.pools() {
-            consumed.add_pool(stack.split_last().map_or(&[][..], |(_, below)| below), pool);
-        }
-        Ok(Self { consumed, converted })
+        Ok(Self { consumed: converted.without_top_reservation(), converted })
     }
 
     fn create(volumes: &[Resource]) -> Result<Self, OperationError> {
@@ -99,7 +95,7 @@ impl Conversion {
 
     fn shrink(shrink: &ShrinkVolume) -> Result<Self, OperationError> {
         let volume = read_volume(&shrink.volume)?;
-        let milli = read::milli("disk", shrink.subtract.value)?;
+        let milli = milli("disk", shrink.subtract.value)?;
         if milli == 0 || milli >= volume.milli {
             return Err(OperationError::Subtraction);
         }
@@ -119,7 +115,7 @@ impl Resources {
             if result.has_data_of(volume) {
                 return false;
             }
-            result.volumes.insert(volume.clone());
+            result.add(&volume.clone().into());
         }
         result.add(&conversion.converted);
         *self = result;
@@ -138,5 +134,6 @@ fn read_some(resources: &[Resource]) -> Result<Resources, OperationError> {
 
 fn read_volume(resource: &Resource) -> Result<PersistentVolume, OperationError> {
     let read = Resources::read([resource])?;
-    read.volumes.first().cloned().ok_or_else(|| OperationError::NotVolume(read.to_string()))
+    let volume = read.volumes().next().cloned();
+    volume.ok_or_else(|| OperationError::NotVolume(read.to_string()))
 }
