@@ -33,7 +33,6 @@ pub fn command() -> CommandInfo {
         shell: Some(false),
         value: Some(PROGRAM.to_owned()),
         arguments: vec![PROGRAM.to_owned(), "pause".to_owned()],
-
         ..CommandInfo::default()
     }
 }

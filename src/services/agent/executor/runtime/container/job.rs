@@ -31,6 +31,11 @@ const ENGINE_RESTART_TIMEOUT: Duration = Duration::from_secs(30);
 /// it. The agent's clean-up removes a container that is created later.
 const CREATION_GRACE: Duration = Duration::from_secs(5);
 
+/// The service of Podman 4.3 keeps listening on the host ports of a removed container for a while,
+/// and then refuses the next container with this message.
+const PORT_IS_HELD: &str = "cannot listen on the";
+const PORT_RETRIES: u32 = 10;
+
 /// Runs one container.
 pub struct Job {
     /// The task's folder.
@@ -162,11 +167,17 @@ impl Job {
         let container = self.container.clone();
         let fallback_user = container.fallback_user.as_deref();
         let mut started = self.try_start(engine, &request, image).await;
-        while let Err(error) = &started
-            && let Some(dropped) = body::drop_unsupported(error, &mut request, fallback_user)
-                .or_else(|| open_files::drop_default(error, &mut request, &container.body))
-        {
-            tracing::warn!(%error, "the container starts without {dropped}");
+        let mut port_retries = 0..PORT_RETRIES;
+        while let Err(error) = &started {
+            let dropped = body::drop_unsupported(error, &mut request, fallback_user)
+                .or_else(|| open_files::drop_default(error, &mut request, &container.body));
+            if let Some(dropped) = dropped {
+                tracing::warn!(%error, "the container starts without {dropped}");
+            } else if error.to_string().contains(PORT_IS_HELD) && port_retries.next().is_some() {
+                tokio::time::sleep(RETRY_PAUSE).await;
+            } else {
+                break;
+            }
             self.remove().await;
             started = self.try_start(engine, &request, image).await;
         }
