@@ -13,7 +13,6 @@ import {
   empty,
   externalLink,
   facts,
-  lines,
   link,
   list,
   stat,
@@ -112,8 +111,9 @@ function columns(app, usage, isSortable) {
 
 /** @param {Instance} instance */
 function containerList({ containers = [] }) {
-  return lines(
-    containers.map(({ id, name, state, healthy }) => html`${link(name, "tasks", id)} ${taskBadge(state, healthy)}`),
+  return containers.map(
+    ({ id, name, state, healthy }) =>
+      html`<div class="name">${link(name, "tasks", id)} ${taskBadge(state, healthy)}</div>`,
   );
 }
 

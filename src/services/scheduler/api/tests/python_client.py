@@ -1,5 +1,6 @@
 """Calls the scheduler at the URL in the first argument. Its agent has four cores, and its tasks start at once."""
 
+import collections.abc
 import queue
 import signal
 import sys
@@ -10,6 +11,9 @@ import requests
 from marathon import MarathonApp, MarathonClient, MarathonConstraint, NotFoundError
 from marathon.models import MarathonGroup, MarathonHealthCheck
 from marathon.models.container import MarathonContainer
+
+# The client uses this alias, which Python 3.10 has removed.
+collections.Iterable = collections.abc.Iterable
 
 signal.alarm(60)
 url = sys.argv[1]
@@ -61,7 +65,7 @@ web = MarathonApp(
     health_checks=[MarathonHealthCheck(protocol="HTTP", path="/", interval_seconds=1)],
 )
 first = client.create_app("/shop/web", web).version
-assert expect_event("api_post_event").app_definition.id == "/shop/web"
+assert expect_event("api_post_event").app_definition["id"] == "/shop/web"
 expect_event("deployment_success")
 app = client.get_app("/shop/web", embed_tasks=True, embed_task_stats=True, embed_readiness=True)
 assert (app.tasks_healthy, len(app.tasks), app.container.port_mappings[0].container_port) == (2, 2, 80)
