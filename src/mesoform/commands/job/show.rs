@@ -123,7 +123,10 @@ fn run_table(runs: &[Run], now: Timestamp) -> Table {
             utc(run.due),
             run.state.clone(),
             cell(run.exit_code.map(|code| code.to_string())),
-            cell(time.map(|time| length(time.as_secs().unsigned_abs()))),
+            cell(time.map(|time| match time.as_secs().unsigned_abs() {
+                0..120 => render::seconds(time.as_millis().unsigned_abs() as u64),
+                seconds => length(seconds),
+            })),
             cell(last.map(|attempt| attempt.host.clone())),
             [by_hand, attempts, message].into_iter().flatten().collect::<Vec<_>>().join("; "),
         ]);

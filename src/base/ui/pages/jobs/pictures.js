@@ -69,11 +69,25 @@ function positionsOf(jobs) {
   for (const [depth, column] of columns.entries()) {
     const ordered = column.toSorted((a, b) => wanted(a) - wanted(b) || a.name.localeCompare(b.name));
     for (const [row, { name }] of ordered.entries()) {
-      positions.set(name, { x: 2 + depth * STEP.x, y: 2 + (row + (rows - column.length) / 2) * STEP.y });
+      positions.set(name, { x: 2 + depth * STEP.x, y: 2 + row * STEP.y });
     }
   }
-  const size = { width: 4 + (columns.length - 1) * STEP.x + BOX.width, height: 4 + (rows - 1) * STEP.y + BOX.height };
+  const size = { width: 4 + (columns.length - 1) * STEP.x + BOX.width, height: rows * STEP.y };
   return { positions, size };
+}
+
+/**
+ * An arrow between two boxes. It passes other columns in the gap below the row of its start.
+ * @param {{ x: number, y: number }} from
+ * @param {{ x: number, y: number }} to
+ */
+function arrow(from, to) {
+  const [x1, y1, x2, y2] = [from.x + BOX.width, from.y + BOX.height / 2, to.x - 1, to.y + BOX.height / 2];
+  const [gap, lane] = [STEP.x - BOX.width, from.y + (BOX.height + STEP.y) / 2];
+  /** @type {(x: number, start: number, end: number) => string} */
+  const curve = (x, start, end) => `C${x + gap / 2} ${start} ${x + gap / 2 - 8} ${end} ${x + gap - 8} ${end}`;
+  const line = x2 - x1 > gap ? `${curve(x1, y1, lane)}H${to.x - gap}${curve(to.x - gap, lane, y2)}` : curve(x1, y1, y2);
+  return svg`<path d="M${x1} ${y1}${line}H${x2}m-5 -4l5 4l-5 4" />`;
 }
 
 /**
@@ -85,9 +99,7 @@ export function dependencyGraph(jobs, current) {
   const arrows = jobs.flatMap(({ name, parents }) =>
     parents.map((parent) => {
       const [from, to] = [positions.get(parent), positions.get(name)];
-      if (!from || !to) return nothing;
-      const [x1, y1, x2, y2] = [from.x + BOX.width, from.y + BOX.height / 2, to.x - 1, to.y + BOX.height / 2];
-      return svg`<path d="M${x1} ${y1}C${x1 + 30} ${y1} ${x2 - 34} ${y2} ${x2 - 6} ${y2}H${x2}m-5 -4l5 4l-5 4" />`;
+      return from && to ? arrow(from, to) : nothing;
     }),
   );
   const boxes = jobs.map(({ name, state }) => {
