@@ -173,6 +173,8 @@ impl Job {
         }
         let ended = JobRun { phase: Phase::Ended { outcome, at: now }, stopping_as: None, ..run };
         let history = Arc::make_mut(&mut self.history);
+        // A leader that failed in the middle of a commit may have stored this run already.
+        history.remove(&number);
         // The new entry always stays, since a client may wait for its result.
         while history.len() >= self.definition.kept_runs() {
             history.pop_first();
