@@ -253,15 +253,15 @@ impl Database<'_> {
     /// Deletes the data, and releases the reservation.
     fn wipe(&self) {
         let old = self.volumes().remove(0);
-        let host = self.host();
+        let (host, uuid) = (self.host(), old["id"].as_str().unwrap().rsplit('#').next().unwrap());
+        let has_folder = || host.run("ls -A /var/lib/mesoform/agent/volumes").has_output(uuid);
+        assert!(has_folder());
         self.cluster.call_api("DELETE", "/v2/apps/db/tasks?wipe=true", None).expect_status(200);
         eventually(
             "a new volume has replaced the old one",
             TIMEOUT,
             || matches!(&self.volumes()[..], [new] if new["id"] != old["id"] && new["state"] == "in-use"),
         );
-        let find =
-            format!("find /var/lib/mesoform -type d -name '{}'", old["id"].as_str().unwrap());
-        eventually("the folder is deleted", TIMEOUT, || host.run(&find).text().is_empty());
+        eventually("the folder is deleted", TIMEOUT, || !has_folder());
     }
 }

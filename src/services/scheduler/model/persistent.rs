@@ -30,29 +30,31 @@ pub struct Persistent {
     constraints: [String; 0],
 }
 
-/// Agents have one disk, the one of their work directory.
+/// Agents have only a root disk, the one of their work directory.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 enum DiskKind {
     Root,
+    Path,
+    Mount,
 }
 
 impl Persistent {
     /// Reads the field `persistent` of `volume`.
     pub(super) fn read(volume: &Object<'_>, problems: &mut Problems) -> Option<Self> {
         let object = volume.object("persistent", problems)?;
-        let selecting_fields = ["type", "maxSize", "constraints", "profileName"];
-        warn_unknown(&object, &[&selecting_fields[..], &["size"]].concat(), problems);
-        let is_default = |name: &&str| {
-            object.get(name).is_none_or(|value| {
-                value.as_str().is_some_and(|text| *name == "type" && text == "root")
-                    || value.as_array().is_some_and(Vec::is_empty)
-            })
-        };
-        for name in selecting_fields.into_iter().filter(|name| !is_default(name)) {
-            let message = "is not supported by mesoform, whose agents only have a disk of type \
-                           'root'; leave the field out";
-            problems.add(&object.path(name), message);
+        warn_unknown(&object, &["type", "size", "maxSize", "constraints", "profileName"], problems);
+        let kind = object.choice("type", problems);
+        let constraints = object.list("constraints", problems);
+        let disk_selectors = [
+            ("type", kind.is_some_and(|kind: DiskKind| kind != DiskKind::Root)),
+            ("maxSize", object.get("maxSize").is_some()),
+            ("constraints", constraints.is_some_and(|list| !list.is_empty())),
+            ("profileName", object.get("profileName").is_some()),
+        ];
+        for (name, _) in disk_selectors.into_iter().filter(|(_, is_set)| *is_set) {
+            let message = "has no effect: the volume is on the disk of the agent's work directory";
+            problems.warn(&object.path(name), message);
         }
         if object.get("size").is_none() {
             problems.add(&object.path("size"), MISSING_FIELD);

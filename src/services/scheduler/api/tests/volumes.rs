@@ -41,8 +41,8 @@ async fn mistakes_name_their_fields() {
     let scheduler = with_database().await;
     let volumes = json!([
         { "containerPath": "/data", "mode": "RO", "persistent": { "size": 1 } },
-        { "containerPath": "a", "mode": "RW", "persistent": { "size": 1, "type": "mount" } },
-        { "containerPath": "a", "mode": "RW", "persistent": { "size": 0 } },
+        { "containerPath": "a", "mode": "RW", "persistent": { "size": 1, "type": "ssd" } },
+        { "containerPath": "a", "mode": "RW", "persistent": { "size": 0, "type": "mount", "maxSize": 9 } },
         { "containerPath": "b", "mode": "RW", "persistent": {} },
     ]);
     let app = |volumes: &[Value]| {
