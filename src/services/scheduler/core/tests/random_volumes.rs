@@ -153,7 +153,7 @@ fn delete_volumes(simulation: &mut Simulation, is_selected: impl Fn(&Instance) -
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 64, ..config() })]
+    #![proptest_config(ProptestConfig { cases: config().cases / 4, ..config() })]
     #[test]
     fn volumes_survive_random_faults_and_nothing_leaks(steps in prop::collection::vec(step(), 1..80)) {
         let simulation = Simulation::with_agents(3);

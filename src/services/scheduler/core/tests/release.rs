@@ -30,6 +30,14 @@ fn records_of_release_6e12f08e_are_read_whole() {
     assert_eq!(read_and_write(&stored), stored);
 }
 
+/// Instances with volumes (running, suspended and retained), a pod, and a run of a job.
+#[test]
+fn records_of_format_3_are_read_whole() {
+    let stored = parse(include_str!("fixtures/format-3.txt"));
+    assert!(stored["/mesoform/scheduler/apps/db"].starts_with(r#"{"format":3,"#));
+    assert_eq!(read_and_write(&stored), stored);
+}
+
 fn parse(fixture: &str) -> Records {
     let pairs = fixture.lines().map(|line| line.split_once(' ').unwrap());
     pairs.map(|(key, value)| (key.to_owned(), value.to_owned())).collect()

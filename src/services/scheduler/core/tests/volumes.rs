@@ -143,8 +143,8 @@ fn a_destroyed_app_can_take_its_volumes_back_for_a_day() {
     let volumes = simulation.volumes();
     simulation.delete("/db").expect_deployed().settle();
     assert_eq!(simulation.reserved().to_string(), "disk:100");
-    simulation.wait(DAY - 600.0).failover().settle().create(database(1, 100)).settle();
-    assert_eq!(simulation.wait(DAY).settle().mounted_volumes(), volumes);
+    simulation.wait(DAY - 600.0).failover().settle().create(database(0, 100));
+    assert_eq!(simulation.wait(DAY).settle().scale("/db", 1).settle().mounted_volumes(), volumes);
     simulation.delete("/db").wait(DAY).settle();
     assert!(simulation.reserved().is_empty() && simulation.claims().is_empty());
     assert!(simulation.suppressed);

@@ -34,26 +34,36 @@ impl Core {
     ) {
         let until = now.wall.plus_millis(app.retention_seconds() as i64 * 1000);
         let claim = Claim::Retained { until, quorum: self.state.quorum_id };
-        for instance in self.held_instances(app, |_| true) {
+        for instance in self.instances_with(app, |it| it.claim == Claim::Held) {
             self.set_claim(&instance, claim, Goal::Decommissioned, output);
+        }
+    }
+
+    /// Ends the retention of the volumes that suit `app`, even if it has fewer instances than before.
+    pub(super) fn recover_retained(&mut self, app: &AppDefinition, output: &mut Output) {
+        let is_recovered =
+            |it: &Reservation| matches!(it.claim, Claim::Retained { .. }) && it.suits(app);
+        for instance in self.instances_with(app, is_recovered) {
+            self.set_claim(&instance, Claim::Held, Goal::Decommissioned, output);
         }
     }
 
     /// Sets volumes aside that `app` does not define, which happens after a rollback.
     pub(in crate::core) fn disown_unsuitable(&mut self, app: &AppDefinition, output: &mut Output) {
-        for instance in self.held_instances(app, |reservation| !reservation.suits(app)) {
+        for instance in self.instances_with(app, |it| it.claim == Claim::Held && !it.suits(app)) {
             self.set_claim(&instance, Claim::Unknown, Goal::Decommissioned, output);
         }
     }
 
-    fn held_instances(
+    fn instances_with(
         &self,
         app: &AppDefinition,
         is_selected: impl Fn(&Reservation) -> bool,
     ) -> Vec<Arc<Instance>> {
-        let is_held = |it: &Reservation| it.claim == Claim::Held && is_selected(it);
         let all = self.state.with_reservation_of(&app.id);
-        all.filter(|instance| instance.reservation.as_ref().is_some_and(is_held)).cloned().collect()
+        all.filter(|instance| instance.reservation.as_ref().is_some_and(&is_selected))
+            .cloned()
+            .collect()
     }
 
     /// Kills instances, and deletes their volumes. New instances replace them.

@@ -15,6 +15,7 @@ impl Core {
         app: &AppDefinition,
         output: &mut Output,
     ) -> usize {
+        self.recover_retained(app, output);
         let wanted = self.state.wanted_instances(app);
         for instance in self.surplus(app, wanted) {
             self.set_claim(&instance, Claim::Held, Goal::Decommissioned, output);

@@ -47,7 +47,10 @@ impl Simulation {
                 "h{} is overbooked",
                 agent + 1
             );
-            self.check_capacity(&instance.app);
+            // An instance may return to its own reservation while others are still being suspended.
+            if instance.reservation.is_none() {
+                self.check_capacity(&instance.app);
+            }
             // The first task of a pod stands for the resources of the instance.
             let mut resources = Some(resources);
             for id in instance.live_task_ids() {
