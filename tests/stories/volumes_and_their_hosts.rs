@@ -24,11 +24,11 @@ fn volumes_are_deleted_only_with_consent_long() {
     cluster.run(&["undrain", "h2"]).expect_success();
     expect_starts(host, 3);
 
-    std::fs::write(cluster.inventory(), inventory.replace("h[1:2]", "h1")).unwrap();
+    let cluster = rig.cluster(&inventory.replace("h[1:2]", "h1"));
     cluster.run(&["up", "--prune"]).expect_refused().expect_output(NAMED);
     let check = cluster.run(&["up", "--prune", "--delete-volumes", "--check"]);
     check.expect_output("h2: this deletes the persistent volume data of /db");
-    std::fs::write(cluster.inventory(), inventory).unwrap();
+    let cluster = rig.cluster(inventory);
 
     cluster
         .run(&["down", "--yes", "--keep-data"])
