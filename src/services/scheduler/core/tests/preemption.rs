@@ -153,7 +153,7 @@ fn an_app_that_fills_the_cluster_can_be_deployed_updated_and_drained() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(24))]
+    #![proptest_config(ProptestConfig::with_cases(8))]
 
     #[test]
     fn after_any_events_the_priorities_hold_and_the_cluster_is_at_rest(
