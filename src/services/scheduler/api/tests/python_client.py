@@ -1,8 +1,8 @@
 """Calls the scheduler at the URL in the first argument. Its agent has four cores, and its tasks start at once."""
 
 import collections.abc
+import faulthandler
 import queue
-import signal
 import sys
 import threading
 import time
@@ -15,7 +15,7 @@ from marathon.models.container import MarathonContainer
 # The client uses this alias, which Python 3.10 has removed.
 collections.Iterable = collections.abc.Iterable
 
-signal.alarm(60)
+faulthandler.dump_traceback_later(60, exit=True)
 url = sys.argv[1]
 client = MarathonClient(url)
 events = queue.Queue()
@@ -53,14 +53,12 @@ assert client.ping() == b"pong"
 assert client.get_info().name == "marathon"
 assert client.get_leader()["leader"]
 
-# An app, with the container of Marathon 1.4.
-docker = {"image": "nginx", "network": "BRIDGE", "portMappings": [{"containerPort": 80}]}
 web = MarathonApp(
+    cmd="run",
     cpus=0.1,
     mem=16,
     instances=2,
     labels={"team": "blue"},
-    container=MarathonContainer(docker=docker),
     constraints=[MarathonConstraint("hostname", "LIKE", "h.*")],
     health_checks=[MarathonHealthCheck(protocol="HTTP", path="/", interval_seconds=1)],
 )
@@ -68,7 +66,7 @@ first = client.create_app("/shop/web", web).version
 assert expect_event("api_post_event").app_definition["id"] == "/shop/web"
 expect_event("deployment_success")
 app = client.get_app("/shop/web", embed_tasks=True, embed_task_stats=True, embed_readiness=True)
-assert (app.tasks_healthy, len(app.tasks), app.container.port_mappings[0].container_port) == (2, 2, 80)
+assert (app.tasks_healthy, len(app.tasks)) == (2, 2)
 assert app.tasks[0].health_check_results[0].alive
 assert [found.id for found in client.list_apps(label="team==blue", embed_failures=True)] == ["/shop/web"]
 assert {endpoint.task_id for endpoint in client.list_endpoints()} == {task.id for task in app.tasks}
@@ -81,12 +79,12 @@ wait_for_deployments()
 assert client.kill_tasks("/shop/web")
 app = client.get_app("/shop/web")
 app.mem = 32
-client.update_app("/shop/web", app, force=True, minimal=False)
+client.update_app("/shop/web", app, force=True)
 assert client.get_version("/shop/web", first).mem == 16
 assert client.list_versions("/shop/web")[-1] == first
 client.rollback_app("/shop/web", first, force=True)
 assert client.get_app("/shop/web").mem == 16
-client.delete_app("/shop/web")
+client.delete_app("/shop/web", force=True)
 wait_for_deployments()
 try:
     client.get_app("/shop/web")
@@ -94,26 +92,28 @@ try:
 except NotFoundError:
     pass
 
-# An app that waits for an agent.
-client.create_app("/large", MarathonApp(cmd="run", cpus=100))
+# An app with the container of Marathon 1.4. It waits, since the agent runs no images.
+docker = {"image": "nginx", "network": "BRIDGE", "portMappings": [{"containerPort": 80}]}
+client.create_app("/image", MarathonApp(container=MarathonContainer(docker=docker)))
+assert client.get_app("/image").container.port_mappings[0].container_port == 80
 wait_until(lambda: client.list_queue(embed_last_unused_offers=True)[0].last_unused_offers)
-client.reset_delay("/large")
+client.reset_delay("/image")
 client.delete_deployment(client.list_deployments()[0].id)
 wait_for_deployments()
 
 # A group beside a pod. The client has no methods for pods, but reads their events.
+# It cannot read a top-level group, whose field `enforceRole` it does not know.
 container = {"name": "main", "exec": {"command": {"shell": "run"}}, "resources": {"cpus": 0.1, "mem": 16}}
-pod = {"id": "/team/pod", "containers": [container], "executorResources": {"disk": 0}}
-client.create_group(MarathonGroup(id="/team", apps=[MarathonApp(id="/team/db", cmd="run", cpus=0.1)]))
+pod = {"id": "/org/team/pod", "containers": [container], "executorResources": {"disk": 0}}
+client.create_group(MarathonGroup(id="/org/team", apps=[MarathonApp(id="/org/team/db", cmd="run", cpus=0.1)]))
 requests.post(f"{url}/v2/pods", json=pod).raise_for_status()
 assert expect_event("pod_created_event").uri == "/v2/pods"
 wait_for_deployments()
-client.scale_group("/team", 2)
+client.scale_group("/org/team", 2)
 wait_for_deployments()
-assert client.get_group("/team").apps[0].instances == 2
-assert [group.id for group in client.list_groups()] == ["/team"]
+assert client.get_group("/org/team").apps[0].instances == 2
 assert len(client.list_tasks()) == 2
-client.delete_group("/team")
+client.delete_group("/org/team")
 wait_for_deployments()
 assert client.list_apps() == [] and requests.get(f"{url}/v2/pods").json() == []
 expect_event("group_change_success")
