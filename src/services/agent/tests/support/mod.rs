@@ -99,6 +99,7 @@ impl Task {
             proxies: Default::default(),
             health_check: None,
             volumes: None,
+            network: None,
             container: None,
         };
         Self { dir, file, executor: None }
