@@ -56,17 +56,25 @@ struct AppOptions {
     depends: bool,
     /// Seconds until an unreachable instance is replaced.
     inactive_after: u16,
+    has_readiness_checks: bool,
+    has_deadline: bool,
+    has_stable_index: bool,
 }
 
 fn app_options() -> impl Strategy<Value = AppOptions> {
     let inactive_after = prop_oneof![Just(0), Just(100)];
-    (any::<bool>(), any::<bool>(), inactive_after).prop_map(
-        |(has_health_checks, depends, inactive_after)| AppOptions {
+    (any::<[bool; 5]>(), inactive_after).prop_map(|(switches, inactive_after)| {
+        let [has_health_checks, depends, has_readiness_checks, has_deadline, has_stable_index] =
+            switches;
+        AppOptions {
             has_health_checks,
             depends,
             inactive_after,
-        },
-    )
+            has_readiness_checks,
+            has_deadline,
+            has_stable_index,
+        }
+    })
 }
 
 fn step() -> impl Strategy<Value = Step> {
@@ -112,7 +120,14 @@ fn perform(simulation: &mut Simulation, step: Step) {
             let depends = app_options.depends && app > 0;
             // The strategy of the first app allows no additional instance.
             let share = if app == 0 { 0.0 } else { 0.5 };
+            let readiness =
+                app_options.has_readiness_checks.then(|| json!({ "portName": "default" }));
             let fields = json!({
+                "readinessChecks": readiness.as_slice(),
+                "labels": {
+                    "MESOFORM_DEADLINE_SECONDS": app_options.has_deadline.then_some("120"),
+                    "MESOFORM_STABLE_INDEX": app_options.has_stable_index,
+                },
                 "healthChecks": if app_options.has_health_checks { checks } else { json!([]) },
                 "dependencies": if depends { json!([APPS[0]]) } else { json!([]) },
                 "unreachableStrategy": {
