@@ -153,6 +153,11 @@ impl Core {
                 let message = format!("{} would have {instances} instances", app.id);
                 return Err(invalid("/scaleBy", &message));
             }
+            let is_single = app.is_single_instance() || app.has_exclusive_volume();
+            if is_single && instances > f64::from(app.instances.max(1)) {
+                let message = format!("{} can have only one instance; scale the others", app.id);
+                return Err(invalid("/scaleBy", &message));
+            }
             let scaled = AppDefinition { instances: instances as u32, ..(**app).clone() };
             edits.apps.insert(app.id.clone(), Some(scaled));
         }

@@ -138,6 +138,22 @@ fn instances_of_a_group_are_scaled_together() {
 }
 
 #[test]
+fn scaling_a_group_gives_no_second_instance_to_an_app_that_forbids_it() {
+    let external = json!({ "name": "db", "provider": "dvdi", "options": { "dvdi/driver": "x" } });
+    let volume = json!({ "containerPath": "/data", "mode": "RW", "external": external });
+    let container = json!({ "docker": { "image": "db" }, "volumes": [volume] });
+    let labels = json!({ "MARATHON_SINGLE_INSTANCE_APP": "true" });
+    for app in [
+        json!({ "id": "/shop/db", "container": container }),
+        json!({ "id": "/shop/db", "cmd": "run", "labels": labels }),
+    ] {
+        let mut simulation = Simulation::with_agents(2);
+        let result = simulation.create(app).change_group("/shop", json!({ "scaleBy": 2 }));
+        assert!(matches!(result, Err(Refusal::Invalid(_))));
+    }
+}
+
+#[test]
 fn a_group_can_return_to_an_older_version() {
     let mut simulation = Simulation::with_agents(2);
     simulation.create_group("/", shop()).unwrap();
