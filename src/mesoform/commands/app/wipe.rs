@@ -39,7 +39,9 @@ pub async fn run(session: &Session, args: &WipeArgs) -> anyhow::Result<Exit> {
     for of_instance in volumes.chunk_by(|a, b| a.instance == b.instance) {
         let [first, ..] = of_instance else { continue };
         let path = match &first.task {
-            Some(task) => format!("/v2/apps{app}/tasks/{task}?wipe=true&force={}", args.force),
+            Some(task) => {
+                format!("/mesoform/apps{app}/tasks/{task}?wipe=true&force={}", args.force)
+            }
             None => format!("/mesoform/volumes/{}?force={}", first.instance, args.force),
         };
         session.change::<IgnoredAny>(Method::DELETE, &path, None).await?;

@@ -116,7 +116,7 @@ function wipe({ app, instance, task, host, state }, ofInstance) {
     isDangerous: true,
     async run(force) {
       const path = task
-        ? withQuery(`${pathOf("/v2/apps", app)}/tasks/${encodeURIComponent(task)}`, { wipe: true, force })
+        ? withQuery(`${pathOf("/mesoform/apps", app)}/tasks/${encodeURIComponent(task)}`, { wipe: true, force })
         : withQuery(`/mesoform/volumes/${encodeURIComponent(instance)}`, { force: isDeleting });
       await request("DELETE", path);
       return `Deleting ${count(ofInstance.length, "volume")} of ${app}`;
