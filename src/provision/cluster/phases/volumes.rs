@@ -120,7 +120,9 @@ async fn read_host(host: &HostRun) -> Result<Vec<HostVolume>, RunError> {
 /// missing or damaged, or lacks a folder, the folders are named instead.
 fn parse(output: &str) -> Vec<String> {
     let (entries, json) = output.split_once("\n\n").unwrap_or((output, ""));
-    let folders: Vec<&str> = entries.lines().filter_map(|line| line.strip_suffix('/')).collect();
+    let folders = entries.lines().filter_map(|line| line.strip_suffix('/'));
+    // The volumes may have a file system of their own.
+    let folders: Vec<&str> = folders.filter(|name| *name != "lost+found").collect();
     match serde_json::from_str::<ReservationsFile>(json) {
         Ok(file) if file.reserved.volumes().count() >= folders.len() => {
             file.reserved.volumes().map(describe).collect()
@@ -158,6 +160,7 @@ mod tests {
             parse("a-1/\nreservations.json\n\n{"),
             ["the persistent volume in the folder a-1"]
         );
+        assert_eq!(parse(&format!("a-1/\nb-2/\nlost+found/\n\n{file}")), expected);
         for without_volumes in ["", "\n", "reservations.json\n\n{\"format\":1,\"reserved\":[]}"] {
             assert_eq!(parse(without_volumes), [""; 0]);
         }
