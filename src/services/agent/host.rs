@@ -115,12 +115,13 @@ fn attributes(settings: &AgentSettings) -> Vec<Attribute> {
 }
 
 /// As in Mesos, a value is a number, ranges such as `[1-5,8-9]`, or text. Numbers that would lose
-/// digits, such as serial numbers, stay text.
+/// digits, such as serial numbers and `01`, stay text.
 fn attribute(name: &str, value: &str) -> Attribute {
     const MAX_DIGITS: usize = 15;
     let is_decimal =
         value.len() <= MAX_DIGITS && value.bytes().all(|b| b.is_ascii_digit() || b == b'.');
-    if let Some(number) = value.parse().ok().filter(|_| is_decimal) {
+    let is_padded = matches!(value.as_bytes(), [b'0', b'0'..=b'9', ..]);
+    if let Some(number) = value.parse().ok().filter(|_| is_decimal && !is_padded) {
         return Attribute::scalar(name, number);
     }
     let range = |text: &str| {
@@ -152,6 +153,8 @@ mod tests {
             ("[1-5, 8-9]", ValueType::Ranges, "[1-5,8-9]"),
             ("1.2.3", ValueType::Text, "1.2.3"),
             ("1e5", ValueType::Text, "1e5"),
+            ("01", ValueType::Text, "01"),
+            ("0.5", ValueType::Scalar, "0.5"),
             ("[a-b]", ValueType::Text, "[a-b]"),
             ("12345678901234567", ValueType::Text, "12345678901234567"),
         ] {

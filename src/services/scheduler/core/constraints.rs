@@ -39,9 +39,11 @@ impl<'a> PlacementRules<'a> {
             let Some(value) = offer.field(&constraint.field) else {
                 return constraint.operator == Operator::Unlike;
             };
+            // The agent reports the attribute `22.10` as the number 22.1.
+            let is_like = |p: &Regex| p.is_match(value) || is_same_number(constraint, value);
             match constraint.operator {
-                Operator::Like => pattern.as_ref().is_some_and(|p| p.is_match(value)),
-                Operator::Unlike => pattern.as_ref().is_some_and(|p| !p.is_match(value)),
+                Operator::Like => pattern.as_ref().is_some_and(is_like),
+                Operator::Unlike => pattern.as_ref().is_some_and(|p| !is_like(p)),
                 Operator::Is => {
                     constraint.value.as_deref() == Some(value)
                         || value == normalized_value(constraint)
@@ -70,6 +72,12 @@ fn normalized_value(constraint: &Constraint) -> String {
 
 /// CLUSTER: all instances have the given value, or, without a given value, the same value as the
 /// first instance.
+/// Whether the constraint's value is the number `value` with further zeros after the point.
+fn is_same_number(constraint: &Constraint, value: &str) -> bool {
+    let is_padded = |text: &str| text.contains('.') && text.ends_with('0') && text != value;
+    constraint.value.as_deref().is_some_and(is_padded) && normalized_value(constraint) == value
+}
+
 fn cluster(constraint: &Constraint, value: &str, placed: &[Arc<Instance>]) -> bool {
     match &constraint.value {
         Some(wanted) => wanted == value || normalized_value(constraint) == value,
@@ -140,5 +148,19 @@ mod tests {
         assert!(is_allowed("01", "01") && is_allowed("1.10", "1.10"));
         assert!(is_allowed("2.5", "2.50") && is_allowed("eu-1", "eu-1"));
         assert!(!is_allowed("01", "2") && !is_allowed("eu-1", "eu-2"));
+    }
+
+    #[test]
+    fn a_pattern_matches_a_number_that_has_lost_its_last_zero() {
+        let attributes = BTreeMap::from([("release".to_owned(), "22.1".to_owned())]);
+        let offer = Offer { attributes, ..Offer::default() };
+        for (operator, is_allowed) in [(Operator::Like, true), (Operator::Unlike, false)] {
+            let (field, value) = ("release".to_owned(), Some("22.10".to_owned()));
+            let app = AppDefinition {
+                constraints: vec![Constraint { field, operator, value }],
+                ..AppDefinition::with_defaults(AppId::parse("/web").unwrap())
+            };
+            assert_eq!(PlacementRules::of(&app).allow(&offer, &[]), is_allowed);
+        }
     }
 }
