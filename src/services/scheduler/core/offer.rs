@@ -65,6 +65,10 @@ impl Offer {
         if !self.can_reserve && app.is_resident() {
             return Some("this version of the agent has no persistent volumes; run `mesoform up`");
         }
+        // The version that added reservations also added these.
+        if !self.can_reserve && (app.pod().is_some() || app.has_external_volumes()) {
+            return Some("this agent is too old for pods and external volumes; run `mesoform up`");
+        }
         let for_containers = || self.field(obstacle::CONTAINERS).filter(|_| app.needs_image());
         self.field(obstacle::ALL_TASKS).or_else(for_containers)
     }
