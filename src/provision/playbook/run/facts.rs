@@ -1,6 +1,7 @@
 //! Turns the facts in module results into variables. Hosts control their facts, so facts must not
 //! change how tasks connect.
 
+use mesoform_inventory::login_variables;
 use serde_json::{Map, Value};
 
 /// The variable that holds all facts. Its keys have no `ansible_` prefix.
@@ -68,6 +69,7 @@ pub fn add_facts(existing: &mut Map<String, Value>, new: Map<String, Value>) {
 fn is_restricted(name: &str) -> bool {
     let has_prefix = RESTRICTED_PREFIXES.iter().any(|prefix| name.starts_with(prefix));
     RESTRICTED.contains(&name)
+        || login_variables().any(|variable| variable == name)
         || name.ends_with("_interpreter")
         || (has_prefix && !name.starts_with("ansible_ssh_host_key_"))
 }
@@ -84,6 +86,7 @@ mod tests {
             "ansible_connection": "local", "ansible_host": "b", "ansible_become_password": "x",
             "ansible_python_interpreter": "/tmp/x", "ansible_user": "c", "services": {},
             "ansible_su_exe": "/tmp/y", "ansible_sudo_pass": "x", "ansible_doas_user": "d",
+            "ansible_ssh_host_key_checking": false, "mesoform_host_key_checking": "no",
         });
         let mut existing = fact_vars(facts.as_object().unwrap());
         let names: Vec<&str> = existing.keys().map(String::as_str).collect();
