@@ -28,9 +28,13 @@ pub fn is_local(
         .map(text_of)
         .or_else(|| connection.map(str::to_owned))
         .or_else(|| options.connection.clone());
+    // `127.0.0.1:2222` is the forwarded port of another machine.
+    let names_a_server = ["ansible_host", "ansible_port", "ansible_ssh_host", "ansible_ssh_port"]
+        .into_iter()
+        .any(|name| vars.contains_key(name) || options.load.extra_vars.contains_key(name));
     match connection {
         Some(connection) => connection.rsplit('.').next() == Some("local"),
-        None => LOCALHOST.contains(&host) && !vars.contains_key("ansible_host"),
+        None => LOCALHOST.contains(&host) && !names_a_server,
     }
 }
 
@@ -155,6 +159,17 @@ mod tests {
             assert_eq!(select(&inventory, host).unwrap(), [host]);
             assert_eq!(inventory_vars(&inventory, host)["ansible_connection"], "local");
             assert!(is_local(host, &Map::new(), None, &RunOptions::default()), "{host}");
+        }
+    }
+
+    #[test]
+    fn localhost_with_a_port_or_an_address_is_another_machine() {
+        let text = "127.0.0.1:2222\nlocalhost ansible_ssh_host=web\n";
+        let inventory =
+            Inventory::parse(text, Path::new("hosts.ini"), &ExtraVars::default()).unwrap();
+        for host in ["127.0.0.1", "localhost"] {
+            let vars = inventory_vars(&inventory, host);
+            assert!(!is_local(host, &vars, None, &RunOptions::default()), "{host}");
         }
     }
 }
