@@ -185,6 +185,7 @@ fn options(
     inventory: &Inventory,
     load_options: &LoadOptions,
 ) -> anyhow::Result<RunOptions> {
+    args.connection.as_deref().map_or(Ok(()), check_connection)?;
     let extra_vars: Map<String, Value> =
         load_options.extra.iter().map(|(name, var)| (name.to_owned(), var.value.clone())).collect();
     let limit = args.limit.as_deref().map(inline_pattern_files).transpose()?;
@@ -262,6 +263,14 @@ fn options(
         managed_text: settings.managed_text.clone(),
         allows_any_condition: settings.allows_any_condition,
     })
+}
+
+/// Refuses kinds such as `docker`, since SSH could reach another machine under the same name.
+fn check_connection(kind: &str) -> anyhow::Result<()> {
+    match mesoform_inventory::strip_collection_prefix(kind) {
+        "libssh" | "local" | "paramiko" | "paramiko_ssh" | "smart" | "ssh" => Ok(()),
+        _ => bail!("--connection {kind} is not supported; use ssh or local"),
+    }
 }
 
 fn runs_no_tasks(args: &PlayArgs, files: &PlaybookArgs) -> bool {

@@ -447,6 +447,14 @@ fn become_user_applies_with_become() {
 }
 
 #[test]
+fn an_unsupported_connection_is_refused() {
+    let folder = Folder::with_inventory("");
+    folder.write("site.yml", b"- hosts: localhost\n  gather_facts: false\n  tasks: [ping: ]\n");
+    let output = folder.call("play site.yml -c docker").expect_code(REFUSED);
+    assert!(output.stderr.contains("--connection docker is not supported"), "{output:?}");
+}
+
+#[test]
 fn user_and_key_apply_to_connections() {
     let folder = Folder::with_inventory("a ansible_host=127.0.0.1\n");
     folder.write("site.yml", b"- hosts: a\n  gather_facts: false\n  tasks: [ping: ]\n");
