@@ -24,6 +24,9 @@ const PLAYBOOK: &str = r#"
     - {<<: *probe, become: true, become_user: plain, vars: {line: id -Gn, expected: plain users}}
     - {user: {name: '{{ item }}', groups: staff, append: true}, become: true, loop: [plain, admin]}
     - {<<: *probe, become: true, become_user: plain, vars: {line: id -Gn, expected: plain staff users}}
+    - {user: {name: brief}, become: true}
+    - {ping: , become: true, become_user: brief}
+    - {user: {name: brief, state: absent}, become: true}
     - meta: reset_connection
     - {<<: *probe, vars: {line: id -Gn | grep -ow staff, expected: staff}}
     - {<<: *probe, delegate_to: '{{ hostvars.h2.ansible_host }}', vars: {line: hostname, expected: h2}}

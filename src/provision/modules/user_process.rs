@@ -9,12 +9,14 @@ use serde_json::{Map, Value};
 use std::io::{self, Read, Write as _};
 use std::path::Path;
 use std::process::{Command, Stdio};
-use std::sync::mpsc::{Sender, channel};
+use std::sync::mpsc::{Receiver, Sender, TryRecvError, channel};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant, SystemTime};
 
 /// sudo can take this long if the host cannot resolve its own name.
 const START_TIMEOUT: Duration = Duration::from_secs(120);
+/// Time limit for a process to exit after the end of its input.
+const EXIT_TIMEOUT: Duration = Duration::from_secs(5);
 /// Maximum number of bytes of standard error that are kept for a message.
 const MAX_ERROR_OUTPUT: usize = 16 * 1024;
 const WRONG_PASSWORD: &str = "Incorrect sudo password";
@@ -89,13 +91,27 @@ impl UserProcesses {
         lock(&self.idle).iter_mut().try_for_each(UserProcess::flush)
     }
 
+    /// Ends the flushed processes of all users except root and `user`. `userdel` and `usermod` refuse an account that has
+    /// a process.
+    pub(crate) fn end_others(&self, user: Option<&Become>) {
+        let is_kept = |process: &UserProcess| {
+            process.user.user == "root" || user.is_some_and(|user| user.user == process.user.user)
+        };
+        let mut idle = lock(&self.idle);
+        let (kept, others): (Vec<_>, Vec<_>) =
+            std::mem::take(&mut *idle).into_iter().partition(is_kept);
+        *idle = kept;
+        others.into_iter().for_each(UserProcess::end);
+    }
+
     fn take_idle(&self, user: &Become) -> Result<Option<UserProcess>> {
         let mut idle = lock(&self.idle);
         let Some(index) = idle.iter().position(|process| process.user == *user) else {
             return Ok(None);
         };
         let mut process = idle.remove(index);
-        if process.settings_times == settings_times() {
+        let is_running = process.exit.try_recv() == Err(TryRecvError::Empty);
+        if is_running && process.settings_times == settings_times() {
             return Ok(Some(process));
         }
         process.flush().map(|()| None)
@@ -141,6 +157,8 @@ fn settings_times() -> Vec<Option<SystemTime>> {
 struct UserProcess {
     user: Become,
     messages: Messages,
+    /// Disconnects when the process has exited.
+    exit: Receiver<()>,
     /// When the [`LOGIN_SETTINGS`] were changed.
     settings_times: Vec<Option<SystemTime>>,
     /// The process was started as root, and changes its user itself.
@@ -191,9 +209,27 @@ impl UserProcess {
             let _ = child.kill();
         }
         // Reaps the child, so that it does not become a zombie.
-        std::thread::spawn(move || child.wait());
+        let (running, exit) = channel::<()>();
+        std::thread::spawn(move || {
+            let _ = child.wait();
+            drop(running);
+        });
         let (user, messages) = (user.clone(), started?);
-        Ok(Self { user, messages, settings_times, is_root: false, has_unflushed_files: false })
+        Ok(Self {
+            user,
+            messages,
+            exit,
+            settings_times,
+            is_root: false,
+            has_unflushed_files: false,
+        })
+    }
+
+    /// Waits until the process has exited.
+    fn end(self) {
+        let Self { messages, exit, .. } = self;
+        drop(messages);
+        let _ = exit.recv_timeout(EXIT_TIMEOUT);
     }
 
     fn exchange<T: serde::de::DeserializeOwned>(

@@ -87,10 +87,13 @@ impl Worker {
 
     /// Runs one call. Returns its result, and the files that check mode predicts.
     pub fn run(&self, call: Call, target: Option<&Become>) -> (Map<String, Value>, PredictedFiles) {
-        if !FILE_MODULES.contains(&call.module.as_str())
-            && let Err(error) = self.flush()
-        {
-            return (error.result(), call.predicted);
+        if !FILE_MODULES.contains(&call.module.as_str()) {
+            if let Err(error) = self.flush() {
+                return (error.result(), call.predicted);
+            }
+            if let Some(processes) = &self.processes {
+                processes.end_others(target);
+            }
         }
         let operator =
             self.operator.clone().unwrap_or_else(|| Arc::new(OfferedFiles::of_call(&call)));
