@@ -115,7 +115,13 @@ impl Operator {
     /// Ignores a lost connection: the tasks continue, and the journal has their results.
     fn reply(&self, reply: &HostReply) {
         self.journal.add(reply);
-        drop(self.files.messages().send_reply(reply));
+        let sent = self.files.messages().send_reply(reply);
+        // The reply is too large. Without another one, the operator's machine would wait forever.
+        if let Err(error) = sent
+            && error.kind() == io::ErrorKind::InvalidInput
+        {
+            drop(self.files.messages().send_reply(&HostReply::Failed(error.to_string())));
+        }
     }
 
     /// A new connection cannot take over a transfer. The journal says so, since this process may wait for a long time
