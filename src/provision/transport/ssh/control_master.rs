@@ -39,12 +39,18 @@ impl ControlMaster {
     /// `None` if `ssh` has no connection to the host.
     pub async fn find(target: &Target) -> Option<Self> {
         let socket = target.control_path.clone()?;
-        let variables = target.session.environment.iter();
-        let variables: Vec<_> =
-            variables.map(|(name, value)| quote(&format!("{name}={value}"))).collect();
+        let mut session_options: Vec<String> = Vec::new();
+        let mut variables: Vec<String> = Vec::new();
+        for (name, value) in &target.session.environment {
+            // The process list shows the values of `SetEnv`, and those of `SendEnv` may be secrets.
+            match std::env::var(name).is_ok_and(|own| own == *value) {
+                true => session_options.push(format!("-oSendEnv={name}")),
+                false => variables.push(quote(&format!("{name}={value}"))),
+            }
+        }
         let set = (!variables.is_empty()).then(|| format!("-oSetEnv={}", variables.join(" ")));
         let agent = target.session.forward_agent.as_ref().map(|_| "-A".to_owned());
-        let session_options = set.into_iter().chain(agent).collect();
+        session_options.extend(set.into_iter().chain(agent));
         let master = Self { host: target.name.as_str().into(), socket, session_options };
         let mut check = master.ssh();
         check.args(["-O", "check", UNUSED_HOST_NAME]);
