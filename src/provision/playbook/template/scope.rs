@@ -239,7 +239,7 @@ impl ScopeData {
     /// # Errors
     /// A template is invalid.
     pub fn render_defined(self: &Arc<Self>, json: &Json) -> Result<Json, EvalError> {
-        let parts = self.rendering.checked(defined_parts(&self.lazy(json), 0))?;
+        let parts = self.rendering.checked(defined_parts(&self.converted(json, true, None), 0))?;
         Ok(parts.unwrap_or_else(|| json!([])))
     }
 
