@@ -51,6 +51,9 @@ impl Core {
             let seconds = self.state.apps.get(&app).and_then(|app| app.deadline_seconds());
             let cause = self.view(now).why_unfinished(&app, now.wall);
             let reason = format!("{app} was not ready within {} s: {cause}", seconds.unwrap_or(0));
+            for created in self.created_apps(&id) {
+                self.disown_volumes(&created, output);
+            }
             match self.cancel(&id, false, now, output) {
                 Ok(_) => {
                     tracing::warn!(deployment = id, reason, "rolling a deployment back");
@@ -66,6 +69,14 @@ impl Core {
                 ),
             }
         }
+    }
+
+    /// The apps that did not exist before a deployment.
+    fn created_apps(&self, deployment: &str) -> Vec<Arc<AppDefinition>> {
+        let originals =
+            self.state.deployments().get(deployment).into_iter().flat_map(|it| &it.originals);
+        let created = originals.filter(|original| self.state.definition_of(original).is_none());
+        created.filter_map(|original| self.state.apps.get(&original.app).cloned()).collect()
     }
 
     fn store_rollback(&mut self, rollback: Rollback, output: &mut Output) {

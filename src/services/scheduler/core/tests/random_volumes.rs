@@ -77,8 +77,7 @@ impl Scenario {
                 let mut app = database(instances, size);
                 app["cpus"] = (f64::from(cpus) / 4.0).into();
                 app["labels"]["MESOFORM_VOLUME_RETENTION_SECONDS"] = "30".into();
-                // Only updates get a deadline: the rollback of a new app would give up its data.
-                if size == 1 && simulation.state().apps.contains_key(&id("/db")) {
+                if size == 1 {
                     app["labels"]["MESOFORM_DEADLINE_SECONDS"] = "20".into();
                 }
                 simulation.force_put("/db", app).unwrap();

@@ -55,6 +55,14 @@ impl Core {
         }
     }
 
+    /// Sets the volumes of an app aside that a deadline is about to remove. Nobody has asked to
+    /// destroy that app, and it may have recovered older volumes.
+    pub(in crate::core) fn disown_volumes(&mut self, app: &AppDefinition, output: &mut Output) {
+        for instance in self.instances_with(app, |it| it.claim == Claim::Held) {
+            self.set_claim(&instance, Claim::Unknown, Goal::Decommissioned, output);
+        }
+    }
+
     fn instances_with(
         &self,
         app: &AppDefinition,
