@@ -201,11 +201,11 @@ fn options(
         true => None,
         false => passwords(args)?.root,
     };
-    let configured = &load_options.settings.playbook;
-    let number = |name| configured.explicit(name).and_then(Value::as_u64);
+    let for_playbooks = &load_options.settings.playbook;
+    let number = |name| for_playbooks.explicit(name).and_then(Value::as_u64);
     // As in Ansible, the tags of the options are added to the configured ones.
     let with_configured = |name, tags: &[String]| {
-        let list = configured.explicit(name).and_then(Value::as_array).into_iter().flatten();
+        let list = for_playbooks.explicit(name).and_then(Value::as_array).into_iter().flatten();
         list.map(mesoform_modules::text_of).chain(tags.iter().cloned()).collect()
     };
     let mut tags = Tags {
@@ -240,7 +240,7 @@ fn options(
     Ok(RunOptions {
         load: mesoform_playbook::LoadOptions {
             dialect,
-            settings: configured.clone(),
+            settings: for_playbooks.clone(),
             tags,
             extra_vars: Arc::new(extra_vars),
             inventory_names: Arc::new(inventory_names.into_iter().map(str::to_owned).collect()),
@@ -255,7 +255,7 @@ fn options(
             },
         },
         check: args.check,
-        diff: args.diff || configured.is_on("DIFF_ALWAYS"),
+        diff: args.diff || for_playbooks.is_on("DIFF_ALWAYS"),
         verbosity: args
             .verbose
             .saturating_add(number("DEFAULT_VERBOSITY").unwrap_or(0).min(6) as u8),
@@ -280,7 +280,7 @@ fn options(
         inventory_sources: load_options.sources.clone(),
         config_file: settings.config_file.clone(),
         managed_text: settings.managed_text.clone(),
-        allows_any_condition: configured.is_on("ALLOW_BROKEN_CONDITIONALS"),
+        allows_any_condition: for_playbooks.is_on("ALLOW_BROKEN_CONDITIONALS"),
     })
 }
 
