@@ -134,7 +134,6 @@ impl LoadOptions {
             groups,
             order: OnceLock::new(),
             common,
-            localhost: Vec::new(),
             notices,
             defaults: self.settings.defaults.clone(),
             sources,

@@ -17,7 +17,6 @@
 //! Modules are in `mesoform-modules`.
 
 mod dialect;
-mod encoding;
 mod error;
 mod inventory_templates;
 pub mod load;

@@ -1,7 +1,6 @@
-use super::find::Glob;
 use crate::error::Result;
 use crate::system::Attributes;
-use crate::{Argument, Arguments, Diff, Module, ModuleError, Outcome, System};
+use crate::{Argument, Arguments, Module, ModuleError, Outcome, System};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use ring::hmac;
@@ -28,9 +27,6 @@ impl Module for KnownHosts {
 
     fn run(&self, arguments: &Arguments, system: &mut System) -> Result<Outcome> {
         let host = arguments.value("name").to_lowercase();
-        if host.contains(',') {
-            return Err(ModuleError::new("name must be one host; use a loop for several"));
-        }
         let path = arguments.required_path("path")?;
         let key = arguments.text("key").filter(|key| !key.trim().is_empty());
         let is_present = arguments.value("state") == "present";
@@ -62,24 +58,15 @@ impl Module for KnownHosts {
                     if !new.is_empty() && !new.ends_with('\n') {
                         new.push('\n');
                     }
-                    let words = [&entry.marker, &host, &entry.kind, &entry.key, &entry.comment];
-                    let words: Vec<&str> = words
-                        .map(String::as_str)
-                        .into_iter()
-                        .filter(|word| !word.is_empty())
-                        .collect();
-                    new.push_str(&format!("{}\n", words.join(" ")));
+                    new.push_str(&format!("{host} {} {}\n", entry.kind, entry.key));
                 }
             }
         }
-        let changed = new != old;
-        if changed {
-            system.write(&path, new.as_bytes(), &Attributes::default())?;
+        let mut outcome = Outcome::new(false);
+        if new != old {
+            let write_result = system.write(&path, new.as_bytes(), &Attributes::default())?;
+            outcome = Outcome::new(write_result.changed).with_diff(write_result.diff);
         }
-        let header = path.display().to_string();
-        let diff =
-            Diff { before: old, after: new, before_header: header.clone(), after_header: header };
-        let outcome = Outcome::new(changed).with_single_diff(Some(diff));
         Ok(outcome
             .with("name", arguments.value("name"))
             .with("key", key)
@@ -97,9 +84,7 @@ fn without_outdated_keys(text: &str, host: &str, wanted: &[Entry], is_present: b
         };
         match is_present {
             true => {
-                let has_new_key = wanted.iter().any(|entry| {
-                    (&entry.marker, &entry.kind) == (&existing.marker, &existing.kind)
-                });
+                let has_new_key = wanted.iter().any(|entry| entry.kind == existing.kind);
                 has_new_key && !wanted.iter().any(|entry| existing.is_same(entry))
             }
             false => wanted.is_empty() || wanted.iter().any(|entry| entry.key == existing.key),
@@ -108,32 +93,23 @@ fn without_outdated_keys(text: &str, host: &str, wanted: &[Entry], is_present: b
     text.split_inclusive('\n').filter(|line| !is_outdated(line)).collect()
 }
 
-/// A line of `known_hosts`: `@marker host,address type key comment`. The marker and the comment may be empty.
+/// A line of `known_hosts`: `host,address type key`.
 struct Entry {
-    marker: String,
     hosts: String,
     kind: String,
     key: String,
-    comment: String,
 }
 
 impl Entry {
     fn parse(line: &str) -> Option<Self> {
-        let mut words = line.split_whitespace().map(str::to_owned).peekable();
-        let marker = words.next_if(|word| word.starts_with('@')).unwrap_or_default();
+        let mut words = line.split_whitespace().map(str::to_owned);
         let (hosts, kind, key) = (words.next()?, words.next()?, words.next()?);
-        let comment = words.collect::<Vec<_>>().join(" ");
-        (!hosts.starts_with('#')).then_some(Self { marker, hosts, kind, key, comment })
+        // The module ignores lines with markers such as `@revoked`.
+        (!hosts.starts_with(['#', '@'])).then_some(Self { hosts, kind, key })
     }
 
     fn is_for(&self, host: &str) -> bool {
-        // Only lines with markers are matched by their patterns, such as `*.example.com`.
-        let is_pattern_of =
-            |known: &str| !self.marker.is_empty() && Glob::new(known).is_match(host);
-        let mut hosts = self.hosts.split(',');
-        hosts.any(|known| {
-            known.to_lowercase() == host || is_hash_of(known, host) || is_pattern_of(known)
-        })
+        self.hosts.split(',').any(|known| known.to_lowercase() == host || is_hash_of(known, host))
     }
 
     /// Whether both entries have the same key and the same hosts.
@@ -141,10 +117,7 @@ impl Entry {
         let same_hosts = self.hosts == other.hosts
             || (self.hosts.starts_with('|')
                 && other.hosts.split(',').any(|host| is_hash_of(&self.hosts, host)));
-        same_hosts
-            && self.marker == other.marker
-            && self.kind == other.kind
-            && self.key == other.key
+        same_hosts && self.kind == other.kind && self.key == other.key
     }
 }
 

@@ -11,7 +11,8 @@ impl Module for Setup {
 
     fn arguments(&self) -> &'static [&'static [Argument]] {
         const ALL: &[&[Argument]] = &[&[
-            Argument::list("gather_subset").default("all"),
+            // Ignored: the module gathers all facts.
+            Argument::list("gather_subset"),
             Argument::integer("gather_timeout").default("10"),
             Argument::list("filter"),
             Argument::path("fact_path").default("/etc/ansible/facts.d"),
@@ -23,11 +24,7 @@ impl Module for Setup {
 
     fn run(&self, arguments: &Arguments, system: &mut System) -> Result<Outcome> {
         let timeout = arguments.seconds("gather_timeout");
-        let words = arguments.list("gather_subset");
-        let (subsets, fact_path) =
-            (facts::Subsets::parse(&words)?, arguments.required_path("fact_path")?);
-        let mut facts = facts::gather(&subsets, &fact_path, timeout, system);
-        facts.insert("gather_subset".into(), words.into());
+        let mut facts = facts::gather(&arguments.required_path("fact_path")?, timeout, system);
         let filters: Vec<super::find::Glob> =
             arguments.list("filter").iter().map(|glob| super::find::Glob::new(glob)).collect();
         if !filters.is_empty() {

@@ -51,9 +51,9 @@ impl Interpreter<'_> {
         let (mut label, mut own_item) = (None, Value::Null);
         if let Some(loop_spec) = &task.loop_spec {
             let name = loop_spec.control.loop_var.clone().unwrap_or_else(|| "item".to_owned());
-            let magic =
-                ["ansible_index_var", "ansible_loop", "ansible_loop_var"].map(str::to_owned);
-            for name in magic.into_iter().chain([name]).chain(loop_spec.control.index_var.clone()) {
+            let names =
+                [Some(name), loop_spec.control.index_var.clone(), Some("ansible_loop".to_owned())];
+            for name in names.into_iter().flatten() {
                 vars.extend(scope.raw(&name).map(|(value, _)| (name.clone(), value.clone())));
             }
             let item = vars.get(loop_spec.control.loop_var.as_deref().unwrap_or("item"));
@@ -117,11 +117,9 @@ impl Interpreter<'_> {
                 Value::Array(names) => names.clone(),
                 one => vec![one.clone()],
             };
-            let names = names.iter().map(|name| scope.render(name));
-            let names = names.filter(|name| {
-                !matches!(name, Err(EvalError::Undefined(_) | EvalError::Failed(_)))
-            });
-            rendered.push(names.collect::<Result<Value>>()?);
+            let names: Vec<Value> =
+                names.iter().filter_map(|name| scope.render(name).ok()).collect();
+            rendered.push(Value::Array(names));
         }
         match self.answer(ControllerRequest::VarsFiles { files: rendered.clone() })? {
             Answer::Vars { vars, files: paths } => {
