@@ -58,11 +58,11 @@ fn indexes_have_names(cluster: &Cluster, host: &Host) {
     cluster.create_app("/db", &definition).expect_running(2);
     let overview = cluster.call_api("GET", "/mesoform/overview?id=/db&instances=true", None).json();
     for instance in overview["apps"][0]["instances"].as_array().unwrap() {
-        let (index, port) = (&instance["index"], &instance["ports"][0]);
+        let (index, port) = (instance["index"].to_string(), &instance["ports"][0]);
         let lookup = format!("busybox nslookup -type=a {index}.db.marathon.mesos 169.254.53.53");
         let request = format!(
             "busybox wget -qO- http://$({lookup} | awk '/^Address: / {{ print $2 }}'):{port}/ready"
         );
-        eventually(&request, TIMEOUT, || host.run(&request).text() == index.to_string());
+        eventually(&request, TIMEOUT, || host.run(&request).text() == index);
     }
 }

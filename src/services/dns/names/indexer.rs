@@ -62,6 +62,7 @@ mod tests {
                 task_id: format!("{id}.{host}").into(),
                 agent_id: format!("S{host}"),
                 host: format!("h{host}"),
+                index: None,
                 address: [10, 0, 0, host].into(),
                 container_address: None,
                 is_on_overlay: false,
