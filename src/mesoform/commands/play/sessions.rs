@@ -48,7 +48,7 @@ struct Exchange {
 }
 
 impl Drop for Exchange {
-    /// The next request would mistake the remaining replies for its own.
+    /// Drops the process if replies are still due, since the next request would read them as its own.
     fn drop(&mut self) {
         if let Some(process) = self.process.take_if(|_| !self.is_complete) {
             process.abandon();

@@ -78,8 +78,9 @@ impl ReadinessCheck {
             require(!check.name.is_empty(), "name", "must not be empty");
             require(!check.path.is_empty(), "path", "must not be empty");
             let cure = format!(
-                "is not one of ({}); give a port of the app this name",
-                port_names.join(",")
+                "the app has no port with the name '{}'; give a port this name, or use one of these names: [{}]",
+                check.port_name,
+                port_names.join(", ")
             );
             require(port_names.contains(&check.port_name.as_str()), "portName", &cure);
             require(

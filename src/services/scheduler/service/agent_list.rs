@@ -1,5 +1,5 @@
-//! Tells the core which agents exist, while an app must run on each of them. Offers cannot tell:
-//! a full agent makes none.
+//! Polls the master for its agents, as long as an app has the label `MESOFORM_EVERY_AGENT`. Offers
+//! do not list all agents, since an agent without free resources is not offered.
 
 use crate::api::FreeResources;
 use crate::core::{Input, View};

@@ -57,7 +57,7 @@ impl Preemption {
     }
 }
 
-/// The instances that a survey stops, and the reason, by their app.
+/// The instances to preempt, by their app. Each group of them has the reason that users see.
 type Victims = BTreeMap<AppId, Vec<(String, Vec<Arc<Instance>>)>>;
 
 impl Core {
