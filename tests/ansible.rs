@@ -4,7 +4,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use crate::run::{Run, run};
-use crate::{Rig, base, binary};
+use crate::{Host, Rig, base, binary};
 
 const TIMEOUT: Duration = Duration::from_secs(600);
 
@@ -21,6 +21,23 @@ impl Rig {
         let programs = base::output_path("tests/oracles/ansible.sh", &[]);
         let path = format!("{}:{}", programs.display(), std::env::var("PATH").unwrap());
         Ansible { rig: self, variables: vec![("PATH", path), ("LC_ALL", "C.UTF-8".to_owned())] }
+    }
+
+    /// Boots a host with Python, the tested binary, and Ansible's integration suite in `/suite`.
+    pub fn ansible_suite_host(&self, name: &str) -> Host {
+        let host = self.cloud_host(name);
+        let script = concat!(env!("CARGO_MANIFEST_DIR"), "/oracles/ansible_suite/run");
+        for (source, destination) in [
+            (base::output_path("tests/oracles/ansible_suite.sh", &[]), "suite"),
+            (script.into(), "suite/run"),
+            (binary::tested(), "usr/local/bin/mesoform"),
+        ] {
+            let mut copy = Command::new("cp");
+            copy.arg("-a").arg(source).arg(host.root().join(destination));
+            run(&mut copy, TIMEOUT).expect_success();
+        }
+        host.boot();
+        host
     }
 }
 

@@ -11,6 +11,7 @@
 
 mod agents_join_through_masters;
 mod agents_with_obstacles;
+mod ansible_suite;
 mod apps_are_checked;
 mod apps_scale;
 mod apps_through_a_bastion;

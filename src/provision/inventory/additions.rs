@@ -105,6 +105,34 @@ impl Inventory {
         Ok(Addition { is_new, notices })
     }
 
+    /// Reads `host_vars/localhost`, which also applies to a `localhost` that is in no inventory.
+    ///
+    /// # Errors
+    /// All errors in the variable files.
+    pub fn read_localhost_vars(&mut self) -> Result<(), InventoryErrors> {
+        if self.hosts.contains_key("localhost") {
+            return Ok(());
+        }
+        self.read_var_files("localhost", std::iter::empty())?;
+        // The host exists only for the merge, since patterns such as `*` must not select it.
+        let id = self.host_id("localhost");
+        self.merge_vars(id, Vars::new());
+        crate::templates::decrypt(
+            std::iter::once(&mut self.hosts[id]),
+            &mut Vars::new(),
+            &self.vault,
+        );
+        let vars = self.hosts[id].vars().map(|(name, var)| (name.to_owned(), var.value.clone()));
+        self.localhost = vars.collect();
+        self.hosts.pop();
+        Ok(())
+    }
+
+    /// The variables that [`Self::read_localhost_vars`] has found.
+    pub fn localhost_vars(&self) -> &[(String, Value)] {
+        &self.localhost
+    }
+
     /// Reads the variable files of a host and of groups that the inventory does not have yet.
     fn read_var_files<'n>(
         &mut self,

@@ -20,6 +20,8 @@ pub struct Inventory {
     pub(crate) order: OnceLock<Vec<HostId>>,
     /// The variables of the group `all` and of `-e`.
     pub(crate) common: Vars,
+    /// See [`Self::read_localhost_vars`].
+    pub(crate) localhost: Vec<(String, crate::Value)>,
     pub(crate) notices: Vec<Notice>,
     /// Connection variables for hosts that do not set them.
     pub(crate) defaults: Vars,

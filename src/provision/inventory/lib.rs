@@ -59,7 +59,7 @@ mod yaml;
 
 pub use additions::Addition;
 pub use address::name_and_port;
-pub use ansible_settings::{AnsibleSettings, PasswordSource};
+pub use ansible_settings::{AnsibleSettings, PasswordSource, PlaybookSettings};
 pub use closest_name::closest_name;
 pub use connection::{
     Become, BecomeVariables, Connection, ConnectionVars, login_variables, strip_collection_prefix,

@@ -134,6 +134,7 @@ impl LoadOptions {
             groups,
             order: OnceLock::new(),
             common,
+            localhost: Vec::new(),
             notices,
             defaults: self.settings.defaults.clone(),
             sources,

@@ -25,6 +25,8 @@ pub struct Argument {
     pub is_prefix: bool,
     /// Whether `null` is passed to the module as a value. If not, `null` counts as unset.
     pub is_nullable: bool,
+    /// The module accepts the argument, but does not do what Ansible's would. Tasks that set it get a warning.
+    pub is_ignored: bool,
     /// The default value. For flags, `yes` means true.
     pub default: Option<&'static str>,
     /// The allowed values. If empty, any value is allowed.
@@ -40,6 +42,7 @@ impl Argument {
             is_required: false,
             is_prefix: false,
             is_nullable: false,
+            is_ignored: false,
             default: None,
             choices: &[],
         }
@@ -89,6 +92,11 @@ impl Argument {
     }
 
     #[must_use]
+    pub const fn ignored(self) -> Self {
+        Self { is_ignored: true, ..self }
+    }
+
+    #[must_use]
     pub const fn nullable(self) -> Self {
         Self { is_nullable: true, ..self }
     }
@@ -109,6 +117,10 @@ impl Argument {
             || (self.is_prefix && name.starts_with(self.name))
     }
 }
+
+/// The argument `encoding` of modules that only read UTF-8. For other encodings, Ansible's module runs.
+pub const ENCODING: Argument =
+    Argument::text("encoding").one_of(&["utf-8", "UTF-8", "utf8", "UTF8"]);
 
 /// Owner, group, mode and similar arguments of all modules that write files.
 pub const FILE_ATTRIBUTES: &[Argument] = &[

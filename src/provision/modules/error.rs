@@ -1,5 +1,5 @@
 use mesoform_apply::ApplyError;
-use serde_json::{Map, Value};
+use serde_json::{Map, Value, json};
 use std::path::Path;
 use thiserror::Error;
 
@@ -86,6 +86,10 @@ impl ModuleError {
         let message = self.to_string();
         let mut fields = match self {
             Self::Failed { fields, .. } => fields,
+            // The test `timedout` reads this field.
+            Self::Timeout { seconds, .. } => {
+                Map::from_iter([("timedout".into(), json!({ "period": seconds }))])
+            }
             _ => Map::new(),
         };
         fields.entry("changed").or_insert(Value::Bool(false));

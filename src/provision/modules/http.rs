@@ -27,13 +27,13 @@ pub const REQUEST_ARGUMENTS: &[Argument] = &[
     Argument::path("client_key"),
     Argument::flag("use_proxy").default("yes"),
     Argument::flag("force").aliases(&["thirsty"]),
-    // These arguments are ignored: they change how Ansible sends the request, but not the result.
-    Argument::any("ciphers"),
-    Argument::flag("decompress").default("yes"),
+    // The password is always sent with the first request.
     Argument::flag("force_basic_auth"),
-    Argument::any("unredirected_headers"),
-    Argument::flag("use_gssapi"),
-    Argument::flag("use_netrc").default("yes"),
+    Argument::any("ciphers").ignored(),
+    Argument::flag("decompress").default("yes").ignored(),
+    Argument::any("unredirected_headers").ignored(),
+    Argument::flag("use_gssapi").ignored(),
+    Argument::flag("use_netrc").default("yes").ignored(),
 ];
 
 /// An HTTP request of a module.

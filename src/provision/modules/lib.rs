@@ -54,7 +54,7 @@ pub use module::{Module, lacking_arguments, static_argument_errors};
 pub use operator_files::{OfferedFiles, OperatorFiles};
 pub use outcome::{Diff, Outcome};
 pub use package_changes::{CHANGED_PACKAGES, PACKAGE_ARGUMENTS};
-pub use password_hash::password_hash;
+pub use password_hash::{password_hash, salt_length};
 pub use pattern::{Pattern, expand_replacement};
 pub use python::{MISSING_PACKAGES, PythonArchive, PythonCall, PythonModule, PythonPackage};
 pub use registry::{ALL, find, names};

@@ -52,6 +52,15 @@ impl Outcome {
         self
     }
 
+    /// For modules whose result has one `diff` instead of a list.
+    #[must_use]
+    pub fn with_single_diff(self, diff: Option<impl Serialize>) -> Self {
+        match diff {
+            Some(diff) => self.with("diff", json!(diff)),
+            None => self,
+        }
+    }
+
     /// The result of a skipped module. A module is skipped because of `creates`, or because check
     /// mode cannot predict its changes.
     pub fn skipped(message: &str) -> Self {

@@ -1,5 +1,8 @@
-//! Password hashes for `/etc/shadow`: SHA-crypt by Ulrich Drepper, <https://www.akkadia.org/drepper/SHA-crypt.txt>.
+//! Password hashes for `/etc/shadow`: bcrypt, and SHA-crypt by Ulrich Drepper, <https://www.akkadia.org/drepper/SHA-crypt.txt>.
 
+use base64::Engine as _;
+use base64::engine::{GeneralPurpose, general_purpose::NO_PAD};
+use blowfish::Blowfish;
 use ring::digest::{Algorithm, Context, SHA256, SHA512};
 
 /// The base64 alphabet of `crypt`.
@@ -8,7 +11,12 @@ const SALT_LENGTH: usize = 16;
 /// With this number of rounds, the hash omits the `rounds=` field.
 const IMPLICIT_ROUNDS: u64 = 5_000;
 
-/// Hashes a password. `kind` is `sha512` or `sha256`. `rounds` has the same default as in Ansible.
+/// The number of characters in a new salt for [`password_hash`].
+pub fn salt_length(kind: &str) -> usize {
+    if matches!(kind, "bcrypt" | "blowfish") { 22 } else { SALT_LENGTH }
+}
+
+/// Hashes a password. `kind` is `sha512`, `sha256` or `bcrypt`. `rounds` has the same default as in Ansible.
 ///
 /// # Errors
 /// The kind is not supported, or the salt has characters that a hash cannot contain.
@@ -21,7 +29,10 @@ pub fn password_hash(
     let (algorithm, id, default_rounds) = match kind {
         "sha512" | "sha512_crypt" => (&SHA512, 6, 656_000),
         "sha256" | "sha256_crypt" => (&SHA256, 5, 535_000),
-        other => return Err(format!("password_hash supports sha512 and sha256, not {other}")),
+        "bcrypt" | "blowfish" => return bcrypt(password, salt, rounds.unwrap_or(12).clamp(4, 31)),
+        other => {
+            return Err(format!("password_hash supports sha512, sha256 and bcrypt, not {other}"));
+        }
     };
     if salt.len() > SALT_LENGTH || !salt.bytes().all(|byte| DIGITS.contains(&byte)) {
         return Err(format!("a salt has at most {SALT_LENGTH} characters of ./0-9A-Za-z"));
@@ -31,6 +42,29 @@ pub fn password_hash(
     let rounds_field =
         if rounds == IMPLICIT_ROUNDS { String::new() } else { format!("rounds={rounds}$") };
     Ok(format!("${id}${rounds_field}{salt}${hash}"))
+}
+
+/// The key is expanded `2^cost` times (Provos and Mazières, "A Future-Adaptable Password Scheme").
+fn bcrypt(password: &str, salt: &str, cost: u64) -> Result<String, String> {
+    let config = NO_PAD.with_decode_allow_trailing_bits(true);
+    let base64 = GeneralPurpose::new(&base64::alphabet::BCRYPT, config);
+    let salt = base64.decode(salt).ok().filter(|salt| salt.len() == 16);
+    let salt = salt.ok_or("a salt for bcrypt has 22 characters of ./0-9A-Za-z")?;
+    let key: Vec<u8> = password.bytes().chain([0]).take(72).collect();
+    let mut cipher = Blowfish::bc_init_state();
+    cipher.salted_expand_key(&salt, &key);
+    for _ in 0..1u64 << cost {
+        cipher.bc_expand_key(&key);
+        cipher.bc_expand_key(&salt);
+    }
+    let encrypted = |block: &[u8; 8]| {
+        let block = u64::from_be_bytes(*block);
+        let halves = [(block >> 32) as u32, block as u32];
+        (0..64).fold(halves, |halves, _| cipher.bc_encrypt(halves)).map(u32::to_be_bytes).concat()
+    };
+    let blocks = b"OrpheanBeholderScryDoubt".as_chunks::<8>().0;
+    let hash: Vec<u8> = blocks.iter().flat_map(encrypted).take(23).collect();
+    Ok(format!("$2b${cost:02}${}{}", base64.encode(salt), base64.encode(hash)))
 }
 
 /// The encoded digest of a SHA-256 crypt hash, without the salt and number of rounds.
@@ -111,6 +145,13 @@ mod tests {
     use super::password_hash;
 
     /// The test vectors of the specification. A number of rounds below 1000 is raised to 1000.
+    /// A test vector of OpenBSD's implementation.
+    #[test]
+    fn bcrypt_hashes_match_openbsd() {
+        let hash = super::password_hash("U*U", "bcrypt", "CCCCCCCCCCCCCCCCCCCCC.", Some(5));
+        assert_eq!(hash.unwrap(), "$2b$05$CCCCCCCCCCCCCCCCCCCCC.E5YPO9kmyuRGyh0XouQYb4YMJKvyoeW");
+    }
+
     #[test]
     fn hashes_match_the_test_vectors_of_the_specification() {
         for (password, kind, salt, rounds, wanted) in [

@@ -17,6 +17,7 @@
 //! Modules are in `mesoform-modules`.
 
 mod dialect;
+mod encoding;
 mod error;
 mod inventory_templates;
 pub mod load;

@@ -2,7 +2,7 @@
 
 use crate::model::Vars;
 use crate::{Dialect, Python, Tags};
-use mesoform_inventory::VaultPasswords;
+use mesoform_inventory::{PlaybookSettings, VaultPasswords};
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::str::FromStr;
@@ -27,6 +27,8 @@ pub struct LoadOptions {
     /// Passwords for Ansible Vault.
     pub secrets: VaultPasswords,
     pub gathering: Gathering,
+    /// Further settings of `ansible.cfg`.
+    pub settings: PlaybookSettings,
     /// For modules and plugins that are not built in.
     pub python: Python,
 }

@@ -154,6 +154,18 @@ impl Program {
 /// Keywords that tasks inherit from blocks, roles and plays. The innermost has priority.
 pub type Settings = Map<String, Value>;
 
+/// Sets a keyword. If its template may give `omit`, the inherited value is kept under the name [`outer_keyword`].
+pub fn set_keyword(settings: &mut Settings, name: String, value: Value) {
+    let may_be_omitted = value.as_str().is_some_and(|text| text.contains("omit"));
+    if let Some(inherited) = settings.insert(name.clone(), value).filter(|_| may_be_omitted) {
+        set_keyword(settings, outer_keyword(&name), inherited);
+    }
+}
+
+pub fn outer_keyword(name: &str) -> String {
+    format!("outer {name}")
+}
+
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Task {
     // `place` is the serialized name.
@@ -213,6 +225,8 @@ pub struct Context {
     /// The handlers to notify for tasks that have no `notify` of their own.
     pub notify: Vec<Value>,
     pub role: Option<usize>,
+    /// An enclosing block has a `rescue`.
+    pub is_rescued: bool,
 }
 
 /// Actions that the interpreter implements itself instead of calling a module.
@@ -282,9 +296,9 @@ pub struct LoopControl {
     pub index_var: Option<String>,
     pub label: Option<Value>,
     pub pause: Option<Value>,
-    pub extended: bool,
-    /// `extended_allitems: false`
-    pub omits_all_items: bool,
+    /// The two flags are null if they are not set.
+    pub extended: Value,
+    pub extended_allitems: Value,
     pub break_when: Option<Value>,
 }
 

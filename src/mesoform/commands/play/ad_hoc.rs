@@ -17,7 +17,7 @@ pub async fn run(args: AdHocArgs) -> anyhow::Result<Exit> {
     let args = args.play;
     let setup = Setup::new(&args, &PlaybookArgs::default(), Some(folder))?;
     let playbook = load_ad_hoc(&task, &setup.options.load)?;
-    print_warnings(&args, &setup.inventory, &playbook);
+    print_warnings(&args, &setup, &playbook);
     if let Some(play) = playbook.plays.first().filter(|_| args.list_hosts) {
         let Setup { inventory, options, .. } = &setup;
         let keywords = PlayKeywords::before_run(play, inventory, options, Lookups::ReadOnly);

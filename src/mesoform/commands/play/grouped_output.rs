@@ -40,6 +40,7 @@ impl GroupedOutput {
             Event::Play { hosts, .. } => self.hosts = hosts.to_vec(),
             Event::NoHosts => warn("no hosts matched, nothing to do"),
             Event::Note { text } => drop(writeln!(std::io::stderr(), "{}", printable(text))),
+            Event::Warning { text } => warn(text),
             Event::Report { report: Report::Warning { text, .. }, .. } => warn(text),
             Event::Report {
                 host,

@@ -27,7 +27,7 @@ use mesoform_inventory::{
     inline_pattern_files,
 };
 use mesoform_playbook::run::{
-    self as playbook_run, BecomeOptions, Event, Observer, Outcome, Recap, RunOptions,
+    self as playbook_run, BecomeOptions, Event, Observer, Outcome, RunOptions,
 };
 use mesoform_playbook::{
     Dialect, Gathering, Playbook, Python, Tags, VarsPrompt, load, run_expressions,
@@ -46,7 +46,7 @@ pub async fn run(args: PlayCommandArgs) -> anyhow::Result<Exit> {
     let setup = Setup::new(&args, &files, folder)?;
     let Setup { inventory, options, .. } = &setup;
     let playbook = load(&files.playbooks, &options.load)?;
-    print_warnings(&args, inventory, &playbook);
+    print_warnings(&args, &setup, &playbook);
     if files.syntax_check {
         // As in Ansible, the `--list-…` options are ignored with `--syntax-check`.
         let titles: String = files.playbooks.iter().map(|path| list::title(path)).collect();
@@ -61,7 +61,8 @@ pub async fn run(args: PlayCommandArgs) -> anyhow::Result<Exit> {
     if files.step && !prompt::has_terminal() {
         bail!("--step asks before each task, and there is no terminal");
     }
-    setup.run(&args, playbook, Printer::new(&args)).await
+    let printer = Printer::new(&args, options);
+    setup.run(&args, playbook, printer).await
 }
 
 /// The inventory and the options of a run.
@@ -81,6 +82,7 @@ impl Setup {
             false => load_as_written(&load_options)?.map_err(|(errors, _)| errors)?,
         };
         inventory.decrypt_values();
+        inventory.read_localhost_vars()?;
         let options = options(args, files, &inventory, &load_options)?;
         Ok(Self { load_options, inventory, options })
     }
@@ -96,6 +98,7 @@ impl Setup {
         if machines.is_some() {
             inventory = load_options.load(&additional_lines).map_err(|(errors, _)| errors)?;
             inventory.decrypt_values();
+            inventory.read_localhost_vars()?;
         }
         playbook_run::check_patterns(&playbook, &inventory, &options)
             .map_err(anyhow::Error::msg)?;
@@ -198,7 +201,17 @@ fn options(
         true => None,
         false => passwords(args)?.root,
     };
-    let mut tags = Tags { only: files.tags.clone(), skip: files.skip_tags.clone() };
+    let for_playbooks = &load_options.settings.playbook;
+    let number = |name| for_playbooks.explicit(name).and_then(Value::as_u64);
+    // As in Ansible, the tags of the options are added to the configured ones.
+    let with_configured = |name, tags: &[String]| {
+        let list = for_playbooks.explicit(name).and_then(Value::as_array).into_iter().flatten();
+        list.map(mesoform_modules::text_of).chain(tags.iter().cloned()).collect()
+    };
+    let mut tags = Tags {
+        only: with_configured("TAGS_RUN", &files.tags),
+        skip: with_configured("TAGS_SKIP", &files.skip_tags),
+    };
     if files.list_tags && tags == Tags::default() {
         // As in Ansible, `--list-tags` also lists the tags of tasks that are tagged `never`.
         tags.only = ["never", "all"].map(str::to_owned).to_vec();
@@ -227,6 +240,7 @@ fn options(
     Ok(RunOptions {
         load: mesoform_playbook::LoadOptions {
             dialect,
+            settings: for_playbooks.clone(),
             tags,
             extra_vars: Arc::new(extra_vars),
             inventory_names: Arc::new(inventory_names.into_iter().map(str::to_owned).collect()),
@@ -241,9 +255,14 @@ fn options(
             },
         },
         check: args.check,
-        diff: args.diff,
-        verbosity: args.verbose,
-        forks: args.forks.map(usize::from),
+        diff: args.diff || for_playbooks.is_on("DIFF_ALWAYS"),
+        verbosity: args
+            .verbose
+            .saturating_add(number("DEFAULT_VERBOSITY").unwrap_or(0).min(6) as u8),
+        forks: args
+            .forks
+            .map(usize::from)
+            .or(number("DEFAULT_FORKS").map(|forks| forks.max(1) as usize)),
         force_handlers: files.force_handlers,
         elevation: BecomeOptions {
             is_on: args.is_become || is_become == Some(true),
@@ -261,7 +280,7 @@ fn options(
         inventory_sources: load_options.sources.clone(),
         config_file: settings.config_file.clone(),
         managed_text: settings.managed_text.clone(),
-        allows_any_condition: settings.allows_any_condition,
+        allows_any_condition: for_playbooks.is_on("ALLOW_BROKEN_CONDITIONALS"),
     })
 }
 
@@ -308,11 +327,13 @@ fn warnings_about_options(args: &PlayArgs) -> Vec<String> {
     used.map(|(_, option, reason)| format!("{option} has no effect: {reason}")).collect()
 }
 
-/// Prints the warnings about the options, the inventory and the playbook.
-fn print_warnings(args: &PlayArgs, inventory: &Inventory, playbook: &Playbook) {
+/// Prints the warnings about the options, the settings, the inventory and the playbook.
+fn print_warnings(args: &PlayArgs, setup: &Setup, playbook: &Playbook) {
     use std::io::Write as _;
-    let inventory = inventory.notices().iter().map(ToString::to_string);
-    let options = warnings_about_options(args).into_iter();
+    let inventory = setup.inventory.notices().iter().map(ToString::to_string);
+    let options = warnings_about_options(args)
+        .into_iter()
+        .chain(setup.load_options.settings.playbook.warnings.clone());
     let warnings = options.chain(inventory).chain(playbook.warnings.iter().cloned());
     if args.output.output == OutputFormat::Json {
         for message in warnings.chain(playbook.python_uses.iter().cloned()) {
@@ -344,11 +365,11 @@ enum Printer {
 }
 
 impl Printer {
-    fn new(args: &PlayArgs) -> Self {
+    fn new(args: &PlayArgs, options: &RunOptions) -> Self {
         let style = Style::of_stdout(args.output.color);
         match args.output.output {
             OutputFormat::Text => {
-                Self::Text(TextOutput::new(style, args.verbose, args.diff).into())
+                Self::Text(TextOutput::new(style, options.verbosity, options.diff).into())
             }
             OutputFormat::Json => Self::Json,
         }
@@ -365,7 +386,7 @@ impl Printer {
                 render::json_line(&json!({ "event": "summary", "hosts": outcome.recap.0 }))
             }
         }
-        Ok(exit_code(&outcome.recap))
+        Ok(exit_code(outcome))
     }
 }
 
@@ -374,8 +395,14 @@ fn lock<T>(shared: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 /// As in Ansible, unreachable hosts have priority over failed ones.
-fn exit_code(recap: &Recap) -> Exit {
-    let any = |condition: fn(&playbook_run::Counts) -> bool| recap.0.values().any(condition);
+fn exit_code(outcome: &Outcome) -> Exit {
+    let any = |condition: fn(&playbook_run::Counts) -> bool| {
+        outcome
+            .recap
+            .0
+            .iter()
+            .any(|(host, counts)| condition(counts) && !outcome.cleared.contains(host))
+    };
     match (any(|counts| counts.failed > 0), any(|counts| counts.unreachable > 0)) {
         (_, true) => Exit::Unreachable,
         (true, false) => Exit::HostFailed,
@@ -394,7 +421,9 @@ impl Observer for Printer {
             Event::Play { name, .. } => json!({ "event": "play", "name": name }),
             Event::NoHosts => json!({ "event": "no-hosts" }),
             Event::NoHostsLeft => json!({ "event": "no-hosts-left" }),
-            Event::Note { text } => json!({ "event": "notice", "message": text }),
+            Event::Note { text } | Event::Warning { text } => {
+                json!({ "event": "notice", "message": text })
+            }
             Event::Report { host, report } => {
                 let mut object = json!(report);
                 if let Some(fields) = object.as_object_mut() {

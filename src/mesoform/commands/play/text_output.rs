@@ -73,6 +73,7 @@ impl TextOutput {
             Event::NoHosts => format!("{}\n", self.style.skipped("skipping: no hosts matched")),
             Event::NoHostsLeft => self.banner("NO MORE HOSTS LEFT"),
             Event::Note { text } => format!("{text}\n"),
+            Event::Warning { text } => self.warning(text),
             Event::Report { host, report } => self.report_text(host, report),
         }
     }
@@ -97,6 +98,10 @@ impl TextOutput {
             self.style.skipped(&text) + "\n"
         };
         lines.iter().map(line).collect()
+    }
+
+    fn warning(&self, text: &str) -> String {
+        format!("{}\n", self.style.warning(&format!("[WARNING]: {}", printable(text))))
     }
 
     fn banner(&self, title: &str) -> String {
@@ -129,9 +134,7 @@ impl TextOutput {
                 self.included.push((host.to_owned(), [path.clone(), item]));
                 String::new()
             }
-            Report::Warning { text, .. } => {
-                format!("{}\n", self.style.warning(&format!("[WARNING]: {}", printable(text))))
-            }
+            Report::Warning { text, .. } => self.warning(text),
             Report::End { status, result, is_ignored, has_items, is_shown, .. } => {
                 let mut text = self.end_text(host, *status, result, *has_items, *is_shown);
                 if *is_ignored {
@@ -286,7 +289,8 @@ pub fn diff_text(style: Style, result: &Map<String, Value>) -> String {
                 JsonStyle { indent: Some(4), is_sorted: true, keeps_unicode: true }.write(value)
                     + "\n"
             }
-            value => value.map(text_of).unwrap_or_default(),
+            Some(text) => text_of(text),
+            None => name.strip_suffix("_header").unwrap_or_default().to_owned(),
         };
         let (before, after) = (part("before"), part("after"));
         if before == after {

@@ -2,7 +2,8 @@
 
 use crate::source::read_text;
 use crate::user_path::resolved;
-use std::collections::HashMap;
+use std::cell::RefCell;
+use std::collections::{HashMap, HashSet};
 use std::fs::File;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
@@ -28,11 +29,14 @@ pub(super) struct Config {
     pub folder: PathBuf,
     /// Values and their line numbers, by section and key.
     values: HashMap<(String, String), (String, usize)>,
+    /// The lines of the settings that mesoform has asked for.
+    used: RefCell<HashSet<usize>>,
 }
 
 impl Default for Config {
     fn default() -> Self {
-        Self { path: Path::new("").into(), folder: PathBuf::new(), values: HashMap::new() }
+        let (folder, values, used) = Default::default();
+        Self { path: Path::new("").into(), folder, values, used }
     }
 }
 
@@ -72,12 +76,25 @@ impl Config {
                 last = Some((key, indentation));
             }
         }
-        Some(Self { path: path.into(), folder, values })
+        Some(Self { path: path.into(), folder, values, used: RefCell::default() })
     }
 
     pub fn get(&self, section: &str, key: &str) -> Option<&(String, usize)> {
         let found = self.values.get(&(section.to_owned(), key.to_owned()));
+        self.used.borrow_mut().extend(found.map(|(_, line)| *line));
         found.filter(|(value, _)| !value.is_empty())
+    }
+
+    /// The keys that [`Self::get`] has not been called for, in the order of the file. Leaves out the sections of
+    /// `ansible-galaxy`.
+    pub fn unused_keys(&self) -> Vec<&str> {
+        let used = self.used.borrow();
+        let unused = self.values.iter().filter(|((section, _), (_, line))| {
+            !used.contains(line) && !section.starts_with("galaxy")
+        });
+        let mut unused: Vec<_> = unused.map(|((_, key), (_, line))| (line, key.as_str())).collect();
+        unused.sort_unstable();
+        unused.into_iter().map(|(_, key)| key).collect()
     }
 
     pub fn text(&self, section: &str, key: &str) -> Option<String> {

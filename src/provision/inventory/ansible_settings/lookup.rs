@@ -27,9 +27,11 @@ impl Lookup<'_> {
             let text = (self.environment)(name)?;
             Some(Found { text, origin: Origin::option(name), folder: Path::new("") })
         });
+        // Asks for all keys, so that those with a lower priority do not count as unused.
+        let in_file: Vec<_> =
+            keys.iter().filter_map(|(section, key)| self.config.get(section, key)).collect();
         from_environment.or_else(|| {
-            let (text, line) =
-                keys.iter().find_map(|(section, key)| self.config.get(section, key))?;
+            let (text, line) = in_file.first()?;
             let origin = Origin::file(&self.config.path).at(*line, None);
             Some(Found { text: text.clone(), origin, folder: &self.config.folder })
         })

@@ -4,6 +4,7 @@ mod config_file;
 mod defaults;
 mod lookup;
 mod notices;
+mod playbook;
 #[cfg(test)]
 mod tests;
 
@@ -12,6 +13,7 @@ use crate::vault::{ASK_VAULT_PASS, is_prompt};
 use crate::{Origin, Value, Var, Vars};
 use config_file::Config;
 use lookup::Lookup;
+pub use playbook::PlaybookSettings;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -41,8 +43,8 @@ pub struct AnsibleSettings {
     pub managed_text: Option<String>,
     /// The version of the playbook language: `modern` or `legacy`.
     pub dialect: Option<String>,
-    /// Whether conditions can have values of any type (`allow_broken_conditionals`).
-    pub allows_any_condition: bool,
+    /// Further settings of playbooks, and warnings about those without an effect.
+    pub playbook: PlaybookSettings,
     /// Where the login password comes from, unless the inventory has it.
     pub login_password: PasswordSource,
     /// Where the become password comes from.
@@ -129,15 +131,11 @@ impl AnsibleSettings {
             gathering: lookup.text("ANSIBLE_GATHERING", &[("defaults", "gathering")]),
             managed_text: lookup.config.text("defaults", "ansible_managed"),
             dialect: lookup.config.text("mesoform", "mesoform_dialect"),
-            allows_any_condition: lookup.is_on(
-                "ANSIBLE_ALLOW_BROKEN_CONDITIONALS",
-                "defaults",
-                "allow_broken_conditionals",
-            ),
             login_password,
             become_password,
             defaults: defaults::read(&lookup),
             config_file,
+            playbook: PlaybookSettings::read(&lookup),
         }
     }
 

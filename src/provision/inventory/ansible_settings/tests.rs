@@ -74,7 +74,7 @@ fn settings_of_playbooks_are_read() {
     assert_eq!(settings.gathering.as_deref(), Some("smart"));
     assert_eq!(settings.managed_text.as_deref(), Some("from {file}, %Y"));
     assert_eq!(settings.dialect.as_deref(), Some("legacy"));
-    assert!(settings.allows_any_condition);
+    assert!(settings.playbook.is_on("ALLOW_BROKEN_CONDITIONALS"));
 }
 
 #[test]
@@ -222,4 +222,19 @@ fn incomplete_files_set_nothing() {
     {
         assert!(read(config, &[]).0.defaults.is_empty(), "{config}");
     }
+}
+
+#[test]
+fn settings_take_effect_or_are_named() {
+    let config = "[defaults]\nforks = 7\ntask_timeout = soon\nremote_user = ann\nfact_caching = redis\n\
+        [tags]\nskip = slow, old\n";
+    let environment = [("ANSIBLE_FORCE_HANDLERS", "1"), ("ANSIBLE_LOG_PATH", "log")];
+    let settings = read(config, &environment).0.playbook;
+    assert_eq!(settings.get("DEFAULT_FORKS"), Some(7.into()));
+    assert_eq!(settings.get("TAGS_SKIP"), Some(vec!["slow", "old"].into()));
+    assert!(settings.is_on("DEFAULT_FORCE_HANDLERS"));
+    let [invalid, unused, variable] = settings.warnings.as_slice() else { panic!("{settings:?}") };
+    assert!(invalid.contains("'soon' is no value for task_timeout"), "{invalid}");
+    assert!(unused.ends_with("these settings have no effect: fact_caching"), "{unused}");
+    assert_eq!(variable, "ANSIBLE_LOG_PATH has no effect");
 }

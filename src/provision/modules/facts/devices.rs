@@ -7,7 +7,7 @@ use std::fs;
 use std::path::Path;
 
 /// Maps each device to the names of its symlinks in a folder such as `/dev/disk/by-uuid`.
-type Links = BTreeMap<String, Vec<String>>;
+pub type Links = BTreeMap<String, Vec<String>>;
 
 /// The facts `devices` and `device_links`. `blocks` is the folder `/sys/block`, and `disks` the folder `/dev/disk`.
 pub fn facts(blocks: &Path, disks: &Path) -> Facts {
@@ -19,11 +19,7 @@ pub fn facts(blocks: &Path, disks: &Path) -> Facts {
     ];
     let mut devices = Map::new();
     for name in names_in(blocks) {
-        let device = device(&name, &blocks.join(&name), &links);
-        // Omit devices without sectors, such as unused loop devices, to keep the facts small.
-        if device["sectors"] != 0 {
-            devices.insert(name, device);
-        }
+        devices.insert(name.clone(), device(&name, &blocks.join(&name), &links));
     }
     let links: Map<String, Value> =
         links.into_iter().map(|(kind, links)| (kind.to_owned(), json!(links))).collect();
@@ -39,7 +35,7 @@ fn names_in(folder: &Path) -> Vec<String> {
     names
 }
 
-fn links_in(folder: &Path) -> Links {
+pub fn links_in(folder: &Path) -> Links {
     let mut links = Links::new();
     for name in names_in(folder) {
         let target = fs::read_link(folder.join(&name)).unwrap_or_default();
@@ -84,6 +80,8 @@ fn device(name: &str, folder: &Path, links: &[(&str, Links)]) -> Value {
         "links": links_of(name, links),
         "vendor": text("device/vendor"),
         "model": text("device/model"),
+        "sas_address": text("device/sas_address"),
+        "sas_device_handle": text("device/sas_device_handle"),
         "removable": text("removable"),
         "rotational": text("queue/rotational"),
         "support_discard": discard,
@@ -178,7 +176,7 @@ mod tests {
         symlink("../../sda1", path("disk/by-uuid/1234")).unwrap();
         let facts = facts(&path("block"), &path("disk"));
         let devices = facts["devices"].as_object().unwrap();
-        assert_eq!(devices.keys().collect::<Vec<_>>(), ["sda"]);
+        assert_eq!(devices.keys().collect::<Vec<_>>(), ["loop0", "sda"]);
         let (disk, partition) = (&devices["sda"], &devices["sda"]["partitions"]["sda1"]);
         assert_eq!(
             (&disk["size"], &disk["scheduler_mode"]),

@@ -40,10 +40,13 @@ pub fn facts() -> Facts {
         ("userspace_architecture", json!(std::env::consts::ARCH)),
         ("userspace_bits", json!("64")),
         ("machine_id", json!(file_text("/etc/machine-id"))),
-        ("lsb", lsb(&name, &version, &codename, &value("PRETTY_NAME"))),
+        ("lsb", lsb(&name, &value("VERSION_ID"), &codename, &value("PRETTY_NAME"))),
     ] {
         facts.insert(key.to_owned(), fact);
     }
+    facts.retain(|name, fact| {
+        fact != "" || !matches!(&**name, "distribution_minor_version" | "machine_id")
+    });
     facts
 }
 

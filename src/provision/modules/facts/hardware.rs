@@ -8,30 +8,23 @@ use std::sync::mpsc::{Receiver, channel};
 use std::thread::Builder;
 use std::time::{Duration, Instant};
 
-/// Memory, processors, DMI, mounts, the kernel's command line and virtualization. `timeout` limits the time to query
-/// file system sizes.
+/// The types of chassis in SMBIOS, by their numbers.
+const FORM_FACTORS: &str = "Unknown,Other,Unknown,Desktop,Low Profile Desktop,Pizza Box,Mini Tower,Tower,Portable,\
+    Laptop,Notebook,Hand Held,Docking Station,All In One,Sub Notebook,Space-saving,Lunch Box,Main Server Chassis,\
+    Expansion Chassis,Sub Chassis,Bus Expansion Chassis,Peripheral Chassis,RAID Chassis,Rack Mount Chassis,\
+    Sealed-case PC,Multi-system,CompactPCI,AdvancedTCA,Blade,Blade Enclosure,Tablet,Convertible,Detachable,\
+    IoT Gateway,Embedded PC,Mini PC,Stick PC";
+
+/// Memory, processors, DMI and mounts. `timeout` limits the time to query file system sizes.
 pub fn facts(timeout: Duration) -> Facts {
     let mut facts = Facts::new();
     facts.extend(memory());
     facts.extend(processors());
     facts.extend(dmi());
     facts.insert("mounts".into(), mounts(Mount::current(), timeout, statvfs));
-    let cmdline: serde_json::Map<String, Value> = file_text("/proc/cmdline")
-        .split_whitespace()
-        .map(|word| match word.split_once('=') {
-            Some((name, value)) => (name.to_owned(), value.into()),
-            None => (word.to_owned(), true.into()),
-        })
-        .collect();
-    facts.insert("cmdline".into(), cmdline.clone().into());
-    facts.insert("proc_cmdline".into(), cmdline.into());
     let uptime = file_text("/proc/uptime");
     let seconds = uptime.split('.').next().and_then(|seconds| seconds.parse::<u64>().ok());
     facts.insert("uptime_seconds".into(), seconds.into());
-    let (kind, role) = virtualization();
-    facts.insert("virtualization_type".into(), kind.into());
-    facts.insert("virtualization_role".into(), role.into());
-    facts.insert("is_chroot".into(), false.into());
     facts
 }
 
@@ -86,6 +79,7 @@ fn processors() -> Facts {
     let mut facts = Facts::new();
     for (name, value) in [
         ("processor", json!(descriptions)),
+        ("flags", values("flags").last().into_iter().flat_map(|flags| flags.split(' ')).collect()),
         ("processor_count", json!(sockets)),
         ("processor_cores", json!(cores)),
         ("processor_threads_per_core", json!(threads)),
@@ -113,9 +107,19 @@ fn dmi() -> Facts {
         ("bios_date", "bios_date"),
         ("board_name", "board_name"),
         ("board_vendor", "board_vendor"),
+        ("board_asset_tag", "board_asset_tag"),
+        ("board_serial", "board_serial"),
+        ("board_version", "board_version"),
+        ("chassis_asset_tag", "chassis_asset_tag"),
+        ("chassis_serial", "chassis_serial"),
         ("chassis_vendor", "chassis_vendor"),
+        ("chassis_version", "chassis_version"),
+        ("form_factor", "chassis_type"),
     ] {
-        let value = file_text(Path::new("/sys/devices/virtual/dmi/id").join(file));
+        let mut value = file_text(Path::new("/sys/devices/virtual/dmi/id").join(file));
+        if let Some(number) = value.parse().ok().filter(|_| name == "form_factor") {
+            FORM_FACTORS.split(',').nth(number).unwrap_or("Unknown").clone_into(&mut value);
+        }
         let value = if value.is_empty() { "NA".to_owned() } else { value };
         facts.insert(name.to_owned(), value.into());
     }
@@ -130,13 +134,19 @@ fn mounts(
     timeout: Duration,
     measure: fn(&str) -> nix::Result<Statvfs>,
 ) -> Value {
-    let mut mounts = Vec::new();
+    let (mut mounts, uuids) =
+        (Vec::new(), super::devices::links_in(Path::new("/dev/disk/by-uuid")));
     for Mount { source: device, mount_point: point, kind, options } in table {
         // As in Ansible, other mounts such as `/proc` are left out.
         if !device.starts_with('/') && !device.contains(":/") || kind == "none" {
             continue;
         }
-        let mount = json!({ "device": device, "mount": point, "fstype": kind, "options": options });
+        let name = Path::new(&device).canonicalize().unwrap_or_default();
+        let uuid = name.file_name().and_then(|name| uuids.get(name.to_str()?)?.first());
+        let mount = json!({
+            "device": device, "mount": point, "fstype": kind, "options": options, "dump": 0, "passno": 0,
+            "uuid": uuid.map_or("N/A", String::as_str),
+        });
         let (send, size) = channel();
         // If the thread cannot start, the size of the mount is omitted.
         let _ = Builder::new().spawn(move || send.send(measure(&point)));
@@ -164,30 +174,10 @@ fn add_size(mount: &mut Value, stats: &Statvfs) {
     mount["block_size"] = json!(stats.block_size());
     mount["block_total"] = json!(total);
     mount["block_available"] = json!(free);
-}
-
-/// The type of virtualization, and whether this machine is its `host` or `guest`.
-fn virtualization() -> (&'static str, &'static str) {
-    let product = file_text("/sys/devices/virtual/dmi/id/product_name");
-    let vendor = file_text("/sys/devices/virtual/dmi/id/sys_vendor");
-    let container = file_text("/run/systemd/container");
-    let guest = match (container.as_str(), product.as_str(), vendor.as_str()) {
-        ("docker", ..) => "docker",
-        ("podman", ..) => "podman",
-        ("lxc", ..) => "lxc",
-        ("systemd-nspawn", ..) => "container",
-        _ if Path::new("/.dockerenv").exists() => "docker",
-        (_, "KVM" | "KVM Server" | "Bochs" | "Standard PC (Q35 + ICH9, 2009)", _)
-        | (_, _, "QEMU") => "kvm",
-        (_, "VirtualBox", _) => "virtualbox",
-        (_, product, _) if product.starts_with("VMware") => "VMware",
-        (_, "Virtual Machine", "Microsoft Corporation") => "VirtualPC",
-        (_, _, "Amazon EC2" | "DigitalOcean" | "Hetzner" | "Google") => "kvm",
-        _ if file_text("/proc/cpuinfo").contains(" hypervisor") => "kvm",
-        _ if Path::new("/dev/kvm").exists() => return ("kvm", "host"),
-        _ => return ("NA", "NA"),
-    };
-    (guest, "guest")
+    mount["block_used"] = json!(total.saturating_sub(free));
+    mount["inode_total"] = json!(stats.files());
+    mount["inode_available"] = json!(stats.files_available());
+    mount["inode_used"] = json!(stats.files().saturating_sub(stats.files_available()));
 }
 
 #[cfg(test)]

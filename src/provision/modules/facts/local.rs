@@ -1,4 +1,3 @@
-use super::file_text;
 use crate::{Command, System};
 use serde_json::{Map, Value};
 use std::os::unix::fs::PermissionsExt as _;
@@ -15,10 +14,15 @@ pub fn facts(folder: &Path, system: &System) -> Value {
         let is_executable = found.is_ok_and(|found| found.permissions().mode() & 0o111 != 0);
         let output = match is_executable {
             true => program_output(&path.display().to_string(), system),
-            false => Ok(file_text(&path)),
+            false => std::fs::read_to_string(&path)
+                .map_err(|error| format!("error loading facts of {}: {error}", path.display())),
         };
         let value = match output {
-            Ok(output) => serde_json::from_str(&output).unwrap_or_else(|_| parse_ini(&output)),
+            Ok(output) => {
+                serde_json::from_str(&output).ok().or_else(|| parse_ini(&output)).unwrap_or_else(
+                    || format!("error loading facts as ini or json: {}", path.display()).into(),
+                )
+            }
             Err(cause) => Value::String(cause),
         };
         facts.insert(fact_name.to_owned(), value);
@@ -39,21 +43,22 @@ fn program_output(path: &str, system: &System) -> Result<String, String> {
     }
 }
 
-fn parse_ini(text: &str) -> Value {
+/// `None` if a line is neither a section nor an entry of one.
+fn parse_ini(text: &str) -> Option<Value> {
     let mut sections = Map::new();
     let mut section = String::new();
-    for line in text.lines().map(str::trim) {
+    for line in
+        text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with(['#', ';']))
+    {
         if let Some(name) = line.strip_prefix('[').and_then(|line| line.strip_suffix(']')) {
             section = name.to_owned();
             sections.insert(section.clone(), Value::Object(Map::new()));
-        } else if let Some((name, value)) = line.split_once(['=', ':'])
-            && !line.starts_with(['#', ';'])
-            && let Some(Value::Object(entries)) = sections.get_mut(&section)
-        {
-            entries.insert(name.trim().to_lowercase(), value.trim().into());
+        } else {
+            let (name, value) = line.split_once(['=', ':'])?;
+            sections.get_mut(&section)?[name.trim().to_lowercase()] = value.trim().into();
         }
     }
-    Value::Object(sections)
+    Some(Value::Object(sections))
 }
 
 #[cfg(test)]

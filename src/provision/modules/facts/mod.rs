@@ -1,12 +1,17 @@
 //! Facts about a host, with Ansible's names and value formats. They are read from `/proc`, `/sys` and
-//! `/etc`, which takes milliseconds and needs no programs. Only the custom facts in `local` may run programs.
+//! `/etc`, which takes milliseconds. Only `programs` and the custom facts in `local` run programs.
 
 mod devices;
 mod distribution;
 mod hardware;
 mod local;
 mod network;
+mod programs;
+mod subsets;
 mod time;
+mod virtualization;
+
+pub use subsets::Subsets;
 
 use crate::System;
 use serde_json::{Map, Value, json};
@@ -26,27 +31,76 @@ const PACKAGE_MANAGERS: &[(&str, &str, &str)] = &[
     ("Archlinux", "pacman", "pacman"),
 ];
 
-/// All facts, each with the prefix `ansible_`. `timeout` limits the time to query file system sizes.
-pub fn gather(fact_path: &Path, timeout: Duration, system: &System) -> Facts {
+/// The facts of the subsets, each with the prefix `ansible_`. `timeout` limits the time to query file system sizes.
+pub fn gather(subsets: &Subsets, fact_path: &Path, timeout: Duration, system: &System) -> Facts {
+    // Each source has facts of these subsets. The first is that of facts whose names do not tell.
+    let sources: [(&[&str], &dyn Fn() -> Facts); 16] = [
+        (&["distribution", "lsb", "platform"], &distribution::facts),
+        (&["hardware"], &|| hardware::facts(timeout)),
+        (&["hardware"], &|| devices::facts(Path::new("/sys/block"), Path::new("/dev/disk"))),
+        (&["hardware"], &|| programs::lvm(system)),
+        (&["chroot", "cmdline", "fibre_channel_wwn", "iscsi", "loadavg", "nvme"], &kernel),
+        (&["virtual"], &virtualization::facts),
+        (&["ssh_pub_keys"], &ssh_host_keys),
+        (&["network", "dns", "platform"], &network::facts),
+        (&["date_time"], &time::facts),
+        (&["pkg_mgr", "service_mgr"], &|| managers(system)),
+        (&["apparmor", "fips", "selinux"], &security),
+        (&["python", "platform"], &|| programs::python(system)),
+        (&["systemd"], &|| programs::systemd(system)),
+        (&["caps"], &|| programs::capabilities(system)),
+        (&["env", "user"], &|| user_and_environment(system)),
+        (&["local"], &|| object(json!({ "local": local::facts(fact_path, system) }))),
+    ];
     let mut facts = Facts::new();
-    facts.extend(distribution::facts());
-    facts.extend(hardware::facts(timeout));
-    facts.extend(devices::facts(Path::new("/sys/block"), Path::new("/dev/disk")));
-    facts.extend(ssh_host_keys());
-    facts.extend(network::facts());
-    facts.extend(time::facts());
-    facts.extend(managers(system));
-    facts.extend(security());
-    // The Python facts are empty, since no module needs Python on the host.
-    facts.insert("python".into(), json!({}));
-    facts.insert("python_version".into(), "".into());
-    facts.extend(user_and_environment(system));
-    facts.insert("local".into(), local::facts(fact_path, system));
-    let mut prefixed: Facts =
-        facts.into_iter().map(|(name, value)| (format!("ansible_{name}"), value)).collect();
-    prefixed.insert("module_setup".into(), true.into());
-    prefixed.insert("gather_subset".into(), json!(["all"]));
-    prefixed
+    for (own, read) in sources.iter().filter(|(own, _)| own.iter().any(|name| subsets.has(name))) {
+        for (name, value) in read() {
+            let subset = subsets::subset_of(&name).filter(|subset| own.contains(subset));
+            if subsets.has(subset.unwrap_or(own[0])) {
+                facts.insert(format!("ansible_{name}"), value);
+            }
+        }
+    }
+    facts.insert("module_setup".into(), true.into());
+    facts
+}
+
+fn object(facts: Value) -> Facts {
+    match facts {
+        Value::Object(facts) => facts,
+        _ => Facts::new(),
+    }
+}
+
+/// The kernel's command line and load, and the names of the host for network storage.
+fn kernel() -> Facts {
+    // `cmdline` has the last value of a repeated option, and `proc_cmdline` a list of all.
+    let (mut last, mut all) = (Map::new(), Map::new());
+    for word in file_text("/proc/cmdline").split_whitespace() {
+        let (name, value) =
+            word.split_once('=').map_or((word, json!(true)), |(name, value)| (name, json!(value)));
+        last.insert(name.to_owned(), value.clone());
+        match all.get_mut(name) {
+            Some(Value::Array(values)) => values.push(value),
+            Some(first) => *first = json!([first, value]),
+            None => drop(all.insert(name.to_owned(), value)),
+        }
+    }
+    let load = file_text("/proc/loadavg");
+    let load: Vec<f64> = load.split(' ').take(3).filter_map(|text| text.parse().ok()).collect();
+    let id = |path: &str| fs::metadata(path).map(|found| crate::system::file_id(&found)).ok();
+    let initiator = file_text("/etc/iscsi/initiatorname.iscsi");
+    let ports = fs::read_dir("/sys/class/fc_host").into_iter().flatten().flatten();
+    let ports = ports.map(|port| file_text(port.path().join("port_name")).replace("0x", ""));
+    object(json!({
+        "cmdline": last,
+        "proc_cmdline": all,
+        "loadavg": { "1m": load.first(), "5m": load.get(1), "15m": load.get(2) },
+        "is_chroot": id("/proc/1/root/.").is_some_and(|of_init| Some(of_init) != id("/")),
+        "iscsi_iqn": initiator.lines().find_map(|line| line.strip_prefix("InitiatorName=")).unwrap_or_default(),
+        "hostnqn": file_text("/etc/nvme/hostnqn"),
+        "fibre_channel_wwn": ports.collect::<Vec<_>>(),
+    }))
 }
 
 /// Reads a file and trims whitespace. Returns an empty string if the file cannot be read.

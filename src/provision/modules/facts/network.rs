@@ -65,6 +65,15 @@ pub fn facts() -> Facts {
         .filter(|ipv6| !ipv6.address.is_loopback())
         .map(|ipv6| ipv6.address.to_string())
         .collect();
+    // All addresses of a loopback network are local.
+    let networks = addresses.iter().map(|(_, ipv4)| ipv4).filter(|ipv4| ipv4.address.is_loopback());
+    let networks =
+        networks.map(|ipv4| format!("{}/{}", ipv4.network(), ipv4.mask.to_bits().count_ones()));
+    let local_ipv4: Vec<String> =
+        networks.chain(addresses.iter().map(|(_, ipv4)| ipv4.address.to_string())).collect();
+    let local_ipv6: Vec<String> =
+        ipv6.values().flatten().map(|ipv6| ipv6.address.to_string()).collect();
+    facts.insert("locally_reachable_ips".into(), json!({ "ipv4": local_ipv4, "ipv6": local_ipv6 }));
     facts.insert("interfaces".into(), json!(names));
     facts.insert("all_ipv4_addresses".into(), json!(all_ipv4));
     facts.insert("all_ipv6_addresses".into(), json!(all_ipv6));
@@ -167,6 +176,9 @@ fn ipv6_fact(ipv6: &Ipv6Entry) -> Value {
     })
 }
 
+/// `IFF_PROMISC` of the kernel.
+const PROMISCUOUS: u32 = 0x100;
+
 /// The fact about an interface. `folder` is its folder in `/sys/class/net`.
 fn interface_fact(name: &str, folder: &Path, ipv4: &[Ipv4Entry], ipv6: &[Ipv6Entry]) -> Value {
     let mut fact = Map::new();
@@ -174,6 +186,19 @@ fn interface_fact(name: &str, folder: &Path, ipv4: &[Ipv4Entry], ipv6: &[Ipv6Ent
     fact.insert("active".into(), (file_text(folder.join("operstate")) != "down").into());
     fact.insert("mtu".into(), file_text(folder.join("mtu")).parse::<u32>().unwrap_or(0).into());
     fact.insert("type".into(), interface_type(folder).into());
+    let flags = u32::from_str_radix(file_text(folder.join("flags")).trim_start_matches("0x"), 16);
+    fact.insert("promisc".into(), flags.is_ok_and(|flags| flags & PROMISCUOUS != 0).into());
+    if let Ok(speed) = file_text(folder.join("speed")).parse::<i64>() {
+        fact.insert("speed".into(), speed.into());
+    }
+    for (name, link) in [("pciid", "device"), ("module", "device/driver/module")] {
+        let target = std::fs::read_link(folder.join(link)).unwrap_or_default();
+        fact.extend(target.file_name().map(|it| (name.to_owned(), it.to_string_lossy().into())));
+    }
+    if let Ok(ports) = std::fs::read_dir(folder.join("brif")) {
+        let ports = ports.flatten().map(|port| port.file_name().to_string_lossy().into_owned());
+        fact.insert("interfaces".into(), ports.collect());
+    }
     if name != "lo" {
         fact.insert("macaddress".into(), file_text(folder.join("address")).into());
     }
@@ -258,15 +283,25 @@ fn add_interface(fact: &mut Value, interface: &str) {
 }
 
 fn dns() -> Value {
-    let config = file_text("/etc/resolv.conf");
-    let values = |name: &str| -> Vec<String> {
-        let lines = config.lines().filter_map(|line| line.trim().strip_prefix(name));
-        lines.flat_map(|rest| rest.split_whitespace().map(str::to_owned)).collect()
-    };
-    let mut dns = json!({ "nameservers": values("nameserver") });
-    let search = values("search");
-    if !search.is_empty() {
-        dns["search"] = json!(search);
+    let mut dns = json!({});
+    let mut servers = Vec::new();
+    for line in file_text("/etc/resolv.conf").lines() {
+        match &line.split_whitespace().collect::<Vec<_>>()[..] {
+            ["nameserver", addresses @ ..] => {
+                servers.extend(addresses.iter().map(|address| json!(address)));
+                dns["nameservers"] = json!(servers);
+            }
+            ["domain", name, ..] => dns["domain"] = json!(name),
+            [key @ ("search" | "sortlist"), words @ ..] => dns[*key] = json!(words),
+            ["options", options @ ..] => {
+                let option = |text: &&str| match text.split_once(':') {
+                    Some((name, value)) => (name.to_owned(), json!(value)),
+                    None => ((*text).to_owned(), json!(true)),
+                };
+                dns["options"] = Value::Object(options.iter().map(option).collect());
+            }
+            _ => {}
+        }
     }
     dns
 }

@@ -71,8 +71,9 @@ impl Module for Assemble {
         let attributes = arguments.attributes()?;
         let write_result =
             system.write_with_backup(&dest, &content, &attributes, arguments.flag("backup"))?;
-        let outcome =
-            Outcome::new(write_result.changed).with_diff(write_result.diff).with("msg", "OK");
+        let outcome = Outcome::new(write_result.changed)
+            .with_single_diff(write_result.diff)
+            .with("msg", "OK");
         let outcome = outcome.with("src", source.display().to_string());
         let outcome = outcome.with("dest", dest.display().to_string());
         let outcome = match write_result.backup {

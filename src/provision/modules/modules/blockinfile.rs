@@ -99,8 +99,23 @@ fn remove_old_block(
         (None, Some(text)) => Some(Pattern::new(text)?),
         _ => None,
     };
-    let found = pattern.and_then(|pattern| lines.iter().rposition(|line| pattern.is_match(line)));
-    Ok(found.map_or(lines.len(), |at| at + usize::from(after.is_some())))
+    // With the flag `m`, the first match counts, and it may span lines.
+    let flags = after
+        .as_ref()
+        .or(before.as_ref())
+        .and_then(|text| text.strip_prefix("(?")?.split_once(')'));
+    let is_multiline = flags.is_some_and(|(flags, _)| {
+        flags.contains('m') && flags.bytes().all(|c| c.is_ascii_lowercase())
+    });
+    let found = pattern.and_then(|pattern| {
+        if !is_multiline {
+            return lines.iter().rposition(|line| pattern.is_match(line));
+        }
+        let text = lines.concat();
+        let range = pattern.find_from(&text, 0)?;
+        Some(text[..if after.is_some() { range.end } else { range.start }].matches('\n').count())
+    });
+    Ok(found.map_or(lines.len(), |at| lines.len().min(at + usize::from(after.is_some()))))
 }
 
 /// Inserts the block before line `at`, with the blank lines that `prepend_newline` and `append_newline` request.

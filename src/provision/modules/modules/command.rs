@@ -30,8 +30,6 @@ const COMMON_ARGUMENTS: &[Argument] = &[
     Argument::any("stdin"),
     Argument::flag("stdin_add_newline").default("yes"),
     Argument::flag("strip_empty_ends").default("yes"),
-    // Only `command` uses `expand_argument_vars`.
-    Argument::flag("expand_argument_vars").default("yes"),
     // Ignored. Playbooks for Ansible 2.13 and earlier use this argument to turn off warnings.
     Argument::flag("warn"),
 ];
@@ -42,7 +40,8 @@ impl Module for Command {
     }
 
     fn arguments(&self) -> &'static [&'static [Argument]] {
-        const ALL: &[&[Argument]] = &[COMMON_ARGUMENTS];
+        const ALL: &[&[Argument]] =
+            &[COMMON_ARGUMENTS, &[Argument::flag("expand_argument_vars").default("yes")]];
         ALL
     }
 
@@ -67,7 +66,13 @@ impl Module for Command {
         }
         let (program, rest) = words.split_first().ok_or_else(no_command)?;
         let command = crate::Command::new(program).args(rest);
-        execute(command, cmd, arguments, system)
+        let outcome = execute(command, cmd, arguments, system)?;
+        Ok(match arguments.has("executable") {
+            true => {
+                outcome.with_warning("'executable' has no effect on command; use the module shell")
+            }
+            false => outcome,
+        })
     }
 }
 
@@ -153,7 +158,8 @@ impl Module for Script {
     fn run(&self, arguments: &Arguments, system: &mut System) -> Result<Outcome> {
         // As in Ansible, `chdir` does not apply to `creates` and `removes` here.
         if let Some((path, cause)) = skip_reason(arguments, None, system)? {
-            return Ok(Outcome::skipped(&format!("skipped, since {path} {cause}")));
+            let option = if cause == "exists" { "creates" } else { "removes" };
+            return Ok(Outcome::skipped(&format!("{path} {cause}, matching {option} option")));
         }
         if system.check {
             // As in Ansible, check mode predicts a change only for scripts with `creates` or `removes`.

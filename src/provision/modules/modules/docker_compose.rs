@@ -44,8 +44,8 @@ const PROJECT_ARGUMENTS: &[Argument] = &[
     Argument::flag("restarted"),
     Argument::flag("stopped"),
     // Ignored: `docker compose up` has no such options.
-    Argument::flag("check_files_existing"),
-    Argument::flag("hostname_check"),
+    Argument::flag("check_files_existing").ignored(),
+    Argument::flag("hostname_check").ignored(),
     Argument::flag("ignore_build_events"),
     Argument::flag("nocache"),
 ];

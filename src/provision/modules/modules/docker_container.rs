@@ -35,17 +35,19 @@ const CONTAINER_ARGUMENTS: &[Argument] = &[
     Argument::map("comparisons"),
     Argument::flag("ignore_image"),
     // Ignored: settings are compared with the image that the container has.
-    Argument::text("image_comparison").one_of(&["desired-image", "current-image"]),
+    Argument::text("image_comparison").ignored().one_of(&["desired-image", "current-image"]),
     // Ignored: labels that the container inherits from its image never count as a difference.
-    Argument::text("image_label_mismatch").one_of(&["ignore", "fail"]),
+    Argument::text("image_label_mismatch").ignored().one_of(&["ignore", "fail"]),
     Argument::text("image_name_mismatch").default("recreate").one_of(&["ignore", "recreate"]),
     // Ignored: check mode predicts a pull only if the image is missing.
-    Argument::text("pull_check_mode_behavior").one_of(&["image_not_present", "always"]),
+    Argument::text("pull_check_mode_behavior").ignored().one_of(&["image_not_present", "always"]),
     Argument::new("removal_wait_timeout", ArgumentKind::Number).default("60"),
     Argument::new("healthy_wait_timeout", ArgumentKind::Number).default("300"),
     // Ignored: in Ansible, `compatibility` restores the behavior of old versions of the module.
-    Argument::text("container_default_behavior").one_of(&["compatibility", "no_defaults"]),
-    Argument::text("command_handling").one_of(&["compatibility", "correct"]),
+    Argument::text("container_default_behavior")
+        .ignored()
+        .one_of(&["compatibility", "no_defaults"]),
+    Argument::text("command_handling").ignored().one_of(&["compatibility", "correct"]),
 ];
 
 impl Module for DockerContainer {

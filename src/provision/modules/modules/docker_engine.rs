@@ -24,7 +24,7 @@ pub const ENGINE_ARGUMENTS: &[Argument] = &[
     Argument::path("client_key").aliases(&["tls_client_key", "key_path"]),
     // Ignored: there is no debug mode, and the certificate must be for the host in `docker_host`.
     Argument::flag("debug"),
-    Argument::text("tls_hostname"),
+    Argument::text("tls_hostname").ignored(),
 ];
 
 /// The program `docker` with the TLS options and the API version of a task. The caller sets `DOCKER_HOST`.

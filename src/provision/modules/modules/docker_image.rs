@@ -38,7 +38,7 @@ const OLD_ARGUMENTS: &[Argument] = &[
     Argument::flag("nocache"),
     Argument::flag("rm").default("yes"),
     // Ignored: `docker build` has no such option.
-    Argument::integer("http_timeout"),
+    Argument::integer("http_timeout").ignored(),
     Argument::flag("force"),
 ];
 

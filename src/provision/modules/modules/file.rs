@@ -3,9 +3,9 @@ use crate::error::Result;
 use crate::system::{
     Attributes, FileKind, FileState, System, absolute, file_id, set_file_times, time_spec,
 };
-use crate::{Argument, Arguments, Diff, JsonStyle, Module, ModuleError, Outcome};
+use crate::{Argument, Arguments, Module, ModuleError, Outcome};
 use nix::sys::time::TimeSpec;
-use serde_json::json;
+use serde_json::{Value, json};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
@@ -109,7 +109,7 @@ fn apply(path_text: &str, arguments: &Arguments, system: &mut System) -> Result<
     let diff = system.diff.then(|| state_diff(&path, before.as_ref(), after.as_ref()));
     let state = if state == "touch" { "file" } else { &state };
     let outcome = Outcome::new(changed).with(key, path_text).with("state", state);
-    Ok(outcome.with_diff(diff.filter(|_| changed)))
+    Ok(outcome.with_single_diff(diff.filter(|_| changed)))
 }
 
 /// The value of `state` that describes an existing file.
@@ -132,7 +132,7 @@ fn remove(
         system.remove(path)?;
     }
     let outcome = Outcome::new(before.is_some()).with("path", path_text).with("state", "absent");
-    Ok(outcome.with_diff(diff.filter(|_| before.is_some())))
+    Ok(outcome.with_single_diff(diff.filter(|_| before.is_some())))
 }
 
 fn create_folder(
@@ -193,8 +193,10 @@ fn touch(
     system: &mut System,
 ) -> Result<bool> {
     let is_new = system.lstat(path)?.is_none();
-    if is_new {
-        system.write(path, b"", attributes)?;
+    if is_new && let Err(error) = system.write(path, b"", attributes) {
+        // A later `creates` would take the file for a sign of success.
+        drop(system.remove(path));
+        return Err(error);
     }
     let changed = set_times(path, "now", arguments, system)?;
     Ok(system.set_attributes(path, attributes)? || changed || is_new)
@@ -308,7 +310,7 @@ fn create_link(
     let diff = (system.diff && changed).then(|| state_diff(path, before, after.as_ref()));
     let state = if is_hard { "hard" } else { "link" };
     let outcome = Outcome::new(changed).with("dest", path_text).with("src", source_text);
-    Ok(outcome.with("state", state).with_diff(diff))
+    Ok(outcome.with("state", state).with_single_diff(diff))
 }
 
 fn are_same_file(one: &Path, other: &Path) -> bool {
@@ -321,8 +323,8 @@ fn is_empty(folder: &Path, system: &System) -> bool {
 }
 
 /// The difference of a path's attributes, in Ansible's format.
-fn state_diff(path: &Path, before: Option<&FileState>, after: Option<&FileState>) -> Diff {
-    let attributes_text = |file: Option<&FileState>, other: Option<&FileState>| {
+fn state_diff(path: &Path, before: Option<&FileState>, after: Option<&FileState>) -> Value {
+    let fields = |file: Option<&FileState>, other: Option<&FileState>| {
         let mut fields = json!({ "path": path.display().to_string() });
         let state = |file: Option<&FileState>| file.map_or("absent", state_name);
         if state(file) != state(other) {
@@ -339,13 +341,7 @@ fn state_diff(path: &Path, before: Option<&FileState>, after: Option<&FileState>
                 }
             }
         }
-        let style = JsonStyle { indent: Some(4), is_sorted: true, keeps_unicode: true };
-        style.write(&fields) + "\n"
+        fields
     };
-    Diff {
-        before: attributes_text(before, after),
-        after: attributes_text(after, before),
-        before_header: "before".to_owned(),
-        after_header: "after".to_owned(),
-    }
+    json!({ "before": fields(before, after), "after": fields(after, before) })
 }

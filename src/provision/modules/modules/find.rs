@@ -36,8 +36,7 @@ impl Module for Find {
                 .aliases(&["checksum", "checksum_algo"]),
             Argument::flag("use_regex"),
             Argument::flag("read_whole_file"),
-            // Ignored: for `contains`, files are always read as UTF-8.
-            Argument::text("encoding"),
+            crate::argument::ENCODING,
             Argument::any("mode"),
             Argument::flag("exact_mode").default("yes"),
             Argument::integer("depth"),
@@ -89,6 +88,9 @@ impl Module for Find {
                     // As in Ansible, hidden folders are searched, too.
                     if is_folder && depth < max_depth {
                         pending.push((path.clone(), depth + 1));
+                    } else if is_folder && arguments.flag("recurse") {
+                        // Ansible also counts the first level below `depth`.
+                        examined += system.names(&path).map_or(0, |names| names.len());
                     }
                     let is_hidden = name.starts_with('.') && !arguments.flag("hidden");
                     if !is_hidden && conditions.are_met(&name, &path, &file, system) {

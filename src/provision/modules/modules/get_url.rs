@@ -26,7 +26,7 @@ impl Module for GetUrl {
                 Argument::flag("backup"),
                 Argument::integer("timeout").default("10"),
                 // Ignored: the download goes to the folder of `dest`, so that it can replace the file atomically.
-                Argument::path("tmp_dest"),
+                Argument::path("tmp_dest").ignored(),
             ],
             REQUEST_ARGUMENTS,
             FILE_ATTRIBUTES,

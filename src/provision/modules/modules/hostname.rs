@@ -19,7 +19,7 @@ impl Module for Hostname {
         const ALL: &[&[Argument]] = &[&[
             Argument::text("name").required(),
             // Ignored: Ansible uses it to select an OS-specific strategy.
-            Argument::text("use"),
+            Argument::text("use").ignored(),
         ]];
         ALL
     }

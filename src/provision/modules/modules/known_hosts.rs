@@ -1,6 +1,7 @@
+use super::find::Glob;
 use crate::error::Result;
 use crate::system::Attributes;
-use crate::{Argument, Arguments, Module, ModuleError, Outcome, System};
+use crate::{Argument, Arguments, Diff, Module, ModuleError, Outcome, System};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use ring::hmac;
@@ -27,6 +28,9 @@ impl Module for KnownHosts {
 
     fn run(&self, arguments: &Arguments, system: &mut System) -> Result<Outcome> {
         let host = arguments.value("name").to_lowercase();
+        if host.contains(',') {
+            return Err(ModuleError::new("name must be one host; use a loop for several"));
+        }
         let path = arguments.required_path("path")?;
         let key = arguments.text("key").filter(|key| !key.trim().is_empty());
         let is_present = arguments.value("state") == "present";
@@ -58,15 +62,24 @@ impl Module for KnownHosts {
                     if !new.is_empty() && !new.ends_with('\n') {
                         new.push('\n');
                     }
-                    new.push_str(&format!("{host} {} {}\n", entry.kind, entry.key));
+                    let words = [&entry.marker, &host, &entry.kind, &entry.key, &entry.comment];
+                    let words: Vec<&str> = words
+                        .map(String::as_str)
+                        .into_iter()
+                        .filter(|word| !word.is_empty())
+                        .collect();
+                    new.push_str(&format!("{}\n", words.join(" ")));
                 }
             }
         }
-        let mut outcome = Outcome::new(false);
-        if new != old {
-            let write_result = system.write(&path, new.as_bytes(), &Attributes::default())?;
-            outcome = Outcome::new(write_result.changed).with_diff(write_result.diff);
+        let changed = new != old;
+        if changed {
+            system.write(&path, new.as_bytes(), &Attributes::default())?;
         }
+        let header = path.display().to_string();
+        let diff =
+            Diff { before: old, after: new, before_header: header.clone(), after_header: header };
+        let outcome = Outcome::new(changed).with_single_diff(Some(diff));
         Ok(outcome
             .with("name", arguments.value("name"))
             .with("key", key)
@@ -84,7 +97,9 @@ fn without_outdated_keys(text: &str, host: &str, wanted: &[Entry], is_present: b
         };
         match is_present {
             true => {
-                let has_new_key = wanted.iter().any(|entry| entry.kind == existing.kind);
+                let has_new_key = wanted.iter().any(|entry| {
+                    (&entry.marker, &entry.kind) == (&existing.marker, &existing.kind)
+                });
                 has_new_key && !wanted.iter().any(|entry| existing.is_same(entry))
             }
             false => wanted.is_empty() || wanted.iter().any(|entry| entry.key == existing.key),
@@ -93,23 +108,32 @@ fn without_outdated_keys(text: &str, host: &str, wanted: &[Entry], is_present: b
     text.split_inclusive('\n').filter(|line| !is_outdated(line)).collect()
 }
 
-/// A line of `known_hosts`: `host,address type key`.
+/// A line of `known_hosts`: `@marker host,address type key comment`. The marker and the comment may be empty.
 struct Entry {
+    marker: String,
     hosts: String,
     kind: String,
     key: String,
+    comment: String,
 }
 
 impl Entry {
     fn parse(line: &str) -> Option<Self> {
-        let mut words = line.split_whitespace().map(str::to_owned);
+        let mut words = line.split_whitespace().map(str::to_owned).peekable();
+        let marker = words.next_if(|word| word.starts_with('@')).unwrap_or_default();
         let (hosts, kind, key) = (words.next()?, words.next()?, words.next()?);
-        // The module ignores lines with markers such as `@revoked`.
-        (!hosts.starts_with(['#', '@'])).then_some(Self { hosts, kind, key })
+        let comment = words.collect::<Vec<_>>().join(" ");
+        (!hosts.starts_with('#')).then_some(Self { marker, hosts, kind, key, comment })
     }
 
     fn is_for(&self, host: &str) -> bool {
-        self.hosts.split(',').any(|known| known.to_lowercase() == host || is_hash_of(known, host))
+        // Only lines with markers are matched by their patterns, such as `*.example.com`.
+        let is_pattern_of =
+            |known: &str| !self.marker.is_empty() && Glob::new(known).is_match(host);
+        let mut hosts = self.hosts.split(',');
+        hosts.any(|known| {
+            known.to_lowercase() == host || is_hash_of(known, host) || is_pattern_of(known)
+        })
     }
 
     /// Whether both entries have the same key and the same hosts.
@@ -117,7 +141,10 @@ impl Entry {
         let same_hosts = self.hosts == other.hosts
             || (self.hosts.starts_with('|')
                 && other.hosts.split(',').any(|host| is_hash_of(&self.hosts, host)));
-        same_hosts && self.kind == other.kind && self.key == other.key
+        same_hosts
+            && self.marker == other.marker
+            && self.kind == other.kind
+            && self.key == other.key
     }
 }
 

@@ -38,7 +38,7 @@ const OWN_ARGUMENTS: &[Argument] = &[
     Argument::flag("force_context"),
     Argument::flag("check_implicit_admin"),
     // Ignored: the servers ignore the case of column names.
-    Argument::flag("column_case_sensitive"),
+    Argument::flag("column_case_sensitive").ignored(),
 ];
 
 /// The limits of an account, and their columns in `mysql.user`.

@@ -22,8 +22,8 @@ impl Module for Service {
             Argument::text("runlevel").default("default").aliases(&["level", "runlevels"]),
             Argument::text("arguments").default("").aliases(&["args"]),
             // Ignored: the service manager is detected, and init scripts daemonize by themselves.
-            Argument::text("use"),
-            Argument::flag("daemonize"),
+            Argument::text("use").ignored(),
+            Argument::flag("daemonize").ignored(),
             // The following arguments have an effect only on hosts with systemd.
             Argument::flag("masked"),
             Argument::flag("force"),

@@ -11,8 +11,7 @@ impl Module for Setup {
 
     fn arguments(&self) -> &'static [&'static [Argument]] {
         const ALL: &[&[Argument]] = &[&[
-            // Ignored: the module gathers all facts.
-            Argument::list("gather_subset"),
+            Argument::list("gather_subset").default("all"),
             Argument::integer("gather_timeout").default("10"),
             Argument::list("filter"),
             Argument::path("fact_path").default("/etc/ansible/facts.d"),
@@ -24,7 +23,11 @@ impl Module for Setup {
 
     fn run(&self, arguments: &Arguments, system: &mut System) -> Result<Outcome> {
         let timeout = arguments.seconds("gather_timeout");
-        let mut facts = facts::gather(&arguments.required_path("fact_path")?, timeout, system);
+        let words = arguments.list("gather_subset");
+        let (subsets, fact_path) =
+            (facts::Subsets::parse(&words)?, arguments.required_path("fact_path")?);
+        let mut facts = facts::gather(&subsets, &fact_path, timeout, system);
+        facts.insert("gather_subset".into(), words.into());
         let filters: Vec<super::find::Glob> =
             arguments.list("filter").iter().map(|glob| super::find::Glob::new(glob)).collect();
         if !filters.is_empty() {

@@ -31,6 +31,11 @@ impl Module for TempFile {
         }
         let folder = arguments.path("path").unwrap_or_else(std::env::temp_dir);
         let state = arguments.value("state");
+        if ["prefix", "suffix"].iter().any(|name| arguments.value(name).contains('/')) {
+            return Err(ModuleError::new(
+                "prefix and suffix must not contain '/'; set the folder with path",
+            ));
+        }
         for attempt in 0..MAX_ATTEMPTS {
             let time = jiff::Timestamp::now().as_nanosecond();
             let seed = format!("{time}.{}.{attempt}", std::process::id());

@@ -9,8 +9,7 @@ use std::path::{Path, PathBuf};
 pub const EDIT_ARGUMENTS: &[Argument] = &[
     Argument::flag("backup"),
     Argument::text("validate"),
-    // Ignored: the text is always UTF-8.
-    Argument::text("encoding"),
+    crate::argument::ENCODING,
     // Ignored: symlinks are always followed. Playbooks for Ansible 2.4 and earlier set `follow`.
     Argument::flag("follow"),
 ];

@@ -74,6 +74,11 @@ impl Module for User {
 
     fn run(&self, arguments: &Arguments, system: &mut System) -> Result<Outcome> {
         let name = arguments.value("name");
+        let unsupported =
+            ["umask", "uid_min", "uid_max"].into_iter().find(|name| arguments.has(name));
+        if let Some(name) = unsupported.filter(|_| arguments.flag("local")) {
+            return Err(ModuleError::new(format!("'{name}' can not be used with 'local'")));
+        }
         let existing = find_account(&name, arguments, system);
         let outcome =
             Outcome::new(false).with("name", name.clone()).with("state", arguments.value("state"));
@@ -137,6 +142,11 @@ impl Module for User {
 const UNHASHED_PASSWORD: &str = "The input password appears not to have been hashed. The 'password' argument must be \
                                  encrypted for this module to work properly.";
 
+/// The argument `shell`, with `~` expanded.
+fn shell(arguments: &Arguments) -> Option<String> {
+    arguments.text("shell").map(|shell| crate::system::expand_text(&shell, arguments.home(), &[]))
+}
+
 /// The account that the task changes. With `local`, users of a directory service do not count.
 fn find_account(name: &str, arguments: &Arguments, system: &System) -> Option<Account> {
     match arguments.flag("local") {
@@ -191,7 +201,7 @@ fn add(name: &str, arguments: &Arguments, system: &mut System) -> Result<bool> {
     args.extend(option("-G", Some(groups.join(",")).filter(|groups| !groups.is_empty())));
     args.extend(option("-c", arguments.text("comment")));
     args.extend(option("-d", arguments.text("home")));
-    args.extend(option("-s", arguments.text("shell")));
+    args.extend(option("-s", shell(arguments)));
     args.extend(option("-e", arguments.text("expires").and_then(|seconds| expiry(&seconds))));
     match arguments.flag("create_home") {
         true => {
@@ -216,10 +226,6 @@ fn add_with_libuser(
     arguments: &Arguments,
     system: &mut System,
 ) -> Result<()> {
-    let unsupported = ["umask", "uid_min", "uid_max"].into_iter().find(|name| arguments.has(name));
-    if let Some(name) = unsupported {
-        return Err(ModuleError::new(format!("'{name}' can not be used with 'local'")));
-    }
     let option = |flag: &str, value: Option<String>| -> Vec<String> {
         value.into_iter().flat_map(|value| [flag.to_owned(), value]).collect()
     };
@@ -232,7 +238,7 @@ fn add_with_libuser(
         .args(option("-g", arguments.text("group")))
         .args(option("-c", arguments.text("comment")))
         .args(option("-d", arguments.text("home")))
-        .args(option("-s", arguments.text("shell")))
+        .args(option("-s", shell(arguments)))
         .args([name]);
     system.run_change(&command).map_err(|error| error.with_package("libuser"))?;
     // `luseradd` has no options for supplementary groups, the expiry date and the SELinux user.
@@ -259,7 +265,7 @@ fn add_with_busybox(name: &str, arguments: &Arguments, system: &mut System) -> R
         ("-u", arguments.text("uid")),
         ("-g", arguments.text("comment")),
         ("-h", arguments.text("home")),
-        ("-s", arguments.text("shell")),
+        ("-s", shell(arguments)),
         ("-G", arguments.text("group")),
     ] {
         args.extend(value.into_iter().flat_map(|value| [flag.to_owned(), value]));
@@ -312,7 +318,7 @@ fn modify(account: &Account, arguments: &Arguments, system: &mut System) -> Resu
         args.extend(["-d".to_owned(), home]);
         args.extend(arguments.flag("move_home").then(|| "-m".to_owned()));
     }
-    if let Some(shell) = changed_value("shell", &account.shell) {
+    if let Some(shell) = shell(arguments).filter(|shell| *shell != account.shell) {
         args.extend(["-s".to_owned(), shell]);
     }
     let expires = arguments.text("expires").and_then(|seconds| expiry(&seconds));

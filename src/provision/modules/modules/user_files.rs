@@ -74,7 +74,14 @@ pub fn make_ssh_key(
     let path = Path::new(&account.home).join(file);
     let path_text = path.display().to_string();
     let public = PathBuf::from(format!("{path_text}.pub"));
-    let exists = system.lstat(&path)?.is_some();
+    // As in Ansible, either half of a key is kept, unless the task has `force`.
+    let mut exists = false;
+    for file in [&path, &public] {
+        match system.lstat(file)? {
+            Some(_) if arguments.flag("force") => system.remove(file)?,
+            found => exists |= found.is_some(),
+        }
+    }
     if !exists && !system.check {
         let owner_attributes = Attributes {
             owner: Some(account.name.clone()),

@@ -110,12 +110,7 @@ impl PythonCall {
     fn command(&self, system: &System) -> Result<Command> {
         let reason = &self.reason;
         let Some(line) = &self.interpreter else {
-            // Version managers such as pyenv put names into `PATH` that do not work.
-            let by_version = VERSIONS.rev().flat_map(|minor| {
-                ["/usr/local/bin", "/usr/bin"].map(|folder| format!("{folder}/python3.{minor}"))
-            });
-            let others = ["/usr/bin/python3", "python3", "/usr/libexec/platform-python"];
-            let found = by_version.chain(others.map(Into::into)).find_map(|it| system.which(&it));
+            let found = find_interpreter(system);
             return found.map(|path| Command::new(&path.display().to_string())).ok_or_else(|| {
                 ModuleError::new(format!(
                     "{reason} needs Python, which is not installed on this host; install the package python3, \
@@ -132,4 +127,14 @@ impl PythonCall {
             ))),
         }
     }
+}
+
+/// The newest Python of the host.
+pub(crate) fn find_interpreter(system: &System) -> Option<std::path::PathBuf> {
+    // Version managers such as pyenv put names into `PATH` that do not work.
+    let by_version = VERSIONS.rev().flat_map(|minor| {
+        ["/usr/local/bin", "/usr/bin"].map(|folder| format!("{folder}/python3.{minor}"))
+    });
+    let others = ["/usr/bin/python3", "python3", "/usr/libexec/platform-python"];
+    by_version.chain(others.map(Into::into)).find_map(|it| system.which(&it))
 }

@@ -1,6 +1,6 @@
 use super::Builder;
 use super::keywords::{self, items_of, tags_of};
-use crate::model::Context;
+use crate::model::{Context, set_keyword};
 use crate::yaml::{Entry, Node};
 use crate::{Block, Step};
 use std::sync::Arc;
@@ -38,8 +38,9 @@ impl Builder<'_, '_> {
     ) -> Step {
         self.loader.check_keywords(entries, &[keywords::BLOCK], "block");
         let context = self.inner_context(entries, node, context);
+        let is_rescued = context.is_rescued || node.get("rescue").is_some();
         let block = Block {
-            body: self.read_steps(Some(body), &context),
+            body: self.read_steps(Some(body), &Context { is_rescued, ..context.clone() }),
             rescue: self.read_steps(node.get("rescue"), &context),
             always: self.read_steps(node.get("always"), &context),
         };
@@ -70,7 +71,10 @@ impl Builder<'_, '_> {
             let map = self.loader.mapping(node, key);
             all.extend((!map.is_empty()).then(|| Arc::new(map)));
         }
-        inner.settings.extend(self.loader.settings(entries));
+        self.render_tags_of(&mut inner);
+        for (key, value) in self.loader.settings(entries) {
+            set_keyword(&mut inner.settings, key, value);
+        }
         let notify = items_of(value("notify"));
         if !notify.is_empty() {
             inner.notify = notify;

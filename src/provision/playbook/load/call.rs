@@ -195,8 +195,8 @@ impl Builder<'_, '_> {
     }
 }
 
-/// Splits the arguments that a module has on one line: `src=a dest=b`. If the line is a single
-/// template, its value provides all arguments.
+/// Splits the arguments that a module has on one line: `src=a dest=b`. A template that is
+/// not the value of a key provides a mapping of further arguments.
 ///
 /// # Errors
 /// A quote or a template is not closed.
@@ -205,10 +205,14 @@ pub(crate) fn split_arguments(line: &str, module: &str) -> Result<Map<String, Va
         return words::command_arguments(line);
     }
     let mut args = words::arguments(line)?;
-    let only_text = args.get(RAW).and_then(Value::as_str).filter(|_| args.len() == 1);
-    let template = only_text.filter(|text| is_template(text) && !FREE_FORM.contains(&module));
+    let text = args.get(RAW).and_then(Value::as_str);
+    // For the other actions with free text, the text is a name, such as that of a file.
+    let takes_mapping = !FREE_FORM.contains(&module) || matches!(module, "add_host" | "set_fact");
+    let is_whole = |text: &str| args.len() == 1 || (text.starts_with("{{") && text.ends_with("}}"));
+    let template = text.filter(|text| is_template(text) && takes_mapping && is_whole(text.trim()));
     if let Some(template) = template.map(|text| Value::from(text.trim())) {
-        args = Map::from_iter([(VARIABLE_PARAMS.to_owned(), template)]);
+        args.remove(RAW);
+        args.insert(VARIABLE_PARAMS.to_owned(), template);
     }
     Ok(args)
 }

@@ -8,7 +8,7 @@ use super::keywords::{INHERITED, items_of, tags_of};
 use super::role_entry::RoleEntry;
 use super::{Builder, LoadOptions, Loader, MAX_DEPTH, is_supported};
 use crate::model::{Context, Vars};
-use crate::template::is_template;
+use crate::template::{OMIT, is_template, unsafe_value};
 use crate::words::RAW;
 use crate::yaml::{Entry, Node};
 use crate::{
@@ -19,6 +19,18 @@ use mesoform_modules::text_of;
 use serde_json::{Map, Value};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+
+const ROLE_ARGUMENTS: &[&str] = &[
+    "allow_duplicates",
+    "apply",
+    "defaults_from",
+    "handlers_from",
+    "name",
+    "public",
+    "rolespec_validate",
+    "tasks_from",
+    "vars_from",
+];
 
 impl Builder<'_, '_> {
     pub(super) fn read_include(
@@ -37,6 +49,14 @@ impl Builder<'_, '_> {
         if is_role && let Some(name) = call.args.remove("role") {
             // `role` is an alias of `name`.
             call.args.entry(key).or_insert(name);
+        }
+        let known = if is_role { ROLE_ARGUMENTS } else { &["apply", "file", "tags", "vars"] };
+        for name in call.args.keys().filter(|name| *name != RAW && !known.contains(&name.as_str()))
+        {
+            let WrittenCall { location, name_as_written, .. } = &call;
+            self.loader.warn_once(format!(
+                "{location}: {name_as_written}: '{name}' has no effect; set variables with 'vars'"
+            ));
         }
         let name = call.args.get(key).or_else(|| call.args.get(RAW)).map(text_of);
         let name = name.map(|name| name.trim().to_owned()).filter(|name| !name.is_empty());
@@ -85,7 +105,17 @@ impl Builder<'_, '_> {
         // Ansible 1.9 accepted tags on the same line: `include: f.yml tags=a,b`.
         let tags = call.args.get("tags").map(text_of).unwrap_or_default();
         inner.tags.extend(tags.split(',').filter(|tag| !tag.is_empty()).map(str::to_owned));
-        let rendered = self.loader.render_early(&name, &self.early_vars(&inner));
+        let of_role = self.role_magic_vars(&inner);
+        let vars = [&self.early_vars(&inner)[..], &[&of_role]].concat();
+        let mut rendered = self.loader.render_early(&name, &vars);
+        // Arguments such as `tasks_from` can have templates, too.
+        for value in call.args.values_mut().filter(|_| is_role) {
+            match self.loader.early_value(value, &vars) {
+                Ok(new) => *value = new,
+                Err(error) => rendered = Err(error),
+            }
+        }
+        call.args.retain(|_, value| value != OMIT);
         match rendered {
             Ok(name) if is_role => {
                 let vars = node.get("vars").map(Node::value);
@@ -165,7 +195,8 @@ impl Builder<'_, '_> {
     ) -> Vec<Step> {
         let name = args.get("name").map(text_of).unwrap_or_default();
         let vars = task.own_vars().last().map(|vars| Value::Object((**vars).clone()));
-        let is_public = false;
+        let is_public = self.loader.options.settings.explicit("DEFAULT_PRIVATE_ROLE_VARS")
+            == Some(&Value::Bool(false));
         let entry = RoleEntry::included(name, args, task.location.clone(), vars, is_public);
         self.read_included_role(entry, context)
     }
@@ -178,7 +209,7 @@ impl Builder<'_, '_> {
         vars: Option<Value>,
         context: &Context,
     ) -> Vec<Step> {
-        let is_public = true;
+        let is_public = !self.loader.options.settings.is_on("DEFAULT_PRIVATE_ROLE_VARS");
         let entry = RoleEntry::included(name, &call.args, call.location.clone(), vars, is_public);
         self.read_included_role(entry, context)
     }
@@ -213,6 +244,14 @@ impl Builder<'_, '_> {
         let defaults = roles.iter().map(|role| &role.defaults);
         let vars = roles.iter().map(|role| &role.vars);
         defaults.chain(of_play).chain(vars).chain(&context.vars).chain(&context.params).collect()
+    }
+
+    fn role_magic_vars(&self, context: &Context) -> Vars {
+        let role = context.role.and_then(|role| self.program.roles.get(role));
+        let vars = role.into_iter().flat_map(|role| {
+            [("role_name", role.name.clone()), ("role_path", role.path.display().to_string())]
+        });
+        Arc::new(vars.map(|(name, text)| (name.to_owned(), unsafe_value(text.into()))).collect())
     }
 
     /// The folders that are searched for a file with tasks.

@@ -1,6 +1,7 @@
 //! The keywords of plays, blocks and tasks.
 
 use super::Loader;
+use crate::template::is_template;
 use crate::yaml::{Entry, Node};
 use crate::{PlaybookError, Settings};
 use mesoform_inventory::closest_name;
@@ -189,8 +190,10 @@ pub fn items_of(value: Option<Value>) -> Vec<Value> {
 
 /// The value of `tags`: a list, or a comma-separated string.
 pub fn tags_of(value: Option<Value>) -> Vec<String> {
-    let texts = items_of(value).into_iter().map(|item| text_of(&item));
-    let tags =
-        texts.flat_map(|text| text.split(',').map(|tag| tag.trim().to_owned()).collect::<Vec<_>>());
-    tags.collect()
+    let tags = |item: Value| match item {
+        Value::Array(_) => tags_of(Some(item)),
+        Value::String(text) if is_template(&text) => vec![text],
+        one => text_of(&one).split(',').map(|tag| tag.trim().to_owned()).collect(),
+    };
+    items_of(value).into_iter().flat_map(tags).collect()
 }

@@ -6,6 +6,7 @@
 mod ad_hoc;
 mod block;
 mod call;
+mod early;
 mod files;
 mod include;
 mod keywords;
@@ -30,10 +31,10 @@ use crate::local::{Lookups, render_early};
 use crate::model::{ACTIONS, Vars};
 use crate::paths::module_name;
 use crate::tags::warnings_about_tags;
-use crate::template::{Layer, is_template};
+use crate::template::{Layer, OMIT, is_template};
 use crate::{Dialect, Playbook, PlaybookError, PlaybookErrors, Program, SourceLocation};
 use mesoform_modules::imports_module_utils;
-use serde_json::json;
+use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -207,18 +208,25 @@ impl<'a> Loader<'a> {
     /// Renders a string that must be known before the run. Templates can use the variables of `-e`
     /// and `vars`. Later entries of `vars` have priority over earlier ones.
     fn render_early(&self, text: &str, vars: &[&Vars]) -> Result<String, String> {
-        if !is_template(text) {
-            return Ok(text.to_owned());
+        self.early_value(&json!(text), vars).map(|value| mesoform_modules::text_of(&value))
+    }
+
+    /// Like [`Self::render_early`], for a value of any type.
+    fn early_value(&self, value: &Value, vars: &[&Vars]) -> Result<Value, String> {
+        if !is_template(&value.to_string()) {
+            return Ok(value.clone());
         }
         let folder = std::path::absolute(&self.playbook_dir);
         let folder = folder.unwrap_or_else(|_| self.playbook_dir.clone());
-        let magic = [("playbook_dir".to_owned(), json!(folder.display().to_string()))];
+        let magic = [
+            ("playbook_dir".to_owned(), json!(folder.display().to_string())),
+            ("omit".to_owned(), json!(OMIT)),
+        ];
         let mut layers = vec![Layer::template(&self.options.extra_vars)];
         layers.extend(vars.iter().rev().map(|vars| Layer::template(vars)));
         layers.push(Layer::plain(&Arc::new(magic.into_iter().collect())));
         let (folder, lookups) = (&self.playbook_dir, Lookups::ReadOnly);
-        let rendered = render_early(&json!(text), &layers, folder, self.options, lookups)?;
-        Ok(mesoform_modules::text_of(&rendered))
+        render_early(value, &layers, folder, self.options, lookups)
     }
 }
 

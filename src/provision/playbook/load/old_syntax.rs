@@ -42,14 +42,21 @@ const FILE_ARGUMENTS: &[&str] = &[
 ];
 
 impl Loader<'_> {
-    /// Records Jinja2 tests that are used as filters, such as `result|failed`. `is_code` is true if
+    /// Reports Jinja2 tests that are used as filters, such as `result|failed`. `is_code` is true if
     /// the strings in `node` are expressions without `{{ }}`.
     pub(super) fn find_old_filters(&mut self, node: &Node, is_code: bool) {
         match &node.yaml {
             Yaml::Scalar(value) => {
                 let filter = value.as_str().and_then(|text| old_filter(text, is_code));
-                if let Some(name) = filter {
-                    self.record_old_syntax(&node.location, &format!("the filter '{name}'"));
+                let Some(name) = filter else { return };
+                let location = &node.location;
+                match self.options.dialect {
+                    Some(Dialect::Modern) => self.record_old_syntax(location, &format!("the filter '{name}'")),
+                    Some(Dialect::Legacy) => {}
+                    // Current playbooks have such filters in tasks that never run.
+                    None => self.warn_once(format!(
+                        "{location}: Ansible 2.9 removed the filter '{name}'; write 'is {name}', or use --dialect legacy for a playbook of that time"
+                    )),
                 }
             }
             Yaml::List(items) => items.iter().for_each(|item| self.find_old_filters(item, is_code)),

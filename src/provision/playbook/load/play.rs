@@ -3,9 +3,10 @@ use super::keywords::{self, items_of, tags_of};
 use super::task::add_module_defaults;
 use super::{Builder, Gathering, Loader, MAX_DEPTH};
 use crate::model::{Context, Vars};
+use crate::template::random_salt;
 use crate::words;
 use crate::yaml::{Entry, Node, Yaml};
-use crate::{Block, Play, Program, SourceLocation, Task, VarsPrompt};
+use crate::{Block, Play, Program, Settings, SourceLocation, Task, VarsPrompt};
 use mesoform_modules::{password_hash, text_of, to_bool};
 use serde_json::{Map, Value, json};
 use std::path::{Path, PathBuf};
@@ -55,7 +56,12 @@ impl Loader<'_> {
     }
 
     fn read_play_or_import(&mut self, node: &Node, entries: &[Entry], depth: usize) -> Vec<Play> {
-        let import = ["import_playbook", "ansible.builtin.import_playbook", "include"];
+        let import = [
+            "import_playbook",
+            "ansible.builtin.import_playbook",
+            "ansible.legacy.import_playbook",
+            "include",
+        ];
         let import = entries.iter().find(|entry| import.contains(&entry.key.as_str()));
         let Some(import) = import else {
             return self.read_play(node, entries).into_iter().collect();
@@ -84,10 +90,12 @@ impl Loader<'_> {
         import_vars.extend((*self.import_vars).clone());
         let mut tags = tags_of(tags);
         tags.extend(tags_of(node.get("tags").map(Node::value)));
+        let import_vars = Arc::new(import_vars);
+        let tags = self.render_tags(tags, &[&import_vars]);
         let when = items_of(node.get("when").map(Node::value));
         let outer_dir =
             std::mem::replace(&mut self.playbook_dir, mesoform_files::folder_of(&file).to_owned());
-        let outer_vars = std::mem::replace(&mut self.import_vars, Arc::new(import_vars));
+        let outer_vars = std::mem::replace(&mut self.import_vars, import_vars);
         self.find_extensions(&self.playbook_dir.clone());
         let mut plays = self.read_playbook(&file, &import.location, depth + 1);
         self.playbook_dir = outer_dir;
@@ -185,16 +193,15 @@ impl Loader<'_> {
             collections: items("collections").iter().map(text_of).collect(),
             ..Program::default()
         };
-        let forces_handlers = node.get("force_handlers").map(|forces| text_of(&forces.value()));
         let early_vars = [&program.vars, &program.file_vars];
-        let forces_handlers = self.render_early(&forces_handlers.unwrap_or_default(), &early_vars);
+        let forces_handlers = self.play_flag(node, "force_handlers", &early_vars);
+        let (order, strategy) = (self.order(node, &early_vars), self.strategy(node, &early_vars));
+        let tags = self.render_tags(tags_of(node.get("tags").map(Node::value)), &early_vars);
+        let mut settings = self.configured_keywords();
+        settings.extend(self.settings(entries));
         let mut builder = Builder { loader: self, program, depth: 0 };
-        let mut context = Context {
-            tags: tags_of(node.get("tags").map(Node::value)),
-            environment: items("environment"),
-            settings: builder.loader.settings(entries),
-            ..Context::default()
-        };
+        let mut context =
+            Context { tags, environment: items("environment"), settings, ..Context::default() };
         let defaults = builder.loader.mapping(node, "module_defaults");
         context.module_defaults.extend((!defaults.is_empty()).then(|| Arc::new(defaults)));
         if let Some(user) = node.get("user") {
@@ -209,17 +216,32 @@ impl Loader<'_> {
             begins_playbook: false,
             hosts,
             serial: items("serial"),
-            order: value("order").map(|order| text_of(&order)),
-            strategy: value("strategy").map(|strategy| text_of(&strategy)),
+            order,
+            strategy,
             connection: value("connection").map(|connection| text_of(&connection)),
             remote_user: value("remote_user").or_else(|| value("user")),
             max_fail_percentage: value("max_fail_percentage"),
-            force_handlers: to_bool(&json!(forces_handlers.unwrap_or_default())) == Some(true),
+            force_handlers: forces_handlers
+                .unwrap_or_else(|| self.options.settings.is_on("DEFAULT_FORCE_HANDLERS")),
             prompts,
             vars_files,
             tags: context.tags,
             program,
         })
+    }
+
+    /// The defaults of keywords that `ansible.cfg` sets.
+    fn configured_keywords(&self) -> Settings {
+        let names = [
+            ("any_errors_fatal", "ANY_ERRORS_FATAL"),
+            ("no_log", "DEFAULT_NO_LOG"),
+            ("timeout", "TASK_TIMEOUT"),
+        ];
+        let value = |name| self.options.settings.explicit(name).cloned();
+        names
+            .into_iter()
+            .filter_map(|(keyword, name)| Some((keyword.to_owned(), value(name)?)))
+            .collect()
     }
 
     /// Reads the `vars_files` that exist and whose names are known before the run, so that names of
@@ -235,7 +257,7 @@ impl Loader<'_> {
         let (mut vars, mut deferred) = (Map::new(), Vec::new());
         for file in files {
             let name = file.as_str().and_then(|name| self.render_early(name, &[early_vars]).ok());
-            let folders = [location.folder().to_owned(), location.folder().join("vars")];
+            let folders = [location.folder().join("vars"), location.folder().to_owned()];
             let path = name.as_ref().and_then(|name| search(name, &folders).ok());
             match (&name, &path) {
                 (_, Some(path)) => vars.extend(self.read_vars(path)),
@@ -267,7 +289,8 @@ impl Loader<'_> {
             };
             let (encrypt, salt) = (text("encrypt"), text("salt"));
             // Hash an empty password to check whether the algorithm is supported.
-            let hashed = encrypt.as_ref().map(|kind| password_hash("", kind, "", Some(0)));
+            let hashed =
+                encrypt.as_ref().map(|kind| password_hash("", kind, &random_salt(kind), Some(0)));
             if let Some(Err(cause)) = hashed {
                 self.report(&item.location, format!("vars_prompt '{name}': {cause}"));
             }
@@ -295,10 +318,8 @@ impl Builder<'_, '_> {
     /// `post_tasks`, handlers.
     fn read_sections(&mut self, node: &Node, context: &Context, has_vars_files: bool) {
         let mut body = Vec::new();
-        let gather = node.get("gather_facts").map(|gather| text_of(&gather.value()));
         let early_vars = [&self.program.vars, &self.program.file_vars];
-        let gather = self.loader.render_early(&gather.unwrap_or_default(), &early_vars);
-        let is_wanted = to_bool(&json!(gather.unwrap_or_default()));
+        let is_wanted = self.loader.play_flag(node, "gather_facts", &early_vars);
         let gathering = self.loader.options.gathering;
         self.program.gathers_facts_once = gathering == Gathering::Smart;
         if is_wanted.unwrap_or(gathering != Gathering::Explicit) {
@@ -306,12 +327,15 @@ impl Builder<'_, '_> {
             for key in ["gather_subset", "gather_timeout", "fact_path"] {
                 args.extend(node.get(key).map(|node| (key.to_owned(), node.value())));
             }
-            add_module_defaults(&mut args, "setup", &context.module_defaults);
-            let settings = context.settings.clone();
+            add_module_defaults(&mut args, "gather_facts", &context.module_defaults);
+            let mut settings = context.settings.clone();
+            // As in Ansible, each host gathers its own facts.
+            settings.remove("run_once");
+            let environment = context.environment.clone();
             let task = Task::implicit(&node.location, "Gathering Facts", "setup", args);
             let tags = tags_of_fact_gathering(&context.tags);
             let is_selected = self.loader.options.tags.selects(&tags);
-            body.push(self.add_task(Task { settings, tags, is_selected, ..task }));
+            body.push(self.add_task(Task { settings, environment, tags, is_selected, ..task }));
         }
         if has_vars_files {
             let task = Task::implicit(&node.location, "", "vars_files", Map::new());

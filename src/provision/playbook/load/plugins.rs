@@ -1,11 +1,13 @@
 //! Finds the filters, tests and lookups that are not built in, and lists all that needs Python.
 
-use super::Loader;
-use super::files::files_below;
+use super::files::{files_below, search};
+use super::{Builder, Loader};
+use crate::local::search_folders;
 use crate::python::PluginKind;
 use crate::template::{filter_names, is_built_in, lookup_names, test_names};
 use crate::yaml::{Node, UNSAFE, Yaml};
-use crate::{PlaybookError, SourceLocation};
+use crate::{PlaybookError, SourceLocation, Task};
+use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
@@ -72,6 +74,23 @@ fn with_locations(text: &str, locations: &Locations) -> String {
     match others.is_empty() {
         true => format!("{first}: {text}"),
         false => format!("{first}: {text} (also at {})", others.join(", ")),
+    }
+}
+
+impl Builder<'_, '_> {
+    /// Records the plugins in the file of a task `template`, if its name is known before the run.
+    pub(super) fn check_template_file(&mut self, task: &Task) {
+        let source = task.args.get("src").and_then(Value::as_str);
+        let Some(source) = source.filter(|_| task.action.name() == "template") else { return };
+        let folders = search_folders(&self.program, task, "templates");
+        let Ok(path) = search(source, &folders) else { return };
+        let text = std::fs::read_to_string(&path).unwrap_or_default();
+        // With other delimiters, `{{` may be text for another program.
+        let has_delimiters = |text: &str| text.contains("_start_string");
+        if !has_delimiters(&text) && !task.args.keys().any(|name| has_delimiters(name)) {
+            let is_code = false;
+            self.loader.find_plugins_in(&SourceLocation::new(&path.into(), 1, 1), &text, is_code);
+        }
     }
 }
 

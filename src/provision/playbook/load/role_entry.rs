@@ -32,6 +32,7 @@ impl RoleEntry {
         params: Map<String, Value>,
         keywords: [Option<Value>; 3],
         location: SourceLocation,
+        is_public: bool,
     ) -> Self {
         Self {
             name,
@@ -41,7 +42,7 @@ impl RoleEntry {
             keywords: json!(keywords),
             is_included: false,
             may_repeat: None,
-            is_public: true,
+            is_public,
         }
     }
 
@@ -104,12 +105,13 @@ impl Builder<'_, '_> {
         context: &Context,
     ) -> Option<(RoleEntry, Context)> {
         let location = node.location.clone();
+        let is_public = !self.loader.options.settings.is_on("DEFAULT_PRIVATE_ROLE_VARS");
         if let Some(name) = node.text() {
             // Strip the version from ansible-galaxy's `name,version` syntax.
             let name = name.split(',').next().unwrap_or(name).to_owned();
             let keywords = [None, None, None];
             return Some((
-                RoleEntry::listed(name, Map::new(), keywords, location),
+                RoleEntry::listed(name, Map::new(), keywords, location, is_public),
                 context.clone(),
             ));
         }
@@ -128,7 +130,8 @@ impl Builder<'_, '_> {
         let params = entries.iter().filter(|entry| is_param(&entry.key));
         let params = params.map(|entry| (entry.key.clone(), entry.node.value())).collect();
         let keywords = ["when", "tags", "vars"].map(|key| node.get(key).map(Node::value));
-        let entry = RoleEntry::listed(text_of(&name.value()), params, keywords, location);
+        let entry =
+            RoleEntry::listed(text_of(&name.value()), params, keywords, location, is_public);
         Some((entry, self.inner_context(entries, node, context)))
     }
 }

@@ -33,7 +33,22 @@ const ACTION_ARGUMENTS: &[(&str, &[&str])] = &[
     ("assert", &["fail_msg", "msg", "quiet", "success_msg", "that"]),
     ("debug", &["msg", "var", "verbosity"]),
     ("fail", &["msg"]),
+    ("fetch", &["dest", "fail_on_missing", "flat", "src", "validate_checksum", "validate_md5"]),
     ("group_by", &["key", "parents"]),
+    (
+        "include_vars",
+        &[
+            "depth",
+            "dir",
+            "extensions",
+            "file",
+            "files_matching",
+            "hash_behaviour",
+            "ignore_files",
+            "ignore_unknown_extensions",
+            "name",
+        ],
+    ),
     ("pause", &["echo", "minutes", "prompt", "seconds"]),
     (
         "reboot",
@@ -79,11 +94,13 @@ impl Builder<'_, '_> {
         }
         let action = self.resolve_action(&call, context);
         let task = self.build_task(node, entries, context, call, action);
-        let may_be_skipped = !task.when.is_empty() || !task.is_selected;
+        // Errors in a task do not stop the run if the task may be skipped, or if it may fail.
+        let may_be_skipped = !task.when.is_empty() || !task.is_selected || may_fail(&task, context);
         if may_be_skipped {
             self.downgrade_errors_to_warnings(first_error);
         }
         self.check_action_arguments(&task, may_be_skipped);
+        self.check_template_file(&task);
         if let Some(name) = &task.register {
             self.loader.check_variable_name(name, &task.location);
         }
@@ -168,6 +185,17 @@ impl Builder<'_, '_> {
     fn check_arguments(&mut self, call: &WrittenCall, action: &Action, args: &Map<String, Value>) {
         let Action::Module(name) = action else { return };
         let module = mesoform_modules::find(name).filter(|_| !ACTIONS.contains(&name.as_str()));
+        let declared =
+            module.iter().flat_map(|module| module.arguments().iter().copied().flatten());
+        for argument in
+            declared.filter(|it| it.is_ignored && args.keys().any(|name| it.has_name(name)))
+        {
+            let WrittenCall { location, name_as_written, .. } = call;
+            self.loader.warn_once(format!(
+                "{location}: {name_as_written}: '{}' has no effect",
+                argument.name
+            ));
+        }
         let Some(module) = module.filter(|_| !args.contains_key(VARIABLE_PARAMS)) else { return };
         for cause in self.argument_errors(call, module, args) {
             let (location, module) = (call.location.clone(), call.name_as_written.clone());
@@ -250,6 +278,7 @@ impl Builder<'_, '_> {
         self.enable_md5_in_result(&action, &mut args);
         let first_file = self.read_first_available_file(node, &mut args);
         self.check_arguments(&call, &action, &args);
+        self.check_tags(&inner.tags, &node.location);
         let is_selected = self.loader.options.tags.selects(&inner.tags);
         let loop_spec = self.read_loop(node, entries).or(first_file);
         if let Some(loop_spec) = &loop_spec {
@@ -287,14 +316,16 @@ impl Builder<'_, '_> {
         let control = node.get("loop_control").map(|control| {
             let text =
                 |key: &str| control.get(key).map(|node| mesoform_modules::text_of(&node.value()));
-            let flag = |key: &str| control.get(key).and_then(|node| to_bool(&node.value()));
             LoopControl {
                 loop_var: text("loop_var"),
                 index_var: text("index_var"),
                 label: control.get("label").map(Node::value),
                 pause: control.get("pause").map(Node::value),
-                extended: flag("extended") == Some(true),
-                omits_all_items: flag("extended_allitems") == Some(false),
+                extended: control.get("extended").map(Node::value).unwrap_or_default(),
+                extended_allitems: control
+                    .get("extended_allitems")
+                    .map(Node::value)
+                    .unwrap_or_default(),
                 break_when: control.get("break_when").map(Node::value),
             }
         });
@@ -309,6 +340,13 @@ impl Builder<'_, '_> {
         // variable if that variable is defined when the task runs.
         Some(Loop { lookup: Some(lookup), items: entry.node.value(), control })
     }
+}
+
+/// Whether the playbook goes on if the task fails.
+fn may_fail(task: &Task, context: &Context) -> bool {
+    let ignores =
+        task.settings.get("ignore_errors").is_some_and(|value| to_bool(value) != Some(false));
+    ignores || task.failed_when.is_some() || context.is_rescued
 }
 
 /// Whether `name` is, or may be, an Ansible module that mesoform lacks. Other unknown names are
@@ -332,6 +370,9 @@ pub(super) fn add_module_defaults(
     defaults: &[Arc<Map<String, Value>>],
 ) {
     add_defaults(args, defaults, &|key| short_name(key) == name, &|key| is_group_of(key, name));
+    if name == "gather_facts" {
+        add_module_defaults(args, "setup", defaults);
+    }
 }
 
 /// Like [`add_module_defaults`], for a module in Python. It and its groups can be named with or without a collection.

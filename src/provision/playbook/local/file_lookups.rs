@@ -3,7 +3,9 @@
 //! `task` is the index of the calling task, which determines the search path. `terms` are the lookup's positional
 //! arguments, and `options` its keyword arguments.
 
+use super::ini::IniSyntax;
 use super::{LocalMachine, Result};
+use crate::encoding::decoded;
 use crate::template::is_truthy;
 use mesoform_inventory::matches_glob;
 use mesoform_modules::{Pattern, text_of, to_bool};
@@ -77,8 +79,13 @@ impl LocalMachine<'_> {
         }
         let candidates: Vec<String> =
             candidates.iter().map(|path| path.display().to_string()).collect();
+        // As in Ansible, the task's action decides between files of the same name, such as `vars/Debian.yml` and
+        // `tasks/Debian.yml`.
+        let mut kinds = ["files", "templates", "vars", "tasks"];
+        let action = self.task(task).map(|task| task.action.name().to_owned()).unwrap_or_default();
+        kinds.sort_by_key(|kind| !action.contains(kind.trim_end_matches('s')));
         for name in &candidates {
-            for kind in ["files", "templates", "vars", "tasks"] {
+            for kind in kinds {
                 if let Ok(path) = self.find_path(task, kind, name) {
                     return Ok(json!([absolute(path).display().to_string()]));
                 }
@@ -101,44 +108,51 @@ impl LocalMachine<'_> {
         term: &str,
         options: &Map<String, Value>,
     ) -> Result<Vec<Value>> {
-        let (key, term_options) = key_and_options(term, options)?;
+        let known = [
+            "allow_no_value",
+            "allow_none",
+            "case_sensitive",
+            "default",
+            "encoding",
+            "file",
+            "interpolation",
+            "re",
+            "section",
+            "type",
+        ];
+        let (key, options) = key_and_options(term, options, &known)?;
         let option = |name: &str, default: &str| {
-            term_options.get(name).map_or_else(|| default.to_owned(), text_of)
+            options.get(name).map_or_else(|| default.to_owned(), text_of)
         };
-        let is_enabled = |name: &str| term_options.get(name).and_then(to_bool) == Some(true);
-        let path = self.find_path(task, "files", &option("file", "ansible.ini"))?;
-        let text = fs::read_to_string(path).map_err(|error| error.to_string())?;
-        // Python's configparser lowercases keys, so regular expressions are matched against the lowercased key.
-        let normalize_case = |name: &str| {
-            if is_enabled("case_sensitive") { name.to_owned() } else { name.to_lowercase() }
+        let flag = |name: &str| options.get(name).and_then(to_bool);
+        let mut text =
+            self.read_text(task, &option("file", "ansible.ini"), &option("encoding", "utf-8"))?;
+        let section = option("section", "global");
+        if option("type", "ini") == "properties" {
+            text = format!("[{section}]\n{text}");
+        }
+        let syntax = IniSyntax {
+            is_case_sensitive: flag("case_sensitive") == Some(true),
+            allows_no_value: flag("allow_no_value").or(flag("allow_none")) == Some(true),
+            interpolates: flag("interpolation") != Some(false),
         };
-        let pattern = is_enabled("re").then(|| Pattern::new(&format!("^(?:{key})"))).transpose();
-        let pattern = pattern.map_err(|error| error.to_string())?;
-        let matches_key = |name: &str| match &pattern {
-            Some(pattern) => pattern.is_match(&normalize_case(name)),
-            None => normalize_case(name) == normalize_case(&key),
-        };
-        let wanted_section = option("section", "global");
-        let has_sections = option("type", "ini") != "properties";
-        let mut section = "global".to_owned();
-        let mut values: Vec<Value> = Vec::new();
-        for line in text.lines().map(str::trim).filter(|line| !line.starts_with(['#', ';'])) {
-            if let Some(name) = line.strip_prefix('[').and_then(|line| line.strip_suffix(']')) {
-                section = name.to_owned();
-            } else if let Some((name, value)) = line.split_once(['=', ':'])
-                && (section == wanted_section || !has_sections)
-                && matches_key(name.trim())
-            {
-                values.push(value.trim().into());
-                if pattern.is_none() {
-                    return Ok(values);
-                }
+        let section = syntax.section(&text, &section)?;
+        let names: Vec<&str> = match flag("re") == Some(true) {
+            true => {
+                let pattern = Pattern::new(&format!("^(?:{key})")).map_err(|e| e.to_string())?;
+                section.names().filter(|name| pattern.is_match(name)).collect()
             }
-        }
-        if pattern.is_none() {
-            values.push(option("default", "").into());
-        }
-        Ok(values)
+            false if section.has(&key) => vec![&key],
+            false => return Ok(default_items(options.get("default").unwrap_or(&json!("")))),
+        };
+        let values = names.into_iter().filter_map(|name| section.value(name).transpose());
+        values.map(|value| value.map(Value::String)).collect()
+    }
+
+    fn read_text(&self, task: usize, name: &str, encoding: &str) -> Result<String> {
+        let decrypts = true;
+        let (content, _) = self.read(&self.find_path(task, "files", name)?, decrypts)?;
+        decoded(content, encoding).map_err(|cause| format!("{name}: {cause}"))
     }
 
     /// The `csvfile` lookup, with a term such as `key file=f.csv delimiter=, col=1 keycol=0`. Finds the first row whose
@@ -148,8 +162,9 @@ impl LocalMachine<'_> {
         task: usize,
         term: &str,
         options: &Map<String, Value>,
-    ) -> Result<Value> {
-        let (key, term_options) = key_and_options(term, options)?;
+    ) -> Result<Vec<Value>> {
+        let known = ["col", "default", "delimiter", "encoding", "file", "keycol"];
+        let (key, term_options) = key_and_options(term, options, &known)?;
         let option = |name: &str, default: &str| {
             term_options.get(name).map_or_else(|| default.to_owned(), text_of)
         };
@@ -157,8 +172,8 @@ impl LocalMachine<'_> {
             let number = option(name, default).parse::<usize>();
             number.map_err(|_| format!("{name} must be a number"))
         };
-        let path = self.find_path(task, "files", &option("file", "ansible.csv"))?;
-        let text = fs::read_to_string(path).map_err(|error| error.to_string())?;
+        let text =
+            self.read_text(task, &option("file", "ansible.csv"), &option("encoding", "utf-8"))?;
         let delimiter = match option("delimiter", "TAB").as_str() {
             "TAB" | "\\t" => '\t',
             other => other.chars().next().ok_or("the delimiter is empty")?,
@@ -166,11 +181,23 @@ impl LocalMachine<'_> {
         let (column, key_column) = (column("col", "1")?, column("keycol", "0")?);
         for line in text.lines() {
             let mut fields = csv_fields(line, delimiter);
-            if fields.get(key_column) == Some(&key) && column < fields.len() {
-                return Ok(fields.swap_remove(column).into());
+            if fields.get(key_column) == Some(&key) {
+                return match column < fields.len() {
+                    true => Ok(vec![fields.swap_remove(column).into()]),
+                    false => Err(format!("the row of '{key}' has no column {column}")),
+                };
             }
         }
-        Ok(term_options.get("default").cloned().unwrap_or_default())
+        Ok(term_options.get("default").map(default_items).unwrap_or_default())
+    }
+}
+
+/// The results of a lookup that falls back to its option `default`.
+fn default_items(default: &Value) -> Vec<Value> {
+    match default {
+        Value::Null => Vec::new(),
+        Value::Array(items) => items.clone(),
+        one => vec![one.clone()],
     }
 }
 
@@ -226,13 +253,18 @@ fn csv_fields(line: &str, delimiter: char) -> Vec<String> {
     fields
 }
 
-/// Splits a term such as `key file=f.ini` into the key and its inline options. `options` override the inline options.
+/// Splits a term such as `key file=f.ini` into the key and its options, which have priority over `options`. Refuses
+/// options that are not `known`.
 pub(super) fn key_and_options(
     term: &str,
     options: &Map<String, Value>,
+    known: &[&str],
 ) -> Result<(String, Map<String, Value>)> {
-    let mut term_options = crate::words::arguments(term)?;
-    let key = term_options.remove(crate::words::RAW).map(|key| text_of(&key).trim().to_owned());
-    term_options.extend(options.clone());
-    Ok((key.unwrap_or_default(), term_options))
+    let mut all = options.clone();
+    all.extend(crate::words::arguments(term)?);
+    let key = all.remove(crate::words::RAW).ok_or_else(|| format!("'{term}' has only options"))?;
+    match all.keys().find(|name| !known.contains(&name.as_str())) {
+        Some(name) => Err(format!("the option {name} is not supported")),
+        None => Ok((text_of(&key).trim().to_owned(), all)),
+    }
 }

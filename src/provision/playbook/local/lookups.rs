@@ -1,4 +1,4 @@
-//! Lookups that run on the operator's machine. `fileglob`, `first_found`, `ini` and `csvfile` are in `file_lookups`.
+//! Lookups that run on the operator's machine. Those that search and parse files are in `file_lookups`.
 
 use super::password::password;
 use super::{LocalMachine, Result, expanded, is_encrypted};
@@ -60,7 +60,11 @@ impl LocalMachine<'_> {
                 let found = terms_text.iter().map(|term| self.ini(task, term, options));
                 Ok(found.collect::<Result<Vec<_>>>()?.into_iter().flatten().collect())
             }
-            "csvfile" => each(&|term| self.csv(task, term, options)),
+            "csvfile" if terms.is_empty() => Err("it takes a key".to_owned()),
+            "csvfile" => {
+                let found = terms_text.iter().map(|term| self.csv(task, term, options));
+                Ok(found.collect::<Result<Vec<_>>>()?.into_iter().flatten().collect())
+            }
             "url" => {
                 let texts = terms_text.iter().map(|url| fetch(url, options));
                 let texts = texts.collect::<Result<Vec<String>>>()?;
@@ -83,7 +87,15 @@ impl LocalMachine<'_> {
             "local time" => Ok(local_time(terms.first().and_then(Value::as_f64))),
             "search path" => Ok(self.search_path(task)),
             "template file" => template_file_vars(&terms_text),
-            "config" => each(&|name| Err(format!("the setting {name} is not supported"))),
+            "operator python" => {
+                let path = self.options.python.interpreter().unwrap_or_default();
+                Ok(path.display().to_string().into())
+            }
+            "config" if !options.is_empty() => Err("its options are not supported".to_owned()),
+            "config" => each(&|name| {
+                let value = self.options.settings.get(name);
+                value.ok_or_else(|| format!("the setting {name} is not supported"))
+            }),
             "is file" => test_path(&terms_text, |path| path.is_file()),
             "is dir" | "is directory" => test_path(&terms_text, |path| path.is_dir()),
             "is link" => test_path(&terms_text, |path| path.is_symlink()),

@@ -2,6 +2,7 @@
 
 mod early;
 mod file_lookups;
+mod ini;
 mod lookups;
 mod password;
 
@@ -148,9 +149,9 @@ impl LocalMachine<'_> {
                 path.display()
             ));
         }
-        if !to.follows_links
-            && depth > 0
+        if depth > 0
             && let Ok(target) = fs::read_link(path)
+            && !(to.follows_links && can_follow(path))
         {
             let link = target.into_os_string().into_string().map_err(|_| {
                 format!("{} cannot be copied, since its target is not UTF-8 text", path.display())
@@ -235,7 +236,7 @@ fn roles_of<'p>(program: &'p Program, task: &Task) -> Vec<&'p Arc<Role>> {
 }
 
 /// The folders that are searched for a task's files: its role, the roles that depend on this role, and the playbook.
-fn search_folders(program: &Program, task: &Task, kind: &str) -> Vec<PathBuf> {
+pub fn search_folders(program: &Program, task: &Task, kind: &str) -> Vec<PathBuf> {
     let mut folders = Vec::new();
     for role in roles_of(program, task) {
         folders.extend([role.path.join(kind), role.path.clone()]);
@@ -260,4 +261,11 @@ fn without_duplicates(folders: Vec<PathBuf>) -> Vec<PathBuf> {
 /// Whether Ansible Vault has encrypted a file.
 fn is_encrypted(content: &[u8]) -> bool {
     content.starts_with(b"$ANSIBLE_VAULT;")
+}
+
+/// Whether a link leads to a file, or to a folder that does not contain the link. Other links are copied as links.
+fn can_follow(link: &Path) -> bool {
+    let Ok(target) = fs::canonicalize(link) else { return false };
+    let mut folders = link.ancestors().skip(1).filter_map(|folder| fs::canonicalize(folder).ok());
+    !folders.any(|folder| folder.starts_with(&target))
 }

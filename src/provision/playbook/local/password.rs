@@ -2,8 +2,9 @@
 
 use super::file_lookups::key_and_options;
 use super::{Result, expanded};
-use mesoform_modules::{password_hash, text_of};
+use mesoform_modules::{password_hash, salt_length, text_of};
 use serde_json::{Map, Value};
+use std::os::unix::fs::DirBuilderExt as _;
 use std::path::Path;
 use std::sync::{Mutex, PoisonError};
 use std::{fs, io};
@@ -18,11 +19,8 @@ static PASSWORD_FILES: Mutex<()> = Mutex::new(());
 /// looks like `path length=12 chars=ascii_letters,digits encrypt=sha512_crypt`. With the path
 /// `/dev/null`, each call returns a new password.
 pub(super) fn password(term: &str, options: &Map<String, Value>, folder: &Path) -> Result<Value> {
-    let (path, all_options) = key_and_options(term, options)?;
-    let option = |name: &str| all_options.get(name).filter(|value| !value.is_null()).map(text_of);
-    if option("seed").is_some() {
-        return Err("the option seed is not supported".to_owned());
-    }
+    let (path, all_options) = key_and_options(term, options, &["chars", "encrypt", "length"])?;
+    let option = |name: &str| all_options.get(name).map(text_of).filter(|text| !text.is_empty());
     let is_persistent = path != "/dev/null";
     let file = folder.join(expanded(&path));
     let _guard = PASSWORD_FILES.lock().unwrap_or_else(PoisonError::into_inner);
@@ -48,13 +46,16 @@ pub(super) fn password(term: &str, options: &Map<String, Value>, folder: &Path) 
     let kind = option("encrypt");
     let needs_salt = kind.is_some() && salt.is_empty();
     if needs_salt {
-        salt = random_text(LETTERS, 16)?;
+        salt = random_text(LETTERS, salt_length(kind.as_deref().unwrap_or_default()))?;
     }
     if is_persistent && (line.is_none() || needs_salt) {
         let salt = if salt.is_empty() { String::new() } else { format!(" salt={salt}") };
         let parent = file.parent().unwrap_or(Path::new("."));
         let line = format!("{password}{salt}\n");
-        fs::create_dir_all(parent)
+        fs::DirBuilder::new()
+            .recursive(true)
+            .mode(0o700)
+            .create(parent)
             .and_then(|()| mesoform_files::write_durable(&file, line.as_bytes(), 0o600))
             .map_err(fail)?;
     }
@@ -68,7 +69,11 @@ pub(super) fn password(term: &str, options: &Map<String, Value>, folder: &Path) 
 fn letters(chars: Option<&Value>) -> String {
     let sets: Vec<String> = match chars {
         Some(Value::Array(sets)) => sets.iter().map(text_of).collect(),
-        Some(sets) if !sets.is_null() => text_of(sets).split(',').map(str::to_owned).collect(),
+        Some(sets) if !sets.is_null() => {
+            // Two commas stand for the comma itself.
+            let sets = text_of(sets);
+            sets.split(',').chain(sets.contains(",,").then_some(",")).map(str::to_owned).collect()
+        }
         _ => ["ascii_letters", "digits", ".,:-_"].map(str::to_owned).to_vec(),
     };
     let characters = |set: &String| match set.as_str() {
@@ -77,7 +82,8 @@ fn letters(chars: Option<&Value>) -> String {
         "ascii_uppercase" => LETTERS[26..].to_owned(),
         "digits" => "0123456789".to_owned(),
         "hexdigits" => "0123456789abcdefABCDEF".to_owned(),
-        "punctuation" => "!#$%&()*+,-./:;<=>?@[]^_{|}~".to_owned(),
+        "octdigits" => "01234567".to_owned(),
+        "punctuation" => r"!#$%&()*+,-./:;<=>?@[\]^_`{|}~".to_owned(),
         other => other.to_owned(),
     };
     sets.iter().map(characters).collect()

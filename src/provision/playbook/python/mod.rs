@@ -60,6 +60,11 @@ impl Python {
         }
     }
 
+    /// The path of the preferred Python. This does not start it.
+    pub(crate) fn interpreter(&self) -> Option<PathBuf> {
+        interpreters_in(&self.lock().path).into_iter().next()
+    }
+
     /// The folder of a collection that Ansible finds, such as one of Python's package `ansible`.
     pub(crate) fn find_collection(&self, name: &str) -> Option<PathBuf> {
         self.lock().call("find_collection", json!({ "name": name })).ok()?

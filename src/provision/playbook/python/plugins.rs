@@ -14,6 +14,13 @@ pub enum PluginKind {
     Lookup,
 }
 
+impl PluginKind {
+    /// The start of the message about a plugin that does not exist.
+    pub fn unknown(self, name: &str) -> String {
+        format!("{self} {name} is unknown")
+    }
+}
+
 impl fmt::Display for PluginKind {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
@@ -77,7 +84,7 @@ impl Python {
 
 impl State {
     fn unknown_plugin(&mut self, kind: PluginKind, name: &str) -> String {
-        let cause = format!("{kind} {name} is unknown");
+        let cause = kind.unknown(name);
         if !self.has_ansible() {
             return format!("{cause}; if it is a plugin in Python, {}", install_ansible_for(name));
         }

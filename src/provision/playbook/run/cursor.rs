@@ -236,6 +236,15 @@ impl Cursor {
         }
     }
 
+    /// Lets a host that runs the `always` of a failed block continue after this block.
+    pub fn clear_failure(&mut self) {
+        for frame in &mut self.frames {
+            if let Frame::Block { is_failing, .. } = frame {
+                *is_failing = false;
+            }
+        }
+    }
+
     /// Ends the play for this host without a failure.
     pub fn end(&mut self) {
         self.frames.clear();

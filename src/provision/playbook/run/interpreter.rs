@@ -136,6 +136,8 @@ impl Interpreter<'_> {
         let named =
             stop_if_unanswered(self.with_named_module(task, at, &scope))?.unwrap_or_default();
         let task = named.as_ref().unwrap_or(task);
+        let controlled = stop_if_unanswered(task.with_loop_control(&scope))?.unwrap_or_default();
+        let task = controlled.as_ref().unwrap_or(task);
         // A task that resumes after a request does not wait for other hosts again.
         let has_started = self.segment.state.progress.started_task.as_ref() == Some(&at.position);
         if !has_started {
@@ -229,6 +231,7 @@ impl Interpreter<'_> {
             random: Arc::new(Random::new(format!("{} {:?}", common.seed, at.position))),
             own_vars: Arc::new(host.of_host()),
             allows_any_condition: common.allows_any_condition,
+            can_ask_python: true,
         };
         Scope::new(host.of_task(task, params, program), context)
     }

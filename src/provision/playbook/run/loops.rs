@@ -5,8 +5,9 @@ use super::cursor::TaskPosition;
 use super::interpreter::{Interpreter, Stop, TaskResult, has_no_log};
 use super::task::{failed, skipped, skipped_by, true_keywords};
 use crate::model::inner_list_count;
-use crate::template::{EvalError, Layer, OMIT, Scope, is_truthy};
+use crate::template::{EvalError, Layer, OMIT, Scope, is_template, is_truthy};
 use crate::{Dialect, Loop, Task};
+use mesoform_modules::to_bool;
 use serde_json::{Map, Value, json};
 use std::sync::Arc;
 
@@ -150,6 +151,8 @@ impl Interpreter<'_> {
         loop_spec: &Loop,
         scope: &Arc<Scope>,
     ) -> Result<LoopItems> {
+        // `run_task` has left a `loop_control` with errors as it is.
+        task.with_loop_control(scope)?;
         let found = match &loop_spec.lookup {
             None => match scope.render(&loop_spec.items) {
                 Ok(Value::Array(items)) => Ok(items),
@@ -184,6 +187,10 @@ impl Interpreter<'_> {
             other => scope.render(other),
         };
         let terms = match items {
+            // As in Ansible, names with undefined variables are passed over.
+            _ if name.ends_with("first_found") && items.as_str().is_none_or(is_template) => {
+                scope.render_defined(items)?
+            }
             Value::Array(items) => {
                 // Loops such as `with_nested` take several lists, and each can be a bare name.
                 let list_count = inner_list_count(name);
@@ -256,7 +263,7 @@ pub(super) fn loop_vars(
         vars.insert(name.clone(), json!(index));
         vars.insert("ansible_index_var".to_owned(), json!(name));
     }
-    if control.extended {
+    if to_bool(&control.extended) == Some(true) {
         let mut extended = json!({
             "index": index + 1,
             "index0": index,
@@ -266,7 +273,7 @@ pub(super) fn loop_vars(
             "revindex": items.len() - index,
             "revindex0": items.len() - index - 1,
         });
-        if !control.omits_all_items {
+        if to_bool(&control.extended_allitems) != Some(false) {
             extended["allitems"] = json!(items);
         }
         if let Some(item) = index.checked_sub(1).and_then(|at| items.get(at)) {

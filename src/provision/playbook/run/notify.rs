@@ -56,7 +56,7 @@ impl Interpreter<'_> {
             for name in names {
                 let name = text_of(&name);
                 let found = self.handlers(&name);
-                if found.is_empty() {
+                if found.is_empty() && self.segment.common.requires_handlers {
                     return Err(format!(
                         "The requested handler '{name}' was not found in either the main handlers list nor in \
                          the listening handlers list"
@@ -107,7 +107,15 @@ impl Interpreter<'_> {
             if is_of_role && (title.as_deref() == Some(short) || title.as_deref() == Some(name)) {
                 named.push(at);
             }
-            if handler.listen.iter().any(|topic| self.render_handler_name(*id, topic) == name) {
+            let is_topic = |topic: &Value| {
+                // Current versions of Ansible do not render topics.
+                let topic = match program.dialect {
+                    Dialect::Legacy => self.render_handler_name(*id, topic),
+                    Dialect::Modern => text_of(topic),
+                };
+                topic == name || (is_of_role && topic == short)
+            };
+            if handler.listen.iter().any(is_topic) {
                 listening.insert(&handler.location, at);
             }
         }

@@ -39,6 +39,10 @@ pub struct PlayContext {
     pub allows_any_condition: bool,
     /// No host starts a task until all hosts have completed the previous one.
     pub is_stepwise: bool,
+    /// A notification without a handler fails its task (`error_on_missing_handler`).
+    pub requires_handlers: bool,
+    /// Facts are only in `ansible_facts` (`inject_facts_as_vars = false`).
+    pub hides_fact_vars: bool,
     /// Handlers run on hosts that have failed, too.
     pub force_handlers: bool,
     /// The host's tasks run on the operator's machine, unless they name another connection.

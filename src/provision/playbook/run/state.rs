@@ -112,11 +112,21 @@ impl HostState {
     pub fn copy_results(&mut self, changes: &TaskChanges, program: &crate::Program) {
         self.apply(TaskChanges { notifications: BTreeSet::new(), ..changes.clone() });
         self.progress = Progress::default();
+        if let Some(handler) = self.cursor.handler() {
+            self.notified.remove(&handler);
+        }
         if changes.has_failed {
             self.cursor.fail(program);
         } else {
             self.cursor.advance();
         }
+    }
+
+    /// Stores the variables that a `run_once` task has set on another host.
+    pub fn copy_variables(&mut self, changes: &TaskChanges) {
+        let own = std::mem::take(&mut self.changes);
+        self.apply(TaskChanges { notifications: BTreeSet::new(), ..changes.clone() });
+        self.changes = own;
     }
 
     /// Stores the changes of a task, and records them for the other hosts of a `run_once` task.

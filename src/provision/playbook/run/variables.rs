@@ -48,8 +48,7 @@ impl HostVariables<'_> {
         layers.extend(vars_roles.iter().map(|role| Layer::template(&role.vars)));
         layers.extend([&state.file_vars, &program.file_vars].map(Layer::template));
         layers.extend([Layer::plain(&common.prompted), Layer::template(&program.vars)]);
-        layers.push(Layer::plain(&state.facts));
-        layers.push(Layer::template(inventory));
+        layers.extend([self.facts(), Layer::template(inventory), delegated_vars(task)]);
         layers.extend(defaults_roles.iter().map(|role| Layer::template(&role.defaults)));
         self.finish_layers(layers)
     }
@@ -63,10 +62,20 @@ impl HostVariables<'_> {
             Layer::template(&common.extra),
             Layer::plain(&state.set),
             Layer::template(&state.included),
-            Layer::plain(&state.facts),
+            self.facts(),
             Layer::template(inventory),
         ];
         self.finish_layers(layers)
+    }
+
+    fn facts(&self) -> Layer {
+        if !self.common.hides_fact_vars {
+            return Layer::plain(&self.state.facts);
+        }
+        let names = ["ansible_facts", "ansible_local"].into_iter();
+        let kept =
+            names.filter_map(|name| Some((name.to_owned(), self.state.facts.get(name)?.clone())));
+        Layer::plain(&Arc::new(kept.collect()))
     }
 
     /// Removes empty layers, and adds a layer of merged dictionaries for `hash_behaviour = merge`.
@@ -102,13 +111,23 @@ fn merged_dictionaries(layers: &[(Vars, bool)]) -> Map<String, Value> {
     merged
 }
 
+/// `ansible_delegated_vars`: the variables of the host that a task is delegated to, under the name of this host.
+fn delegated_vars(task: &Task) -> Layer {
+    let of_host = "{{ {ansible_delegated_host: hostvars[ansible_delegated_host] | default({})} }}";
+    let vars = task.settings.get("delegate_to").into_iter().flat_map(|host| {
+        [("ansible_delegated_host", host.clone()), ("ansible_delegated_vars", json!(of_host))]
+    });
+    Layer::template(&Arc::new(vars.map(|(name, value)| (name.to_owned(), value)).collect()))
+}
+
 /// `role_name` and other variables about the role of a task.
 fn role_magic_vars(task: &Task, program: &Program) -> Vars {
     let Some(role) = task.role.and_then(|role| program.roles.get(role)) else {
         return Vars::default();
     };
     let parents = role.parents.iter().filter_map(|parent| program.roles.get(*parent));
-    let parents: Vec<&String> = parents.map(|role| &role.name).collect();
+    let (parents, paths): (Vec<_>, Vec<_>) =
+        parents.map(|role| (&role.name, role.path.display().to_string())).unzip();
     let mut magic = json!({
         "role_name": role.name,
         "role_path": role.path.display().to_string(),
@@ -116,6 +135,7 @@ fn role_magic_vars(task: &Task, program: &Program) -> Vars {
     });
     if !parents.is_empty() {
         magic["ansible_parent_role_names"] = json!(parents);
+        magic["ansible_parent_role_paths"] = json!(paths);
     }
     Arc::new(magic.as_object().cloned().unwrap_or_default())
 }

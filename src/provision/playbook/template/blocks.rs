@@ -94,7 +94,7 @@ fn with_call(block: &str, function: &str, Range { start, end }: Range<usize>) ->
 }
 
 /// The first word of a block.
-fn statement(block: &str) -> &str {
+pub fn statement(block: &str) -> &str {
     let code = block.trim_start_matches(['-', '+']).trim_start();
     code.split(|c| !is_word(c)).next().unwrap_or_default()
 }

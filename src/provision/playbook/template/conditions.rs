@@ -44,6 +44,12 @@ impl ScopeData {
         Ok(None)
     }
 
+    /// The unrendered value of the variable that a template such as `{{ checks }}` names, unless it comes from a host.
+    pub fn playbook_variable(&self, template: &str) -> Option<&Json> {
+        let (value, is_template) = self.raw(source::single_expression(template)?)?;
+        is_template.then_some(value)
+    }
+
     /// `depth` is the number of variables that were followed to reach the condition.
     fn part_holds(self: &Arc<Self>, condition: &Json, depth: usize) -> Result<bool, EvalError> {
         let text = match condition {
@@ -60,9 +66,9 @@ impl ScopeData {
             )));
         }
         let expression = source::single_expression(text);
-        // In old versions of Ansible, the text of a variable can be a condition itself. Text from
+        // The text of a variable can be a condition itself; current versions of Ansible need braces for this. Text from
         // hosts is never evaluated.
-        if self.context.dialect == Dialect::Legacy
+        if (self.context.dialect == Dialect::Legacy || expression.is_some())
             && let Some((inner @ Json::String(_), true)) = self.raw(expression.unwrap_or(text))
         {
             return self.part_holds(inner, depth + 1).map_err(|error| match error {

@@ -159,6 +159,14 @@ impl Arguments {
         self.values.get(at).or_else(|| self.named.get(name))
     }
 
+    /// Refuses named arguments that are not in `known`.
+    pub fn only(&self, known: &[&str]) -> Result<(), String> {
+        match self.named.keys().find(|name| !known.contains(&name.as_str())) {
+            Some(name) => Err(format!("the argument '{name}' is not supported")),
+            None => Ok(()),
+        }
+    }
+
     pub fn text(&self, at: usize, name: &str) -> Option<String> {
         self.get(at, name).map(mesoform_modules::text_of)
     }

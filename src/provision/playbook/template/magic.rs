@@ -69,6 +69,12 @@ impl ScopeData {
         paths.map_or_else(Value::from, |paths| from_json(&paths))
     }
 
+    /// `ansible_playbook_python`: the path of Python on the operator's machine, or an empty string.
+    pub(super) fn operator_python(&self) -> Value {
+        let path = self.internal_lookup("operator python", Vec::new());
+        path.map_or_else(Value::from, |path| from_json(&path))
+    }
+
     /// Requests a value from the operator's machine. `plugin` is the name of an internal lookup.
     pub(super) fn internal_lookup(&self, plugin: &str, terms: Vec<Json>) -> Result<Json, Error> {
         let request = ControllerRequest::Lookup {
@@ -103,6 +109,10 @@ impl ScopeData {
             "ansible_ssh_host" => self.variable("ansible_host"),
             "ansible_ssh_port" => self.variable("ansible_port"),
             "ansible_ssh_user" => self.variable("ansible_user"),
+            // As for Ansible's implicit `localhost`.
+            "ansible_python_interpreter" if defaults["ansible_host"] == "localhost" => {
+                Some(self.operator_python()).filter(Value::is_true)
+            }
             _ => defaults.get(name).filter(|value| !value.is_null()).map(from_json),
         }
     }

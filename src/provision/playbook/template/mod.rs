@@ -9,7 +9,7 @@
 //! - `rendering`: recursion limits and error tracking for variables that refer to other variables.
 //! - `resolve`: evaluates a template on the operator's machine until all its requests are answered.
 //! - `conditions`: `when` and other conditions.
-//! - `source`, `rewrite`, `blocks`, `mutable`, `subtraction`: prepare templates that minijinja reads differently from Jinja2.
+//! - `source`, `rewrite`, `blocks`, `macros`, `mutable`, `subtraction`: prepare templates that minijinja reads differently from Jinja2.
 //! - `plugins`: filters, tests and lookups in Python.
 //! - `used_names`: the filters and lookups that a template uses, for checks before the run.
 //! - `filters`, `tests`, `lookups`: functions over JSON values. To add a filter or test, add it to the table at the top of
@@ -22,6 +22,7 @@ mod conversions;
 mod environment;
 mod filters;
 mod lookups;
+mod macros;
 mod magic;
 mod methods;
 mod mutable;
@@ -35,6 +36,7 @@ mod rendering;
 mod resolve;
 mod rewrite;
 mod scope;
+mod sequences;
 mod source;
 mod subtraction;
 mod tests;

@@ -20,6 +20,8 @@ pub struct TemplateOptions {
     /// The delimiters of blocks, variables and comments: begin and end of each.
     delimiters: [String; 6],
     newline: String,
+    /// The prefixes of line statements and of line comments. Empty if there are none.
+    line_prefixes: [String; 2],
 }
 
 /// The options for the delimiters, in the order of [`TemplateOptions::delimiters`].
@@ -39,6 +41,7 @@ impl Default for TemplateOptions {
             lstrip_blocks: false,
             delimiters: ["{%", "%}", "{{", "}}", "{#", "#}"].map(str::to_owned),
             newline: "\n".to_owned(),
+            line_prefixes: Default::default(),
         }
     }
 }
@@ -46,35 +49,51 @@ impl Default for TemplateOptions {
 impl TemplateOptions {
     /// Reads the options in the arguments of the task, and then those in the first line of the file, such as `#jinja2:
     /// trim_blocks: False`. Also returns the text without that line.
-    pub fn read<'t>(arguments: &Map<String, Value>, text: &'t str) -> (Self, &'t str) {
+    ///
+    /// # Errors
+    /// The first line has an option that is unknown or has no value.
+    pub fn read<'t>(
+        arguments: &Map<String, Value>,
+        text: &'t str,
+    ) -> Result<(Self, &'t str), String> {
         let mut options = Self::default();
         for (name, value) in arguments {
             let truth = to_bool(value).unwrap_or_else(|| is_truthy(value));
             options.set(name, &text_of(value), truth);
         }
-        let Some(rest) = text.strip_prefix("#jinja2:") else { return (options, text) };
+        let Some(rest) = text.strip_prefix("#jinja2:") else { return Ok((options, text)) };
         let (line, rest) = rest.split_once('\n').unwrap_or((rest, ""));
-        for pair in line.split(',') {
-            if let Some((name, value)) = pair.split_once(':') {
+        for pair in line.split(',').map(str::trim).filter(|pair| !pair.is_empty()) {
+            let is_set = pair.split_once(':').is_some_and(|(name, value)| {
                 let value = value.trim().trim_matches(['"', '\'']);
-                options.set(name.trim(), value, !matches!(value, "False" | "false" | "no" | "0"));
+                options.set(name.trim(), value, !matches!(value, "False" | "false" | "no" | "0"))
+            });
+            if !is_set {
+                return Err(format!(
+                    "'{pair}' after #jinja2: is not supported; write options such as 'trim_blocks: False'"
+                ));
             }
         }
-        (options, rest)
+        Ok((options, rest))
     }
 
-    fn set(&mut self, name: &str, text: &str, truth: bool) {
+    /// Returns whether the option is known.
+    fn set(&mut self, name: &str, text: &str, truth: bool) -> bool {
         match name {
             "trim_blocks" => self.trim_blocks = truth,
             "lstrip_blocks" => self.lstrip_blocks = truth,
             "newline_sequence" => self.newline = text.replace("\\n", "\n").replace("\\r", "\r"),
-            _ => {
-                let at = DELIMITERS.iter().position(|option| *option == name);
-                if let Some(at) = at.filter(|_| !text.is_empty()) {
-                    self.delimiters[at] = text.to_owned();
-                }
-            }
+            "line_statement_prefix" => text.clone_into(&mut self.line_prefixes[0]),
+            "line_comment_prefix" => text.clone_into(&mut self.line_prefixes[1]),
+            // Ansible restores the last line break in either case.
+            "keep_trailing_newline" => {}
+            _ => match DELIMITERS.iter().position(|option| *option == name) {
+                Some(_) if text.is_empty() => {}
+                Some(at) => text.clone_into(&mut self.delimiters[at]),
+                None => return false,
+            },
         }
+        true
     }
 
     /// The text of a template file for minijinja. As in Jinja2, line endings are normalized to `\n`.
@@ -115,6 +134,8 @@ impl TemplateOptions {
         syntax.block_delimiters(block, block_end);
         syntax.variable_delimiters(variable, variable_end);
         syntax.comment_delimiters(comment, comment_end);
+        let [statement, comment] = self.line_prefixes.clone();
+        syntax.line_statement_prefix(statement).line_comment_prefix(comment);
         environment.set_syntax(syntax.build().unwrap_or_default());
         let (scope, parent, options) = (Arc::clone(scope), name.to_owned(), self.clone());
         environment.set_loader(move |name| {

@@ -137,6 +137,41 @@ pub fn apply(
     }
 }
 
+/// Passes a call that a built-in filter or test has refused for the reason `cause` to Ansible's original, which
+/// supports more arguments and kinds of values.
+pub fn ask_original(
+    state: &State<'_, '_>,
+    kind: PluginKind,
+    name: &str,
+    input: &Value,
+    Arguments { values, named }: Arguments,
+    cause: String,
+) -> Result<Value, Error> {
+    let Some(scope) = scope(state).ok().filter(|scope| scope.context.can_ask_python) else {
+        return Err(failed(cause));
+    };
+    let call = PluginCall { inputs: vec![to_json(input)?], ..new_call(kind, name, values, named) };
+    match reply(&scope, &call) {
+        Ok(PluginReply::Values(values)) => Ok(values.first().map(from_json).unwrap_or_default()),
+        Ok(PluginReply::Needs(_)) => Err(failed(cause)),
+        Err(EvalError::Unanswered(request)) => Err(scope.request(*request)),
+        Err(error) => Err(failed(with_error_of_original(cause, kind, name, &error))),
+    }
+}
+
+/// Adds the error of Ansible's plugin to that of the built-in one, unless Ansible is not installed.
+pub fn with_error_of_original(
+    cause: String,
+    kind: PluginKind,
+    name: &str,
+    error: &EvalError,
+) -> String {
+    match error.to_string() {
+        error if error.starts_with(&kind.unknown(name)) => cause,
+        error => format!("{cause} (in Python: {error})"),
+    }
+}
+
 /// Runs a lookup in Python. It gets only the variables that it reads, since rendering others may fail or run commands.
 pub fn lookup(
     scope: &Arc<ScopeData>,

@@ -48,8 +48,8 @@ impl Random {
 }
 
 /// A new salt for [`mesoform_modules::password_hash`].
-pub fn random_salt() -> String {
-    Random::default().text(LETTERS, 16)
+pub fn random_salt(kind: &str) -> String {
+    Random::default().text(LETTERS, mesoform_modules::salt_length(kind))
 }
 
 /// A number from 0 to `limit - 1` that depends only on the seed.

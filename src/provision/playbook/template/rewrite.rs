@@ -30,7 +30,11 @@ pub fn expression(source: &str) -> String {
 /// Rewrites the code in a string with templates.
 pub fn template(source: &str, delimiters: Delimiters<'_>) -> String {
     if needs_changes(source) {
-        map_code(source, delimiters, rewrite_code)
+        // A `+` at the start controls whitespace.
+        map_code(source, delimiters, |code| match code.strip_prefix('+') {
+            Some(code) => format!("+{}", rewrite_code(code)),
+            None => rewrite_code(code),
+        })
     } else {
         source.to_owned()
     }
@@ -79,6 +83,7 @@ fn needs_changes(source: &str) -> bool {
         || has_short_default(source)
         || has(COLLECTIONS)
         || has_format(source)
+        || source.contains('+')
 }
 
 /// Whether the code uses `d`, the alias of the filter `default`.
@@ -104,6 +109,11 @@ fn rewrite_code(source: &str) -> String {
                 }
                 None => out.push_str(string),
             }
+            continue;
+        }
+        if c == '+' && is_operand_next(&out) && !rest[1..].is_empty() {
+            // minijinja has no unary plus.
+            rest = &rest[1..];
             continue;
         }
         let starts_name = (c.is_alphabetic() || c == '_') && !is_word(before) && before != '.';
@@ -226,6 +236,15 @@ pub fn group_end(text: &str) -> usize {
         at += c.len_utf8();
     }
     text.len()
+}
+
+/// Whether a value follows this code, and not an operator.
+fn is_operand_next(before: &str) -> bool {
+    let before = before.trim_end();
+    let (start, word) = before.split_at(before.trim_end_matches(is_word).len());
+    // An attribute can have the name of a keyword.
+    (KEYWORDS.contains(&word) && !start.ends_with('.'))
+        || before.chars().last().is_none_or(|c| "([{,:=<>+-*/%~".contains(c))
 }
 
 /// Whether the name of a filter or test follows this code.

@@ -9,7 +9,7 @@ use super::objects::{Lazy, Root, ScopeHandle};
 use super::plugins::with_plugins;
 use super::random::Random;
 use super::rendering::Rendering;
-use super::values::{OMIT, from_json, remove_omitted, to_json};
+use super::values::{OMIT, defined_parts, from_json, remove_omitted, to_json};
 use super::{EvalError, is_template, source};
 use crate::Dialect;
 use crate::request::{Answer, Answers, ControllerRequest};
@@ -59,6 +59,8 @@ pub struct TaskContext {
     pub own_vars: Arc<Vec<Layer>>,
     /// Conditions can have values of any type, not only booleans (`allow_broken_conditionals`).
     pub allows_any_condition: bool,
+    /// Calls that built-in filters, tests and lookups refuse are passed to Ansible's, on the operator's machine.
+    pub can_ask_python: bool,
 }
 
 /// All variables of one task on one host. Earlier layers take precedence over later ones.
@@ -232,6 +234,20 @@ impl ScopeData {
         })
     }
 
+    /// Like [`Self::render`], but leaves out undefined items at any depth. An undefined value is an empty list.
+    ///
+    /// # Errors
+    /// A template is invalid.
+    pub fn render_defined(self: &Arc<Self>, json: &Json) -> Result<Json, EvalError> {
+        let parts = self.rendering.checked(defined_parts(&self.converted(json, true, None), 0))?;
+        Ok(parts.unwrap_or_else(|| json!([])))
+    }
+
+    /// An undefined value. If it is used, the error has the cause.
+    pub(super) fn undefined(&self, cause: Error) -> Value {
+        self.rendering.value(|| Err(cause))
+    }
+
     /// The value of an expression, without braces around it. The expression must come from the playbook: its functions
     /// read files and run commands on the operator's machine.
     ///
@@ -257,6 +273,32 @@ impl ScopeData {
         text: &str,
         options: &super::TemplateOptions,
     ) -> Result<String, EvalError> {
+        self.evaluate_file(name, text, options).map(|(_, text)| text)
+    }
+
+    /// Like [`Self::render_file`], but a template that prints a single value keeps its type.
+    ///
+    /// # Errors
+    /// Same as [`Self::render_file`].
+    pub fn file_value(
+        self: &Arc<Self>,
+        name: &str,
+        text: &str,
+        options: &super::TemplateOptions,
+    ) -> Result<Json, EvalError> {
+        match self.evaluate_file(name, text, options)? {
+            (Some(value), _) => self.rendering.checked(to_json(&value)),
+            (None, text) => Ok(text.into()),
+        }
+    }
+
+    /// The value of a template file unless it is a string, and its text.
+    fn evaluate_file(
+        self: &Arc<Self>,
+        name: &str,
+        text: &str,
+        options: &super::TemplateOptions,
+    ) -> Result<(Option<Value>, String), EvalError> {
         let environment = options.environment(environment(self.context.dialect), self, name);
         let text = options.prepared(text);
         let rendered = with_plugins(&environment, |environment| {
@@ -272,7 +314,7 @@ impl ScopeData {
             true => source::with_last_newlines(&rendered, &text),
             false => rendered,
         };
-        Ok(options.with_newlines(rendered))
+        Ok(((!is_text).then_some(value), options.with_newlines(rendered)))
     }
 
     /// Renders a string. If it consists of a single expression, the result keeps that expression's
@@ -360,6 +402,7 @@ impl ScopeData {
             (None, "ansible_play_batch" | "ansible_play_hosts" | "play_hosts") => {
                 self.play_hosts(name)?
             }
+            (None, "ansible_playbook_python") => self.operator_python(),
             (None, "ansible_search_path") => self.search_path(),
             (None, name) if FILE_VARS.contains(&name) => self.file_var(name)?,
             (None, _) => self.connection_var(name)?,

@@ -3,17 +3,19 @@
 use super::blocks::{
     Delimiters, map_blocks, raw_length, with_known_length, with_tuple_parentheses, without_colon,
 };
-use super::{mutable, rewrite, subtraction};
+use super::filters::REQUIRE;
+use super::{macros, mutable, rewrite, subtraction};
 use crate::words::quote_after;
 
 /// Rewrites what minijinja reads differently from Jinja2 with Ansible: in-place mutation of lists
 /// and dicts (`mutable`), trailing colons, tuples without parentheses and the lengths of loops
 /// (`blocks`), collection-qualified names, Python's `%` and attribute access on undefined values
-/// (`rewrite`), and datetime subtraction (`subtraction`).
+/// (`rewrite`), includes in macros (`macros`), and datetime subtraction (`subtraction`).
 pub fn prepared(text: &str, delimiters: Delimiters<'_>) -> String {
     let text = match text.contains(delimiters.block[0]) {
         true => {
             let text = mutable::rewritten(text, delimiters);
+            let text = macros::with_names_for_includes(&text, delimiters);
             let text = map_blocks(&text, delimiters, without_colon);
             let text = map_blocks(&text, delimiters, with_tuple_parentheses);
             rewrite::template(&map_blocks(&text, delimiters, with_known_length), delimiters)
@@ -25,7 +27,8 @@ pub fn prepared(text: &str, delimiters: Delimiters<'_>) -> String {
 
 /// Like [`prepared`], for an expression without its braces.
 pub fn prepared_code(code: &str) -> String {
-    subtraction::rewrite_expression(rewrite::expression(code))
+    let code = subtraction::rewrite_expression(rewrite::expression(code));
+    if code.contains('|') { format!("({code})|{REQUIRE}") } else { code }
 }
 
 /// The template without its last line break, which Jinja2 drops. [`with_last_newlines`] adds it again.

@@ -1,11 +1,13 @@
 //! Ansible's Jinja2 tests, such as `x is changed`. These are not unit tests. To add one, add it to
 //! [`TESTS`].
 
-use super::environment::{Arguments, failed, scope};
+use super::environment::{Arguments, scope};
 use super::filters::{is_changed, is_failed, is_skipped, pattern_with_flags};
+use super::plugins::ask_original;
 use super::values::{is_truthy, to_json};
 use super::versions;
 use crate::Dialect;
+use crate::python::PluginKind;
 use mesoform_modules::{text_of, to_bool};
 use minijinja::value::{Kwargs, Rest, ValueKind};
 use minijinja::{Environment, Error, State, Value};
@@ -13,7 +15,8 @@ use serde_json::Value as Json;
 
 type Test = fn(&Json, &Arguments) -> Result<bool, String>;
 
-const TESTS: &[(&[&str], Test)] = &[
+/// Tests of the results of tasks.
+const RESULT_TESTS: &[(&[&str], Test)] = &[
     (&["changed", "change"], |value, _| Ok(is_changed(value))),
     (&["failed", "failure"], |value, _| Ok(is_failed(value))),
     (&["success", "succeeded", "successful"], |value, _| Ok(!is_failed(value))),
@@ -24,6 +27,9 @@ const TESTS: &[(&[&str], Test)] = &[
     // As in Ansible, a task without `async` counts as started and finished.
     (&["started"], |value, _| Ok(value.get("started").is_none_or(is_truthy))),
     (&["finished"], |value, _| Ok(value.get("finished").is_none_or(is_truthy))),
+];
+
+const TESTS: &[(&[&str], Test)] = &[
     (&["match"], |value, call_args| matches(value, call_args, r"\A(?:", ")")),
     (&["search"], |value, call_args| matches(value, call_args, "(?:", ")")),
     (&["regex"], |value, call_args| {
@@ -57,8 +63,6 @@ const TESTS: &[(&[&str], Test)] = &[
     (&["any"], |value, _| Ok(value.as_array().is_some_and(|items| items.iter().any(is_truthy)))),
     (&["truthy"], |value, call_args| Ok(is_true(value, call_args))),
     (&["falsy"], |value, call_args| Ok(!is_true(value, call_args))),
-    // JSON has no NaN.
-    (&["nan", "isnan"], |_, _| Ok(false)),
     (&["abs", "is_abs"], |value, _| Ok(value.as_str().is_some_and(|path| path.starts_with('/')))),
     (&["vault_encrypted"], |value, _| {
         Ok(value.as_str().is_some_and(mesoform_inventory::vault::is_encrypted))
@@ -99,14 +103,31 @@ const PATH_TESTS: &[&str] = &[
 
 pub fn add(environment: &mut Environment<'static>, dialect: Dialect) {
     let old_tests = OLD_TESTS.iter().filter(|_| dialect == Dialect::Legacy);
-    for (names, test) in TESTS.iter().chain(old_tests) {
+    for (names, test) in RESULT_TESTS.iter().chain(TESTS).chain(old_tests) {
         for name in *names {
-            let test = *test;
-            environment.add_test(*name, move |value: &Value, args: Rest<Value>, kwargs: Kwargs| {
-                let call_args = Arguments::new(args, &kwargs)?;
-                test(&to_json(value)?, &call_args).map_err(failed)
-            });
+            let (name, test) = (*name, *test);
+            let needs_result = dialect == Dialect::Modern
+                && RESULT_TESTS.iter().any(|(names, _)| names.contains(&name));
+            let call =
+                move |state: &State<'_, '_>, value: &Value, args: Rest<Value>, kwargs: Kwargs| {
+                    let call_args = Arguments::new(args, &kwargs)?;
+                    let holds = match to_json(value)? {
+                        json if needs_result && !json.is_object() => {
+                            Err(format!("the test '{name}' takes the result of a task"))
+                        }
+                        json => test(&json, &call_args),
+                    };
+                    holds.or_else(|cause| {
+                        let kind = PluginKind::Test;
+                        ask_original(state, kind, name, value, call_args, cause)
+                            .map(|it| it.is_true())
+                    })
+                };
+            environment.add_test(name, call);
         }
+    }
+    for name in ["nan", "isnan"] {
+        environment.add_test(name, |value: Value| f64::try_from(value).is_ok_and(f64::is_nan));
     }
     // As in Jinja2, everything that has a length is a sequence.
     environment.add_test("sequence", |value: &Value| {
@@ -134,6 +155,9 @@ fn version(value: &Json, call_args: &Arguments, dialect: Dialect) -> Result<bool
     }
     let operator = call_args.text(1, "operator").unwrap_or_else(|| "eq".to_owned());
     let kind = call_args.text(3, "version_type").filter(|kind| !kind.is_empty());
+    if kind.is_some() && call_args.get(2, "strict").is_some_and(|strict| !strict.is_null()) {
+        return Err("version takes either strict or version_type".to_owned());
+    }
     let default_kind = if call_args.flag(2, "strict") { "strict" } else { "loose" };
     let order = match kind.as_deref().unwrap_or(default_kind) {
         "loose" if dialect == Dialect::Legacy => versions::compare_as_python_2(&value, &other),

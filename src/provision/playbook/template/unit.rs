@@ -284,7 +284,7 @@ fn text_outside_of_code_is_not_rewritten() {
     );
     let text = "#jinja2: variable_start_string:'[[', variable_end_string:']]'\n\
         {{ a.b | default('x') }} [[ a.c.e | default('d') ]]";
-    let (options, text) = TemplateOptions::read(&serde_json::Map::new(), text);
+    let (options, text) = TemplateOptions::read(&serde_json::Map::new(), text).unwrap();
     let rendered = scope.render_file("t.j2", text, &options).unwrap();
     assert_eq!(rendered, "{{ a.b | default('x') }} d");
 }
@@ -299,7 +299,7 @@ fn crlf_line_endings_of_templates_are_normalized() {
         (json!({"newline_sequence": "\r\n"}), "#!/bin/sh\r\n1\r\n2\r\n"),
         (json!({"trim_blocks": "no"}), "#!/bin/sh\n\n1\r\n2\n"),
     ] {
-        let (options, text) = TemplateOptions::read(arguments.as_object().unwrap(), text);
+        let (options, text) = TemplateOptions::read(arguments.as_object().unwrap(), text).unwrap();
         let rendered = scope.render_file("t.j2", text, &options).unwrap();
         assert_eq!(rendered, expected, "{arguments}");
     }

@@ -1,6 +1,6 @@
 //! Converts between JSON and the values of templates.
 
-use minijinja::value::{Serde, ValueKind};
+use minijinja::value::{Serde, Tuple, ValueKind};
 use minijinja::{Error, ErrorKind, Value};
 use serde_json::{Map, Number, Value as Json};
 
@@ -56,6 +56,54 @@ fn to_json_at_depth(value: &Value, depth: usize) -> Result<Json, Error> {
         }
         _ => Json::String(super::time::iso(value).unwrap_or_else(|| value.to_string())),
     })
+}
+
+/// A copy of the value with its templates rendered. Unlike JSON, it keeps tuples, and keys that are not strings.
+///
+/// # Errors
+/// As [`to_json`].
+pub fn with_tuples(value: &Value) -> Result<Value, Error> {
+    fn copy(value: &Value) -> Result<Value, Error> {
+        let items = || value.try_iter()?.map(|item| copy(&item)).collect::<Result<Vec<_>, _>>();
+        // The groups of `groupby` are named tuples.
+        let is_group = || value.get_attr("grouper").is_ok_and(|key| !key.is_undefined());
+        Ok(match value.kind() {
+            ValueKind::Seq if value.is_tuple() || is_group() => Tuple::from(items()?).into(),
+            ValueKind::Seq | ValueKind::Iterable => items()?.into(),
+            ValueKind::Map => {
+                let entry = |key: Value| Ok((key.clone(), copy(&value.get_item(&key)?)?));
+                let entries = value.try_iter()?.map(entry).collect::<Result<Vec<_>, Error>>()?;
+                Value::from_pairs(entries)
+            }
+            _ => value.clone(),
+        })
+    }
+    // Finds errors in items, and values that contain themselves.
+    to_json(value)?;
+    copy(value)
+}
+
+/// Like [`to_json`], but leaves out the undefined items of lists and mappings. `None` if the value itself is undefined.
+///
+/// # Errors
+/// A part of the value cannot be computed.
+pub fn defined_parts(value: &Value, depth: usize) -> Result<Option<Json>, Error> {
+    Ok(Some(match value.kind() {
+        ValueKind::Undefined => return Ok(None),
+        ValueKind::Seq | ValueKind::Iterable if depth < MAX_DEPTH => {
+            let items = value.try_iter()?.map(|item| defined_parts(&item, depth + 1));
+            items.filter_map(Result::transpose).collect::<Result<_, _>>()?
+        }
+        ValueKind::Map if depth < MAX_DEPTH => {
+            let mut map = Map::new();
+            for key in value.try_iter()? {
+                let item = defined_parts(&value.get_item(&key)?, depth + 1)?;
+                map.extend(item.map(|item| (text(&key), item)));
+            }
+            Json::Object(map)
+        }
+        _ => to_json(value)?,
+    }))
 }
 
 /// Removes the items of lists and mappings that are `omit`.

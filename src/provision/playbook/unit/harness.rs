@@ -128,7 +128,7 @@ pub struct RunLog {
     /// `debug` tasks, the status is the message instead of `ok`. Each title ends with the task's
     /// position, which [`Self::normalized`] removes.
     pub lines: Vec<(String, Vec<String>)>,
-    /// Warnings of modules.
+    /// Warnings of the run and of modules.
     pub warnings: Vec<String>,
     /// The prompts that the run has shown to the operator.
     pub questions: Vec<String>,
@@ -173,6 +173,7 @@ impl Observer for Recorder {
     fn on(&self, event: Event<'_>) {
         let mut lines = self.lines.lock().unwrap();
         match event {
+            Event::Warning { text } => self.warnings.lock().unwrap().push(text.to_owned()),
             Event::Report { report: Report::Warning { text, .. }, .. } => {
                 self.warnings.lock().unwrap().push(text.clone());
             }

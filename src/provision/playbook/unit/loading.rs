@@ -438,7 +438,10 @@ fn modules_of_included_files_are_checked_before_the_run() {
 #[test]
 fn old_syntax_in_included_files_sets_the_dialect() {
     for task in ["include_tasks: more.yml", "include_role: {name: r}"] {
-        let site = site_with_include(task, "{name: see, debug: {msg: '{{ {} | changed }}'}}");
+        let site = site_with_include(
+            task,
+            "{name: see, debug: {msg: '{{ {} | changed }}'}, when: 1, always_run: no}",
+        );
         let text = site.run("a\n").normalized().text();
         assert!(text.contains("see: a=False\n"), "{text}");
     }

@@ -30,8 +30,6 @@ fn old_playbooks_are_recognised() {
         ("include: more.yml", "the task 'include'"),
         ("{ping: , sudo: yes}", "'sudo'"),
         ("{ping: , always_run: yes}", "'always_run'"),
-        ("{ping: , when: r|success}", "the filter 'success'"),
-        ("{debug: {msg: '{{ r | failed }}'}}", "the filter 'failed'"),
         ("{ping: , with_items: l}", "a variable without braces in 'with_items'"),
         ("{ping: , with_dict: d.l}", "a variable without braces in 'with_dict'"),
         ("{ping: , with_nested: [l, [1]]}", "a variable without braces in 'with_nested'"),
@@ -40,6 +38,7 @@ fn old_playbooks_are_recognised() {
         assert_eq!(found(task, None), expected, "{task}");
     }
     for task in [
+        "{ping: , when: r|success}",
         "{ping: , with_items: word}",
         "{ping: , with_items: [l]}",
         "{ping: , with_fileglob: l}",

@@ -362,3 +362,20 @@ fetch: a=changed
     );
     assert!(!site.path("out").exists());
 }
+
+/// Each of these plays asserts a behaviour of Ansible, and changes only temporary files.
+#[test]
+fn plays_about_differences_from_ansible_pass() {
+    let Some(folder) = mesoform_skip::shared("inputs/plays") else { return };
+    let mut failures = Vec::new();
+    for entry in std::fs::read_dir(folder).unwrap() {
+        let path = entry.unwrap().path();
+        let log = Site::new(&[("site.yml", &std::fs::read_to_string(&path).unwrap())]).run("");
+        // That play fails on purpose before it asserts.
+        let allowed = u32::from(path.ends_with("clear-host-errors.yml"));
+        if log.recap.0.values().any(|counts| counts.failed > allowed) {
+            failures.push(format!("{}:\n{}", path.display(), log.normalized().text()));
+        }
+    }
+    assert!(failures.is_empty(), "{}", failures.join("\n"));
+}

@@ -180,3 +180,19 @@ fn python_copies_of_modules_are_replaced() {
     assert!(debug.ends_with("mesoform runs its own module 'debug' instead"), "{debug}");
     assert_eq!(site.run("a\n").normalized().text(), "run: a=changed\nsee: a=x\n");
 }
+
+#[test]
+fn patterns_without_hosts_are_named() {
+    let site = Site::new(&[("site.yml", "- {hosts: 'wbe,empty,web', gather_facts: no}\n")]);
+    let warnings = site.run("[web]\na\n[empty]\n").warnings;
+    assert_eq!(warnings.len(), 1, "{warnings:?}");
+    assert!(warnings[0].contains("no host or group matches 'wbe'"), "{warnings:?}");
+}
+
+#[test]
+fn arguments_without_effect_are_named() {
+    let play = "- {hosts: all, tasks: [get_url: {url: u, dest: d, tmp_dest: t}]}\n";
+    let site = Site::new(&[("site.yml", play)]);
+    let playbook = load(&[site.path("site.yml")], &LoadOptions::default()).unwrap();
+    assert!(playbook.warnings[0].ends_with("get_url: 'tmp_dest' has no effect"));
+}

@@ -51,9 +51,9 @@ impl Interpreter<'_> {
         let (mut label, mut own_item) = (None, Value::Null);
         if let Some(loop_spec) = &task.loop_spec {
             let name = loop_spec.control.loop_var.clone().unwrap_or_else(|| "item".to_owned());
-            let names =
-                [Some(name), loop_spec.control.index_var.clone(), Some("ansible_loop".to_owned())];
-            for name in names.into_iter().flatten() {
+            let magic =
+                ["ansible_index_var", "ansible_loop", "ansible_loop_var"].map(str::to_owned);
+            for name in magic.into_iter().chain([name]).chain(loop_spec.control.index_var.clone()) {
                 vars.extend(scope.raw(&name).map(|(value, _)| (name.clone(), value.clone())));
             }
             let item = vars.get(loop_spec.control.loop_var.as_deref().unwrap_or("item"));
@@ -117,9 +117,11 @@ impl Interpreter<'_> {
                 Value::Array(names) => names.clone(),
                 one => vec![one.clone()],
             };
-            let names: Vec<Value> =
-                names.iter().filter_map(|name| scope.render(name).ok()).collect();
-            rendered.push(Value::Array(names));
+            let names = names.iter().map(|name| scope.render(name));
+            let names = names.filter(|name| {
+                !matches!(name, Err(EvalError::Undefined(_) | EvalError::Failed(_)))
+            });
+            rendered.push(names.collect::<Result<Value>>()?);
         }
         match self.answer(ControllerRequest::VarsFiles { files: rendered.clone() })? {
             Answer::Vars { vars, files: paths } => {

@@ -7,9 +7,7 @@
 //! - `routing`: the machine on which a module runs.
 //! - `user`: the user of a task, and how to become this user.
 //! - `template`, `include`, `fetch`: read or write files on the operator's machine.
-//! - `encoding`: the encodings that templates can have.
 
-mod encoding;
 mod fetch;
 mod include;
 mod module;
@@ -77,7 +75,7 @@ impl Interpreter<'_> {
             "set_fact" => {
                 // As in Ansible, `cacheable` variables are also stored as facts.
                 let are_facts = is_set(&args, "cacheable");
-                let vars = set_fact(args, scope.context.dialect);
+                let vars = set_fact(args, scope.context.dialect)?;
                 match self.delegate_host(task, scope)? {
                     Some(host) if task.flag(scope, "delegate_facts")? => {
                         let args = json!({ "host": host, "vars": vars, "are_facts": are_facts });
@@ -96,6 +94,9 @@ impl Interpreter<'_> {
             "include_vars" => self.include_vars(at, scope, args),
             "vars_files" => self.read_vars_files(at, scope),
             "include_tasks" | "include_role" => self.include(task, at, scope, args),
+            "add_host" if args.contains_key(RAW) && scope.context.dialect == Dialect::Modern => {
+                Ok(failed("add_host takes key=value, such as name=web1".to_owned()))
+            }
             "add_host" | "group_by" | "pause" => self.request_global_action(name, args),
             "fetch" => self.fetch(task, at, scope, args),
             "reboot" | "wait_for_connection" => self.reboot_or_wait(task, at, scope, args),
@@ -149,10 +150,7 @@ impl Interpreter<'_> {
 
     /// Whether the task runs in check mode.
     fn is_check(&self, task: &Task, scope: &Arc<Scope>) -> Result<bool> {
-        match task.settings.get("check_mode") {
-            Some(_) => task.flag(scope, "check_mode"),
-            None => Ok(self.segment.common.check),
-        }
+        Ok(task.optional_flag(scope, "check_mode")?.unwrap_or(self.segment.common.check))
     }
 
     fn debug(&mut self, task: &Task, scope: &Arc<Scope>) -> Result<Fields> {
@@ -237,7 +235,12 @@ fn assert(task: &Task, scope: &Arc<Scope>) -> Result<Fields> {
             .map(|value| scope.render(value))
             .transpose()
     };
-    let Some(that) = task.args.get("that").or_else(|| task.args.get(RAW)) else {
+    // Conditions can come from a variable of the playbook, but not from a host.
+    let of_variable = |value: &Value| scope.playbook_variable(value.as_str()?);
+    let whole = task.args.get(VARIABLE_PARAMS).and_then(|all| all.get(0)).and_then(of_variable);
+    let that = task.args.get("that").or_else(|| task.args.get(RAW)).or_else(|| whole?.get("that"));
+    let Some(that) = that.map(|that| of_variable(that).filter(|it| it.is_array()).unwrap_or(that))
+    else {
         return Ok(failed("conditional required in \"that\" string".to_owned()));
     };
     match scope.first_false_condition(that)? {
@@ -255,8 +258,18 @@ fn assert(task: &Task, scope: &Arc<Scope>) -> Result<Fields> {
 }
 
 /// The variables of `set_fact`.
-fn set_fact(mut args: Fields, dialect: Dialect) -> Fields {
+fn set_fact(mut args: Fields, dialect: Dialect) -> Result<Fields> {
     args.remove("cacheable");
+    let is_valid = |name: &str| {
+        name.starts_with(|c: char| c.is_ascii_alphabetic() || c == '_')
+            && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_')
+            && !["False", "None", "True", "false", "none", "not", "true"].contains(&name)
+    };
+    if let Some(name) = args.keys().find(|name| dialect == Dialect::Modern && !is_valid(name)) {
+        return Err(EvalError::Failed(format!(
+            "Invalid variable name '{name}': use letters, digits and underscores, and start with no digit"
+        )));
+    }
     if dialect == Dialect::Legacy {
         // Old versions read these words as booleans.
         for value in args.values_mut() {
@@ -269,7 +282,7 @@ fn set_fact(mut args: Fields, dialect: Dialect) -> Fields {
             }
         }
     }
-    args
+    Ok(args)
 }
 
 fn fields(value: Value) -> Fields {

@@ -54,10 +54,7 @@ impl Interpreter<'_> {
             false => None,
         };
         let check = self.is_check(task, scope)?;
-        let diff = match task.settings.get("diff") {
-            Some(_) => task.flag(scope, "diff")?,
-            None => self.segment.common.diff,
-        };
+        let diff = task.optional_flag(scope, "diff")?.unwrap_or(self.segment.common.diff);
         let seconds = |name: &str| -> Result<Option<u64>> {
             let Some(value) = task.settings.get(name) else { return Ok(None) };
             let value = scope.render(value)?;
@@ -174,7 +171,12 @@ fn module_name(action: &Action) -> String {
 fn environment(task: &Task, scope: &Arc<Scope>) -> Result<Vec<(String, String)>> {
     let mut all = Map::new();
     for environment in &task.environment {
-        match scope.render(environment)? {
+        let environment = match scope.render(environment) {
+            // The environment of a play can use the facts that this task gathers.
+            Err(EvalError::Undefined(_)) if task.is_implicit => scope.render_defined(environment),
+            rendered => rendered,
+        };
+        match environment? {
             Value::Object(map) => all.extend(map),
             Value::Array(maps) => {
                 all.extend(maps.iter().filter_map(Value::as_object).flat_map(|map| map.clone()));

@@ -1,7 +1,7 @@
 //! The file that the module `template` writes.
 
-use super::encoding::encoded;
 use super::{Fields, Result};
+use crate::encoding::encoded;
 use crate::run::cursor::TaskPosition;
 use crate::run::interpreter::Interpreter;
 use crate::run::{ControllerRequest, FileKind};
@@ -24,7 +24,8 @@ impl Interpreter<'_> {
         let (path, file) = self.answer(request)?.into_file().map_err(EvalError::Failed)?;
         let text = String::from_utf8(file.content.unwrap_or_default())
             .map_err(|_| EvalError::Failed(format!("the template {path} is not UTF-8 text")))?;
-        let (options, text) = TemplateOptions::read(args, &text);
+        let (options, text) = TemplateOptions::read(args, &text)
+            .map_err(|cause| EvalError::Failed(format!("{path}, line 1: {cause}")))?;
         let dest = args.get("dest").map(text_of).unwrap_or_default();
         let mut vars = file_vars(scope.context.dialect, &name, &path);
         vars.insert("template_destpath".to_owned(), dest.into());

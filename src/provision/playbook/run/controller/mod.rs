@@ -8,7 +8,7 @@ use crate::Program;
 use crate::load::{LoadOptions, add_included_role, add_included_tasks, files_below, read_vars};
 use crate::local::{LocalMachine, MAX_DEPTH};
 use crate::paths::expanded;
-use mesoform_modules::{Pattern, text_of};
+use mesoform_modules::{Pattern, text_of, to_bool};
 use serde_json::{Map, Value, json};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -132,7 +132,7 @@ impl<'a> Controller<'a> {
             vars = Map::from_iter([(name, Value::Object(vars))]);
         }
         let shown = |path: &PathBuf| {
-            path.canonicalize().unwrap_or_else(|_| path.clone()).display().to_string()
+            std::path::absolute(path).unwrap_or_else(|_| path.clone()).display().to_string()
         };
         Ok(Answer::Vars { vars, files: files.iter().map(shown).collect() })
     }
@@ -145,7 +145,7 @@ impl<'a> Controller<'a> {
             let names: Vec<String> = names.as_array().into_iter().flatten().map(text_of).collect();
             let paths = names.iter().flat_map(|name| {
                 let name = expanded(name);
-                [program.playbook_dir.join(&name), program.playbook_dir.join("vars").join(name)]
+                [program.playbook_dir.join("vars").join(&name), program.playbook_dir.join(name)]
             });
             let Some(path) = paths.into_iter().find(|path| path.is_file()) else {
                 read.push(String::new());
@@ -181,13 +181,25 @@ fn files_with_vars(folder: &Path, args: &Map<String, Value>) -> Result<Vec<PathB
     // A missing depth, or 0, means all subfolders.
     let depth: Option<usize> = args.get("depth").and_then(|depth| text_of(depth).parse().ok());
     let depth = depth.filter(|depth| *depth > 0).unwrap_or(MAX_DEPTH);
-    Ok(files_below(folder, depth, &|path| {
+    let files = files_below(folder, depth, &|path| {
         let name = path.file_name().unwrap_or_default().to_string_lossy();
-        let extension = path.extension().unwrap_or_default().to_string_lossy();
-        extensions.iter().any(|allowed| *allowed == extension)
-            && wanted.as_ref().is_none_or(|pattern| pattern.is_match(&name))
+        wanted.as_ref().is_none_or(|pattern| pattern.is_match(&name))
             && !ignored.iter().any(|pattern| pattern.is_match(&name))
-    }))
+    });
+    let (known, others): (Vec<_>, Vec<_>) = files.into_iter().partition(|path| {
+        extensions.iter().any(|allowed| path.extension().is_some_and(|found| found == &**allowed))
+    });
+    match others
+        .first()
+        .filter(|_| args.get("ignore_unknown_extensions").and_then(to_bool) != Some(true))
+    {
+        Some(path) => Err(format!(
+            "{} has none of the extensions {}; set ignore_unknown_extensions to pass over such files",
+            path.display(),
+            extensions.join(", ")
+        )),
+        None => Ok(known),
+    }
 }
 
 fn lock<T>(shared: &Mutex<T>) -> MutexGuard<'_, T> {

@@ -123,6 +123,12 @@ impl<'a> BatchRun<'a> {
                     let (program, changes) =
                         (self.controller.program(), self.hosts[from].state.changes.clone());
                     let error = self.hosts[from].state.fatal_error.clone();
+                    // As in Ansible, hosts that are not at this task get its variables, too.
+                    for (number, host) in self.hosts.iter_mut().enumerate() {
+                        if number != from && !to.contains(&number) {
+                            host.state.copy_variables(&changes);
+                        }
+                    }
                     for host in to {
                         self.hosts[host].state.copy_results(&changes, &program);
                         self.hosts[host].state.fatal_error.clone_from(&error);
@@ -244,6 +250,7 @@ impl<'a> BatchRun<'a> {
         };
         match &request {
             ControllerRequest::GlobalAction { action, .. } if action == "clear_host_errors" => {
+                self.hosts.iter_mut().for_each(|host| host.state.cursor.clear_failure());
                 let hosts = 0..self.hosts.len();
                 self.cleared =
                     Some(hosts.filter(|host| self.batch_scheduler.is_failed(*host)).collect());

@@ -57,6 +57,10 @@ pub enum Event<'a> {
     Note {
         text: &'a str,
     },
+    /// A warning that belongs to no task.
+    Warning {
+        text: &'a str,
+    },
     /// Failures of some hosts have stopped all hosts.
     NoHostsLeft,
 }
@@ -96,6 +100,8 @@ pub struct RunOptions {
 #[derive(Debug, Clone, Default)]
 pub struct Outcome {
     pub recap: Recap,
+    /// Hosts that have not failed since `meta: clear_host_errors`. Their earlier failures do not fail the run.
+    pub cleared: std::collections::BTreeSet<String>,
     /// An error that was found during the run, such as an invalid pattern.
     pub error: Option<String>,
 }

@@ -31,12 +31,12 @@ pub use selection::{check_patterns, hosts_of, tasks_in_order};
 use super::batch_scheduler::Limits;
 use super::{BatchScheduler, Controller, HostState, Lookups, PlayContext, Recap};
 use crate::model::Vars;
-use crate::template::{CONNECTION, random_salt};
+use crate::template::{CONNECTION, OMIT, random_salt};
 use crate::{Play, Playbook, Program, Task, VarsPrompt};
 use additions::{FactsByHost, RunInventory};
 use batch::{BatchHost, HostRunner, ReportSink, Slots};
 use batch_run::BatchRun;
-use mesoform_inventory::Inventory;
+use mesoform_inventory::{Inventory, LOCALHOST, closest_name};
 use mesoform_modules::{password_hash, text_of};
 use selection::{is_local, select, sort_hosts, start_at};
 use serde_json::{Map, Value, json};
@@ -60,6 +60,7 @@ pub fn run(
         observer,
         states: BTreeMap::new(),
         failed: BTreeSet::new(),
+        cleared: BTreeSet::new(),
         recap: Recap::default(),
         facts: FactsByHost::new(),
         prompted: Map::new(),
@@ -71,12 +72,12 @@ pub fn run(
     for play in &playbook.plays {
         // As in Ansible, no further playbook runs after one that has failed.
         if play.begins_playbook && run.has_failed() {
-            return Outcome { recap: run.recap, error: None };
+            return run.outcome(None);
         }
         match run.run_play(play, &mut has_started) {
             Ok(true) => {}
-            Ok(false) => return Outcome { recap: run.recap, error: None },
-            Err(error) => return Outcome { recap: run.recap, error: Some(error) },
+            Ok(false) => return run.outcome(None),
+            Err(error) => return run.outcome(Some(error)),
         }
     }
     let missing = options.start_at_task.as_ref().filter(|_| !has_started);
@@ -85,7 +86,7 @@ pub fn run(
             "no task matches --start-at-task '{title}'; it cannot begin at a task of include_tasks or include_role"
         )
     });
-    Outcome { recap: run.recap, error }
+    run.outcome(error)
 }
 
 struct Run<'a> {
@@ -97,6 +98,8 @@ struct Run<'a> {
     states: BTreeMap<String, HostState>,
     /// Hosts that have failed. Later plays leave them out.
     failed: BTreeSet<String>,
+    /// The hosts of the plays that ran `meta: clear_host_errors`.
+    cleared: BTreeSet<String>,
     recap: Recap,
     /// Facts that tasks have set for other hosts (`delegate_facts`).
     facts: FactsByHost,
@@ -111,10 +114,15 @@ struct Run<'a> {
 }
 
 impl Run<'_> {
+    fn outcome(self, error: Option<String>) -> Outcome {
+        Outcome { recap: self.recap, cleared: &self.cleared - &self.failed, error }
+    }
+
     /// Runs a play. Returns whether the run goes on. `has_started`: whether the run has reached `--start-at-task`.
     fn run_play(&mut self, play: &Play, has_started: &mut bool) -> Result<bool, String> {
         self.ask_for_vars(play)?;
         let selected = self.hosts_of(play)?;
+        self.name_unmatched_patterns(play)?;
         if !selected.is_empty() {
             self.last_hosts.clone_from(&selected);
         }
@@ -179,11 +187,42 @@ impl Run<'_> {
         hosts_of(&self.keywords(play, &self.inventory.current()))
     }
 
+    /// Names the parts of a play's pattern that match no host, as the setting `host_pattern_mismatch` says.
+    fn name_unmatched_patterns(&self, play: &Play) -> Result<(), String> {
+        let inventory = self.inventory.current();
+        let setting = self.options.load.settings.get("HOST_PATTERN_MISMATCH").unwrap_or_default();
+        let keywords =
+            PlayKeywords { lookups: Lookups::ReadOnly, ..self.keywords(play, &inventory) };
+        let pattern = keywords.patterns().unwrap_or_default().join(",");
+        let unmatched =
+            inventory.match_pattern(&pattern).map(|it| it.unmatched).unwrap_or_default();
+        for name in unmatched.iter().map(|part| part.trim_start_matches(['!', '&'])) {
+            // As in Ansible, a group may be empty.
+            let groups = || inventory.groups().map(|group| group.name());
+            if setting == "ignore" || LOCALHOST.contains(&name) || groups().any(|it| it == name) {
+                continue;
+            }
+            let closest = closest_name(name, groups().chain(inventory.hosts().map(|it| it.name())));
+            let hint = closest.map(|name| format!("; did you mean '{name}'?")).unwrap_or_default();
+            let text = format!("{}: no host or group matches '{name}'{hint}", play.location);
+            if setting == "error" {
+                return Err(text);
+            }
+            self.observer.on(Event::Warning { text: &text });
+        }
+        Ok(())
+    }
+
     /// The sizes of the batches of `serial`. The last size repeats.
     fn batch_sizes(&self, play: &Play, count: usize) -> Result<Vec<usize>, String> {
         let mut sizes = Vec::new();
-        for size in &play.serial {
-            let text = text_of(&self.rendered(play, size)?);
+        let rendered = self.rendered(play, &json!(play.serial))?;
+        // A template can give the whole list.
+        let items = rendered.as_array().into_iter().flatten();
+        for size in
+            items.flat_map(|size| size.as_array().map_or(std::slice::from_ref(size), Vec::as_slice))
+        {
+            let text = text_of(size);
             let size = match text.strip_suffix('%') {
                 Some(share) => share
                     .trim()
@@ -217,7 +256,7 @@ impl Run<'_> {
             let answer = self.ask(&prompt).filter(|answer| !answer.is_empty());
             let mut answer = answer.or_else(|| prompt.default.clone()).unwrap_or_default();
             if let Some(kind) = &prompt.encrypt {
-                let salt = prompt.salt.clone().unwrap_or_else(random_salt);
+                let salt = prompt.salt.clone().unwrap_or_else(|| random_salt(kind));
                 answer = password_hash(&answer, kind, &salt, None)?;
             }
             self.prompted.insert(prompt.name, answer.into());
@@ -282,6 +321,7 @@ impl Run<'_> {
         if cleared.is_some() {
             // After `meta: clear_host_errors`, hosts that had failed before this play take part again, too.
             self.failed.retain(|host| !selected.contains(host));
+            self.cleared.extend(selected.iter().cloned());
         }
         let cleared = cleared.unwrap_or_default();
         for (index, host) in hosts.into_iter().enumerate() {
@@ -338,6 +378,8 @@ impl Run<'_> {
                 connection: Arc::new(Map::from_iter([(CONNECTION.to_owned(), connection)])),
                 merges_dictionaries: inventory.merges_dictionaries(),
                 allows_any_condition: self.options.allows_any_condition,
+                requires_handlers: self.options.load.settings.is_on("ERROR_ON_MISSING_HANDLER"),
+                hides_fact_vars: !self.options.load.settings.is_on("INJECT_FACTS_AS_VARS"),
                 prompted: Arc::clone(&prompted),
                 check: self.options.check,
                 diff: self.options.diff,
@@ -368,9 +410,10 @@ impl Run<'_> {
         let has_fatal_tasks = program.tasks.iter().any(is_fatal);
         let any_errors_fatal =
             has_fatal_tasks && program.tasks.iter().filter(|task| !task.is_implicit).all(is_fatal);
-        let percentage = match &play.max_fail_percentage {
+        let percentage = play.max_fail_percentage.as_ref().map(|it| self.rendered(play, it));
+        let percentage = match percentage.transpose()?.filter(|it| it != OMIT) {
             Some(percentage) => {
-                let percentage = text_of(&self.rendered(play, percentage)?);
+                let percentage = text_of(&percentage);
                 let number = percentage.trim_end_matches('%').trim().parse::<f64>();
                 Some(number.map_err(|_| {
                     format!("{}: max_fail_percentage must be a number", play.location)

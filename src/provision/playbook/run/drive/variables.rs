@@ -38,6 +38,7 @@ pub(super) fn inventory_vars(inventory: &Inventory, host: &str) -> Vars {
         None => {
             let common = inventory.common_vars();
             vars.extend(common.map(|(name, var)| (name.to_owned(), var.value.clone())));
+            vars.extend(inventory.localhost_vars().iter().filter(|_| host == "localhost").cloned());
         }
     }
     if found.is_none_or(Host::is_implicit) {
@@ -80,7 +81,7 @@ impl Run<'_> {
             (0..roles.len()).filter(wanted).map(|role| &roles[role].name).collect()
         };
         let (own_roles, dependencies) = (names(false), names(true));
-        let all_roles = [&own_roles[..], &dependencies[..]].concat();
+        let all_roles: BTreeSet<_> = own_roles.iter().chain(&dependencies).collect();
         let tags = &self.options.load.tags;
         let playbook_dir = &play.program.playbook_dir;
         let playbook_dir = playbook_dir.canonicalize().unwrap_or_else(|_| playbook_dir.clone());
@@ -96,7 +97,7 @@ impl Run<'_> {
             "omit": OMIT,
             HOSTS_OF_PLAY: { "ansible_play_batch": batch, "ansible_play_hosts": active, "play_hosts": batch },
             "ansible_play_hosts_all": play_hosts,
-            "ansible_play_name": play.name,
+            "ansible_play_name": self.keywords(play, &self.inventory.current()).name(),
             "ansible_config_file": config_file,
             "ansible_inventory_sources": sources,
             MANAGED: self.options.managed_text,
@@ -113,8 +114,6 @@ impl Run<'_> {
             "ansible_run_tags": if tags.only.is_empty() { json!(["all"]) } else { json!(tags.only) },
             "ansible_skip_tags": tags.skip,
             "ansible_version": { "full": "2.19.3", "major": 2, "minor": 19, "revision": 3, "string": "2.19.3" },
-            // Empty, since mesoform does not use Python.
-            "ansible_playbook_python": "",
             VARS_FILES: play.vars_files,
         });
         if let Some(pattern) = &self.options.limit_pattern {

@@ -1,7 +1,8 @@
 //! Filters for lists and mappings.
 
-use super::{Filter, list, pattern};
+use super::{Filter, items, list, pattern};
 use crate::template::environment::Arguments;
+use crate::template::sequences::subelements;
 use crate::template::values::is_truthy;
 use crate::template::versions;
 use mesoform_modules::text_of;
@@ -20,15 +21,14 @@ pub const FILTERS: &[(&str, Filter)] = &[
     ("combinations", |value, call_args| {
         let size = call_args.number(0, "r").and_then(|size| usize::try_from(size).ok());
         let keeps_order = true;
-        selections(&list(Some(&value)), size.unwrap_or(2), keeps_order)
+        selections(&items(Some(&value))?, size.unwrap_or(2), keeps_order)
     }),
     ("dict_kv", |value, call_args| {
         Ok(json!({ call_args.text(0, "key").unwrap_or_default(): value }))
     }),
     ("difference", |value, call_args| {
-        let other = list(call_args.get(0, "b"));
-        Ok(without_duplicates(list(Some(&value)).into_iter().filter(|item| !other.contains(item)))
-            .into())
+        let other = items(call_args.get(0, "b"))?;
+        Ok(select(items(Some(&value))?, |item| !other.contains(item)))
     }),
     ("flatten", |value, call_args| {
         let levels = call_args.number(0, "levels").unwrap_or(i64::MAX);
@@ -39,9 +39,8 @@ pub const FILTERS: &[(&str, Filter)] = &[
         Ok(flat.into())
     }),
     ("intersect", |value, call_args| {
-        let other = list(call_args.get(0, "b"));
-        Ok(without_duplicates(list(Some(&value)).into_iter().filter(|item| other.contains(item)))
-            .into())
+        let other = items(call_args.get(0, "b"))?;
+        Ok(select(items(Some(&value))?, |item| other.contains(item)))
     }),
     ("items2dict", |value, call_args| {
         let name = |at, name: &str, default: &str| {
@@ -61,16 +60,20 @@ pub const FILTERS: &[(&str, Filter)] = &[
         filter_keys(value, call_args, keeps_targets)
     }),
     ("permutations", |value, call_args| {
-        let items = list(Some(&value));
+        let items = items(Some(&value))?;
         let size = call_args.number(0, "r").and_then(|size| usize::try_from(size).ok());
         let keeps_order = false;
         selections(&items, size.unwrap_or(items.len()), keeps_order)
     }),
     ("product", |value, call_args| {
         let mut rows = vec![Vec::new()];
-        for list in std::iter::once(list(Some(&value)))
-            .chain(call_args.values.iter().map(|v| list(Some(v))))
-        {
+        let lists = std::iter::once(&value).chain(&call_args.values).map(|one| items(Some(one)));
+        let lists = lists.collect::<Result<Vec<_>, _>>()?;
+        let repeat = call_args.named.get("repeat").and_then(Json::as_u64).unwrap_or(1);
+        for list in (0..repeat.min(64)).flat_map(|_| &lists) {
+            if rows.len() > MAX_SELECTIONS {
+                return Err(format!("there are more than {MAX_SELECTIONS} selections"));
+            }
             let with = |row: &Vec<Json>| {
                 list.iter()
                     .map(|item| [&row[..], std::slice::from_ref(item)].concat())
@@ -86,37 +89,47 @@ pub const FILTERS: &[(&str, Filter)] = &[
             Json::Object(map) => map.into_iter().map(|(_, item)| item).collect(),
             other => list(Some(&other)),
         };
-        let pair = |item: Json| Some((text_of(item.get(&key)?), item));
-        let map: Option<Map<String, Json>> = items.into_iter().map(pair).collect();
-        map.map(Json::Object).ok_or_else(|| format!("Key {key} was not found"))
+        let overwrites = match call_args.text(1, "duplicates").as_deref() {
+            None | Some("error") => false,
+            Some("overwrite") => true,
+            Some(other) => {
+                return Err(format!("duplicates must be error or overwrite, not {other}"));
+            }
+        };
+        let mut map = Map::new();
+        for item in items {
+            let name = text_of(item.get(&key).ok_or_else(|| format!("Key {key} was not found"))?);
+            if map.insert(name.clone(), item).is_some() && !overwrites {
+                return Err(format!("several items have '{name}' as their {key}"));
+            }
+        }
+        Ok(map.into())
     }),
     ("remove_keys", |value, call_args| {
         let keeps_targets = false;
         filter_keys(value, call_args, keeps_targets)
     }),
     ("subelements", |value, call_args| {
-        let mut terms = vec![value];
-        terms.extend(call_args.get(0, "subelements").cloned());
-        terms.push(json!({ "skip_missing": call_args.flag(1, "skip_missing") }));
-        crate::template::lookups::subelements(&terms).map(Json::Array)
+        let (path, skips) = (call_args.get(0, "subelements"), call_args.flag(1, "skip_missing"));
+        subelements(&value, path.unwrap_or(&Json::Null), skips).map(Json::Array)
     }),
     ("symmetric_difference", |value, call_args| {
-        let (one, other) = (list(Some(&value)), list(call_args.get(0, "b")));
-        let only = one.iter().filter(|item| !other.contains(item));
-        Ok(without_duplicates(only.chain(other.iter().filter(|item| !one.contains(item))).cloned())
-            .into())
+        let (one, other) = (items(Some(&value))?, items(call_args.get(0, "b"))?);
+        Ok(select([&one[..], &other[..]].concat(), |item| {
+            one.contains(item) != other.contains(item)
+        }))
     }),
     ("union", |value, call_args| {
-        Ok(without_duplicates(list(Some(&value)).into_iter().chain(list(call_args.get(0, "b"))))
-            .into())
+        Ok(select([items(Some(&value))?, items(call_args.get(0, "b"))?].concat(), |_| true))
     }),
     ("unique", |value, call_args| {
-        let key = call_args.named.get("attribute").map(text_of);
+        let key = call_args.text(1, "attribute").filter(|key| !key.is_empty());
         let is_exact = call_args.flag(0, "case_sensitive");
         let mut found = Vec::new();
-        let mut items = list(Some(&value));
+        let mut items = items(Some(&value))?;
         items.retain(|item| {
-            let by = match key.as_ref().map_or(item, |key| &item[key]) {
+            let path = key.iter().flat_map(|key| key.split('.'));
+            let by = match path.fold(item, |value, key| &value[key]) {
                 Json::String(text) if !is_exact => text.to_lowercase().into(),
                 other => other.clone(),
             };
@@ -147,6 +160,24 @@ pub const FILTERS: &[(&str, Filter)] = &[
         Ok((0..longest).map(|at| Json::Array(row(at))).collect())
     }),
 ];
+
+/// Before Ansible 2.16, these filters searched a string argument for each item.
+pub const OLD_FILTERS: &[(&str, Filter)] = &[
+    ("difference", |value, call_args| {
+        Ok(select(list(Some(&value)), |item| !has_item(call_args.get(0, "b"), item)))
+    }),
+    ("intersect", |value, call_args| {
+        Ok(select(list(Some(&value)), |item| has_item(call_args.get(0, "b"), item)))
+    }),
+];
+
+fn has_item(container: Option<&Json>, item: &Json) -> bool {
+    match container {
+        Some(Json::String(text)) => text.contains(&text_of(item)),
+        Some(Json::Array(items)) => items.contains(item),
+        other => list(other).contains(item),
+    }
+}
 
 /// Maximum number of combinations and permutations.
 const MAX_SELECTIONS: usize = 100_000;
@@ -206,19 +237,19 @@ fn filter_keys(value: Json, call_args: &Arguments, keeps_targets: bool) -> Resul
     })
 }
 
-/// Removes duplicates. Integers are sorted, since Ansible uses Python's sets, which usually iterate over small
-/// integers in ascending order.
-fn without_duplicates(items: impl Iterator<Item = Json>) -> Vec<Json> {
+/// The wanted items, without duplicates. Integers are sorted, since Ansible uses Python's sets, which usually iterate
+/// over small integers in ascending order.
+fn select(items: Vec<Json>, is_wanted: impl Fn(&Json) -> bool) -> Json {
     let mut unique = Vec::new();
     for item in items {
-        if !unique.contains(&item) {
+        if is_wanted(&item) && !unique.contains(&item) {
             unique.push(item);
         }
     }
     if unique.iter().all(Json::is_i64) {
         unique.sort_by_key(Json::as_i64);
     }
-    unique
+    unique.into()
 }
 
 fn flatten(value: &Json, levels: i64, skip_nulls: bool, flat: &mut Vec<Json>) {
@@ -237,26 +268,21 @@ fn combine(value: Json, call_args: &Arguments) -> Result<Json, String> {
     let is_recursive = call_args.named.get("recursive").is_some_and(is_truthy);
     let list_merge =
         call_args.named.get("list_merge").map_or_else(|| "replace".to_owned(), text_of);
-    let first = list_of_maps(value)?;
+    call_args.only(&["list_merge", "recursive"])?;
+    let kinds = ["append", "append_rp", "keep", "prepend", "prepend_rp", "replace"];
+    if !kinds.contains(&list_merge.as_str()) {
+        return Err(format!("list_merge must be one of {}", kinds.join(", ")));
+    }
+    let (mut maps, levels, skip_nulls) = (Vec::new(), 1, true);
+    for term in std::iter::once(&value).chain(&call_args.values) {
+        flatten(term, levels, skip_nulls, &mut maps);
+    }
     let mut merged = Map::new();
-    for map in first.into_iter().chain(
-        call_args.values.iter().cloned().map(list_of_maps).collect::<Result<Vec<_>, _>>()?.concat(),
-    ) {
+    for map in maps {
+        let Json::Object(map) = map else { return Err("combine takes mappings".to_owned()) };
         merge(&mut merged, map, is_recursive, &list_merge);
     }
     Ok(merged.into())
-}
-
-fn list_of_maps(value: Json) -> Result<Vec<Map<String, Json>>, String> {
-    let type_error = || "combine takes mappings".to_owned();
-    match value {
-        Json::Object(map) => Ok(vec![map]),
-        Json::Array(items) => items
-            .into_iter()
-            .map(|item| if let Json::Object(map) = item { Ok(map) } else { Err(type_error()) })
-            .collect(),
-        _ => Err(type_error()),
-    }
 }
 
 fn merge(

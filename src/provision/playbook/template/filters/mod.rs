@@ -10,18 +10,25 @@ mod paths;
 mod scoped;
 mod selection;
 mod texts;
+mod undefined;
 
 pub use old::old_filter;
+pub use undefined::REQUIRE;
 
 use super::environment::{Arguments, failed};
-use super::values::{from_json, is_truthy, to_json};
+use super::plugins::ask_original;
+use super::values::{from_json, is_truthy, to_json, with_tuples};
 use crate::Dialect;
+use crate::python::PluginKind;
 use mesoform_modules::Pattern;
 use minijinja::value::{Kwargs, Rest, ValueKind};
-use minijinja::{Environment, Error, ErrorKind, State, Value};
+use minijinja::{Environment, Error, State, Value};
 use serde_json::{Value as Json, json};
 
 type Filter = fn(Json, &Arguments) -> Result<Json, String>;
+
+/// Filters whose errors are final. Python would return bytes that JSON cannot hold, or lists of any size.
+const WITHOUT_ORIGINAL: &[&str] = &["b64decode", "combinations", "permutations"];
 
 pub fn add(environment: &mut Environment<'static>, dialect: Dialect) {
     let tables = [
@@ -31,35 +38,81 @@ pub fn add(environment: &mut Environment<'static>, dialect: Dialect) {
         numbers::FILTERS,
         paths::FILTERS,
         texts::FILTERS,
+        if dialect == Dialect::Legacy { lists::OLD_FILTERS } else { &[] },
     ];
-    for (name, filter) in tables.into_iter().flatten() {
-        let filter = *filter;
-        environment.add_filter(*name, move |value: &Value, args: Rest<Value>, kwargs: Kwargs| {
-            let call_args = Arguments::new(args, &kwargs)?;
-            filter(to_json(value)?, &call_args).map(|json| from_json(&json)).map_err(failed)
-        });
+    for &(name, filter) in tables.into_iter().flatten() {
+        add_json_filter(environment, name, move |_, value, call_args| Ok(filter(value, call_args)));
     }
     for name in ["default", "d"] {
         environment.add_filter(name, default);
     }
-    environment.add_filter("mandatory", |value: &Value, message: Option<String>| {
-        match value.is_undefined() {
-            true => {
-                let message =
-                    message.unwrap_or_else(|| "Mandatory variable not defined.".to_owned());
-                Err(Error::new(ErrorKind::UndefinedError, message))
-            }
-            false => Ok(value.clone()),
-        }
-    });
-    environment.add_filter("sort", sort);
-    environment.add_filter("dictsort", dictsort);
-    environment.add_filter("striptags", minijinja_contrib::filters::striptags);
-    scoped::add(environment);
-    selection::add(environment);
-    if dialect == Dialect::Legacy {
-        old::add(environment);
+    environment.add_filter("mandatory", mandatory);
+    environment.add_filter("ternary", ternary);
+    let text = |value: &Value| with_tuples(value).map(|value| value.to_string());
+    // The text of a list has quotes around its strings.
+    let pprint = |value: &Value| {
+        let list = Value::from(vec![with_tuples(value)?]).to_string();
+        Ok::<_, Error>(list[1..list.len() - 1].to_owned())
+    };
+    for (name, filter) in [
+        ("dictsort", Value::from_function(dictsort)),
+        ("float", Value::from_function(numbers::float)),
+        ("pprint", Value::from_function(pprint)),
+        ("sort", Value::from_function(sort)),
+        ("string", Value::from_function(text)),
+        ("striptags", Value::from_function(minijinja_contrib::filters::striptags)),
+    ] {
+        undefined::add_filter(environment, name, filter);
     }
+    undefined::add(environment);
+    scoped::add(environment);
+    selection::add(environment, dialect);
+    old::add(environment);
+}
+
+/// Adds a filter on JSON values. If it refuses them (the inner error), Ansible's filter decides.
+fn add_json_filter(
+    environment: &mut Environment<'static>,
+    name: &'static str,
+    filter: impl Fn(&State<'_, '_>, Json, &Arguments) -> Result<Result<Json, String>, Error>
+    + Send
+    + Sync
+    + 'static,
+) {
+    let call = move |state: &State<'_, '_>, value: &Value, args: Rest<Value>, kwargs: Kwargs| {
+        let call_args = Arguments::new(args, &kwargs)?;
+        match filter(state, to_json(value)?, &call_args)? {
+            Ok(json) => Ok(from_json(&json)),
+            Err(cause) if WITHOUT_ORIGINAL.contains(&name) => Err(failed(cause)),
+            Err(cause) => ask_original(state, PluginKind::Filter, name, value, call_args, cause),
+        }
+    };
+    undefined::add_filter(environment, name, Value::from_function(call));
+}
+
+fn mandatory(value: Value, message: Option<String>, kwargs: Kwargs) -> Result<Value, Error> {
+    let message = message.or(kwargs.get("msg")?);
+    match value.is_undefined() {
+        true => Err(failed(message.unwrap_or_else(|| "Mandatory variable not defined.".into()))),
+        false => Ok(value),
+    }
+}
+
+/// `ternary(true_val, false_val, none_val)`. The values that are not chosen may be undefined.
+fn ternary(value: Value, args: Rest<Value>, kwargs: Kwargs) -> Result<Value, Error> {
+    let argument = |at: usize, name: &str| {
+        args.get(at).cloned().or_else(|| kwargs.has(name).then(|| kwargs.get(name).ok())?)
+    };
+    let (Some(if_true), Some(if_false)) = (argument(0, "true_val"), argument(1, "false_val"))
+    else {
+        return Err(failed("ternary takes two values".to_owned()));
+    };
+    Ok(match argument(2, "none_val").filter(|if_none| !if_none.is_none()) {
+        _ if value.is_undefined() => value,
+        Some(if_none) if value.is_none() => if_none,
+        _ if value.is_true() => if_true,
+        _ => if_false,
+    })
 }
 
 fn default(value: &Value, args: Rest<Value>, kwargs: Kwargs) -> Result<Value, Error> {
@@ -144,5 +197,14 @@ fn list(value: Option<&Json>) -> Vec<Json> {
         Some(Json::Array(items)) => items.clone(),
         Some(Json::Object(map)) => map.keys().map(|key| json!(key)).collect(),
         Some(one) => vec![one.clone()],
+    }
+}
+
+/// The items of a value, as Python iterates over it: a string has its characters.
+fn items(value: Option<&Json>) -> Result<Vec<Json>, String> {
+    match value {
+        Some(Json::String(text)) => Ok(text.chars().map(|c| json!(c)).collect()),
+        Some(one @ (Json::Bool(_) | Json::Number(_))) => Err(format!("{one} is not a list")),
+        other => Ok(list(other)),
     }
 }

@@ -1,8 +1,9 @@
 //! Filters for numbers and booleans.
 
 use super::Filter;
-use crate::template::values::is_truthy;
 use mesoform_modules::text_of;
+use minijinja::Value;
+use minijinja::value::{Kwargs, ValueKind};
 use serde_json::{Value as Json, json};
 
 pub const FILTERS: &[(&str, Filter)] = &[
@@ -12,13 +13,6 @@ pub const FILTERS: &[(&str, Filter)] = &[
         let size = size.ok_or("filesizeformat takes a number")?;
         let is_binary = call_args.flag(0, "binary");
         Ok(minijinja_contrib::filters::filesizeformat(size, Some(is_binary)).into())
-    }),
-    ("float", |value, call_args| {
-        let number = value.as_f64().or_else(|| value.as_str()?.trim().parse().ok());
-        Ok(number.map_or_else(
-            || call_args.get(0, "default").cloned().unwrap_or(json!(0.0)),
-            |n| json!(n),
-        ))
     }),
     ("human_readable", |value, call_args| {
         let mut size = value
@@ -57,7 +51,9 @@ pub const FILTERS: &[(&str, Filter)] = &[
         let power = "BKMGTPE"
             .find(unit.chars().next().unwrap_or('B'))
             .ok_or("human_to_bytes: the unit is not known")?;
-        Ok(json!((number * 1024f64.powi(i32::try_from(power).unwrap_or(0))) as i64))
+        Ok(json!(
+            (number * 1024f64.powi(i32::try_from(power).unwrap_or(0))).round_ties_even() as i64
+        ))
     }),
     ("int", |value, call_args| {
         let default = call_args.get(0, "default").cloned().unwrap_or(json!(0));
@@ -67,15 +63,9 @@ pub const FILTERS: &[(&str, Filter)] = &[
             Json::Bool(truth) => Some(i64::from(*truth)),
             Json::Number(number) => number.as_i64().or_else(|| number.as_f64().map(|n| n as i64)),
             Json::String(text) => {
-                let text = text.trim();
-                let digits =
-                    text.trim_start_matches("0x").trim_start_matches("0o").trim_start_matches("0b");
-                let digits = if base == 10 { text } else { digits };
-                let integer = (2..=36)
-                    .contains(&base)
-                    .then(|| i64::from_str_radix(digits, base).ok())
-                    .flatten();
-                integer.or_else(|| text.parse::<f64>().ok().map(|n| n as i64))
+                let text = without_separators(text);
+                let float = || text.parse::<f64>().ok().filter(|number| number.is_finite());
+                parse_integer(&text, base).or_else(|| float().map(|number| number as i64))
             }
             _ => None,
         };
@@ -98,16 +88,41 @@ pub const FILTERS: &[(&str, Filter)] = &[
         let base = call_args.get(0, "base").and_then(Json::as_f64).unwrap_or(2.0);
         Ok(json!(value.as_f64().ok_or("root takes a number")?.powf(1.0 / base)))
     }),
-    ("ternary", |value, call_args| {
-        if value.is_null()
-            && let Some(none) = call_args.get(2, "none_val")
-        {
-            return Ok(none.clone());
-        }
-        let (at, name) = if is_truthy(&value) { (0, "true_val") } else { (1, "false_val") };
-        call_args.get(at, name).cloned().ok_or_else(|| "ternary takes two values".to_owned())
-    }),
 ];
+
+/// The filter `float`. It does not use JSON, which has neither infinity nor NaN.
+pub fn float(value: &Value, default: Option<Value>, kwargs: Kwargs) -> Value {
+    let number = match value.kind() {
+        ValueKind::Bool => Some(f64::from(value.is_true())),
+        ValueKind::Number | ValueKind::String => {
+            without_separators(&value.to_string()).parse().ok()
+        }
+        _ => None,
+    };
+    let default = || default.or_else(|| kwargs.get::<Option<Value>>("default").ok()?);
+    number.map(Value::from).or_else(default).unwrap_or_else(|| Value::from(0.0))
+}
+
+/// Removes the blanks around a number, and the underscores that Python allows between its digits.
+fn without_separators(text: &str) -> String {
+    let text = text.trim();
+    let has_digits = |part: &str| {
+        let is_digit = |c: char| c.is_ascii_alphanumeric();
+        part.starts_with(|c| is_digit(c) || "+-".contains(c)) && part.ends_with(is_digit)
+    };
+    if text.split('_').all(has_digits) { text.replace('_', "") } else { text.to_owned() }
+}
+
+/// Python's `int(text, base)`. With the base 0, a prefix such as `0x` selects the base.
+fn parse_integer(text: &str, base: u32) -> Option<i64> {
+    let text = text.to_lowercase();
+    let (sign, digits) = text.split_at(usize::from(text.starts_with(['-', '+'])));
+    let prefixed = [("0b", 2), ("0o", 8), ("0x", 16)].into_iter().find_map(|(prefix, own)| {
+        Some((digits.strip_prefix(prefix).filter(|_| base == 0 || base == own)?, own))
+    });
+    let (digits, base) = prefixed.unwrap_or((digits, if base == 0 { 10 } else { base }));
+    (2..=36).contains(&base).then(|| i64::from_str_radix(&format!("{sign}{digits}"), base).ok())?
+}
 
 /// True only for `yes`, `on`, `true` and `1`, ignoring case.
 fn to_bool(value: &Json) -> bool {

@@ -12,6 +12,7 @@ pub const FILTERS: &[(&str, Filter)] = &[
         Ok(part_of(&value, |path| path.rsplit('/').next().unwrap_or_default().to_owned()))
     }),
     ("commonpath", |value, _| {
+        value.as_array().ok_or("commonpath takes a list")?;
         let paths: Vec<PathBuf> = texts(&value).into_iter().map(PathBuf::from).collect();
         let mut common = paths.first().cloned().unwrap_or_default();
         while !paths.iter().all(|path| path.starts_with(&common)) && common.pop() {}
@@ -33,6 +34,9 @@ pub const FILTERS: &[(&str, Filter)] = &[
         Ok(path.into())
     }),
     ("path_join", |value, call_args| {
+        if !value.is_string() && !value.is_array() {
+            return Err("path_join takes a text or a list".to_owned());
+        }
         let mut path = PathBuf::new();
         let parts = list(Some(&value)).into_iter().chain(call_args.values.iter().cloned());
         parts.for_each(|part| path.push(text_of(&part)));

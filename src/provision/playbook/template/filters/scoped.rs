@@ -1,30 +1,49 @@
 //! Filters that need more than their arguments: random numbers, or files of the operator's machine.
 
-use crate::template::environment::{Arguments, failed, scope};
+use crate::template::environment::{Arguments, scope};
 use crate::template::python_random::PythonRandom;
 use crate::template::random::LETTERS;
 use crate::template::scope::ScopeData;
-use crate::template::values::{from_json, to_json};
 use crate::template::{EvalError, lookups};
-use mesoform_modules::{password_hash, text_of};
-use minijinja::value::{Kwargs, Rest};
-use minijinja::{Environment, Error, State, Value};
+use mesoform_modules::{password_hash, salt_length, text_of};
+use minijinja::{Environment, Error, Value};
 use serde_json::{Map, Value as Json, json};
 use std::sync::Arc;
 
-type ScopedFilter = fn(&Arc<ScopeData>, Json, &Arguments) -> Result<Json, Error>;
+type ScopedFilter = fn(&Arc<ScopeData>, Json, &Arguments) -> Result<Json, EvalError>;
 
 const FILTERS: &[(&str, ScopedFilter)] = &[
     ("expanduser", |scope, value, _| first_result(run_lookup(scope, "expanduser", value)?)),
     ("expandvars", |scope, value, _| first_result(run_lookup(scope, "expandvars", value)?)),
     ("fileglob", |scope, value, _| run_lookup(scope, "fileglob", value).map(Json::Array)),
     ("password_hash", |scope, value, call_args| {
-        let kind = call_args.text(0, "hashtype").unwrap_or_else(|| "sha512".to_owned());
-        let salt = call_args.text(1, "salt");
-        let salt = salt.unwrap_or_else(|| scope.context.random.text(LETTERS, 16));
-        let rounds = call_args.named.get("rounds").and_then(Json::as_u64);
-        let hash = password_hash(&text_of(&value), &kind, &salt, rounds);
-        hash.map(Json::String).map_err(failed)
+        let known = ["hashtype", "ident", "rounds", "salt", "salt_size"];
+        call_args.only(&known).map_err(EvalError::Failed)?;
+        let text = |at, name| call_args.text(at, name).filter(|text| !text.is_empty());
+        let number = |at, name| match text(at, name).map(|text| text.parse::<u32>()) {
+            Some(Err(_)) => Err(EvalError::Failed(format!("{name} must be a number"))),
+            number => Ok(number.and_then(Result::ok)),
+        };
+        if value.is_array() || value.is_object() {
+            return Err(EvalError::Failed("password_hash takes a text".to_owned()));
+        }
+        let kind = text(0, "hashtype").unwrap_or_else(|| "sha512".to_owned());
+        let size = number(2, "salt_size")?.map_or(salt_length(&kind), |size| size.min(64) as usize);
+        let salt = text(1, "salt").unwrap_or_else(|| scope.context.random.text(LETTERS, size));
+        let hash =
+            password_hash(&text_of(&value), &kind, &salt, number(3, "rounds")?.map(u64::from));
+        let hash = hash.map_err(EvalError::Failed)?;
+        // The versions of bcrypt differ only in their names.
+        Ok(match text(4, "ident").filter(|_| hash.starts_with("$2b$")) {
+            Some(ident) if ident == "2a" || ident == "2b" || ident == "2y" => {
+                hash.replacen("2b", &ident, 1)
+            }
+            Some(ident) => {
+                return Err(EvalError::Failed(format!("the ident {ident} is not supported")));
+            }
+            None => hash,
+        }
+        .into())
     }),
     ("random", random),
     ("random_mac", |scope, value, call_args| {
@@ -39,7 +58,7 @@ const FILTERS: &[(&str, ScopedFilter)] = &[
     }),
     ("realpath", |scope, value, _| first_result(run_lookup(scope, "realpath", value)?)),
     ("shuffle", |scope, value, call_args| {
-        let mut items = super::list(Some(&value));
+        let Ok(mut items) = super::items(Some(&value)) else { return Ok(value) };
         let mut below = random_generator(scope, call_args.get(0, "seed"));
         for last in (1..items.len()).rev() {
             items.swap(last, below(last as u64 + 1) as usize);
@@ -49,17 +68,16 @@ const FILTERS: &[(&str, ScopedFilter)] = &[
 ];
 
 pub fn add(environment: &mut Environment<'static>) {
-    for (name, filter) in FILTERS {
-        let filter = *filter;
-        environment.add_filter(
-            *name,
-            move |state: &State<'_, '_>, value: &Value, args: Rest<Value>, kwargs: Kwargs| {
-                let call_args = Arguments::new(args, &kwargs)?;
-                filter(&scope(state)?, to_json(value)?, &call_args).map(|json| from_json(&json))
-            },
-        );
+    for &(name, filter) in FILTERS {
+        super::add_json_filter(environment, name, move |state, value, call_args| {
+            let scope = scope(state)?;
+            match filter(&scope, value, call_args) {
+                Err(EvalError::Unanswered(request)) => Err(scope.request(*request)),
+                result => Ok(result.map_err(|error| error.to_string())),
+            }
+        });
     }
-    environment.add_filter("extract", extract);
+    super::undefined::add_filter(environment, "extract", Value::from_function(extract));
 }
 
 /// Returns `container[key]`, indexed further by each key in `more`. Only that item is rendered: a host in
@@ -93,7 +111,7 @@ fn random_generator<'a>(
     }
 }
 
-fn random(scope: &Arc<ScopeData>, value: Json, call_args: &Arguments) -> Result<Json, Error> {
+fn random(scope: &Arc<ScopeData>, value: Json, call_args: &Arguments) -> Result<Json, EvalError> {
     let mut below = random_generator(scope, call_args.get(2, "seed"));
     if let Some(end) = value.as_i64() {
         let start = call_args.number(0, "start").unwrap_or(0);
@@ -102,23 +120,20 @@ fn random(scope: &Arc<ScopeData>, value: Json, call_args: &Arguments) -> Result<
         let number = below(u64::try_from(range).unwrap_or(0)) as i64;
         return Ok(json!(start.saturating_add(step.saturating_mul(number))));
     }
-    let mut items = super::list(Some(&value));
-    if items.is_empty() {
-        return Err(failed("random takes a list that is not empty".to_owned()));
+    let mut items = super::items(Some(&value)).map_err(EvalError::Failed)?;
+    if items.is_empty() || call_args.flag(0, "start") || call_args.flag(1, "step") {
+        let cause = "random takes a number, or a list that is not empty without start and step";
+        return Err(EvalError::Failed(cause.to_owned()));
     }
     Ok(items.swap_remove(below(items.len() as u64) as usize))
 }
 
 /// The results of a lookup on the operator's machine.
-fn run_lookup(scope: &Arc<ScopeData>, name: &str, value: Json) -> Result<Vec<Json>, Error> {
-    match lookups::evaluate(scope, name, vec![value], Map::new()) {
-        Ok(found) => Ok(found),
-        Err(EvalError::Unanswered(request)) => Err(scope.request(*request)),
-        Err(error) => Err(failed(error.to_string())),
-    }
+fn run_lookup(scope: &Arc<ScopeData>, name: &str, value: Json) -> Result<Vec<Json>, EvalError> {
+    lookups::evaluate(scope, name, vec![value], Map::new())
 }
 
 /// The first result of a lookup.
-fn first_result(found: Vec<Json>) -> Result<Json, Error> {
+fn first_result(found: Vec<Json>) -> Result<Json, EvalError> {
     Ok(found.into_iter().next().unwrap_or_default())
 }

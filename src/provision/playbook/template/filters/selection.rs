@@ -2,23 +2,24 @@
 //! Unlike minijinja's filters of the same names, they accept keyword arguments, fully qualified
 //! names such as `ansible.builtin.match`, and attribute paths such as `a.b` where `a` is undefined.
 
+use super::undefined::add_filter;
+use crate::Dialect;
 use crate::python::PluginKind;
 use crate::template::environment::failed;
 use crate::template::plugins::{self, is_built_in};
 use crate::template::rewrite::short_name;
 use minijinja::value::{Kwargs, Rest, ValueIter};
-use minijinja::{Environment, Error, State, Value};
+use minijinja::{Environment, Error, ErrorKind, State, Value};
 
-pub fn add(environment: &mut Environment<'static>) {
-    environment.add_filter("map", map);
+pub fn add(environment: &mut Environment<'static>, dialect: Dialect) {
+    add_filter(environment, "map", Value::from_function(map));
     for (name, has_attribute, keeps) in [
         ("select", false, true),
         ("reject", false, false),
         ("selectattr", true, true),
         ("rejectattr", true, false),
     ] {
-        environment.add_filter(
-            name,
+        let filter =
             move |state: &mut State<'_, '_>, value: Value, args: Rest<Value>, kwargs: Kwargs| {
                 let (path, args) = match args.split_first() {
                     Some((path, args)) if has_attribute => (Some(path), args),
@@ -32,12 +33,29 @@ pub fn add(environment: &mut Environment<'static>) {
                     Some(path) => attribute(item, path),
                     None => Ok(item.clone()),
                 });
-                let passed = test_each(state, tested.collect::<Result<_, _>>()?, args, &kwargs)?;
+                let tested: Vec<Value> = tested.collect::<Result<_, _>>()?;
+                let test = args.first().map(ToString::to_string).unwrap_or_default();
+                if dialect == Dialect::Modern && !test.ends_with("defined") {
+                    require_all(&tested, path)?;
+                }
+                let passed = test_each(state, tested, args, &kwargs)?;
                 let chosen = items.into_iter().zip(passed).filter(|(_, passed)| *passed == keeps);
                 Ok(chosen.map(|(item, _)| item).collect::<Vec<Value>>())
-            },
-        );
+            };
+        add_filter(environment, name, Value::from_function(filter));
     }
+}
+
+/// As in Ansible, only the tests `defined` and `undefined` accept items that lack the attribute.
+fn require_all(tested: &[Value], path: Option<&Value>) -> Result<(), Error> {
+    let cause = match path {
+        _ if !tested.iter().any(Value::is_undefined) => return Ok(()),
+        Some(path) => {
+            format!("an item has no attribute '{path}'; use selectattr('{path}', 'defined') first")
+        }
+        None => "an item is undefined".to_owned(),
+    };
+    Err(Error::new(ErrorKind::UndefinedError, cause))
 }
 
 /// `map(attribute='a.b', default=c)`, or `map` with a filter and its arguments.
@@ -101,12 +119,8 @@ fn arguments(item: Value, args: &[Value], kwargs: &Kwargs) -> Vec<Value> {
     std::iter::once(item).chain(args.iter().cloned()).chain(named).collect()
 }
 
-/// Iterates over the items of a list. Fails if the list is undefined.
+/// Iterates over the items of a list.
 fn items(value: &Value) -> Result<impl Iterator<Item = Result<Value, Error>>, Error> {
-    if value.is_undefined() {
-        // Accessing an undefined value returns minijinja's error, which names the variable.
-        value.get_item(&Value::from(0))?;
-    }
     value.try_iter().map(ValueIter::checked)
 }
 

@@ -1,7 +1,9 @@
 //! Filters for strings: regular expressions, encodings, hashes, and formats such as JSON.
 
 use super::{Filter, pattern_with_flags, type_name};
+use crate::encoding::{decoded, encoded};
 use crate::template::environment::Arguments;
+use crate::template::rewrite::string_end;
 use crate::template::values::{is_truthy, python_text};
 use crate::yaml::YamlStyle;
 use base64::Engine as _;
@@ -22,23 +24,29 @@ pub const FILTERS: &[(&str, Filter)] = &[
     ("b64decode", |value, call_args| {
         // As in Python, ignore line breaks, which the program `base64` inserts.
         let digits: String = text_of(&value).split_whitespace().collect();
-        let bytes = base64_engine(call_args)?.decode(digits);
+        let bytes = base64_engine(call_args).decode(digits);
         let bytes = bytes.map_err(|error| error.to_string())?;
-        String::from_utf8(bytes).map(Json::String).map_err(|_| {
-            "b64decode: the result is not UTF-8 text; to copy such a file, use fetch and copy"
-                .to_owned()
-        })
+        decoded(bytes, &encoding(call_args))
+            .map(Json::String)
+            .map_err(|cause| format!("b64decode: {cause}; to copy such a file, use fetch and copy"))
     }),
-    ("b64encode", |value, call_args| Ok(base64_engine(call_args)?.encode(text_of(&value)).into())),
+    ("b64encode", |value, call_args| {
+        let bytes = encoded(&text_of(&value), &encoding(call_args))?;
+        Ok(base64_engine(call_args).encode(bytes).into())
+    }),
     ("checksum", |value, _| Ok(mesoform_modules::sha1_hex(text_of(&value).as_bytes()).into())),
     ("comment", comment),
     ("from_json", |value, _| {
         serde_json::from_str(&text_of(&value)).map_err(|error| format!("from_json: {error}"))
     }),
-    ("from_yaml", |value, _| from_yaml(&text_of(&value))),
-    ("from_yaml_all", |value, _| {
-        let text = text_of(&value);
-        documents(&text).into_iter().map(from_yaml).collect::<Result<Json, _>>()
+    ("from_yaml", |value, _| match value {
+        Json::String(text) => from_yaml(&text),
+        other => Ok(other),
+    }),
+    ("from_yaml_all", |value, _| match value {
+        Json::String(text) => documents(&text).into_iter().map(from_yaml).collect(),
+        Json::Null => Ok(json!([])),
+        other => Ok(other),
     }),
     ("hash", |value, call_args| {
         let name = call_args.text(0, "hashtype").unwrap_or_else(|| "sha1".to_owned());
@@ -131,29 +139,31 @@ pub const FILTERS: &[(&str, Filter)] = &[
         Ok(text.replacen(&old, &new, count.unwrap_or(usize::MAX)).into())
     }),
     ("sha1", |value, _| Ok(mesoform_modules::sha1_hex(text_of(&value).as_bytes()).into())),
-    ("string", |value, _| Ok(python_text(&value).into())),
     ("to_json", |value, call_args| {
         let indent = call_args
             .named
             .get("indent")
             .and_then(Json::as_u64)
             .and_then(|n| usize::try_from(n).ok());
-        let keeps_unicode =
-            call_args.named.get("ensure_ascii").is_some_and(|ascii| !is_truthy(ascii));
         let is_sorted = call_args.named.get("sort_keys").is_some_and(is_truthy);
-        Ok(JsonStyle { indent, is_sorted, keeps_unicode }.write(&value).into())
+        let text =
+            json_text(&value, call_args, JsonStyle { indent, is_sorted, ..JsonStyle::default() })?;
+        Ok(match call_args.named.get("separators").and_then(Json::as_array).map(Vec::as_slice) {
+            Some([items, keys]) => with_separators(&text, &text_of(items), &text_of(keys)),
+            _ => text,
+        }
+        .into())
     }),
     ("to_nice_json", |value, call_args| {
         let indent =
-            call_args.number(0, "indent").and_then(|n| usize::try_from(n).ok()).unwrap_or(4);
-        let keeps_unicode =
-            call_args.named.get("ensure_ascii").is_some_and(|ascii| !is_truthy(ascii));
+            call_args.number(0, "indent").and_then(|n| usize::try_from(n).ok()).or(Some(4));
         let is_sorted = call_args.get(1, "sort_keys").is_none_or(is_truthy);
-        Ok(JsonStyle { indent: Some(indent), is_sorted, keeps_unicode }.write(&value).into())
+        let style = JsonStyle { indent, is_sorted, ..JsonStyle::default() };
+        json_text(&value, call_args, style).map(Json::String)
     }),
     ("to_nice_yaml", |value, call_args| {
         let indent = call_args.number(0, "indent").unwrap_or(4);
-        Ok(yaml(&value, call_args, indent, Some(false)).into())
+        yaml(&value, call_args, indent, Some(false)).map(Json::String)
     }),
     ("to_uuid", |value, call_args| {
         // A version 5 UUID, by default in Ansible's namespace.
@@ -176,17 +186,33 @@ pub const FILTERS: &[(&str, Filter)] = &[
     }),
     ("to_yaml", |value, call_args| {
         let indent = call_args.named.get("indent").and_then(Json::as_i64).unwrap_or(2);
-        Ok(yaml(&value, call_args, indent, None).into())
+        yaml(&value, call_args, indent, None).map(Json::String)
+    }),
+    // Jinja2's own filter sorts the keys, and writes JSON that is safe in HTML.
+    ("tojson", |value, call_args| {
+        let indent = call_args.number(0, "indent").and_then(|n| usize::try_from(n).ok());
+        let text = JsonStyle { indent, is_sorted: true, keeps_unicode: false }.write(&value);
+        let escape = |text: String, c: char| text.replace(c, &format!("\\u{:04x}", u32::from(c)));
+        Ok(['<', '>', '&', '\''].into_iter().fold(text, escape).into())
     }),
     ("type_debug", |value, _| Ok(type_name(&value).into())),
     ("urlencode", |value, _| {
-        let Json::Object(map) = &value else {
-            return Ok(utf8_percent_encode(&python_text(&value), PATH_ESCAPED).to_string().into());
+        let pair = |pair: &Json| Some((python_text(pair.get(0)?), pair.get(1)?.clone()));
+        let pairs: Vec<(String, Json)> = match value {
+            Json::Object(map) => map.into_iter().collect(),
+            Json::Array(pairs) => {
+                pairs.iter().map(pair).collect::<Option<_>>().ok_or("urlencode takes pairs")?
+            }
+            one => {
+                return Ok(utf8_percent_encode(&python_text(&one), PATH_ESCAPED)
+                    .to_string()
+                    .into());
+            }
         };
         // In the query of a URL, spaces are encoded as `+`.
         let encoded =
             |text: &str| utf8_percent_encode(text, QUERY_ESCAPED).to_string().replace(' ', "+");
-        let pairs = map
+        let pairs = pairs
             .iter()
             .map(|(name, value)| format!("{}={}", encoded(name), encoded(&python_text(value))));
         Ok(pairs.collect::<Vec<_>>().join("&").into())
@@ -199,7 +225,8 @@ fn yaml(
     call_args: &Arguments,
     indent: i64,
     default_flow_style: Option<bool>,
-) -> String {
+) -> Result<String, String> {
+    call_args.only(&["default_flow_style", "explicit_start", "indent", "sort_keys", "width"])?;
     let indent =
         usize::try_from(indent).ok().filter(|indent| (2..10).contains(indent)).unwrap_or(2);
     let width = call_args.named.get("width").and_then(Json::as_f64);
@@ -215,10 +242,10 @@ fn yaml(
     };
     let text = style.write(value);
     let is_block = (value.is_array() || value.is_object()) && !text.starts_with(['[', '{']);
-    match call_args.named.get("explicit_start").is_some_and(is_truthy) {
+    Ok(match call_args.named.get("explicit_start").is_some_and(is_truthy) {
         true => format!("---{}{text}", if is_block { "\n" } else { " " }),
         false => text,
-    }
+    })
 }
 
 /// The pattern of `regex_findall(regex, multiline, ignorecase)`. Other filters have these arguments in another order.
@@ -228,12 +255,37 @@ fn regex(call_args: &Arguments) -> Result<Pattern, String> {
 }
 
 /// The alphabet that `b64encode(encoding, urlsafe)` and `b64decode` use.
-fn base64_engine(call_args: &Arguments) -> Result<GeneralPurpose, String> {
-    let encoding = call_args.text(0, "encoding").unwrap_or_default().to_lowercase();
-    if !matches!(encoding.as_str(), "" | "ascii" | "utf-8" | "utf8") {
-        return Err(format!("the encoding {encoding} is not supported; use utf-8"));
+fn base64_engine(call_args: &Arguments) -> GeneralPurpose {
+    if call_args.flag(1, "urlsafe") { URL_SAFE } else { STANDARD }
+}
+
+fn encoding(call_args: &Arguments) -> String {
+    call_args.text(0, "encoding").unwrap_or_else(|| "utf-8".to_owned())
+}
+
+/// A value as JSON, with the named arguments of Python's `json.dumps`.
+fn json_text(value: &Json, call_args: &Arguments, style: JsonStyle) -> Result<String, String> {
+    let known =
+        ["ensure_ascii", "indent", "preprocess_unsafe", "separators", "sort_keys", "vault_to_text"];
+    call_args.only(&known)?;
+    let keeps_unicode = call_args.named.get("ensure_ascii").is_some_and(|ascii| !is_truthy(ascii));
+    Ok(JsonStyle { keeps_unicode, ..style }.write(value))
+}
+
+/// Replaces the separators of items and of keys in a JSON text.
+fn with_separators(json: &str, items: &str, keys: &str) -> String {
+    let (mut out, mut rest) = (String::new(), json);
+    while let Some(at) = rest.find(['"', ',', ':']) {
+        let (before, found) = rest.split_at(at);
+        let (text, length) = match &found[..1] {
+            "\"" => (&found[..string_end(found)], string_end(found)),
+            "," => (items, 1 + usize::from(found.starts_with(", "))),
+            _ => (keys, ": ".len()),
+        };
+        out.extend([before, text]);
+        rest = &found[length..];
     }
-    Ok(if call_args.flag(1, "urlsafe") { URL_SAFE } else { STANDARD })
+    out + rest
 }
 
 /// Parses a UUID such as `361e6d51-faec-444a-9079-341386da8e2e`.
@@ -354,7 +406,7 @@ mod tests {
             assert_eq!(call(name, value, named.clone()), Ok(expected), "{value} | {name}({named})");
         }
         for (name, named) in [
-            ("b64encode", json!({"encoding": "utf-16-le"})),
+            ("b64encode", json!({"encoding": "ebcdic"})),
             ("regex_escape", json!({"re_type": "perl"})),
             ("regex_replace", json!({"pattern": "a", "mandatory_count": 2})),
             ("to_uuid", json!({"namespace": "dns"})),

@@ -1,4 +1,4 @@
-//! The encodings that `output_encoding` of `template` can name.
+//! The encodings that templates, filters and lookups can name.
 
 /// The characters of Windows-1252 from 0x80 to 0x9f. All other bytes mean the same as in Latin-1.
 const WINDOWS_1252: &str = "€\u{81}‚ƒ„…†‡ˆ‰Š‹Œ\u{8d}Ž\u{8f}\u{90}‘’“”•–—˜™š›œ\u{9d}žŸ";
@@ -34,9 +34,45 @@ pub fn encoded(text: &str, encoding: &str) -> Result<Vec<u8>, String> {
     }
 }
 
+/// The opposite of [`encoded`].
+///
+/// # Errors
+/// The encoding is unknown, or the bytes are not valid in it.
+pub fn decoded(bytes: Vec<u8>, encoding: &str) -> Result<String, String> {
+    let name = encoding.to_lowercase().replace(['_', ' ', '-'], "");
+    let text = match name.as_str() {
+        "utf8" => String::from_utf8(bytes).ok(),
+        "utf8sig" => String::from_utf8(bytes).ok().map(without_mark),
+        "utf16" | "utf16le" | "utf16be" => {
+            let is_big = name == "utf16be" || (name == "utf16" && bytes.starts_with(b"\xfe\xff"));
+            let unit = if is_big { u16::from_be_bytes } else { u16::from_le_bytes };
+            let (pairs, rest) = bytes.as_chunks::<2>();
+            let units: Vec<u16> = pairs.iter().copied().map(unit).collect();
+            let text = String::from_utf16(&units).ok().filter(|_| rest.is_empty());
+            if name == "utf16" { text.map(without_mark) } else { text }
+        }
+        // The other encodings have one byte for each character.
+        _ => {
+            encoded("", encoding)?;
+            let is_windows = name.ends_with("1252");
+            let character = |byte: &u8| match byte {
+                0x80.. if name.ends_with("ascii") => None,
+                0x80..0xa0 if is_windows => WINDOWS_1252.chars().nth(usize::from(byte - 0x80)),
+                _ => Some(char::from(*byte)),
+            };
+            bytes.iter().map(character).collect()
+        }
+    };
+    text.ok_or_else(|| format!("the bytes are not {} text", encoding.to_uppercase()))
+}
+
+fn without_mark(text: String) -> String {
+    text.trim_start_matches('\u{feff}').to_owned()
+}
+
 #[cfg(test)]
 mod tests {
-    use super::encoded;
+    use super::{decoded, encoded};
 
     #[test]
     fn texts_are_encoded_as_in_python() {
@@ -48,6 +84,7 @@ mod tests {
             ("windows-1252", b"\xe4\x80"),
         ] {
             assert_eq!(encoded("ä€", encoding).unwrap(), bytes, "{encoding}");
+            assert_eq!(decoded(bytes.to_vec(), encoding).unwrap(), "ä€", "{encoding}");
         }
         assert_eq!(encoded("ä", "latin-1").unwrap(), b"\xe4");
         for encoding in ["latin-1", "ascii", "nosuch"] {

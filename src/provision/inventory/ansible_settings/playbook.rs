@@ -1,0 +1,138 @@
+//! Settings for playbooks, by the names that the lookup `config` uses.
+
+use super::lookup::Lookup;
+use crate::Value;
+use crate::var::parse_bool;
+use std::collections::BTreeMap;
+
+/// The name of a setting, its environment variable without `ANSIBLE_`, its section and key, and its default as JSON.
+/// The default also gives the type.
+type Setting = (&'static str, &'static str, (&'static str, &'static str), &'static str);
+
+const SETTINGS: &[Setting] = &[
+    (
+        "ALLOW_BROKEN_CONDITIONALS",
+        "ALLOW_BROKEN_CONDITIONALS",
+        ("defaults", "allow_broken_conditionals"),
+        "false",
+    ),
+    ("ANY_ERRORS_FATAL", "ANY_ERRORS_FATAL", ("defaults", "any_errors_fatal"), "false"),
+    ("DEFAULT_BECOME", "BECOME", ("privilege_escalation", "become"), "false"),
+    (
+        "DEFAULT_BECOME_METHOD",
+        "BECOME_METHOD",
+        ("privilege_escalation", "become_method"),
+        r#""sudo""#,
+    ),
+    ("DEFAULT_BECOME_USER", "BECOME_USER", ("privilege_escalation", "become_user"), r#""root""#),
+    ("DEFAULT_FORCE_HANDLERS", "FORCE_HANDLERS", ("defaults", "force_handlers"), "false"),
+    ("DEFAULT_FORKS", "FORKS", ("defaults", "forks"), "5"),
+    ("DEFAULT_GATHERING", "GATHERING", ("defaults", "gathering"), r#""implicit""#),
+    ("DEFAULT_HASH_BEHAVIOUR", "HASH_BEHAVIOUR", ("defaults", "hash_behaviour"), r#""replace""#),
+    ("DEFAULT_NO_LOG", "NO_LOG", ("defaults", "no_log"), "false"),
+    ("DEFAULT_PRIVATE_ROLE_VARS", "PRIVATE_ROLE_VARS", ("defaults", "private_role_vars"), "false"),
+    ("DEFAULT_REMOTE_USER", "REMOTE_USER", ("defaults", "remote_user"), "null"),
+    ("DEFAULT_STRATEGY", "STRATEGY", ("defaults", "strategy"), r#""linear""#),
+    ("DEFAULT_TIMEOUT", "TIMEOUT", ("defaults", "timeout"), "10"),
+    ("DEFAULT_TRANSPORT", "TRANSPORT", ("defaults", "transport"), r#""ssh""#),
+    ("DEFAULT_VERBOSITY", "VERBOSITY", ("defaults", "verbosity"), "0"),
+    ("DIFF_ALWAYS", "DIFF_ALWAYS", ("diff", "always"), "false"),
+    (
+        "ERROR_ON_MISSING_HANDLER",
+        "ERROR_ON_MISSING_HANDLER",
+        ("defaults", "error_on_missing_handler"),
+        "true",
+    ),
+    ("HOST_KEY_CHECKING", "HOST_KEY_CHECKING", ("defaults", "host_key_checking"), "true"),
+    (
+        "HOST_PATTERN_MISMATCH",
+        "HOST_PATTERN_MISMATCH",
+        ("inventory", "host_pattern_mismatch"),
+        r#""warning""#,
+    ),
+    ("INJECT_FACTS_AS_VARS", "INJECT_FACT_VARS", ("defaults", "inject_facts_as_vars"), "true"),
+    ("INTERPRETER_PYTHON", "PYTHON_INTERPRETER", ("defaults", "interpreter_python"), r#""auto""#),
+    ("TAGS_RUN", "RUN_TAGS", ("tags", "run"), "[]"),
+    ("TAGS_SKIP", "SKIP_TAGS", ("tags", "skip"), "[]"),
+    ("TASK_TIMEOUT", "TASK_TIMEOUT", ("defaults", "task_timeout"), "0"),
+];
+
+/// Keys of the section `[defaults]` that Ansible's own code reads when it finds modules and plugins for mesoform.
+const READ_IN_PYTHON: &[&str] =
+    &["filter_plugins", "lookup_plugins", "module_utils", "test_plugins"];
+
+/// Environment variables that change a run of Ansible, and have no effect here.
+const UNSUPPORTED_VARIABLES: &[&str] = &[
+    "ANSIBLE_ACTION_PLUGINS",
+    "ANSIBLE_CACHE_PLUGIN",
+    "ANSIBLE_CALLBACKS_ENABLED",
+    "ANSIBLE_EXECUTABLE",
+    "ANSIBLE_FACTS_MODULES",
+    "ANSIBLE_JINJA2_EXTENSIONS",
+    "ANSIBLE_LOG_PATH",
+    "ANSIBLE_PRECEDENCE",
+    "ANSIBLE_STDOUT_CALLBACK",
+    "ANSIBLE_UNSAFE_WRITES",
+    "ANSIBLE_VARS_PLUGINS",
+];
+
+/// The values of the settings that the environment or `ansible.cfg` sets.
+#[derive(Clone, Debug, Default)]
+pub struct PlaybookSettings {
+    values: BTreeMap<&'static str, Value>,
+    /// Warnings about settings that have no effect.
+    pub warnings: Vec<String>,
+}
+
+impl PlaybookSettings {
+    /// Reads the settings. This must come last, since it also lists the keys that `lookup` has not been asked for.
+    pub(super) fn read(lookup: &Lookup<'_>) -> Self {
+        let mut settings = Self::default();
+        for (name, variable, key, default) in SETTINGS {
+            let Some(found) = lookup.find(&[&format!("ANSIBLE_{variable}")], &[*key]) else {
+                continue;
+            };
+            match parse(&found.text, default) {
+                Some(value) => drop(settings.values.insert(name, value)),
+                None => settings.warnings.push(format!(
+                    "{}: '{}' is no value for {}, so its default {default} applies",
+                    found.origin, found.text, key.1
+                )),
+            }
+        }
+        let unused = lookup.config.unused_keys().into_iter();
+        let unused: Vec<&str> = unused.filter(|key| !READ_IN_PYTHON.contains(key)).collect();
+        if !unused.is_empty() {
+            let (path, keys) = (lookup.config.path.display(), unused.join(", "));
+            settings.warnings.push(format!("{path}: these settings have no effect: {keys}"));
+        }
+        let variables =
+            UNSUPPORTED_VARIABLES.iter().filter(|name| (lookup.environment)(name).is_some());
+        settings.warnings.extend(variables.map(|name| format!("{name} has no effect")));
+        settings
+    }
+
+    /// The value of a setting, unless it is not set.
+    pub fn explicit(&self, name: &str) -> Option<&Value> {
+        self.values.get(name)
+    }
+
+    /// The value of a setting, or its default. `None` for an unknown name.
+    pub fn get(&self, name: &str) -> Option<Value> {
+        let (.., default) = SETTINGS.iter().find(|(known, ..)| *known == name)?;
+        self.explicit(name).cloned().or_else(|| default.parse().ok())
+    }
+
+    pub fn is_on(&self, name: &str) -> bool {
+        self.get(name) == Some(Value::Bool(true))
+    }
+}
+
+fn parse(text: &str, default: &str) -> Option<Value> {
+    Some(match default.parse().ok()? {
+        Value::Bool(_) => parse_bool(text)?.into(),
+        Value::Number(_) => text.parse::<u32>().ok()?.into(),
+        Value::Array(_) => text.split(',').map(str::trim).collect(),
+        _ => text.into(),
+    })
+}
