@@ -127,6 +127,15 @@ impl<'a> App<'a> {
         });
     }
 
+    /// Waits until no deployment locks the app. A deployment can last longer than its effects take to appear.
+    #[track_caller]
+    pub fn expect_unlocked(&self) {
+        self.expect("the app's deployments have ended", |app| {
+            let answer = app.cluster.call_api("GET", "/v2/deployments", None);
+            (answer.ok() && !answer.body.contains(&json!(app.id).to_string())).then_some(())
+        });
+    }
+
     /// The app as `GET /v2/apps/<id>` returns it.
     #[track_caller]
     pub fn state(&self) -> Value {

@@ -102,6 +102,7 @@ impl Database<'_> {
         event();
         let (app, count) = (self.cluster.app("/db"), acknowledged().len());
         app.expect_running(1);
+        app.expect_unlocked();
         app.expect("the database accepts writes", |_| {
             (acknowledged().len() > count + 1).then_some(())
         });
@@ -126,6 +127,7 @@ impl Database<'_> {
     }
 
     fn create(&self) {
+        self.cluster.app("/db").expect_unlocked();
         self.cluster.create_app("/db", &Self::definition(0.5, 100));
     }
 
@@ -179,6 +181,7 @@ impl Database<'_> {
         let app = self.cluster.app("/db");
         app.scale(0).expect_status(200);
         self.expect_volume("stopped");
+        app.expect_unlocked();
         app.scale(1).expect_status(200);
     }
 

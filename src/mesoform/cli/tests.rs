@@ -145,15 +145,16 @@ fn documented_commands_are_valid() {
     let named = ["README.md", "ARCHITECTURE.md", "CONTRIBUTING.md"].map(|name| root.join(name));
     let pages = std::fs::read_dir(root.join("docs")).unwrap().map(|entry| entry.unwrap().path());
     let pages = pages.filter(|path| path.extension().is_some_and(|end| end == "md"));
-    let mut checked = 0;
+    let (mut checked, mut errors) = (0, Vec::new());
     for path in named.into_iter().chain(pages) {
         for line in command_lines_in(&std::fs::read_to_string(&path).unwrap()) {
             let args: Vec<&str> = line.split_whitespace().collect();
             if let Err(error) = parse_args(&args) {
-                panic!("{}: {line}: {error}", path.display());
+                errors.push(format!("{}: {line}: {error}", path.display()));
             }
             checked += 1;
         }
     }
+    assert!(errors.is_empty(), "{}", errors.join("\n"));
     assert!(checked > 50, "only {checked} commands were found");
 }
