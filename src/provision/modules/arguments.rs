@@ -129,9 +129,10 @@ impl Arguments {
         std::time::Duration::try_from_secs_f64(seconds).unwrap_or_default()
     }
 
-    /// The items of a list. Empty if the task does not set it.
+    /// The items of a list. Empty if the task does not set it, and it has no default.
     pub fn list(&self, name: &str) -> Vec<String> {
-        self.values.get(name).map(list_of).unwrap_or_default()
+        let default = || list_of(&self.default(name).unwrap_or_default().into());
+        self.values.get(name).map_or_else(default, list_of)
     }
 
     pub fn map(&self, name: &str) -> Option<Map<String, Value>> {
@@ -334,7 +335,7 @@ fn number_of(value: &Value) -> Option<f64> {
     }
 }
 
-fn list_of(value: &Value) -> Vec<String> {
+pub fn list_of(value: &Value) -> Vec<String> {
     match value {
         Value::Array(items) => items.iter().map(text_of).collect(),
         Value::String(text) if text.is_empty() => Vec::new(),

@@ -2,6 +2,7 @@
 //! prints a JSON object.
 
 use crate::error::Result;
+use crate::json::first_object;
 use crate::system::private_folder;
 use crate::{Command, JsonStyle, ModuleError, Outcome, System, text_of};
 use serde_json::{Map, Value, json};
@@ -67,7 +68,7 @@ pub fn run(name: &str, arguments: Map<String, Value>, system: &mut System) -> Re
     };
     write_files(&program, &content, &arguments_file, arguments_text.as_deref())?;
     let file = arguments_text.is_some().then(|| arguments_file.display().to_string());
-    let output = system.run(&Command::new(&program.display().to_string()).args(file))?;
+    let output = system.run(&command(&program, text.as_deref(), system)?.args(file))?;
     let stdout = output.text();
     match first_object(&stdout) {
         Some(mut fields) => {
@@ -83,6 +84,18 @@ pub fn run(name: &str, arguments: Map<String, Value>, system: &mut System) -> Re
     }
 }
 
+/// The command that runs a module. As in Ansible, `#!/usr/bin/python` stands for the Python that the host has.
+fn command(program: &Path, text: Option<&str>, system: &System) -> Result<Command> {
+    let program = program.display().to_string();
+    let interpreter = text.and_then(|text| text.strip_prefix("#!")?.split_whitespace().next());
+    let Some(missing) = interpreter.filter(|path| !Path::new(path).exists()) else {
+        return Ok(Command::new(&program));
+    };
+    let python = crate::python::find_interpreter(system).filter(|_| missing.ends_with("/python"));
+    let python = python.ok_or_else(|| ModuleError::NoProgram { program: missing.to_owned() })?;
+    Ok(Command::new(&python.display().to_string()).args([&program]))
+}
+
 fn write_files(
     program: &Path,
     content: &[u8],
@@ -93,13 +106,4 @@ fn write_files(
         .and_then(|()| fs::set_permissions(program, fs::Permissions::from_mode(0o700)))
         .and_then(|()| arguments_text.map_or(Ok(()), |text| fs::write(arguments_file, text)))
         .map_err(ModuleError::io("cannot write", program))
-}
-
-/// The first JSON object in an output that may have other lines around it.
-pub(crate) fn first_object(text: &str) -> Option<Map<String, Value>> {
-    text.match_indices('{').find_map(|(at, _)| {
-        let mut values =
-            serde_json::Deserializer::from_str(&text[at..]).into_iter::<Map<String, Value>>();
-        values.next()?.ok()
-    })
 }

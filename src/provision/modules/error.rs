@@ -32,10 +32,7 @@ impl ModuleError {
     /// Adds a field to the result.
     #[must_use]
     pub fn with(self, name: &str, value: impl Into<Value>) -> Self {
-        let (message, mut fields) = match self {
-            Self::Failed { message, fields } => (message, fields),
-            other => (other.to_string(), Map::new()),
-        };
+        let (message, mut fields) = self.into_parts();
         fields.insert(name.to_owned(), value.into());
         Self::Failed { message, fields }
     }
@@ -43,10 +40,7 @@ impl ModuleError {
     /// Adds fields to the result. Existing fields keep their values.
     #[must_use]
     pub fn with_all(self, more: Map<String, Value>) -> Self {
-        let (message, mut fields) = match self {
-            Self::Failed { message, fields } => (message, fields),
-            other => (other.to_string(), Map::new()),
-        };
+        let (message, mut fields) = self.into_parts();
         for (name, value) in more {
             fields.entry(name).or_insert(value);
         }
@@ -81,10 +75,10 @@ impl ModuleError {
         move |source| Self::Io { action, path, source }
     }
 
-    /// The result of the failed module, as a playbook registers it.
-    pub fn result(self) -> Map<String, Value> {
+    /// The message, and the other fields of the result.
+    fn into_parts(self) -> (String, Map<String, Value>) {
         let message = self.to_string();
-        let mut fields = match self {
+        let fields = match self {
             Self::Failed { fields, .. } => fields,
             // The test `timedout` reads this field.
             Self::Timeout { seconds, .. } => {
@@ -92,6 +86,12 @@ impl ModuleError {
             }
             _ => Map::new(),
         };
+        (message, fields)
+    }
+
+    /// The result of the failed module, as a playbook registers it.
+    pub fn result(self) -> Map<String, Value> {
+        let (message, mut fields) = self.into_parts();
         fields.entry("changed").or_insert(Value::Bool(false));
         fields.insert("failed".to_owned(), Value::Bool(true));
         fields.insert("msg".to_owned(), Value::String(without_passwords(&message)));

@@ -62,7 +62,8 @@ pub use rule::Rule;
 pub use shell_words::split_words;
 pub use substitute::substitute;
 pub use system::{
-    Attachment, Command, MAX_INLINE, Output, PredictedFiles, StreamedFile, System, user_name,
+    Attachment, Command, MAX_INLINE, Origin, Output, PredictedFiles, StreamedFile, System,
+    user_name,
 };
 pub use unflushed::UnflushedFiles;
 pub use user_process::UserProcesses;

@@ -30,6 +30,14 @@ pub trait Module: Sync {
         None
     }
 
+    /// Checks a value that has no fixed choices, such as a list of options for a program.
+    ///
+    /// # Errors
+    /// Only Ansible's own module supports this value.
+    fn check_value(&self, _name: &str, _value: &Value) -> Result<()> {
+        Ok(())
+    }
+
     /// Brings the machine into the state that the arguments describe.
     ///
     /// # Errors
@@ -63,7 +71,9 @@ pub fn static_argument_errors(
     module: &dyn Module,
     task_arguments: &Map<String, Value>,
 ) -> Vec<String> {
-    arguments::static_errors(name_of(module), module.arguments(), task_arguments)
+    let mut errors = arguments::static_errors(name_of(module), module.arguments(), task_arguments);
+    errors.extend(unsupported_values(module, task_arguments).map(|(_, cause)| cause));
+    errors
 }
 
 /// The arguments that a module lacks: an unknown name with null, or a known one with a value that is none of its choices.
@@ -71,7 +81,21 @@ pub fn lacking_arguments(
     module: &dyn Module,
     task_arguments: &Map<String, Value>,
 ) -> Map<String, Value> {
-    arguments::lacking(module.arguments(), task_arguments)
+    let mut lacking = arguments::lacking(module.arguments(), task_arguments);
+    lacking.extend(unsupported_values(module, task_arguments).map(|(name, _)| (name, Value::Null)));
+    lacking
+}
+
+/// The names of the arguments without templates that [`Module::check_value`] refuses, with the causes.
+fn unsupported_values(
+    module: &dyn Module,
+    task_arguments: &Map<String, Value>,
+) -> impl Iterator<Item = (String, String)> {
+    task_arguments.iter().filter_map(|(name, value)| {
+        let cause = module.check_value(name, value).err()?.to_string();
+        let has_template = ["{{", "{%"].iter().any(|start| value.to_string().contains(start));
+        (!has_template).then(|| (name.clone(), cause))
+    })
 }
 
 fn name_of(module: &dyn Module) -> &'static str {

@@ -144,14 +144,14 @@ fn encode(hash: &[u8]) -> String {
 mod tests {
     use super::password_hash;
 
-    /// The test vectors of the specification. A number of rounds below 1000 is raised to 1000.
-    /// A test vector of OpenBSD's implementation.
+    /// The expected hash is from libxcrypt.
     #[test]
-    fn bcrypt_hashes_match_openbsd() {
+    fn bcrypt_hashes_match_those_of_crypt() {
         let hash = super::password_hash("U*U", "bcrypt", "CCCCCCCCCCCCCCCCCCCCC.", Some(5));
-        assert_eq!(hash.unwrap(), "$2b$05$CCCCCCCCCCCCCCCCCCCCC.E5YPO9kmyuRGyh0XouQYb4YMJKvyoeW");
+        assert_eq!(hash.unwrap(), "$2b$05$CCCCCCCCCCCCCCCCCCCCC.E5YPO9kmyuRGyh0XouQYb4YMJKvyOeW");
     }
 
+    /// A number of rounds below 1000 is raised to 1000.
     #[test]
     fn hashes_match_the_test_vectors_of_the_specification() {
         for (password, kind, salt, rounds, wanted) in [

@@ -174,23 +174,26 @@ impl Module for Script {
         let working_folder = working_folder(arguments)?;
         let content = system.attachments.first().and_then(|file| file.content.clone());
         let content = content.ok_or_else(|| ModuleError::new("the script was not found"))?;
-        let words = split_words(&command_line(arguments)?)?;
+        let line = command_line(arguments)?;
+        let words = split_words(&line)?;
         let name = words.first().map(Path::new).and_then(Path::file_name);
         let folder = private_folder()?;
         let path = folder.path().join(name.unwrap_or_else(|| "script".as_ref()));
         fs::write(&path, content)
             .and_then(|()| fs::set_permissions(&path, fs::Permissions::from_mode(0o700)))
             .map_err(ModuleError::io("cannot write", &path))?;
-        let file = path.display().to_string();
-        let interpreter =
-            arguments.text("executable").map(|line| split_words(&line)).transpose()?;
-        let mut command = match interpreter {
-            Some(interpreter) if !interpreter.is_empty() => {
-                crate::Command::new(&interpreter[0]).args(&interpreter[1..]).args([&file])
-            }
-            _ => crate::Command::new(&file),
+        // As in Ansible, a shell reads the rest of the line, and runs a script without `#!`.
+        let is_end_of_name = |end: &usize| {
+            split_words(&line[..*end]).is_ok_and(|start| start.first() == words.first())
         };
-        command = command.args(words.iter().skip(1));
+        let end = line.match_indices(char::is_whitespace).map(|(at, _)| at).find(is_end_of_name);
+        let line = format!(
+            "{} \"$0\"{}",
+            arguments.value("executable"),
+            end.map_or("", |end| &line[end..])
+        );
+        let mut command =
+            crate::Command::new("/bin/sh").args(["-c", &line, &path.display().to_string()]);
         command.folder = working_folder;
         Ok(with_output(system.run(&command)?, Outcome::new(true)))
     }

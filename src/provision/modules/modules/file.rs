@@ -1,7 +1,8 @@
 use crate::argument::FILE_ATTRIBUTES;
 use crate::error::Result;
 use crate::system::{
-    Attributes, FileKind, FileState, System, absolute, file_id, set_file_times, time_spec,
+    Attributes, FileKind, FileState, Mode, System, absolute, file_id, mode_limit, set_file_times,
+    time_spec,
 };
 use crate::{Argument, Arguments, Module, ModuleError, Outcome};
 use nix::sys::time::TimeSpec;
@@ -80,8 +81,18 @@ fn apply(path_text: &str, arguments: &Arguments, system: &mut System) -> Result<
     }
     let resolved_path =
         if arguments.flag("follow") { system.real_path(&path)? } else { path.clone() };
+    let mut outside_link = None;
     let changed = match state.as_str() {
-        "directory" => create_folder(path_text, &resolved_path, &attributes, arguments, system)?,
+        "directory" => {
+            create_folder(path_text, &resolved_path, &attributes, arguments, system)?
+                | (arguments.flag("recurse")
+                    && set_attributes_below(
+                        &resolved_path,
+                        &attributes,
+                        &mut outside_link,
+                        system,
+                    )?)
+        }
         "touch" => touch(&resolved_path, &attributes, arguments, system)?,
         _ => {
             match system.lstat(&resolved_path)? {
@@ -108,7 +119,15 @@ fn apply(path_text: &str, arguments: &Arguments, system: &mut System) -> Result<
     let after = system.lstat(&path)?;
     let diff = system.diff.then(|| state_diff(&path, before.as_ref(), after.as_ref()));
     let state = if state == "touch" { "file" } else { &state };
-    let outcome = Outcome::new(changed).with(key, path_text).with("state", state);
+    let mut outcome = Outcome::new(changed).with(key, path_text).with("state", state);
+    if let Some(link) = outside_link.filter(|_| arguments.flag("follow") && !attributes.is_empty())
+    {
+        outcome = outcome.with_warning(format!(
+            "recurse does not change the targets of links that lead out of the folder, such as {}; \
+             give them a task of their own, or set follow: false",
+            link.display()
+        ));
+    }
     Ok(outcome.with_single_diff(diff.filter(|_| changed)))
 }
 
@@ -151,27 +170,29 @@ fn create_folder(
     let mut changed = system.make_folders(path, attributes)?;
     changed |= system.set_attributes(path, attributes)?;
     changed |= set_times(path, "preserve", arguments, system)?;
-    if arguments.flag("recurse") {
-        changed |= set_attributes_below(path, attributes, system)?;
-    }
     Ok(changed)
 }
 
-/// Sets the attributes of a folder's contents recursively. Does not follow symlinks.
+/// Sets the attributes of a folder's contents recursively. Does not follow symlinks, and sets `outside_link` to one
+/// whose target is therefore left out.
 fn set_attributes_below(
-    folder: &Path,
+    top: &Path,
     attributes: &Attributes,
+    outside_link: &mut Option<PathBuf>,
     system: &mut System,
 ) -> Result<bool> {
     let mut changed = false;
-    let mut pending = vec![folder.to_owned()];
+    let mut pending = vec![top.to_owned()];
     while let Some(folder) = pending.pop() {
         let paths = system.paths(&folder);
         for path in unless_removed(paths, &folder, system)? {
             let has_changed = system.set_attributes(&path, attributes);
             changed |= unless_removed(has_changed, &path, system)?;
-            if system.lstat(&path)?.is_some_and(|file| file.kind == FileKind::Folder) {
-                pending.push(path);
+            let leads_out = || path.canonicalize().is_ok_and(|target| !target.starts_with(top));
+            match system.lstat(&path)?.map(|file| file.kind) {
+                Some(FileKind::Folder) => pending.push(path),
+                Some(FileKind::Link(_)) if leads_out() => *outside_link = Some(path),
+                _ => {}
             }
         }
     }
@@ -193,7 +214,10 @@ fn touch(
     system: &mut System,
 ) -> Result<bool> {
     let is_new = system.lstat(path)?.is_none();
-    if is_new && let Err(error) = system.write(path, b"", attributes) {
+    let mode = attributes.mode.clone().or(Some(Mode::Exact(0o666 & mode_limit(path))));
+    if is_new
+        && let Err(error) = system.write(path, b"", &Attributes { mode, ..attributes.clone() })
+    {
         // A later `creates` would take the file for a sign of success.
         drop(system.remove(path));
         return Err(error);
@@ -331,6 +355,12 @@ fn state_diff(path: &Path, before: Option<&FileState>, after: Option<&FileState>
             fields["state"] = state(file).into();
         }
         if let (Some(file), Some(other)) = (file, other) {
+            if let (FileKind::Link(target), FileKind::Link(other_target)) =
+                (&file.kind, &other.kind)
+                && target != other_target
+            {
+                fields["src"] = target.display().to_string().into();
+            }
             for (name, value, differs) in [
                 ("mode", json!(format!("{:04o}", file.mode)), file.mode != other.mode),
                 ("owner", json!(file.uid), file.uid != other.uid),

@@ -47,22 +47,21 @@ impl Module for KnownHosts {
                 let message = "Host parameter does not match hashed host field in supplied key";
                 return Err(ModuleError::new(message));
             }
-            wanted.push(entry);
+            let hosts = if arguments.flag("hash_host") { hashed_host(&host)? } else { entry.hosts };
+            wanted.push(Entry { hosts, ..entry });
         }
         let old = system.read_text(&path)?.unwrap_or_default();
         let mut new = without_outdated_keys(&old, &host, &wanted, is_present);
         if is_present {
             for entry in &wanted {
-                let exists = |line| Entry::parse(line).is_some_and(|other| other.is_same(entry));
+                let exists =
+                    |line| Entry::parse(line).is_some_and(|other| other.is_same(entry, &host));
                 if !new.lines().any(exists) {
-                    let host = match arguments.flag("hash_host") {
-                        true => hashed_host(&host)?,
-                        false => entry.hosts.clone(),
-                    };
                     if !new.is_empty() && !new.ends_with('\n') {
                         new.push('\n');
                     }
-                    let words = [&entry.marker, &host, &entry.kind, &entry.key, &entry.comment];
+                    let words =
+                        [&entry.marker, &entry.hosts, &entry.kind, &entry.key, &entry.comment];
                     let words: Vec<&str> = words
                         .map(String::as_str)
                         .into_iter()
@@ -97,10 +96,12 @@ fn without_outdated_keys(text: &str, host: &str, wanted: &[Entry], is_present: b
         };
         match is_present {
             true => {
-                let has_new_key = wanted.iter().any(|entry| {
-                    (&entry.marker, &entry.kind) == (&existing.marker, &existing.kind)
-                });
-                has_new_key && !wanted.iter().any(|entry| existing.is_same(entry))
+                // A host can have several authorities and revoked keys.
+                let has_new_key = existing.marker.is_empty()
+                    && wanted
+                        .iter()
+                        .any(|entry| entry.marker.is_empty() && entry.kind == existing.kind);
+                has_new_key && !wanted.iter().any(|entry| existing.is_same(entry, host))
             }
             false => wanted.is_empty() || wanted.iter().any(|entry| entry.key == existing.key),
         }
@@ -137,10 +138,9 @@ impl Entry {
     }
 
     /// Whether both entries have the same key and the same hosts.
-    fn is_same(&self, other: &Self) -> bool {
+    fn is_same(&self, other: &Self, host: &str) -> bool {
         let same_hosts = self.hosts == other.hosts
-            || (self.hosts.starts_with('|')
-                && other.hosts.split(',').any(|host| is_hash_of(&self.hosts, host)));
+            || (is_hash_of(&self.hosts, host) && is_hash_of(&other.hosts, host));
         same_hosts
             && self.marker == other.marker
             && self.kind == other.kind

@@ -1,8 +1,10 @@
 use super::find::Glob;
 use crate::error::Result;
-use crate::system::{Attributes, FileKind, Mode};
+use crate::system::{Attachment, Attributes, FileKind, Mode, Origin, set_file_times};
 use crate::{Argument, Arguments, Module, ModuleError, Outcome, System};
-use std::collections::BTreeSet;
+use nix::sys::time::TimeSpec;
+use std::collections::{BTreeMap, BTreeSet};
+use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
 /// Copies a folder from the operator's machine to the host, as `rsync` does, but through the
@@ -23,29 +25,38 @@ impl Module for Synchronize {
                 Argument::flag("archive").default("yes"),
                 Argument::flag("delete"),
                 Argument::flag("perms"),
+                Argument::flag("group"),
+                Argument::flag("links"),
+                Argument::flag("owner"),
+                Argument::flag("recursive"),
+                Argument::flag("times"),
                 Argument::list("rsync_opts"),
+                // The operator's machine follows the links.
+                Argument::flag("copy_links"),
+                // Files are always compared by their content.
+                Argument::flag("checksum"),
             ],
-            // Ignored: symlinks are always followed, and owners and times are not copied.
+            // Ignored: these configure rsync's own connection.
             &[
-                Argument::flag("checksum").ignored(),
                 Argument::flag("compress").ignored(),
-                Argument::flag("copy_links").ignored(),
                 Argument::integer("dest_port").ignored(),
-                Argument::flag("group").ignored(),
-                Argument::flag("links").ignored(),
-                Argument::flag("owner").ignored(),
                 Argument::flag("partial").ignored(),
                 Argument::path("private_key").ignored(),
-                Argument::flag("recursive").ignored(),
                 Argument::text("rsync_path").ignored(),
                 Argument::integer("rsync_timeout").ignored(),
                 Argument::flag("set_remote_user").ignored(),
-                Argument::flag("times").ignored(),
                 Argument::flag("use_ssh_args").ignored(),
                 Argument::flag("verify_host").ignored(),
             ],
         ];
         ALL
+    }
+
+    fn check_value(&self, name: &str, value: &serde_json::Value) -> Result<()> {
+        match name {
+            "rsync_opts" => Filter::new(&crate::arguments::list_of(value)).map(drop),
+            _ => Ok(()),
+        }
     }
 
     fn run(&self, arguments: &Arguments, system: &mut System) -> Result<Outcome> {
@@ -73,25 +84,20 @@ impl Module for Synchronize {
         }
         let filter = Filter::new(&arguments.list("rsync_opts"))?;
         files.retain(|file| !filter.excludes(&file.path));
+        if is_folder && !is_on("recursive", arguments) {
+            let warning =
+                format!("{source} is a folder, and is not copied without 'recursive' or 'archive'");
+            return Ok(Outcome::new(false).with("rc", 0).with_warning(warning));
+        }
 
-        let keeps_mode =
-            arguments.optional_flag("perms").unwrap_or_else(|| arguments.flag("archive"));
+        let mut copier = Copier { arguments, owners: BTreeMap::new() };
         let mut changes = Vec::new();
         if is_folder && system.make_folders(&dest, &Attributes::default())? {
             changes.push("./".to_owned());
         }
         for file in &files {
             let path = if file.path.is_empty() { dest.clone() } else { dest.join(&file.path) };
-            let mode = keeps_mode.then_some(Mode::Exact(file.mode));
-            let attributes = Attributes { mode, ..Attributes::default() };
-            let changed = match (&file.content, &file.streamed) {
-                (Some(content), _) => system.write(&path, content, &attributes)?.changed,
-                (None, Some(streamed)) => system.write_streamed(&path, streamed, &attributes)?,
-                (None, None) => {
-                    system.make_folders(&path, &attributes)?
-                        | system.set_attributes(&path, &attributes)?
-                }
-            };
+            let changed = copier.copy(file, &path, system)?;
             if changed {
                 changes.push(if file.path.is_empty() { source.clone() } else { file.path.clone() });
             }
@@ -104,6 +110,71 @@ impl Module for Synchronize {
             .with("rc", 0)
             .with("msg", changes.join("\n"))
             .with("stdout_lines", changes))
+    }
+}
+
+/// The value of one of the arguments that `archive` switches on.
+fn is_on(name: &str, arguments: &Arguments) -> bool {
+    arguments.optional_flag(name).unwrap_or_else(|| arguments.flag("archive"))
+        && !arguments.list("rsync_opts").contains(&format!("--no-{name}"))
+}
+
+/// Copies single files, with the properties that the arguments select.
+struct Copier<'a> {
+    arguments: &'a Arguments,
+    /// The ids of user and group on this host, by those on the operator's machine.
+    owners: BTreeMap<(u32, u32), (u32, u32)>,
+}
+
+impl Copier<'_> {
+    /// Returns whether something has changed.
+    fn copy(&mut self, file: &Attachment, path: &Path, system: &mut System) -> Result<bool> {
+        let attributes = self.attributes(file, system);
+        let changed = match (&file.content, &file.streamed, &file.link) {
+            (Some(content), ..) => system.write(path, content, &attributes)?.changed,
+            (_, Some(streamed), _) => system.write_streamed(path, streamed, &attributes)?,
+            (.., Some(_)) if !is_on("links", self.arguments) => false,
+            (.., Some(target)) => {
+                let is_new =
+                    system.lstat(path)?.is_none_or(|old| old.kind != FileKind::Link(target.into()));
+                if is_new {
+                    system.link(path, Path::new(target))?;
+                }
+                system.set_attributes(path, &attributes)? || is_new
+            }
+            _ => {
+                system.make_folders(path, &attributes)?
+                    | system.set_attributes(path, &attributes)?
+            }
+        };
+        let keeps_time = file.is_file() && is_on("times", self.arguments) && !system.check;
+        if let Some(Origin { modified: (seconds, nanoseconds), .. }) = file.origin
+            && keeps_time
+            && (changed
+                || path.symlink_metadata().is_ok_and(|old| old.is_file() && old.mtime() != seconds))
+        {
+            set_file_times(path, TimeSpec::UTIME_OMIT, TimeSpec::new(seconds, nanoseconds))?;
+            return Ok(true);
+        }
+        Ok(changed)
+    }
+
+    /// As in rsync, only root keeps owners: by their names, or by their ids if this host lacks the names.
+    fn attributes(&mut self, file: &Attachment, system: &System) -> Attributes {
+        let mode = is_on("perms", self.arguments).then_some(Mode::Exact(file.mode));
+        let mut attributes = Attributes { mode, ..Attributes::default() };
+        if let Some(Origin { user: (uid, user), group: (gid, group), .. }) = &file.origin
+            && nix::unistd::geteuid().is_root()
+        {
+            let (uid, gid) = *self.owners.entry((*uid, *gid)).or_insert_with(|| {
+                let user = user.as_ref().and_then(|name| system.uid(name).ok());
+                let group = group.as_ref().and_then(|name| system.group_id(name));
+                (user.unwrap_or(*uid), group.unwrap_or(*gid))
+            });
+            attributes.owner = is_on("owner", self.arguments).then(|| uid.to_string());
+            attributes.group = is_on("group", self.arguments).then(|| gid.to_string());
+        }
+        attributes
     }
 }
 
@@ -147,8 +218,8 @@ struct ExcludePattern {
     is_anchored: bool,
 }
 
-/// Options of rsync that have no effect here.
-const IGNORED_OPTIONS: &[&str] = &[
+/// Options of rsync that do not select files.
+const OTHER_OPTIONS: &[&str] = &[
     "--no-group",
     "--no-motd",
     "--no-owner",
@@ -168,7 +239,7 @@ impl Filter {
             match option.strip_prefix("--exclude=") {
                 Some(pattern) => patterns.push(pattern),
                 None if is_pattern_next => patterns.push(option.as_str()),
-                None if is_exclude || IGNORED_OPTIONS.contains(&option.as_str()) => {}
+                None if is_exclude || OTHER_OPTIONS.contains(&option.as_str()) => {}
                 None => {
                     let cause = format!("rsync_opts supports --exclude, and not {option}");
                     return Err(ModuleError::new(cause));

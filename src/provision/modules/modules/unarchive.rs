@@ -1,6 +1,7 @@
 use super::archive_file::{Archive, Content, Entry, read_entries};
 use super::find::Glob;
 use crate::argument::FILE_ATTRIBUTES;
+use crate::arguments::list_of;
 use crate::error::Result;
 use crate::http::Request;
 use crate::system::{
@@ -10,6 +11,7 @@ use crate::system::{
 use crate::{Argument, Arguments, Module, ModuleError, Outcome, Rule};
 use mesoform_archives::Owner;
 use nix::sys::time::TimeSpec;
+use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io::{Cursor, Seek as _, Write as _};
@@ -50,6 +52,13 @@ impl Module for Unarchive {
 
     fn rules(&self) -> &'static [Rule] {
         &[Rule::Exclusive(&["include", "exclude"])]
+    }
+
+    fn check_value(&self, name: &str, value: &Value) -> Result<()> {
+        match name {
+            "extra_opts" => TarOptions::new(&list_of(value)).map(drop),
+            _ => Ok(()),
+        }
     }
 
     fn run(&self, arguments: &Arguments, system: &mut System) -> Result<Outcome> {
@@ -187,6 +196,9 @@ impl<'a> Unpacker<'a> {
     }
 
     fn unpack(&mut self, mut entry: Entry<'_>) -> Result<()> {
+        if entry.path == Path::new(".") && self.options.strip == 0 && self.include.is_empty() {
+            return self.apply_to_dest(&entry);
+        }
         let Some(relative_path) = path_below(&entry.path, self.options.strip) else {
             return Ok(());
         };
@@ -204,6 +216,10 @@ impl<'a> Unpacker<'a> {
         let end = if matches!(entry.content, Content::Folder) { "/" } else { "" };
         self.files.push(format!("{}{end}", relative_path.display()));
         let path = self.dest.join(&relative_path);
+        // As in Ansible, the task's attributes also apply to a top folder that has no entry.
+        if let Some(top) = relative_path.parent().and_then(|folder| folder.iter().next()) {
+            self.folders.entry(self.dest.join(top)).or_insert_with(|| self.attributes.clone());
+        }
         if self.keeps_newer && is_newer(&path, entry.modified) {
             return Ok(());
         }
@@ -219,6 +235,17 @@ impl<'a> Unpacker<'a> {
             set_file_times(&path, TimeSpec::UTIME_OMIT, time_spec(time))?;
         }
         self.changed |= changed;
+        Ok(())
+    }
+
+    /// As in tar, the entry `./` sets the attributes of the target folder, if this user may change them.
+    fn apply_to_dest(&mut self, entry: &Entry<'_>) -> Result<()> {
+        let (dest, user) = (self.system.real_path(&self.dest)?, nix::unistd::geteuid());
+        let is_own = self.system.stat(&dest)?.is_some_and(|folder| folder.uid == user.as_raw());
+        if matches!(entry.content, Content::Folder) && (is_own || user.is_root()) {
+            let attributes = self.attributes_of(entry);
+            self.folders.insert(dest, attributes);
+        }
         Ok(())
     }
 
@@ -380,10 +407,11 @@ impl TarOptions {
 /// the target folder, and for the target folder itself.
 fn path_below(path: &Path, strip: usize) -> Option<PathBuf> {
     let mut clean = PathBuf::new();
-    for part in path.components().filter(|part| *part != Component::CurDir).skip(strip) {
+    // As in tar, a leading `./` counts as a folder, and a leading `/` does not.
+    for part in path.components().filter(|part| *part != Component::RootDir).skip(strip) {
         match part {
             Component::Normal(name) => clean.push(name),
-            Component::RootDir => {}
+            Component::CurDir => {}
             _ => return None,
         }
     }

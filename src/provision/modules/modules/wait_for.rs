@@ -85,6 +85,7 @@ impl Module for WaitFor {
         let pause = arguments.seconds("sleep").max(Duration::from_millis(50));
         // Without a port or path, the module only pauses the playbook.
         let has_target = port.is_some() || path.is_some();
+        let limit = if has_target { limit } else { begin.elapsed() + seconds("timeout") };
         loop {
             let found = if has_target { target.check() } else { None };
             if has_target && found.is_some() == must_exist {

@@ -5,6 +5,7 @@
 
 mod packages;
 mod result;
+mod unarchive;
 
 pub use packages::{PythonArchive, PythonPackage};
 
@@ -79,7 +80,13 @@ impl PythonCall {
         mut arguments: Map<String, Value>,
         system: &System,
     ) -> Result<Outcome> {
+        if name == "unarchive"
+            && let Some(outcome) = unarchive::skipped(&arguments, system)
+        {
+            return Ok(outcome);
+        }
         let command = self.command(system)?;
+        let _archive = unarchive::store_archive(&mut arguments, system)?;
         let folder = private_folder()?;
         let (root, temporary) = (folder.path().join("packages"), folder.path().join("tmp"));
         fs::create_dir(&temporary).map_err(ModuleError::io("cannot create", &temporary))?;

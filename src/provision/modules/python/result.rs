@@ -44,7 +44,7 @@ fn last_object(stdout: &str) -> Option<Map<String, Value>> {
     let stdout = without_surrogates(stdout);
     let mut lines = stdout.lines().rev().filter(|line| line.starts_with('{'));
     let on_one_line = lines.find_map(|line| serde_json::from_str(line).ok());
-    on_one_line.or_else(|| crate::custom_module::first_object(&stdout))
+    on_one_line.or_else(|| crate::json::first_object(&stdout))
 }
 
 /// Python writes a byte that is not UTF-8 as an unpaired surrogate from `\udc80` to `\udcff`, which no Rust string can

@@ -2,6 +2,7 @@
 
 use super::attributes::{Attributes, Mode};
 use super::replacement::diff;
+use super::xattrs::{Xattrs, default_acl_mode};
 use super::{FileKind, FileState, System};
 use crate::error::Result;
 use crate::{Diff, ModuleError};
@@ -11,7 +12,7 @@ use nix::fcntl::AT_FDCWD;
 use nix::sys::stat::{UtimensatFlags, utimensat};
 use nix::sys::time::TimeSpec;
 use std::fs;
-use std::io;
+use std::io::{self, Write as _};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
@@ -95,15 +96,14 @@ impl System {
             self.predicted.insert(path, file, Some(content.to_owned()));
             return Ok(mode != default_mode);
         }
-        let context = if existing.is_some() { self.context(path)? } else { None };
-        // The new file gets the owner of the old file. That requires root if the owner is another
-        // user.
-        let owner = match existing {
-            Some(file) if (file.uid, file.gid) != (own_uid(), own_gid()) => {
-                OwnerIds { uid: Some(file.uid), gid: Some(file.gid) }
+        if existing.is_some() && !Xattrs::of(path).is_empty() {
+            match self.replace_with_content(path, content, mode) {
+                Err(_) if attributes.can_overwrite => {}
+                replaced => return replaced.map(|()| mode != default_mode),
             }
-            _ => OwnerIds::default(),
-        };
+        }
+        let context = if existing.is_some() { self.context(path)? } else { None };
+        let owner = existing.as_ref().map(kept_owner).unwrap_or_default();
         match self.tree.write_unflushed(path, content, mode, owner) {
             Err(ApplyError::Io { source, .. })
                 if attributes.can_overwrite && is_irreplaceable(&source) =>
@@ -115,6 +115,13 @@ impl System {
         self.restore_context(path, context.as_deref());
         self.unflushed.insert(path.to_owned());
         Ok(mode != default_mode)
+    }
+
+    fn replace_with_content(&mut self, path: &Path, content: &[u8], mode: u32) -> Result<()> {
+        let fail = || ModuleError::io("cannot write", path);
+        let mut temp_file = NamedTempFile::new_in(self.existing_parent(path)?).map_err(fail())?;
+        temp_file.write_all(content).map_err(fail())?;
+        self.replace_with_mode(temp_file, path, Some(&Mode::Exact(mode)))
     }
 
     /// The folder of a file that is to be written.
@@ -150,14 +157,17 @@ impl System {
         let uid = attributes.owner.as_ref().map(|name| self.uid(name)).transpose()?;
         let gid = attributes.group.as_ref().map(|name| self.gid(name)).transpose()?;
         let is_link = matches!(file.kind, FileKind::Link(_));
-        let mode = match &attributes.mode {
-            Some(mode) if !is_link => mode.apply(file.mode, file.kind == FileKind::Folder, umask()),
-            _ => file.mode,
-        };
         let mut wanted = file.clone();
-        wanted.mode = mode;
         wanted.uid = uid.unwrap_or(file.uid);
         wanted.gid = gid.unwrap_or(file.gid);
+        let is_other_owner = wanted != *file;
+        if is_other_owner && file.kind == FileKind::File {
+            // As with `chown`, a program does not get the rights of its new owner or group.
+            wanted.mode &= if file.mode & 0o010 == 0 { !0o4000 } else { !0o6000 };
+        }
+        if let Some(mode) = attributes.mode.as_ref().filter(|_| !is_link) {
+            wanted.mode = mode.apply(wanted.mode, file.kind == FileKind::Folder, umask());
+        }
         if wanted == *file {
             return Ok(false);
         }
@@ -170,9 +180,8 @@ impl System {
             std::os::unix::fs::lchown(path, uid, gid).map_err(fail)?;
             return Ok(true);
         }
-        let is_other_owner = (wanted.uid, wanted.gid) != (file.uid, file.gid);
         let owner = if is_other_owner { OwnerIds { uid, gid } } else { OwnerIds::default() };
-        self.tree.set_mode_and_owner(path, mode, owner)?;
+        self.tree.set_mode_and_owner(path, wanted.mode, owner)?;
         Ok(true)
     }
 
@@ -204,7 +213,9 @@ impl System {
     }
 
     fn make_folder(&mut self, path: &Path) -> Result<()> {
-        let mode = 0o777 & !umask();
+        // As with `mkdir`, the folder inherits the set-group-ID bit.
+        let parent = self.stat(path.parent().unwrap_or(path))?;
+        let mode = (0o777 & mode_limit(path)) | parent.map_or(0, |parent| parent.mode & 0o2000);
         if self.check {
             let (uid, gid) = (own_uid(), own_gid());
             let file =
@@ -284,15 +295,28 @@ impl System {
         let fail = || ModuleError::io("cannot write", path);
         let context = if existing.is_some() { self.context(path)? } else { None };
         let file = temp_file.as_file();
-        if let Some(old) = existing.filter(|old| (old.uid, old.gid) != (own_uid(), own_gid())) {
-            std::os::unix::fs::fchown(file, Some(old.uid), Some(old.gid)).map_err(fail())?;
+        if let Some(owner) =
+            existing.as_ref().map(kept_owner).filter(|it| *it != OwnerIds::default())
+        {
+            std::os::unix::fs::fchown(file, owner.uid, owner.gid).map_err(fail())?;
         }
+        Xattrs::of(path).copy_to(file).map_err(fail())?;
         file.set_permissions(fs::Permissions::from_mode(mode)).map_err(fail())?;
         temp_file.persist(path).map_err(|error| fail()(error.error))?;
         self.restore_context(path, context.as_deref());
         self.unflushed.insert(path.to_owned());
         Ok(())
     }
+}
+
+/// The owner for the file that replaces `old`, as far as this process may set it.
+fn kept_owner(old: &FileState) -> OwnerIds {
+    if (old.uid, old.gid) == (own_uid(), own_gid()) {
+        return OwnerIds::default();
+    }
+    let is_root = own_uid() == 0;
+    let is_member = nix::unistd::getgroups().is_ok_and(|groups| groups.contains(&old.gid.into()));
+    OwnerIds { uid: is_root.then_some(old.uid), gid: (is_root || is_member).then_some(old.gid) }
 }
 
 /// Whether the error means that the file cannot be replaced by a rename. An example is `/etc/hosts` in a
@@ -317,6 +341,11 @@ pub fn time_spec(time: SystemTime) -> TimeSpec {
         Ok(since) => TimeSpec::from_duration(since),
         Err(before) => TimeSpec::new(-before.duration().as_secs().cast_signed(), 0),
     }
+}
+
+/// The permissions that the kernel allows for a new file or folder. A default ACL replaces the umask.
+pub fn mode_limit(path: &Path) -> u32 {
+    path.parent().and_then(default_acl_mode).unwrap_or_else(|| !umask())
 }
 
 fn own_uid() -> u32 {

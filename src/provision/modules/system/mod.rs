@@ -13,12 +13,13 @@ mod private;
 mod replacement;
 mod streamed;
 mod terminal;
+mod xattrs;
 
 pub use accounts::{current_user, group_name, user_name};
 pub use attributes::{Attributes, Mode};
 pub use command::{CHANGE_TIMEOUT, Command, MAX_OUTPUT, Output};
 pub use extended::Context;
-pub use file_changes::{WriteResult, set_file_times, time_spec, umask};
+pub use file_changes::{WriteResult, mode_limit, set_file_times, time_spec, umask};
 pub use files::{FileKind, FileState, file_id};
 pub use mesoform_hostfiles::User as Account;
 pub use predicted::PredictedFiles;
@@ -32,6 +33,7 @@ use crate::{OfferedFiles, OperatorFiles};
 use mesoform_apply::RootFs;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Component, Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -53,6 +55,29 @@ pub struct Attachment {
     pub link: Option<String>,
     #[serde(default)]
     pub streamed: Option<StreamedFile>,
+    /// Set only for `synchronize`.
+    #[serde(default)]
+    pub origin: Option<Origin>,
+}
+
+/// The time and the owner of a file on the operator's machine.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Origin {
+    /// Seconds since 1970, and nanoseconds.
+    pub modified: (i64, i64),
+    /// The id, and the name if there is one.
+    pub user: (u32, Option<String>),
+    pub group: (u32, Option<String>),
+}
+
+impl Origin {
+    pub fn of(file: &std::fs::Metadata) -> Self {
+        Self {
+            modified: (file.mtime(), file.mtime_nsec()),
+            user: (file.uid(), user_name(file.uid())),
+            group: (file.gid(), group_name(file.gid())),
+        }
+    }
 }
 
 impl Attachment {

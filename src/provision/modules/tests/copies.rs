@@ -193,3 +193,28 @@ fn synchronize_does_not_delete_through_symlinks() {
     assert_eq!(result.get("failed"), None, "{result:?}");
     assert!(path("shared/photo").exists(), "{result:?}");
 }
+
+#[test]
+fn synchronize_keeps_links_and_times() {
+    let folder = tempfile::tempdir().unwrap();
+    let own = crate::Origin::of(&folder.path().metadata().unwrap());
+    let origin = Some(crate::Origin { modified: (1000, 0), ..own });
+    let attachments = vec![
+        Attachment {
+            path: "file".into(),
+            content: Some(Vec::new()),
+            mode: 0o644,
+            origin,
+            ..Attachment::default()
+        },
+        Attachment { path: "link".into(), link: Some("file".into()), ..Attachment::default() },
+    ];
+    let arguments = json!({ "src": "site/", "dest": folder.path() });
+    let call = Call { attachments, ..call("synchronize", arguments) };
+    for changed in [true, false] {
+        assert_eq!(Worker::default().run(call.clone(), None).0["changed"], changed);
+    }
+    let link = folder.path().join("link");
+    assert!(link.is_symlink());
+    assert_eq!(crate::Origin::of(&link.metadata().unwrap()).modified, (1000, 0));
+}
