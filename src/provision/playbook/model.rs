@@ -125,6 +125,15 @@ pub struct Role {
     pub is_public: bool,
 }
 
+impl Role {
+    /// The name without its collection. Roles from Galaxy, such as `author.role`, have none.
+    pub fn short_name(&self) -> &str {
+        let is_of_collection = self.path.iter().any(|part| part == "ansible_collections");
+        let short = self.name.splitn(3, '.').nth(2);
+        short.filter(|_| is_of_collection && !self.name.contains('/')).unwrap_or(&self.name)
+    }
+}
+
 impl Program {
     /// The role at this index, or its `original` if that role stores the variables.
     pub fn role_with_vars(&self, role: usize) -> Option<&Arc<Role>> {

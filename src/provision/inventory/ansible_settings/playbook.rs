@@ -64,8 +64,11 @@ const READ_IN_PYTHON: &[&str] =
 /// Environment variables that change a run of Ansible, and have no effect here.
 const UNSUPPORTED_VARIABLES: &[&str] = &[
     "ANSIBLE_ACTION_PLUGINS",
+    "ANSIBLE_ASYNC_DIR",
+    "ANSIBLE_BECOME_ALLOW_SAME_USER",
     "ANSIBLE_CACHE_PLUGIN",
     "ANSIBLE_CALLBACKS_ENABLED",
+    "ANSIBLE_DUPLICATE_YAML_DICT_KEY",
     "ANSIBLE_EXECUTABLE",
     "ANSIBLE_FACTS_MODULES",
     "ANSIBLE_JINJA2_EXTENSIONS",
@@ -99,6 +102,13 @@ impl PlaybookSettings {
                     found.origin, found.text, key.1
                 )),
             }
+        }
+        if lookup.config.text("defaults", "ansible_managed").is_some_and(|text| text.contains("{{"))
+        {
+            let path = lookup.config.path.display();
+            settings.warnings.push(format!(
+                "{path}: templates in ansible_managed are not rendered; set it as a variable"
+            ));
         }
         let unused = lookup.config.unused_keys().into_iter();
         let unused: Vec<&str> = unused.filter(|key| !READ_IN_PYTHON.contains(key)).collect();

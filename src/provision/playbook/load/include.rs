@@ -249,7 +249,10 @@ impl Builder<'_, '_> {
     fn role_magic_vars(&self, context: &Context) -> Vars {
         let role = context.role.and_then(|role| self.program.roles.get(role));
         let vars = role.into_iter().flat_map(|role| {
-            [("role_name", role.name.clone()), ("role_path", role.path.display().to_string())]
+            [
+                ("role_name", role.short_name().to_owned()),
+                ("role_path", role.path.display().to_string()),
+            ]
         });
         Arc::new(vars.map(|(name, text)| (name.to_owned(), unsafe_value(text.into()))).collect())
     }
@@ -296,7 +299,7 @@ fn collect_old_vars(args: &mut Map<String, Value>) {
     args.extend((!vars.is_empty()).then(|| ("vars".to_owned(), Value::Object(vars))));
 }
 
-/// Adds the tasks of a file that `include_tasks` names during the run. Returns the index of the new block.
+/// Adds the tasks of a file that `include_tasks` names during the run. Returns the index of the new block, and the warnings.
 ///
 /// # Errors
 /// All errors in the file.
@@ -305,13 +308,13 @@ pub fn add_included_tasks(
     task: usize,
     name: &str,
     options: &LoadOptions,
-) -> Result<usize, PlaybookErrors> {
+) -> Result<(usize, Vec<String>), PlaybookErrors> {
     add_during_run(program, task, options, |builder, task, context| {
         builder.read_file_of_task(task, name, context)
     })
 }
 
-/// Adds a role that `include_role` names during the run. Returns the index of the new block.
+/// Adds a role that `include_role` names during the run. Returns the index of the new block, and the warnings.
 ///
 /// # Errors
 /// All errors in the role.
@@ -320,7 +323,7 @@ pub fn add_included_role(
     task: usize,
     args: &Map<String, Value>,
     options: &LoadOptions,
-) -> Result<usize, PlaybookErrors> {
+) -> Result<(usize, Vec<String>), PlaybookErrors> {
     add_during_run(program, task, options, |builder, task, context| {
         builder.read_role_of_task(task, args, context)
     })
@@ -332,8 +335,12 @@ fn add_during_run(
     task: usize,
     options: &LoadOptions,
     read: impl FnOnce(&mut Builder<'_, '_>, &Task, &Context) -> Vec<Step>,
-) -> Result<usize, PlaybookErrors> {
-    let mut loader = Loader::new(options);
+) -> Result<(usize, Vec<String>), PlaybookErrors> {
+    // The run may have detected the old dialect.
+    let dialect =
+        options.dialect.or((program.dialect == Dialect::Legacy).then_some(Dialect::Legacy));
+    let options = LoadOptions { dialect, ..options.clone() };
+    let mut loader = Loader::new(&options);
     loader.playbook_dir = program.playbook_dir.clone();
     loader.find_custom_modules(&program.playbook_dir.join("library"));
     program.roles.iter().for_each(|role| loader.find_custom_modules(&role.path.join("library")));
@@ -348,7 +355,7 @@ fn add_during_run(
     }
     loader.fail_on_errors()?;
     *program = built;
-    Ok(block)
+    Ok((block, loader.warnings))
 }
 
 /// The keywords and variables that included tasks inherit from the including task.

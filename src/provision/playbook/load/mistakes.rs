@@ -3,7 +3,7 @@
 use super::{Loader, keywords};
 use crate::template::is_template;
 use crate::yaml::{Entry, Node, Yaml};
-use crate::{Play, Program, SourceLocation};
+use crate::{LoadOptions, Play, Program, SourceLocation};
 use mesoform_inventory::closest_name;
 use mesoform_modules::text_of;
 use serde_json::Value;
@@ -29,6 +29,27 @@ const FUNCTIONS: &[&str] = &[
 const UNRESERVED: &[&str] =
     &["first_available_file", "gather_subset", "listen", "user", "validate_argspec", "vars"];
 
+/// Variables that change what Ansible does on a host, and that mesoform does not read.
+const IGNORED_VARIABLES: &[&str] = &[
+    "ansible_async_dir",
+    "ansible_facts_modules",
+    "ansible_network_os",
+    "ansible_remote_tmp",
+    "ansible_shell_executable",
+];
+
+/// Names the variables of the inventory and of `-e` that have no effect.
+pub(super) fn warnings_about_variables(options: &LoadOptions) -> impl Iterator<Item = String> {
+    let is_set = |name: &&str| {
+        options.inventory_names.contains(*name) || options.extra_vars.contains_key(*name)
+    };
+    IGNORED_VARIABLES
+        .iter()
+        .copied()
+        .filter(is_set)
+        .map(|name| format!("the variable {name} has no effect"))
+}
+
 impl Loader<'_> {
     /// Adds a warning. A file can be read several times, and its warnings are reported once.
     pub(super) fn warn_once(&mut self, warning: String) {
@@ -37,8 +58,12 @@ impl Loader<'_> {
         }
     }
 
-    /// Reports a variable with a name that Ansible reserves. Ansible warns of the same names.
+    /// Reports a variable with a name that Ansible reserves. Ansible warns of the same names. Also reports
+    /// [`IGNORED_VARIABLES`].
     pub(super) fn check_variable_name(&mut self, name: &str, location: &SourceLocation) {
+        if IGNORED_VARIABLES.contains(&name) {
+            self.warn_once(format!("{location}: the variable {name} has no effect"));
+        }
         let lists = [
             keywords::BLOCK,
             keywords::COMMON,

@@ -211,9 +211,9 @@ impl Builder<'_, '_> {
         let role = context.role.and_then(|role| self.program.roles.get(role));
         let context_of_role = json!({
             "type": "role",
-            "name": role.map(|role| role.name.clone()),
+            "name": role.map(|role| role.short_name()),
             "argument_spec_name": name,
-            "path": path.display().to_string(),
+            "path": role.map(|role| role.path.display().to_string()),
         });
         let args = Map::from_iter([
             ("argument_spec".to_owned(), options),

@@ -103,7 +103,7 @@ impl Builder<'_, '_> {
 /// The path if it is a folder. As in Ansible, `..` is also resolved after a folder that does not exist: in a playbook
 /// in the folder `tests` of a role, `../..` means this role, although there is no folder `tests/roles`.
 fn existing_folder(path: &Path) -> Option<PathBuf> {
-    if path.is_dir() {
+    if path.is_dir() && !path.components().any(|part| part == Component::ParentDir) {
         return Some(path.to_owned());
     }
     let mut resolved = PathBuf::new();
@@ -115,5 +115,5 @@ fn existing_folder(path: &Path) -> Option<PathBuf> {
             part => resolved.push(part),
         }
     }
-    resolved.is_dir().then_some(resolved)
+    [resolved, path.to_owned()].into_iter().find(|path| path.is_dir())
 }

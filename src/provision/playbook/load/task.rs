@@ -196,6 +196,15 @@ impl Builder<'_, '_> {
                 argument.name
             ));
         }
+        // The operator's machine reads these arguments as they are written.
+        for name in ["copy_links", "decrypt", "local_follow"] {
+            if module.is_some() && args.get(name).and_then(Value::as_str).is_some_and(is_template) {
+                let location = &call.location;
+                self.loader.warn_once(format!(
+                    "{location}: a template in '{name}' has no effect; write true or false"
+                ));
+            }
+        }
         let Some(module) = module.filter(|_| !args.contains_key(VARIABLE_PARAMS)) else { return };
         for cause in self.argument_errors(call, module, args) {
             let (location, module) = (call.location.clone(), call.name_as_written.clone());
@@ -267,6 +276,7 @@ impl Builder<'_, '_> {
                 .map(|v| mesoform_modules::text_of(&v))
         };
         let value = |key: &str| node.get(key).map(Node::value).filter(|value| !value.is_null());
+        let condition = |key: &str| value(key).filter(|condition| *condition != json!([]));
         let mut args = call.args.clone();
         match self.loader.python_groups.get(action.name()) {
             Some(groups) => {
@@ -293,9 +303,9 @@ impl Builder<'_, '_> {
             role: inner.role,
             loop_spec,
             register: text("register"),
-            changed_when: value("changed_when"),
-            failed_when: value("failed_when"),
-            until: value("until"),
+            changed_when: condition("changed_when"),
+            failed_when: condition("failed_when"),
+            until: condition("until"),
             retries: value("retries"),
             delay: value("delay"),
             notify: inner.notify,
@@ -326,7 +336,10 @@ impl Builder<'_, '_> {
                     .get("extended_allitems")
                     .map(Node::value)
                     .unwrap_or_default(),
-                break_when: control.get("break_when").map(Node::value),
+                break_when: control
+                    .get("break_when")
+                    .map(Node::value)
+                    .filter(|it| !it.is_null() && *it != json!([])),
             }
         });
         let control = control.unwrap_or_default();

@@ -11,7 +11,7 @@ pub use early::{Lookups, render_early};
 use crate::paths::{expanded, module_name};
 use crate::request::{Answer, FileKind};
 use crate::{LoadOptions, Program, Role, Task};
-use mesoform_modules::{Attachment, MAX_INLINE, StreamedFile, sha1_hex, to_bool};
+use mesoform_modules::{Attachment, MAX_INLINE, Origin, StreamedFile, sha1_hex, to_bool};
 use serde_json::{Value, json};
 use std::fs;
 use std::io::Read as _;
@@ -33,6 +33,8 @@ struct Collected {
     decrypts: bool,
     /// Whether symlinks in the folder are replaced by their targets.
     follows_links: bool,
+    /// Whether the attachments get times and owners.
+    has_origins: bool,
     /// The rest of [`MAX_INLINE_TOTAL`]. `None`: no file is streamed.
     inline_bytes: Option<u64>,
 }
@@ -88,20 +90,21 @@ impl LocalMachine<'_> {
 
     pub fn read_files(&self, task: usize, kind: FileKind, name: &str) -> Result<Answer> {
         let path = match kind {
+            // The search would find the whole folder `files`.
+            _ if name.is_empty() => return Err("src (or content) is required".to_owned()),
             FileKind::File => self.find_path(task, "files", name)?,
             FileKind::Template => self.find_path(task, "templates", name)?,
             FileKind::Module => self.find_module(task, name)?,
         };
         let task = self.task(task);
-        let is_on = |name: &str| {
-            let value = task.as_ref().and_then(|task| task.args.get(name));
-            value.and_then(to_bool) != Some(false)
-        };
+        let flag = |name: &str| to_bool(task.as_ref()?.args.get(name)?);
+        let is_rsync = task.as_ref().is_some_and(|task| task.action.name() == "synchronize");
         // `decrypt: no` copies Vault files encrypted. `local_follow: no` copies symlinks in folders as symlinks.
         let mut collected = Collected {
             files: Vec::new(),
-            decrypts: is_on("decrypt"),
-            follows_links: is_on("local_follow"),
+            decrypts: flag("decrypt").unwrap_or(!is_rsync),
+            follows_links: flag("local_follow").or(flag("copy_links")).unwrap_or(!is_rsync),
+            has_origins: is_rsync,
             inline_bytes: (kind == FileKind::File).then_some(MAX_INLINE_TOTAL),
         };
         self.attach(&path, "", &mut collected, 0)?;
@@ -156,14 +159,17 @@ impl LocalMachine<'_> {
             let link = target.into_os_string().into_string().map_err(|_| {
                 format!("{} cannot be copied, since its target is not UTF-8 text", path.display())
             })?;
+            let origin =
+                path.symlink_metadata().ok().filter(|_| to.has_origins).map(|it| Origin::of(&it));
             let (path, link) = (relative_path.to_owned(), Some(link));
-            to.files.push(Attachment { path, mode: 0o777, link, ..Attachment::default() });
+            to.files.push(Attachment { path, mode: 0o777, link, origin, ..Attachment::default() });
             return Ok(());
         }
         let found = fs::metadata(path).map_err(fail)?;
         let mode = found.permissions().mode() & 0o7777;
+        let origin = to.has_origins.then(|| Origin::of(&found));
         let mut attachment =
-            Attachment { path: relative_path.to_owned(), mode, ..Attachment::default() };
+            Attachment { path: relative_path.to_owned(), mode, origin, ..Attachment::default() };
         if !found.is_dir() {
             attachment.streamed = to.streamed(path, found.len()).map_err(fail)?;
             if attachment.streamed.is_none() {

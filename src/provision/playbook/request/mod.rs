@@ -55,6 +55,11 @@ pub enum ControllerRequest {
     },
     /// A filter, test or lookup in Python.
     Plugin(Box<PluginCall>),
+    /// A further call of a lookup whose answer differs each time, such as a new password. `number` counts from 1.
+    Repeated {
+        number: usize,
+        request: Box<ControllerRequest>,
+    },
     /// The description of a module in Python.
     PythonModule(ModuleQuery),
     /// The Python packages that a host lacks, by their digests.
@@ -143,11 +148,19 @@ impl ControllerRequest {
         matches!(self, Self::HostVars { .. } | Self::RunModule { .. } | Self::GlobalAction { .. })
     }
 
+    /// The request for a call that `number` equal calls precede.
+    pub(crate) fn repeated(self, number: usize) -> Self {
+        match number > 0 && self.is_volatile() {
+            true => Self::Repeated { number, request: Box::new(self) },
+            false => self,
+        }
+    }
+
     /// Whether the answer differs each time, and is therefore valid for only one loop item or attempt.
     fn is_volatile(&self) -> bool {
         const PLUGINS: &[&str] = &["lines", "now", "password", "pipe", "url"];
         matches!(self, Self::Lookup { plugin, .. } if PLUGINS.contains(&plugin.as_str()))
-            || matches!(self, Self::Plugin(_) | Self::PythonArchives(_))
+            || matches!(self, Self::Plugin(_) | Self::PythonArchives(_) | Self::Repeated { .. })
     }
 
     /// Whether the cached answer to `other` also answers `self`. The arguments of actions are not compared, since
@@ -198,6 +211,8 @@ pub enum Answer {
         block: usize,
         /// The included file, as the output shows it.
         path: String,
+        /// Warnings about the file, for the first host that includes it.
+        warnings: Vec<String>,
     },
     Value(Value),
     /// `None`: there is no such host.

@@ -60,11 +60,12 @@ fn validate_options(spec: &Fields, values: &Fields, path: &str) -> Vec<String> {
     let at = if path.is_empty() { String::new() } else { format!(" found in {path}") };
     let mut errors = Vec::new();
     let is_required = |option: &Value| option.get("required").and_then(to_bool).unwrap_or(false);
-    let missing: Vec<&str> = spec
+    let mut missing: Vec<&str> = spec
         .iter()
         .filter(|(name, option)| is_required(option) && !values.contains_key(*name))
         .map(|(name, _)| name.as_str())
         .collect();
+    missing.sort_unstable();
     if !missing.is_empty() {
         errors.push(format!("missing required arguments: {}{at}", missing.join(", ")));
     }

@@ -100,6 +100,8 @@ impl Cursor {
         notified: &BTreeSet<usize>,
     ) -> Option<TaskPosition> {
         loop {
+            // As in Ansible, tags do not apply to the files that handlers include.
+            let ignores_tags = self.is_in_handlers();
             match self.frames.last_mut()? {
                 Frame::Block { block: id, part, index, is_failing, .. } => {
                     let steps = program.blocks.get(*id).map(|block| match part {
@@ -109,7 +111,11 @@ impl Cursor {
                     });
                     match steps.and_then(|steps| steps.get(*index)) {
                         Some(Step::Task(task)) => {
-                            if program.tasks.get(*task).is_some_and(|task| task.is_selected) {
+                            if program
+                                .tasks
+                                .get(*task)
+                                .is_some_and(|task| task.is_selected || ignores_tags)
+                            {
                                 return Some(self.position_of(*task));
                             }
                             *index += 1;

@@ -74,10 +74,8 @@ impl Interpreter<'_> {
             result.extend(vars);
             self.report_item(task, at, &scope, loop_spec, item, result.clone());
             let is_unreachable = result.get("unreachable").is_some_and(is_truthy);
-            let ends_loop = loop_spec.control.break_when.as_ref().is_some_and(|condition| {
-                let scope = self.result_scope(task, &scope, &result);
-                matches!(scope.holds(condition), Ok(true))
-            });
+            let ends_loop = loop_spec.control.break_when.is_some()
+                && result.get("break_when_result").is_some_and(is_truthy);
             self.segment.state.progress.results.push(result);
             if ends_loop || is_unreachable {
                 break;

@@ -100,8 +100,9 @@ impl Interpreter<'_> {
         for (at, id) in program.handlers.iter().enumerate() {
             let Some(handler) = program.tasks.get(*id) else { continue };
             let role = handler.role.and_then(|role| program.roles.get(role));
-            let is_of_role =
-                named_role.is_none() || named_role == role.map(|role| role.name.as_str());
+            let is_of_role = named_role.is_none_or(|name| {
+                role.is_some_and(|role| name == role.name || name == role.short_name())
+            });
             let title =
                 handler.name.as_ref().map(|title| self.render_handler_name(*id, &json!(title)));
             if is_of_role && (title.as_deref() == Some(short) || title.as_deref() == Some(name)) {

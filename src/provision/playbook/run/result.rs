@@ -31,7 +31,10 @@ impl Interpreter<'_> {
         if result.get("skipped").is_some_and(is_truthy) {
             return Ok(result);
         }
-        self.segment.state.apply(changes_in(task, &result));
+        // The conditions read facts from the state. Other variables are stored only if the task succeeds.
+        let mut changes = changes_in(task, &result);
+        let facts = std::mem::take(&mut changes.facts);
+        self.segment.state.apply(TaskChanges { facts, ..TaskChanges::default() });
         if let Some(condition) = &task.changed_when {
             match self.result_condition(task, scope, &mut result, "changed_when", condition)? {
                 Some(is_changed) => drop(result.insert("changed".into(), is_changed.into())),
@@ -45,12 +48,15 @@ impl Interpreter<'_> {
             result.insert("failed".into(), is_failed.into());
             result.insert("failed_when_result".into(), is_failed.into());
         }
+        if !result.get("failed").is_some_and(is_truthy) {
+            self.segment.state.apply(changes);
+        }
         Ok(result)
     }
 
-    /// Evaluates `changed_when` or `failed_when`. If the condition cannot be evaluated, marks
+    /// Evaluates a condition such as `failed_when`. If the condition cannot be evaluated, marks
     /// `result` as failed, stores the cause in it, and returns `None`.
-    fn result_condition(
+    pub(super) fn result_condition(
         &self,
         task: &Task,
         scope: &Arc<Scope>,
@@ -113,6 +119,8 @@ fn changes_in(task: &Task, result: &Fields) -> TaskChanges {
         return TaskChanges::default();
     };
     match task.action.name() {
+        // `debug: var=ansible_facts` only shows them.
+        "debug" => TaskChanges::default(),
         "include_vars" => TaskChanges { included: facts.clone(), ..TaskChanges::default() },
         "set_fact" => TaskChanges { set: facts.clone(), ..TaskChanges::default() },
         _ => TaskChanges { facts: fact_vars(facts), ..TaskChanges::default() },

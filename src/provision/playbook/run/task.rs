@@ -28,7 +28,7 @@ impl Interpreter<'_> {
         has_items: bool,
     ) -> TaskResult {
         let is = |name: &str| result.get(name).is_some_and(is_truthy);
-        let status = match (is("failed"), is("skipped"), is("changed")) {
+        let status = match (has_failed(&result, has_items), is("skipped"), is("changed")) {
             _ if is("unreachable") => Status::Unreachable,
             (true, ..) => Status::Failed,
             (_, true, _) => Status::Skipped,
@@ -51,18 +51,27 @@ impl Interpreter<'_> {
         at: &TaskPosition,
         scope: &Arc<Scope>,
     ) -> std::result::Result<Map<String, Value>, Stop> {
-        // Render the handler names first. After the module has run, a request to the operator's machine would restart
+        // Render these keywords first. After the module has run, a request to the operator's machine would restart
         // the task and run the module again.
-        for name in &task.notify {
-            drop(stop_if_unanswered(scope.render(name))?);
+        let pause = task.loop_spec.iter().flat_map(|it| &it.control.pause);
+        for value in task.notify.iter().chain(pause) {
+            drop(stop_if_unanswered(scope.render(value))?);
         }
         let keywords = true_keywords(task, scope)?;
-        let result = match self.run_attempts(task, at, scope) {
+        let mut result = match self.run_attempts(task, at, scope) {
             Ok(result) => result,
             Err(EvalError::Unanswered(request)) => return Err(Stop::Ask(request)),
             Err(error @ EvalError::Unreachable(_)) => unreachable(error.to_string()),
             Err(error) => failed(error.to_string()),
         };
+        if let Some(condition) =
+            task.loop_spec.as_ref().and_then(|it| it.control.break_when.as_ref())
+        {
+            let holds = self.result_condition(task, scope, &mut result, "break_when", condition);
+            if let Ok(Some(holds)) = stop_if_unanswered(holds)? {
+                result.insert("break_when_result".into(), holds.into());
+            }
+        }
         self.segment.state.progress.keywords.push(keywords);
         self.segment.state.progress.raw = None;
         self.segment.state.progress.attempts = 0;
@@ -157,6 +166,18 @@ impl Interpreter<'_> {
         let number = |value: &Value| value.as_f64().or_else(|| value.as_str()?.parse().ok());
         let seconds = seconds.and_then(number).unwrap_or(0.0).clamp(0.0, MAX_PAUSE);
         self.runner.pause(Duration::try_from_secs_f64(seconds).unwrap_or_default());
+    }
+}
+
+/// As in Ansible, `failed_when` decides, also if `until` has set `failed` after the last attempt.
+fn has_failed(result: &Map<String, Value>, has_items: bool) -> bool {
+    let items = result.get("results").and_then(Value::as_array);
+    match (result.get("failed_when_result"), items) {
+        (Some(Value::Bool(false)), _) => false,
+        (_, Some(items)) if has_items && !result.contains_key("ansible_loop_var") => {
+            items.iter().filter_map(Value::as_object).any(|item| has_failed(item, false))
+        }
+        _ => result.get("failed").is_some_and(is_truthy),
     }
 }
 

@@ -129,7 +129,7 @@ fn role_magic_vars(task: &Task, program: &Program) -> Vars {
     let (parents, paths): (Vec<_>, Vec<_>) =
         parents.map(|role| (&role.name, role.path.display().to_string())).unzip();
     let mut magic = json!({
-        "role_name": role.name,
+        "role_name": role.short_name(),
         "role_path": role.path.display().to_string(),
         "ansible_role_name": role.name,
     });

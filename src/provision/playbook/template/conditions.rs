@@ -4,7 +4,7 @@ use super::filters::type_name;
 use super::scope::ScopeData;
 use super::source::{self, Part};
 use super::values::{is_truthy, python_text};
-use super::{EvalError, is_template};
+use super::{EvalError, is_template, lookup_terms};
 use crate::Dialect;
 use mesoform_modules::to_bool;
 use serde_json::Value as Json;
@@ -80,7 +80,7 @@ impl ScopeData {
             });
         }
         let value = match expression {
-            Some(inner) => self.expression(inner)?,
+            Some(inner) => self.expression(&lookup_terms::rewrite(inner))?,
             None if is_template(text) => self.expression_with_templates(text)?,
             None => self.expression(text)?,
         };

@@ -68,7 +68,7 @@ fn format(out: &mut Output<'_>, state: &mut State<'_, '_>, value: &Value) -> Res
     // minijinja itself refuses to print undefined values, except the result of `'a' if b` without
     // an `else`.
     let is_empty = value.is_undefined() || value.as_str() == Some(OMIT);
-    let text = if is_empty { String::new() } else { value.to_string() };
+    let text = if is_empty { String::new() } else { super::values::printed(&value) };
     out.write_str(&text).map_err(|_| Error::from(ErrorKind::WriteFailure))?;
     let printed = state.get_or_insert_extension_with(Printed::default);
     printed.count += 1;

@@ -174,7 +174,7 @@ fn evaluate_once(
                 let with = |row: &Vec<Json>| {
                     let row = row.clone();
                     list.iter()
-                        .map(move |item| [row.clone(), vec![item.clone()]].concat())
+                        .map(move |item| [row.clone(), as_list(item)].concat())
                         .collect::<Vec<_>>()
                 };
                 rows = rows.iter().flat_map(with).collect();
@@ -185,7 +185,7 @@ fn evaluate_once(
             let lists = lists(&terms);
             let longest = lists.iter().map(Vec::len).max().unwrap_or(0);
             let row = |at: usize| -> Vec<Json> {
-                lists.iter().map(|list| list.get(at).cloned().unwrap_or_default()).collect()
+                lists.iter().flat_map(|list| as_list(list.get(at).unwrap_or(&Json::Null))).collect()
             };
             (0..longest).map(|at| Json::Array(row(at))).collect()
         }
@@ -195,10 +195,10 @@ fn evaluate_once(
         "vars" => {
             let mut found = Vec::new();
             for term in &terms {
-                let name = mesoform_modules::text_of(term);
+                let name = term.as_str().ok_or_else(|| lookup_error("it takes names"))?;
                 // The name is never evaluated as a template: a host may have returned it, and templates can run programs
                 // on the operator's machine.
-                found.push(match (scope.value(&name), options.get("default")) {
+                found.push(match (scope.value(name), options.get("default")) {
                     (Err(EvalError::Undefined(_)), Some(default)) => default.clone(),
                     (Err(EvalError::Undefined(cause)), None) => {
                         let cause = format!("no variable found with this name: {name}: {cause}");
@@ -255,12 +255,14 @@ fn evaluate_once(
             if terms.len() == 1 && matches!(name, "file" | "lines" | "pipe" | "env" | "fileglob") {
                 terms = as_list(&terms[0]);
             }
+            let number = scope.count_lookup(name, &terms, &options);
             let request = ControllerRequest::Lookup {
                 task: scope.context.task,
                 plugin: name.to_owned(),
                 terms,
                 options,
             };
+            let request = request.repeated(number);
             match scope.context.answers.get(&request) {
                 Some(Answer::Value(Json::Array(items))) => items,
                 Some(Answer::Failed(cause)) => return Err(lookup_error(&cause)),

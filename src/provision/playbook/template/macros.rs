@@ -5,7 +5,7 @@ use super::blocks::{Delimiters, is_word, map_blocks, statement};
 use std::borrow::Cow;
 use std::cell::RefCell;
 
-/// Mentions all names that the template defines in each of its `include` blocks, in a branch that is never evaluated.
+/// Mentions all names that the template defines before each of its `include` blocks, in a branch that is never evaluated.
 pub fn with_names_for_includes<'t>(text: &'t str, delimiters: Delimiters<'_>) -> Cow<'t, str> {
     if !text.contains("endmacro") || !text.contains("include") {
         return Cow::Borrowed(text);
@@ -16,7 +16,8 @@ pub fn with_names_for_includes<'t>(text: &'t str, delimiters: Delimiters<'_>) ->
         names.borrow_mut().extend(defined_names(block));
         None
     });
-    let mention = format!("include '' if false and [{}] else ", names.into_inner().join(", "));
+    let (names, [open, close]) = (names.into_inner().join(", "), delimiters.block);
+    let mention = format!("set __mesoform_names = false and [{names}] {close}{open} include");
     Cow::Owned(map_blocks(text, delimiters, |block| {
         (statement(block) == "include").then(|| block.replacen("include", &mention, 1))
     }))

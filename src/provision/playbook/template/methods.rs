@@ -21,6 +21,12 @@ pub fn call(
 ) -> Result<Value, Error> {
     let first = || args.first().cloned().unwrap_or_default();
     let name = match (value.kind(), name) {
+        // As in Ansible, `a.split(',') | default([])` works without `a`.
+        (ValueKind::Undefined, _) => return Ok(value.clone()),
+        (ValueKind::Map, "get") if args.len() == 2 => {
+            let item = value.get_item(&first())?;
+            return Ok(if item.is_undefined() { args[1].clone() } else { item });
+        }
         (ValueKind::Map, "iteritems") => "items",
         (ValueKind::Map, "iterkeys") => "keys",
         (ValueKind::Map, "itervalues") => "values",

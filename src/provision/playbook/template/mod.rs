@@ -21,6 +21,7 @@ mod conditions;
 mod conversions;
 mod environment;
 mod filters;
+mod lookup_terms;
 mod lookups;
 mod macros;
 mod magic;

@@ -3,12 +3,13 @@
 use super::conversions::Container;
 use super::is_template;
 use super::scope::{Layer, ScopeData};
-use super::values::from_json;
+use super::values::{from_json, key_text};
 use crate::request::{Answer, ControllerRequest};
 use minijinja::Value;
 use minijinja::value::{Enumerator, Object, ObjectRepr};
 use serde_json::Value as Json;
-use std::sync::Arc;
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex, PoisonError};
 
 /// All variables of a template, by name.
 #[derive(Debug)]
@@ -45,6 +46,8 @@ impl Object for ScopeHandle {
 pub struct Lazy {
     pub container: Arc<Container>,
     pub scope: Arc<ScopeData>,
+    /// The items that were read, by their address. So a generated password is the same at each use.
+    pub items: Mutex<HashMap<usize, Value>>,
 }
 
 impl Object for Lazy {
@@ -55,15 +58,24 @@ impl Object for Lazy {
     fn get_value(self: &Arc<Self>, key: &Value) -> Option<Value> {
         let item = match &self.container.json {
             Json::Array(items) => items.get(key.as_usize()?),
-            Json::Object(map) => map.get(key.as_str()?),
+            Json::Object(map) => map.get(&key_text(key)),
             _ => None,
-        };
-        item.map(|item| match item {
+        }?;
+        let items = || self.items.lock().unwrap_or_else(PoisonError::into_inner);
+        let address = std::ptr::from_ref(item).addr();
+        if let Some(value) = items().get(&address) {
+            return Some(value.clone());
+        }
+        let value = match item {
             Json::String(text) if is_template(text) => {
                 self.scope.nested().converted(item, true, None)
             }
             _ => self.scope.converted(item, true, Some(&self.container.items)),
-        })
+        };
+        if self.scope.can_cache(&value) {
+            items().insert(address, value.clone());
+        }
+        Some(value)
     }
 
     fn enumerate(self: &Arc<Self>) -> Enumerator {

@@ -129,7 +129,7 @@ pub fn apply(
         drop(scope.request(request()));
         answers.add(request(), Answer::of_plugin(python.call_plugin(&call)));
     }
-    match reply(&scope, &call) {
+    match reply(&scope, &call, 0) {
         Ok(PluginReply::Values(values)) => Ok(values.iter().map(from_json).collect()),
         Ok(PluginReply::Needs(_)) => Err(failed(format!("{kind} {name} cannot read variables"))),
         Err(EvalError::Unanswered(request)) => Err(scope.request(*request)),
@@ -151,7 +151,7 @@ pub fn ask_original(
         return Err(failed(cause));
     };
     let call = PluginCall { inputs: vec![to_json(input)?], ..new_call(kind, name, values, named) };
-    match reply(&scope, &call) {
+    match reply(&scope, &call, 0) {
         Ok(PluginReply::Values(values)) => Ok(values.first().map(from_json).unwrap_or_default()),
         Ok(PluginReply::Needs(_)) => Err(failed(cause)),
         Err(EvalError::Unanswered(request)) => Err(scope.request(*request)),
@@ -179,6 +179,7 @@ pub fn lookup(
     terms: Vec<Json>,
     options: Map<String, Json>,
 ) -> Result<Vec<Json>, EvalError> {
+    let number = scope.count_lookup(name, &terms, &options);
     let mut call = new_call(PluginKind::Lookup, name, terms, options);
     let names = scope.names().into_iter().map(String::as_str);
     call.variable_names = names.chain(COMPUTED_VARIABLES.iter().copied()).map(Into::into).collect();
@@ -193,7 +194,7 @@ pub fn lookup(
         let is_new = |name: &String| {
             call.variable_names.contains(name) && !call.variables.contains_key(name)
         };
-        needed = match reply(scope, &call)? {
+        needed = match reply(scope, &call, number)? {
             PluginReply::Values(values) => return Ok(values),
             PluginReply::Needs(variable) if is_new(&variable) => variable,
             PluginReply::Needs(variable) => {
@@ -208,8 +209,9 @@ fn new_call(kind: PluginKind, name: &str, args: Vec<Json>, named: Map<String, Js
     PluginCall { kind, name: name.to_owned(), inputs, args, named, variable_names, variables }
 }
 
-fn reply(scope: &ScopeData, call: &PluginCall) -> Result<PluginReply, EvalError> {
-    let request = ControllerRequest::Plugin(Box::new(call.clone()));
+/// `number`: see [`ControllerRequest::repeated`].
+fn reply(scope: &ScopeData, call: &PluginCall, number: usize) -> Result<PluginReply, EvalError> {
+    let request = ControllerRequest::Plugin(Box::new(call.clone())).repeated(number);
     match scope.context.answers.get(&request) {
         Some(answer) => Answer::into_typed(answer).map_err(EvalError::Failed),
         None => Err(EvalError::Unanswered(Box::new(request))),

@@ -120,17 +120,24 @@ impl Rendering {
             (Ok(_), Some(failure)) => return Err(EvalError::Failed(failure)),
             (Err(error), failure) => (error, failure.or(cause)),
         };
+        // The error of an included or imported file is the source of another one.
+        let mut error = &error;
+        while error.kind() == ErrorKind::BadInclude
+            && let Some(inner) = std::error::Error::source(error).and_then(|it| it.downcast_ref())
+        {
+            error = inner;
+        }
         let location = match (error.name(), error.line()) {
             (Some(name), Some(line)) if !name.starts_with('<') => format!("{name}, line {line}: "),
             _ => String::new(),
         };
-        let mut text = format!("{location}{}", detail(&error));
+        let mut text = format!("{location}{}", detail(error));
         if let Some(cause) = cause
             && !text.contains(&cause)
         {
             text = format!("{text} ({cause})");
         }
-        Err(match is_undefined(&error) {
+        Err(match is_undefined(error) {
             true => EvalError::Undefined(text.replace('`', "'")),
             false => EvalError::Failed(text),
         })

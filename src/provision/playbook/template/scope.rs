@@ -10,7 +10,7 @@ use super::plugins::with_plugins;
 use super::random::Random;
 use super::rendering::Rendering;
 use super::values::{OMIT, defined_parts, from_json, remove_omitted, to_json};
-use super::{EvalError, is_template, source};
+use super::{EvalError, is_template, lookup_terms, source};
 use crate::Dialect;
 use crate::request::{Answer, Answers, ControllerRequest};
 use crate::yaml::{UNSAFE, VAULT};
@@ -18,9 +18,10 @@ use mesoform_inventory::python_literal;
 use minijinja::value::ValueKind;
 use minijinja::{Error, ErrorKind, Value};
 use serde_json::{Map, Value as Json, json};
+use std::collections::BTreeMap;
 use std::fmt;
 use std::ops::Deref;
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 /// The internal variable through which filters and functions get the current scope.
 pub const HANDLE: &str = "__mesoform_scope";
@@ -61,6 +62,8 @@ pub struct TaskContext {
     pub allows_any_condition: bool,
     /// Calls that built-in filters, tests and lookups refuse are passed to Ansible's, on the operator's machine.
     pub can_ask_python: bool,
+    /// The number of calls of each lookup so far. `None`: equal calls share one answer.
+    pub lookup_counts: Option<Arc<Mutex<BTreeMap<String, usize>>>>,
 }
 
 /// All variables of one task on one host. Earlier layers take precedence over later ones.
@@ -163,6 +166,35 @@ impl ScopeData {
         let layers = std::iter::once(layer).chain(self.layers.iter().cloned()).collect();
         let (rendering, task_layers) = (Arc::clone(&self.rendering), Arc::clone(&self.task_layers));
         Scope::of_rendering(rendering, task_layers, layers, self.context.clone(), self.nesting)
+    }
+
+    /// A scope in which equal calls of a lookup such as `password` get different answers. It starts without cached
+    /// variables, so that a host and the operator's machine count the same calls.
+    #[must_use]
+    pub fn with_separate_lookups(&self) -> Arc<Scope> {
+        let context = TaskContext { lookup_counts: Some(Arc::default()), ..self.context.clone() };
+        let (rendering, task_layers) = (Arc::clone(&self.rendering), Arc::clone(&self.task_layers));
+        Scope::of_rendering(rendering, task_layers, self.layers.clone(), context, self.nesting)
+    }
+
+    /// Counts a call of a lookup, and returns the number of equal calls before it.
+    pub(super) fn count_lookup(
+        &self,
+        name: &str,
+        terms: &[Json],
+        options: &Map<String, Json>,
+    ) -> usize {
+        let Some(counts) = &self.context.lookup_counts else { return 0 };
+        let mut counts = counts.lock().unwrap_or_else(PoisonError::into_inner);
+        *counts
+            .entry(json!([name, terms, options]).to_string())
+            .and_modify(|count| *count += 1)
+            .or_default()
+    }
+
+    /// Whether a value can be kept: after an error, it can be wrong.
+    pub(super) fn can_cache(&self, value: &Value) -> bool {
+        !value.is_undefined() && !self.rendering.has_failed()
     }
 
     /// The variables of a host, for `hostvars`.
@@ -321,8 +353,8 @@ impl ScopeData {
     /// type.
     fn evaluate_text(self: &Arc<Self>, text: &str) -> Result<Value, Error> {
         if let Some(expression) = source::single_expression(text) {
-            let value =
-                self.evaluate_expression(&source::double_backslashes_in_code(expression))?;
+            let code = lookup_terms::rewrite(&source::double_backslashes_in_code(expression));
+            let value = self.evaluate_expression(&code)?;
             if value.is_undefined() {
                 return Err(Error::new(
                     ErrorKind::UndefinedError,
@@ -410,8 +442,7 @@ impl ScopeData {
         if value.is_undefined() {
             return None;
         }
-        // Do not cache values after an error, since they can be wrong.
-        if !self.rendering.has_failed() {
+        if self.can_cache(&value) {
             let nesting = may_refer_to_scope(&value, raw).then_some(self.nesting);
             self.cache.add(name, nesting, value.clone());
         }
@@ -443,9 +474,11 @@ impl ScopeData {
                 let new = || Converted::new(json, is_template);
                 match cache.map_or_else(new, |cache| cache.get(json, is_template)) {
                     Converted::Constant(value) => value,
-                    Converted::WithTemplates(container) => {
-                        Value::from_object(Lazy { container, scope: Arc::clone(self) })
-                    }
+                    Converted::WithTemplates(container) => Value::from_object(Lazy {
+                        container,
+                        scope: Arc::clone(self),
+                        items: Mutex::default(),
+                    }),
                 }
             }
             other => from_json(other),

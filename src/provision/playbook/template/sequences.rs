@@ -113,8 +113,8 @@ fn numbers(options: &Map<String, Json>) -> Result<Vec<Json>, String> {
         (Some(0), None) => return Ok(Vec::new()),
         // As in Ansible, this gives more than `count` items if the stride is negative.
         (Some(count), None) => {
-            let end = count.checked_mul(stride).and_then(|range| range.checked_add(start));
-            end.and_then(|end| end.checked_sub(1)).ok_or("its numbers are too large")?
+            let end = count.checked_mul(stride).and_then(|range| range.checked_sub(1));
+            end.and_then(|end| end.checked_add(start)).ok_or("its numbers are too large")?
         }
         (None, Some(end)) => end,
         _ => return Err("must specify count or end in with_sequence".to_owned()),

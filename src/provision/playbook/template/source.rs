@@ -4,14 +4,18 @@ use super::blocks::{
     Delimiters, map_blocks, raw_length, with_known_length, with_tuple_parentheses, without_colon,
 };
 use super::filters::REQUIRE;
-use super::{macros, mutable, rewrite, subtraction};
+use super::{lookup_terms, macros, mutable, rewrite, subtraction};
 use crate::words::quote_after;
 
 /// Rewrites what minijinja reads differently from Jinja2 with Ansible: in-place mutation of lists
 /// and dicts (`mutable`), trailing colons, tuples without parentheses and the lengths of loops
 /// (`blocks`), collection-qualified names, Python's `%` and attribute access on undefined values
-/// (`rewrite`), includes in macros (`macros`), and datetime subtraction (`subtraction`).
+/// (`rewrite`), includes in macros (`macros`), templates in strings (`lookup_terms`), and datetime subtraction (`subtraction`).
 pub fn prepared(text: &str, delimiters: Delimiters<'_>) -> String {
+    let has_lookups = ["lookup", "query", "q("].iter().any(|name| text.contains(name));
+    let with_terms =
+        has_lookups.then(|| rewrite::map_code(text, delimiters, lookup_terms::rewrite));
+    let text = with_terms.as_deref().unwrap_or(text);
     let text = match text.contains(delimiters.block[0]) {
         true => {
             let text = mutable::rewritten(text, delimiters);

@@ -133,6 +133,7 @@ pub fn add(environment: &mut Environment<'static>, dialect: Dialect) {
     environment.add_test("sequence", |value: &Value| {
         matches!(value.kind(), ValueKind::Map | ValueKind::Seq | ValueKind::String)
     });
+    environment.add_test("iterable", |value: &Value| !value.is_none() && value.try_iter().is_ok());
     for name in PATH_TESTS {
         environment.add_test(
             *name,

@@ -175,7 +175,7 @@ fn old_playbooks_build_lists_as_text() {
     assert_eq!(render("[{{ n }}, 2]", Dialect::Modern), json!("[1, 2]"));
     assert_eq!(render("[{{ n }}, 2]", Dialect::Legacy), json!([1, 2]));
     assert_eq!(render("{{ r|changed }}", Dialect::Legacy), json!(true));
-    assert!(scope(vars.clone(), Dialect::Modern).render(&json!("{{ r|changed }}")).is_err());
+    assert_eq!(render("{{ r|changed }}", Dialect::Modern), json!(true));
 }
 
 /// A host may return any text as a fact.

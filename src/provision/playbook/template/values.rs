@@ -1,8 +1,9 @@
 //! Converts between JSON and the values of templates.
 
-use minijinja::value::{Serde, Tuple, ValueKind};
+use minijinja::value::{DynObject, Enumerator, Object, Serde, Tuple, ValueKind};
 use minijinja::{Error, ErrorKind, Value};
 use serde_json::{Map, Number, Value as Json};
+use std::sync::Arc;
 
 /// The value of `omit`. Arguments with this value are removed.
 pub const OMIT: &str = "__omit_place_holder__";
@@ -10,7 +11,32 @@ pub const OMIT: &str = "__omit_place_holder__";
 const MAX_DEPTH: usize = 100;
 
 pub fn from_json(json: &Json) -> Value {
-    Value::from(Serde(json))
+    match json {
+        Json::Array(items) => items.iter().map(from_json).collect::<Vec<_>>().into(),
+        Json::Object(map) => {
+            let value = Value::from_pairs(
+                map.iter().map(|(key, item)| (Value::from(key.as_str()), from_json(item))),
+            );
+            let was_converted =
+                |key: &String| key.parse::<f64>().is_ok() || key.parse::<bool>().is_ok();
+            if map.keys().any(was_converted) { Value::from_object(TextKeys(value)) } else { value }
+        }
+        scalar => Value::from(Serde(scalar)),
+    }
+}
+
+/// A mapping whose keys may have been numbers or booleans in YAML. `ports[80]` finds the key `"80"`.
+#[derive(Debug)]
+struct TextKeys(Value);
+
+impl Object for TextKeys {
+    fn get_value(self: &Arc<Self>, key: &Value) -> Option<Value> {
+        self.0.as_object()?.get_value(&key_text(key).into())
+    }
+
+    fn enumerate(self: &Arc<Self>) -> Enumerator {
+        self.0.as_object().map_or(Enumerator::Empty, DynObject::enumerate)
+    }
 }
 
 /// Converts a value of a template.
@@ -46,7 +72,7 @@ fn to_json_at_depth(value: &Value, depth: usize) -> Result<Json, Error> {
             for key in value.try_iter()?.checked() {
                 let key = key?;
                 let item = value.get_item(&key)?;
-                map.insert(text(&key), to_json_at_depth(&item, depth + 1)?);
+                map.insert(key_text(&key), to_json_at_depth(&item, depth + 1)?);
             }
             Json::Object(map)
         }
@@ -98,7 +124,7 @@ pub fn defined_parts(value: &Value, depth: usize) -> Result<Option<Json>, Error>
             let mut map = Map::new();
             for key in value.try_iter()? {
                 let item = defined_parts(&value.get_item(&key)?, depth + 1)?;
-                map.extend(item.map(|item| (text(&key), item)));
+                map.extend(item.map(|item| (key_text(&key), item)));
             }
             Json::Object(map)
         }
@@ -140,7 +166,8 @@ fn number(value: &Value) -> Json {
     float.and_then(Number::from_f64).map_or_else(|| Json::String(value.to_string()), Json::Number)
 }
 
-fn text(key: &Value) -> String {
+/// The key of a mapping as JSON holds it.
+pub fn key_text(key: &Value) -> String {
     match key.kind() {
         ValueKind::Bool => key.is_true().to_string(),
         ValueKind::None => "null".to_owned(),
@@ -150,7 +177,21 @@ fn text(key: &Value) -> String {
 
 /// A value as Python prints it.
 pub fn python_text(json: &Json) -> String {
-    from_json(json).to_string()
+    printed(&from_json(json))
+}
+
+/// Unlike minijinja, Python prints very small and very large fractions with an exponent, such as `1e-05`.
+pub fn printed(value: &Value) -> String {
+    let with_exponent = || {
+        let text = format!("{:e}", f64::try_from(value.clone()).ok()?);
+        let (digits, exponent) = text.split_once('e')?;
+        let exponent: i32 = exponent.parse().ok().filter(|it| !(-4..16).contains(it))?;
+        Some(format!("{digits}e{exponent:+03}"))
+    };
+    (value.is_number() && !value.is_integer())
+        .then(with_exponent)
+        .flatten()
+        .unwrap_or_else(|| value.to_string())
 }
 
 /// Whether Python treats a value as true. Every non-empty string is true; [`mesoform_modules::to_bool`] reads words

@@ -188,7 +188,7 @@ fn variables_of_folders_are_included() {
 - hosts: all
   gather_facts: no
   tasks:
-  - {name: deep, include_vars: {dir: vars/d, name: deep, ignore_files: [old.yml]}}
+  - {name: deep, include_vars: {dir: vars/d, name: deep, ignore_files: [old.yml], ignore_unknown_extensions: yes}}
   - {name: flat, include_vars: {dir: vars/d, name: flat, depth: 1, extensions: [yml, conf]}}
   - {name: see, debug: {msg: '{{ deep.b }}{{ deep | length }} {{ flat.b }}{{ flat | length }}'}}
 ",

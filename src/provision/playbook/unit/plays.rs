@@ -379,3 +379,36 @@ fn plays_about_differences_from_ansible_pass() {
     }
     assert!(failures.is_empty(), "{}", failures.join("\n"));
 }
+
+#[test]
+fn assertions_hold_here_and_on_a_host() {
+    let site = || Site::new(&[("site.yml", include_str!("assertions.yml"))]);
+    for log in [site().run("a"), site().run_with("a", super::harness::remote())] {
+        let counts = &log.recap.0["a"];
+        assert_eq!((counts.ok, counts.failed), (14, 0), "{:#?}", log.lines);
+    }
+}
+
+#[test]
+fn file_that_a_variable_names_gets_its_warnings() {
+    let play =
+        "- {hosts: all, gather_facts: no, tasks: [include_tasks: '{{ inventory_hostname }}.yml']}";
+    let log = Site::new(&[("site.yml", play), ("a.yml", "- {ping: , debugger: always}")]).run("a");
+    assert!(
+        matches!(&log.warnings[..], [one] if one.ends_with("'debugger' has no effect")),
+        "{:?}",
+        log.warnings
+    );
+}
+
+#[test]
+fn tags_do_not_skip_what_a_handler_includes() {
+    let site = Site::with_handlers(
+        "  - {ping: , changed_when: true, notify: restart, tags: web}\n",
+        "  - {name: restart, include_tasks: restart.yml}\n",
+    );
+    std::fs::write(site.path("restart.yml"), "- {name: included, ping: }").unwrap();
+    let mut options = RunOptions::default();
+    options.load.tags.only = vec!["web".to_owned()];
+    assert!(site.run_with("a", options).normalized().text().contains("included: a=ok"));
+}

@@ -35,8 +35,8 @@ impl Interpreter<'_> {
             true => self.answer(ControllerRequest::Include { task: at.task, args }),
             false => Err(too_deep(task, &args)),
         };
-        let (block, path) = match answer {
-            Ok(Answer::Block { block, path }) => (block, path),
+        let (block, path, warnings) = match answer {
+            Ok(Answer::Block { block, path, warnings }) => (block, path, warnings),
             Ok(other) => return Ok(unexpected(&other)),
             Err(EvalError::Failed(cause)) => {
                 let mut result = failed(cause.clone());
@@ -72,6 +72,9 @@ impl Interpreter<'_> {
         let file = IncludedFile { block, vars: Arc::new(vars), item: own_item, rank: None };
         self.segment.state.progress.included.push(file);
         let position = at.position.clone();
+        for text in warnings {
+            (self.report)(Report::Warning { position: position.clone(), text });
+        }
         (self.report)(Report::Included { position, path: path.clone(), label });
         Ok(fields(json!({ "changed": false, "include": path })))
     }

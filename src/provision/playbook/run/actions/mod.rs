@@ -205,7 +205,7 @@ fn variable(var: &Value, scope: &Arc<Scope>) -> Result<(String, Value)> {
 
 /// The arguments with their templates rendered.
 fn arguments(task: &Task, scope: &Arc<Scope>) -> Result<Fields> {
-    let mut args = match scope.render(&Value::Object(task.args.clone()))? {
+    let mut args = match scope.with_separate_lookups().render(&Value::Object(task.args.clone()))? {
         Value::Object(args) => args,
         _ => Fields::new(),
     };

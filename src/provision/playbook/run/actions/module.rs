@@ -5,12 +5,15 @@ use crate::run::cursor::TaskPosition;
 use crate::run::interpreter::Interpreter;
 use crate::run::runner::Unreachable;
 use crate::run::{Answer, ControllerRequest, FileKind};
-use crate::template::{EvalError, Scope};
+use crate::template::{EvalError, Scope, python_text};
 use crate::words::RAW;
 use crate::{Action, Task};
-use mesoform_modules::{Attachment, Call, split_words, text_of};
+use mesoform_modules::{ArgumentKind, Attachment, Call, split_words, text_of};
 use serde_json::{Map, Value};
 use std::sync::Arc;
+
+/// The largest value of `async`, `poll` and `timeout`.
+const MAX_SECONDS: f64 = 1e12;
 
 impl From<Unreachable> for EvalError {
     fn from(Unreachable(cause): Unreachable) -> Self {
@@ -48,17 +51,22 @@ impl Interpreter<'_> {
         lists_packages: bool,
     ) -> Result<Fields> {
         let attachments = self.attachments(task, at, scope, &args)?;
-        // Modules in Python get no files of the operator's machine.
-        let python = match attachments.is_empty() {
+        // Other modules in Python get no files of the operator's machine.
+        let python = match attachments.is_empty() || task.action.name() == "unarchive" {
             true => self.python_call(task, scope, &args)?.map(Box::new),
             false => None,
         };
         let check = self.is_check(task, scope)?;
         let diff = task.optional_flag(scope, "diff")?.unwrap_or(self.segment.common.diff);
         let seconds = |name: &str| -> Result<Option<u64>> {
-            let Some(value) = task.settings.get(name) else { return Ok(None) };
-            let value = scope.render(value)?;
-            Ok(value.as_u64().or_else(|| text_of(&value).parse().ok()))
+            let Some(text) = task.text_keyword(scope, name)? else { return Ok(None) };
+            // A division in a template gives a number such as `30.0`.
+            match text.trim().parse::<f64>() {
+                Ok(seconds @ 0.0..=MAX_SECONDS) => Ok(Some(seconds as u64)),
+                _ => Err(EvalError::Failed(format!(
+                    "'{name}' must be 0 to {MAX_SECONDS} seconds, not {text}"
+                ))),
+            }
         };
         let limit = seconds("async")?.filter(|limit| *limit > 0);
         let is_async = limit.is_some();
@@ -69,7 +77,7 @@ impl Interpreter<'_> {
         };
         let call = Call {
             module: module_name(&task.action),
-            arguments: args,
+            arguments: with_mappings_as_text(&task.action, args),
             check,
             diff,
             environment: environment(task, scope)?,
@@ -168,6 +176,24 @@ fn module_name(action: &Action) -> String {
     }
 }
 
+/// As in Ansible, a mapping in an argument for text is written as Python prints it.
+fn with_mappings_as_text(action: &Action, mut args: Fields) -> Fields {
+    let Action::Module(name) = action else { return args };
+    let declared =
+        mesoform_modules::find(name).map(|module| module.arguments()).unwrap_or_default();
+    for (name, value) in args.iter_mut().filter(|(_, value)| value.is_object()) {
+        if declared
+            .iter()
+            .copied()
+            .flatten()
+            .any(|it| it.kind == ArgumentKind::Text && it.has_name(name))
+        {
+            *value = python_text(value).into();
+        }
+    }
+    args
+}
+
 fn environment(task: &Task, scope: &Arc<Scope>) -> Result<Vec<(String, String)>> {
     let mut all = Map::new();
     for environment in &task.environment {
@@ -184,7 +210,7 @@ fn environment(task: &Task, scope: &Arc<Scope>) -> Result<Vec<(String, String)>>
             _ => {}
         }
     }
-    Ok(all.into_iter().map(|(name, value)| (name, text_of(&value))).collect())
+    Ok(all.into_iter().map(|(name, value)| (name, python_text(&value))).collect())
 }
 
 /// Whether the archive is on the operator's machine, and not on the host or at a URL.

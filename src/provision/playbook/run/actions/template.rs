@@ -29,7 +29,8 @@ impl Interpreter<'_> {
         let dest = args.get("dest").map(text_of).unwrap_or_default();
         let mut vars = file_vars(scope.context.dialect, &name, &path);
         vars.insert("template_destpath".to_owned(), dest.into());
-        let rendered = scope.with(vars).render_file(&path, text, &options)?;
+        let rendered =
+            scope.with_separate_lookups().with(vars).render_file(&path, text, &options)?;
         let encoding = args.get("output_encoding").map(text_of).filter(|name| !name.is_empty());
         let encoding = encoding.as_deref().unwrap_or("utf-8");
         let content = Some(encoded(&rendered, encoding).map_err(EvalError::Failed)?);

@@ -20,10 +20,7 @@ impl Interpreter<'_> {
     /// The options for `become`: keywords have priority over the command line.
     pub(super) fn become_options(&self, task: &Task, scope: &Arc<Scope>) -> Result<BecomeOptions> {
         let command_line = &self.segment.common.elevation;
-        let is_on = match task.settings.contains_key("become") {
-            true => task.flag(scope, "become")?,
-            false => command_line.is_on,
-        };
+        let is_on = task.optional_flag(scope, "become")?.unwrap_or(command_line.is_on);
         // If `become` is off, `become_user` and `become_method` may use undefined variables. They
         // then only matter if a host variable turns `become` on.
         let text_keyword = |name| match task.text_keyword(scope, name) {

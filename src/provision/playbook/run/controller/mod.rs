@@ -59,6 +59,7 @@ impl<'a> Controller<'a> {
             ControllerRequest::Lookup { task, plugin, terms, options } => {
                 self.local().lookup(*task, plugin, terms, options).map(Answer::Value)
             }
+            ControllerRequest::Repeated { request, .. } => Ok(self.answer(request)),
             ControllerRequest::Plugin(call) => {
                 Ok(Answer::of_plugin(self.options.python.call_plugin(call)))
             }
@@ -84,20 +85,21 @@ impl<'a> Controller<'a> {
         let existing =
             included.iter().find(|(id, known_args, _)| *id == task && known_args == args);
         if let Some((.., block)) = existing {
-            return Ok(Answer::Block { block: *block, path: self.display_path(task, &name) });
+            let (path, warnings) = (self.display_path(task, &name), Vec::new());
+            return Ok(Answer::Block { block: *block, path, warnings });
         }
         let mut program = lock(&self.program);
         let mut new = (**program).clone();
         let is_role = new.tasks.get(task).is_some_and(|task| task.action.name() == "include_role");
-        let block = match is_role {
+        let added = match is_role {
             true => add_included_role(&mut new, task, args, self.options),
             false => add_included_tasks(&mut new, task, name.trim(), self.options),
         };
-        let block = block.map_err(|errors| errors.to_string())?;
+        let (block, warnings) = added.map_err(|errors| errors.to_string())?;
         *program = Arc::new(new);
         drop(program);
         included.push((task, args.clone(), block));
-        Ok(Answer::Block { block, path: self.display_path(task, &name) })
+        Ok(Answer::Block { block, path: self.display_path(task, &name), warnings })
     }
 
     /// The path of an included file, or the name of a role, for the output.
@@ -187,7 +189,7 @@ fn files_with_vars(folder: &Path, args: &Map<String, Value>) -> Result<Vec<PathB
             && !ignored.iter().any(|pattern| pattern.is_match(&name))
     });
     let (known, others): (Vec<_>, Vec<_>) = files.into_iter().partition(|path| {
-        extensions.iter().any(|allowed| path.extension().is_some_and(|found| found == &**allowed))
+        extensions.iter().any(|allowed| path.extension().unwrap_or_default() == &**allowed)
     });
     match others
         .first()

@@ -25,7 +25,11 @@ pub fn call_on(hosts: &dyn Hosts, target: &Target, call: &Call, user: Option<Bec
             failed(cause, json!({ "elapsed": 0, "rebooted": false }))
         }
         ("wait_for_connection", false) => action.wait_for_connection(),
-        ("wait_for_connection", true) => fields(json!({ "changed": false, "elapsed": 0 })),
+        ("wait_for_connection", true) => {
+            let delay = action.seconds("delay", 0);
+            sleep(delay);
+            fields(json!({ "changed": false, "elapsed": delay.as_secs() }))
+        }
         ("reset_connection", _) => {
             hosts.disconnect(target);
             Fields::new()

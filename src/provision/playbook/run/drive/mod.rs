@@ -64,7 +64,7 @@ pub fn run(
         recap: Recap::default(),
         facts: FactsByHost::new(),
         prompted: Map::new(),
-        warnings: Mutex::default(),
+        warnings: Mutex::new(playbook.warnings.iter().cloned().collect()),
         last_hosts: Vec::new(),
         asks_before_tasks: AtomicBool::new(options.asks_before_tasks),
     };
@@ -105,7 +105,7 @@ struct Run<'a> {
     facts: FactsByHost,
     /// Answers to the `vars_prompt` of the current play.
     prompted: Map<String, Value>,
-    /// Module warnings that were already reported.
+    /// The warnings that were already reported, also before the run.
     warnings: Mutex<BTreeSet<String>>,
     /// The hosts that the last play selected, including those that failed in earlier plays.
     last_hosts: Vec<String>,
@@ -151,7 +151,7 @@ impl Run<'_> {
             remaining = rest;
             let batch: Vec<String> = batch.to_vec();
             self.observer.on(Event::Play { name: &title, hosts: &hosts });
-            if !self.run_batch(play, &program, &batch, &hosts, &selected)? {
+            if !self.run_batch(play, &program, &batch, &selected)? {
                 return Ok(false);
             }
             // `end_play` also ends the next batches.
@@ -284,7 +284,6 @@ impl Run<'_> {
         play: &Play,
         program: &Arc<Program>,
         batch: &[String],
-        play_hosts: &[String],
         selected: &[String],
     ) -> Result<bool, String> {
         let limits = self.limits(play, program, batch.len())?;
@@ -294,7 +293,7 @@ impl Run<'_> {
             }
         }
         let mut batch_hosts =
-            self.prepare_hosts(play, program, batch, play_hosts, limits.is_stepwise);
+            self.prepare_hosts(play, program, batch, selected, limits.is_stepwise);
         let run_inventory = &self.inventory;
         let select = |pattern: &str| select(&run_inventory.current(), pattern).unwrap_or_default();
         let controller = Controller::new(&self.options.load, Arc::clone(program), &select);

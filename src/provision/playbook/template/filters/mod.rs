@@ -17,11 +17,11 @@ pub use undefined::REQUIRE;
 
 use super::environment::{Arguments, failed};
 use super::plugins::ask_original;
-use super::values::{from_json, is_truthy, to_json, with_tuples};
+use super::values::{from_json, is_truthy, printed, to_json, with_tuples};
 use crate::Dialect;
 use crate::python::PluginKind;
 use mesoform_modules::Pattern;
-use minijinja::value::{Kwargs, Rest, ValueKind};
+use minijinja::value::{Kwargs, Rest, Tuple, ValueKind};
 use minijinja::{Environment, Error, State, Value};
 use serde_json::{Value as Json, json};
 
@@ -29,6 +29,10 @@ type Filter = fn(Json, &Arguments) -> Result<Json, String>;
 
 /// Filters whose errors are final. Python would return bytes that JSON cannot hold, or lists of any size.
 const WITHOUT_ORIGINAL: &[&str] = &["b64decode", "combinations", "permutations"];
+
+/// Filters that return a list of tuples.
+const WITH_TUPLES: &[&str] =
+    &["combinations", "permutations", "product", "subelements", "zip_longest"];
 
 pub fn add(environment: &mut Environment<'static>, dialect: Dialect) {
     let tables = [
@@ -48,7 +52,7 @@ pub fn add(environment: &mut Environment<'static>, dialect: Dialect) {
     }
     environment.add_filter("mandatory", mandatory);
     environment.add_filter("ternary", ternary);
-    let text = |value: &Value| with_tuples(value).map(|value| value.to_string());
+    let text = |value: &Value| with_tuples(value).map(|value| printed(&value));
     // The text of a list has quotes around its strings.
     let pprint = |value: &Value| {
         let list = Value::from(vec![with_tuples(value)?]).to_string();
@@ -56,7 +60,10 @@ pub fn add(environment: &mut Environment<'static>, dialect: Dialect) {
     };
     for (name, filter) in [
         ("dictsort", Value::from_function(dictsort)),
+        ("e", Value::from_function(escape)),
+        ("escape", Value::from_function(escape)),
         ("float", Value::from_function(numbers::float)),
+        ("last", Value::from_function(last)),
         ("pprint", Value::from_function(pprint)),
         ("sort", Value::from_function(sort)),
         ("string", Value::from_function(text)),
@@ -82,6 +89,16 @@ fn add_json_filter(
     let call = move |state: &State<'_, '_>, value: &Value, args: Rest<Value>, kwargs: Kwargs| {
         let call_args = Arguments::new(args, &kwargs)?;
         match filter(state, to_json(value)?, &call_args)? {
+            Ok(Json::Array(rows)) if WITH_TUPLES.contains(&name) => {
+                let items = |row: &Json| {
+                    row.as_array().into_iter().flatten().map(from_json).collect::<Vec<_>>()
+                };
+                Ok(rows
+                    .iter()
+                    .map(|row| Value::from(Tuple::from(items(row))))
+                    .collect::<Vec<_>>()
+                    .into())
+            }
             Ok(json) => Ok(from_json(&json)),
             Err(cause) if WITHOUT_ORIGINAL.contains(&name) => Err(failed(cause)),
             Err(cause) => ask_original(state, PluginKind::Filter, name, value, call_args, cause),
@@ -126,21 +143,53 @@ fn default(value: &Value, args: Rest<Value>, kwargs: Kwargs) -> Result<Value, Er
 
 /// Renders the items before minijinja sorts them. An error during the sort would make the order inconsistent, which can
 /// cause a panic.
-fn sort(state: &State<'_, '_>, value: Value, kwargs: Kwargs) -> Result<Value, Error> {
+fn sort(
+    state: &State<'_, '_>,
+    value: Value,
+    args: Rest<Value>,
+    kwargs: Kwargs,
+) -> Result<Value, Error> {
+    let kwargs = all_named(&["reverse", "case_sensitive", "attribute"], &args, &kwargs)?;
     if matches!(value.kind(), ValueKind::Seq | ValueKind::Iterable) && !kwargs.has("attribute") {
         to_json(&value)?;
     }
     minijinja::filters::sort(state, value, kwargs)
 }
 
-/// `dictsort(case_sensitive, by, reverse)`. minijinja only takes named arguments.
 fn dictsort(value: &Value, args: Rest<Value>, kwargs: Kwargs) -> Result<Value, Error> {
-    let names = ["case_sensitive", "by", "reverse"].map(str::to_owned);
-    let mut named: Vec<(String, Value)> = names.into_iter().zip(args.iter().cloned()).collect();
+    minijinja::filters::dictsort(
+        value,
+        all_named(&["case_sensitive", "by", "reverse"], &args, &kwargs)?,
+    )
+}
+
+/// Gives positional arguments their names, for filters of minijinja that only take named ones.
+fn all_named(names: &[&str], args: &[Value], kwargs: &Kwargs) -> Result<Kwargs, Error> {
+    let mut named: Vec<(String, Value)> =
+        names.iter().map(ToString::to_string).zip(args.iter().cloned()).collect();
     for name in kwargs.args() {
         named.push((name.to_owned(), kwargs.get(name)?));
     }
-    minijinja::filters::dictsort(value, named.into_iter().collect())
+    Ok(named.into_iter().collect())
+}
+
+/// Unlike minijinja, Jinja2 does not escape slashes.
+fn escape(value: &Value) -> Value {
+    if value.is_safe() {
+        return value.clone();
+    }
+    let entities = [('&', "&amp;"), ('<', "&lt;"), ('>', "&gt;"), ('"', "&#34;"), ('\'', "&#39;")];
+    Value::from_safe_string(
+        entities.iter().fold(value.to_string(), |text, (c, entity)| text.replace(*c, entity)),
+    )
+}
+
+/// Unlike minijinja's filter, this one also takes a mapping.
+fn last(value: &Value) -> Result<Value, Error> {
+    match value.kind() {
+        ValueKind::Map => Ok(value.try_iter()?.last().unwrap_or_default()),
+        _ => minijinja::filters::last(value.clone()),
+    }
 }
 
 /// A regular expression of a template.

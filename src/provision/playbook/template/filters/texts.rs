@@ -34,7 +34,7 @@ pub const FILTERS: &[(&str, Filter)] = &[
         let bytes = encoded(&text_of(&value), &encoding(call_args))?;
         Ok(base64_engine(call_args).encode(bytes).into())
     }),
-    ("checksum", |value, _| Ok(mesoform_modules::sha1_hex(text_of(&value).as_bytes()).into())),
+    ("checksum", |value, _| Ok(mesoform_modules::sha1_hex(python_text(&value).as_bytes()).into())),
     ("comment", comment),
     ("from_json", |value, _| {
         serde_json::from_str(&text_of(&value)).map_err(|error| format!("from_json: {error}"))
@@ -50,10 +50,10 @@ pub const FILTERS: &[(&str, Filter)] = &[
     }),
     ("hash", |value, call_args| {
         let name = call_args.text(0, "hashtype").unwrap_or_else(|| "sha1".to_owned());
-        let hash = mesoform_modules::digest(&name, text_of(&value).as_bytes());
+        let hash = mesoform_modules::digest(&name, python_text(&value).as_bytes());
         hash.map(Json::String).ok_or_else(|| format!("the hash {name} is not supported"))
     }),
-    ("md5", |value, _| Ok(mesoform_modules::md5_hex(text_of(&value).as_bytes()).into())),
+    ("md5", |value, _| Ok(mesoform_modules::md5_hex(python_text(&value).as_bytes()).into())),
     ("quote", |value, _| {
         let text = text_of(&value);
         let is_plain = |c: char| c.is_ascii_alphanumeric() || "@%+=:,./-_".contains(c);
@@ -138,7 +138,7 @@ pub const FILTERS: &[(&str, Filter)] = &[
         let count = call_args.number(2, "count").and_then(|count| usize::try_from(count).ok());
         Ok(text.replacen(&old, &new, count.unwrap_or(usize::MAX)).into())
     }),
-    ("sha1", |value, _| Ok(mesoform_modules::sha1_hex(text_of(&value).as_bytes()).into())),
+    ("sha1", |value, _| Ok(mesoform_modules::sha1_hex(python_text(&value).as_bytes()).into())),
     ("to_json", |value, call_args| {
         let indent = call_args
             .named

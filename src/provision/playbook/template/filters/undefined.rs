@@ -19,7 +19,6 @@ pub fn add(environment: &mut Environment<'static>) {
         ("format", Value::from_function(filters::format)),
         ("groupby", Value::from_function(filters::groupby)),
         ("join", Value::from_function(filters::join)),
-        ("last", Value::from_function(filters::last)),
         ("length", Value::from_function(filters::length)),
         ("list", Value::from_function(filters::list)),
         ("lower", Value::from_function(filters::lower)),
