@@ -25,7 +25,7 @@ impl Rig {
 
     /// Boots a host with Python, the tested binary, and Ansible's integration suite in `/suite`.
     pub fn ansible_suite_host(&self, name: &str) -> Host {
-        let host = self.cloud_host(name);
+        let host = self.host_on(&base::output_path("tests/rig/ansible", &[]), name);
         let script = concat!(env!("CARGO_MANIFEST_DIR"), "/oracles/ansible_suite/run");
         for (source, destination) in [
             (base::output_path("tests/oracles/ansible_suite.sh", &[]), "suite"),

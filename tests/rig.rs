@@ -180,7 +180,7 @@ impl Rig {
         host
     }
 
-    fn host_on(&self, base: &Path, name: &str) -> Host {
+    pub(crate) fn host_on(&self, base: &Path, name: &str) -> Host {
         let number = self.host_count.fetch_add(1, Ordering::Relaxed) + 1;
         let (key, known_hosts) = (self.key(), self.known_hosts());
         let layers: Vec<&Path> = self.binary.iter().map(PathBuf::as_path).chain([base]).collect();

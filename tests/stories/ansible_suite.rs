@@ -63,10 +63,13 @@ fn content_lines(text: &str) -> impl Iterator<Item = &str> {
     text.lines().filter(|line| !line.is_empty() && !line.starts_with('#'))
 }
 
-/// Whether an entry of the list of differences names this place, or the file or fact that contains it.
+/// Whether an entry of the list of differences names this place, or the file or fact that contains it. A
+/// part of an entry can be `*`, or have alternatives with commas.
 fn covers(entry: &str, place: &str) -> bool {
     let (mut expected, mut found) = (entry.split(['/', ':']), place.split(['/', ':']));
-    expected.all(|part| found.next().is_some_and(|other| part == "*" || part == other))
+    expected.all(|part| {
+        found.next().is_some_and(|other| part == "*" || part.split(',').any(|it| it == other))
+    })
 }
 
 #[derive(Default)]

@@ -4,7 +4,7 @@
 
 - Each condition of an `assert` becomes a task with the name `<<assertion FILE:LINE>>`.
 - Other tasks get the name `<<step FILE:LINE>>`.
-- Both ignore errors. Tasks that are meant to fail (`ignore_errors`, or in a block with `rescue`) stay as they are.
+- Both ignore errors. Tasks that are meant to fail (`fail`, `ignore_errors`, or in a block with `rescue`) stay as they are.
 - Tasks that need a network are removed.
 
 Each target gets a script `run.sh`, which calls the function `play` for each playbook, and a list of its `assertions`.
@@ -54,7 +54,7 @@ def marked(task, kind, place, **changes):
 def rewrite_task(task, file, assertions):
     """Returns the tasks that replace a task, a block or a play."""
     keys = entries(task)
-    if "ignore_errors" in keys or INCLUDES & keys.keys():
+    if "ignore_errors" in keys or ("fail" in keys and "when" not in keys) or INCLUDES & keys.keys():
         return [task]
     if "hosts" in keys or "block" in keys:
         for section in SECTIONS:
@@ -95,7 +95,8 @@ def commands(script, left_out):
     for line in script.replace("\\\n", " ").splitlines():
         must_succeed = {"set +e": False, "set -e": True}.get(line, must_succeed)
         command = COMMAND.fullmatch(line)
-        if command and must_succeed and not left_out & set(line.split()):
+        # `--start-at-task` needs the original names.
+        if command and must_succeed and not (left_out | {"--start-at-task"}) & set(line.split()):
             yield f"{command[1]}play {command[2]}"
         elif PREPARATION.match(line) and not command:
             yield line
@@ -109,9 +110,9 @@ def prepare(target, left_out, folder):
     for path in sorted(home.rglob("*.y*ml")):
         if not path.is_symlink() and path.is_file():
             rewrite_file(path, targets, assertions)
-    if (home / "runme.sh").exists():
-        lines = commands((home / "runme.sh").read_text(), left_out)
-    else:
+    script = home / "runme.sh"
+    lines = list(commands(script.read_text(), left_out)) if script.exists() else []
+    if not lines:
         (folder / f"{target}.yml").write_text(ROLE_PLAYBOOK.format(target))
         lines = [ROLE_COMMAND.format(target)]
     (home / "run.sh").write_text("".join(f"{line}\n" for line in lines))
