@@ -123,7 +123,8 @@ fn compare_facts(host: &Host, differences: &mut BTreeMap<String, String>) {
     let facts = |program: &str| {
         let playbook = "[{hosts: localhost, tasks: [copy: {dest: /tmp/facts, content: '{{ ansible_facts | to_json }}'}]}]";
         fs::write(host.root().join("suite/facts.yml"), playbook).unwrap();
-        let play = format!("PYTHONPATH=/suite/python {program} /suite/facts.yml </dev/null >&2");
+        let play =
+            format!("cd /suite && PYTHONPATH=/suite/python {program} facts.yml </dev/null >&2");
         let output = host.run(&format!("{play} && cat /tmp/facts")).expect_success();
         serde_json::from_str::<Value>(&output.stdout).unwrap()
     };
@@ -141,6 +142,10 @@ fn compare(place: &str, ansible: &Value, ours: &Value, differences: &mut BTreeMa
                 }
             }
         }
+        // Ansible takes some lists from sets, whose order changes.
+        (Value::Array(left), Value::Array(right))
+            if left.iter().all(|it| right.contains(it))
+                && right.iter().all(|it| left.contains(it)) => {}
         (Value::Array(left), Value::Array(right)) if left.len() == right.len() => {
             for (index, (left, right)) in left.iter().zip(right).enumerate() {
                 compare(&format!("{place}/{index}"), left, right, differences);

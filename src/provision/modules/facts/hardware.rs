@@ -150,7 +150,12 @@ fn mounts(
         let (send, size) = channel();
         // If the thread cannot start, the size of the mount is omitted.
         let _ = Builder::new().spawn(move || send.send(measure(&point)));
-        mounts.push((mount, size));
+        // A later mount hides an earlier one at the same path.
+        match mounts.iter().position(|(earlier, _): &(Value, _)| earlier["mount"] == mount["mount"])
+        {
+            Some(at) => mounts[at] = (mount, size),
+            None => mounts.push((mount, size)),
+        }
     }
     let begin = Instant::now();
     let with_size = |(mut mount, size): (Value, Receiver<nix::Result<Statvfs>>)| {

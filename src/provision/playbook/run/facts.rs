@@ -50,7 +50,10 @@ pub fn fact_vars(facts: &Map<String, Value>) -> Map<String, Value> {
     let short = |(name, value): (&String, &Value)| {
         (name.strip_prefix("ansible_").unwrap_or(name).to_owned(), value.clone())
     };
-    vars.insert(ALL_FACTS.to_owned(), Value::Object(facts.iter().map(short).collect()));
+    let mut all: Map<String, Value> = facts.iter().map(short).collect();
+    // In Ansible, only this fact keeps its prefix.
+    all.extend(facts.get("ansible_local").map(|local| ("ansible_local".to_owned(), local.clone())));
+    vars.insert(ALL_FACTS.to_owned(), all.into());
     vars
 }
 

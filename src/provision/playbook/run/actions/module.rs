@@ -186,7 +186,7 @@ fn with_mappings_as_text(action: &Action, mut args: Fields) -> Fields {
             .iter()
             .copied()
             .flatten()
-            .any(|it| it.kind == ArgumentKind::Text && it.has_name(name))
+            .any(|it| (it.kind == ArgumentKind::Text || it.name == "stdin") && it.has_name(name))
         {
             *value = python_text(value).into();
         }
