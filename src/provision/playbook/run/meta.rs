@@ -58,7 +58,10 @@ impl Interpreter<'_> {
         match action.as_str() {
             _ if !should_run => state.cursor.advance(),
             "flush_handlers" => state.cursor.flush_handlers(),
-            "end_host" => state.cursor.end(),
+            "end_host" => {
+                state.has_left_play = true;
+                state.cursor.end();
+            }
             "end_play" => {
                 state.has_ended_play = true;
                 return Err(Stop::EndPlay);

@@ -33,6 +33,8 @@ pub struct HostState {
     pub fatal_error: Option<FatalError>,
     /// The host has run `meta: end_play`.
     pub has_ended_play: bool,
+    /// The host has run `meta: end_host`.
+    pub has_left_play: bool,
     /// The results of the last task. If it has `run_once`, they are copied to the other hosts.
     pub changes: TaskChanges,
 }
@@ -92,6 +94,7 @@ impl HostState {
         self.progress = Progress::default();
         self.fatal_error = None;
         self.has_ended_play = false;
+        self.has_left_play = false;
         self.changes = TaskChanges::default();
     }
 

@@ -87,7 +87,10 @@ pub fn lookup(scope: &Arc<Scope>, name: &str, terms: Vec<Value>) -> Result<Vec<V
 
 /// Whether a string contains templates.
 pub fn is_template(text: &str) -> bool {
-    text.contains("{{") || text.contains("{%") || text.contains("{#")
+    text.contains("{{")
+        || text.contains("{%")
+        || text.contains("{#")
+        || text.starts_with("#jinja2:")
 }
 
 #[cfg(test)]

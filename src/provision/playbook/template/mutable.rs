@@ -23,23 +23,40 @@ const MUTATING_METHODS: &[&str] = &[
 ];
 
 pub fn add(environment: &mut Environment<'static>) {
-    environment.add_function(FUNCTION, |value: Value| -> Result<Value, Error> {
-        let is_list = value.downcast_object_ref::<List>().is_some();
-        Ok(match value.kind() {
-            // Do not copy a mutable value: after `set b = a`, `a` and `b` must be the same object.
-            _ if is_list || value.downcast_object_ref::<Mapping>().is_some() => value,
-            ValueKind::Seq | ValueKind::Iterable => {
-                let items = value.try_iter()?.checked().collect::<Result<_, _>>()?;
-                Value::from_object(List(Mutex::new(items)))
-            }
-            ValueKind::Map => {
-                let map = Mapping::default();
-                map.update(&value)?;
-                Value::from_object(map)
-            }
-            _ => value,
-        })
-    });
+    environment.add_function(FUNCTION, mutable);
+}
+
+fn mutable(value: Value) -> Result<Value, Error> {
+    let is_list = value.downcast_object_ref::<List>().is_some();
+    Ok(match value.kind() {
+        // Do not copy a mutable value: after `set b = a`, `a` and `b` must be the same object.
+        _ if is_list || value.downcast_object_ref::<Mapping>().is_some() => value,
+        ValueKind::Seq | ValueKind::Iterable => {
+            let items = value
+                .try_iter()?
+                .checked()
+                .map(|item| mutable_item(item?))
+                .collect::<Result<_, _>>()?;
+            Value::from_object(List(Mutex::new(items)))
+        }
+        ValueKind::Map => {
+            let map = Mapping::default();
+            map.update(&value)?;
+            Value::from_object(map)
+        }
+        _ => value,
+    })
+}
+
+/// Lets `a[key].append(b)` work on plain lists and on mappings that start empty. A copy of others, such as the variables of
+/// a host, would render all their templates.
+fn mutable_item(item: Value) -> Result<Value, Error> {
+    let is_new_map = item.kind() == ValueKind::Map && item.len() == Some(0);
+    if is_new_map || item.downcast_object_ref::<Vec<Value>>().is_some() {
+        mutable(item)
+    } else {
+        Ok(item)
+    }
 }
 
 /// Rewrites `set` blocks, so that variables which the template changes have a mutable value.
@@ -107,7 +124,7 @@ fn checked_item<T: 'static>(container: &T, item: Value) -> Result<Value, Error> 
         let cause = "a list or mapping cannot contain itself";
         return Err(Error::new(ErrorKind::InvalidOperation, cause));
     }
-    Ok(item)
+    mutable_item(item)
 }
 
 #[derive(Debug)]
@@ -255,7 +272,7 @@ impl Object for Mapping {
                 if let Some(value) = self.get(&key) {
                     return Ok(value);
                 }
-                let value = default.unwrap_or_else(|| Value::from(()));
+                let value = mutable_item(default.unwrap_or_else(|| Value::from(())))?;
                 self.set(key, value.clone())?;
                 return Ok(value);
             }

@@ -164,7 +164,12 @@ fn format_arguments(rest: &str) -> Option<(&str, usize)> {
     let operand = rest.trim_start().strip_prefix('%').filter(|rest| !rest.starts_with('}'))?;
     let operand = operand.trim_start();
     let begin = rest.len() - operand.len();
-    let length: usize = chain_parts(operand).iter().map(|part| part.len()).sum();
+    let chain_length = |text| chain_parts(text).iter().map(|part| part.len()).sum::<usize>();
+    let mut length = chain_length(operand);
+    // Filters bind more tightly than `%`.
+    while let Some(filter) = operand[length..].trim_start().strip_prefix('|').map(str::trim_start) {
+        length = operand.len() - filter.len() + chain_length(filter);
+    }
     let operand = &operand[..length];
     let end = begin + operand.len();
     let is_tuple = operand.starts_with('(') && group_end(operand) == operand.len();
@@ -371,7 +376,7 @@ mod tests {
         for (code, expected) in [
             ("'a%s' % b.c", "('a%s'|format(b.c))"),
             ("'%s-%02d' % (a, b[1]) ~ 'x'", "('%s-%02d'|format(a, b[1])) ~ 'x'"),
-            ("\"%s\" % f('x)', 1) | lower", "(\"%s\"|format(f('x)', 1))) | lower"),
+            ("\"%s\" % f('x)', 1) | lower", "(\"%s\"|format(f('x)', 1) | lower))"),
             ("n % 2 == 0", "n % 2 == 0"),
         ] {
             assert_eq!(expression(code), expected);

@@ -3,7 +3,7 @@
 use super::blocks::Delimiters;
 use super::cache::{Cache, Caches};
 use super::conversions::{Conversions, Converted};
-use super::environment::{environment, value_of};
+use super::environment::{environment, failed, value_of};
 use super::magic::{FILE_VARS, INTERNAL};
 use super::objects::{Lazy, Root, ScopeHandle};
 use super::plugins::with_plugins;
@@ -18,6 +18,7 @@ use mesoform_inventory::python_literal;
 use minijinja::value::ValueKind;
 use minijinja::{Error, ErrorKind, Value};
 use serde_json::{Map, Value as Json, json};
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::ops::Deref;
@@ -363,9 +364,18 @@ impl ScopeData {
             }
             return Ok(value);
         }
-        let template = source::prepared(&source::double_backslashes(text), Delimiters::default());
+        let mut environment = Cow::Borrowed(environment(self.context.dialect));
+        let template = match text.starts_with("#jinja2:") {
+            true => {
+                let (options, text) =
+                    super::TemplateOptions::read(&Map::new(), text).map_err(failed)?;
+                environment = Cow::Owned(options.environment(&environment, self, ""));
+                options.prepared(&source::double_backslashes(text))
+            }
+            false => source::prepared(&source::double_backslashes(text), Delimiters::default()),
+        };
         let template = source::without_last_newline(&template);
-        let (value, rendered) = with_plugins(environment(self.context.dialect), |environment| {
+        let (value, rendered) = with_plugins(&environment, |environment| {
             let rendered = environment.template_from_str(template)?.render_captured(self.root())?;
             Ok((value_of(&rendered), rendered.into_output()))
         })?;

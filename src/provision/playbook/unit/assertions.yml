@@ -44,6 +44,11 @@
           - "['a'] | md5 == ['a'] | string | md5"
           - "'a/<' | e == 'a/&lt;'"
           - none is not iterable
+          - "'%02d' % '1' | int == '01'"
+          - "grouped == {'a': [1, 2]} and with_header == 'wheezy'"
+      vars:
+        grouped: "{% set all = {} %}{% for n in [1, 2] %}{% set _ = all.setdefault('a', []).append(n) %}{% endfor %}{{ all }}"
+        with_header: "#jinja2:variable_start_string:'<<', variable_end_string:'>>'\n<< names[7] >>"
     - shell: mkdir -p in/top out && chmod g+s out && touch in/top/file && tar -C in -cf a.tar ./top/file
       args: {chdir: '{{ dir }}'}
     - name: a leading dot counts as a folder

@@ -412,3 +412,16 @@ fn tags_do_not_skip_what_a_handler_includes() {
     options.load.tags.only = vec!["web".to_owned()];
     assert!(site.run_with("a", options).normalized().text().contains("included: a=ok"));
 }
+
+#[test]
+fn included_tasks_see_current_variables_and_hosts() {
+    let site = Site::with_handlers(
+        "  - {meta: end_host, when: inventory_hostname == 'a'}\n  - {include_tasks: t.yml, vars: {copy: '{{ n }}'}}\n",
+        "",
+    );
+    let tasks =
+        "[set_fact: {n: 2}, {name: see, debug: {msg: '{{ copy }} {{ ansible_play_hosts }}'}}]";
+    std::fs::write(site.path("t.yml"), tasks).unwrap();
+    let text = site.run("a\nb n=1").normalized().text();
+    assert!(text.contains("see: b=2 ['b']"), "{text}");
+}

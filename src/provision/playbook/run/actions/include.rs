@@ -1,7 +1,6 @@
 //! `include_tasks`, `include_role`, `include_vars`, and `vars_files` whose names depend on facts.
 
 use super::{Fields, Result, fields, unexpected};
-use crate::Task;
 use crate::run::cursor::{IncludedFile, TaskPosition};
 use crate::run::interpreter::Interpreter;
 use crate::run::loops::label_of_item;
@@ -9,6 +8,7 @@ use crate::run::task::failed;
 use crate::run::variables::VARS_FILES;
 use crate::run::{Answer, ControllerRequest, Report};
 use crate::template::{EvalError, Scope, is_template, unsafe_value};
+use crate::{Dialect, Task};
 use mesoform_inventory::merged_value;
 use mesoform_modules::text_of;
 use serde_json::{Value, json};
@@ -45,8 +45,6 @@ impl Interpreter<'_> {
             }
             Err(error) => return Err(error),
         };
-        // Render the loop variables and the task's variables now. A variable that cannot be
-        // rendered yet is rendered when an included task uses it.
         let mut vars = include_vars.unwrap_or_default();
         let (mut label, mut own_item) = (None, Value::Null);
         if let Some(loop_spec) = &task.loop_spec {
@@ -60,8 +58,14 @@ impl Interpreter<'_> {
             own_item = item.cloned().unwrap_or_default();
             label = item.map(|item| label_of_item(task, scope, loop_spec, item));
         }
+        // As in Ansible, the task's variables are rendered when an included task uses them. Exceptions are those of
+        // old playbooks, and those that must override a loop variable of an outer include.
+        let is_early = |name: &String| {
+            scope.context.dialect == Dialect::Legacy
+                || at.params.iter().any(|outer| outer.contains_key(name))
+        };
         for own in task.own_vars() {
-            for (name, value) in own.iter() {
+            for (name, value) in own.iter().filter(|(name, _)| is_early(name)) {
                 match scope.render(value) {
                     Ok(value) => drop(vars.insert(name.clone(), value)),
                     Err(error @ EvalError::Unanswered(_)) => return Err(error),

@@ -83,11 +83,13 @@ impl<'a> BatchRun<'a> {
                 }
                 self.batch_scheduler.segment_ended(*host, reason);
             }
-            let failed = ended.iter().filter(|(host, _)| self.batch_scheduler.is_failed(*host));
-            let failed: BTreeSet<String> =
-                failed.map(|(host, _)| self.hosts[*host].name.clone()).collect();
-            if !failed.is_empty() {
-                self.remove_from_play(&failed);
+            let has_left = |host: &usize| {
+                self.batch_scheduler.is_failed(*host) || self.hosts[*host].state.has_left_play
+            };
+            let left = ended.iter().map(|(host, _)| *host).filter(has_left);
+            let left: BTreeSet<String> = left.map(|host| self.hosts[host].name.clone()).collect();
+            if !left.is_empty() {
+                self.remove_from_play(&left);
             }
         }
     }
@@ -307,14 +309,14 @@ impl<'a> BatchRun<'a> {
         }
     }
 
-    /// Removes hosts that have failed from the lists of the play's hosts that the next tasks see.
-    fn remove_from_play(&mut self, failed: &BTreeSet<String>) {
-        let has_failed = |name: &Value| name.as_str().is_some_and(|name| failed.contains(name));
+    /// Removes hosts that have failed or ended from the lists of the play's hosts that the next tasks see.
+    fn remove_from_play(&mut self, left: &BTreeSet<String>) {
+        let has_left = |name: &Value| name.as_str().is_some_and(|name| left.contains(name));
         self.change_shared_magic(|magic| {
             let lists = magic.get_mut(HOSTS_OF_PLAY).and_then(Value::as_object_mut);
             for names in lists.into_iter().flat_map(|lists| lists.values_mut()) {
                 if let Value::Array(names) = names {
-                    names.retain(|name| !has_failed(name));
+                    names.retain(|name| !has_left(name));
                 }
             }
         });
