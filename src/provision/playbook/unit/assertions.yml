@@ -55,10 +55,10 @@
       unarchive: {src: "{{ lookup('first_found', '{{ dir }}/a.tar') }}", dest: '{{ dir }}/out', extra_opts: [--strip-components=1]}
     - name: a folder inherits the set-group-ID bit
       file: {path: '{{ dir }}/out/new', state: directory}
-    - copy: {dest: '{{ dir }}/script', content: 'echo "$1 $LIST"'}
+    - copy: {dest: '{{ dir }}/script', content: 'echo "$1 $NUMBER $LIST"'}
     - name: a shell reads the arguments of a script
-      script: '{{ dir }}/script $NUMBER'
+      script: '{{ dir }}/script $((1 + 1))'
       environment: {NUMBER: 0.00001, LIST: [a]}
       register: result
-      failed_when: result.stdout | trim != "1e-05 ['a']"
+      failed_when: result.stdout | trim != "2 1e-05 ['a']"
     - command: test -e {{ dir }}/out/top/file -a -g {{ dir }}/out/new
