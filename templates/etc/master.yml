@@ -44,3 +44,6 @@ agent_ping_ms: {{ settings.agent_ping_ms }}
 # Time for agents to register again after a change of the leading master.
 agent_reregister_ms: {{ settings.agent_reregister_ms }}
 leadership_ttl_ms: {{ settings.leadership_ttl_ms }}
+{% if settings.frameworks is defined %}
+frameworks: {{ settings.frameworks | tojson }}
+{% endif %}

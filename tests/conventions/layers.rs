@@ -29,6 +29,7 @@ const BASE: &[&str] = &[
     "ui",
     "endpoints",
     "subnets",
+    "mesosapi",
     "access",
     "kv",
     "streams",
@@ -47,6 +48,7 @@ const BASE: &[&str] = &[
     "files",
     "tlscert",
     "secret",
+    "sharedmap",
     "allocator",
 ];
 /// The only imports within `src/services`: a service, and a crate that is a part of it.

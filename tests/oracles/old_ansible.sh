@@ -1,7 +1,6 @@
 #!/bin/sh
 # Installs an old version of Ansible into `target`, and prints the path of its ansible-playbook. If it is already
-# installed, it only prints the path. It needs Python 2.7 with pip: that of the system, of pyenv, or else one that
-# micromamba installs from conda-forge.
+# installed, it only prints the path.
 #
 #   tests/oracles/old_ansible.sh 2.7.18
 set -eu
@@ -11,35 +10,13 @@ here=$(cd "$(dirname "$0")/../.." && pwd)
 oracles=$here/target/oracles
 home=$oracles/ansible-$version
 
-# Prints the path of this Python if it has pip.
-path_of() {
-    "$@" -c 'import pip, sys; print(sys.executable)' 2>/dev/null
-}
-
-find_python() {
-    path_of python2.7 && return
-    # pyenv can have Python 2.7 without using it.
-    if command -v pyenv >/dev/null; then
-        path_of env PYENV_VERSION="$(pyenv versions --bare | grep '^2\.7\.' | tail -n 1)" python2.7 && return
-    fi
-    path_of "$oracles/python-2.7/bin/python2.7" && return
-    if ! command -v micromamba >/dev/null; then
-        echo "Ansible $version needs Python 2.7 with pip; install it, or micromamba" >&2
-        return 1
-    fi
-    rm -rf "$oracles/python-2.7"
-    micromamba create --quiet --yes --prefix "$oracles/python-2.7" --override-channels --channel conda-forge \
-        python=2.7 pip >&2
-    path_of "$oracles/python-2.7/bin/python2.7"
-}
-
 if [ ! -x "$home/ansible-playbook" ]; then
     mkdir -p "$oracles"
-    # Tests may run this script at the same time, and all versions share one Python.
+    # Tests may run this script at the same time.
     exec 9>"$oracles/old-ansible.lock"
     flock 9
     if [ ! -x "$home/ansible-playbook" ]; then
-        python=$(find_python)
+        python=$("$here/tests/oracles/python2.sh")
         case $version in
         1.*) jinja=2.8 ;;
         *) jinja=2.11.3 ;;

@@ -55,11 +55,17 @@ pub fn shared(path: &str) -> Option<PathBuf> {
 /// `tests/oracles/python_clients.sh` cannot install them, this calls [`skip_outside_ci`].
 #[track_caller]
 pub fn python_with_clients() -> Option<PathBuf> {
-    let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../oracles/python_clients.sh");
+    installed_by("python_clients.sh")
+}
+
+/// Runs a script of `tests/oracles`, and returns the path that it prints. If it fails, this calls [`skip_outside_ci`].
+#[track_caller]
+pub fn installed_by(name: &str) -> Option<PathBuf> {
+    let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../oracles").join(name);
     let output = Command::new(script).output().unwrap();
     if !output.status.success() {
         let cause = String::from_utf8_lossy(&output.stderr);
-        skip_outside_ci(format_args!("the Python clients cannot be installed: {cause}"));
+        skip_outside_ci(format_args!("tests/oracles/{name} has failed: {cause}"));
         return None;
     }
     Some(String::from_utf8(output.stdout).unwrap().trim_end().into())

@@ -40,6 +40,7 @@ mod external_etcd;
 mod faults;
 mod first_cluster;
 mod five_masters;
+mod frameworks_run;
 mod guides_run;
 mod host_address_and_name_change;
 mod host_dies;

@@ -31,6 +31,20 @@ fn tokens() {
     assert!(events.stdout().contains("PASSWORD") && !events.stdout().contains(SECRET));
     assert!(pipeline.get(&h1, 5050, "/v2/apps").body.contains(SECRET));
     sees_no_secrets(&reader, &h1, &h2);
+    for (host, port, refused) in [(&h1, 5050, "UPDATE_WEIGHTS"), (&h2, 5051, "READ_FILE")] {
+        let call = |kind| {
+            rig.http(
+                &reader
+                    .request("POST", host, port, "/api/v1")
+                    .body(&json!({ "type": kind }).to_string()),
+            )
+        };
+        eventually("the operator API shows the task", LIMIT, || {
+            call("GET_STATE").body.contains("db.instance")
+        });
+        assert!(!call("GET_STATE").body.contains(SECRET));
+        eventually("other calls are refused", LIMIT, || call(refused).status == 403);
+    }
 
     rig.log("a token is also a password, but cannot create tokens");
     let as_password = cluster.request("GET", &h1, 5050, "/mesoform/session");

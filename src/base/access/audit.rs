@@ -18,6 +18,14 @@ const DEPLOYMENT_ID: &str = "marathon-deployment-id";
 /// The task in which a command runs.
 const TASK: &str = "x-mesoform-task";
 
+/// An extension of a response, if only the body of the request tells what it does.
+#[derive(Debug, Clone)]
+pub enum AuditedCall {
+    Read,
+    /// The type of the call.
+    Change(String),
+}
+
 /// Is logged when it is dropped: a change may also take effect if its client does not wait for the
 /// response. The body is never logged, since it may contain secrets.
 #[derive(Debug)]
@@ -29,6 +37,7 @@ pub(crate) struct AuditEntry {
     created: Option<String>,
     deployment: Option<String>,
     task: Option<String>,
+    is_read: bool,
 }
 
 impl AuditEntry {
@@ -53,6 +62,7 @@ impl AuditEntry {
             created: None,
             deployment: None,
             task: None,
+            is_read: false,
         })
     }
 
@@ -62,11 +72,19 @@ impl AuditEntry {
         self.created = header(LOCATION.as_str()).filter(|_| response.status().is_success());
         self.deployment = header(DEPLOYMENT_ID);
         self.task = header(TASK);
+        match response.extensions().get() {
+            Some(AuditedCall::Read) => self.is_read = true,
+            Some(AuditedCall::Change(kind)) => self.request = format!("{} {kind}", self.request),
+            None => {}
+        }
     }
 }
 
 impl Drop for AuditEntry {
     fn drop(&mut self) {
+        if self.is_read {
+            return;
+        }
         tracing::info!(
             user = self.user,
             client = self.client.map(tracing::field::display),

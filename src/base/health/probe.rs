@@ -34,28 +34,38 @@ impl Probe {
     /// change. The error is a message for users, such as `connection refused` or `status 503`.
     /// As in Marathon, a redirect is not followed and counts as healthy.
     pub async fn run(&self, timeout: Duration) -> Option<Result<(), String>> {
-        self.run_with_max_redirects(0, timeout).await
+        match self.status(0, timeout).await {
+            Ok(Some(100..=199)) if matches!(self, Self::Http { ignore_1xx: true, .. }) => None,
+            status => Some(status.and_then(Self::judge)),
+        }
     }
 
-    /// Like [`Probe::run`], but follows redirects as Mesos does. Only the last response counts.
-    pub async fn run_with_redirects(&self, timeout: Duration) -> Option<Result<(), String>> {
-        self.run_with_max_redirects(MAX_REDIRECTS, timeout).await
+    /// Follows redirects as Mesos does, and returns the status of the last response; `None` for TCP.
+    /// # Errors
+    /// There is no response or connection.
+    pub async fn final_status(&self, timeout: Duration) -> Result<Option<u16>, String> {
+        self.status(MAX_REDIRECTS, timeout).await
+    }
+
+    /// # Errors
+    /// This result of [`Self::final_status`] is unhealthy.
+    pub fn judge(status: Option<u16>) -> Result<(), String> {
+        match status {
+            None | Some(200..=399) => Ok(()),
+            Some(status) => Err(format!("status {status}")),
+        }
     }
 
     /// Follows at most `max_redirects`. `timeout` limits the total duration of all requests.
-    async fn run_with_max_redirects(
-        &self,
-        max_redirects: usize,
-        timeout: Duration,
-    ) -> Option<Result<(), String>> {
+    async fn status(&self, max_redirects: usize, timeout: Duration) -> Result<Option<u16>, String> {
         let timeout = timeout.min(MAX_TIMEOUT);
         let deadline = Instant::now() + timeout;
-        let (mut url, ignore_1xx) = match self.clone() {
+        let mut url = match self.clone() {
             Self::Tcp { address } => {
-                return Some(connect(&[address], deadline, timeout).await.map(drop));
+                return connect(&[address], deadline, timeout).await.map(|_| None);
             }
-            Self::Http { tls, address, host, path, ignore_1xx } => {
-                (ResolvedUrl { tls, addresses: vec![address], host, path }, ignore_1xx)
+            Self::Http { tls, address, host, path, .. } => {
+                ResolvedUrl { tls, addresses: vec![address], host, path }
             }
         };
         let no_response = || format!("no response within {timeout:?}");
@@ -70,24 +80,19 @@ impl Probe {
                 Ok(response) => response,
                 Err(cause) if followed > 0 => {
                     let (host, port) = (&url.host, url.port());
-                    return Some(Err(format!("after a redirect to {host}, port {port}: {cause}")));
+                    return Err(format!("after a redirect to {host}, port {port}: {cause}"));
                 }
-                Err(cause) => return Some(Err(cause)),
+                Err(cause) => return Err(cause),
             };
             match (response.status, response.location) {
                 (300..=399, Some(location)) if max_redirects > 0 => {
                     let next = timeout_at(deadline, url.resolve_redirect(&location)).await;
-                    match next.unwrap_or_else(|_| Err(no_response())) {
-                        Ok(next) => url = next,
-                        Err(cause) => return Some(Err(cause)),
-                    }
+                    url = next.map_err(|_| no_response())??;
                 }
-                (100..=199, _) if ignore_1xx => return None,
-                (200..=399, _) => return Some(Ok(())),
-                (status, _) => return Some(Err(format!("status {status}"))),
+                (status, _) => return Ok(Some(status)),
             }
         }
-        Some(Err(format!("more than {max_redirects} redirects")))
+        Err(format!("more than {max_redirects} redirects"))
     }
 }
 

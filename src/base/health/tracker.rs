@@ -79,11 +79,6 @@ impl Tracker {
         Change { changed: self.healthy != before, must_kill: max > 0 && self.failures >= max }
     }
 
-    /// Schedules the next probe without changing the state. Call this if the due probe had no result.
-    pub fn skip(&mut self, now: Duration) {
-        self.schedule_next(now);
-    }
-
     fn schedule_next(&mut self, now: Duration) {
         let regular = self.next_probe.saturating_add(self.timing.interval);
         self.next_probe = regular.max(now.saturating_add(MIN_PAUSE));

@@ -30,6 +30,10 @@ pub struct PeerCertificate(pub Arc<CertificateDer<'static>>);
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Encrypted;
 
+/// An extension of requests: the address of this server to which the client has connected.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct LocalAddress(pub std::net::SocketAddr);
+
 impl fmt::Display for Caller {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {

@@ -1,4 +1,5 @@
 use crate::ConnectionBudget;
+use mesoform_settings::HttpSettings;
 use std::time::Duration;
 
 /// The limits of an HTTP server.
@@ -55,6 +56,17 @@ impl Default for Limits {
 }
 
 impl Limits {
+    /// For the APIs of Mesos and Marathon, whose clients may keep a connection through a long pause, and do not repeat a
+    /// request that fails on it. If the API has credentials, only clients that have sent them get this time.
+    #[must_use]
+    pub fn keeping_idle_clients(mut self, api: &HttpSettings) -> Self {
+        self.idle_timeout = Duration::from_secs(7 * 24 * 3600);
+        if api.credentials.is_none() {
+            self.anonymous_idle_timeout = self.idle_timeout;
+        }
+        self
+    }
+
     /// The same limits, with no more connections than this process has file descriptors for.
     pub(crate) fn within(self, budget: ConnectionBudget) -> Self {
         let [max_connections] = budget.divide([self.max_connections]);

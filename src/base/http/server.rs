@@ -54,9 +54,16 @@ impl HttpServer {
         let loopback_only = http.scheme == Scheme::Http && http.listen.ip().is_loopback();
         let host = identity.map(|identity| identity.host().to_owned());
         let policy = AccessPolicy::Api { credentials, tokens: None, loopback_only, host };
-        let server = Self::listen(http.listen, protocol, policy).await?;
-        let fail = |source| HttpError::Threads { addr: http.listen, source };
-        Ok(Self { threads: Some(ApiThreads::start().map_err(fail)?), ..server })
+        Self::listen(http.listen, protocol, policy).await?.with_own_threads()
+    }
+
+    /// Serves on threads of its own, so that many requests do not delay the rest of the service.
+    /// # Errors
+    /// The threads cannot be started.
+    pub fn with_own_threads(self) -> Result<Self, HttpError> {
+        let fail = |source| HttpError::Threads { addr: self.addr, source };
+        let threads = Some(ApiThreads::start().map_err(fail)?);
+        Ok(Self { threads, ..self })
     }
 
     /// Binds a port for the cluster's own services: TLS 1.3 with a client certificate of one of

@@ -39,6 +39,7 @@ pub mod agent_capability {
     /// Reservations, persistent volumes and external volumes.
     pub const RESERVATIONS: &str = "RESERVATIONS";
     pub const TASK_GROUPS: &str = "TASK_GROUPS";
+    pub const MAX_COMPLETION_TIME: &str = "MAX_COMPLETION_TIME";
 }
 
 impl AgentInfo {

@@ -39,7 +39,7 @@ pub struct FrameworkInfo {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Capability {
     /// A string, so that unknown capabilities are accepted; see [`capability`].
-    #[serde(rename = "type")]
+    #[serde(rename = "type", default)]
     pub kind: String,
     #[serde(flatten)]
     pub extra: Extra,

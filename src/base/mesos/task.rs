@@ -48,6 +48,11 @@ pub struct KillPolicy {
 }
 
 impl TaskInfo {
+    /// How long the task may run.
+    pub fn max_completion_time(&self) -> Option<DurationInfo> {
+        DurationInfo::deserialize(self.extra.get("max_completion_time")?).ok()
+    }
+
     /// A task that runs a command, without further settings.
     pub fn command(
         task_id: impl Into<String>,

@@ -1,4 +1,6 @@
-use crate::{HttpSettings, PkiPaths, QuorumClientSettings, RenewalSettings, Settings};
+use crate::{
+    FrameworkSettings, HttpSettings, PkiPaths, QuorumClientSettings, RenewalSettings, Settings,
+};
 use serde::{Deserialize, Serialize};
 use std::net::SocketAddr;
 
@@ -29,6 +31,8 @@ pub struct MasterSettings {
     pub agent_reregister_ms: u64,
     /// Time after which a leading master that does not answer loses the leadership.
     pub leadership_ttl_ms: u64,
+    #[serde(default, skip_serializing_if = "FrameworkSettings::is_default")]
+    pub frameworks: FrameworkSettings,
 }
 
 impl Settings for MasterSettings {}

@@ -33,6 +33,9 @@ impl Secrets {
         {
             all.insert(crate::hostplan::balancer::certificates_secret(), bundle);
         }
+        if let Some((_, content)) = &spec.frameworks.credentials {
+            all.insert(crate::hostplan::frameworks::credentials_secret(), content.clone());
+        }
         Self(all)
     }
 

@@ -59,7 +59,8 @@ pub async fn run_with(
     let identity = identity(&settings)?;
     let store = Store::open(settings.work_dir.clone(), settings.run_dir.clone())?;
     let _lock = lock(&store)?;
-    let server = HttpServer::bind(&settings.http, Some(&identity)).await?;
+    let limits = mesoform_http::Limits::default().keeping_idle_clients(&settings.http);
+    let server = HttpServer::bind(&settings.http, Some(&identity)).await?.with_limits(limits);
     let port = server.local_addr().port();
     let info = host::info(&settings, &store.paths.work_dir, port)?;
     let stored = store.apply_accepted_quorum(store.agent_state()?)?;

@@ -15,4 +15,6 @@ pub enum MasterError {
     Http(#[from] HttpError),
     #[error(transparent)]
     Gateway(#[from] GatewayError),
+    #[error("libmesos' protocol on {0} needs credentials; set mesoform_libmesos_credentials")]
+    LibmesosWithoutCredentials(std::net::SocketAddr),
 }

@@ -1,6 +1,6 @@
 use crate::clock::{Clock, unix_now};
 use crate::consensus::{Candidate, Consensus, ConsensusError, Leadership};
-use crate::core::{AgentRecord, Core, Limits, Term};
+use crate::core::{AgentRecord, Core, Limits, Policy, Term};
 use crate::engine::{self, EngineHandle};
 use crate::former_leader;
 use mesoform_mesos::agent_protocol::FencingToken;
@@ -90,10 +90,10 @@ impl<C: Consensus> LeaderLoop<C> {
 
     /// Reads the registry. If that fails, this master resigns: the records may have a later format,
     /// which another master may support.
-    async fn recover(&self) -> Result<Vec<AgentRecord>, ConsensusError> {
+    async fn recover(&self) -> Result<(Vec<AgentRecord>, Policy), ConsensusError> {
         let mut attempt = 1;
         loop {
-            match self.consensus.agents().await {
+            match tokio::try_join!(self.consensus.agents(), self.consensus.policy()) {
                 Err(cause) if attempt < RECOVERY_ATTEMPTS => {
                     tracing::warn!(%cause, "cannot read the registry; retrying");
                     tokio::time::sleep(RETRY_PAUSE).await;
@@ -107,7 +107,7 @@ impl<C: Consensus> LeaderLoop<C> {
     async fn run_engine(
         &self,
         leadership: &Arc<C::Leadership>,
-        records: Vec<AgentRecord>,
+        (records, policy): (Vec<AgentRecord>, Policy),
         started: f64,
         former: Option<Candidate>,
         lost: CancellationToken,
@@ -117,8 +117,10 @@ impl<C: Consensus> LeaderLoop<C> {
         let clock = Clock::start();
         let term = self.term(leadership.fence(), address, started);
         tracing::info!(fence = %term.fence, agents = records.len(), "leading");
-        let core = Core::new(term, self.limits, records, clock.now());
+        let core = Core::new(term, self.limits, records, clock.now()).with_policy(policy);
         let (handle, task) = engine::start(core, clock, leadership.clone(), ended.clone());
+        // The engine's thread must also end if this task is dropped.
+        let _guard = ended.clone().drop_guard();
         self.engine.send_replace(Some(handle.clone()));
         tokio::select! {
             () = lost.cancelled() => {}

@@ -3,7 +3,8 @@ use crate::core::Limits;
 use crate::enrolment::{self, EnrolmentServer, JoinFiles, QuorumTokenStore};
 use crate::leader_lookup::LeaderLookup;
 use crate::leader_loop::LeaderLoop;
-use crate::{MasterError, api, internal_api, notify, overlay};
+use crate::{MasterError, agents_api, api, internal_api, libmesos, notify, overlay, zookeeper};
+use axum::Router;
 use mesoform_access::{TokenStore, protect, token_routes, verification_route};
 use mesoform_coordination::Coordination;
 use mesoform_gateway::{Elections, Gateway};
@@ -12,11 +13,11 @@ use mesoform_identity::{Identity, Role};
 use mesoform_settings::MasterSettings;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::watch;
+use tokio::sync::{oneshot, watch};
 use tokio_util::sync::CancellationToken;
 
-/// Maximum number of connections from agents. Each agent has one for its stream and one for its reports.
-const AGENT_CONNECTIONS: usize = 65_536;
+/// Maximum number of connections from agents. Each agent has one, with HTTP/2.
+const AGENT_CONNECTIONS: usize = 131_072;
 /// Maximum size of a request from an agent, in bytes. A reconnecting agent sends all its tasks at
 /// once.
 const MAX_AGENT_BODY_BYTES: usize = 64 << 20;
@@ -26,14 +27,39 @@ const MAX_AGENT_BODY_BYTES: usize = 64 << 20;
 /// # Errors
 /// The identity is unusable or belongs to another cluster, or an address cannot be bound.
 pub async fn run(settings: MasterSettings, shutdown: CancellationToken) -> Result<(), MasterError> {
+    start(settings, None, shutdown).await
+}
+
+/// Like [`run`], for measurements with more agents than a process can have connections. `routes` gets the routes for
+/// agents. Each request to them needs a [`mesoform_http::Caller`] as an extension.
+/// # Errors
+/// As [`run`].
+pub async fn run_with_agents_in_memory(
+    settings: MasterSettings,
+    routes: oneshot::Sender<Router>,
+    shutdown: CancellationToken,
+) -> Result<(), MasterError> {
+    start(settings, Some(routes), shutdown).await
+}
+
+async fn start(
+    settings: MasterSettings,
+    agent_routes: Option<oneshot::Sender<Router>>,
+    shutdown: CancellationToken,
+) -> Result<(), MasterError> {
     let identity = Identity::load(&settings.pki)?.require(Role::Master, &settings.cluster)?;
     let http_servers = bind_http_servers(&settings, &identity).await?;
     let coordination = Coordination::connect(&settings.quorum, &identity)?;
-    let consensus = Quorum::new(coordination.clone());
+    let mut parts = MasterParts::new(&settings, Quorum::new(coordination.clone()));
+    let limits = &mut parts.leader_loop.limits;
+    match agent_routes {
+        Some(routes) => drop(routes.send(agents_api::router(parts.lookup.clone()))),
+        None => limits.max_agents = limits.max_agents.min(http_servers.max_agents),
+    }
     let (address, elections) = (&settings.http.advertise, Elections::observe(&coordination));
     let gateway =
         Gateway::start(&identity, address, coordination.clone(), elections, shutdown.clone())?;
-    let served = serve(&settings, consensus, &coordination, &gateway, http_servers, shutdown).await;
+    let served = serve(&settings, parts, &coordination, &gateway, http_servers, shutdown).await;
     // Wait until this process has left the election. Otherwise its candidacy could still win, and
     // no master would lead until its lease ends.
     coordination.wait_until_withdrawn().await;
@@ -48,6 +74,10 @@ struct HttpServers {
     internal: HttpServer,
     /// Port 5056.
     enrolment: Option<EnrolmentServer>,
+    /// Port 5058.
+    libmesos: Option<HttpServer>,
+    /// Leaves connections for handshakes and schedulers, and to tell further agents why they are refused.
+    max_agents: usize,
 }
 
 /// Binds the ports, and divides the process's file descriptors among the servers.
@@ -56,11 +86,15 @@ async fn bind_http_servers(
     identity: &Identity,
 ) -> Result<HttpServers, MasterError> {
     let public = HttpServer::bind(&settings.http, Some(identity)).await?;
-    let internal =
-        HttpServer::mutual_tls(settings.listen_agents, identity, &internal_api::ROLES).await?;
+    let internal = HttpServer::mutual_tls(settings.listen_agents, identity, &internal_api::ROLES)
+        .await?
+        .with_own_threads()?;
     let defaults = HttpLimits::default();
-    let requested = [defaults.max_connections, AGENT_CONNECTIONS, enrolment::CONNECTIONS];
-    let [public_connections, internal_connections, enrolment_connections] =
+    let libmesos = libmesos::bind(settings).await?;
+    let for_libmesos = if libmesos.is_some() { libmesos::CONNECTIONS } else { 0 };
+    let requested =
+        [defaults.max_connections, AGENT_CONNECTIONS, enrolment::CONNECTIONS, for_libmesos];
+    let [public_connections, internal_connections, enrolment_connections, _] =
         ConnectionBudget::of_this_process().divide(requested);
     let enrolment = match &settings.renewal {
         Some(renewal) => {
@@ -68,25 +102,33 @@ async fn bind_http_servers(
         }
         None => None,
     };
-    let public =
-        public.with_limits(HttpLimits { max_connections: public_connections, ..defaults.clone() });
+    let public = public.with_limits(
+        HttpLimits { max_connections: public_connections, ..defaults.clone() }
+            .keeping_idle_clients(&settings.http),
+    );
     let limits = HttpLimits {
         max_connections: internal_connections,
         max_body_bytes: MAX_AGENT_BODY_BYTES,
         ..defaults
     };
-    Ok(HttpServers { public, internal: internal.with_limits(limits), enrolment })
+    let max_agents = internal_connections * 5 / 6;
+    Ok(HttpServers {
+        public,
+        internal: internal.with_limits(limits),
+        enrolment,
+        libmesos,
+        max_agents,
+    })
 }
 
 async fn serve<C: Consensus>(
     settings: &MasterSettings,
-    consensus: C,
+    parts: MasterParts<C>,
     coordination: &Coordination,
     gateway: &Arc<Gateway>,
     http_servers: HttpServers,
     shutdown: CancellationToken,
 ) -> Result<(), MasterError> {
-    let parts = MasterParts::new(settings, consensus);
     let lookup = parts.lookup;
     let status_reports = tokio::spawn(notify::report(parts.consensus, lookup.clone()));
     // The leader loop runs as a task of its own, and must also end if a server panics.
@@ -97,12 +139,25 @@ async fn serve<C: Consensus>(
     let public_routes = api::router(lookup.clone()).merge(token_routes(tokens.clone()));
     let public_routes = public_routes.merge(api::lists::router(lookup.clone(), gateway));
     let (public, public_routes) = protect(http_servers.public, public_routes, tokens.clone());
+    // Outside of `protect`, since the audit log leaves out the calls of frameworks.
+    let libmesos_routes = libmesos::router(settings.frameworks.libmesos.as_ref(), lookup.clone());
+    let public_routes = match http_servers.libmesos {
+        Some(_) => public_routes,
+        None => public_routes.merge(libmesos_routes.clone()),
+    };
+    let announcing = zookeeper::announce(&settings.frameworks, lookup.clone());
     let verification = require_roles(&[Role::Agent], verification_route(tokens));
     let leases = overlay::router(coordination.clone(), lookup.clone());
     let internal_routes = internal_api::router(lookup).merge(verification).merge(leases);
     tokio::join!(
         public.serve(public_routes, service.clone()),
         http_servers.internal.serve(internal_routes, service.clone()),
+        service.run_until_cancelled(announcing),
+        async {
+            if let Some(server) = http_servers.libmesos {
+                server.serve(libmesos_routes, service.clone()).await;
+            }
+        },
         async {
             if let Some(enrolment) = http_servers.enrolment {
                 let tokens = QuorumTokenStore(coordination.clone());

@@ -15,7 +15,6 @@ mod model;
 mod records;
 mod records_copy;
 mod service;
-mod shared_map;
 
 pub use error::SchedulerError;
 pub use records::{FORMAT as RECORD_FORMAT, PREFIX as RECORD_PREFIX};

@@ -71,13 +71,14 @@ const SECRET_FIELDS: &[&str] = &[
 /// The filtered document. `None` if `json` is invalid.
 pub(super) fn filter(json: &[u8]) -> Option<Vec<u8>> {
     let mut document = serde_json::from_slice(json).ok()?;
-    filter_value(&mut document);
+    hide_secrets(&mut document);
     serde_json::to_vec(&document).ok()
 }
 
-fn filter_value(value: &mut Value) {
+/// Replaces the values that a read-only token must not see.
+pub fn hide_secrets(value: &mut Value) {
     match value {
-        Value::Array(items) => items.iter_mut().for_each(filter_value),
+        Value::Array(items) => items.iter_mut().for_each(hide_secrets),
         Value::Object(object) => filter_object(object),
         _ => {}
     }
@@ -103,7 +104,7 @@ fn filter_object(object: &mut Map<String, Value>) {
             name if SECRET_FIELDS.contains(&name) => hide(value),
             name if is_app && !APP_FIELDS.contains(&name) => hide(value),
             name if is_pod && !POD_FIELDS.contains(&name) => hide(value),
-            _ => filter_value(value),
+            _ => hide_secrets(value),
         }
     }
 }

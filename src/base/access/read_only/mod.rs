@@ -5,6 +5,8 @@ mod events;
 mod fields;
 mod routes;
 
+pub use fields::hide_secrets;
+
 use crate::refusal::refuse;
 use axum::body::{Body, to_bytes};
 use axum::extract::Request;
@@ -17,10 +19,17 @@ use routes::Visibility;
 /// Maximum size of a response or an event that is filtered, in bytes.
 const MAX_BYTES: usize = 256 << 20;
 
+/// Mesos' operator API, which also reads with POST. Its handlers limit read-only tokens by the type of the call.
+pub const OPERATOR_PATHS: [&str; 5] =
+    ["/api/v1", "/api/v1/", "/api/v1/operator", "/master/api/v1", "/slave(1)/api/v1"];
+
 pub(crate) async fn serve(token: &str, mut request: Request, next: Next) -> Response {
     let may_not = |what: &str| {
         format!("the token `{token}` is read-only and may not {what}; use a token with full access")
     };
+    if OPERATOR_PATHS.contains(&request.uri().path()) {
+        return next.run(request).await;
+    }
     if !request.method().is_safe() {
         return refuse(request, &may_not("change anything or run commands")).await;
     }

@@ -108,7 +108,11 @@ async fn mesos_checks_follow_redirects_and_evaluate_the_last_response() {
         ("/plain", Some(Ok(()))),
     ] {
         let probe = http_probe(address, path);
-        assert_eq!(probe.run_with_redirects(TEST_TIMEOUT).await, expected, "{path}");
+        assert_eq!(
+            Some(probe.final_status(TEST_TIMEOUT).await.and_then(Probe::judge)),
+            expected,
+            "{path}"
+        );
         assert_eq!(probe.run(TEST_TIMEOUT).await, Some(Ok(())), "without redirects: {path}");
     }
 }

@@ -62,15 +62,6 @@ fn a_task_is_never_killed_if_max_failures_is_zero() {
     assert!(!run(&mut tracker, &"-".repeat(100)).contains("kill"));
 }
 
-#[test]
-fn a_probe_without_a_result_only_schedules_the_next_one() {
-    let mut tracker = Tracker::new(timing(), Duration::ZERO);
-    run(&mut tracker, "+-");
-    tracker.skip(tracker.next_probe() + SECOND);
-    assert_eq!((tracker.healthy(), tracker.consecutive_failures()), (Some(false), 1));
-    assert_eq!(tracker.next_probe(), 35 * SECOND);
-}
-
 proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, ..Default::default() })]
 

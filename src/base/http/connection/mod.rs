@@ -13,11 +13,11 @@ pub(crate) use context::ServerContext;
 pub(crate) use pending_responses::PendingResponses;
 pub use plain_http::refuse_plain_http;
 
-use crate::Encrypted;
 use crate::guard::ConnectionInfo;
 use crate::monitor::{ConnectionMonitor, MonitoredStream, TimeoutCause};
 use crate::slots::{ClientKind, ConnectionSlot};
 use crate::wire_protocol::ClientCertificate;
+use crate::{Encrypted, LocalAddress};
 use axum::Router;
 use axum::extract::{ConnectInfo, Request};
 use http::Version;
@@ -56,16 +56,18 @@ const MAX_BUFFER_SIZE: usize = 64 << 10;
 pub(crate) struct Connection {
     context: ServerContext,
     remote: SocketAddr,
+    local: Option<LocalAddress>,
     slot: ConnectionSlot,
     encrypted: bool,
 }
 
 impl Connection {
     pub(crate) fn new(context: ServerContext, remote: SocketAddr, slot: ConnectionSlot) -> Self {
-        Self { context, remote, slot, encrypted: false }
+        Self { context, remote, local: None, slot, encrypted: false }
     }
 
-    pub(crate) async fn run(self, stream: TcpStream) {
+    pub(crate) async fn run(mut self, stream: TcpStream) {
+        self.local = stream.local_addr().ok().map(LocalAddress);
         let handshake = timeout(self.context.limits.handshake_timeout, self.handshake(stream));
         let handshake_result = tokio::select! {
             () = self.context.shutdown.cancelled() => return,
@@ -134,12 +136,12 @@ impl Connection {
     ) where
         S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
     {
-        let Self { context, remote, slot, encrypted } = self;
+        let Self { context, remote, local, slot, encrypted } = self;
         let ServerContext { limits, shutdown, router, pending_responses, pacer, .. } = context;
         let monitor = ConnectionMonitor::new(&limits, slot, authenticated);
         let io = TokioIo::new(MonitoredStream::new(stream, monitor.clone()));
         let builder = http_builder();
-        let client = ClientInfo { remote, certificate, encrypted };
+        let client = ClientInfo { remote, local, certificate, encrypted };
         let service = http_service(router, client, monitor.clone(), pending_responses, pacer);
         let mut connection = pin!(builder.serve_connection_with_upgrades(io, service));
         tokio::select! {
@@ -176,6 +178,7 @@ enum AcceptedStream {
 #[derive(Clone)]
 struct ClientInfo {
     remote: SocketAddr,
+    local: Option<LocalAddress>,
     certificate: Option<ClientCertificate>,
     encrypted: bool,
 }
@@ -195,12 +198,15 @@ fn http_service(
 > + Clone {
     hyper::service::service_fn(move |mut request: Request<Incoming>| {
         let open_request = monitor.request_started(request.version() == Version::HTTP_2);
-        let ClientInfo { remote, certificate, encrypted } = &client;
+        let ClientInfo { remote, local, certificate, encrypted } = &client;
         let peer = certificate.as_ref().map(|certificate| certificate.peer.clone());
         let connection = ConnectionInfo { peer, monitor: monitor.clone() };
         request.extensions_mut().insert(ConnectInfo(*remote));
         if let Some(certificate) = certificate {
             request.extensions_mut().insert(certificate.certificate.clone());
+        }
+        if let Some(local) = local {
+            request.extensions_mut().insert(*local);
         }
         if *encrypted {
             request.extensions_mut().insert(Encrypted);

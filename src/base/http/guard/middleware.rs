@@ -28,7 +28,8 @@ pub(crate) async fn access_middleware(
     next: Next,
 ) -> Response {
     let (mut parts, body) = request.into_parts();
-    let (version, must_close) = (parts.version, must_close(&parts));
+    let version = parts.version;
+    let must_close = must_close(&parts) && !state.policy.is_libprocess_message(&parts);
     let mut response = match state.check(&mut parts).await {
         Ok(()) => state.forward(parts, body, next).await,
         Err(reply) => {

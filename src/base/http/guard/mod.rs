@@ -47,6 +47,19 @@ pub(crate) struct ConnectionInfo {
 }
 
 impl AccessPolicy {
+    /// Whether clients need no credentials.
+    pub(crate) fn is_open(&self) -> bool {
+        matches!(self, Self::Api { credentials: None, .. })
+    }
+
+    /// Whether this is a message of libmesos, which sends an empty `Host`, and many chunked requests on one
+    /// connection. Browsers cannot send it, and without credentials there is no check to bypass.
+    fn is_libprocess_message(&self, parts: &Parts) -> bool {
+        self.is_open()
+            && parts.headers.contains_key("libprocess-from")
+            && parts.headers.get(header::HOST).is_some_and(|host| host.is_empty())
+    }
+
     /// The kind of client, by its certificate, for the assignment of connection slots.
     pub(crate) fn client_kind(&self, peer: Option<&Peer>) -> ClientKind {
         match peer.filter(|peer| self.check_peer(peer).is_ok()) {
@@ -70,6 +83,7 @@ impl AccessPolicy {
             return Err(response.into());
         }
         if let Self::Api { loopback_only: true, .. } = self
+            && !self.is_libprocess_message(parts)
             && let Some(cause) = dns_rebinding::rejection_cause(parts)
         {
             return Err(forbidden(&format!("the request is rejected: {cause}")));

@@ -39,7 +39,32 @@ impl Health {
         for framework in &view.frameworks {
             if !scheduler_ids.contains(&framework.id.as_str()) {
                 self.report_orphaned_tasks(framework, view);
+                self.check_framework(framework);
             }
+        }
+        for agent in view.agents.iter().filter(|agent| agent.deactivated) {
+            let message =
+                format!("the agent on {} is deactivated, and gets no tasks", agent.hostname);
+            self.warnings.push(HealthProblem::new(
+                message,
+                "the call REACTIVATE_AGENT of the master's /api/v1 ends this",
+            ));
+        }
+    }
+
+    fn check_framework(&mut self, framework: &FrameworkEntry) {
+        let name =
+            format!("the framework {} ({})", excerpt(&framework.name), excerpt(&framework.id));
+        if framework.keeps_offers {
+            let message = format!("{name} keeps its offers, so other tasks may have to wait");
+            self.warnings.push(HealthProblem::new(message, "make it decline them, limit its role with a quota, or lower mesoform_offer_timeout_ms"));
+        }
+        if !framework.ignored.is_empty() {
+            let message = format!(
+                "{name} uses features that have no effect: {}",
+                framework.ignored.join(", ")
+            );
+            self.warnings.push(HealthProblem::new(message, "check that it works without them"));
         }
     }
 

@@ -28,7 +28,7 @@ pub(super) fn settings(host_context: &HostContext) -> BalancerSettings {
         email: acme.email.clone(),
         ca: acme.ca.as_ref().map(|_| ca),
     });
-    let neighbours = spec.options.ports.all().into_iter();
+    let neighbours = spec.options.core_ports();
     let neighbours = neighbours.filter(|(_, service, _)| host_context.host.runs(*service));
     BalancerSettings {
         format: FORMAT,

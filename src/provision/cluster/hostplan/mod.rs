@@ -8,6 +8,7 @@ mod dns;
 mod engine;
 pub(crate) mod etcd;
 mod extras;
+pub(crate) mod frameworks;
 mod layout;
 mod overlay;
 mod removal;

@@ -47,6 +47,7 @@ pub(crate) fn service_removal_plan(
     ];
     if service == Service::Master {
         removed.extend(super::renewal::issuer_files(&paths));
+        removed.push(super::frameworks::credentials_file(&paths));
     }
     let folder = paths.var.join(service.name());
     match data.iter().any(|name| is_last_copy(name)) {
@@ -102,7 +103,7 @@ mod tests {
     #[test]
     fn secrets_of_removed_service_are_deleted() {
         let removed = removed(Service::Master, &[]);
-        for name in ["master.key", "master-etcd.key", "master-registries.json"] {
+        for name in ["master.key", "master-libmesos", "master-etcd.key", "master-registries.json"] {
             let path = format!("/etc/mesoform/pki/{name}");
             assert!(removed.contains(&path), "{path}: {removed:?}");
         }

@@ -2,7 +2,7 @@
 
 use super::accounts::Accounts;
 use super::layout::service_link;
-use super::{HostContext, PlanBuilder, balancer, dns, overlay};
+use super::{HostContext, PlanBuilder, balancer, dns, frameworks, overlay};
 use crate::{HostPaths, HostPlanError, Service};
 use mesoform_plan::Step;
 use mesoform_settings::{Settings, parse};
@@ -43,7 +43,8 @@ pub(super) fn further_steps(
         Service::Overlay => Ok(Vec::new()),
         Service::Dns => dns::steps(builder, host_context, accounts),
         Service::Balancer => balancer::steps(builder, host_context, accounts),
-        Service::Quorum | Service::Master | Service::Scheduler | Service::Agent => Ok(Vec::new()),
+        Service::Master => Ok(frameworks::steps(host_context, accounts)),
+        Service::Quorum | Service::Scheduler | Service::Agent => Ok(Vec::new()),
     }
 }
 

@@ -1,6 +1,6 @@
 //! Computes the settings of the services on one host.
 
-use super::{dns, overlay};
+use super::{dns, frameworks, overlay};
 use crate::spec::ContainerOptions;
 use crate::{Auth, ClusterSpec, HostPaths, HostSpec, Service};
 use mesoform_identity::Role;
@@ -68,6 +68,7 @@ impl HostContext<'_> {
             agent_ping_ms: timing.agent_ping,
             agent_ping_misses: timing.agent_ping_misses,
             agent_reregister_ms: timing.agent_reregister,
+            frameworks: frameworks::settings(self),
             leadership_ttl_ms: timing.leadership_ttl,
         }
     }

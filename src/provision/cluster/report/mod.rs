@@ -228,6 +228,8 @@ pub struct Leader {
 #[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct AgentEntry {
+    /// An operator has stopped its offers.
+    pub deactivated: bool,
     pub id: String,
     pub hostname: String,
     pub registered: bool,
@@ -257,6 +259,9 @@ pub struct FrameworkEntry {
     /// The leading master, elected recently, knows the framework only from its running tasks.
     pub recovered: bool,
     pub tasks: usize,
+    pub keeps_offers: bool,
+    /// The calls and fields without an effect that it has used.
+    pub ignored: Vec<String>,
 }
 
 /// `GET /mesoform/status` of a scheduler.

@@ -47,7 +47,15 @@ impl Options {
     pub fn ports_of_services(&self) -> Vec<(u16, Service, &'static str)> {
         let of_balancer = self.balancer.ports().into_iter();
         let of_balancer = of_balancer.map(|(port, variable)| (port, Service::Balancer, variable));
-        self.ports.all().into_iter().chain(of_balancer).collect()
+        self.core_ports().chain(of_balancer).collect()
+    }
+
+    /// The same without the balancer.
+    pub(crate) fn core_ports(&self) -> impl Iterator<Item = (u16, Service, &'static str)> {
+        self.ports
+            .all()
+            .into_iter()
+            .chain(self.libmesos_port.map(|port| (port, Service::Master, "libmesos_port")))
     }
 
     /// Whether a variable says that no host runs `service`.

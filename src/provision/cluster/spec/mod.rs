@@ -11,6 +11,7 @@ mod engine;
 mod error;
 mod etcd;
 mod extras;
+mod frameworks;
 mod host;
 mod host_variables;
 mod join_url;
@@ -70,6 +71,7 @@ pub struct ClusterSpec {
     /// Docker's `config.json` with the credentials of private registries
     /// (`mesoform_registry_config`), for agents and masters. Masters send it to agents that join.
     pub registry_config: Option<RegistryConfig>,
+    pub frameworks: frameworks::FrameworkOptions,
     /// Secrets that apps can refer to (`mesoform_secrets`).
     pub secrets: Option<SecretsFolder>,
     /// The operator's folder of this cluster, with the root CA, the admin credentials and the logs

@@ -7,6 +7,9 @@ use serde::Serialize;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Options {
     pub ports: Ports,
+    /// The masters' port for libmesos' protocol, if it is on.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub libmesos_port: Option<u16>,
     /// Scheme of the HTTP APIs (`mesoform_http=tls|plain`).
     pub scheme: Scheme,
     /// Authentication of the HTTP APIs (`mesoform_auth=basic|none`).
@@ -127,6 +130,7 @@ impl Default for Options {
     fn default() -> Self {
         Self {
             ports: Ports::default(),
+            libmesos_port: None,
             scheme: Scheme::Https,
             auth: Auth::Basic,
             timing: Timing::default(),

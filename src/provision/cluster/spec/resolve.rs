@@ -46,6 +46,7 @@ pub fn resolve(inventory: &Inventory) -> Result<ClusterSpec, SpecErrors> {
     let mut reader = Reader { hosts: &cluster_hosts, spec_errors: &mut spec_errors };
     super::overlay::check_hosts(&hosts, &options.overlay, &mut reader);
     let registry_config = containers::registry_config(&mut reader, &inventory_folder(inventory));
+    let frameworks = super::frameworks::read(&mut reader, &inventory_folder(inventory));
     let secrets = secrets::read(&mut reader, &inventory_folder(inventory));
     let spec = ClusterSpec {
         name,
@@ -56,6 +57,7 @@ pub fn resolve(inventory: &Inventory) -> Result<ClusterSpec, SpecErrors> {
         templates,
         registry_config,
         secrets,
+        frameworks,
         state_dir,
     };
     if !spec_errors.errors.is_empty() {
@@ -101,6 +103,7 @@ fn without_services<'a>(
         etcd: None,
         templates: None,
         registry_config: None,
+        frameworks: Default::default(),
         secrets: None,
         state_dir,
     })

@@ -61,6 +61,8 @@ const KNOWN_VARIABLES: &[&str] = &[
     "http",
     "join_url",
     "leadership_ttl_ms",
+    "libmesos_credentials",
+    "libmesos_port",
     "master_agents_port",
     "master_enrolment_port",
     "master_port",
@@ -77,6 +79,7 @@ const KNOWN_VARIABLES: &[&str] = &[
     "metal_token_file",
     "metal_url",
     "network",
+    "offer_timeout_ms",
     "overlay",
     "overlay_port",
     "overlay_range",
@@ -101,6 +104,7 @@ const KNOWN_VARIABLES: &[&str] = &[
     "templates",
     // Additional dependencies of units (`Wants=` and `After=`).
     "unit_needs",
+    "zookeeper",
 ];
 
 /// Reports unknown variables with mesoform's prefix.
@@ -148,6 +152,7 @@ pub(super) fn options(hosts: &[&Host], spec_errors: &mut SpecErrors) -> Options 
     options.containers = containers::options(&mut reader);
     options.dns = dns::read(&mut reader);
     options.balancer = balancer::read(&mut reader);
+    options.libmesos_port = super::frameworks::port(&mut reader, &options);
     options.overlay = overlay::read(&mut reader);
     options
 }

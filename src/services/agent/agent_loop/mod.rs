@@ -31,7 +31,11 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 /// What this agent announces to the masters.
-const CAPABILITIES: &[&str] = &[agent_capability::RESERVATIONS, agent_capability::TASK_GROUPS];
+const CAPABILITIES: &[&str] = &[
+    agent_capability::RESERVATIONS,
+    agent_capability::TASK_GROUPS,
+    agent_capability::MAX_COMPLETION_TIME,
+];
 /// Maximum number of executors that start concurrently.
 const MAX_STARTS: usize = 8;
 /// Interval of the clean-up.

@@ -2,11 +2,13 @@ use super::Api;
 use super::sandbox::{self, AccessError};
 use crate::paths::AgentPaths;
 use axum::extract::{Query, State};
-use axum::response::{IntoResponse as _, Response};
+use axum::response::{IntoResponse, Response};
 use http::{StatusCode, header};
 use mesoform_http::error_response;
+use mesoform_mesosapi::{OperatorCall, views};
 use nix::unistd::{Gid, Group, Uid, User};
 use serde::{Deserialize, Serialize};
+use serde_json::json;
 use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::fs::Metadata;
@@ -38,17 +40,33 @@ struct Entry {
 /// `/files/browse`: the entries of a folder in a sandbox.
 pub async fn browse(State(api): State<Arc<Api>>, Query(query): Query<BrowseQuery>) -> Response {
     let paths = api.paths.clone();
-    match tokio::task::spawn_blocking(move || list(&paths, &query.path)).await {
-        Ok(Ok((entries, count))) => api.responses.build(move || response(entries, count)).await,
+    match tokio::task::spawn_blocking(move || list(&paths, &query.path, Entry::from_metadata)).await
+    {
+        Ok(Ok((entries, count))) => {
+            api.responses.build(move || response(axum::Json(entries), count)).await
+        }
         Ok(Err(error)) => error.response(),
         Err(error) => error_response(StatusCode::INTERNAL_SERVER_ERROR, error.to_string()),
     }
 }
 
+/// The response to LIST_FILES. It blocks.
+pub fn list_files(paths: &AgentPaths, path: &str, call: &OperatorCall) -> Response {
+    let file_info = |metadata: &Metadata, path: &Path| {
+        let mut info = json!(Entry::from_metadata(metadata, path));
+        (info["mode"], info["mtime"]) =
+            (metadata.mode().into(), views::time(metadata.mtime() as f64));
+        info
+    };
+    match list(paths, path, file_info) {
+        Ok((infos, count)) => response(call.respond(json!({ "file_infos": infos })), count),
+        Err(error) => error.response(),
+    }
+}
+
 /// Builds the response. `count` is the total number of entries in the folder. Adds a `Warning`
 /// header if the response does not list all of them.
-fn response(entries: Vec<Entry>, count: usize) -> Response {
-    let entries = axum::Json(entries);
+fn response(entries: impl IntoResponse, count: usize) -> Response {
     if count <= MAX_ENTRIES {
         return entries.into_response();
     }
@@ -58,14 +76,18 @@ fn response(entries: Vec<Entry>, count: usize) -> Response {
 }
 
 /// Returns up to [`MAX_ENTRIES`] entries of a folder, and the total number of entries.
-fn list(paths: &AgentPaths, path: &str) -> Result<(Vec<Entry>, usize), AccessError> {
+fn list<T>(
+    paths: &AgentPaths,
+    path: &str,
+    describe: fn(&Metadata, &Path) -> T,
+) -> Result<(Vec<T>, usize), AccessError> {
     let sandbox_file = sandbox::open(paths, path)?;
     // Uses the file descriptor, since the path may have changed.
     let folder = PathBuf::from(format!("/proc/self/fd/{}", sandbox_file.file.as_raw_fd()));
     let (names, count) = first_names(&folder, MAX_ENTRIES)?;
     let entry = |name: &OsString| {
         let metadata = std::fs::symlink_metadata(folder.join(name)).ok()?;
-        Some(Entry::from_metadata(&metadata, &Path::new(path).join(name)))
+        Some(describe(&metadata, &Path::new(path).join(name)))
     };
     Ok((names.iter().filter_map(entry).collect(), count))
 }

@@ -8,6 +8,8 @@ use axum::extract::{Query, State};
 use axum::response::{IntoResponse as _, Response};
 use http::{HeaderValue, StatusCode, header};
 use mesoform_http::error_response;
+use mesoform_mesos::Binary;
+use mesoform_mesosapi::OperatorCall;
 use serde::Deserialize;
 use serde_json::json;
 use std::io;
@@ -33,20 +35,49 @@ pub async fn read(State(api): State<Arc<Api>>, Query(query): Query<ReadQuery>) -
     let paths = api.paths.clone();
     let part = tokio::task::spawn_blocking(move || read_part(&paths, &query)).await;
     match part {
-        Ok(Ok((data, offset))) => {
+        Ok(Ok(Part { data, offset, .. })) => {
+            let data = String::from_utf8_lossy(&data).into_owned();
             let part =
                 move || axum::Json(json!({ "data": data, "offset": offset })).into_response();
             api.responses.build(part).await
         }
-        Ok(Err(ReadError::AccessError(error))) => error.response(),
-        Ok(Err(ReadError::Invalid(message))) => error_response(StatusCode::BAD_REQUEST, message),
+        Ok(Err(error)) => error.response(),
         Err(error) => error_response(StatusCode::INTERNAL_SERVER_ERROR, error.to_string()),
     }
+}
+
+/// The response to READ_FILE. It blocks.
+pub fn read_file(
+    paths: &AgentPaths,
+    path: String,
+    offset: i64,
+    length: Option<i64>,
+    call: &OperatorCall,
+) -> Response {
+    match read_part(paths, &ReadQuery { path, offset: Some(offset), length }) {
+        Ok(part) => call.respond(json!({ "size": part.file_size, "data": Binary(part.data) })),
+        Err(error) => error.response(),
+    }
+}
+
+struct Part {
+    data: Vec<u8>,
+    offset: u64,
+    file_size: u64,
 }
 
 enum ReadError {
     AccessError(AccessError),
     Invalid(&'static str),
+}
+
+impl ReadError {
+    fn response(self) -> Response {
+        match self {
+            Self::AccessError(error) => error.response(),
+            Self::Invalid(message) => error_response(StatusCode::BAD_REQUEST, message),
+        }
+    }
 }
 
 impl From<io::Error> for ReadError {
@@ -55,8 +86,7 @@ impl From<io::Error> for ReadError {
     }
 }
 
-/// The requested part of a file, and its offset.
-fn read_part(paths: &AgentPaths, query: &ReadQuery) -> Result<(String, u64), ReadError> {
+fn read_part(paths: &AgentPaths, query: &ReadQuery) -> Result<Part, ReadError> {
     let sandbox_file = sandbox::open(paths, &query.path).map_err(ReadError::AccessError)?;
     let metadata = sandbox_file.file.metadata()?;
     if !metadata.is_file() {
@@ -71,7 +101,7 @@ fn read_part(paths: &AgentPaths, query: &ReadQuery) -> Result<(String, u64), Rea
         }
     };
     if offset >= metadata.len() {
-        return Ok((String::new(), metadata.len()));
+        return Ok(Part { data: Vec::new(), offset: metadata.len(), file_size: metadata.len() });
     }
     let length = match query.length {
         None | Some(-1) => DEFAULT_LENGTH,
@@ -83,7 +113,7 @@ fn read_part(paths: &AgentPaths, query: &ReadQuery) -> Result<(String, u64), Rea
     let mut bytes = vec![0; usize::try_from(length).unwrap_or(0)];
     let read = sandbox_file.file.read_at(&mut bytes, offset)?;
     bytes.truncate(read);
-    Ok((String::from_utf8_lossy(&bytes).into_owned(), offset))
+    Ok(Part { data: bytes, offset, file_size: metadata.len() })
 }
 
 /// `/files/download`: the whole file.

@@ -4,7 +4,6 @@ use super::Api;
 use crate::view::View;
 use crate::{gc, host};
 use mesoform_mesos::{Resources, TaskState, system_metrics};
-use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The states whose metrics are reported even if they are 0.
@@ -21,7 +20,7 @@ const COUNTED_STATES: [TaskState; 10] = [
     TaskState::Gone,
 ];
 
-pub fn of(view: &View, api: &Api) -> Value {
+pub fn of(view: &View, api: &Api) -> BTreeMap<String, f64> {
     let mut metrics = system_metrics();
     let mut put = |name: &str, value: f64| metrics.insert(format!("slave/{name}"), value);
     let uptime = api.started.elapsed().unwrap_or_default();
@@ -59,10 +58,14 @@ pub fn of(view: &View, api: &Api) -> Value {
         let (total, used) = (total.scalar(name), used.scalar(name));
         put(&format!("{name}_total"), total);
         put(&format!("{name}_used"), used);
+        // No resource is revocable.
+        for kind in ["total", "used", "percent"] {
+            put(&format!("{name}_revocable_{kind}"), 0.0);
+        }
         // As in Mesos, the value is a fraction from 0 to 1, despite its name.
         put(&format!("{name}_percent"), if total > 0.0 { used / total } else { 0.0 });
     }
-    json!(metrics)
+    metrics
 }
 
 /// The number of tasks by state. The counts of terminal states are cumulative since the agent started.

@@ -7,6 +7,7 @@ mod exec;
 mod files;
 mod logs;
 mod metrics;
+mod operator;
 mod process_times;
 mod sandbox;
 mod state;
@@ -29,6 +30,7 @@ use http::StatusCode;
 use mesoform_http::{DataSource, SharedResponses, error_response, require_roles};
 use mesoform_identity::Role;
 use mesoform_mesos::AgentInfo;
+use mesoform_mesosapi::{OPERATOR_PATHS, prometheus, views};
 use mesoform_streams::agent::{EXEC_PATH, READ_PATH, SEARCH_PATH, TaskRef};
 use serde_json::{Value, json};
 use std::sync::Arc;
@@ -64,12 +66,20 @@ pub fn router(api: Api) -> Router {
         .route("/slave(1)/health", get(healthy))
         .route("/flags", get(flags))
         .route("/slave(1)/flags", get(flags))
+        .route("/version", get(axum::Json(views::version())))
+        .route("/system/stats.json", get(async || axum::Json(views::system_statistics())))
+        .route("/containers", get(containers))
+        .route("/slave(1)/containers", get(containers))
+        .route("/files/debug", get(sandboxes))
+        .route("/metrics", get(metrics_as_text))
+        .route("/metrics/prometheus", get(metrics_as_text))
         .route("/mesoform/status", get(status));
+    for path in OPERATOR_PATHS {
+        router = router.route(path, post(operator::call));
+    }
     for path in ["/state", "/state.json", "/slave(1)/state", "/slave(1)/state.json"] {
         router = router.route(path, get(state));
     }
-    // Datadog's Mesos check mistakes mesoform's version number for that of an old Mesos release,
-    // which serves its metrics at `/stats.json`.
     router = router.route("/metrics/snapshot", get(metrics)).route("/stats.json", get(metrics));
     for path in ["/monitor/statistics", "/slave(1)/monitor/statistics"] {
         router = router.route(path, get(statistics));
@@ -109,9 +119,22 @@ impl Api {
         source: impl DataSource,
         render: fn(&View, &Self) -> Value,
     ) -> Response {
+        self.respond_with(key, source, move |view, api| {
+            axum::Json(render(view, api)).into_response()
+        })
+        .await
+    }
+
+    /// Like [`Self::respond`], for any format.
+    async fn respond_with(
+        self: &Arc<Self>,
+        key: &str,
+        source: impl DataSource,
+        render: impl FnOnce(&View, &Self) -> Response + Send + 'static,
+    ) -> Response {
         let (api, api_for_view) = (self.clone(), self.clone());
         let build = move |view: Result<View, Response>| match view {
-            Ok(view) => axum::Json(render(&view, &api)).into_response(),
+            Ok(view) => render(&view, &api),
             Err(response) => response,
         };
         let view = async move { api_for_view.view().await };
@@ -147,7 +170,19 @@ async fn state(State(api): State<Arc<Api>>) -> Response {
 }
 
 async fn metrics(State(api): State<Arc<Api>>) -> Response {
-    api.respond("metrics", (), metrics::of).await
+    api.respond("metrics", (), |view, api| json!(metrics::of(view, api))).await
+}
+
+async fn metrics_as_text(State(api): State<Arc<Api>>) -> Response {
+    api.respond_with("prometheus", (), |view, api| prometheus(&metrics::of(view, api))).await
+}
+
+async fn containers(State(api): State<Arc<Api>>) -> Response {
+    api.respond("containers", (), |view, _| statistics::containers(view).collect()).await
+}
+
+async fn sandboxes(State(api): State<Arc<Api>>) -> Response {
+    api.respond("sandboxes", api.changes.clone(), |view, _| state::sandboxes(view)).await
 }
 
 async fn statistics(State(api): State<Arc<Api>>) -> Response {

@@ -4,6 +4,7 @@ use super::Api;
 use crate::master_connection::ConnectionState;
 use crate::view::{TaskView, View};
 use mesoform_mesos::{Resource, Resources, attributes_json};
+use mesoform_mesosapi::views::{AGENT_CAPABILITIES, with_version};
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
 use std::time::UNIX_EPOCH;
@@ -20,7 +21,7 @@ pub fn of(view: &View, api: &Api) -> Value {
     let mut unreserved = Resources::read(&api.info.resources).unwrap_or_default();
     unreserved.subtract(&view.reserved.flatten());
     let mut state = json!({
-        "version": env!("CARGO_PKG_VERSION"),
+        "capabilities": AGENT_CAPABILITIES,
         "id": view.agent_id.as_ref().map_or("", |id| id.as_str()),
         "pid": api.info.pid(),
         "hostname": api.info.hostname,
@@ -29,6 +30,7 @@ pub fn of(view: &View, api: &Api) -> Value {
         "reserved_resources": reserved,
         "reserved_resources_full": by_role,
         "unreserved_resources": resources(&unreserved.to_message()),
+        "unreserved_resources_full": unreserved,
         "attributes": attributes_json(&condition.add_to(&api.info).attributes),
         "frameworks": active,
         "completed_frameworks": completed,
@@ -40,7 +42,17 @@ pub fn of(view: &View, api: &Api) -> Value {
         state["master_hostname"] =
             json!(master.rsplit_once(':').map_or(&**master, |(host, _)| host));
     }
-    state
+    with_version(state)
+}
+
+/// `/files/debug`: the folder behind each path that `/files` serves.
+pub fn sandboxes(view: &View) -> Value {
+    let paths = view.tasks.iter().flat_map(|TaskView { key, sandbox, .. }| {
+        let folder = sandbox.display().to_string();
+        let alias = format!("/frameworks/{}/executors/{}/runs/latest", key.framework, key.task);
+        [alias, folder.clone()].map(|path| (path, folder.clone()))
+    });
+    paths.collect()
 }
 
 /// Settings as text, with the names of Mesos' flags.
@@ -48,6 +60,9 @@ pub fn flags(api: &Api) -> Map<String, Value> {
     let condition = api.condition.borrow().clone();
     let mut flags = Map::new();
     flags.insert("work_dir".into(), json!(api.paths.work_dir));
+    flags.insert("runtime_dir".into(), json!(api.paths.run_dir));
+    flags.insert("hostname".into(), json!(api.info.hostname));
+    flags.insert("port".into(), json!(api.info.api_port().to_string()));
     flags.insert("containerizers".into(), json!(condition.containerizers()));
     if let Some(engine) = condition.engine() {
         flags.insert("docker_socket".into(), json!(engine.socket));

@@ -40,6 +40,19 @@ pub fn of(view: &View) -> Value {
     entries.collect()
 }
 
+/// The entries of `/containers`: those of [`of`], each with the id and status of its container.
+pub fn containers(view: &View) -> impl Iterator<Item = Value> {
+    let entries = if let Value::Array(entries) = of(view) { entries } else { Vec::new() };
+    let running = view.tasks.iter().filter(|task| !task.state.is_terminal());
+    running.zip(entries).map(|(task, mut entry)| {
+        entry["container_id"] = task.key.short_name().into();
+        entry["status"] = json!(
+            task.statuses.last().and_then(|it| it.container_status.clone()).unwrap_or_default()
+        );
+        entry
+    })
+}
+
 fn statistics(task: &TaskView, mounts: &str, processes: &LazyCell<ProcessTimes>) -> Value {
     let groups =
         task.pid.and_then(|pid| std::fs::read_to_string(format!("/proc/{pid}/cgroup")).ok());

@@ -50,4 +50,6 @@ pub struct Running {
     pub healthy: Option<bool>,
     /// The reason for `healthy`, as a message for users.
     pub health_message: Option<String>,
+    /// Mesos' `CheckStatusInfo`.
+    pub check_status: Option<Box<serde_json::Value>>,
 }

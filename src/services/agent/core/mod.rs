@@ -141,7 +141,8 @@ impl Core {
     /// When [`Input::Tick`] is due, on the clock of [`Now::monotonic`].
     pub fn wake_at(&self) -> Option<Duration> {
         let updates = self.tasks.values().filter_map(Task::due);
-        let launches = self.tasks.values().filter_map(|task| task.launch_timer.deadline());
+        let launches =
+            self.tasks.values().filter_map(|task| task.launch_timer.deadline().or(task.deadline));
         updates.filter(|_| self.registered_leader.is_some()).chain(launches).min()
     }
 
@@ -167,7 +168,7 @@ impl Core {
                 vec![]
             }
             Input::Tick => {
-                let mut effects = self.kill_stalled_launches(now);
+                let mut effects = self.kill_late_tasks(now);
                 effects.extend(self.send_due_updates(now));
                 effects
             }
@@ -193,9 +194,17 @@ impl Core {
         effects
     }
 
-    fn kill_stalled_launches(&mut self, now: Now) -> Vec<Effect> {
+    fn kill_late_tasks(&mut self, now: Now) -> Vec<Effect> {
         let mut effects = Vec::new();
         for (key, task) in &mut self.tasks {
+            if task.deadline.take_if(|at| *at <= now.monotonic).is_some()
+                && !task.has_stopped()
+                && !task.progress.killing
+            {
+                task.progress.is_overdue = true;
+                effects.push(Effect::store_progress(key, task));
+                effects.push(Effect::Kill { key: key.clone(), grace: Duration::ZERO });
+            }
             if task.launch_timer.take_expiry(now.monotonic) {
                 effects.push(Effect::Kill { key: key.clone(), grace: task.grace(None) });
             }
@@ -219,7 +228,11 @@ impl Core {
             ExecutorEvent::Preparing(step) => {
                 task.launch_timer.record_progress(step, now.monotonic)
             }
-            ExecutorEvent::Running(_) | ExecutorEvent::Ended(_) => task.launch_timer.stop(),
+            ExecutorEvent::Running(_) => {
+                task.launch_timer.stop();
+                task.set_deadline(now);
+            }
+            ExecutorEvent::Ended(_) => task.launch_timer.stop(),
         }
         let ended = matches!(executor_event, ExecutorEvent::Ended(_));
         let mut effects = Vec::new();

@@ -42,6 +42,12 @@ pub struct Progress {
     pub updates_discarded: bool,
     /// When the task ended, in milliseconds since 1970.
     pub ended_ms: Option<u64>,
+    /// When a task with a `max_completion_time` began to run, in milliseconds since 1970.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub started_ms: Option<u64>,
+    /// Whether the task is killed since that time has passed.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_overdue: bool,
     /// The last reported health.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub healthy: Option<bool>,
@@ -81,6 +87,8 @@ impl Default for Progress {
             kill_grace_ms: None,
             updates_discarded: false,
             ended_ms: None,
+            started_ms: None,
+            is_overdue: false,
             healthy: None,
             statuses: Vec::new(),
         }

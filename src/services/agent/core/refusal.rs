@@ -2,7 +2,7 @@
 
 use super::Task;
 use crate::container::shared_path;
-use crate::executor::health;
+use crate::executor::{check, health};
 use mesoform_mesos::{CommandInfo, ContainerInfo, ContainerType, TaskInfo, TaskState, TaskStatus};
 use mesoform_mesos::{reason, source};
 use std::collections::BTreeSet;
@@ -38,6 +38,12 @@ pub fn of(task: &TaskInfo) -> Option<Refusal> {
     }
     if let Some(cause) = task.health_check.as_ref().and_then(health::invalid_reason) {
         return Some(invalid(&cause));
+    }
+    if task.max_completion_time().is_some_and(|time| time.nanoseconds < 0) {
+        return Some(invalid("max_completion_time is negative"));
+    }
+    if let Some(cause) = check::of(task).as_ref().and_then(health::invalid_reason) {
+        return Some(invalid(&cause.replace("health check", "check")));
     }
     let has_image = task.container.as_ref().is_some_and(|container| container.image().is_some());
     match &task.command {

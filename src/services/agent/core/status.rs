@@ -1,12 +1,14 @@
 //! Builds status updates.
 
 use super::{ExecutorEvent, Now, Running, Task};
-use crate::executor::{Exit, FailureReason, Outcome, StopCause};
+use crate::executor::{Exit, FailureReason, Outcome, StopCause, check};
 use mesoform_mesos::agent_protocol::StatusUpdate;
 use mesoform_mesos::{
     AgentId, Binary, ContainerId, ContainerStatus, ExecutorId, FrameworkId, IpAddress,
     StatusNetworkInfo, TaskId, TaskState, TaskStatus, capability, reason, source,
 };
+
+const CHECK_STATUS: &str = "check_status";
 
 /// Adds the fields that all updates have.
 #[derive(Debug, Clone)]
@@ -29,6 +31,13 @@ impl StatusBuilder {
         let framework_id = task.launch.framework.id.clone();
         status.executor_id = Some(ExecutorId::new(task.executor_id()));
         status.container_status = Some(self.container_status(task));
+        if let Some(check) = check::of(task.info()) {
+            let result = task.running.as_ref().and_then(|it| it.check_status.as_deref()).cloned();
+            status.extra.insert(
+                CHECK_STATUS.to_owned(),
+                result.unwrap_or_else(|| check::empty_status(&check)),
+            );
+        }
         status.source.get_or_insert_with(|| source::EXECUTOR.to_owned());
         self.complete_update(
             status,
@@ -109,7 +118,11 @@ pub fn apply_event(
         ExecutorEvent::Running(running) => {
             task.running = Some(running.clone());
             let started = is_starting.then(|| new_status(task, TaskState::Running));
-            started.into_iter().chain(health_status(task, running)).collect()
+            started
+                .into_iter()
+                .chain(health_status(task, running))
+                .chain(check_status(task, running))
+                .collect()
         }
         ExecutorEvent::Ended(exit) => {
             // The task may have ended before the agent was connected. Frameworks expect the state
@@ -150,6 +163,15 @@ fn health_status(task: &mut Task, running: &Running) -> Option<TaskStatus> {
     Some(status)
 }
 
+fn check_status(task: &Task, running: &Running) -> Option<TaskStatus> {
+    let reported = task.progress.statuses.last()?.extra.get(CHECK_STATUS)?;
+    (running.check_status.as_deref()? != reported && !task.progress.killing).then(|| TaskStatus {
+        healthy: task.progress.healthy,
+        reason: Some("REASON_TASK_CHECK_STATUS_UPDATED".to_owned()),
+        ..new_status(task, TaskState::Running)
+    })
+}
+
 fn new_status(task: &Task, state: TaskState) -> TaskStatus {
     TaskStatus::new(task.launch.task.task_id.clone(), state)
 }
@@ -169,6 +191,9 @@ fn final_status(task: &Task, exit: &Exit, boot_id: &str) -> TaskStatus {
 }
 
 fn final_state(exit: &Exit, task: &Task, rebooted: bool) -> (TaskState, Option<&'static str>) {
+    if task.progress.is_overdue {
+        return (TaskState::Failed, Some(reason::MAX_COMPLETION_TIME_REACHED));
+    }
     if task.progress.killing {
         return (TaskState::Killed, None);
     }

@@ -20,6 +20,8 @@ pub struct Task {
     /// Details of the running task.
     pub running: Option<Running>,
     pub(super) launch_timer: LaunchTimer,
+    /// When `max_completion_time` ends, on the clock of [`Now::monotonic`].
+    pub(super) deadline: Option<Duration>,
     /// Whether this member of a group has no executor yet.
     pub(super) waits_for_owner: bool,
     /// See `Core::hold_exit`.
@@ -44,6 +46,7 @@ impl Task {
         Self {
             waits_for_owner: is_member && progress.state == TaskState::Staging,
             held_exit: None,
+            deadline: None,
             kill_cause: None,
             launch,
             progress,
@@ -113,6 +116,16 @@ impl Task {
         self.progress.killing = true;
         self.launch_timer.stop();
         grace
+    }
+
+    /// The start is stored, so that a restart of the agent does not extend the time.
+    pub(super) fn set_deadline(&mut self, now: Now) {
+        let Some(limit) = self.info().max_completion_time() else { return };
+        let now_ms = (now.unix_seconds * 1e3) as u64;
+        let elapsed = now_ms.saturating_sub(*self.progress.started_ms.get_or_insert(now_ms));
+        self.deadline.get_or_insert(
+            now.monotonic + limit.to_duration().saturating_sub(Duration::from_millis(elapsed)),
+        );
     }
 
     pub(super) fn supports_killing_state(&self) -> bool {

@@ -28,6 +28,8 @@ pub enum Event {
     Ended(Ended),
     /// The result of the health checks changed.
     Health(Health),
+    /// A new `CheckStatusInfo`.
+    Checked(serde_json::Value),
     /// The task must end because of a failure. It gets SIGTERM, and SIGKILL after `grace`.
     Fail { failure: Failure, grace: Duration },
     /// Run an additional command in the task's environment, like `docker exec`.

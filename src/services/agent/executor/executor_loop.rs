@@ -51,7 +51,7 @@ pub struct ExecutorLoop {
     event_sender: EventSender,
     /// Fetches files before the task starts. A kill aborts it.
     preparation: Option<AbortHandle>,
-    health_checks: Option<AbortHandle>,
+    checks: Vec<AbortHandle>,
     /// Detects that the task runs out of memory.
     memory_watch: Option<MemoryWatch>,
     runtime: Box<dyn Runtime>,
@@ -84,7 +84,7 @@ impl ExecutorLoop {
             background: Background::default(),
             events,
             preparation: None,
-            health_checks: None,
+            checks: Vec::new(),
             memory_watch: None,
             runtime: runtime::of(&task, &event_sender),
             event_sender,
@@ -161,10 +161,10 @@ impl ExecutorLoop {
         if let Some(check) = self.task.health_check.clone() {
             let kill_grace = Duration::from_millis(self.task.grace_ms);
             let work = health::run(check, started.clone(), kill_grace, self.event_sender.clone());
-            match self.background.spawn(work) {
-                Ok(work) => self.health_checks = Some(work),
-                Err(error) => tracing::warn!(%error, "the task runs without its health checks"),
-            }
+            self.start_check(work);
+        }
+        if let Some(check) = self.task.check.clone() {
+            self.start_check(super::check::run(check, started.clone(), self.event_sender.clone()));
         }
         self.broadcast(ExecutorMessage::Running {
             pid: started.pid,
@@ -172,7 +172,15 @@ impl ExecutorLoop {
             addresses: started.addresses,
             healthy: None,
             health_message: None,
+            check_status: None,
         });
+    }
+
+    fn start_check(&mut self, work: impl Future<Output = ()> + Send + 'static) {
+        match self.background.spawn(work) {
+            Ok(work) => self.checks.push(work),
+            Err(error) => tracing::warn!(%error, "the task runs without its checks"),
+        }
     }
 
     fn update_health(&mut self, health: Health) {
@@ -209,6 +217,13 @@ impl ExecutorLoop {
                     self.handle(Input::Fail { failure, grace: Duration::ZERO });
                 }
                 self.handle(Input::Ended(ended));
+            }
+            Event::Checked(status) => {
+                if let Some(ExecutorMessage::Running { check_status, .. }) = &mut self.last_message
+                {
+                    *check_status = Some(status.into());
+                    self.send_last_message();
+                }
             }
             Event::Health(health) => self.update_health(health),
             Event::Fail { failure, grace } => self.handle(Input::Fail { failure, grace }),
@@ -373,9 +388,7 @@ impl ExecutorLoop {
             Effect::Terminate => self.terminate(),
             Effect::Kill => self.runtime.kill(),
             Effect::CleanUp => {
-                if let Some(checks) = self.health_checks.take() {
-                    checks.abort();
-                }
+                self.checks.drain(..).for_each(|check| check.abort());
                 self.runtime.clean_up();
             }
             Effect::Record(exit) => self.record(&exit),

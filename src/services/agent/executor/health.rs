@@ -23,10 +23,17 @@ const MAX_SECONDS: f64 = 365.0 * 24.0 * 3600.0;
 
 /// A valid health check.
 #[derive(Debug, Clone, PartialEq)]
-enum Check {
+pub(super) enum Check {
     Command { command: Vec<String>, environment: Vec<(String, String)> },
     Http { tls: bool, port: u16, path: String, ipv6: bool },
     Tcp { port: u16, ipv6: bool },
+}
+
+/// What a check has found.
+pub(super) enum Finding {
+    ExitCode(i32),
+    /// See [`Probe::final_status`].
+    Status(Option<u16>),
 }
 
 /// Why `check` is invalid; `None` if it is valid.
@@ -44,10 +51,11 @@ pub async fn run(check: HealthCheck, task: Started, kill_grace: Duration, events
     loop {
         sleep_until(start + tracker.next_probe()).await;
         let result = parsed.run(&task, tracker.timeout(), &events).await;
-        let Some(result) = result else {
-            tracker.skip(start.elapsed());
-            continue;
-        };
+        let result = result.and_then(|finding| match finding {
+            Finding::ExitCode(0) => Ok(()),
+            Finding::ExitCode(status) => Err(format!("exited with status {status}")),
+            Finding::Status(status) => Probe::judge(status),
+        });
         let change = tracker.record(&result, start.elapsed());
         let message = match &result {
             Ok(()) => "the health check succeeded".to_owned(),
@@ -66,7 +74,7 @@ pub async fn run(check: HealthCheck, task: Started, kill_grace: Duration, events
     }
 }
 
-fn timing(check: &HealthCheck) -> Timing {
+pub(super) fn timing(check: &HealthCheck) -> Timing {
     let seconds = |value: Option<f64>, default| {
         let seconds = value.unwrap_or(default).min(MAX_SECONDS);
         Duration::try_from_secs_f64(seconds).unwrap_or_default()
@@ -82,7 +90,7 @@ fn timing(check: &HealthCheck) -> Timing {
 
 impl Check {
     /// Parses a health check. The error is a message for users.
-    fn parse(check: &HealthCheck) -> Result<Self, String> {
+    pub(super) fn parse(check: &HealthCheck) -> Result<Self, String> {
         match (check.kind, &check.command, &check.http, &check.tcp) {
             (Some(HealthCheckType::Command), Some(command), _, _) => Self::parse_command(command),
             (Some(HealthCheckType::Http), _, Some(http), _) => Self::parse_http(http),
@@ -138,13 +146,13 @@ impl Check {
         (loopback, same_family.or(task.addresses.first()).copied())
     }
 
-    /// Runs the check once. `None`: there is no result, and the task's health does not change.
-    async fn run(
+    /// Runs the check once.
+    pub(super) async fn run(
         &self,
         task: &Started,
         limit: Duration,
         events: &EventSender,
-    ) -> Option<Result<(), String>> {
+    ) -> Result<Finding, String> {
         let probe = |ip: IpAddr| match self.clone() {
             Self::Http { tls, port, path, .. } => {
                 let address = SocketAddr::new(ip, port);
@@ -156,22 +164,22 @@ impl Check {
         let (loopback, own_address) = self.addresses(task);
         // Only a command has no probe.
         let Some(loopback_probe) = probe(loopback) else {
-            return Some(self.execute(limit, events).await);
+            return self.execute(limit, events).await.map(Finding::ExitCode);
         };
-        let Some(own_address) = own_address else {
-            return loopback_probe.run_with_redirects(limit).await;
+        let Some(own_probe) = own_address.and_then(probe) else {
+            return loopback_probe.final_status(limit).await.map(Finding::Status);
         };
         // As in Mesos, the probe runs in the task's network namespace, since an app may listen only on loopback.
         match run_in_namespace(task.pid, loopback_probe, limit).await {
-            Some(result) => result,
+            Some(result) => result.map(Finding::Status),
             // Only root can enter the namespace, so fall back to the task's own address.
-            None => probe(own_address)?.run_with_redirects(limit).await,
+            None => own_probe.final_status(limit).await.map(Finding::Status),
         }
     }
 
     /// Runs the command of the check in the task's environment.
-    async fn execute(&self, limit: Duration, events: &EventSender) -> Result<(), String> {
-        let Self::Command { command, environment } = self.clone() else { return Ok(()) };
+    async fn execute(&self, limit: Duration, events: &EventSender) -> Result<i32, String> {
+        let Self::Command { command, environment } = self.clone() else { return Ok(0) };
         let (reply, result) = oneshot::channel();
         events.send(Event::Execute(Execute { command, environment, reply })).await;
         // At the time limit, the receiver `result` is dropped, which tells the runtime to kill the command.
@@ -179,12 +187,7 @@ impl Check {
             events.send(Event::CommandTimedOut).await;
             return Err(format!("timed out after {limit:?}"));
         };
-        match result {
-            Ok(Ok(0)) => Ok(()),
-            Ok(Ok(status)) => Err(format!("exited with status {status}")),
-            Ok(Err(cause)) => Err(cause),
-            Err(_) => Err("the task ended".to_owned()),
-        }
+        result.map_err(|_| "the task ended")?
     }
 }
 
@@ -197,13 +200,12 @@ fn port(port: u32) -> Result<u16, String> {
     valid.ok_or_else(|| format!("the port of the health check is {port}, not 1 to 65535"))
 }
 
-/// Runs a probe in the network namespace of the process `pid`. Returns `None` if the namespace cannot be entered, and
-/// `Some(None)` if the probe has no result.
+/// Runs a probe in the network namespace of the process `pid`. Returns `None` if the namespace cannot be entered.
 async fn run_in_namespace(
     pid: i32,
     probe: Probe,
     limit: Duration,
-) -> Option<Option<Result<(), String>>> {
+) -> Option<Result<Option<u16>, String>> {
     let network = File::open(format!("/proc/{pid}/ns/net")).ok().filter(|_| pid > 0)?;
     let (sender, receiver) = oneshot::channel();
     // Only the new thread enters the namespace, and that thread exits after the probe.
@@ -211,7 +213,7 @@ async fn run_in_namespace(
         let entered = setns(&network, CloneFlags::CLONE_NEWNET).is_ok();
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
         if let (true, Ok(runtime)) = (entered, runtime) {
-            let _ = sender.send(runtime.block_on(probe.run_with_redirects(limit)));
+            let _ = sender.send(runtime.block_on(probe.final_status(limit)));
         }
     };
     std::thread::Builder::new().name("probe".into()).spawn(thread).ok()?;

@@ -8,6 +8,7 @@
 
 mod account;
 mod background;
+pub(crate) mod check;
 mod client;
 mod error;
 mod events;

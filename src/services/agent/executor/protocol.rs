@@ -34,6 +34,9 @@ pub enum ExecutorMessage {
         /// The reason for `healthy`, as a message for users.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         health_message: Option<String>,
+        /// Mesos' `CheckStatusInfo`.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        check_status: Option<Box<serde_json::Value>>,
     },
     /// The task has ended. With a full disk, the exit is recorded in `exit.json` later.
     Exited(Exit),

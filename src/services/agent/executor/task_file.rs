@@ -47,6 +47,9 @@ pub struct TaskFile {
     pub proxies: Proxies,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub health_check: Option<HealthCheck>,
+    /// A check whose results are only reported.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub check: Option<HealthCheck>,
     /// Volumes of a plain process.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub volumes: Option<CommandVolumes>,

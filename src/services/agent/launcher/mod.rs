@@ -110,3 +110,6 @@ pub fn amount(resources: &[Resource], name: &str) -> f64 {
     let named = resources.iter().filter(|resource| resource.name == name);
     named.filter_map(|resource| resource.scalar).map(|scalar| scalar.value).sum()
 }
+
+/// A variable of executors. With huge pages, their small heap would take 8 MiB.
+const NO_HUGE_PAGES: (&str, &str) = ("MIMALLOC_ALLOW_THP", "0");

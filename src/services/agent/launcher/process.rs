@@ -33,6 +33,7 @@ impl ProcessLauncher {
             .arg(&settings.dir)
             .current_dir("/")
             .env_clear()
+            .envs([super::NO_HUGE_PAGES])
             .envs(
                 INHERITED_VARIABLES
                     .iter()

@@ -96,6 +96,7 @@ fn properties(settings: &LaunchSettings) -> Vec<String> {
         "KillMode=mixed".to_owned(),
         format!("TimeoutStopSec={}ms", stop.as_millis()),
         "Delegate=yes".to_owned(),
+        format!("Environment={}={}", super::NO_HUGE_PAGES.0, super::NO_HUGE_PAGES.1),
         // Keep the unit running after an OOM kill of the task, so that the executor can report it.
         "OOMPolicy=continue".to_owned(),
         format!("TasksMax={TASKS_MAX}"),
@@ -207,6 +208,8 @@ mod tests {
         TimeoutStopSec=13000ms
         -p
         Delegate=yes
+        -p
+        Environment=MIMALLOC_ALLOW_THP=0
         -p
         OOMPolicy=continue
         -p

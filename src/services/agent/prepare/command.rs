@@ -42,6 +42,7 @@ pub fn task_file(
             defaults.proxies.clone()
         },
         health_check: task.info().health_check.clone(),
+        check: crate::executor::check::of(task.info()),
         volumes: None,
         network: None,
         container: None,

@@ -35,8 +35,15 @@ impl ExecutorConnection {
                 ExecutorMessage::Preparing { message } => {
                     return Some(ExecutorEvent::Preparing(message));
                 }
-                ExecutorMessage::Running { pid, addresses, healthy, health_message, .. } => {
-                    let running = Running { pid, addresses, healthy, health_message };
+                ExecutorMessage::Running {
+                    pid,
+                    addresses,
+                    healthy,
+                    health_message,
+                    check_status,
+                    ..
+                } => {
+                    let running = Running { pid, addresses, healthy, health_message, check_status };
                     return Some(ExecutorEvent::Running(running));
                 }
                 ExecutorMessage::Exited(exit) => return Some(ExecutorEvent::Ended(exit)),

@@ -125,7 +125,8 @@ async fn changes(State(lists): State<Lists>) -> Answer {
     changes.mark_changed();
     let fingerprints = stream::unfold((engine, changes), |(engine, mut changes)| async move {
         changes.changed().await.ok()?;
-        let fingerprint = engine.read(Core::fingerprint).await.ok()?;
+        let snapshot = engine.read(Core::clone).await.ok()?;
+        let fingerprint = tokio::task::spawn_blocking(move || snapshot.fingerprint()).await.ok()?;
         Some((fingerprint, (engine, changes)))
     });
     Ok(report_changes(fingerprints, Topic::OF_MASTER, Fingerprint::differs))

@@ -4,10 +4,11 @@ use crate::leader_lookup::{ApiPort, LeaderLookup, Route};
 use crate::response::{redirect as redirect_to, text};
 use axum::Json;
 use axum::extract::State;
-use axum::response::{IntoResponse as _, Response};
+use axum::response::Response;
 use http::StatusCode;
 use mesoform_mesos::system_metrics;
-use serde_json::{Value, json};
+use mesoform_mesosapi::views;
+use serde_json::Value;
 use std::collections::BTreeMap;
 
 /// Always returns 200, which shows only that the process responds.
@@ -16,7 +17,7 @@ pub async fn health() -> StatusCode {
 }
 
 pub async fn version() -> Json<Value> {
-    Json(json!({ "version": env!("CARGO_PKG_VERSION"), "name": "mesoform" }))
+    Json(views::version())
 }
 
 /// Redirects to the leading master, even if this master leads.
@@ -29,22 +30,27 @@ pub async fn redirect(State(lookup): State<LeaderLookup>) -> Response {
     redirect_to(&ApiPort::Public.base_url(&leader))
 }
 
-pub async fn metrics(State(lookup): State<LeaderLookup>) -> Response {
+/// Concurrent requests with the same `key` share the result of `format`.
+pub async fn metrics(
+    lookup: &LeaderLookup,
+    key: &str,
+    format: impl FnOnce(BTreeMap<String, f64>) -> Response + Send + 'static,
+) -> Response {
     let (route, started) = (lookup.route(), lookup.started);
+    let backlog = if let Route::Local(engine) = &route { engine.backlog() } else { 0 };
     let render = move |leader_metrics: Option<BTreeMap<String, f64>>| {
         let standby_metrics = || BTreeMap::from([("master/elected".to_owned(), 0.0)]);
         let mut metrics = leader_metrics.unwrap_or_else(standby_metrics);
         metrics.insert("master/uptime_secs".to_owned(), started.elapsed().as_secs_f64());
         metrics.extend(system_metrics());
-        Json(metrics).into_response()
+        metrics.insert("master/event_queue_messages".to_owned(), backlog as f64);
+        format(metrics)
     };
     match route {
         Route::Local(engine) => {
             // The data source `()` disables caching, since the uptime changes even if the engine's
             // state does not.
-            engine
-                .respond("metrics", (), move |core| render(core.ok().map(|core| core.metrics())))
-                .await
+            engine.respond(key, (), move |core| render(core.ok().map(|core| core.metrics()))).await
         }
         _ => render(None),
     }

@@ -1,36 +1,44 @@
 //! The HTTP API on the public port, with the paths of Mesos: `/x` and `/master/x`. The version and the views of
 //! the state also have paths with `.json`, for older tools.
 
+mod endpoints;
 pub mod lists;
 mod local;
+mod operator;
+mod policy_calls;
 pub mod scheduler;
 mod status;
-mod teardown;
 mod views;
 
-use crate::core::Core;
+use crate::core::{Core, Selection};
 use crate::leader_lookup::{ApiPort, LeaderLookup};
-use axum::Router;
+use axum::extract::State;
+use axum::response::IntoResponse as _;
 use axum::routing::{any, get, post};
+use axum::{Json, Router};
 use mesoform_mesos::ReservationList;
-use serde_json::Value;
+use mesoform_mesosapi::views::system_statistics;
+use mesoform_mesosapi::{OPERATOR_PATHS, prometheus};
+use serde_json::{Value, json};
 
-type View = fn(&Core) -> Value;
+type View = fn(&Core, &Selection) -> Value;
 
 /// The endpoints that show a part of the master's state.
-const VIEWS: [(&str, View); 6] = [
-    ("state", Core::state_json),
-    ("state-summary", Core::state_summary_json),
+const VIEWS: [(&str, View); 7] = [
+    ("flags", |core, _| json!({ "flags": core.flags() })),
+    ("state", |core, _| core.state_json()),
+    ("state-summary", |core, _| core.state_summary_json()),
     ("slaves", Core::slaves_json),
     ("frameworks", Core::frameworks_json),
     ("tasks", Core::tasks_json),
-    ("roles", Core::roles_json),
+    ("roles", |core, _| core.roles_json()),
 ];
 
 /// The routes of the internal port from which schedulers read the unused and the reserved resources.
 pub fn resources_router(lookup: LeaderLookup) -> Router {
-    let show = |lookup, uri| views::show(lookup, uri, "unused", Core::unused_resources_json);
-    let list: View = |core| serde_json::json!(core.reservation_list());
+    let show =
+        |lookup, uri| views::show(lookup, uri, "unused", |core, _| core.unused_resources_json());
+    let list: View = |core, _| json!(core.reservation_list());
     let show_reserved = move |lookup, uri| views::show(lookup, uri, "reserved", list);
     Router::new()
         .route("/mesoform/unused-resources", get(show))
@@ -41,11 +49,24 @@ pub fn resources_router(lookup: LeaderLookup) -> Router {
 /// The routes of the public port 5050.
 pub fn router(lookup: LeaderLookup) -> Router {
     let mut router = Router::new().route("/mesoform/status", get(status::status));
-    // Datadog's check mistakes mesoform's version number for an old Mesos, which serves its metrics
-    // at `/stats.json`.
+    let as_json = async |State(lookup): State<LeaderLookup>| {
+        local::metrics(&lookup, "metrics", |all| Json(all).into_response()).await
+    };
+    let as_text = async |State(lookup): State<LeaderLookup>| {
+        local::metrics(&lookup, "prometheus", |all| prometheus(&all)).await
+    };
     for path in ["/metrics/snapshot", "/stats.json", "/master/stats.json"] {
-        router = router.route(path, get(local::metrics));
+        router = router.route(path, get(as_json));
     }
+    router = router
+        .route("/metrics", get(as_text))
+        .route("/metrics/prometheus", get(as_text))
+        .route("/system/stats.json", get(async || Json(system_statistics())))
+        .route("/help", get(include_str!("help.txt")))
+        .route("/files/debug", get(Json(json!({}))))
+        .route("/files/{action}", get(async || operator::no_files()))
+        .merge(endpoints::router())
+        .nest("/master", endpoints::router());
     for path in ["/version", "/master/version", "/version.json"] {
         router = router.route(path, get(local::version));
     }
@@ -55,8 +76,8 @@ pub fn router(lookup: LeaderLookup) -> Router {
     for path in ["/redirect", "/master/redirect"] {
         router = router.route(path, any(local::redirect));
     }
-    for path in ["/teardown", "/master/teardown"] {
-        router = router.route(path, post(teardown::teardown));
+    for path in OPERATOR_PATHS {
+        router = router.route(path, post(operator::call));
     }
     for (name, view) in VIEWS {
         for path in [format!("/{name}"), format!("/master/{name}")] {

@@ -7,23 +7,24 @@ use crate::leader_lookup::{ApiPort, LeaderLookup, Route};
 use crate::response::{HandlerResult, redirect_to_leader, text};
 use axum::body::{Body, Bytes};
 use axum::extract::{OriginalUri, State};
-use axum::response::Response;
+use axum::response::{IntoResponse as _, Response};
 use axum::routing::post;
 use axum::{Extension, Router};
+use futures::TryStreamExt as _;
 use http::{HeaderMap, HeaderValue, StatusCode, header};
-use mesoform_http::{AcceptHeader, Caller};
+use mesoform_http::Caller;
 use mesoform_identity::Role;
-use mesoform_mesos::FrameworkId;
 use mesoform_mesos::agent_protocol::QuorumId;
 use mesoform_mesos::client::{QUORUM, SCHEDULER_PATH, STREAM_ID};
 use mesoform_mesos::scheduler::{Call, CallBody, Subscribe};
-use serde_json::error::Category;
+use mesoform_mesos::{FrameworkId, recordio};
+use mesoform_mesosapi::{Encoding, Rejection, parse_record};
+use serde_json::Value;
 use uuid::Uuid;
 
-/// The only supported format of calls and events.
-const JSON: &str = "application/json";
 /// Maximum total size of the events that are buffered for one framework, in bytes.
-const MAX_BUFFERED: usize = 64 << 20;
+/// A reconciliation of all tasks takes about 500 bytes for each.
+pub const MAX_BUFFERED: usize = 256 << 20;
 
 /// The scheduler API on `port`: redirects point to the same port of the leading master.
 pub fn router(lookup: LeaderLookup, port: ApiPort) -> Router {
@@ -43,10 +44,11 @@ async fn scheduler(
         Route::Local(engine) => engine,
         other => return redirect_to_leader(&other, port, &uri),
     };
-    let checked = check_caller(&caller)
-        .and_then(|()| check_quorum(&headers, engine.fence().quorum))
-        .and_then(|()| check_content_type(&headers));
-    let call = match checked.and_then(|()| parse(&body)) {
+    let checked =
+        check_caller(&caller).and_then(|()| check_quorum(&headers, engine.fence().quorum));
+    let call = match checked
+        .and_then(|()| parse(port, &headers, &body).map_err(|it| it.into_response().into()))
+    {
         Ok(call) => call,
         Err(reply) => return *reply,
     };
@@ -81,26 +83,31 @@ fn check_quorum(headers: &HeaderMap, own: QuorumId) -> HandlerResult<()> {
     Err(text(StatusCode::SERVICE_UNAVAILABLE, message).into())
 }
 
-fn check_content_type(headers: &HeaderMap) -> HandlerResult<()> {
-    let Some(kind) = headers.get(header::CONTENT_TYPE) else {
-        let message = "Expecting 'Content-Type' to be present";
-        return Err(text(StatusCode::BAD_REQUEST, message).into());
-    };
-    let kind = kind.to_str().unwrap_or("").split(';').next().unwrap_or("").trim();
-    if kind.eq_ignore_ascii_case(JSON) {
-        return Ok(());
+fn parse(port: ApiPort, headers: &HeaderMap, body: &[u8]) -> Result<Call, Rejection> {
+    let encoding = Encoding::of_request(headers)?;
+    // The JSON of the built-in scheduler needs no conversion.
+    if port == ApiPort::Internal
+        && let Ok(call) = serde_json::from_slice(body)
+    {
+        return Ok(call);
     }
-    let message = "Expecting 'Content-Type' of application/json";
-    Err(text(StatusCode::UNSUPPORTED_MEDIA_TYPE, message).into())
+    read_call(encoding.decode("scheduler.Call", body)?)
 }
 
-fn parse(body: &[u8]) -> HandlerResult<Call> {
-    serde_json::from_slice(body).map_err(|error| {
-        let message = match error.classify() {
-            Category::Data => format!("Failed to validate scheduler::Call: {error}"),
-            _ => format!("Failed to parse body into JSON: {error}"),
-        };
-        text(StatusCode::BAD_REQUEST, message).into()
+/// # Errors
+/// The JSON is no valid call.
+pub fn read_call(mut json: Value) -> Result<Call, Rejection> {
+    // The core reports unsupported fields of the framework's description, so this one is moved there.
+    for name in ["subscribe", "update_framework"] {
+        if let Some(Value::Object(message)) = json.get_mut(name)
+            && let Some((key, constraints)) = message.remove_entry("offer_constraints")
+            && let Some(Value::Object(info)) = message.get_mut("framework_info")
+        {
+            info.insert(key, constraints);
+        }
+    }
+    serde_json::from_value(json).map_err(|error| {
+        Rejection::bad_request(format!("Failed to validate scheduler::Call: {error}"))
     })
 }
 
@@ -110,10 +117,10 @@ async fn subscribe(
     id: Option<FrameworkId>,
     subscribe: Subscribe,
 ) -> Response {
-    if !AcceptHeader::of(headers).allows(JSON) {
-        let message = "Expecting 'Accept' to allow application/json";
-        return text(StatusCode::NOT_ACCEPTABLE, message);
-    }
+    let encoding = match Encoding::of_response(headers) {
+        Ok(encoding) => encoding,
+        Err(rejection) => return rejection.into_response(),
+    };
     if headers.contains_key(STREAM_ID) {
         let message = "Subscribe calls should not include the 'Mesos-Stream-Id' header";
         return text(StatusCode::BAD_REQUEST, message);
@@ -123,16 +130,24 @@ async fn subscribe(
     let change =
         move |core: &mut Core, now| core.subscribe_framework(stream_id, id, subscribe, now);
     match engine.open(stream_id, MAX_BUFFERED, change).await {
-        Ok(stream) => event_stream(Body::from_stream(stream), &uuid),
+        Ok(stream) => {
+            let records = stream.map_ok(move |record| match encoding {
+                Encoding::Json => record,
+                Encoding::Protobuf => {
+                    recordio::encode(&encoding.encode("scheduler.Event", parse_record(&record)))
+                }
+            });
+            event_stream(Body::from_stream(records), encoding, &uuid)
+        }
         Err(failure) => error_response(&failure),
     }
 }
 
 /// The response to SUBSCRIBE. `uuid` becomes the `Mesos-Stream-Id`.
-fn event_stream(body: Body, uuid: &Uuid) -> Response {
+fn event_stream(body: Body, encoding: Encoding, uuid: &Uuid) -> Response {
     let mut response = Response::new(body);
     let headers = response.headers_mut();
-    headers.insert(header::CONTENT_TYPE, HeaderValue::from_static(JSON));
+    headers.insert(header::CONTENT_TYPE, HeaderValue::from_static(encoding.content_type()));
     if let Ok(id) = HeaderValue::from_str(&uuid.to_string()) {
         headers.insert(STREAM_ID, id);
     }

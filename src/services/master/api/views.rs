@@ -1,9 +1,9 @@
-use crate::core::Core;
+use crate::core::{Core, Selection};
 use crate::engine::EngineError;
 use crate::leader_lookup::{ApiPort, LeaderLookup, Route};
 use crate::response::{redirect_to_leader, text};
 use axum::Json;
-use axum::extract::{OriginalUri, State};
+use axum::extract::{OriginalUri, Query, State};
 use axum::response::{IntoResponse, Response};
 use http::StatusCode;
 use serde_json::Value;
@@ -14,15 +14,17 @@ pub async fn show(
     State(lookup): State<LeaderLookup>,
     OriginalUri(uri): OriginalUri,
     name: &'static str,
-    view: fn(&Core) -> Value,
+    view: impl FnOnce(&Core, &Selection) -> Value + Send + 'static,
 ) -> Response {
     let engine = match lookup.route() {
         Route::Local(engine) => engine,
         other => return redirect_to_leader(&other, ApiPort::Public, &uri),
     };
+    let selection: Selection = Query::try_from_uri(&uri).map(|query| query.0).unwrap_or_default();
+    let key = format!("{name} {selection:?}");
     let build = move |core: Result<Box<Core>, EngineError>| match core {
-        Ok(core) => Json(view(&core)).into_response(),
+        Ok(core) => Json(view(&core, &selection)).into_response(),
         Err(failure) => text(StatusCode::SERVICE_UNAVAILABLE, failure.to_string()),
     };
-    engine.respond(name, engine.changes(), build).await
+    engine.respond(&key, engine.changes(), build).await
 }

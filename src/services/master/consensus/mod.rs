@@ -5,7 +5,7 @@ mod quorum;
 
 pub use quorum::{AGENTS_PREFIX, Quorum};
 
-use crate::core::{AgentRecord, RegistryWrite};
+use crate::core::{AgentRecord, Policy, RegistryWrite};
 use mesoform_mesos::agent_protocol::FencingToken;
 use serde::{Deserialize, Serialize};
 use std::future::Future;
@@ -76,6 +76,9 @@ pub trait Consensus: Clone + Send + Sync + 'static {
 
     /// Watches which master leads.
     fn leader(&self) -> watch::Receiver<Option<Leader>>;
+
+    /// What operators have set.
+    fn policy(&self) -> impl Future<Output = Result<Policy, ConsensusError>> + Send;
 
     /// All agents in the registry.
     fn agents(&self) -> impl Future<Output = Result<Vec<AgentRecord>, ConsensusError>> + Send;

@@ -1,5 +1,5 @@
 use super::{Candidate, Consensus, ConsensusError, Leader, Leadership, RegistryError};
-use crate::core::{AgentRecord, RegistryWrite};
+use crate::core::{AgentRecord, Policy, RegistryWrite};
 use mesoform_coordination::{Coordination, CoordinationError, Op, WriteError};
 use mesoform_mesos::agent_protocol::{FencingToken, QuorumId};
 use std::time::Duration;
@@ -7,6 +7,7 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 const ELECTION: &str = "master";
+const POLICY_KEY: &str = "/mesoform/master/policy";
 pub const AGENTS_PREFIX: &str = "/mesoform/master/agents/";
 
 /// A client of the quorum (the cluster's key-value store). Cheap to clone.
@@ -92,6 +93,13 @@ impl Consensus for Quorum {
         self.leader.clone()
     }
 
+    async fn policy(&self) -> Result<Policy, ConsensusError> {
+        let entry = self.coordination.get(POLICY_KEY).await.map_err(consensus_error)?;
+        let Some(entry) = entry else { return Ok(Policy::default()) };
+        Policy::parse(&entry.value)
+            .map_err(|cause| ConsensusError(format!("{POLICY_KEY}: {cause}")))
+    }
+
     async fn agents(&self) -> Result<Vec<AgentRecord>, ConsensusError> {
         let (entries, _) = self.coordination.list(AGENTS_PREFIX).await.map_err(consensus_error)?;
         let read = |entry: &mesoform_coordination::Entry| {
@@ -134,13 +142,13 @@ impl Leadership for mesoform_coordination::Leadership {
 }
 
 fn op(write: &RegistryWrite) -> Result<Op, RegistryError> {
-    let key = format!("{AGENTS_PREFIX}{}", write.agent_id());
-    match write {
-        RegistryWrite::Delete(_) => Ok(Op::delete(key)),
-        RegistryWrite::Put(record) => serde_json::to_string(record)
-            .map(|value| Op::put(key, value))
-            .map_err(|e| RegistryError::Refused(e.to_string())),
-    }
+    let key = write.agent_id().map_or(POLICY_KEY.to_owned(), |id| format!("{AGENTS_PREFIX}{id}"));
+    let json = match write {
+        RegistryWrite::Delete(_) => return Ok(Op::delete(key)),
+        RegistryWrite::Put(record) => serde_json::to_string(record),
+        RegistryWrite::Policy(policy) => serde_json::to_string(policy),
+    };
+    json.map(|value| Op::put(key, value)).map_err(|e| RegistryError::Refused(e.to_string()))
 }
 
 fn consensus_error(error: CoordinationError) -> ConsensusError {

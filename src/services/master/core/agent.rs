@@ -2,13 +2,13 @@ use super::executor::Executors;
 use super::{StreamId, TaskKey};
 use mesoform_mesos::{AgentInfo, FrameworkId, OfferId, OperationStatus, Resources, VolumeUsage};
 use std::collections::BTreeSet;
-use std::time::Duration;
+use std::sync::Arc;
 
 /// A registered agent. If it disconnects, it is kept until the ping time-out, so that it can
 /// reconnect.
 #[derive(Debug, Clone)]
 pub struct Agent {
-    pub info: AgentInfo,
+    pub info: Arc<AgentInfo>,
     pub stream_id: Option<StreamId>,
     /// See [`mesoform_mesos::agent_capability`].
     pub capabilities: Vec<String>,
@@ -23,10 +23,6 @@ pub struct Agent {
     pub offers: BTreeSet<OfferId>,
     pub tasks: BTreeSet<TaskKey>,
     pub executors: Executors,
-    /// When the agent last responded, on the master's monotonic clock.
-    pub last_heard: Duration,
-    /// When the last ping was sent, on the master's monotonic clock.
-    pub last_ping: Duration,
     /// The agent has not answered the last ping in time, or its stream has ended. It is not
     /// unreachable yet, and may still answer or reconnect.
     pub is_unresponsive: bool,
@@ -37,13 +33,12 @@ pub struct Agent {
     pub registered_at: f64,
 }
 
-/// The operations of one ACCEPT, until the agent confirms them.
+/// The operations of one ACCEPT or of an operator, until the agent confirms them.
 #[derive(Debug, Clone)]
 pub struct PendingOperations {
     pub sequence: u64,
-    pub framework_id: FrameworkId,
     /// What the framework gets after the confirmation: a status for each operation with an id.
-    pub statuses: Vec<OperationStatus>,
+    pub statuses: Vec<(FrameworkId, OperationStatus)>,
 }
 
 impl Agent {

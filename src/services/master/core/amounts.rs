@@ -9,8 +9,10 @@ pub struct Amounts(BTreeMap<String, u64>);
 impl Amounts {
     pub fn add(&mut self, resources: &Resources) {
         for (name, milli) in resources.scalars() {
-            let sum = self.0.entry(name.to_owned()).or_default();
-            *sum = sum.saturating_add(milli);
+            match self.0.get_mut(name) {
+                Some(sum) => *sum = sum.saturating_add(milli),
+                None => drop(self.0.insert(name.to_owned(), milli)),
+            }
         }
     }
 
@@ -20,6 +22,11 @@ impl Amounts {
                 *sum = sum.saturating_sub(milli);
             }
         }
+    }
+
+    /// The amounts other than 0.
+    pub fn iter(&self) -> impl Iterator<Item = (&str, u64)> {
+        self.0.iter().map(|(name, milli)| (name.as_str(), *milli)).filter(|(_, milli)| *milli > 0)
     }
 
     pub fn milli(&self, name: &str) -> u64 {

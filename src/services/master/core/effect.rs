@@ -1,7 +1,8 @@
-use super::AgentRecord;
+use super::{AgentRecord, Policy};
 use mesoform_mesos::AgentId;
 use mesoform_mesos::agent_protocol::MasterMessage;
 use mesoform_mesos::scheduler::Event;
+use std::sync::Arc;
 
 /// Identifies a stream of messages to an agent, or of events to a framework: the bits of a UUID. For
 /// frameworks it is the `Mesos-Stream-Id`.
@@ -15,6 +16,8 @@ pub enum Effect {
     Message { stream_id: StreamId, message: Box<MasterMessage> },
     /// Send an event to a framework, for example an offer.
     Event { stream_id: StreamId, event: Box<Event> },
+    /// Send an event of the operator API.
+    Publish { stream_id: StreamId, event: Arc<serde_json::Value> },
     /// Close the stream after everything that was sent before.
     Close { stream_id: StreamId },
     /// Change the registry, and call [`super::Core::handle_write_done`] when that is done.
@@ -26,14 +29,16 @@ pub enum Effect {
 pub enum RegistryWrite {
     Put(AgentRecord),
     Delete(AgentId),
+    Policy(Arc<Policy>),
 }
 
 impl RegistryWrite {
     /// The agent whose record changes.
-    pub fn agent_id(&self) -> &AgentId {
+    pub fn agent_id(&self) -> Option<&AgentId> {
         match self {
-            Self::Put(record) => &record.id,
-            Self::Delete(id) => id,
+            Self::Put(record) => Some(&record.id),
+            Self::Delete(id) => Some(id),
+            Self::Policy(_) => None,
         }
     }
 }

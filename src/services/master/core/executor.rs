@@ -7,11 +7,16 @@ pub struct Executors(BTreeMap<(FrameworkId, ExecutorId), Executor>);
 
 #[derive(Debug, Clone)]
 struct Executor {
+    info: ExecutorInfo,
     resources: Resources,
     tasks: BTreeSet<TaskId>,
 }
 
 impl Executors {
+    pub fn iter(&self) -> impl Iterator<Item = (&FrameworkId, &ExecutorInfo)> {
+        self.0.iter().map(|((framework, _), executor)| (framework, &executor.info))
+    }
+
     pub fn contains(&self, framework: &FrameworkId, executor: &ExecutorId) -> bool {
         self.0.contains_key(&(framework.clone(), executor.clone()))
     }
@@ -24,6 +29,7 @@ impl Executors {
         task: &TaskId,
     ) -> Option<&Resources> {
         let new = || Executor {
+            info: info.clone(),
             resources: Resources::read(&info.resources).unwrap_or_default(),
             tasks: BTreeSet::new(),
         };

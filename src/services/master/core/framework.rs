@@ -1,8 +1,11 @@
+use super::allocate::{OfferFilters, Sweep};
 use super::amounts::Amounts;
 use super::task::Task;
+use super::unshared::Unshared;
 use super::{Now, StreamId};
-use mesoform_mesos::{AgentId, FrameworkInfo, OfferId, Resources, TaskId, TaskState, capability};
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use mesoform_mesos::{FrameworkInfo, OfferId, TaskId, TaskState, capability};
+use mesoform_sharedmap::{SharedMap, SharedSet};
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -16,18 +19,24 @@ pub struct Framework {
     pub info: FrameworkInfo,
     pub stream_id: Option<StreamId>,
     pub suppressed: Suppressed,
-    pub tasks: BTreeMap<TaskId, Arc<Task>>,
+    pub tasks: SharedMap<TaskId, Arc<Task>>,
     /// The latest finished tasks, oldest first.
     pub completed_tasks: VecDeque<Arc<Task>>,
-    pub offers: BTreeSet<OfferId>,
+    pub offers: SharedSet<OfferId>,
+    /// An offer has timed out since the framework last answered one.
+    pub keeps_offers: bool,
+    pub sweep: Sweep,
+    /// The calls and fields without an effect that the framework has used.
+    pub ignored: BTreeSet<&'static str>,
     /// The resources of its tasks and offers.
     pub allocated: Amounts,
     /// The resources of each agent that the framework refuses.
-    pub offer_filters: BTreeMap<AgentId, Vec<OfferFilter>>,
+    pub offer_filters: Unshared<OfferFilters>,
     /// Seconds since the Unix epoch.
     pub registered_at: f64,
     /// When the framework last resubscribed, in seconds since the Unix epoch.
     pub reregistered_at: Option<f64>,
+    pub removed_at: Option<f64>,
     /// The framework is only known from its tasks, since it has not reconnected after the election.
     pub recovered: bool,
 }
@@ -36,27 +45,23 @@ pub struct Framework {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Suppressed(pub BTreeSet<String>);
 
-/// Resources of an agent that the framework has refused for some time.
-#[derive(Debug, Clone)]
-pub struct OfferFilter {
-    pub resources: Resources,
-    /// When the filter expires, on the master's monotonic clock.
-    pub until: Duration,
-}
-
 impl Framework {
     pub fn new(info: FrameworkInfo, now: Now) -> Self {
         Self {
             info,
             stream_id: None,
             suppressed: Suppressed::default(),
-            tasks: BTreeMap::new(),
+            tasks: SharedMap::default(),
             completed_tasks: VecDeque::new(),
-            offers: BTreeSet::new(),
+            offers: SharedSet::default(),
+            keeps_offers: false,
+            sweep: Sweep::default(),
+            ignored: BTreeSet::new(),
             allocated: Amounts::default(),
-            offer_filters: BTreeMap::new(),
+            offer_filters: Unshared::default(),
             registered_at: now.unix,
             reregistered_at: None,
+            removed_at: None,
             recovered: false,
         }
     }
@@ -67,11 +72,9 @@ impl Framework {
         roles.into_iter().filter(|role| !self.suppressed.0.contains(role))
     }
 
-    /// Whether the framework refuses these resources of this agent.
-    pub fn refuses(&self, agent: &AgentId, resources: &Resources, now: Duration) -> bool {
-        let matches =
-            |filter: &OfferFilter| filter.until > now && filter.resources.contains(resources);
-        self.offer_filters.get(agent).is_some_and(|filters| filters.iter().any(matches))
+    /// Whether this is mesoform's own scheduler.
+    pub fn is_built_in(&self) -> bool {
+        self.info.has_capability(capability::OBSTACLE_AWARE)
     }
 
     /// Mutable access to a task. Clones the task first if a snapshot shares it (copy-on-write).

@@ -22,36 +22,48 @@ mod frameworks;
 mod limits;
 mod now;
 mod offer;
+mod operator;
+mod policy;
 mod record;
 mod refusal;
+mod roles;
 mod statuses;
 mod task;
 mod term;
 #[cfg(test)]
 mod tests;
 mod timers;
+mod unshared;
 mod updates;
 mod view;
 
 pub use effect::{Effect, RegistryWrite, StreamId};
 pub use limits::Limits;
 pub use now::Now;
+pub use operator::PolicyChange;
+pub use policy::{DrainConfig, Policy, Quota};
 pub use record::AgentRecord;
 pub use refusal::Refusal;
 pub use term::Term;
-pub use view::{AgentSummary, FencedSummary, Fingerprint, FrameworkSummary};
+pub use view::{AgentSummary, FencedSummary, Fingerprint, FrameworkSummary, Selection};
 
 use agent::Agent;
-use agents::{Admission, AgentTotals, Fenced, Unreachable};
+use agents::{Admission, AgentTotals, Fenced, Liveness, Unreachable};
 use amounts::Amounts;
 use framework::Framework;
 use mesoform_mesos::agent_protocol::{FencingToken, MasterMessage, MasterMessageKind};
 use mesoform_mesos::scheduler::Event;
 use mesoform_mesos::{AgentId, FrameworkId, OfferId, TaskId, TaskState};
+use mesoform_sharedmap::SharedMap;
 use offer::OpenOffer;
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use operator::InverseOffers;
+use policy::Unavailability;
+use roles::Roles;
+use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
+use std::sync::Arc;
 use std::time::Duration;
 use timers::{Timer, Timers};
+use unshared::Unshared;
 
 /// Number of removed framework ids that are remembered, so that none of them can subscribe again.
 const MAX_COMPLETED: usize = 1000;
@@ -59,17 +71,37 @@ const MAX_COMPLETED: usize = 1000;
 /// Identifies a task in the cluster.
 type TaskKey = (FrameworkId, TaskId);
 
-/// The state of a leading master. Clones serve as snapshots for readers, and share the tasks.
+/// The state of a leading master. Clones serve as snapshots for readers: their cost does not depend on the number of
+/// agents and tasks, and they cannot handle inputs.
 #[derive(Debug, Clone)]
 pub struct Core {
     term: Term,
     limits: Limits,
     now: Now,
-    agents: BTreeMap<AgentId, Agent>,
+    agents: SharedMap<AgentId, Agent>,
+    liveness: Unshared<HashMap<AgentId, Liveness>>,
+    /// Whether the last input has changed nothing but `liveness` and timers.
+    has_same_views: bool,
+    /// The agents that the next rounds of offers must visit.
+    changed_agents: Unshared<BTreeSet<AgentId>>,
+    roles: Roles,
+    /// Whether quota has kept resources out of an offer.
+    is_limited_by_quota: bool,
+    /// What the registry has stored.
+    policy: Arc<Policy>,
+    /// Includes the changes that are being written.
+    next_policy: Arc<Policy>,
+    /// The schedule of `policy`, by the key of each machine.
+    unavailable: Arc<BTreeMap<String, Unavailability>>,
+    inverse_offers: InverseOffers,
+    /// The streams of the operator API's events.
+    subscribers: BTreeSet<StreamId>,
+    /// Metrics that count since the election.
+    counters: BTreeMap<&'static str, u64>,
     /// Agents whose registry record is being written. They are registered when the write completes.
-    admitting: BTreeMap<AgentId, Admission>,
+    admitting: Unshared<BTreeMap<AgentId, Admission>>,
     /// Agents in the registry that have not registered again since the election.
-    recovering: BTreeMap<AgentId, AgentRecord>,
+    recovering: SharedMap<AgentId, AgentRecord>,
     /// Number of agents that were in `recovering` and have registered again.
     recovered: usize,
     /// The time limit for the agents in `recovering`.
@@ -77,25 +109,27 @@ pub struct Core {
     /// The host of the former leading master, if that host does not answer and its agent is not
     /// marked as unreachable yet.
     silent_host: Option<String>,
-    unreachable: BTreeMap<AgentId, Unreachable>,
+    unreachable: SharedMap<AgentId, Unreachable>,
     /// Agents that would refuse this master's messages, by host.
     fenced: BTreeMap<String, Fenced>,
     /// The agents of each host in `agents`, `recovering` and `unreachable`.
-    hosts: BTreeMap<String, BTreeSet<AgentId>>,
+    hosts: SharedMap<String, BTreeSet<AgentId>>,
     agent_totals: AgentTotals,
     /// The receiver of each open stream.
-    streams: BTreeMap<StreamId, StreamOwner>,
+    streams: Unshared<BTreeMap<StreamId, StreamOwner>>,
     frameworks: BTreeMap<FrameworkId, Framework>,
     /// The ids of removed frameworks, which Mesos calls completed.
     completed: VecDeque<FrameworkId>,
+    /// The latest of them with their tasks, oldest first.
+    completed_frameworks: VecDeque<(FrameworkId, Arc<Framework>)>,
     /// The number of removed tasks by their final state.
     ended_tasks: BTreeMap<TaskState, u64>,
-    offers: BTreeMap<OfferId, OpenOffer>,
+    offers: SharedMap<OfferId, OpenOffer>,
     /// When `allocate` ran last, on the master's monotonic clock.
     last_offer_time: Duration,
     /// The resources of all registered agents.
     total: Amounts,
-    timers: Timers,
+    timers: Unshared<Timers>,
     effects: Vec<Effect>,
     next_id: IdCounters,
 }
@@ -105,6 +139,7 @@ pub struct Core {
 enum StreamOwner {
     Agent(AgentId),
     Framework(FrameworkId),
+    Subscriber,
 }
 
 /// Counters for new ids.
@@ -119,28 +154,41 @@ struct IdCounters {
 impl Core {
     /// The state after an election. `agents` are the records in the registry.
     pub fn new(term: Term, limits: Limits, agents: Vec<AgentRecord>, now: Now) -> Self {
+        let limits = limits.for_agents(agents.len());
         let mut core = Self {
             term,
             limits,
             now,
-            agents: BTreeMap::new(),
-            admitting: BTreeMap::new(),
-            recovering: BTreeMap::new(),
+            agents: SharedMap::default(),
+            liveness: Unshared::default(),
+            has_same_views: false,
+            changed_agents: Unshared::default(),
+            roles: Roles::default(),
+            is_limited_by_quota: false,
+            policy: Arc::default(),
+            next_policy: Arc::default(),
+            unavailable: Arc::default(),
+            inverse_offers: SharedMap::default(),
+            subscribers: BTreeSet::new(),
+            counters: BTreeMap::new(),
+            admitting: Unshared::default(),
+            recovering: SharedMap::default(),
             recovered: 0,
             reregister_deadline: now + limits.reregister_timeout,
             silent_host: None,
-            unreachable: BTreeMap::new(),
+            unreachable: SharedMap::default(),
             fenced: BTreeMap::new(),
-            hosts: BTreeMap::new(),
+            hosts: SharedMap::default(),
             agent_totals: AgentTotals::default(),
-            streams: BTreeMap::new(),
+            streams: Unshared::default(),
             frameworks: BTreeMap::new(),
             completed: VecDeque::new(),
+            completed_frameworks: VecDeque::new(),
             ended_tasks: BTreeMap::new(),
-            offers: BTreeMap::new(),
+            offers: SharedMap::default(),
             last_offer_time: Duration::ZERO,
             total: Amounts::default(),
-            timers: Timers::default(),
+            timers: Unshared::default(),
             effects: Vec::new(),
             next_id: IdCounters::default(),
         };
@@ -151,6 +199,15 @@ impl Core {
     /// The fencing token, which is part of every message.
     pub fn fence(&self) -> FencingToken {
         self.term.fence
+    }
+
+    pub fn master_info(&self) -> mesoform_mesos::MasterInfo {
+        self.term.master_info()
+    }
+
+    /// Whether the last input may have changed a view. Call it once after each input.
+    pub fn take_change(&mut self) -> bool {
+        !std::mem::take(&mut self.has_same_views)
     }
 
     /// When to call [`Self::tick`] next, on the same clock as [`Now::since_start`].
@@ -168,8 +225,16 @@ impl Core {
     /// Handles expired timers.
     pub fn tick(&mut self, now: Now) -> Vec<Effect> {
         self.now = now;
+        self.has_same_views = true;
         while let Some(timer) = self.timers.take_due(now.since_start) {
+            // These two report it themselves if an agent does not answer.
+            self.has_same_views &= matches!(timer, Timer::Ping(_) | Timer::PongTimeout(_));
             match timer {
+                Timer::Offer(offer) => self.expire_offer(&offer),
+                Timer::Quota => self.offer_all_agents_to_all(),
+                Timer::OldUnreachable => self.remove_old_unreachable(),
+                Timer::Drained(agent) => self.mark_gone_if_drained(&agent),
+                Timer::SubscriberHeartbeat => self.send_heartbeat_to_subscribers(),
                 Timer::Allocate => self.allocate(),
                 Timer::OfferFilters => self.remove_expired_offer_filters(),
                 Timer::Reregister => self.mark_missing_unreachable(|_| true),
@@ -191,6 +256,7 @@ impl Core {
             }
             RegistryWrite::Put(record) => self.admit(&record.id),
             RegistryWrite::Delete(_) => {}
+            RegistryWrite::Policy(policy) => self.enforce_policy(policy.clone()),
         }
         self.take_effects()
     }
@@ -201,10 +267,15 @@ impl Core {
         match self.streams.remove(&stream_id) {
             Some(StreamOwner::Agent(id)) => self.handle_closed_agent_stream(&id, stream_id),
             Some(StreamOwner::Framework(id)) => self.handle_closed_framework_stream(&id, stream_id),
+            Some(StreamOwner::Subscriber) => drop(self.subscribers.remove(&stream_id)),
             // Until an agent is in the registry, its stream has no owner.
             None => self.admitting.retain(|_, admission| admission.stream_id != stream_id),
         }
         self.take_effects()
+    }
+
+    fn count(&mut self, metric: &'static str) {
+        *self.counters.entry(metric).or_default() += 1;
     }
 
     fn take_effects(&mut self) -> Vec<Effect> {

@@ -8,4 +8,6 @@ pub struct OpenOffer {
     /// The role to which the resources are offered.
     pub role: String,
     pub resources: Resources,
+    /// On the master's monotonic clock.
+    pub made_at: std::time::Duration,
 }

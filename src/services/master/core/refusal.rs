@@ -25,6 +25,19 @@ pub enum Refusal {
     OtherStream(FrameworkId),
     #[error("Supplied FrameworkInfo is not valid: {0}")]
     InvalidFrameworkInfo(String),
+    #[error("{0}")]
+    Invalid(String),
+    /// The call is valid, but not in the present state.
+    #[error("{0}")]
+    Conflict(String),
+    #[error("{0}; try again later")]
+    Busy(&'static str),
+    #[error("this host is down for maintenance; POST it to /machine/up of the master")]
+    MachineDown,
+    #[error(
+        "the master has its maximum of {0} agents; if that is less than 100,000, raise LimitNOFILE of its unit"
+    )]
+    TooManyAgents(usize),
     #[error("the agent's id is invalid; remove its work folder")]
     BadAgentId,
     #[error("this agent is not registered here; subscribe again")]

@@ -1,6 +1,6 @@
 use super::Core;
 use mesoform_mesos::scheduler::Event;
-use mesoform_mesos::{AgentId, FrameworkId, TaskId, TaskState, TaskStatus, source};
+use mesoform_mesos::{AgentId, FrameworkId, TaskId, TaskState, TaskStatus, reason, source};
 
 impl Core {
     /// A status from the master itself. It has no uuid, so it needs no acknowledgement.
@@ -21,6 +21,36 @@ impl Core {
         status
     }
 
+    /// Adds what only the master knows to a status from an agent, and gives other frameworks the texts of Mesos.
+    pub(super) fn complete_status(
+        &self,
+        agent_id: &AgentId,
+        framework_id: &FrameworkId,
+        status: &mut TaskStatus,
+    ) {
+        if let Some(drain) = self.policy.drain_config(agent_id)
+            && matches!(status.state, TaskState::Killing | TaskState::Killed)
+        {
+            status.reason = Some(reason::AGENT_DRAINING.to_owned());
+            if drain.mark_gone && status.state == TaskState::Killed {
+                status.state = TaskState::GoneByOperator;
+            }
+        }
+        let Some(framework) = self.frameworks.get(framework_id).filter(|it| !it.is_built_in())
+        else {
+            return;
+        };
+        // To frameworks, this reason means a fault of the cluster, not of the command.
+        status.reason.take_if(|it| *it == reason::COMMAND_EXECUTOR_FAILED);
+        if let Some(message) = &mut status.message {
+            *message = with_wording_of_mesos(message);
+        } else if let Some(task) = framework.tasks.get(&status.task_id) {
+            let ignored = self.ignored_fields(&task.info).join(", ");
+            status.message =
+                (!ignored.is_empty()).then(|| format!("These fields have no effect: {ignored}"));
+        }
+    }
+
     /// Sends a status to the framework, and adds it to the task's statuses if the state is new. If
     /// the state is unchanged, the task keeps the status from its agent, which has more details.
     pub(super) fn send_status(&mut self, framework_id: &FrameworkId, status: TaskStatus) {
@@ -29,7 +59,18 @@ impl Core {
             && task.statuses.last().is_none_or(|last| last.state != status.state)
         {
             task.add_status(&status);
+            self.publish_status(framework_id, &status);
         }
         self.send_event(framework_id, Event::update(status));
+    }
+}
+
+fn with_wording_of_mesos(message: &str) -> String {
+    match message.strip_prefix("killed by signal ") {
+        Some("9") => "Command terminated with signal Killed".to_owned(),
+        Some("15") => "Command terminated with signal Terminated".to_owned(),
+        Some(number) => format!("Command terminated with signal {number}"),
+        None if message.starts_with("exited with status ") => format!("Command {message}"),
+        None => message.to_owned(),
     }
 }

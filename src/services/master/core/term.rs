@@ -19,11 +19,14 @@ pub struct Term {
 }
 
 impl Term {
+    pub const CAPABILITIES: [&str; 3] = ["AGENT_UPDATE", "AGENT_DRAINING", "QUOTA_V2"];
+
     /// The description of this master for frameworks.
     pub fn master_info(&self) -> MasterInfo {
         let (host, port) = self.address.rsplit_once(':').unwrap_or((&self.address, "0"));
         let port = port.parse().unwrap_or(0);
         let ip = host.parse::<std::net::Ipv4Addr>().ok();
+        let capabilities = Self::CAPABILITIES.map(|kind| serde_json::json!({ "type": kind }));
         MasterInfo {
             id: self.master_id.clone(),
             // As in Mesos, the bytes of the address in network order.
@@ -31,13 +34,13 @@ impl Term {
             port,
             pid: Some(format!("master@{}", self.address)),
             hostname: Some(self.hostname.clone()),
-            version: Some(env!("CARGO_PKG_VERSION").to_owned()),
+            version: Some(mesoform_mesosapi::views::MESOS_VERSION.to_owned()),
             address: Some(Address {
                 hostname: Some(host.to_owned()),
                 ip: ip.map(|ip| ip.to_string()),
                 port,
             }),
-            ..MasterInfo::default()
+            extra: [("capabilities".to_owned(), capabilities.into())].into_iter().collect(),
         }
     }
 }

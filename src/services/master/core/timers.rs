@@ -1,4 +1,4 @@
-use mesoform_mesos::{AgentId, FrameworkId};
+use mesoform_mesos::{AgentId, FrameworkId, OfferId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -8,6 +8,14 @@ pub enum Timer {
     Allocate,
     /// An offer filter expires.
     OfferFilters,
+    /// The time limit for an answer to the offer.
+    Offer(OfferId),
+    /// Resources that quota has held back may be offered.
+    Quota,
+    OldUnreachable,
+    /// The last task of a draining agent may have ended.
+    Drained(AgentId),
+    SubscriberHeartbeat,
     /// The time limit for agents to register again after an election has expired.
     Reregister,
     Ping(AgentId),

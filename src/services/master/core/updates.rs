@@ -20,9 +20,12 @@ impl Core {
         update.status.agent_id = Some(agent_id.clone());
         let key = (update.framework_id.clone(), update.status.task_id.clone());
         if self.is_orphaned(agent_id, &key) {
+            self.count("ORPHANED_UPDATE");
             self.acknowledge_to_agent(agent_id, update);
             return;
         }
+        self.count("UPDATE");
+        self.complete_status(agent_id, &update.framework_id, &mut update.status);
         self.advance(&key, &update);
         self.send_event(&update.framework_id, Event::update(update.status));
     }
@@ -55,8 +58,12 @@ impl Core {
         let (framework_id, task_id) = key;
         let framework = self.frameworks.get_mut(framework_id);
         let Some(task) = framework.and_then(|f| f.task_mut(task_id)) else { return };
+        let is_new = !task.statuses.contains(&update.status);
         task.advance(update.status.state);
         task.add_status(&update.status);
         task.pending = update.status.uuid.is_some().then(|| update.clone());
+        if is_new {
+            self.publish_status(framework_id, &update.status);
+        }
     }
 }

@@ -93,6 +93,21 @@ impl EngineHandle {
         Ok(stream)
     }
 
+    /// Cancelled when the leadership ends.
+    pub fn ended(&self) -> &CancellationToken {
+        &self.ended
+    }
+
+    /// The number of commands that wait for the engine.
+    pub fn backlog(&self) -> usize {
+        COMMAND_CAPACITY - self.commands.capacity()
+    }
+
+    /// Builds a large response that is not shared, on another thread.
+    pub async fn build(&self, build: impl FnOnce() -> Response + Send + 'static) -> Response {
+        self.responses.build(build).await
+    }
+
     /// Notifies of each change of the core.
     pub fn changes(&self) -> watch::Receiver<()> {
         self.changes.clone()

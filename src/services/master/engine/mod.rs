@@ -8,6 +8,7 @@ mod writer;
 
 pub use handle::{EngineError, EngineHandle};
 use outbox::Outbox;
+pub use outbox::OutboxStream;
 pub use run::start;
 
 use crate::core::{Core, Effect, Now, Refusal, StreamId};

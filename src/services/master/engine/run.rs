@@ -4,7 +4,6 @@ use crate::clock::Clock;
 use crate::consensus::Leadership;
 use crate::core::{Core, Effect, RegistryWrite, StreamId};
 use bytes::Bytes;
-use mesoform_http::Tracked;
 use mesoform_mesos::recordio;
 use serde::Serialize;
 use std::collections::{HashMap, VecDeque};
@@ -19,7 +18,9 @@ const MAX_SLEEP: Duration = Duration::from_secs(60);
 
 /// Runs the state machine and carries out its effects, for one term of this master as leader.
 struct Engine<L> {
-    core: Tracked<Core>,
+    core: Core,
+    /// Invalidates the cached responses.
+    changes: watch::Sender<()>,
     clock: Clock,
     leadership: Arc<L>,
     streams: HashMap<StreamId, Outbox>,
@@ -35,10 +36,10 @@ pub fn start<L: Leadership>(
     leadership: Arc<L>,
     ended: CancellationToken,
 ) -> (EngineHandle, JoinHandle<()>) {
-    let core = Tracked::new(core);
+    let changes = watch::Sender::new(());
     let (write_errors, write_error) = watch::channel(None);
     let (handle, inbox) =
-        EngineHandle::new(core.fence(), core.changes(), ended.clone(), write_error);
+        EngineHandle::new(core.fence(), changes.subscribe(), ended.clone(), write_error);
     // The queue cannot grow without limit: the core requests one write for each change of an agent.
     let (writes, requests) = mpsc::unbounded_channel();
     let (completed_sender, completed_writes) = mpsc::unbounded_channel();
@@ -46,14 +47,16 @@ pub fn start<L: Leadership>(
         writer::run(leadership.clone(), requests, completed_sender, ended.clone(), write_errors);
     let writer = tokio::spawn(writer);
     let streams = HashMap::new();
-    let engine = Engine { core, clock, leadership, streams, writes, ended };
+    let engine = Engine { core, changes, clock, leadership, streams, writes, ended };
     let task = async move {
         engine.run(inbox, completed_writes).await;
         // Wait until the writer has dropped its reference to the leadership: the leader loop can
         // resign only if it holds the last reference.
         let _ = writer.await;
     };
-    (handle, tokio::spawn(task))
+    // On a thread of its own: a busy engine would keep the runtime from renewing the lease.
+    let runtime = tokio::runtime::Handle::current();
+    (handle, tokio::task::spawn_blocking(move || runtime.block_on(task)))
 }
 
 impl<L: Leadership> Engine<L> {
@@ -63,6 +66,7 @@ impl<L: Leadership> Engine<L> {
         mut completed_writes: mpsc::UnboundedReceiver<RegistryWrite>,
     ) {
         let ended = self.ended.clone();
+        let mut next_tick = Duration::ZERO;
         loop {
             let sleep = self.core.next_deadline().map_or(MAX_SLEEP, |at| self.clock.until(at));
             tokio::select! {
@@ -76,13 +80,14 @@ impl<L: Leadership> Engine<L> {
                 Some(command) = inbox.commands.recv() => self.handle_command(command),
                 () = tokio::time::sleep(sleep.min(MAX_SLEEP)) => {}
             }
-            // Check the timers in every iteration, so that a flood of commands cannot delay them.
-            // Call `tick` only when needed: it counts as a change of the core, which invalidates
-            // the cached responses.
+            // Timers and commands must not starve each other, so after a tick the commands get as much time as it took.
             let now = self.clock.now();
-            if self.core.needs_tick(now) {
+            if self.core.needs_tick(now)
+                && (now.since_start >= next_tick || inbox.commands.is_empty())
+            {
                 let effects = self.core.tick(now);
                 self.perform(effects);
+                next_tick = self.clock.now().since_start * 2 - now.since_start;
             }
         }
     }
@@ -99,7 +104,11 @@ impl<L: Leadership> Engine<L> {
                 }
                 let outcome = match result {
                     Ok(effects) => self.perform(effects).then_some(Ok(())),
-                    Err(refusal) => Some(Err(refusal)),
+                    Err(refusal) => {
+                        // The status lists some of the refused agents.
+                        self.changes.send_replace(());
+                        Some(Err(refusal))
+                    }
                 };
                 // Without a reply, the caller gets `EngineError::NotLeading`.
                 if let Some(outcome) = outcome {
@@ -117,6 +126,9 @@ impl<L: Leadership> Engine<L> {
 
     /// Carries out the effects. Returns false if the leadership has ended before all were carried out.
     fn perform(&mut self, effects: Vec<Effect>) -> bool {
+        if self.core.take_change() {
+            self.changes.send_replace(());
+        }
         // If the whole process was paused, the leadership may have expired without notice. If there
         // are no effects, the check is skipped: no harm can be done, and a lease renewal may be in
         // flight.
@@ -131,6 +143,7 @@ impl<L: Leadership> Engine<L> {
             }
             if let Err(stream_id) = self.perform_one(effect) {
                 self.streams.remove(&stream_id);
+                self.changes.send_replace(());
                 queue.extend(self.core.handle_closed_stream(stream_id, self.clock.now()));
             }
         }
@@ -142,6 +155,7 @@ impl<L: Leadership> Engine<L> {
         match effect {
             Effect::Message { stream_id, message } => self.send(stream_id, &*message),
             Effect::Event { stream_id, event } => self.send(stream_id, &*event),
+            Effect::Publish { stream_id, event } => self.send(stream_id, &*event),
             Effect::Close { stream_id } => {
                 self.streams.remove(&stream_id);
                 Ok(())

@@ -45,7 +45,7 @@ async fn unusual_and_malformed_requests_get_a_status_and_readable_text() {
         ("TRACE /state", "", "", 405),
         ("GET /api/v1/scheduler", "", "", 405),
         (call, "", "{}", 400),
-        (call, "content-type: application/x-protobuf\r\n", "\x0a\x00", 415),
+        (call, "content-type: application/x-protobuf\r\n", "\x0a\x00", 400),
         (call, "content-type: application/json, text/plain\r\n", "{}", 415),
         (call, "content-type: \r\n", "{}", 415),
         (call, "content-type: Application/JSON; charset=utf-8\r\n", "{}", 400),

@@ -96,5 +96,6 @@ fn settings(host: &str) -> MasterSettings {
         agent_ping_misses: 3,
         agent_reregister_ms: 60_000,
         leadership_ttl_ms: 3_000,
+        frameworks: Default::default(),
     }
 }

@@ -1,5 +1,5 @@
 use crate::consensus::{Candidate, Consensus, ConsensusError, Leader, Leadership, RegistryError};
-use crate::core::{AgentRecord, RegistryWrite};
+use crate::core::{AgentRecord, Policy, RegistryWrite};
 use mesoform_mesos::AgentId;
 use mesoform_mesos::agent_protocol::{FencingToken, QuorumId};
 use std::collections::BTreeMap;
@@ -22,6 +22,7 @@ struct State {
     id: QuorumId,
     revision: i64,
     records: BTreeMap<AgentId, AgentRecord>,
+    policy: Policy,
     /// Cancelling it ends the current leadership.
     leadership_lost: Option<CancellationToken>,
 }
@@ -41,7 +42,13 @@ impl MemoryQuorum {
     }
 
     pub fn with_id(id: QuorumId) -> Self {
-        let state = State { id, revision: 0, records: BTreeMap::new(), leadership_lost: None };
+        let state = State {
+            id,
+            revision: 0,
+            records: BTreeMap::new(),
+            policy: Policy::default(),
+            leadership_lost: None,
+        };
         Self {
             state: Arc::new(Mutex::new(state)),
             leadership_permit: Arc::new(Semaphore::new(1)),
@@ -104,6 +111,10 @@ impl Consensus for MemoryQuorum {
         self.leader.subscribe()
     }
 
+    async fn policy(&self) -> Result<Policy, ConsensusError> {
+        Ok(self.state.lock().unwrap().policy.clone())
+    }
+
     async fn agents(&self) -> Result<Vec<AgentRecord>, ConsensusError> {
         Ok(self.records())
     }
@@ -133,10 +144,11 @@ impl Leadership for MemoryLeadership {
         if must_fail {
             return Err(RegistryError::TryAgain("the disks are full".to_owned()));
         }
-        let records = &mut self.state.lock().unwrap().records;
+        let State { records, policy, .. } = &mut *self.state.lock().unwrap();
         for write in writes {
             match write.clone() {
                 RegistryWrite::Put(record) => drop(records.insert(record.id.clone(), record)),
+                RegistryWrite::Policy(new) => policy.clone_from(&new),
                 RegistryWrite::Delete(id) => drop(records.remove(&id)),
             }
         }

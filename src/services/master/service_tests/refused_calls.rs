@@ -35,12 +35,11 @@ async fn invalid_calls_get_the_responses_of_mesos() {
     let subscribe = json!({"type": "SUBSCRIBE", "subscribe": {"framework_info": info}}).to_string();
     let protobuf = ("Content-Type", "application/x-protobuf");
     let stream = ("Mesos-Stream-Id", "130ae4e3-6b13-4ef4-baa9-9f2e85c3e9af");
-    let accepts_protobuf = ("Accept", "application/x-protobuf");
-    let excludes_json = ("Accept", "*/*, application/json;q=0");
+    let accepts_text = ("Accept", "text/plain");
     let form = ("Content-Type", "application/x-www-form-urlencoded");
     for (headers, body, code, message) in [
         (&[][..], "{}".to_owned(), 400, "Expecting 'Content-Type' to be present"),
-        (&[protobuf], "{}".to_owned(), 415, "Expecting 'Content-Type' of application/json"),
+        (&[protobuf], "{}".to_owned(), 400, "Failed to parse body into Call protobuf"),
         (&[form], "{}".to_owned(), 415, "Expecting 'Content-Type' of application/json"),
         (&[JSON], "{".to_owned(), 400, "Failed to parse body into JSON"),
         (&[JSON], "{}".to_owned(), 400, "Failed to validate scheduler::Call"),
@@ -50,8 +49,7 @@ async fn invalid_calls_get_the_responses_of_mesos() {
         (&[JSON, stream], call("TEARDOWN", id), 400, "didn't match the stream ID"),
         (&[JSON, ("Mesos-Stream-Id", "?")], call("TEARDOWN", id), 400, "didn't match"),
         (&[JSON, stream], subscribe.clone(), 400, "should not include the 'Mesos-Stream-Id'"),
-        (&[JSON, accepts_protobuf], subscribe.clone(), 406, "Expecting 'Accept' to allow"),
-        (&[JSON, excludes_json], subscribe, 406, "Expecting 'Accept' to allow application/json"),
+        (&[JSON, accepts_text], subscribe, 406, "Expecting 'Accept' to allow"),
     ] {
         let (status, text) = post(&master, headers, &body).await;
         assert_eq!(status, code, "{body}: {text}");
@@ -64,7 +62,7 @@ async fn invalid_calls_get_the_responses_of_mesos() {
         .unwrap();
     assert_eq!(get.status(), 405);
     let version: Value = master.get("/version").await;
-    assert!(version["version"].is_string());
+    assert_eq!(version["version"], "1.11.0");
 }
 
 #[tokio::test]

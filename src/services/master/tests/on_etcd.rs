@@ -42,6 +42,7 @@ fn settings(host: &str, pki: PkiPaths, etcd: &Port, [http, agents]: [&Port; 2]) 
         agent_reregister_ms: 600_000,
         // Long enough that a busy machine does not cause an election.
         leadership_ttl_ms: 30_000,
+        frameworks: Default::default(),
     }
 }
 

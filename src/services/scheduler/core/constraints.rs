@@ -1,10 +1,9 @@
 //! Whether the constraints of an app allow an instance on an agent.
 
 use super::offer::{Offer, decimal};
-use crate::model::{AppDefinition, Constraint, Instance, Operator, compile_full_match};
+use super::placed::{Groups, Placed};
+use crate::model::{AppDefinition, Constraint, Operator, compile_full_match};
 use regex::Regex;
-use std::collections::BTreeMap;
-use std::sync::Arc;
 
 /// The constraints of an app, with compiled patterns.
 pub struct PlacementRules<'a> {
@@ -30,11 +29,21 @@ impl<'a> PlacementRules<'a> {
 
     /// Whether an instance may be placed on `offer`. `placed` are the app's instances with the same
     /// configuration.
-    pub fn allow(&self, offer: &Offer, placed: &[Arc<Instance>]) -> bool {
-        if self.is_one_per_host && placed.iter().any(|i| i.host == offer.host) {
-            return false;
-        }
-        self.rules.iter().all(|(constraint, pattern)| {
+    pub fn allow(&self, offer: &Offer, placed: &Placed) -> bool {
+        !(self.is_one_per_host && placed.on_host(&offer.host) > 0)
+            && self.check(offer, placed, None)
+    }
+
+    /// Like [`Self::allow`], only for `GROUP_BY`.
+    pub fn has_room_in_groups(&self, offer: &Offer, placed: &Placed) -> bool {
+        self.check(offer, placed, Some(Operator::GroupBy))
+    }
+
+    fn check(&self, offer: &Offer, placed: &Placed, only: Option<Operator>) -> bool {
+        let none = Groups::default();
+        let rules = self.rules.iter().zip(placed.groups.iter().chain(std::iter::repeat(&none)));
+        let mut rules = rules.filter(|((it, _), _)| only.is_none_or(|only| only == it.operator));
+        rules.all(|((constraint, pattern), placed)| {
             // As in Marathon, agents without the attribute only match UNLIKE.
             let Some(value) = offer.field(&constraint.field) else {
                 return constraint.operator == Operator::Unlike;
@@ -48,9 +57,7 @@ impl<'a> PlacementRules<'a> {
                     constraint.value.as_deref() == Some(value)
                         || value == normalized_value(constraint)
                 }
-                Operator::Unique => {
-                    placed.iter().all(|i| i.field(&constraint.field) != Some(value))
-                }
+                Operator::Unique => placed.size(value) == 0,
                 Operator::Cluster => cluster(constraint, value, placed),
                 Operator::MaxPer => max_per(constraint, value, placed),
                 Operator::GroupBy => group_by(constraint, value, placed, self.instances),
@@ -78,39 +85,30 @@ fn is_same_number(constraint: &Constraint, value: &str) -> bool {
     constraint.value.as_deref().is_some_and(is_padded) && normalized_value(constraint) == value
 }
 
-fn cluster(constraint: &Constraint, value: &str, placed: &[Arc<Instance>]) -> bool {
+fn cluster(constraint: &Constraint, value: &str, placed: &Groups) -> bool {
     match &constraint.value {
         Some(wanted) => wanted == value || normalized_value(constraint) == value,
-        None => placed.first().is_none_or(|i| i.field(&constraint.field) == Some(value)),
+        None => placed.count() == 0 || placed.first.as_deref() == Some(value),
     }
 }
 
-fn max_per(constraint: &Constraint, value: &str, placed: &[Arc<Instance>]) -> bool {
+fn max_per(constraint: &Constraint, value: &str, placed: &Groups) -> bool {
     let max: usize = constraint.value.as_deref().and_then(|v| v.parse().ok()).unwrap_or(0);
-    placed.iter().filter(|i| i.field(&constraint.field) == Some(value)).count() < max
+    placed.size(value) < max
 }
 
 /// GROUP_BY: distributes instances evenly over the values. If the constraint gives a number of groups, each group gets
 /// an equal share, as in Marathon. Otherwise a value is allowed if it is new or has the fewest instances.
-fn group_by(
-    constraint: &Constraint,
-    value: &str,
-    placed: &[Arc<Instance>],
-    instances: usize,
-) -> bool {
-    let mut counts: BTreeMap<Option<&str>, usize> = BTreeMap::new();
-    for instance in placed {
-        *counts.entry(instance.field(&constraint.field)).or_default() += 1;
+fn group_by(constraint: &Constraint, value: &str, placed: &Groups, instances: usize) -> bool {
+    let count = placed.size(value);
+    let Some(groups) = group_count(constraint) else { return count <= placed.smallest() };
+    if count == 0 {
+        return placed.count() < groups;
     }
-    let count = counts.get(&Some(value)).copied();
-    let Some(groups) = group_count(constraint) else {
-        return count.is_none_or(|count| counts.values().all(|other| count <= *other));
-    };
-    let Some(count) = count else { return counts.len() < groups };
     let (share, rest) = (instances / groups, instances % groups);
     // `rest` is the number of groups that may have one instance more than their share, and `used`
     // is the number of groups that already have one more.
-    let used: usize = counts.values().map(|count| count.saturating_sub(share)).sum();
+    let used = placed.beyond(share);
     count < share || (count == share && used < rest)
 }
 
@@ -126,6 +124,7 @@ fn group_count(constraint: &Constraint) -> Option<usize> {
 mod tests {
     use super::*;
     use crate::model::AppId;
+    use std::collections::BTreeMap;
 
     #[test]
     fn values_that_look_like_numbers_match_text_and_numeric_attributes() {
@@ -143,7 +142,7 @@ mod tests {
                 attributes: BTreeMap::from([("@zone".to_owned(), attribute.to_owned())]),
                 ..Offer::default()
             };
-            PlacementRules::of(&app).allow(&offer, &[])
+            PlacementRules::of(&app).allow(&offer, &Placed::default())
         };
         assert!(is_allowed("01", "01") && is_allowed("1.10", "1.10"));
         assert!(is_allowed("2.5", "2.50") && is_allowed("eu-1", "eu-1"));
@@ -160,7 +159,7 @@ mod tests {
                 constraints: vec![Constraint { field, operator, value }],
                 ..AppDefinition::with_defaults(AppId::parse("/web").unwrap())
             };
-            assert_eq!(PlacementRules::of(&app).allow(&offer, &[]), is_allowed);
+            assert_eq!(PlacementRules::of(&app).allow(&offer, &Placed::default()), is_allowed);
         }
     }
 }

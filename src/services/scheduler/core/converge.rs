@@ -8,6 +8,13 @@ use mesoform_mesos::TaskState;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::time::Duration;
+
+/// A convergence visits all instances of an app. For larger apps than this, it waits for further changes.
+const MAX_CONVERGED_AT_ONCE: usize = 64;
+/// The wait grows with the app, so that convergences take a constant share of the time.
+const DELAY_PER_INSTANCE: Duration = Duration::from_micros(100);
+const MIN_DELAY: Duration = Duration::from_millis(20);
 
 /// The instances that run and are healthy.
 pub(super) type Ready<'a> = BTreeSet<&'a InstanceId>;
@@ -22,8 +29,21 @@ pub(super) struct InstanceDiff {
 }
 
 impl Core {
+    pub(super) fn delay_convergence_of_large_apps(&mut self, now: Now) {
+        self.dirty.retain(|app| {
+            let count = self.state.instances.get(app).map_or(0, |all| all.len());
+            if count > MAX_CONVERGED_AT_ONCE && !self.delayed.contains(app) {
+                self.delayed
+                    .set(app, Some(now.monotonic + MIN_DELAY + DELAY_PER_INSTANCE * count as u32));
+            }
+            count <= MAX_CONVERGED_AT_ONCE
+        });
+    }
+
     /// Kills excess and outdated instances, and queues the missing ones for launch.
     pub(super) fn converge(&mut self, app: &AppId, now: Now, output: &mut Output) {
+        self.delayed.set(app, None);
+        self.placed.remove(app);
         self.update_scaling_policy(app, output);
         let definition = self.state.effective_definition(app);
         if let Some(definition) = &definition {
@@ -59,7 +79,8 @@ impl Core {
             }
             None => InstanceDiff { to_kill: ids(&instances), missing: 0 },
         };
-        for instance in instances.iter().filter(|i| diff.to_kill.contains(&i.id)) {
+        let to_kill = BTreeSet::from_iter(diff.to_kill);
+        for instance in instances.iter().filter(|i| to_kill.contains(&i.id)) {
             self.stop_instance(instance, Goal::Decommissioned, output);
         }
         self.queue_launches(app, diff.missing, now);
@@ -151,8 +172,8 @@ fn diff_instances(
         return InstanceDiff { to_kill, missing };
     }
     let strategy = app.replacement_strategy();
-    let ready_count =
-        new.iter().filter(|i| ready.contains(&i.id) && !to_kill.contains(&i.id)).count();
+    let ready_count = new.iter().filter(|i| ready.contains(&i.id)).count()
+        - to_kill.iter().filter(|id| ready.contains(id)).count();
     let (running, not_running): (Vec<_>, Vec<_>) = old.into_iter().partition(|i| i.is_running());
     // Unhealthy old instances also count towards the minimum health capacity: a new leader has no
     // health check results yet, and an app that was never healthy could not be repaired otherwise.
@@ -172,6 +193,9 @@ pub(super) fn excess(
     ready: &Ready<'_>,
 ) -> Vec<InstanceId> {
     let count = instances.len().saturating_sub(wanted);
+    if count == 0 {
+        return Vec::new();
+    }
     let chosen = even_groups::choose(app, kill_order(app, instances, ready), count);
     chosen.into_iter().map(|i| i.id.clone()).collect()
 }
@@ -185,8 +209,10 @@ pub(super) fn kill_order<'a>(
 ) -> Vec<&'a Arc<Instance>> {
     let rank = |i: &Instance| (i.goal == Goal::Running, i.is_running(), ready.contains(&i.id));
     match app.kill_selection {
-        KillSelection::YoungestFirst => instances.sort_by_key(|i| (rank(i), Reverse(i.staged_at))),
-        KillSelection::OldestFirst => instances.sort_by_key(|i| (rank(i), i.staged_at)),
+        KillSelection::YoungestFirst => {
+            instances.sort_by_cached_key(|i| (rank(i), Reverse(i.staged_at)))
+        }
+        KillSelection::OldestFirst => instances.sort_by_cached_key(|i| (rank(i), i.staged_at)),
     }
     instances
 }

@@ -2,8 +2,8 @@
 
 use super::{Now, RequestSource, StatusUpdate};
 use crate::model::{Action, AppDefinition, AppId, Deployment, GroupId, Instance, Timestamp};
-use crate::shared_map::SharedMap;
 use mesoform_mesos::TaskState;
+use mesoform_sharedmap::SharedMap;
 use std::sync::Arc;
 
 /// The number of events that are kept. The stream of a client that needs older ones is closed.

@@ -2,6 +2,7 @@
 
 use super::constraints::PlacementRules;
 use super::offer_plan::OfferPlan;
+use super::placed::Placed;
 use super::placing::new_instance;
 use super::random::Random;
 use super::rejections::Rejections;
@@ -12,7 +13,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// Maximum number of instances that one estimate places. With constraints, the time is quadratic.
+/// Maximum number of instances that one estimate places.
 const MAX_PLACEMENTS: usize = 5000;
 
 /// Whether the instances that an app lacks can be launched.
@@ -55,7 +56,7 @@ impl<'a> FitEstimate<'a> {
                 .after
                 .as_deref()
                 .filter(|app| !app.runs_on_every_agent() && !is_flexible(app))?;
-            Some((change.app.clone(), estimate.grow(app, kept, &outdated)?))
+            Some((change.app.clone(), estimate.grow(app, Placed::of(app, &kept), &outdated)?))
         });
         fits.collect()
     }
@@ -88,61 +89,61 @@ impl<'a> FitEstimate<'a> {
     fn grow(
         &mut self,
         app: &AppDefinition,
-        mut placed: Vec<Arc<Instance>>,
+        mut placed: Placed,
         outdated: &[Arc<Instance>],
     ) -> Option<Fit> {
-        let (kept, wanted) = (placed.len(), app.instances as usize);
+        let (kept, wanted) = (placed.count, app.instances as usize);
         let needed = wanted.checked_sub(kept).filter(|needed| *needed > 0)?;
         // An update stops an old instance only while enough others are running.
         let min_healthy = app.upgrade_strategy.min_healthy(wanted);
         let mut outdated = outdated.iter();
         loop {
-            while placed.len() + outdated.len() > min_healthy
+            while placed.count + outdated.len() > min_healthy
                 && let Some(instance) = outdated.next()
             {
                 self.release(instance);
             }
-            let before = placed.len();
+            let before = placed.count;
             self.place_round(app, &mut placed);
-            if placed.len() == wanted {
+            if placed.count == wanted {
                 outdated.for_each(|instance| self.release(instance));
                 return Some(Fit { fits: true, needed, placed: needed, reason: None });
             }
             if self.placements_left == 0 {
                 return None;
             }
-            if placed.len() == before {
+            if placed.count == before {
                 let mut reason = self.explain(app, &placed);
                 if outdated.any(|instance| self.would_make_room(instance, app)) {
                     reason += "; the old instances keep their resources, unless \
                                upgradeStrategy.minimumHealthCapacity is lower";
                 }
-                let placed = placed.len() - kept;
+                let placed = placed.count - kept;
                 return Some(Fit { fits: false, needed, placed, reason: Some(reason) });
             }
         }
     }
 
     /// Places at most one instance on each agent, beginning with the most free resources.
-    fn place_round(&mut self, app: &AppDefinition, placed: &mut Vec<Arc<Instance>>) {
+    fn place_round(&mut self, app: &AppDefinition, placed: &mut Placed) {
         let rules = PlacementRules::of(app);
         let mut agents: Vec<_> = self.agents.values_mut().filter(|agent| agent.fits(app)).collect();
         agents.sort_by_key(|agent| Reverse((agent.offer.cpus(), agent.offer.mem())));
         for agent in agents {
-            if placed.len() == app.instances as usize || self.placements_left == 0 {
+            if placed.count == app.instances as usize || self.placements_left == 0 {
                 return;
             }
             if agent.mismatch(app, &rules, placed).is_none()
                 && let Some(ports) = agent.reserve(app, &mut self.random)
             {
                 let id = InstanceId::new(&app.id, self.random.uuid());
-                placed.push(Arc::new(new_instance(id, app, &agent.offer, ports, app.version)));
+                placed.add(app, &new_instance(id, app, &agent.offer, ports, app.version));
                 self.placements_left -= 1;
             }
         }
     }
 
-    fn explain(&self, app: &AppDefinition, placed: &[Arc<Instance>]) -> String {
+    fn explain(&self, app: &AppDefinition, placed: &Placed) -> String {
         let (rules, mut rejections) = (PlacementRules::of(app), Rejections::default());
         for agent in self.agents.values() {
             if let Some(mismatch) = agent.mismatch(app, &rules, placed) {

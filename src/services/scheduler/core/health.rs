@@ -6,8 +6,8 @@ use super::random::Random;
 use crate::model::{
     AppDefinition, AppId, HealthCheck, Instance, InstanceId, ReadinessCheck, Timestamp,
 };
-use crate::shared_map::SharedMap;
 use mesoform_health::{Change, Timing, Tracker};
+use mesoform_sharedmap::SharedMap;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,7 +1,7 @@
 use super::deadlines::Deadlines;
 use super::{Core, Now, OfferStats};
 use crate::model::{AppId, Timestamp};
-use crate::shared_map::SharedMap;
+use mesoform_sharedmap::SharedMap;
 use std::sync::Arc;
 use std::time::Duration;
 

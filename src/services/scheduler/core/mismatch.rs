@@ -2,8 +2,8 @@
 
 use super::constraints::PlacementRules;
 use super::offer_plan::{OfferPlan, fixed_ports};
-use crate::model::{AppDefinition, HostPort, Instance, milli};
-use std::sync::Arc;
+use super::placed::Placed;
+use crate::model::{AppDefinition, HostPort, milli};
 
 /// The first requirement that an offer does not meet, in Marathon's order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -62,7 +62,7 @@ impl OfferPlan {
         &self,
         app: &AppDefinition,
         rules: &PlacementRules<'_>,
-        placed: &[Arc<Instance>],
+        placed: &Placed,
     ) -> Option<OfferMismatch> {
         if !app.accepted_resource_roles.iter().any(|role| self.offer.has_role(role)) {
             return Some(OfferMismatch::UnfulfilledRole);

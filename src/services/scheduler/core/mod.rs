@@ -39,8 +39,10 @@ mod mismatch;
 mod now;
 mod offer;
 mod offer_plan;
+mod offer_queue;
 mod offer_stats;
 mod output;
+mod placed;
 mod placing;
 mod pod_tasks;
 mod pods;
@@ -88,7 +90,6 @@ pub use view::{QueueItem, View};
 pub use volumes::ReservationList;
 
 use crate::model::{AppId, GroupId, InstanceId, Timestamp};
-use crate::shared_map::{SharedMap, SharedSet};
 use autoscale::Autoscaler;
 use backoffs::Backoffs;
 use events::EventLog;
@@ -98,6 +99,7 @@ use jobs::JobTimers;
 use kills::Kills;
 use launch_queue::LaunchQueue;
 use mesoform_mesos::TaskState;
+use mesoform_sharedmap::{SharedMap, SharedSet};
 use preemption::Preemption;
 use random::Random;
 use reconcile::Reconciliation;
@@ -152,6 +154,10 @@ pub struct Core {
     totals: Totals,
     /// Apps whose instances or definition have changed since they were last converged.
     dirty: BTreeSet<AppId>,
+    /// Large apps that are dirty, and when they are converged.
+    delayed: deadlines::Deadlines<AppId>,
+    /// The counts for the next offers. Instances that have ended count until their app is converged.
+    placed: BTreeMap<AppId, placed::Placed>,
 }
 
 impl Core {
@@ -194,6 +200,8 @@ impl Core {
             source: RequestSource::default(),
             totals: Totals::default(),
             dirty,
+            delayed: Default::default(),
+            placed: BTreeMap::new(),
         };
         for target in deployments.iter().flat_map(|deployment| &deployment.targets) {
             core.record_progress(&target.app);
@@ -205,6 +213,10 @@ impl Core {
     pub fn handle(&mut self, input: Input, now: Now) -> Output {
         let mut output = Output::default();
         self.totals.add_input(&input);
+        let is_frequent = matches!(
+            input,
+            Input::Offers(_) | Input::Update(_) | Input::Probed(_) | Input::ReadinessProbed(_)
+        );
         match input {
             Input::Command { id, command, source } => {
                 self.source = source;
@@ -232,6 +244,9 @@ impl Core {
             Input::FrameworkRemoved => self.handle_framework_removed(now, &mut output),
             Input::Wake => {}
         }
+        if is_frequent {
+            self.delay_convergence_of_large_apps(now);
+        }
         self.converge_all(now, &mut output);
         self.totals.add_effects(&output.effects);
         output
@@ -240,7 +255,8 @@ impl Core {
     /// When [`Input::Wake`] is due, on the monotonic clock.
     pub fn next_wake(&self) -> Option<Duration> {
         let checks = self.health.next().into_iter().chain(self.readiness.next()).min();
-        let checks = checks.into_iter().chain(self.job_timers.next()).min();
+        let checks =
+            checks.into_iter().chain(self.job_timers.next()).chain(self.delayed.next()).min();
         if !self.subscription.is_connected() {
             return checks;
         }
@@ -264,6 +280,9 @@ impl Core {
     /// Replaces, launches and kills instances until they match the definitions, and handles expired
     /// timers.
     fn converge_all(&mut self, now: Now, output: &mut Output) {
+        while let Some((_, app)) = self.delayed.take_due(now.monotonic) {
+            self.dirty.insert(app);
+        }
         self.autoscale_if_due(now, output);
         self.expire_unreachable(now, output);
         self.store_new_failures(output);

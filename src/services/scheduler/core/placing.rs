@@ -1,20 +1,21 @@
 //! Launches instances on offers.
 
-use super::backoffs::Backoffs;
 use super::constraints::PlacementRules;
 use super::offer_plan::{OfferPlan, max_task_size};
+use super::offer_queue::OfferQueue;
+use super::placed::Placed;
 use super::{Core, Effect, Launch, Now, Offer, Output};
 use crate::model::{AppDefinition, AppId, Goal, Instance, InstanceId, Task, Timestamp};
 use mesoform_mesos::TaskState;
 use std::cell::LazyCell;
-use std::cmp::Reverse;
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 /// How long the master must not repeat a declined offer while instances are missing. The time is
 /// short, since the agent may soon have more free resources.
 const MISMATCH_REFUSAL: Duration = Duration::from_secs(5);
+/// Large batches of offers are refused for longer, since repeating them would delay the launches.
+const REFUSAL_PER_OFFER: Duration = Duration::from_millis(100);
 /// How long the master must not repeat a declined offer if no instance can be launched or the host
 /// is drained. A revive call clears this filter.
 const IDLE_REFUSAL: Duration = Duration::from_secs(120);
@@ -40,8 +41,9 @@ impl Core {
             // may suffice for further instances.
             self.subscription.request_revive();
         }
-        let refuse =
-            if self.launch_queue.any_launchable() { MISMATCH_REFUSAL } else { IDLE_REFUSAL };
+        let short =
+            (REFUSAL_PER_OFFER * offer_plans.len() as u32).clamp(MISMATCH_REFUSAL, IDLE_REFUSAL);
+        let refuse = if self.launch_queue.any_launchable() { short } else { IDLE_REFUSAL };
         answer_offers(offer_plans, refuse, output);
     }
 
@@ -55,7 +57,6 @@ impl Core {
         let Some(app) = self.state.effective_definition(id) else { return };
         let Some(mut pending) = self.launch_queue.remove(id) else { return };
         let rules = PlacementRules::of(&app);
-        let mut placed = self.placed_instances(&app);
         // The stopped instances that no offer has matched.
         let mut waiting = 0;
         if app.is_resident() {
@@ -63,20 +64,25 @@ impl Core {
             if pending.missing <= waiting || !self.reservation_polling.allows_new_volumes(now) {
                 return self.launch_queue.set(id, pending);
             }
-            placed = self.members(&app);
         }
+        let counted = self.placed.remove(id).filter(|_| !app.is_resident());
+        let mut placed = counted.unwrap_or_else(|| self.placed_instances(&app));
+        let mut queue = OfferQueue::new(offer_plans, &app, &placed, &self.backoffs);
+        let mut indexes = self.free_indexes(&app);
         let launches_before: Vec<usize> =
             offer_plans.iter().map(|offer_plan| offer_plan.launches.len()).collect();
         let task_size = LazyCell::new(|| max_task_size(&app));
         while pending.missing > waiting {
-            let best = best_offer(offer_plans, &app, &rules, &placed, &self.backoffs);
-            let Some(offer_plan) = best else { break };
+            let Some(offer_plan) = queue.best(offer_plans, &app, &rules, &placed) else { break };
             if app.is_resident() {
                 let Some(instance) = self.reserve_on(offer_plan, &app, now, output) else { break };
-                placed.push(instance);
+                placed.add(&app, &instance);
             } else {
-                let Some(launch) = self.launch_on(offer_plan, &app, now, output) else { break };
-                placed.push(launch.instance.clone());
+                let Some(launch) = self.launch_on(offer_plan, &app, indexes.next(), now, output)
+                else {
+                    break;
+                };
+                placed.add(&app, &launch.instance);
                 offer_plan.add(launch, *task_size);
             }
             pending.missing -= 1;
@@ -96,16 +102,20 @@ impl Core {
                 offers.count_unused(&offer_plan.offer, mismatch, now);
             }
         }
+        self.placed.insert(id.clone(), placed);
         self.launch_queue.set(id, pending);
     }
 
     /// The instances that the constraints of `app` count. A killed one counts until it has ended.
-    pub(super) fn placed_instances(&self, app: &AppDefinition) -> Vec<Arc<Instance>> {
+    pub(super) fn placed_instances(&self, app: &AppDefinition) -> Placed {
+        if app.is_resident() {
+            return Placed::of(app, &self.members(app));
+        }
         let is_current = |i: &&Arc<Instance>| {
             app.runs_on_every_agent()
                 || i.config_version == app.config_version() && !self.is_on_drained_host(i)
         };
-        self.state.instances_of(&app.id).filter(is_current).cloned().collect()
+        Placed::of(app, self.state.instances_of(&app.id).filter(is_current))
     }
 
     /// Records a new instance. Its task is launched after the record is committed.
@@ -113,13 +123,14 @@ impl Core {
         &mut self,
         offer_plan: &mut OfferPlan,
         app: &Arc<AppDefinition>,
+        index: Option<u32>,
         now: Now,
         output: &mut Output,
     ) -> Option<Launch> {
         let ports = offer_plan.reserve(app, &mut self.random)?;
         let id = InstanceId::new(&app.id, self.random.uuid());
         let instance = new_instance(id, app, &offer_plan.offer, ports, now.wall);
-        let instance = Arc::new(Instance { index: self.free_index(app), ..instance });
+        let instance = Arc::new(Instance { index, ..instance });
         self.store_instance(instance.clone(), output);
         Some(Launch { instance, app: app.clone() })
     }
@@ -175,33 +186,4 @@ pub(super) fn new_instance(
         ready_incarnation: None,
         stopped_at: None,
     }
-}
-
-/// The best offer for the next instance: the host with the fewest failed launches of the app, then
-/// the one with the fewest instances of the app, then the one with the most free resources.
-fn best_offer<'a>(
-    offer_plans: &'a mut [OfferPlan],
-    app: &AppDefinition,
-    rules: &PlacementRules<'_>,
-    placed: &[Arc<Instance>],
-    backoffs: &Backoffs,
-) -> Option<&'a mut OfferPlan> {
-    let mut per_host: BTreeMap<&str, usize> = BTreeMap::new();
-    for instance in placed {
-        *per_host.entry(&instance.host).or_default() += 1;
-    }
-    offer_plans
-        .iter_mut()
-        .filter(|offer_plan| {
-            // `fits` is a shortcut: `mismatch` also compares the resources, but only after the
-            // slower check of the constraints.
-            !offer_plan.is_full()
-                && offer_plan.fits(app)
-                && offer_plan.mismatch(app, rules, placed).is_none()
-        })
-        .min_by_key(|offer_plan| {
-            let on_host = per_host.get(offer_plan.offer.host.as_str()).copied().unwrap_or(0);
-            let failed = backoffs.failed_launches(app, &offer_plan.offer.agent_id);
-            (failed, on_host, Reverse(offer_plan.offer.cpus()), Reverse(offer_plan.offer.mem()))
-        })
 }

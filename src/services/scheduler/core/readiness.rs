@@ -5,7 +5,7 @@ use super::deadlines::Deadlines;
 use super::health::{MAX_RUNNING, address_of};
 use super::{Check, Core, Effect, Now, Output, Probe, State};
 use crate::model::{AppId, Instance, InstanceId};
-use crate::shared_map::SharedMap;
+use mesoform_sharedmap::SharedMap;
 use serde::Serialize;
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -4,7 +4,7 @@ use super::mismatch::host_ports;
 use super::offer_plan::fixed_ports;
 use super::{Offer, OfferMismatch, decimal};
 use crate::model::{AppDefinition, Timestamp};
-use crate::shared_map::SharedMap;
+use mesoform_sharedmap::SharedMap;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -106,7 +106,7 @@ impl Core {
         let matches = |agent: &&Offer| {
             app.accepted_resource_roles.iter().any(|role| agent.has_role(role))
                 && (!app.needs_image() || agent.runs_images())
-                && rules.allow(agent, &[])
+                && rules.allow(agent, &Default::default())
         };
         let listed = self.agents.iter().flat_map(|all| all.values()).filter(matches);
         let is_listed = |host: &str| self.agents.as_ref().is_some_and(|all| all.contains_key(host));
@@ -117,13 +117,14 @@ impl Core {
         hosts.filter(|host| app.instances > 0 && !self.state.drained.contains_key(*host)).collect()
     }
 
-    /// The lowest index that no instance of `app` has; `None` if the app has no indexes.
-    pub(super) fn free_index(&self, app: &AppDefinition) -> Option<u32> {
-        app.has_stable_index().then_some(())?;
+    /// The indexes that no instance of `app` has, ascending; none if the app has no indexes.
+    pub(super) fn free_indexes(&self, app: &AppDefinition) -> impl Iterator<Item = u32> + use<> {
         let running =
             self.state.instances_of(&app.id).filter(|it| !self.is_unreachable_too_long(it));
         let stopped = self.state.stopped_of(&app.id).filter(|it| it.claim() == Some(Claim::Held));
-        let taken: BTreeSet<u32> = running.chain(stopped).filter_map(|it| it.index).collect();
-        (0..).find(|index| !taken.contains(index))
+        let taken = app
+            .has_stable_index()
+            .then(|| BTreeSet::from_iter(running.chain(stopped).filter_map(|it| it.index)));
+        taken.into_iter().flat_map(|taken| (0..).filter(move |index| !taken.contains(index)))
     }
 }

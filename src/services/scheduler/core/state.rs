@@ -3,7 +3,7 @@ use crate::model::{
     AppDefinition, AppId, Deployment, DrainedHost, Goal, Group, GroupId, GroupVersion, Instance,
     InstanceId, OriginalApp, Rollback, Target, TaskFailure, TaskId, Timestamp,
 };
-use crate::shared_map::SharedMap;
+use mesoform_sharedmap::SharedMap;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 

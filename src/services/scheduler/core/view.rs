@@ -4,7 +4,7 @@ use super::failure_streaks::FailureStreak;
 use super::launch_queue::PendingLaunches;
 use super::{Core, Now, OfferStats, ReadinessResult, Results, State, Totals};
 use crate::model::{AppDefinition, AppId, InstanceId, Timestamp};
-use crate::shared_map::{SharedMap, SharedSet};
+use mesoform_sharedmap::{SharedMap, SharedSet};
 use std::sync::Arc;
 
 /// An app in the launch queue.

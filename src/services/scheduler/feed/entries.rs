@@ -3,11 +3,11 @@
 use super::addresses::Addresses;
 use crate::core::{CheckResult, Instances, Results, View};
 use crate::model::{self, AppDefinition, AppId, Goal, HealthProtocol};
-use crate::shared_map::SharedMap;
 use ipnet::Ipv4Net;
 use mesoform_endpoints::names::Naming;
 use mesoform_endpoints::{App, AppEntry, Health, Instance, InstancePort, Port, Protocol};
 use mesoform_mesos::TaskState;
+use mesoform_sharedmap::SharedMap;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;

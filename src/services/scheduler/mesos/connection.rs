@@ -10,6 +10,7 @@ use mesoform_mesos::client::{CallSender, Subscription};
 use mesoform_mesos::scheduler::{CallBody, Event};
 use mesoform_mesos::{ClientError, ClientEvent, FrameworkId, FrameworkInfo, SchedulerClient};
 use serde::Deserialize;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{Notify, mpsc, watch};
@@ -18,7 +19,10 @@ use tokio_util::sync::CancellationToken;
 /// Delay before the first attempt to resubscribe. It doubles with each further attempt.
 const INITIAL_BACKOFF: Duration = Duration::from_millis(100);
 const MAX_BACKOFF: Duration = Duration::from_millis(500);
-/// Maximum number of concurrent acknowledgements. All other calls are sent in order.
+/// Maximum number of agents for which launches and kills are sent at the same time.
+const MAX_CONCURRENT_AGENTS: usize = 16;
+const MAX_BATCH: usize = 1024;
+/// Maximum number of concurrent acknowledgements.
 const MAX_CONCURRENT_ACKS: usize = 16;
 
 /// Returns the framework's description for a subscription, with its id if it has one.
@@ -73,13 +77,25 @@ impl FrameworkConnection {
         let (acks, mut ack_queue) = mpsc::channel(1024);
         let list_requested = Notify::new();
         let ordered = async {
-            let mut calls = calls;
-            while let Some(effect) = calls.recv().await {
-                match effect {
-                    Effect::Acknowledge { .. } => drop(acks.send(effect).await),
-                    Effect::ListReservations => list_requested.notify_one(),
-                    _ => call_queue.send(effect).await,
+            let (mut calls, mut batch) = (calls, Vec::new());
+            while calls.recv_many(&mut batch, MAX_BATCH).await > 0 {
+                let mut by_agent: BTreeMap<String, Vec<Effect>> = BTreeMap::new();
+                for effect in batch.drain(..) {
+                    match (agent_of(&effect), &effect) {
+                        (Some(agent), _) => by_agent.entry(agent).or_default().push(effect),
+                        (_, Effect::Acknowledge { .. }) => drop(acks.send(effect).await),
+                        (_, Effect::ListReservations) => {
+                            call_queue.send_all(&mut by_agent).await;
+                            list_requested.notify_one();
+                        }
+                        // For example, a reconciliation must not overtake a launch.
+                        _ => {
+                            call_queue.send_all(&mut by_agent).await;
+                            call_queue.send(effect).await;
+                        }
+                    }
                 }
+                call_queue.send_all(&mut by_agent).await;
             }
         };
         let acknowledge = async {
@@ -234,7 +250,27 @@ impl FrameworkConnection {
     }
 }
 
+/// The agent of a call whose order matters only among the calls for this agent.
+fn agent_of(effect: &Effect) -> Option<String> {
+    match effect {
+        Effect::Accept { launches, .. } => Some(launches.first()?.instance.agent_id.clone()),
+        Effect::Kill(task) => task.agent_id.clone(),
+        _ => None,
+    }
+}
+
 impl CallQueue {
+    async fn send_all(&self, by_agent: &mut BTreeMap<String, Vec<Effect>>) {
+        let send = |effects: Vec<Effect>| async move {
+            for effect in effects {
+                self.send(effect).await;
+            }
+        };
+        futures::stream::iter(std::mem::take(by_agent).into_values())
+            .for_each_concurrent(MAX_CONCURRENT_AGENTS, send)
+            .await;
+    }
+
     async fn send(&self, effect: Effect) {
         if let Effect::Kill(task) = &effect {
             tracing::info!(task = task.task_id, "killing a task");

@@ -1,5 +1,5 @@
 use super::{AppDefinition, AppId, Group, GroupId, Timestamp};
-use crate::shared_map::SharedSet;
+use mesoform_sharedmap::SharedSet;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;

@@ -47,8 +47,8 @@ pub async fn run(
     let coordination = Coordination::connect(&settings.quorum, &identity)?;
     let (role, roles) = watch::channel(Role::Starting);
     let own_candidate = candidate(&settings);
-    let server =
-        HttpServer::bind(&settings.http, Some(&identity)).await?.with_limits(api::limits());
+    let limits = api::limits().keeping_idle_clients(&settings.http);
+    let server = HttpServer::bind(&settings.http, Some(&identity)).await?.with_limits(limits);
     let stop = shutdown.child_token();
     let elections = Elections::observe(&coordination);
     let api_server = api_server(&settings, &identity, &coordination, &elections, roles.clone())?;

@@ -47,3 +47,25 @@ fn a_launch_times_out_after_a_restart_and_without_a_master() {
     assert_eq!(agent.core.wake_at(), Some(agent.now.monotonic + LAUNCH_TIMEOUT));
     assert_eq!(agent.advance(LAUNCH_TIMEOUT), [kill()]);
 }
+
+#[test]
+fn a_restart_of_the_agent_does_not_extend_the_max_completion_time() {
+    let (mut agent, mut task) = (Agent::registered(), task());
+    task.extra.insert(
+        "max_completion_time".into(),
+        serde_json::json!({"nanoseconds": 5_000_000_000_u64}),
+    );
+    agent.launch_task(task);
+    agent.executor_event(running(7));
+    agent.acknowledge_all();
+
+    let mut agent = Agent::with_tasks(agent.stored_tasks(), "boot");
+    agent.now.unix_seconds += 3.0;
+    agent.register();
+    agent.executor_event(running(7));
+    assert_eq!(agent.advance(SECOND), []);
+    assert!(agent.advance(SECOND).contains(&Effect::Kill { key: key(), grace: Duration::ZERO }));
+    let status = sent(&agent.ended(Outcome::Signal(9))).remove(0);
+    assert_eq!(status.state, TaskState::Failed);
+    assert_eq!(status.reason.unwrap(), "REASON_MAX_COMPLETION_TIME_REACHED");
+}

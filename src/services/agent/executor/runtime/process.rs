@@ -226,6 +226,10 @@ fn account(task: &TaskFile) -> Result<Option<Account>, String> {
 /// Sets the task's environment, working directory and user.
 fn configure_command(command: &mut Command, task: &TaskFile, account: Option<Account>) {
     command.env_clear().envs(&task.environment).current_dir(&task.sandbox).stdin(Stdio::null());
+    // The executor runs without huge pages, which its children would inherit.
+    let allow_huge_pages = || nix::sys::prctl::set_thp_disable(false).or(Ok(()));
+    // SAFETY: the closure only makes a system call.
+    unsafe { command.pre_exec(allow_huge_pages) };
     let executor = nix::unistd::getpid();
     // SAFETY: the closure only makes system calls with values that it owns.
     unsafe { command.pre_exec(move || prepare_child(executor, account.as_ref())) };

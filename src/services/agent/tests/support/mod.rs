@@ -98,6 +98,7 @@ impl Task {
             fetch_cache: None,
             proxies: Default::default(),
             health_check: None,
+            check: None,
             volumes: None,
             network: None,
             container: None,

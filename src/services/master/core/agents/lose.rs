@@ -1,8 +1,13 @@
 use super::Unreachable;
+use crate::core::amounts::Amounts;
 use crate::core::{AgentRecord, Core, Effect, RegistryWrite, TaskKey, Timer};
 use mesoform_mesos::scheduler::{Event, Failure};
 use mesoform_mesos::{AgentId, TaskState, TimeInfo, reason};
 use std::collections::BTreeSet;
+use std::time::Duration;
+
+/// The records of agents that are lost together are checked for their age and number at once.
+const CLEANUP_DELAY: Duration = Duration::from_secs(1);
 
 /// Maximum number of tasks that a log message names.
 const MAX_LISTED_TASKS: usize = 20;
@@ -24,6 +29,7 @@ impl Core {
         self.withdraw_offers_of_agent(id);
         let Some(agent) = self.agents.get_mut(id) else { return };
         agent.being_removed = true;
+        self.liveness.remove(id);
         if let Some(stream_id) = agent.stream_id.take() {
             self.effects.push(Effect::Close { stream_id });
         }
@@ -60,12 +66,13 @@ impl Core {
         let unreachable = Unreachable { record: record.clone(), reserved, tasks };
         self.unreachable.insert(record.id.clone(), unreachable);
         self.send_failure(&record.id);
-        self.remove_old_unreachable();
+        self.timers.set_at_latest(Timer::OldUnreachable, self.now + CLEANUP_DELAY);
     }
 
     /// Corrects the registry after an agent has reconnected while its record was being written as
     /// unreachable.
     fn correct_record(&mut self, id: &AgentId) {
+        // An agent that an operator has removed in the meantime has no record any more.
         let Some(agent) = self.agents.get(id) else { return };
         let record = AgentRecord::new(id.clone(), &agent.info.hostname);
         self.effects.push(Effect::Write(RegistryWrite::Put(record)));
@@ -73,7 +80,7 @@ impl Core {
 
     /// Permanently removes an agent, its tasks and its record in the registry. The agent is not
     /// expected to register with this id again.
-    pub(super) fn remove_agent(&mut self, id: &AgentId) {
+    pub(in crate::core) fn remove_agent(&mut self, id: &AgentId) {
         self.withdraw_offers_of_agent(id);
         if let Some(hostname) = self.host_of(id).cloned() {
             self.remove_agent_from_host(id, &hostname);
@@ -99,6 +106,10 @@ impl Core {
         self.timers.cancel(&Timer::Ping(id.clone()));
         if let Some(agent) = self.agents.remove(id) {
             self.total.subtract(&agent.total);
+            self.roles.change_reserved(&agent.total, Amounts::subtract);
+            self.liveness.remove(id);
+            self.rescind_inverse_offers(id);
+            self.publish("AGENT_REMOVED", |_| Some(serde_json::json!({ "agent_id": id })));
         }
         tasks
     }
@@ -122,10 +133,13 @@ impl Core {
     fn report_lost_task(&mut self, agent_id: &AgentId, key: &TaskKey) {
         let (framework_id, task_id) = key;
         let Some(framework) = self.frameworks.get(framework_id) else { return };
-        let state = framework.partition_aware_state(TaskState::Gone);
+        let (state, reason) = match self.policy.gone.contains(agent_id) {
+            true => (TaskState::GoneByOperator, reason::AGENT_REMOVED_BY_OPERATOR),
+            false => (TaskState::Gone, reason::AGENT_REMOVED),
+        };
+        let state = framework.partition_aware_state(state);
         if framework.tasks.get(task_id).is_some_and(|task| !task.state.is_terminal()) {
             let message = "The agent was removed";
-            let reason = reason::AGENT_REMOVED;
             let status = self.status(task_id, Some(agent_id), state, reason, message);
             self.send_status(framework_id, status);
             self.end_task(key, state);

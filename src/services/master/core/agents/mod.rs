@@ -15,6 +15,7 @@ mod subscribe;
 mod take_over;
 
 pub use fence::Fenced;
+pub use ping::Liveness;
 
 use super::{AgentRecord, StreamId, TaskKey};
 use mesoform_mesos::Resources;

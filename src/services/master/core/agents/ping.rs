@@ -2,6 +2,14 @@ use crate::core::{Core, Effect, Now, Refusal, StreamId, Timer};
 use mesoform_mesos::agent_protocol::{MasterMessageKind, Pong};
 use mesoform_mesos::scheduler::Event;
 use mesoform_mesos::{AgentId, TaskState, capability, reason};
+use std::time::Duration;
+
+/// Times on the master's monotonic clock. They are kept apart from the agents, which snapshots share.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Liveness {
+    pub last_heard: Duration,
+    pub last_ping: Duration,
+}
 
 impl Core {
     /// Handles the response of an agent to a ping. `host` is the host in its certificate.
@@ -9,7 +17,16 @@ impl Core {
     /// The agent is not registered at this leader, or `host` is not its host.
     pub fn pong(&mut self, host: &str, pong: &Pong, now: Now) -> Result<Vec<Effect>, Refusal> {
         self.now = now;
+        let is_routine = self.agents.get(&pong.agent_id).is_some_and(|agent| {
+            !agent.is_unresponsive
+                && agent.pending_operations.is_empty()
+                && agent.volume_usage == pong.volumes
+        });
         self.record_response(host, &pong.agent_id, pong.revision)?;
+        if is_routine {
+            self.has_same_views = true;
+            return Ok(self.take_effects());
+        }
         if let Some(agent) = self.agents.get_mut(&pong.agent_id) {
             agent.volume_usage.clone_from(&pong.volumes);
         }
@@ -26,7 +43,7 @@ impl Core {
         id: &AgentId,
         revision: i64,
     ) -> Result<(), Refusal> {
-        let agent = self.agents.get_mut(id).filter(|a| a.is_active());
+        let agent = self.agents.get(id).filter(|a| a.is_active());
         let agent = agent.ok_or(Refusal::UnknownAgent)?;
         if revision != self.term.fence.revision {
             return Err(Refusal::UnknownAgent);
@@ -35,24 +52,30 @@ impl Core {
             let (certificate_host, agent_host) = (host.to_owned(), agent.info.hostname.clone());
             return Err(Refusal::OtherHost { certificate_host, agent_host });
         }
-        agent.last_heard = self.now.since_start;
-        if std::mem::take(&mut agent.is_unresponsive) {
+        if let Some(liveness) = self.liveness.get_mut(id) {
+            liveness.last_heard = self.now.since_start;
+        }
+        if agent.is_unresponsive
+            && let Some(agent) = self.agents.get_mut(id)
+        {
+            agent.is_unresponsive = false;
             self.report_responsive(id);
-            self.allocate_soon();
+            self.offer_agent(id);
         }
         Ok(())
     }
 
     /// Sends a ping, or removes the agent if it has not responded for too long.
     pub(in crate::core) fn ping(&mut self, id: &AgentId) {
-        let Some(agent) = self.agents.get_mut(id).filter(|a| !a.being_removed) else { return };
-        let deadline = agent.last_heard.saturating_add(self.limits.unreachable_after());
+        let Some(liveness) = self.liveness.get_mut(id) else { return };
+        let deadline = liveness.last_heard.saturating_add(self.limits.unreachable_after());
         if self.now.since_start >= deadline {
+            self.has_same_views = false;
             self.begin_agent_loss(id);
             return;
         }
         let next = deadline.min(self.now + self.limits.ping_interval);
-        agent.last_ping = self.now.since_start;
+        liveness.last_ping = self.now.since_start;
         self.timers.set(Timer::Ping(id.clone()), next);
         self.timers
             .set_at_latest(Timer::PongTimeout(id.clone()), self.now + self.limits.pong_timeout());
@@ -78,14 +101,16 @@ impl Core {
     /// Informs the frameworks if the agent has not answered the last ping. Its tasks may still run, so they are not
     /// lost yet.
     pub(in crate::core) fn mark_if_unresponsive(&mut self, id: &AgentId) {
+        let has_answered = self.liveness.get(id).is_some_and(|it| it.last_heard >= it.last_ping);
+        if has_answered && self.agents.get(id).is_some_and(|agent| agent.stream_id.is_some()) {
+            return;
+        }
         let Some(agent) =
             self.agents.get_mut(id).filter(|a| !a.being_removed && !a.is_unresponsive)
         else {
             return;
         };
-        if agent.stream_id.is_some() && agent.last_heard >= agent.last_ping {
-            return;
-        }
+        self.has_same_views = false;
         agent.is_unresponsive = true;
         tracing::info!(agent = %id, host = agent.info.hostname, "an agent does not answer");
         self.withdraw_offers_of_agent(id);

@@ -80,22 +80,17 @@ impl Core {
         }
     }
 
-    /// Removes the records of unreachable agents that are too old, or the oldest one if there are
+    /// Removes the records of unreachable agents that are too old, and the oldest ones if there are
     /// too many.
     pub(in crate::core) fn remove_old_unreachable(&mut self) {
         let since = |u: &Unreachable| u.record.unreachable_since.unwrap_or(0.0);
         let oldest_kept = self.now.unix - MAX_UNREACHABLE_SECONDS;
-        let mut old: Vec<AgentId> = self
-            .unreachable
-            .iter()
-            .filter(|(_, u)| since(u) < oldest_kept)
-            .map(|(id, _)| id.clone())
-            .collect();
-        if old.is_empty() && self.unreachable.len() > MAX_UNREACHABLE {
-            let oldest = self.unreachable.iter().min_by(|a, b| since(a.1).total_cmp(&since(b.1)));
-            old.extend(oldest.map(|(id, _)| id.clone()));
-        }
-        for id in old {
+        let mut all: Vec<(f64, AgentId)> =
+            self.unreachable.iter().map(|(id, it)| (since(it), id.clone())).collect();
+        all.sort_by(|a, b| a.0.total_cmp(&b.0));
+        let too_old = all.partition_point(|(since, _)| *since < oldest_kept);
+        all.truncate(too_old.max(all.len().saturating_sub(MAX_UNREACHABLE)));
+        for (_, id) in all {
             self.remove_agent(&id);
         }
     }

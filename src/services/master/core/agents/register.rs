@@ -1,5 +1,6 @@
-use super::Admission;
+use super::{Admission, Liveness};
 use crate::core::agent::Agent;
+use crate::core::amounts::Amounts;
 use crate::core::{Core, Effect, RegistryWrite, StreamId, StreamOwner, TaskKey, Timer};
 use mesoform_mesos::agent_protocol::MasterMessageKind;
 use mesoform_mesos::{AgentId, Resources};
@@ -14,10 +15,15 @@ impl Core {
             self.delete_unused_record(id);
             return;
         };
+        if self.policy.gone.contains(id) || self.policy.is_down(&subscribe.info) {
+            self.shut_down_returning_agent(id, stream_id);
+            return self.delete_unused_record(id);
+        }
         self.fenced.remove(&subscribe.info.hostname);
         self.remove_other_agents_of_host(id, &subscribe.info.hostname);
         self.add_agent_to_host(id, &subscribe.info.hostname);
         // These steps need the previous state of the agent.
+        let is_new = !self.agents.contains_key(id);
         let was_unreachable = self.unreachable.contains_key(id);
         if self.agents.get(id).is_some_and(|agent| agent.is_unresponsive) {
             self.report_responsive(id);
@@ -31,13 +37,27 @@ impl Core {
         let mut info = subscribe.info;
         info.id = Some(id.clone());
         self.total.add(&total);
+        self.roles.change_reserved(&total, Amounts::add);
         self.agents
             .insert(id.clone(), self.new_agent(info, subscribe.capabilities, stream_id, total));
         self.streams.insert(stream_id, StreamOwner::Agent(id.clone()));
         self.send_message(id, MasterMessageKind::Registered { agent_id: id.clone() });
+        if is_new {
+            self.publish("AGENT_ADDED", |core| {
+                Some(serde_json::json!({ "agent": core.agent_message(id, core.agents.get(id)?) }))
+            });
+            self.frameworks.values_mut().for_each(|framework| framework.sweep.add_agent());
+            self.limits = self.limits.for_agents(self.agents.len());
+        }
         self.take_over_tasks(id, subscribe.tasks, known_tasks, was_unreachable);
+        self.drain(id);
+        self.send_inverse_offers(id);
+        self.liveness.insert(
+            id.clone(),
+            Liveness { last_heard: self.now.since_start, last_ping: Duration::ZERO },
+        );
         self.timers.set(Timer::Ping(id.clone()), self.now + self.limits.ping_interval);
-        self.allocate_soon();
+        self.offer_agent(id);
         tracing::info!(agent = %id, returns = was_unreachable, "agent registered");
     }
 
@@ -59,7 +79,7 @@ impl Core {
         total: Resources,
     ) -> Agent {
         Agent {
-            info,
+            info: info.into(),
             stream_id: Some(stream_id),
             capabilities,
             total,
@@ -70,8 +90,6 @@ impl Core {
             offers: BTreeSet::new(),
             tasks: BTreeSet::new(),
             executors: Default::default(),
-            last_heard: self.now.since_start,
-            last_ping: Duration::ZERO,
             is_unresponsive: false,
             being_removed: false,
             registered_at: self.now.unix,
@@ -92,6 +110,7 @@ impl Core {
         tasks.iter().for_each(|key| self.release(key));
         let Some(agent) = self.agents.remove(id) else { return tasks };
         self.total.subtract(&agent.total);
+        self.roles.change_reserved(&agent.total, Amounts::subtract);
         if let Some(old) = agent.stream_id.filter(|old| *old != stream_id) {
             self.effects.push(Effect::Close { stream_id: old });
         }
@@ -108,7 +127,10 @@ impl Core {
     }
 
     pub(super) fn add_agent_to_host(&mut self, id: &AgentId, hostname: &str) {
-        self.hosts.entry(hostname.to_owned()).or_default().insert(id.clone());
+        match self.hosts.get_mut(hostname) {
+            Some(agents) => drop(agents.insert(id.clone())),
+            None => drop(self.hosts.insert(hostname.to_owned(), [id.clone()].into())),
+        }
     }
 
     pub(super) fn remove_agent_from_host(&mut self, id: &AgentId, hostname: &str) {

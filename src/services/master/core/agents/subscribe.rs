@@ -26,8 +26,18 @@ impl Core {
         total.add(&subscribe.reserved);
         self.check_id_and_host(&subscribe)?;
         self.check_fence(&subscribe)?;
+        // An agent with an id may still have tasks, so `admit` shuts it down.
+        if subscribe.agent_id.is_none() && self.policy.is_down(&subscribe.info) {
+            return Err(Refusal::MachineDown);
+        }
         let id = subscribe.agent_id.clone().unwrap_or_else(|| self.new_agent_id());
         let is_in_registry = self.check_registered_as_reachable(&id)?;
+        if !is_in_registry
+            && self.agents.len() + self.recovering.len() + self.admitting.len()
+                >= self.limits.max_agents
+        {
+            return Err(Refusal::TooManyAgents(self.limits.max_agents));
+        }
         let admission = Admission { stream_id, subscribe, total };
         let record = AgentRecord::new(id.clone(), &admission.subscribe.info.hostname);
         if let Some(earlier) = self.admitting.insert(id.clone(), admission) {

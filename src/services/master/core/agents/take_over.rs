@@ -17,7 +17,7 @@ impl Core {
         was_unreachable: bool,
     ) {
         let mut shut_down_frameworks = BTreeSet::new();
-        for report in reports {
+        for mut report in reports {
             let Some(framework_id) = report.framework.id.clone() else { continue };
             known_tasks.remove(&(framework_id.clone(), report.task.task_id.clone()));
             if self.completed.contains(&framework_id) {
@@ -30,6 +30,10 @@ impl Core {
                 continue;
             }
             self.recover_framework(&framework_id, &report.framework);
+            let pending = report.pending.iter_mut().map(|update| &mut update.status);
+            for status in pending.chain(&mut report.statuses) {
+                self.complete_status(agent_id, &framework_id, status);
+            }
             self.take_over(agent_id, &framework_id, report, was_unreachable);
         }
         for key in known_tasks {
@@ -49,6 +53,7 @@ impl Core {
             framework.failover_timeout().unwrap_or_default().max(self.limits.reregister_timeout);
         self.timers.set(Timer::Failover(id.clone()), self.now + timeout);
         self.frameworks.insert(id.clone(), framework);
+        self.publish_framework("FRAMEWORK_ADDED", id);
     }
 
     /// Adds or updates one task that the agent reports.
@@ -71,13 +76,17 @@ impl Core {
             );
             return;
         }
-        let task = framework.tasks.entry(task_id.clone()).or_insert_with(|| {
+        let is_new = !framework.tasks.contains_key(&task_id);
+        if is_new {
             let resources = Resources::read(&report.task.resources).unwrap_or_default();
             let mut info = report.task;
             info.agent_id = agent_id.clone();
-            Arc::new(Task::new(info, TaskState::Staging, resources))
-        });
-        let task = Arc::make_mut(task);
+            framework
+                .tasks
+                .insert(task_id.clone(), Arc::new(Task::new(info, TaskState::Staging, resources)));
+        }
+        let Some(task) = framework.task_mut(&task_id) else { return };
+        let state_before = Self::visible_state(task);
         task.advance(report.state);
         task.pending = report.pending.into_iter().next();
         if !report.statuses.is_empty() {
@@ -85,8 +94,14 @@ impl Core {
         }
         task.unreachable = false;
         let (state, known_state, kill) = (task.state, task.known_state(), task.kill);
+        let missed = task.statuses.last().filter(|_| !is_new && state != state_before).cloned();
         let key = (framework_id.clone(), task_id.clone());
         self.reserve(&key);
+        if is_new {
+            self.publish_new_task(&key);
+        } else if let Some(status) = missed {
+            self.publish_status(framework_id, &status);
+        }
         if let Some(RequestedKill { grace_ms }) = kill
             && !state.is_terminal()
         {

@@ -1,8 +1,9 @@
 //! Accounting: all changes of an agent's `used` and `offered` resources and of a framework's
 //! `allocated` resources, except for new offers.
 
+use crate::core::amounts::Amounts;
 use crate::core::offer::OpenOffer;
-use crate::core::{Core, TaskKey};
+use crate::core::{Core, TaskKey, Timer};
 use mesoform_mesos::{OfferId, TaskState};
 
 impl Core {
@@ -13,14 +14,12 @@ impl Core {
         let Some(task) = framework.tasks.get(task_id) else { return };
         let Some(agent) = self.agents.get_mut(&task.agent_id) else { return };
         if agent.tasks.insert(key.clone()) && task.holds_resources() {
-            agent.used.add(&task.resources);
-            framework.allocated.add(&task.resources);
             let executor = task.info.executor.as_ref();
-            if let Some(own) =
-                executor.and_then(|it| agent.executors.add_task(framework_id, it, task_id))
-            {
-                agent.used.add(own);
-                framework.allocated.add(own);
+            let own = executor.and_then(|it| agent.executors.add_task(framework_id, it, task_id));
+            for resources in own.into_iter().chain([&task.resources]) {
+                agent.used.add(resources);
+                framework.allocated.add(resources);
+                self.roles.change_allocated(task.role().unwrap_or("*"), resources, Amounts::add);
             }
         }
     }
@@ -33,16 +32,20 @@ impl Core {
         let Some(task) = framework.tasks.get(task_id) else { return };
         let Some(agent) = self.agents.get_mut(&task.agent_id) else { return };
         if task.holds_resources() && agent.tasks.contains(key) {
-            agent.used.subtract(&task.resources);
-            framework.allocated.subtract(&task.resources);
             let executor = task.info.executor.as_ref();
-            if let Some(own) =
-                executor.and_then(|it| agent.executors.remove_task(framework_id, it, task_id))
-            {
-                agent.used.subtract(&own);
-                framework.allocated.subtract(&own);
+            let own =
+                executor.and_then(|it| agent.executors.remove_task(framework_id, it, task_id));
+            for resources in own.iter().chain([&task.resources]) {
+                agent.used.subtract(resources);
+                framework.allocated.subtract(resources);
+                self.roles.change_allocated(
+                    task.role().unwrap_or("*"),
+                    resources,
+                    Amounts::subtract,
+                );
             }
-            self.allocate_soon();
+            let agent_id = task.agent_id.clone();
+            self.offer_agent(&agent_id);
         }
     }
 
@@ -69,6 +72,9 @@ impl Core {
         if let Some(agent) = self.agents.get_mut(&task.agent_id) {
             agent.tasks.remove(key);
         }
+        if self.policy.drain_config(&task.agent_id).is_some() {
+            self.timers.set(Timer::Drained(task.agent_id.clone()), self.now.since_start);
+        }
         if let Some(agent) = self.unreachable.get_mut(&task.agent_id) {
             agent.tasks.remove(key);
         }
@@ -85,7 +91,9 @@ impl Core {
             framework.allocated.subtract(&offer.resources);
             framework.offers.remove(id);
         }
-        self.allocate_soon();
+        self.roles.change_allocated(&offer.role, &offer.resources, Amounts::subtract);
+        self.timers.cancel(&Timer::Offer(id.clone()));
+        self.offer_agent(&offer.agent_id);
         Some(offer)
     }
 }

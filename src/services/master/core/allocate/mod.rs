@@ -1,70 +1,54 @@
 //! Offers free resources to frameworks, by dominant resource fairness (DRF). All free resources of
-//! an agent go to the framework with the lowest dominant share that does not refuse them. Roles with free
+//! an agent go to the first role and framework that does not refuse them, as far as quota allows. Roles with free
 //! reservations on the agent come first, since their tasks may also need unreserved resources there, such as ports.
 
 mod account;
+mod fairness;
 mod filter;
+mod rounds;
 mod withdraw;
 
+pub use filter::OfferFilters;
+pub use rounds::Sweep;
+
 use super::agent::Agent;
+use super::amounts::Amounts;
 use super::framework::Framework;
 use super::offer::OpenOffer;
 use super::{Core, Timer};
+use fairness::Recipient;
 use mesoform_mesos::scheduler::{Event, Offers};
 use mesoform_mesos::{
     Address, AgentId, AllocationInfo, Extra, FrameworkId, Offer, OfferId, Reservation, Resources,
     Url, capability,
 };
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 /// Unreserved resources are offered only if they have at least one of these amounts, as in Mesos (MIN_CPUS and
 /// MIN_MEM). In thousandths of a core and of a MiB.
 const MIN_CPUS: u64 = 10;
 const MIN_MEM: u64 = 32_000;
 
-/// Frameworks ordered by their dominant share, in billionths.
-type Queue = BTreeSet<(u64, FrameworkId)>;
-
-/// The content of the next offer.
-struct Allocation {
-    /// The framework's entry in the [`Queue`].
-    entry: (u64, FrameworkId),
-    role: String,
-    resources: Resources,
-}
-
 impl Core {
-    /// Schedules offers in a few milliseconds, so that resources which are freed until then are
-    /// included.
-    pub(super) fn allocate_soon(&mut self) {
-        self.timers.set_at_latest(Timer::Allocate, self.now + self.limits.offer_delay);
-    }
-
-    /// Schedules a round of offers as early as possible, for a framework that has called REVIVE.
-    /// Two rounds are at least `offer_delay` apart.
-    pub(super) fn allocate_at_once(&mut self) {
-        let earliest = self.last_offer_time.saturating_add(self.limits.offer_delay);
-        self.timers.set_at_latest(Timer::Allocate, earliest.max(self.now.since_start));
-    }
-
-    /// Offers all free resources to frameworks that do not refuse them.
+    /// One round of offers.
     pub(super) fn allocate(&mut self) {
         self.last_offer_time = self.now.since_start;
-        let mut queue = self.queue();
-        if queue.is_empty() {
+        self.count("ALLOCATE");
+        let (agents, mut recipients) = (self.agents_of_round(), self.recipients());
+        if recipients.is_empty() {
             return;
         }
+        recipients.sort_by_cached_key(|it| self.rank(it));
         let mut new_offers: BTreeMap<FrameworkId, Vec<Offer>> = BTreeMap::new();
-        for (agent_id, mut free) in self.free_agents() {
-            while let Some(Allocation { entry, role, resources }) =
-                self.take_allocation(&queue, &agent_id, &mut free)
+        for agent_id in agents {
+            let Some(mut free) = self.offerable(&agent_id) else { continue };
+            while let Some((recipient, resources)) =
+                self.next_allocation(&recipients, &agent_id, &free)
             {
-                queue.remove(&entry);
-                let (_, framework_id) = entry;
-                if let Some(offer) = self.make_offer(&framework_id, &agent_id, role, resources) {
-                    new_offers.entry(framework_id.clone()).or_default().push(offer);
-                }
-                queue.insert((self.share(&framework_id), framework_id));
+                free.subtract(&resources);
+                let offers = new_offers.entry(recipient.framework_id.clone()).or_default();
+                offers.extend(self.make_offer(recipient, &agent_id, resources));
+                recipients.sort_by_cached_key(|it| self.rank(it));
             }
         }
         for (framework_id, offers) in new_offers {
@@ -72,96 +56,117 @@ impl Core {
         }
     }
 
-    /// The frameworks that want offers.
-    fn queue(&self) -> Queue {
-        let interested = self.frameworks.iter().filter(|(_, f)| f.offer_roles().next().is_some());
-        interested.map(|(id, _)| (self.share(id), id.clone())).collect()
+    fn recipients(&self) -> Vec<Recipient> {
+        let frameworks = self.frameworks.iter().filter(|(_, it)| it.takes_offers());
+        let recipients = frameworks.flat_map(|(id, it)| {
+            it.offer_roles().map(|role| Recipient {
+                framework_id: id.clone(),
+                role,
+                is_built_in: it.is_built_in(),
+            })
+        });
+        recipients.collect()
     }
 
-    /// The framework's dominant share of the cluster's resources, in billionths.
-    fn share(&self, id: &FrameworkId) -> u64 {
-        self.frameworks.get(id).map_or(0, |f| f.allocated.dominant_share(&self.total))
+    /// The free resources of the agent, if they can be offered.
+    fn offerable(&self, id: &AgentId) -> Option<Resources> {
+        let agent = self.agents.get(id)?;
+        let is_offerable = agent.is_active()
+            && !agent.is_unresponsive
+            && agent.pending_operations.is_empty()
+            && !self.policy.is_deactivated(id)
+            && (agent.total.has_reservations() || is_enough(|name| agent.free_milli(name)));
+        is_offerable.then(|| agent.free())
     }
 
-    /// The agents with enough free resources for an offer, and these resources.
-    fn free_agents(&self) -> Vec<(AgentId, Resources)> {
-        let is_offerable = |(_, agent): &(&AgentId, &Agent)| {
-            agent.is_active()
-                && !agent.is_unresponsive
-                && agent.pending_operations.is_empty()
-                && (agent.total.has_reservations() || is_enough(|name| agent.free_milli(name)))
-        };
-        let agents = self.agents.iter().filter(is_offerable);
-        agents.map(|(id, agent)| (id.clone(), agent.free())).collect()
-    }
-
-    /// Takes the next offer out of `free`, for the first framework in the queue that does not refuse it. An agent that
+    /// The next offer out of `free`, for the first recipient that does not refuse it. An agent that
     /// cannot start tasks is only offered to frameworks that know this, and tell their users the reason.
-    fn take_allocation(
-        &self,
-        queue: &Queue,
+    fn next_allocation(
+        &mut self,
+        recipients: &[Recipient],
         agent: &AgentId,
-        free: &mut Resources,
-    ) -> Option<Allocation> {
-        let now = self.now.since_start;
-        let starts_tasks = self.agents.get(agent)?.info.starts_tasks();
-        let mut frameworks = queue
-            .iter()
-            .filter_map(|entry| Some((entry, self.frameworks.get(&entry.1)?)))
-            .filter(|(_, f)| starts_tasks || f.info.has_capability(capability::OBSTACLE_AWARE));
-        if free.has_reservations() {
-            for (entry, framework) in frameworks.clone() {
-                for role in framework.offer_roles() {
-                    let resources = free.filter(|stack| may_use(framework, &role, stack));
-                    if resources.has_reservations() && !framework.refuses(agent, &resources, now) {
-                        free.subtract(&resources);
-                        return Some(Allocation { entry: entry.clone(), role, resources });
-                    }
-                }
-            }
-            *free = free.unreserved();
-        }
-        if !is_enough(|name| free.milli(name)) {
+        free: &Resources,
+    ) -> Option<(Recipient, Resources)> {
+        if free.is_empty() {
             return None;
         }
-        let (entry, framework) = frameworks.find(|(_, f)| !f.refuses(agent, free, now))?;
-        let role = framework.offer_roles().next()?;
-        Some(Allocation { entry: entry.clone(), role, resources: std::mem::take(free) })
+        let starts_tasks = self.agents.get(agent)?.info.starts_tasks();
+        let recipients = recipients.iter().filter(|it| starts_tasks || it.is_built_in);
+        let for_reserved =
+            recipients.clone().filter(|_| free.has_reservations()).map(|it| (it, true));
+        for (recipient, with_reserved) in for_reserved.chain(recipients.map(|it| (it, false))) {
+            let (framework, role) =
+                (self.frameworks.get(&recipient.framework_id)?, &recipient.role);
+            let mut resources = free.filter(|stack| {
+                stack.is_empty() || with_reserved && may_use(framework, role, stack)
+            });
+            let excess = self.excess_over_quota(role, &resources);
+            if !excess.is_empty() {
+                self.is_limited_by_quota = true;
+                resources.subtract(&excess);
+            }
+            let is_useful = if with_reserved {
+                resources.has_reservations()
+            } else {
+                is_enough(|name| resources.milli(name))
+            };
+            if is_useful
+                && !framework.offer_filters.refuses(agent, role, &resources, self.now.since_start)
+            {
+                return Some((recipient.clone(), resources));
+            }
+        }
+        None
+    }
+
+    pub(super) fn new_offer_id(&mut self) -> OfferId {
+        self.next_id.offer += 1;
+        OfferId::new(format!("{}-O{}", self.term.master_id, self.next_id.offer - 1))
     }
 
     fn make_offer(
         &mut self,
-        framework_id: &FrameworkId,
+        recipient: Recipient,
         agent_id: &AgentId,
-        role: String,
         resources: Resources,
     ) -> Option<Offer> {
-        let framework = self.frameworks.get_mut(framework_id)?;
+        let (id, Recipient { framework_id, role, .. }) = (self.new_offer_id(), recipient);
+        let framework = self.frameworks.get_mut(&framework_id)?;
         let agent = self.agents.get_mut(agent_id)?;
-        let id = OfferId::new(format!("{}-O{}", self.term.master_id, self.next_id.offer));
-        self.next_id.offer += 1;
         agent.offered.add(&resources);
         agent.offers.insert(id.clone());
         framework.allocated.add(&resources);
-        framework.offers.insert(id.clone());
-        let mut offer = Offer {
-            id: id.clone(),
-            framework_id: framework_id.clone(),
-            ..anonymous_offer(agent_id, agent, &resources, &role)
-        };
-        if !framework.info.has_capability(capability::OBSTACLE_AWARE) {
+        framework.offers.insert(id.clone(), ());
+        self.roles.change_allocated(&role, &resources, Amounts::add);
+        if let Some(timeout) = self.limits.offer_timeout {
+            self.timers.set(Timer::Offer(id.clone()), self.now + timeout);
+        }
+        let (agent_id, made_at) = (agent_id.clone(), self.now.since_start);
+        self.offers
+            .insert(id.clone(), OpenOffer { framework_id, agent_id, role, resources, made_at });
+        self.offer_message(&id)
+    }
+
+    pub(super) fn offer_message(&self, id: &OfferId) -> Option<Offer> {
+        let OpenOffer { framework_id, agent_id, role, resources, .. } = self.offers.get(id)?;
+        let mut offer = anonymous_offer(agent_id, self.agents.get(agent_id)?, resources, role);
+        (offer.id, offer.framework_id) = (id.clone(), framework_id.clone());
+        if !self.frameworks.get(framework_id)?.is_built_in() {
             offer.agent_capabilities.clear();
         }
-        let (framework_id, agent_id) = (framework_id.clone(), agent_id.clone());
-        let open = OpenOffer { framework_id, agent_id, role, resources };
-        self.offers.insert(id, open);
+        if let Some(unavailability) = self.unavailability(agent_id) {
+            offer.extra.insert("unavailability".to_owned(), serde_json::json!(unavailability));
+        }
         Some(offer)
     }
 
     /// The resources that no task uses, as one offer for each active agent. These offers cannot be
     /// accepted: the scheduler only estimates with them whether an app fits.
     pub fn unused_resources_json(&self) -> serde_json::Value {
-        let active = self.agents.iter().filter(|(_, agent)| agent.is_active());
+        let active = self
+            .agents
+            .iter()
+            .filter(|(id, agent)| agent.is_active() && !self.policy.is_deactivated(id));
         let offers = active.map(|(id, agent)| {
             let mut unused = agent.total.clone();
             unused.subtract(&agent.used);

@@ -42,7 +42,7 @@ impl Core {
         let mut remaining = Resources::new();
         for offer_id in ids {
             if self.offers.get(offer_id).is_some_and(|o| o.framework_id == *id)
-                && let Some(offer) = self.remove_offer(offer_id)
+                && let Some(offer) = self.take_answered_offer(offer_id)
             {
                 remaining.add(&offer.resources);
             }
@@ -106,7 +106,8 @@ impl Core {
         self.send_launch(id, &accepted.agent_id, launched);
         // The agent knows a group by its having a message of its own.
         groups.into_iter().for_each(|group| self.send_launch(id, &accepted.agent_id, group));
-        self.add_offer_filter(id, &accepted.agent_id, accepted.remaining, filters);
+        self.add_offer_filter(id, &accepted.agent_id, accepted.role, accepted.remaining, filters);
+        self.send_inverse_offers(&accepted.agent_id);
     }
 
     /// Reserves the resources of a task, or sends TASK_ERROR.
@@ -149,6 +150,10 @@ impl Core {
         let record = Task::new(task.clone(), TaskState::Staging, resources);
         framework.tasks.insert(task.task_id.clone(), Arc::new(record));
         self.reserve(&key);
+        self.publish_new_task(&key);
+        for field in self.ignored_fields(&task) {
+            self.report_ignored(id, field);
+        }
         Some(task)
     }
 

@@ -2,12 +2,29 @@ use crate::core::Core;
 use crate::core::task::RequestedKill;
 use mesoform_mesos::FrameworkId;
 use mesoform_mesos::agent_protocol::MasterMessageKind;
-use mesoform_mesos::scheduler::{Kill, ReconcileTask};
+use mesoform_mesos::scheduler::{Kill, ReconcileTask, Shutdown};
 
 impl Core {
+    /// SHUTDOWN: kills the tasks of an executor. That of a single command has the id of its task.
+    pub(super) fn shut_down_executor(&mut self, id: &FrameworkId, shutdown: &Shutdown) {
+        let (Some(framework), Some(agent)) =
+            (self.frameworks.get(id), self.agents.get(&shutdown.agent_id))
+        else {
+            return;
+        };
+        let own = agent.tasks.iter().filter(|(owner, _)| owner == id);
+        let tasks = own.filter_map(|(_, task)| framework.tasks.get(task)).filter(|task| {
+            let of_group = task.info.executor.as_ref().map(|it| it.executor_id.as_str());
+            of_group.unwrap_or(task.info.task_id.as_str()) == shutdown.executor_id.as_str()
+        });
+        for task_id in tasks.map(|task| task.info.task_id.clone()).collect::<Vec<_>>() {
+            self.kill(id, &Kill { task_id, agent_id: None, kill_policy: None });
+        }
+    }
+
     /// KILL: forwards the call to the agent; a disconnected agent gets it when it reconnects. For
     /// an unknown task, the framework gets the same status as for RECONCILE.
-    pub(super) fn kill(&mut self, id: &FrameworkId, kill: &Kill) {
+    pub(in crate::core) fn kill(&mut self, id: &FrameworkId, kill: &Kill) {
         let framework = self.frameworks.get_mut(id);
         let Some(task) = framework.and_then(|f| f.task_mut(&kill.task_id)) else {
             let task =

@@ -3,6 +3,7 @@
 mod accept;
 mod acknowledge;
 mod decline;
+mod ignored;
 mod kill;
 mod launch_group;
 mod operations;
@@ -29,6 +30,7 @@ impl Core {
         self.now = now;
         let id = id.ok_or(Refusal::NoFrameworkId)?;
         self.check_stream(&id, stream)?;
+        self.count(body.kind());
         self.handle_call(&id, body)?;
         Ok(self.take_effects())
     }
@@ -55,11 +57,15 @@ impl Core {
             CallBody::ReconcileOperations(call) => self.reconcile_operations(id, call),
             CallBody::Teardown => self.remove_framework(id),
             CallBody::UpdateFramework(update) => self.update_framework(id, *update)?,
-            // Mesos' allocator also ignores REQUEST. Statuses of operations need no
-            // acknowledgement. Custom executors and inverse offers are not supported.
-            other => {
-                tracing::debug!(framework = %id, call = other.kind(), "ignored an unsupported call")
+            CallBody::Shutdown(shutdown) => self.shut_down_executor(id, &shutdown),
+            CallBody::AcceptInverseOffers(call) => self.answer_inverse_offers(id, &call, "ACCEPT"),
+            CallBody::DeclineInverseOffers(call) => {
+                self.answer_inverse_offers(id, &call, "DECLINE")
             }
+            // Mesos' allocator also ignores REQUEST, and only custom executors read messages.
+            CallBody::Request(_) | CallBody::Message(_) => self.report_ignored(id, body.kind()),
+            // Statuses of operations are never repeated.
+            CallBody::AcknowledgeOperationStatus(_) | CallBody::Subscribe(_) => {}
         }
         Ok(())
     }

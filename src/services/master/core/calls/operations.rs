@@ -7,6 +7,7 @@
 use super::accept::AcceptedOffers;
 use crate::core::Core;
 use crate::core::agent::PendingOperations;
+use crate::core::amounts::Amounts;
 use mesoform_mesos::agent_protocol::MasterMessageKind;
 use mesoform_mesos::scheduler::{Event, ReconcileOperations, UpdateOperationStatus};
 use mesoform_mesos::{
@@ -90,19 +91,34 @@ impl Core {
         operations: Vec<AppliedOperation>,
     ) {
         let agent_id = &accepted.agent_id;
-        let Some(agent) = self.agents.get_mut(agent_id).filter(|_| !operations.is_empty()) else {
+        if operations.is_empty() {
             return;
-        };
-        self.next_id.operations += 1;
-        let sequence = self.next_id.operations;
+        }
         let statuses = operations.iter().filter_map(|operation| {
             let converted_resources = operation.conversion.converted.to_offer(&accepted.role);
             let status = status(operation.id.clone()?, Some(agent_id), operation_state::FINISHED);
-            Some(OperationStatus { converted_resources, ..status })
+            Some((id.clone(), OperationStatus { converted_resources, ..status }))
         });
-        let (framework_id, statuses) = (id.clone(), statuses.collect());
-        agent.pending_operations.push(PendingOperations { sequence, framework_id, statuses });
+        let statuses = statuses.collect();
         let conversions = operations.into_iter().map(|operation| operation.conversion).collect();
+        self.send_conversions(agent_id, conversions, statuses);
+    }
+
+    /// Sends conversions that the agent's `total` already includes.
+    pub(in crate::core) fn send_conversions(
+        &mut self,
+        agent_id: &AgentId,
+        conversions: Vec<Conversion>,
+        statuses: Vec<(FrameworkId, OperationStatus)>,
+    ) {
+        let Some(agent) = self.agents.get_mut(agent_id) else { return };
+        self.next_id.operations += 1;
+        let sequence = self.next_id.operations;
+        agent.pending_operations.push(PendingOperations { sequence, statuses });
+        for conversion in &conversions {
+            self.roles.change_reserved(&conversion.consumed, Amounts::subtract);
+            self.roles.change_reserved(&conversion.converted, Amounts::add);
+        }
         self.send_message(agent_id, MasterMessageKind::ApplyOperations { sequence, conversions });
     }
 
@@ -112,10 +128,10 @@ impl Core {
         let pending = &mut agent.pending_operations;
         let count = pending.partition_point(|operations| operations.sequence <= sequence);
         for confirmed in pending.drain(..count).collect::<Vec<_>>() {
-            for status in confirmed.statuses {
-                self.send_operation_status(&confirmed.framework_id, status);
+            for (framework_id, status) in confirmed.statuses {
+                self.send_operation_status(&framework_id, status);
             }
-            self.allocate_soon();
+            self.offer_agent(id);
         }
     }
 
@@ -123,9 +139,10 @@ impl Core {
     pub(in crate::core) fn abandon_operations(&mut self, id: &AgentId) {
         let Some(agent) = self.agents.get_mut(id) else { return };
         for abandoned in std::mem::take(&mut agent.pending_operations) {
-            for operation_id in abandoned.statuses.into_iter().filter_map(|s| s.operation_id) {
+            for (framework_id, finished) in abandoned.statuses {
+                let Some(operation_id) = finished.operation_id else { continue };
                 let status = status(operation_id, Some(id), operation_state::UNKNOWN);
-                self.send_operation_status(&abandoned.framework_id, status);
+                self.send_operation_status(&framework_id, status);
             }
         }
     }
@@ -133,8 +150,8 @@ impl Core {
     /// RECONCILE_OPERATIONS. The master forgets an operation when it has sent its final status.
     pub(super) fn reconcile_operations(&mut self, id: &FrameworkId, call: ReconcileOperations) {
         let all = self.agents.values().flat_map(|agent| &agent.pending_operations);
-        let pending = all.filter(|pending| pending.framework_id == *id).flat_map(|p| &p.statuses);
-        let pending = pending.filter_map(|finished| {
+        let pending = all.flat_map(|pending| &pending.statuses).filter(|(owner, _)| owner == id);
+        let pending = pending.filter_map(|(_, finished)| {
             let agent_id = finished.agent_id.as_ref();
             Some(status(finished.operation_id.clone()?, agent_id, operation_state::PENDING))
         });

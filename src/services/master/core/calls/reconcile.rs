@@ -56,6 +56,8 @@ impl Core {
         let mut status = self.status(id, agent, state, reason, message);
         let last = task.statuses.iter().rev().find(|s| s.container_status.is_some());
         status.container_status = last.and_then(|s| s.container_status.clone());
+        // The result of the task's `check`.
+        status.extra = last.map(|s| s.extra.clone()).unwrap_or_default();
         status.healthy = task.statuses.iter().rev().find_map(|s| s.healthy);
         status
     }

@@ -14,9 +14,20 @@ impl Core {
         info.id = Some(id.clone());
         self.check_framework_info(&info).map_err(Refusal::InvalidFrameworkInfo)?;
         let framework = self.frameworks.get_mut(id).ok_or(Refusal::UnknownFramework)?;
+        if info.checkpoint.unwrap_or(false) != framework.info.checkpoint.unwrap_or(false) {
+            return Err(Refusal::InvalidFrameworkInfo("'checkpoint' cannot be changed".to_owned()));
+        }
+        let (roles, offers) = (info.effective_roles(), framework.offers.clone());
         framework.info = info;
         framework.suppressed = Suppressed(update.suppressed_roles.into_iter().collect());
-        self.allocate_soon();
+        for offer in offers.keys() {
+            if self.offers.get(offer).is_some_and(|offer| !roles.contains(&offer.role)) {
+                self.rescind(offer);
+            }
+        }
+        self.report_ignored_framework_fields(id);
+        self.publish_framework("FRAMEWORK_UPDATED", id);
+        self.offer_all_agents(id);
         Ok(())
     }
 }

@@ -32,6 +32,11 @@ impl Core {
         Ok(self.take_effects())
     }
 
+    /// The description of a framework, and whether it is connected.
+    pub fn find_framework(&self, id: &FrameworkId) -> Option<(&FrameworkInfo, bool)> {
+        self.frameworks.get(id).map(|framework| (&framework.info, framework.stream_id.is_some()))
+    }
+
     pub(in crate::core) fn check_framework_info(&self, info: &FrameworkInfo) -> Result<(), String> {
         if info.id.as_ref().is_some_and(|id| self.completed.contains(id)) {
             return Err("Framework has been removed".to_owned());
@@ -56,14 +61,22 @@ impl Core {
         framework.info = info;
         framework.stream_id = Some(stream_id);
         framework.recovered = false;
-        framework.offer_filters.clear();
+        framework.offer_filters.remove_roles(&[]);
+        framework.keeps_offers = false;
         framework.suppressed = Suppressed(suppressed.into_iter().collect());
         self.streams.insert(stream_id, StreamOwner::Framework(id.clone()));
         self.timers.cancel(&Timer::Failover(id.clone()));
         tracing::info!(framework = %id, "framework subscribed");
         self.send_subscribed(&id);
         self.resend_pending_updates(&id);
-        self.allocate_soon();
+        self.renew_inverse_offers(&id);
+        self.report_ignored_framework_fields(&id);
+        self.count(if is_resubscription { "RESUBSCRIBE" } else { "SUBSCRIBE" });
+        self.publish_framework(
+            if is_resubscription { "FRAMEWORK_UPDATED" } else { "FRAMEWORK_ADDED" },
+            &id,
+        );
+        self.offer_all_agents(&id);
     }
 
     /// Ends an earlier subscription of the same framework.

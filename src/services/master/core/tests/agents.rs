@@ -30,7 +30,7 @@ fn an_agent_that_left_during_its_registration_leaves_no_record() {
     let stream_id = simulation.subscribe_agent(None, "h1", cpus(1.0), Vec::new()).unwrap();
     simulation.close_stream(stream_id);
     let write = simulation.finish_write();
-    assert_eq!(simulation.held_writes, [RegistryWrite::Delete(write.agent_id().clone())]);
+    assert_eq!(simulation.held_writes, [RegistryWrite::Delete(write.agent_id().unwrap().clone())]);
 }
 
 #[test]
@@ -170,7 +170,8 @@ fn after_a_change_of_leader_missing_agents_are_lost() {
     simulation.advance_by(Duration::from_millis(2900));
     assert!(!simulation.take_events(web).iter().any(|e| matches!(e, Event::Failure(_))));
     simulation.advance_by(Duration::from_millis(200));
-    let lost = simulation.held_writes.iter().find(|w| w.agent_id().as_str() == "A-S1").unwrap();
+    let lost =
+        simulation.held_writes.iter().find(|w| w.agent_id().unwrap().as_str() == "A-S1").unwrap();
     let RegistryWrite::Put(record) = lost.clone() else { panic!("{lost:?}") };
     assert!(record.unreachable_since.is_some());
     let effects = simulation.core.handle_write_done(&RegistryWrite::Put(record), simulation.now);

@@ -11,10 +11,10 @@ impl Simulation {
         check_agents(core);
         check_hosts_and_streams(core);
         check_frameworks(core);
-        for (id, offer) in &core.offers {
+        for (id, offer) in core.offers.iter() {
             assert!(core.agents[&offer.agent_id].offers.contains(id));
             assert!(core.agents[&offer.agent_id].is_active(), "an offer of a disconnected agent");
-            assert!(core.frameworks[&offer.framework_id].offers.contains(id));
+            assert!(core.frameworks[&offer.framework_id].offers.contains_key(id));
             assert!(core.frameworks[&offer.framework_id].stream_id.is_some());
         }
     }
@@ -37,7 +37,7 @@ fn check_hosts_and_streams(core: &Core) {
 
 fn check_agents(core: &Core) {
     let mut total = Amounts::default();
-    for (id, agent) in &core.agents {
+    for (id, agent) in core.agents.iter() {
         total.add(&agent.total);
         let mut sum = Resources::new();
         for (framework, task) in &agent.tasks {
@@ -65,13 +65,18 @@ fn check_agents(core: &Core) {
     }
     for name in ["cpus", "mem"] {
         assert_eq!(total.milli(name), core.total.milli(name));
+        let parts = core
+            .agents
+            .values()
+            .flat_map(|it| [it.total.reserved(), it.used.unreserved(), it.offered.unreserved()]);
+        assert_eq!(parts.map(|it| it.milli(name)).sum::<u64>(), core.roles.charged("", name));
     }
 }
 
 fn check_frameworks(core: &Core) {
     for (id, framework) in &core.frameworks {
         let mut allocated = Amounts::default();
-        for (task_id, task) in &framework.tasks {
+        for (task_id, task) in framework.tasks.iter() {
             let key = (id.clone(), task_id.clone());
             match core.agents.get(&task.agent_id) {
                 Some(agent) => assert!(agent.tasks.contains(&key) && !task.unreachable),
@@ -81,7 +86,7 @@ fn check_frameworks(core: &Core) {
                 allocated.add(&task.resources);
             }
         }
-        for offer in &framework.offers {
+        for offer in framework.offers.keys() {
             allocated.add(&core.offers[offer].resources);
         }
         for name in ["cpus", "mem"] {

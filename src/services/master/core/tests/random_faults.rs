@@ -294,7 +294,7 @@ impl RandomFaults {
 
     fn check_terminal_states(&mut self) {
         for (framework_id, framework) in &self.simulation.core.frameworks {
-            for (task_id, task) in &framework.tasks {
+            for (task_id, task) in framework.tasks.iter() {
                 let key = (framework_id.clone(), task_id.clone());
                 if let Some(before) = self.last_states.insert(key, task.state)
                     && before.is_terminal()

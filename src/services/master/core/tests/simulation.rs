@@ -33,6 +33,8 @@ pub struct Simulation {
     pub agent_reservations: Resources,
     /// Whether agents answer pings.
     pub answers_pings: bool,
+    /// The events of the operator API.
+    pub published: Vec<serde_json::Value>,
     /// The host and the id of each registered agent, to answer pings.
     agents: BTreeMap<StreamId, (String, AgentId)>,
     events: BTreeMap<StreamId, Vec<Event>>,
@@ -85,6 +87,7 @@ impl Simulation {
             agent_capabilities: vec![agent_capability::RESERVATIONS.to_owned()],
             agent_reservations: Resources::new(),
             answers_pings: true,
+            published: Vec::new(),
             agents: BTreeMap::new(),
             events: BTreeMap::new(),
             messages: BTreeMap::new(),
@@ -134,6 +137,7 @@ impl Simulation {
                     assert!(!self.closed.contains(&stream_id), "an event on a closed stream");
                     self.events.entry(stream_id).or_default().push(*event);
                 }
+                Effect::Publish { event, .. } => self.published.push((*event).clone()),
                 Effect::Close { stream_id } => drop(self.closed.insert(stream_id)),
                 Effect::Write(write) if self.holds_writes => self.held_writes.push(write),
                 Effect::Write(write) => {

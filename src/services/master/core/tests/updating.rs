@@ -66,7 +66,7 @@ fn a_task_has_the_role_of_its_offer_also_after_a_change_of_leader() {
     simulation.await_offers();
     let offer = simulation.take_offers(web).remove(0);
     simulation.accept(web, &offer, &[("t1", 1.0)]);
-    assert_eq!(simulation.core.tasks_json()["tasks"][0]["role"], "shop");
+    assert_eq!(simulation.core.tasks_json(&Default::default())["tasks"][0]["role"], "shop");
     let messages = simulation.take_messages(h1);
     let [MasterMessageKind::Launch { tasks, .. }] = messages.as_slice() else {
         panic!("{messages:?}")
@@ -75,7 +75,7 @@ fn a_task_has_the_role_of_its_offer_also_after_a_change_of_leader() {
     let mut next_leader = Simulation::new();
     let report = task_report(&tasks[0], &offer.framework_id, TaskState::Running);
     next_leader.subscribe_agent(None, "h1", cpus(4.0), vec![report]).unwrap();
-    assert_eq!(next_leader.core.tasks_json()["tasks"][0]["role"], "shop");
+    assert_eq!(next_leader.core.tasks_json(&Default::default())["tasks"][0]["role"], "shop");
 }
 
 #[test]

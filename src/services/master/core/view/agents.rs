@@ -1,13 +1,15 @@
 use super::resources::resources_json;
+use super::{Selection, is_selected};
 use crate::core::Core;
 use crate::core::agent::Agent;
 use mesoform_mesos::{AgentId, attributes_json};
+use mesoform_mesosapi::views::{AGENT_CAPABILITIES, MESOS_VERSION};
 use serde_json::{Map, Value, json};
 
 impl Core {
     /// The agents in Mesos' `/slaves` and `/state`.
     pub fn agents_json(&self) -> Vec<Value> {
-        self.agents.iter().map(|(id, agent)| render(id, agent)).collect()
+        self.agents.iter().map(|(id, agent)| render(self, id, agent)).collect()
     }
 
     /// Agents in the registry that have not registered again since the election.
@@ -17,24 +19,30 @@ impl Core {
     }
 
     /// Mesos' `/slaves`.
-    pub fn slaves_json(&self) -> Value {
-        let mut agents = self.agents_json();
-        for (agent, rendered) in self.agents.values().zip(&mut agents) {
-            rendered["reserved_resources_full"] = json!(agent.total.by_role());
-            rendered["unreserved_resources_full"] = json!(agent.total.unreserved());
-            rendered["used_resources_full"] = json!(agent.used);
-            rendered["offered_resources_full"] = json!(agent.offered);
-        }
-        json!({ "slaves": agents, "recovered_slaves": self.recovering_json() })
+    pub fn slaves_json(&self, selection: &Selection) -> Value {
+        let wanted = selection.slave_id.as_deref();
+        let agents = self.agents.iter().filter(|(id, _)| is_selected(wanted, id.as_str())).map(
+            |(id, agent)| {
+                let mut rendered = render(self, id, agent);
+                rendered["reserved_resources_full"] = json!(agent.total.by_role());
+                rendered["unreserved_resources_full"] = json!(agent.total.unreserved());
+                rendered["used_resources_full"] = json!(agent.used);
+                rendered["offered_resources_full"] = json!(agent.offered);
+                rendered
+            },
+        );
+        let mut recovering = self.recovering_json();
+        recovering.retain(|agent| is_selected(wanted, agent["id"].as_str().unwrap_or("")));
+        Value::from_iter([("slaves", agents.collect()), ("recovered_slaves", recovering)])
     }
 }
 
-fn render(id: &AgentId, agent: &Agent) -> Value {
+fn render(core: &Core, id: &AgentId, agent: &Agent) -> Value {
     let info = &agent.info;
     let reserved = agent.total.by_role().into_iter();
     let reserved: Map<_, _> =
         reserved.map(|(role, part)| (role.to_owned(), resources_json(&part))).collect();
-    json!({
+    let mut rendered = json!({
         "id": id.value,
         "hostname": info.hostname,
         "port": info.api_port(),
@@ -46,8 +54,13 @@ fn render(id: &AgentId, agent: &Agent) -> Value {
         "offered_resources": resources_json(&agent.offered),
         "reserved_resources": reserved,
         "unreserved_resources": resources_json(&agent.total.unreserved()),
-        "active": agent.is_active(),
-        "version": env!("CARGO_PKG_VERSION"),
-        "capabilities": [],
-    })
+        "active": agent.is_active() && !core.policy.is_deactivated(id),
+        "deactivated": core.policy.is_deactivated(id),
+        "version": MESOS_VERSION,
+        "capabilities": AGENT_CAPABILITIES,
+    });
+    if let Some(drain_info) = core.drain_info(id) {
+        rendered["drain_info"] = drain_info;
+    }
+    rendered
 }

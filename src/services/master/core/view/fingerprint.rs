@@ -25,7 +25,7 @@ impl Fingerprint {
 }
 
 impl Core {
-    /// Visits each agent and task once, and allocates nothing, so that it can run in the event loop.
+    /// Visits each agent and task, so it is for snapshots.
     pub fn fingerprint(&self) -> Fingerprint {
         let [mut agents, mut tasks, mut frameworks] = [(); 3].map(|()| DefaultHasher::new());
         for agent in self.agents.values() {

@@ -11,15 +11,14 @@ impl Core {
     pub fn framework_rows(&self) -> FrameworkList {
         let current =
             self.frameworks.iter().map(|(id, framework)| self.framework_row(id, framework));
-        let completed = self.completed.iter().rev();
         let completed =
-            completed.map(|id| FrameworkRow { id: id.value.clone(), ..FrameworkRow::default() });
+            self.completed_frameworks.iter().rev().map(|(id, it)| self.framework_row(id, it));
         FrameworkList { items: current.chain(completed).collect() }
     }
 
     fn framework_row(&self, id: &FrameworkId, framework: &Framework) -> FrameworkRow {
         let mut offered = Sums::default();
-        for offer in framework.offers.iter().filter_map(|offer| self.offers.get(offer)) {
+        for offer in framework.offers.keys().filter_map(|offer| self.offers.get(offer)) {
             offered.add(&offer.resources);
         }
         let (info, allocated) = (&framework.info, &framework.allocated);
@@ -46,6 +45,7 @@ impl Core {
 pub(super) fn state_of(framework: &Framework) -> FrameworkState {
     match framework.stream_id {
         Some(_) => FrameworkState::Connected,
+        None if framework.removed_at.is_some() => FrameworkState::Completed,
         None if framework.recovered => FrameworkState::Recovered,
         None => FrameworkState::Disconnected,
     }

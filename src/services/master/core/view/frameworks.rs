@@ -1,84 +1,62 @@
 use super::resources::resources_json;
-use super::tasks;
+use super::{Selection, is_selected, tasks};
 use crate::core::Core;
 use crate::core::framework::Framework;
 use crate::core::task::Task;
 use mesoform_mesos::{FrameworkId, Resources};
 use serde_json::{Value, json};
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 impl Core {
     /// Mesos' `/frameworks`.
-    pub fn frameworks_json(&self) -> Value {
-        json!({
-            "frameworks": self.framework_list(),
-            "completed_frameworks": self.completed_json(),
-            "unregistered_frameworks": [],
-        })
-    }
-
-    /// Mesos' `/roles`. All roles have the same weight, and none has a quota.
-    pub fn roles_json(&self) -> Value {
-        let mut roles: BTreeMap<String, (BTreeSet<&str>, Resources)> = BTreeMap::new();
-        for (id, framework) in &self.frameworks {
-            let mut add = |role: &str, allocated: &Resources| {
-                let (frameworks, resources) = roles.entry(role.to_owned()).or_default();
-                frameworks.insert(id.as_str());
-                resources.add(allocated);
-            };
-            let subscribed = framework.info.effective_roles();
-            for role in &subscribed {
-                add(role, &Resources::new());
-            }
-            // As in Mesos, a framework is also listed in a role that it has left, as long as it
-            // holds resources of that role.
-            let first_role = subscribed.first().map_or("*", String::as_str);
-            for task in framework.tasks.values().filter(|task| task.holds_resources()) {
-                add(task.role().unwrap_or(first_role), &task.resources);
-            }
-            for offer in framework.offers.iter().filter_map(|offer| self.offers.get(offer)) {
-                add(&offer.role, &offer.resources);
+    pub fn frameworks_json(&self, selection: &Selection) -> Value {
+        let (mut current, mut completed) = (Vec::new(), Vec::new());
+        for (id, framework) in self.all_frameworks() {
+            if is_selected(selection.framework_id.as_deref(), id.as_str()) {
+                let list =
+                    if framework.removed_at.is_some() { &mut completed } else { &mut current };
+                list.push(self.framework_json(id, framework));
             }
         }
-        let render = |(name, (frameworks, resources)): (String, (BTreeSet<&str>, Resources))| {
-            let resources = resources_json(&resources);
-            json!({ "name": name, "weight": 1.0, "resources": resources, "frameworks": frameworks })
-        };
-        json!({ "roles": roles.into_iter().map(render).collect::<Vec<_>>() })
+        Value::from_iter([
+            ("frameworks", current),
+            ("completed_frameworks", completed),
+            ("unregistered_frameworks", Vec::new()),
+        ])
     }
 
-    pub(super) fn framework_list(&self) -> Vec<Value> {
-        self.frameworks.iter().map(|(id, framework)| self.framework_json(id, framework)).collect()
-    }
-
-    /// The removed frameworks. The master keeps only their ids, so their lists of tasks, offers and
-    /// executors are empty. Clients expect these lists to be present.
-    pub(super) fn completed_json(&self) -> Vec<Value> {
-        let render = |id: &FrameworkId| {
-            json!({
-                "id": id.value,
-                "name": "",
-                "active": false,
-                "tasks": [],
-                "unreachable_tasks": [],
-                "completed_tasks": [],
-                "offers": [],
-                "executors": [],
-            })
-        };
-        self.completed.iter().map(render).collect()
+    /// The current frameworks, and then the latest removed ones.
+    pub(super) fn all_frameworks(&self) -> impl Iterator<Item = (&FrameworkId, &Framework)> {
+        self.frameworks.iter().chain(self.completed_frameworks.iter().map(|(id, it)| (id, &**it)))
     }
 
     fn framework_json(&self, id: &FrameworkId, framework: &Framework) -> Value {
+        let (unreachable, reachable) = framework.tasks.values().partition(|t| t.unreachable);
+        let tasks_json =
+            |list: Vec<&Arc<Task>>| list.into_iter().map(|t| tasks::render(id, t)).collect();
+        let offers = framework.offers.keys().filter_map(|offer_id| {
+            let offer = self.offers.get(offer_id)?;
+            Some(json!({
+                "id": offer_id.value,
+                "framework_id": id.value,
+                "slave_id": offer.agent_id.value,
+                "allocation_info": { "role": offer.role },
+                "resources": resources_json(&offer.resources),
+            }))
+        });
+        let mut rendered = self.framework_without_lists(id, framework);
+        rendered["tasks"] = tasks_json(reachable);
+        rendered["unreachable_tasks"] = tasks_json(unreachable);
+        rendered["completed_tasks"] = tasks_json(framework.completed_tasks.iter().collect());
+        rendered["offers"] = offers.collect();
+        rendered["executors"] = json!([]);
+        rendered
+    }
+
+    pub(super) fn framework_without_lists(&self, id: &FrameworkId, framework: &Framework) -> Value {
         let info = &framework.info;
         let used = used(framework);
         let offered = self.offered(framework);
-        let (unreachable, reachable): (Vec<_>, Vec<_>) =
-            framework.tasks.values().partition(|t| t.unreachable);
-        let tasks_json = |list: Vec<&Arc<Task>>| {
-            list.into_iter().map(|t| tasks::render(id, t)).collect::<Vec<_>>()
-        };
         let kinds: Vec<_> = info.capabilities.iter().map(|c| &c.kind).collect();
         // As in Mesos, frameworks that use the HTTP API have no `pid`. Clients fail to parse an
         // empty `pid`.
@@ -97,15 +75,10 @@ impl Core {
             "connected": framework.stream_id.is_some(),
             "recovered": framework.recovered,
             "registered_time": framework.registered_at,
-            "unregistered_time": 0.0,
+            "unregistered_time": framework.removed_at.unwrap_or(0.0),
             "resources": resources_json(&sum(&used, &offered)),
             "used_resources": resources_json(&used),
             "offered_resources": resources_json(&offered),
-            "tasks": tasks_json(reachable),
-            "unreachable_tasks": tasks_json(unreachable),
-            "completed_tasks": tasks_json(framework.completed_tasks.iter().collect()),
-            "offers": framework.offers.iter().map(|o| json!({ "id": o.value })).collect::<Vec<_>>(),
-            "executors": [],
         });
         rendered["roles"] = json!(info.effective_roles());
         if let [role] = info.effective_roles().as_slice() {
@@ -120,7 +93,7 @@ impl Core {
     /// The resources in the framework's open offers.
     fn offered(&self, framework: &Framework) -> Resources {
         let mut offered = Resources::new();
-        for id in &framework.offers {
+        for id in framework.offers.keys() {
             if let Some(offer) = self.offers.get(id) {
                 offered.add(&offer.resources);
             }

@@ -19,6 +19,29 @@ const COUNTED_STATES: [TaskState; 13] = [
     TaskState::GoneByOperator,
 ];
 
+/// Each metric is the sum of some of the core's counters, most of which count a type of call.
+const COUNTERS: [(&str, &[&str]); 19] = [
+    ("messages_register_framework", &["SUBSCRIBE"]),
+    ("messages_reregister_framework", &["RESUBSCRIBE"]),
+    ("messages_unregister_framework", &["TEARDOWN"]),
+    ("messages_launch_tasks", &["ACCEPT"]),
+    ("messages_decline_offers", &["DECLINE"]),
+    ("messages_revive_offers", &["REVIVE"]),
+    ("messages_suppress_offers", &["SUPPRESS"]),
+    ("messages_kill_task", &["KILL"]),
+    ("messages_reconcile_tasks", &["RECONCILE"]),
+    ("messages_reconcile_operations", &["RECONCILE_OPERATIONS"]),
+    ("messages_resource_request", &["REQUEST"]),
+    ("messages_framework_to_executor", &["MESSAGE"]),
+    ("messages_status_update", &["UPDATE", "ORPHANED_UPDATE"]),
+    ("messages_status_update_acknowledgement", &["ACKNOWLEDGE"]),
+    ("valid_status_updates", &["UPDATE"]),
+    ("invalid_status_updates", &["ORPHANED_UPDATE"]),
+    ("valid_status_update_acknowledgements", &["ACKNOWLEDGE"]),
+    ("valid_framework_to_executor_messages", &[]),
+    ("invalid_framework_to_executor_messages", &["MESSAGE"]),
+];
+
 impl Core {
     /// Mesos' `/metrics/snapshot`, with the same names.
     #[allow(clippy::cast_precision_loss)] // Counts are far below 2^53.
@@ -29,9 +52,10 @@ impl Core {
         let subscribed = self.frameworks.values().filter(|f| f.stream_id.is_some()).count();
         put("elected", 1.0);
         put("slaves_connected", connected as f64);
-        put("slaves_active", connected as f64);
+        let inactive = self.inactive_agents();
+        put("slaves_active", (self.agents.len() - inactive) as f64);
         put("slaves_disconnected", (self.agents.len() - connected) as f64);
-        put("slaves_inactive", (self.agents.len() - connected) as f64);
+        put("slaves_inactive", inactive as f64);
         put("slaves_unreachable", self.unreachable.len() as f64);
         put("slave_registrations", self.agent_totals.registrations as f64);
         put("slave_reregistrations", self.agent_totals.reregistrations as f64);
@@ -42,12 +66,25 @@ impl Core {
         put("frameworks_disconnected", (self.frameworks.len() - subscribed) as f64);
         put("frameworks_inactive", (self.frameworks.len() - subscribed) as f64);
         put("outstanding_offers", self.offers.len() as f64);
+        put("messages_register_slave", self.agent_totals.registrations as f64);
+        put("messages_reregister_slave", self.agent_totals.reregistrations as f64);
+        put("operator_event_stream_subscribers", self.subscribers.len() as f64);
+        let count = |counter: &&str| self.counters.get(*counter).copied().unwrap_or(0);
+        for (name, counters) in COUNTERS {
+            put(name, counters.iter().map(count).sum::<u64>() as f64);
+        }
         for (name, count) in self.task_metrics() {
             put(&name, count as f64);
         }
         for (name, value) in self.resource_metrics() {
             put(&name, value);
         }
+        let of_allocator = self
+            .role_metrics()
+            .into_iter()
+            .chain([("allocation_runs".to_owned(), count(&"ALLOCATE") as f64)]);
+        metrics
+            .extend(of_allocator.map(|(name, value)| (format!("allocator/mesos/{name}"), value)));
         metrics
     }
 
@@ -76,6 +113,10 @@ impl Core {
             metrics.push((format!("{name}_total"), total));
             metrics.push((format!("{name}_used"), used));
             metrics.push((format!("{name}_percent"), percent));
+            // No resource is revocable.
+            metrics.extend(
+                ["total", "used", "percent"].map(|it| (format!("{name}_revocable_{it}"), 0.0)),
+            );
         }
         metrics
     }

@@ -6,8 +6,10 @@ mod fingerprint;
 mod framework_list;
 mod frameworks;
 mod metrics;
+pub(super) mod operator;
 mod reservations;
 mod resources;
+mod roles;
 mod state;
 mod summary;
 mod task_list;
@@ -15,3 +17,19 @@ mod tasks;
 
 pub use fingerprint::Fingerprint;
 pub use summary::{AgentSummary, FencedSummary, FrameworkSummary};
+
+/// The query parameters of Mesos' endpoints.
+#[derive(Debug, Clone, Default, serde::Deserialize)]
+pub struct Selection {
+    framework_id: Option<String>,
+    slave_id: Option<String>,
+    task_id: Option<String>,
+    /// Texts, since Mesos takes the default instead of an invalid number.
+    limit: Option<String>,
+    offset: Option<String>,
+    order: Option<String>,
+}
+
+fn is_selected(wanted: Option<&str>, id: &str) -> bool {
+    wanted.is_none_or(|wanted| wanted == id)
+}

@@ -1,26 +1,60 @@
-use crate::core::Core;
+use super::Selection;
+use crate::core::{Core, Term};
+use mesoform_mesosapi::views::with_version;
 use serde_json::{Map, Value, json};
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 impl Core {
     /// Mesos' `/state`.
     pub fn state_json(&self) -> Value {
         let mut state = self.master_fields();
-        state.insert("slaves".into(), json!(self.agents_json()));
+        state.insert("slaves".into(), self.agents_json().into());
         state.insert("recovered_slaves".into(), json!(self.recovering_json()));
-        state.insert("frameworks".into(), json!(self.framework_list()));
-        state.insert("completed_frameworks".into(), json!(self.completed_json()));
+        if let Value::Object(frameworks) = self.frameworks_json(&Selection::default()) {
+            state.extend(frameworks);
+        }
         state.insert("orphan_tasks".into(), json!([]));
-        state.insert("unregistered_frameworks".into(), json!([]));
-        Value::Object(state)
+        with_version(state.into())
+    }
+
+    /// The settings, with the names and formats of Mesos' flags.
+    pub fn flags(&self) -> Map<String, Value> {
+        let (limits, term) = (&self.limits, &self.term);
+        let seconds = |time: Duration| format!("{}secs", time.as_secs_f64());
+        let flags = [
+            ("agent_ping_timeout", seconds(limits.ping_interval)),
+            ("agent_reregister_timeout", seconds(limits.reregister_timeout)),
+            ("allocation_interval", seconds(limits.offer_delay)),
+            ("allocator", "hierarchical".to_owned()),
+            ("cluster", term.cluster.clone()),
+            ("framework_sorter", "drf".to_owned()),
+            ("hostname", term.hostname.clone()),
+            ("max_agent_ping_timeouts", limits.max_missed_pings.to_string()),
+            ("port", term.master_info().port.to_string()),
+            ("role_sorter", "drf".to_owned()),
+        ];
+        let timeout = limits.offer_timeout.map(|time| ("offer_timeout", seconds(time)));
+        flags
+            .into_iter()
+            .chain(timeout)
+            .map(|(name, value)| (name.to_owned(), value.into()))
+            .collect()
+    }
+
+    /// The number of registered agents that are not offered.
+    pub(super) fn inactive_agents(&self) -> usize {
+        self.agents
+            .iter()
+            .filter(|(id, it)| !it.is_active() || self.policy.is_deactivated(id))
+            .count()
     }
 
     /// The fields that describe the master itself.
     fn master_fields(&self) -> Map<String, Value> {
         let info = self.term.master_info();
-        let inactive = self.agents.values().filter(|a| !a.is_active()).count();
+        let inactive = self.inactive_agents();
         let master_fields = json!({
-            "version": env!("CARGO_PKG_VERSION"),
             "start_time": self.term.started,
             "elected_time": self.term.elected,
             "id": self.term.master_id,
@@ -34,11 +68,11 @@ impl Core {
             // The fencing token: the id of the quorum (the key-value store) in which this master
             // was elected, and the revision of the election.
             "leadership": self.term.fence,
-            "capabilities": [],
+            "capabilities": Term::CAPABILITIES,
             "activated_slaves": self.agents.len() - inactive,
             "deactivated_slaves": inactive,
             "unreachable_slaves": self.unreachable.len(),
-            "flags": {},
+            "flags": self.flags(),
         });
         match master_fields {
             Value::Object(map) => map,
@@ -59,7 +93,8 @@ impl Core {
             });
             add_task_counts(tasks.map(|task| Self::visible_state(task)), rendered);
         }
-        let mut frameworks = self.framework_list();
+        let mut frameworks: Vec<_> =
+            self.frameworks.iter().map(|(id, it)| self.framework_without_lists(id, it)).collect();
         let frameworks_with_agents = self.frameworks.values().zip(&agents_of_frameworks);
         for ((framework, (_, agents)), rendered) in frameworks_with_agents.zip(&mut frameworks) {
             rendered["slave_ids"] = json!(agents);
@@ -67,12 +102,6 @@ impl Core {
                 framework.tasks.values().map(|task| Self::visible_state(task)),
                 rendered,
             );
-            if let Some(rendered) = rendered.as_object_mut() {
-                for list in ["tasks", "unreachable_tasks", "completed_tasks", "offers", "executors"]
-                {
-                    rendered.remove(list);
-                }
-            }
         }
         json!({
             "hostname": self.term.hostname,

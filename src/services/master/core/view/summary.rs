@@ -1,9 +1,14 @@
 use super::resources::resources_json;
+use crate::core::framework::Framework;
 use crate::core::{Core, TaskKey};
 use mesoform_mesos::agent_protocol::QuorumId;
 use serde::Serialize;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+/// Frameworks usually answer an offer within milliseconds.
+const KEPT_AFTER: Duration = Duration::from_secs(10);
 
 /// An agent in `/mesoform/status`.
 #[derive(Debug, Clone, PartialEq, Serialize)]
@@ -12,6 +17,8 @@ pub struct AgentSummary {
     pub hostname: String,
     /// The agent is connected.
     pub registered: bool,
+    /// An operator has stopped its offers.
+    pub deactivated: bool,
     pub tasks: usize,
     /// The number of the agent's tasks, by framework id. Empty if the agent must register again.
     pub frameworks: BTreeMap<String, usize>,
@@ -28,6 +35,9 @@ pub struct FrameworkSummary {
     /// The framework is only known from its tasks, and has not reconnected since the election.
     pub recovered: bool,
     pub tasks: usize,
+    pub keeps_offers: bool,
+    /// The calls and fields without an effect that it has used.
+    pub ignored: BTreeSet<&'static str>,
 }
 
 /// An agent in `/mesoform/status` that would refuse this master's messages, since it has accepted
@@ -60,6 +70,7 @@ impl Core {
             id: id.value.clone(),
             hostname: agent.info.hostname.clone(),
             registered: agent.is_active(),
+            deactivated: self.policy.is_deactivated(id),
             tasks: agent.tasks.len(),
             frameworks: count_by_framework(&agent.tasks),
             resources: resources_json(&agent.total),
@@ -71,12 +82,19 @@ impl Core {
             id: id.value.clone(),
             hostname: hostname.clone(),
             registered: false,
+            deactivated: self.policy.is_deactivated(id),
             tasks: self.unreachable.get(id).map_or(0, |u| u.tasks.len()),
             frameworks: BTreeMap::new(),
             resources: Value::Null,
             used: Value::Null,
         });
         agents.chain(unregistered).collect()
+    }
+
+    fn keeps_offers(&self, framework: &Framework) -> bool {
+        let mut offers = framework.offers.keys().filter_map(|id| self.offers.get(id));
+        framework.keeps_offers && framework.offer_roles().next().is_some()
+            || offers.any(|offer| offer.made_at + KEPT_AFTER <= self.now.since_start)
     }
 
     pub fn framework_summaries(&self) -> Vec<FrameworkSummary> {
@@ -86,6 +104,8 @@ impl Core {
             connected: framework.stream_id.is_some(),
             recovered: framework.recovered,
             tasks: framework.tasks.len(),
+            keeps_offers: self.keeps_offers(framework),
+            ignored: framework.ignored.clone(),
         });
         rendered.collect()
     }

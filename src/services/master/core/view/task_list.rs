@@ -29,7 +29,7 @@ impl Core {
     /// The order is unknown.
     pub fn task_list(&self, query: &ListQuery, filter: &TaskFilter) -> Result<TaskList, ApiError> {
         let (mut entries, mut states) = (Vec::new(), BTreeMap::new());
-        for (framework_id, framework) in &self.frameworks {
+        for (framework_id, framework) in self.all_frameworks() {
             for task in framework.tasks.values().chain(&framework.completed_tasks) {
                 let entry = self.entry(framework_id, framework, task);
                 if entry.matches(filter) && query.matches(|| entry.search_fields()) {
@@ -57,7 +57,7 @@ impl Core {
 
     /// The latest task with this id, in the framework `wanted` or in any.
     pub fn find_task(&self, id: &TaskId, wanted: Option<&str>) -> Option<TaskDetails> {
-        let frameworks = self.frameworks.iter();
+        let frameworks = self.all_frameworks();
         let mut frameworks = frameworks.filter(|(id, _)| wanted.is_none_or(|w| w == id.as_str()));
         let entry = frameworks.find_map(|(framework_id, framework)| {
             let ended = || framework.completed_tasks.iter().rfind(|task| task.info.task_id == *id);

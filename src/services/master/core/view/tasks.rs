@@ -1,8 +1,11 @@
 use super::resources::resources_json;
+use super::{Selection, is_selected};
 use crate::core::Core;
 use crate::core::task::Task;
 use mesoform_mesos::{FrameworkId, TaskState, TaskStatus};
 use serde_json::{Map, Value, json};
+
+const DEFAULT_LIMIT: usize = 100;
 
 impl Core {
     /// The state that the API shows.
@@ -14,16 +17,31 @@ impl Core {
         }
     }
 
-    /// Mesos' `/tasks`.
-    pub fn tasks_json(&self) -> Value {
-        let all = self.frameworks.iter().flat_map(|(id, framework)| {
-            framework
-                .tasks
-                .values()
-                .chain(&framework.completed_tasks)
-                .map(move |task| render(id, task))
+    /// Mesos' `/tasks`: one page, by default of the newest tasks.
+    pub fn tasks_json(&self, selection: &Selection) -> Value {
+        let Selection { framework_id, task_id, limit, offset, order, .. } = selection;
+        let frameworks = self
+            .all_frameworks()
+            .filter(|(id, _)| is_selected(framework_id.as_deref(), id.as_str()));
+        let tasks = frameworks.flat_map(|(id, it)| {
+            it.tasks.values().chain(&it.completed_tasks).map(move |task| (id, task))
         });
-        json!({ "tasks": all.collect::<Vec<_>>() })
+        let mut tasks: Vec<_> = tasks
+            .filter(|(_, task)| is_selected(task_id.as_deref(), task.info.task_id.as_str()))
+            .collect();
+        let start = |task: &Task| task.statuses.first().and_then(|it| it.timestamp).unwrap_or(0.0);
+        tasks.sort_by(|a, b| start(a.1).total_cmp(&start(b.1)));
+        if order.as_deref() != Some("asc") {
+            tasks.reverse();
+        }
+        // As in Mesos, a negative limit stands for all tasks.
+        let number =
+            |text: &Option<String>| Some(text.as_ref()?.parse::<isize>().ok()?.cast_unsigned());
+        let page = tasks
+            .into_iter()
+            .skip(number(offset).unwrap_or(0))
+            .take(number(limit).unwrap_or(DEFAULT_LIMIT));
+        Value::from_iter([("tasks", Value::from_iter(page.map(|(id, task)| render(id, task))))])
     }
 }
 

@@ -14,7 +14,7 @@ use crate::model::{
     AppDefinition, AppId, Instance, Metric, ScalingDecision, ScalingPolicy, ScalingRecord,
     Timestamp,
 };
-use crate::shared_map::SharedMap;
+use mesoform_sharedmap::SharedMap;
 use serde::Serialize;
 use std::collections::VecDeque;
 use std::sync::Arc;

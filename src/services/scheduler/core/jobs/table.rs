@@ -1,7 +1,7 @@
 use super::Job;
 use crate::model::job::{JobName, JobRun};
 use crate::records::{JobRecord, decode};
-use crate::shared_map::{SharedMap, SharedSet};
+use mesoform_sharedmap::{SharedMap, SharedSet};
 use std::sync::Arc;
 
 /// All jobs. Clones are cheap.

@@ -244,7 +244,10 @@ impl Core {
             if old.cpus < app.cpus || old.mem < app.mem || old.total_disk() < app.total_disk() {
                 let home = Some((instance.agent_id.clone(), old.total_resources(&instance.ports)));
                 placements.extend(
-                    plan.make_room(&mut Claimant { app, takes, placed: Vec::new(), home }, 1),
+                    plan.make_room(
+                        &mut Claimant { app, takes, placed: Default::default(), home },
+                        1,
+                    ),
                 );
             }
         }
@@ -287,7 +290,7 @@ impl Core {
     }
 
     fn claimant<'a>(&self, app: &'a AppDefinition, takes: Takes) -> Claimant<'a> {
-        let placed = if app.is_resident() { self.members(app) } else { self.placed_instances(app) };
+        let placed = self.placed_instances(app);
         Claimant { app, takes, placed, home: None }
     }
 

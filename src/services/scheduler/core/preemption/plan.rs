@@ -3,6 +3,7 @@
 use crate::core::constraints::PlacementRules;
 use crate::core::fit::add_resources;
 use crate::core::offer_plan::OfferPlan;
+use crate::core::placed::Placed;
 use crate::core::placing::new_instance;
 use crate::core::random::Random;
 use crate::core::{Offer, State};
@@ -39,7 +40,7 @@ pub struct Claimant<'a> {
     pub app: &'a AppDefinition,
     pub takes: Takes,
     /// Its instances that constraints count.
-    pub placed: Vec<Arc<Instance>>,
+    pub placed: Placed,
     /// For an instance with volumes: the id of its agent, and what it has reserved there.
     pub home: Option<(String, Resources)>,
 }
@@ -197,7 +198,7 @@ impl<'a> Plan<'a> {
         let mut room = self.after(self.agents.get(&agent_id)?, &victims, claimant);
         let ports = room.reserve(app, &mut self.random)?;
         let id = InstanceId::new(&app.id, self.random.uuid());
-        claimant.placed.push(Arc::new(new_instance(id, app, &room.offer, ports, app.version)));
+        claimant.placed.add(app, &new_instance(id, app, &room.offer, ports, app.version));
         let agent = self.agents.get_mut(&agent_id)?;
         agent.free = room.offer;
         for victim in &victims {

@@ -1,10 +1,12 @@
-//! Checks that the cost of a change, in allocations, does not depend on the number of apps.
+//! Checks that the cost of a change, in allocations, does not depend on the number of apps, instances and offers.
 //!
 //! `cargo nextest run --workspace --no-capture -E 'test(/cost::/)'` prints the
 //! allocations and times.
 
 use super::simulation::{id, update};
-use crate::core::{Change, Command, Core, Effect, Input, Now, RequestSource, State};
+use crate::core::{
+    Change, Command, Core, Effect, Input, Now, Offer, RequestSource, State, StatusUpdate,
+};
 use crate::model::Timestamp;
 use serde_json::json;
 use std::alloc::{GlobalAlloc, Layout, System};
@@ -134,4 +136,53 @@ fn a_list_of_4000_apps_is_one_deployment() {
     let view = core.view(NOW);
     assert_eq!((view.state.apps.len(), view.state.deployments().len()), (4000, 1));
     assert_eq!(view.queue().count(), 4000);
+}
+
+/// Places one instance for each agent, and reports each as running, 0.1 ms after the previous one.
+fn allocations_per_instance(count: usize, constraints: &serde_json::Value) -> usize {
+    let (mut core, mut now) = (connected_core(), NOW);
+    let app = json!({ "cmd": "run", "cpus": 1, "instances": count, "constraints": constraints });
+    let change = Box::new(Change { app: id("/web"), update: update(&app) });
+    handle_command(&mut core, Command::Create { change, force: false });
+    let offer = |number: usize| Offer {
+        id: format!("o{number}"),
+        agent_id: format!("S{number}"),
+        host: format!("h{number}"),
+        attributes: [("rack".to_owned(), (number % 10).to_string())].into(),
+        ..Offer::for_test(4000)
+    };
+    let before = ALLOCATIONS.get();
+    for effect in core.handle(Input::Offers((0..count).map(offer).collect()), now).effects {
+        let Effect::Accept { launches, .. } = effect else { continue };
+        let update = StatusUpdate {
+            task_id: launches[0].instance.task_id(),
+            state: mesoform_mesos::TaskState::Running,
+            agent_id: None,
+            uuid: None,
+            message: String::new(),
+            reason: None,
+            healthy: None,
+            addresses: Vec::new(),
+        };
+        now.monotonic += Duration::from_micros(100);
+        core.handle(Input::Update(update), now);
+    }
+    now.monotonic = core.next_wake().unwrap();
+    core.handle(Input::Wake, now);
+    assert!(
+        core.view(now).state.deployments().is_empty(),
+        "{constraints}: each agent runs one instance"
+    );
+    (ALLOCATIONS.get() - before) / count
+}
+
+#[test]
+fn the_cost_of_an_instance_does_not_depend_on_the_number_of_instances_and_offers() {
+    for constraints in [json!([]), json!([["hostname", "UNIQUE"]]), json!([["rack", "GROUP_BY"]])] {
+        let [few, many] = [200, 2000].map(|count| allocations_per_instance(count, &constraints));
+        assert!(
+            many <= few * 3 / 2,
+            "{constraints}: {few} allocations each for 200, {many} for 2,000"
+        );
+    }
 }

@@ -8,8 +8,8 @@ use crate::core::{Core, Effect, Now, Offer, Output};
 use crate::model::{
     AppDefinition, AppId, Claim, Goal, Instance, InstanceId, LocalVolume, Reservation, owner_of,
 };
-use crate::shared_map::SharedSet;
 use mesoform_mesos::{Resources, TaskState};
+use mesoform_sharedmap::SharedSet;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;

@@ -31,7 +31,7 @@ impl Core {
         let volumes = app.volume_sizes().into_iter().map(volume).collect();
         let reservation = Reservation { volumes, is_created: false, claim: Claim::Held };
         let instance = new_instance(id, app, &offer_plan.offer, ports, now.wall);
-        let instance = Instance { index: self.free_index(app), ..instance };
+        let instance = Instance { index: self.free_indexes(app).next(), ..instance };
         let instance = Arc::new(instance.before_first_launch(reservation));
         let reserved = instance.apply_reservation(app.total_resources(&instance.ports));
         offer_plan.operations.push(Operation::reserve(&reserved));
@@ -84,7 +84,9 @@ impl Core {
         released.offer.reserved.subtract(&reserved);
         released.offer.resources.add(&reserved.flatten());
         // The instance cannot move, so constraints on the distribution of instances do not apply.
-        if let Some(mismatch) = released.mismatch(app, &PlacementRules::of(app), &[]) {
+        if let Some(mismatch) =
+            released.mismatch(app, &PlacementRules::of(app), &Default::default())
+        {
             let offers = Arc::make_mut(&mut pending.offers);
             offers.agents.add(app, &released.offer, mismatch);
             offers.count_unused(&released.offer, mismatch, now);
@@ -92,7 +94,7 @@ impl Core {
         }
         let ports = released.reserve_preferring(app, &stopped.ports, &mut self.random)?;
         let instance = next_incarnation(stopped, app, &released.offer, ports, now);
-        let index = self.free_index(app).map(|free| stopped.index.unwrap_or(free));
+        let index = self.free_indexes(app).next().map(|free| stopped.index.unwrap_or(free));
         let instance = Arc::new(Instance { index, ..instance });
         offer_plan.offer = released.offer;
         offer_plan.operations.extend(resize(&reserved, &instance, app));

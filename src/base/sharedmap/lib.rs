@@ -1,3 +1,5 @@
+//! An ordered map whose clones share their entries.
+
 use std::borrow::Borrow;
 use std::fmt;
 use std::sync::Arc;
@@ -190,7 +192,8 @@ impl<K: Ord + Clone, V: Clone> FromIterator<(K, V)> for SharedMap<K, V> {
     }
 }
 
-#[cfg(test)]
+/// For tests: panics if the key is missing, like the maps of the standard library.
+#[allow(clippy::unwrap_used)]
 impl<K: Ord + Borrow<Q>, V, Q: Ord + ?Sized> std::ops::Index<&Q> for SharedMap<K, V> {
     type Output = V;
 

@@ -1,0 +1,98 @@
+//! The connection from the master to a driver.
+
+use super::TIMEOUT;
+use mesoform_mesosapi::protobuf;
+use serde_json::{Value, json};
+use std::io;
+use std::net::{IpAddr, SocketAddr};
+use std::time::Duration;
+use tokio::io::AsyncWriteExt as _;
+use tokio::net::TcpStream;
+use tokio::time::timeout;
+
+/// A sender of messages.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub struct Peer {
+    /// It is random, and identifies an authenticated scheduler, so no log or API shows it.
+    name: String,
+    pub address: SocketAddr,
+    /// The address that the driver has connected to. It drops messages that name another sender.
+    pub master: SocketAddr,
+}
+
+impl Peer {
+    /// Takes only name and port from `pid`, so that nobody can make the master connect to another host than `from`.
+    pub fn new(pid: &str, from: IpAddr, master: SocketAddr) -> Option<Self> {
+        let (name, address) = pid.split_once('@')?;
+        let address =
+            SocketAddr::new(from.to_canonical(), address.rsplit_once(':')?.1.parse().ok()?);
+        let is_valid = name.len() <= 128
+            && name.starts_with(char::is_alphanumeric)
+            && name.chars().all(|c| c.is_ascii_alphanumeric() || "-_.()".contains(c));
+        let master = SocketAddr::new(master.ip().to_canonical(), master.port());
+        is_valid.then(|| Self { name: name.to_owned(), address, master })
+    }
+
+    pub async fn connect(&self) -> io::Result<Link> {
+        let stream = timeout(TIMEOUT, TcpStream::connect(self.address)).await??;
+        stream.set_nodelay(true)?;
+        // The protocol has no heartbeats that would reveal a failed host.
+        let socket = socket2::SockRef::from(&stream);
+        socket.set_tcp_keepalive(
+            &socket2::TcpKeepalive::new().with_time(TIMEOUT).with_interval(TIMEOUT),
+        )?;
+        socket.set_tcp_user_timeout(Some(4 * TIMEOUT))?;
+        Ok(Link { stream, peer: self.clone() })
+    }
+
+    /// Makes the driver report `message` to its framework, and stop.
+    pub async fn abort(&self, message: &str) -> io::Result<()> {
+        tracing::warn!(driver = %self.address, cause = message, "stopping the driver of a framework");
+        self.connect().await?.finish("FrameworkError", &json!({ "message": message })).await
+    }
+}
+
+pub struct Link {
+    stream: TcpStream,
+    peer: Peer,
+}
+
+impl Link {
+    /// Sends a `mesos.internal.{kind}Message`.
+    pub async fn send(&mut self, kind: &str, message: &Value) -> io::Result<()> {
+        let body = protobuf::encode(&format!("v0.internal.{kind}Message"), message);
+        let (Peer { name, address, master }, length) = (&self.peer, body.len());
+        let head = format!(
+            "POST /{name}/mesos.internal.{kind}Message HTTP/1.1\r\nHost: {address}\r\n\
+             User-Agent: libprocess/master@{master}\r\nLibprocess-From: master@{master}\r\n\
+             Connection: Keep-Alive\r\nContent-Length: {length}\r\n\r\n"
+        );
+        timeout(4 * TIMEOUT, self.stream.write_all(&[head.as_bytes(), &body].concat())).await?
+    }
+
+    /// Sends the last message. Closing the connection at once could make the driver drop it.
+    pub async fn finish(mut self, kind: &str, message: &Value) -> io::Result<()> {
+        self.send(kind, message).await?;
+        let _ = timeout(Duration::from_secs(1), self.closed()).await;
+        Ok(())
+    }
+
+    /// Discards the driver's responses until the connection ends.
+    pub async fn closed(&mut self) {
+        let _ = tokio::io::copy(&mut self.stream, &mut tokio::io::sink()).await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_sender_chooses_neither_the_host_nor_the_path() {
+        let peer =
+            |pid| super::Peer::new(pid, [127, 0, 0, 2].into(), ([127, 0, 0, 1], 5050).into());
+        assert_eq!(peer("scheduler(1)@127.0.0.9:7").unwrap().address.to_string(), "127.0.0.2:7");
+        for pid in ["v2/apps?@127.0.0.2:7", "a b@127.0.0.2:7", "..@127.0.0.2:7", "a@127.0.0.2", ""]
+        {
+            assert_eq!(peer(pid), None);
+        }
+    }
+}
