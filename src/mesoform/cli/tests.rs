@@ -110,7 +110,11 @@ fn as_command_line(text: &str) -> Option<String> {
         ["mesoform ", "/opt/mesoform/bin/mesoform ", "cargo run -- ", "cargo run --release -- "];
     let text = text.split(" #").next().unwrap_or(text).trim();
     let args = PROGRAMS.iter().find_map(|program| text.strip_prefix(program))?;
-    Some(format!("mesoform {}", args.replace('\'', "")))
+    // A quoted argument stays one word.
+    let parts = args.split('\'').enumerate();
+    let args: String =
+        parts.map(|(at, part)| part.replace(' ', if at % 2 == 1 { "_" } else { " " })).collect();
+    Some(format!("mesoform {args}"))
 }
 
 /// The suggested commands are extracted from the string literals of `cluster::health`.
