@@ -107,7 +107,7 @@ fn a_loop_converts_its_variables_once() {
 fn large_files_are_streamed() {
     let tasks = "  - {name: copy, copy: {src: tree/large, dest: '{{ playbook_dir }}/copy', mode: '0600', validate: test -s %s}}
   - {name: remote, copy: {src: '{{ playbook_dir }}/copy', dest: '{{ playbook_dir }}/remote', remote_src: yes}}
-  - {name: synchronize, synchronize: {src: tree/, dest: '{{ playbook_dir }}/synced'}}
+  - {name: synchronize, synchronize: {src: tree/, dest: '{{ playbook_dir }}/synced', times: no}}
   - {name: unarchive, unarchive: {src: tree.tar, dest: '{{ playbook_dir }}/unpacked'}}
   - {name: fetch, fetch: {src: '{{ playbook_dir }}/copy', dest: fetched, flat: yes}}
 ";
