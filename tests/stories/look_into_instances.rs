@@ -35,6 +35,7 @@ fn operator_looks_into_instances() {
     commands_have_the_rights_of_the_task(&rig, &cluster);
     only_the_operator_can_use_the_proxy(&rig, &cluster, &task);
     web.remove();
+    cluster.app("/web").expect_unlocked();
     cluster.run(&["app", "logs", &task.id]).expect_success().expect_output("| oops");
     exec(&rig, &cluster, "web -- true").expect_refused().expect_output("does not exist");
 }
