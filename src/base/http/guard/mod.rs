@@ -53,7 +53,7 @@ impl AccessPolicy {
     }
 
     /// Whether this is a message of libmesos, which sends an empty `Host`, and many chunked requests on one
-    /// connection. Browsers cannot send it, and without credentials there is no check to bypass.
+    /// connection. It needs no check for DNS rebinding, since a browser cannot send an empty `Host`.
     fn is_libprocess_message(&self, parts: &Parts) -> bool {
         self.is_open()
             && parts.headers.contains_key("libprocess-from")

@@ -57,7 +57,7 @@ impl Quota {
     }
 }
 
-/// This type and the following ones have Mesos' JSON.
+/// How an agent is drained. This type and those below are serialized like the messages of Mesos' API.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DrainConfig {
     #[serde(skip_serializing_if = "Option::is_none")]

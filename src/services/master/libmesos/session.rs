@@ -189,7 +189,7 @@ impl Session {
     }
 }
 
-/// A principal must not take over the frameworks of others, and a scheduler that was replaced must not return.
+/// Refuses a subscription to the framework of another principal, and one from a scheduler that a failover has replaced.
 fn check_takeover(core: &Core, info: &FrameworkInfo, is_return: bool) -> Result<(), Refusal> {
     let cause = match info.id.as_ref().and_then(|id| core.find_framework(id)) {
         Some((known, _)) if known.principal != info.principal => {
