@@ -172,36 +172,8 @@ pub enum Command {
         output_dir: Option<PathBuf>,
     },
 
-    /// Run the consensus store in the foreground (used by its unit)
-    #[command(hide = true)]
-    Quorum(ServiceArgs),
-    /// Run a master in the foreground (used by its unit)
-    #[command(hide = true)]
-    Master(ServiceArgs),
-    /// Run a scheduler in the foreground (used by its unit)
-    #[command(hide = true)]
-    Scheduler(ServiceArgs),
-    /// Run an agent in the foreground (used by its unit)
-    #[command(hide = true)]
-    Agent(ServiceArgs),
-    /// Run the overlay network of a host in the foreground (used by its unit)
-    #[command(hide = true)]
-    Overlay(OverlayArgs),
-    /// Run the DNS service of a host in the foreground (used by its unit)
-    #[command(hide = true)]
-    Dns(DnsArgs),
-    /// Run a load balancer in the foreground (used by its unit)
-    #[command(hide = true)]
-    Balancer(ServiceArgs),
-    /// Run one task (used by the agent)
-    #[command(hide = true)]
-    Executor {
-        #[arg(long)]
-        dir: PathBuf,
-    },
-    /// Do nothing, to hold the network of a pod (used by the agent)
-    #[command(hide = true)]
-    Pause,
+    #[command(flatten)]
+    Service(ServiceCommand),
     /// Manage the voter of this host (used by `up`, `restart`, `backup` and `restore` over SSH)
     #[command(hide = true)]
     Voter(VoterArgs),
@@ -236,6 +208,41 @@ pub enum Command {
         #[arg(long)]
         port: u16,
     },
+}
+
+// The processes of a cluster, which need Linux.
+#[derive(Debug, Subcommand)]
+pub enum ServiceCommand {
+    /// Run the consensus store in the foreground (used by its unit)
+    #[command(hide = true)]
+    Quorum(ServiceArgs),
+    /// Run a master in the foreground (used by its unit)
+    #[command(hide = true)]
+    Master(ServiceArgs),
+    /// Run a scheduler in the foreground (used by its unit)
+    #[command(hide = true)]
+    Scheduler(ServiceArgs),
+    /// Run an agent in the foreground (used by its unit)
+    #[command(hide = true)]
+    Agent(ServiceArgs),
+    /// Run the overlay network of a host in the foreground (used by its unit)
+    #[command(hide = true)]
+    Overlay(OverlayArgs),
+    /// Run the DNS service of a host in the foreground (used by its unit)
+    #[command(hide = true)]
+    Dns(DnsArgs),
+    /// Run a load balancer in the foreground (used by its unit)
+    #[command(hide = true)]
+    Balancer(ServiceArgs),
+    /// Run one task (used by the agent)
+    #[command(hide = true)]
+    Executor {
+        #[arg(long)]
+        dir: PathBuf,
+    },
+    /// Do nothing, to hold the network of a pod (used by the agent)
+    #[command(hide = true)]
+    Pause,
 }
 
 /// Selects hosts and variables.

@@ -49,6 +49,7 @@ const BASE: &[&str] = &[
     "tlscert",
     "secret",
     "sharedmap",
+    "platform",
     "allocator",
 ];
 /// The only imports within `src/services`: a service, and a crate that is a part of it.

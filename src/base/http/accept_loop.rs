@@ -65,5 +65,5 @@ fn configure(stream: &TcpStream) -> io::Result<()> {
     let socket = SockRef::from(stream);
     let probes = TcpKeepalive::new().with_time(KEEPALIVE_TIME).with_interval(KEEPALIVE_TIME / 3);
     socket.set_tcp_keepalive(&probes.with_retries(KEEPALIVE_PROBES))?;
-    socket.set_tcp_user_timeout(Some(ACKNOWLEDGE_TIMEOUT))
+    mesoform_platform::set_acknowledge_timeout(&socket, ACKNOWLEDGE_TIMEOUT)
 }

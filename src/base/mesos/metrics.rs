@@ -1,7 +1,6 @@
 //! The metrics that masters and agents share.
 
 use crate::TaskState;
-use nix::sys::sysinfo::sysinfo;
 use nix::unistd::{SysconfVar, sysconf};
 use std::collections::BTreeMap;
 
@@ -25,7 +24,8 @@ pub fn system_metrics() -> BTreeMap<String, f64> {
     if let Some(cores) = online_cores() {
         put("cpus_total", cores);
     }
-    if let Ok(info) = sysinfo() {
+    #[cfg(target_os = "linux")]
+    if let Ok(info) = nix::sys::sysinfo::sysinfo() {
         let (one, five, fifteen) = info.load_average();
         put("load_1min", one);
         put("load_5min", five);

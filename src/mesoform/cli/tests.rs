@@ -12,7 +12,7 @@ fn definition_is_valid() {
 #[test]
 fn link_name_selects_service() {
     let cli = parse_args(&["/opt/mesoform/bin/mesoform-quorum", "--config", "q.yml"]).unwrap();
-    assert!(matches!(cli.command, Command::Quorum(_)));
+    assert!(matches!(cli.command, Command::Service(super::ServiceCommand::Quorum(_))));
 }
 
 #[test]

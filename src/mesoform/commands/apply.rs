@@ -81,6 +81,11 @@ fn read_limited(from: impl std::io::Read) -> std::io::Result<Vec<u8>> {
 /// `mesoform apply --cloud-config FILE`.
 fn apply_document(file: &Path, options: DocumentOptions) -> anyhow::Result<Exit> {
     let request = read_document(file, options)?;
+    if !mesoform_platform::IS_LINUX {
+        bail!(
+            "the document is valid, but applying it needs Linux; `mesoform push` applies it to hosts"
+        );
+    }
     if !geteuid().is_root() && !options.check {
         return Err(CommandError::Usage("applying a document needs root; use sudo".into()).into());
     }

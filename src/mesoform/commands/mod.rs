@@ -12,6 +12,7 @@ mod completions;
 mod confirm;
 mod down;
 mod drain;
+#[cfg(target_os = "linux")]
 mod executor;
 mod exposure;
 mod find_cluster;
@@ -33,7 +34,9 @@ mod restart;
 mod restore;
 mod run;
 mod serve;
+#[cfg(target_os = "linux")]
 mod service;
+mod shutdown;
 mod spec;
 mod status;
 mod token;
@@ -86,15 +89,12 @@ pub fn run(cli: Cli) -> anyhow::Result<Exit> {
         Command::Man { output_dir: None } => completions::man(),
         Command::Man { output_dir: Some(dir) } => completions::pages(&dir),
         Command::Bundle(args) => run_async(bundle::run(args)),
-        Command::Quorum(args) => run_async(service::quorum(args)),
-        Command::Master(args) => run_async(service::master(args)),
-        Command::Scheduler(args) => run_async(service::scheduler(args)),
-        Command::Agent(args) => run_async(service::agent(args)),
-        Command::Overlay(args) => run_async(service::overlay(args)),
-        Command::Dns(args) => run_async(service::dns(args)),
-        Command::Balancer(args) => run_async(service::balancer(args)),
-        Command::Executor { dir } => executor::run(&dir),
-        Command::Pause => executor::pause(),
+        #[cfg(target_os = "linux")]
+        Command::Service(command) => run_service(command),
+        #[cfg(not(target_os = "linux"))]
+        Command::Service(_) => anyhow::bail!(
+            "the services run only on Linux; `mesoform up -i hosts.ini` starts them on hosts"
+        ),
         Command::Apply(args) => apply::run(args),
         Command::Backup(args) => run_async(backup::run(args)),
         Command::Restore(args) => run_async(restore::run(args)),
@@ -106,6 +106,22 @@ pub fn run(cli: Cli) -> anyhow::Result<Exit> {
         Command::Drained(args) => run_async(drain::run_drained(args)),
         Command::Pipe(args) => run_async(pipe::run(args)),
         Command::Hello { port } => run_async(hello::run(port)),
+    }
+}
+
+#[cfg(target_os = "linux")]
+fn run_service(command: crate::cli::ServiceCommand) -> anyhow::Result<Exit> {
+    use crate::cli::ServiceCommand;
+    match command {
+        ServiceCommand::Quorum(args) => run_async(service::quorum(args)),
+        ServiceCommand::Master(args) => run_async(service::master(args)),
+        ServiceCommand::Scheduler(args) => run_async(service::scheduler(args)),
+        ServiceCommand::Agent(args) => run_async(service::agent(args)),
+        ServiceCommand::Overlay(args) => run_async(service::overlay(args)),
+        ServiceCommand::Dns(args) => run_async(service::dns(args)),
+        ServiceCommand::Balancer(args) => run_async(service::balancer(args)),
+        ServiceCommand::Executor { dir } => executor::run(&dir),
+        ServiceCommand::Pause => executor::pause(),
     }
 }
 

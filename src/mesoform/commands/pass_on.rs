@@ -12,7 +12,7 @@ use axum::routing::get;
 use mesoform_http::{HttpServer, Limits};
 use mesoform_settings::{HttpSettings, Scheme};
 use mesoform_transport::serving_message;
-use nix::unistd::{Gid, Uid, geteuid, setgid, setgroups, setuid};
+use nix::unistd::geteuid;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::time::Duration;
 use tokio::io::AsyncReadExt;
@@ -53,9 +53,7 @@ fn drop_privileges() -> nix::Result<()> {
     if !geteuid().is_root() {
         return Ok(());
     }
-    setgroups(&[])?;
-    setgid(Gid::from_raw(NOBODY_ID))?;
-    setuid(Uid::from_raw(NOBODY_ID))
+    mesoform_platform::switch_user(NOBODY_ID, NOBODY_ID, &[])
 }
 
 /// Listens on the host's own address. If `listen` is a name, or the host does not have the address (because of NAT),

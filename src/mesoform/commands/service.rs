@@ -9,7 +9,6 @@ use std::fs::File;
 use std::io::{ErrorKind, Read};
 use std::os::fd::{FromRawFd, OwnedFd, RawFd};
 use std::path::Path;
-use tokio::signal::unix::{SignalKind, signal};
 use tokio_util::sync::CancellationToken;
 
 pub async fn quorum(args: ServiceArgs) -> anyhow::Result<Exit> {
@@ -68,23 +67,7 @@ pub async fn balancer(args: ServiceArgs) -> anyhow::Result<Exit> {
 fn init<S: Settings>(config: &Path) -> anyhow::Result<(S, CancellationToken)> {
     exit_with_supervisor();
     log::start();
-    Ok((load(config)?, shutdown()?))
-}
-
-/// Returns a token that SIGTERM (systemd) or SIGINT (a terminal) cancels.
-pub fn shutdown() -> anyhow::Result<CancellationToken> {
-    let token = CancellationToken::new();
-    let cancel = token.clone();
-    let mut terminate = signal(SignalKind::terminate())?;
-    let mut interrupt = signal(SignalKind::interrupt())?;
-    tokio::spawn(async move {
-        tokio::select! {
-            _ = terminate.recv() => {}
-            _ = interrupt.recv() => {}
-        }
-        cancel.cancel();
-    });
-    Ok(token)
+    Ok((load(config)?, super::shutdown::token()?))
 }
 
 /// Starts a thread that ends this process when the supervisor of a cluster on one machine has exited. Each service

@@ -5,8 +5,8 @@ use mesoform_coordination::Coordination;
 use mesoform_identity::Identity;
 use mesoform_quorum::{BackupInfo, VOTER_FILE, visit_backup_values, visit_own_values};
 use mesoform_settings::{
-    AgentSettings, MasterSettings, PkiPaths, QuorumClientSettings, QuorumSettings,
-    SchedulerSettings, SettingsError, load,
+    MasterSettings, PkiPaths, QuorumClientSettings, QuorumSettings, SchedulerSettings,
+    SettingsError, load,
 };
 use serde::Deserialize;
 use std::collections::BTreeMap;
@@ -82,7 +82,8 @@ fn in_files(etc: &Path) -> Vec<StoredFormat> {
     if let Ok(voter) = load::<QuorumSettings>(&etc.join("quorum.yml")) {
         files.push((Service::Quorum, Service::Quorum.name(), voter.data_dir.join(VOTER_FILE)));
     }
-    if let Ok(agent) = load::<AgentSettings>(&etc.join("agent.yml")) {
+    #[cfg(target_os = "linux")]
+    if let Ok(agent) = load::<mesoform_settings::AgentSettings>(&etc.join("agent.yml")) {
         let found = mesoform_agent::files_with_format(&agent.work_dir);
         files.extend(found.into_iter().map(|(kind, path)| (Service::Agent, kind, path)));
     }

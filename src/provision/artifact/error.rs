@@ -51,11 +51,11 @@ fn list<T>(items: &[T], text: impl Fn(&T) -> String, separator: &str) -> String 
     items.iter().map(text).collect::<Vec<_>>().join(separator)
 }
 
-/// The commands that build the binary. For an architecture other than this machine's, `bundle` is
+/// The commands that build the binary. For another architecture or system than this one, `bundle` is
 /// suggested instead of cargo, because `bundle` reports a missing C compiler.
 fn build_commands(arch: &str) -> String {
     let target = static_target(arch);
-    match arch == std::env::consts::ARCH {
+    match mesoform_platform::IS_LINUX && arch == std::env::consts::ARCH {
         true => format!("rustup target add {target} && cargo build --release --target {target}"),
         false => format!("cargo run -- bundle --target {target}"),
     }

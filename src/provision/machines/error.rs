@@ -12,6 +12,8 @@ pub enum MachineError {
         "systemd-nspawn needs root; run `mesoform vagrant` with sudo, and later commands for this cluster, too"
     )]
     NotRoot,
+    #[error("systemd-nspawn needs Linux; use `mesoform vagrant --backend vagrant`")]
+    NotLinux,
     /// `option` is the change that the user asked for, such as "a smaller --count".
     #[error(
         "{option} is not possible while machines exist (present value: {present}); `mesoform vagrant destroy` removes them"

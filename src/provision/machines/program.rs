@@ -52,8 +52,13 @@ pub(crate) fn require(mut programs: Vec<Program>, alternatives: &str) -> Result<
     }
     let mut packages: Vec<&str> = programs.iter().map(|program| program.package).collect();
     packages.dedup();
-    let remedy =
-        format!("on Debian and Ubuntu: apt-get install {}. {alternatives}", packages.join(" "));
+    let remedy = match mesoform_platform::IS_LINUX {
+        true => {
+            format!("on Debian and Ubuntu: apt-get install {}. {alternatives}", packages.join(" "))
+        }
+        // These have the programs that a Vagrant box needs.
+        false => format!("with Homebrew: brew install qemu cdrtools. {alternatives}"),
+    };
     Err(MachineError::MissingPrograms { programs, remedy })
 }
 

@@ -8,9 +8,8 @@ use crate::{
     Outcome, System, UnflushedFiles, UserProcesses, background, custom_module, fetch, find,
     substitute,
 };
-use nix::unistd::{AccessFlags, Gid, Uid, access, initgroups, setgid, setgroups, setuid};
+use nix::unistd::{AccessFlags, access};
 use serde_json::{Map, Value};
-use std::ffi::CString;
 use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -341,14 +340,13 @@ fn drop_privileges(user: &str) -> Result<(), ModuleError> {
     let fail = |cause: String| ModuleError::new(format!("cannot become {user}: {cause}"));
     let system = System::new()?;
     let account = system.account(user).ok_or_else(|| fail("there is no such user".to_owned()))?;
-    let name = CString::new(account.name).map_err(|error| fail(error.to_string()))?;
-    let gid = Gid::from_raw(account.gid);
     // `groups_of` runs `id`, since `initgroups` in the static binary reads only `/etc/group`.
-    let groups = system.groups_of(user);
-    let groups = groups.map(|ids| ids.into_iter().map(Gid::from_raw).collect::<Vec<Gid>>());
-    groups
-        .map_or_else(|| initgroups(&name, gid), |groups| setgroups(&groups))
-        .and_then(|()| setgid(gid))
-        .and_then(|()| setuid(Uid::from_raw(account.uid)))
+    let groups = system.groups_of(user).unwrap_or_else(|| {
+        let file = std::fs::read_to_string("/etc/group").unwrap_or_default();
+        let own =
+            mesoform_hostfiles::groups(&file).filter(|group| group.members.contains(&account.name));
+        own.map(|group| group.gid).chain([account.gid]).collect()
+    });
+    mesoform_platform::switch_user(account.uid, account.gid, &groups)
         .map_err(|errno| fail(errno.to_string()))
 }

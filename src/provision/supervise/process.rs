@@ -1,11 +1,10 @@
 use crate::log::Log;
 use crate::{Unit, UnitExit};
 use mesoform_notify::SUPERVISOR_FD;
-use nix::errno::Errno;
 use nix::fcntl::{FcntlArg, FdFlag, fcntl};
 use nix::sys::signal::{Signal, kill, killpg};
-use nix::sys::wait::{Id, WaitPidFlag, waitid};
 use nix::unistd::Pid;
+use rustix::process::{WaitId, WaitIdOptions, waitid};
 use std::io::{self, PipeReader, Read};
 use std::os::fd::{BorrowedFd, RawFd};
 use std::os::unix::process::{CommandExt, ExitStatusExt};
@@ -122,9 +121,10 @@ fn copy_output(name: &str, mut output: PipeReader, log: Arc<Log>) -> io::Result<
 
 /// Waits for the end of the process, kills the rest of its group, and then reaps it.
 fn reap(mut child: Child, pid: Pid, is_running: &Mutex<bool>) -> UnitExit {
-    let flags = WaitPidFlag::WEXITED | WaitPidFlag::WNOWAIT;
-    // Ignore other errors: nix cannot represent some signals, but the process has ended.
-    while waitid(Id::Pid(pid), flags) == Err(Errno::EINTR) {}
+    let (id, flags) =
+        (rustix::process::Pid::from_child(&child), WaitIdOptions::EXITED | WaitIdOptions::NOWAIT);
+    // `child.wait()` reports other errors.
+    let _ = rustix::io::retry_on_intr(|| waitid(WaitId::Pid(id), flags));
     let mut is_running = is_running.lock().unwrap_or_else(PoisonError::into_inner);
     let _ = killpg(pid, Signal::SIGKILL);
     let exit = child.wait();

@@ -67,8 +67,8 @@ impl Tokens {
             'd' => home(),
             'u' => local_user(),
             'i' => uid().to_string(),
-            'l' => local_host(),
-            'L' => local_host().split('.').next().unwrap_or_default().to_owned(),
+            'l' => mesoform_platform::host_name(),
+            'L' => mesoform_platform::host_name().split('.').next().unwrap_or_default().to_owned(),
             'C' => self.hash(),
             _ => return None,
         })
@@ -148,15 +148,8 @@ fn user_name(uid: u32) -> String {
     }
 }
 
-/// The uid of this process, or `u32::MAX` if it is not known.
 pub(crate) fn uid() -> u32 {
-    let metadata = std::fs::metadata("/proc/self");
-    metadata.map_or(u32::MAX, |metadata| std::os::unix::fs::MetadataExt::uid(&metadata))
-}
-
-fn local_host() -> String {
-    let name = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
-    name.trim().to_owned()
+    nix::unistd::geteuid().as_raw()
 }
 
 #[cfg(test)]

@@ -43,6 +43,12 @@ pub async fn run(args: UpArgs) -> anyhow::Result<Exit> {
         let message = "--check, --diff, --limit and --binary need an inventory; name one with -i";
         bail!(CommandError::Usage(message.to_owned()));
     }
+    if !mesoform_platform::IS_LINUX {
+        bail!(
+            "a cluster on this machine needs Linux; `mesoform vagrant` starts one on virtual \
+             machines, and `mesoform up -i hosts.ini` on hosts"
+        );
+    }
     let started_at = Instant::now();
     let data_dir = data_dir(args.data_dir.as_deref())?;
     let extra = ExtraVars::parse(&args.hosts.extra_vars)?;

@@ -8,7 +8,7 @@ mod inventory_lines;
 mod members;
 mod used_tokens;
 
-use super::service;
+use super::shutdown;
 use super::spec::SpecBuilder;
 use crate::cli::{OutputOptions, ServeArgs};
 use crate::exit::Exit;
@@ -52,7 +52,7 @@ pub async fn run(args: ServeArgs) -> anyhow::Result<Exit> {
     }
     let (mut router, list) = binaries(&spec, &explicit_binaries, &*observer).await?;
     // From here on, signals must not end the process at once: the certificate's key would stay on the disk.
-    let shutdown = service::shutdown()?;
+    let shutdown = shutdown::token()?;
     let certificate = |operator_dir| Certificate::create(operator_dir, &spec, args.listen);
     let certificate = operator_dir.as_ref().map(certificate).transpose()?;
     if let Some(operator_dir) = operator_dir {

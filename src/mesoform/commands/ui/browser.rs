@@ -4,13 +4,14 @@ use std::process::Stdio;
 use tokio::process::Command;
 
 /// The launchers of desktops, and of Windows' subsystem for Linux.
-const LAUNCHERS: [&str; 2] = ["xdg-open", "wslview"];
+const LAUNCHERS: &[&str] =
+    if mesoform_platform::IS_LINUX { &["xdg-open", "wslview"] } else { &["open"] };
 
 /// Tries the commands in `BROWSER`, which colons separate, and then the usual launchers. Returns whether
 /// one has succeeded; a browser that was not running returns only when it is closed.
 pub async fn open(url: &str) -> bool {
     let preferred = std::env::var("BROWSER").unwrap_or_default();
-    for line in preferred.split(':').chain(LAUNCHERS) {
+    for line in preferred.split(':').chain(LAUNCHERS.iter().copied()) {
         let mut words = line.split_whitespace().map(|word| word.replace("%s", url));
         let Some(program) = words.next() else { continue };
         let mut command = Command::new(program);

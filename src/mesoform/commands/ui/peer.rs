@@ -1,17 +1,32 @@
 //! Finds the user at the other end of a TCP connection on loopback, in the kernel's tables of sockets.
 
+use mesoform_apply::{CommandLine, CommandRunner as _, SystemCommands};
 use std::net::{IpAddr, SocketAddr};
+use std::time::Duration;
 
 const TABLES: [&str; 2] = ["/proc/net/tcp", "/proc/net/tcp6"];
 /// The kernel may skip a line if sockets are closed while the table is read.
 const ATTEMPTS: usize = 3;
+const LSOF_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Whether the socket at `peer` that is connected to `local` belongs to this user, or to root. Root can
 /// read the credentials anyway, and relays the connections of Windows to its subsystem for Linux.
 pub fn is_trusted(peer: SocketAddr, local: SocketAddr) -> bool {
+    if !mesoform_platform::IS_LINUX {
+        return is_listed_by_lsof(peer, local);
+    }
     let mut tables = TABLES.iter().cycle().take(TABLES.len() * ATTEMPTS);
     let uid = tables.find_map(|path| owner(&std::fs::read_to_string(path).ok()?, peer, local));
     uid.is_some_and(|uid| uid == 0 || uid == nix::unistd::geteuid().as_raw())
+}
+
+/// Whether a process of this user has the socket. macOS has no `/proc`, but always has `lsof`.
+fn is_listed_by_lsof(peer: SocketAddr, local: SocketAddr) -> bool {
+    let (user, port) = (format!("-u{}", nix::unistd::geteuid()), format!("-iTCP:{}", peer.port()));
+    let arguments = ["-n", "-P", "-Fn", "-a", &user, &port];
+    let command = CommandLine::new("lsof", &arguments).with_timeout(LSOF_TIMEOUT);
+    let wanted = format!("n{peer}->{local}");
+    SystemCommands.run(&command).is_ok_and(|done| done.stdout.lines().any(|line| line == wanted))
 }
 
 /// See proc_net(5) for the columns.
@@ -59,6 +74,18 @@ mod tests {
 
     #[test]
     fn a_client_that_has_closed_its_socket_is_not_trusted() {
+        expect_only_open_sockets(is_trusted);
+    }
+
+    #[test]
+    fn lsof_gives_the_same_answers() {
+        if std::process::Command::new("lsof").arg("-v").output().is_err() {
+            return mesoform_skip::skip("lsof is not installed");
+        }
+        expect_only_open_sockets(is_listed_by_lsof);
+    }
+
+    fn expect_only_open_sockets(is_trusted: fn(SocketAddr, SocketAddr) -> bool) {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let local = listener.local_addr().unwrap();
         let client = TcpStream::connect(local).unwrap();

@@ -8,7 +8,6 @@ use nix::sys::stat::{FileStat, Mode, fstatat};
 use ring::digest::{Context, SHA256};
 use std::fs::File;
 use std::io::Read;
-use std::os::fd::AsRawFd;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
@@ -24,8 +23,9 @@ pub struct Entry {
 
 impl Entry {
     fn new(stat: &FileStat) -> Self {
-        let (uid, gid) = (stat.st_uid, stat.st_gid);
-        Self { kind: FileKind::from_mode(stat.st_mode), uid, gid, mode: stat.st_mode & 0o7777 }
+        #[allow(clippy::useless_conversion, reason = "a mode has 16 bits on macOS")]
+        let (uid, gid, mode) = (stat.st_uid, stat.st_gid, u32::from(stat.st_mode));
+        Self { kind: FileKind::from_mode(mode), uid, gid, mode: mode & 0o7777 }
     }
 }
 
@@ -57,9 +57,8 @@ impl RootFs {
             Err(Errno::ENOENT | Errno::ENOTDIR | Errno::ELOOP) => return Ok(Vec::new()),
             Err(errno) => return Err(fail(errno)),
         };
-        // Refers to the open folder, even if its path has changed.
-        let fd_path = format!("/proc/self/fd/{}", folder.as_raw_fd());
-        let entries = std::fs::read_dir(fd_path).map_err(ApplyError::io("read", path))?;
+        let entries = mesoform_platform::path_of(&folder).and_then(std::fs::read_dir);
+        let entries = entries.map_err(ApplyError::io("read", path))?;
         Ok(entries.flatten().filter_map(|entry| entry.file_name().into_string().ok()).collect())
     }
 
@@ -67,9 +66,7 @@ impl RootFs {
     pub fn modified(&self, path: &Path) -> Result<Option<i64>> {
         let Some(location) = self.open_parent(path)? else { return Ok(None) };
         match fstatat(&location.folder, location.name.as_os_str(), AtFlags::AT_SYMLINK_NOFOLLOW) {
-            Ok(stat) if FileKind::from_mode(stat.st_mode) == FileKind::Directory => {
-                Ok(Some(stat.st_mtime))
-            }
+            Ok(stat) if Entry::new(&stat).kind == FileKind::Directory => Ok(Some(stat.st_mtime)),
             Ok(_) | Err(Errno::ENOENT) => Ok(None),
             Err(errno) => Err(ApplyError::errno("read the metadata of", path)(errno)),
         }

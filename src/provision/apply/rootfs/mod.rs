@@ -11,6 +11,7 @@ mod write;
 pub use entry::Entry;
 
 use crate::{ApplyError, Result};
+use mesoform_platform::OPEN_AS_REFERENCE;
 use nix::fcntl::{OFlag, open};
 use nix::sys::stat::Mode;
 use std::os::fd::OwnedFd;
@@ -52,7 +53,7 @@ impl RootFs {
     }
 
     fn open(root: &Path, is_system_root: bool) -> Result<Self> {
-        let flags = OFlag::O_PATH | OFlag::O_DIRECTORY | OFlag::O_CLOEXEC;
+        let flags = OPEN_AS_REFERENCE | OFlag::O_DIRECTORY | OFlag::O_CLOEXEC;
         let fd = open(root, flags, Mode::empty()).map_err(ApplyError::errno("open", root))?;
         Ok(Self {
             root: fd,

@@ -3,7 +3,6 @@ use crate::{ApplyError, Result};
 use mesoform_plan::FileKind;
 use nix::unistd::{UnlinkatFlags, unlinkat};
 use std::io;
-use std::os::fd::AsRawFd;
 use std::path::Path;
 
 impl RootFs {
@@ -24,10 +23,9 @@ impl RootFs {
         self.inject_fault("remove", path).map_err(ApplyError::io("remove", path))?;
         let removed = match (entry.kind, recursive) {
             (FileKind::Directory, true) => {
-                // Refers to the open folder, even if its path has changed. The standard library
-                // follows no symlinks below it.
-                let fd_path = format!("/proc/self/fd/{}", location.folder.as_raw_fd());
-                remove_all(&Path::new(&fd_path).join(name))
+                // The standard library follows no symlinks below the folder.
+                let folder = mesoform_platform::path_of(&location.folder);
+                folder.and_then(|folder| remove_all(&folder.join(name)))
             }
             (FileKind::Directory, false) => {
                 unlinkat(&location.folder, name, UnlinkatFlags::RemoveDir).map_err(io::Error::from)

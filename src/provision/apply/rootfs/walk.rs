@@ -1,5 +1,6 @@
 use super::RootFs;
 use crate::{ApplyError, Result};
+use mesoform_platform::OPEN_AS_REFERENCE;
 use nix::errno::Errno;
 use nix::fcntl::{AtFlags, OFlag, openat};
 use nix::sys::stat::{FileStat, Mode, SFlag, fstat, fstatat};
@@ -15,7 +16,7 @@ pub struct OpenParent {
     pub path: PathBuf,
 }
 
-const FOLDER_FLAGS: OFlag = OFlag::O_PATH.union(OFlag::O_DIRECTORY).union(OFlag::O_CLOEXEC);
+const FOLDER_FLAGS: OFlag = OPEN_AS_REFERENCE.union(OFlag::O_DIRECTORY).union(OFlag::O_CLOEXEC);
 
 impl RootFs {
     /// Opens the parent folder of `path`. `None` if it does not exist.

@@ -2,16 +2,16 @@ use super::walk::{OpenParent, is_link};
 use super::{OwnerIds, RootFs};
 use crate::{ApplyError, Result};
 use mesoform_plan::FileKind;
+use mesoform_platform::{OPEN_AS_REFERENCE, path_of, start_writeback};
 use nix::errno::Errno;
-use nix::fcntl::{AtFlags, OFlag, PosixFadviseAdvice, openat, posix_fadvise, renameat};
+use nix::fcntl::{OFlag, openat, renameat};
 use nix::sys::stat::{Mode, fstat, mkdirat};
-use nix::unistd::{Gid, Uid, UnlinkatFlags, fchownat, symlinkat, unlinkat};
+use nix::unistd::{UnlinkatFlags, symlinkat, unlinkat};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
 use std::fs::{File, Permissions};
 use std::io::{self, Write};
-use std::os::fd::AsRawFd;
-use std::os::unix::fs::{PermissionsExt, fchown};
+use std::os::unix::fs::{PermissionsExt, chown, fchown};
 use std::path::{Path, PathBuf};
 
 impl RootFs {
@@ -49,13 +49,12 @@ impl RootFs {
 
     /// Flushes files and their folders to the disk.
     pub fn flush(&self, paths: &BTreeSet<PathBuf>) -> Result<()> {
-        // `POSIX_FADV_DONTNEED` starts writeback without waiting for it, so all files share a few commits of the file
-        // system's journal.
+        // All files share a few commits of the file system's journal if their writeback starts together.
         for path in paths {
             if let Some(location) = self.open_parent(path)?
                 && let Ok(file) = location.open_file()
             {
-                let _ = posix_fadvise(&file, 0, 0, PosixFadviseAdvice::POSIX_FADV_DONTNEED);
+                start_writeback(&file);
             }
         }
         let mut folders = BTreeMap::new();
@@ -193,17 +192,15 @@ impl OpenParent {
 
     /// Sets the owner first, since chown clears some mode bits.
     fn set_mode_and_owner(&self, mode: u32, owner: OwnerIds) -> io::Result<()> {
-        let flags = OFlag::O_PATH | OFlag::O_NOFOLLOW | OFlag::O_CLOEXEC;
+        let flags = OPEN_AS_REFERENCE | OFlag::O_NOFOLLOW | OFlag::O_CLOEXEC;
         let file = openat(&self.folder, self.name.as_os_str(), flags, Mode::empty())?;
         if is_link(&fstat(&file)?) {
             return Err(Errno::ELOOP.into());
         }
+        let path = path_of(&file)?;
         if owner != OwnerIds::default() {
-            let (uid, gid) = (owner.uid.map(Uid::from_raw), owner.gid.map(Gid::from_raw));
-            fchownat(&file, "", uid, gid, AtFlags::AT_EMPTY_PATH)?;
+            chown(&path, owner.uid, owner.gid)?;
         }
-        // Refers to the open file, even if another file has replaced it at this path.
-        let fd_path = format!("/proc/self/fd/{}", file.as_raw_fd());
-        std::fs::set_permissions(fd_path, Permissions::from_mode(mode))
+        std::fs::set_permissions(path, Permissions::from_mode(mode))
     }
 }

@@ -62,8 +62,14 @@ impl Checkout {
             // With other flags, cargo would rebuild everything that `cargo build --release` has built.
             Profile::Release => Vec::new(),
         };
-        let mut child = self
-            .cargo(profile, &args)
+        let mut cargo = self.cargo(profile, &args);
+        if linker == Linker::Zig {
+            // `cargo run` passes on the compilers of the checkout's configuration, and zigbuild would keep them.
+            for target in &targets {
+                cargo.env_remove(format!("CC_{}", target.replace('-', "_")));
+            }
+        }
+        let mut child = cargo
             .args(targets.iter().flat_map(|target| flags(linker, target, &rustc_flags)))
             .envs(targets.iter().flat_map(|target| environment(linker, target, &rustc_flags)))
             .stdout(Stdio::null())

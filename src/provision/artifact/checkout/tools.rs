@@ -151,7 +151,9 @@ fn library_exists(checkout: &Checkout, target: Target) -> bool {
 fn has_compiler(target: Target) -> bool {
     let variable = format!("CC_{}", target.to_string().replace('-', "_"));
     let compiler = std::env::var(variable).unwrap_or_else(|_| compiler(target.arch));
-    succeeds(&[&compiler, "-E", "-x", "c", "-include", "stdlib.h", "/dev/null"])
+    // On a Mac, `gcc` is Apple's clang, which has no headers for Linux.
+    (mesoform_platform::IS_LINUX || compiler != "gcc")
+        && succeeds(&[&compiler, "-E", "-x", "c", "-include", "stdlib.h", "/dev/null"])
 }
 
 fn succeeds(args: &[&str]) -> bool {

@@ -169,8 +169,7 @@ impl Run {
     /// User and machine, which other runs show as the owner of the hosts' locks.
     pub(crate) fn owner() -> String {
         let user = std::env::var("USER").unwrap_or_else(|_| "someone".into());
-        let host = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
-        format!("{user}@{} (pid {})", host.trim(), std::process::id())
+        format!("{user}@{} (pid {})", mesoform_platform::host_name(), std::process::id())
     }
 
     /// The binary for hosts with this machine's architecture; `None` if it would have to be built

@@ -5,7 +5,6 @@ use super::keys::Keys;
 use crate::network::Network;
 use crate::{Binary, MachineError};
 use nix::errno::Errno;
-use nix::mount::{MntFlags, MsFlags, umount2};
 use std::fs;
 use std::net::Ipv4Addr;
 use std::os::unix::fs::{PermissionsExt, symlink};
@@ -50,8 +49,7 @@ pub(super) fn mount(dir: &Path, base: &Path) -> Result<(), MachineError> {
         escaped(&dir.join("upper")),
         escaped(&dir.join("work"))
     );
-    let (kind, flags) = (Some("overlay"), MsFlags::empty());
-    nix::mount::mount(kind, &root, kind, flags, Some(options.as_str())).map_err(|errno| {
+    mesoform_platform::mount_overlay(&root, &options).map_err(|errno| {
         let cause = format!(
             "cannot mount an overlay ({errno}); use a folder on a local disk with ext4, xfs or btrfs, not in the \
              file system of a container"
@@ -68,7 +66,7 @@ fn escaped(path: &Path) -> String {
 
 /// Unmounts the overlay at `dir/root`.
 pub(super) fn unmount(dir: &Path) -> Result<(), Errno> {
-    match umount2(&dir.join("root"), MntFlags::UMOUNT_NOFOLLOW) {
+    match mesoform_platform::unmount(&dir.join("root")) {
         // These errors mean that the folder is not mounted, or does not exist.
         Ok(()) | Err(Errno::EINVAL | Errno::ENOENT) => Ok(()),
         Err(errno) => Err(errno),

@@ -6,7 +6,6 @@ use crate::{Event, MachineError, Report};
 use mesoform_hostfiles::Mount;
 use mesoform_plan::ContainerEngine;
 use nix::fcntl::{Flock, FlockArg};
-use nix::mount::{MntFlags, umount2};
 use sha2::{Digest, Sha256};
 use std::fs::{self, File};
 use std::os::unix::fs::{MetadataExt, symlink};
@@ -140,7 +139,7 @@ fn remove_incomplete(image: &Path) -> Result<(), MachineError> {
     let inside: Vec<&Path> = points.filter(|point| point.starts_with(image)).collect();
     // Unmount in reverse order, since mounts may be nested.
     for point in inside.into_iter().rev() {
-        umount2(point, MntFlags::MNT_DETACH).map_err(|e| MachineError::file(point)(e.into()))?;
+        mesoform_platform::detach_mount(point).map_err(|e| MachineError::file(point)(e.into()))?;
     }
     match fs::remove_dir_all(image) {
         Err(error) if image.exists() => Err(MachineError::file(image)(error)),

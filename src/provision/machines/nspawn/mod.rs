@@ -234,6 +234,9 @@ impl Backend for Nspawn {
 }
 
 pub(crate) fn require_root() -> Result<(), MachineError> {
+    if !mesoform_platform::IS_LINUX {
+        return Err(MachineError::NotLinux);
+    }
     if nix::unistd::geteuid().is_root() { Ok(()) } else { Err(MachineError::NotRoot) }
 }
 

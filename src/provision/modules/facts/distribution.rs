@@ -1,6 +1,9 @@
 use super::{Facts, file_text};
 use mesoform_hostfiles::OsRelease;
+use mesoform_platform::IS_LINUX;
+use nix::sys::utsname::{UtsName, uname};
 use serde_json::json;
+use std::ffi::OsStr;
 
 /// The distribution, the kernel and the architecture.
 pub fn facts() -> Facts {
@@ -21,6 +24,12 @@ pub fn facts() -> Facts {
     };
     let family = family(&id, &value("ID_LIKE"));
     let (file, variety) = release_file(&id, family, value("NAME").contains("Stream"));
+    // Plays for `localhost` tell a Mac by these names.
+    let (name, family) = if IS_LINUX { (name, family) } else { ("MacOSX".to_owned(), "Darwin") };
+    let kernel = uname().ok();
+    let of_kernel = |field: fn(&UtsName) -> &OsStr| {
+        json!(kernel.as_ref().map(field).unwrap_or_default().to_string_lossy())
+    };
     let mut facts = Facts::new();
     for (key, fact) in [
         ("os_family", json!(family)),
@@ -32,9 +41,9 @@ pub fn facts() -> Facts {
         ("distribution_file_variety", json!(variety)),
         ("distribution_file_path", json!(file)),
         ("distribution_file_parsed", json!(true)),
-        ("system", json!("Linux")),
-        ("kernel", json!(file_text("/proc/sys/kernel/osrelease"))),
-        ("kernel_version", json!(file_text("/proc/sys/kernel/version"))),
+        ("system", of_kernel(UtsName::sysname)),
+        ("kernel", of_kernel(UtsName::release)),
+        ("kernel_version", of_kernel(UtsName::version)),
         ("architecture", json!(std::env::consts::ARCH)),
         ("machine", json!(std::env::consts::ARCH)),
         ("userspace_architecture", json!(std::env::consts::ARCH)),

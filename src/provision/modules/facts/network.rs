@@ -80,7 +80,7 @@ pub fn facts() -> Facts {
     facts.insert("default_ipv4".into(), default_ipv4(&routes, &by_interface));
     facts.insert("default_ipv6".into(), default_ipv6(&file_text("/proc/net/ipv6_route"), &ipv6));
     facts.insert("dns".into(), dns());
-    let node = file_text("/proc/sys/kernel/hostname");
+    let node = mesoform_platform::host_name();
     let full = fqdn(&node);
     facts.insert("hostname".into(), node.split('.').next().unwrap_or_default().into());
     facts.insert("domain".into(), full.split_once('.').map_or("", |(_, domain)| domain).into());

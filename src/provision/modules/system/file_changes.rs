@@ -315,7 +315,8 @@ fn kept_owner(old: &FileState) -> OwnerIds {
         return OwnerIds::default();
     }
     let is_root = own_uid() == 0;
-    let is_member = nix::unistd::getgroups().is_ok_and(|groups| groups.contains(&old.gid.into()));
+    let groups = rustix::process::getgroups().unwrap_or_default();
+    let is_member = groups.iter().any(|group| group.as_raw() == old.gid);
     OwnerIds { uid: is_root.then_some(old.uid), gid: (is_root || is_member).then_some(old.gid) }
 }
 

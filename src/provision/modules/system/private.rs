@@ -1,7 +1,7 @@
 use super::current_user;
 use crate::ModuleError;
 use crate::error::Result;
-use nix::sys::statvfs::{FsFlags, statvfs};
+use mesoform_platform::allows_exec;
 use std::fs::Permissions;
 use std::io;
 use std::os::unix::fs::PermissionsExt as _;
@@ -33,11 +33,6 @@ fn folder_in(
 fn create_in(parent: &Path) -> io::Result<TempDir> {
     let mode = Permissions::from_mode(0o700);
     Builder::new().prefix(".mesoform-").permissions(mode).tempdir_in(parent)
-}
-
-/// Whether programs in a folder can run. Many hosts mount `/tmp` with `noexec`.
-fn allows_exec(folder: &Path) -> bool {
-    statvfs(folder).is_ok_and(|found| !found.flags().contains(FsFlags::ST_NOEXEC))
 }
 
 #[cfg(test)]

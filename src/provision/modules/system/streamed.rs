@@ -5,7 +5,6 @@ use crate::checksum::{Sha1Stream, sha1_if_size};
 use crate::error::Result;
 use crate::operator_files::copy_stream;
 use crate::{Diff, ModuleError};
-use nix::fcntl::{PosixFadviseAdvice, posix_fadvise};
 use serde::{Deserialize, Serialize};
 use std::fs::File;
 use std::io::{self, Read, Seek as _, Write};
@@ -206,7 +205,7 @@ impl Write for Staging {
         if let Some(file) = self.file.as_mut().map(NamedTempFile::as_file_mut) {
             file.write_all(bytes)?;
             if self.size / WRITEBACK_INTERVAL > intervals {
-                let _ = posix_fadvise(&*file, 0, 0, PosixFadviseAdvice::POSIX_FADV_DONTNEED);
+                mesoform_platform::start_writeback(file);
             }
         }
         Ok(bytes.len())

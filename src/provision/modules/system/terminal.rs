@@ -8,7 +8,7 @@ use nix::errno::Errno;
 use nix::fcntl::OFlag;
 use nix::libc;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
-use nix::pty::{PtyMaster, grantpt, posix_openpt, ptsname_r, unlockpt};
+use nix::pty::{PtyMaster, grantpt, posix_openpt, unlockpt};
 use nix::sys::termios::{LocalFlags, SetArg, tcgetattr, tcsetattr};
 use std::fs::File;
 use std::io;
@@ -132,7 +132,8 @@ fn open_terminal(echo: bool) -> io::Result<(PtyMaster, File)> {
     unlockpt(&terminal)?;
     let mut options = File::options();
     options.read(true).write(true).custom_flags(OFlag::O_NOCTTY.bits());
-    let slave = options.open(ptsname_r(&terminal)?)?;
+    let name = rustix::pty::ptsname(&terminal, Vec::new())?;
+    let slave = options.open(&*name.to_string_lossy())?;
     let mut settings = tcgetattr(&slave)?;
     settings.local_flags.set(LocalFlags::ECHO, echo);
     tcsetattr(&slave, SetArg::TCSANOW, &settings)?;
@@ -144,6 +145,6 @@ fn open_terminal(echo: bool) -> io::Result<(PtyMaster, File)> {
 fn set_controlling_terminal() -> io::Result<()> {
     nix::unistd::setsid()?;
     // SAFETY: the call uses no memory of this process.
-    let result = unsafe { libc::ioctl(libc::STDIN_FILENO, libc::TIOCSCTTY, 0) };
+    let result = unsafe { libc::ioctl(libc::STDIN_FILENO, libc::TIOCSCTTY as _, 0) };
     Errno::result(result).map(drop).map_err(io::Error::from)
 }

@@ -151,10 +151,9 @@ fn template_file_vars(terms: &[String]) -> Result<Value> {
     let time = time.to_zoned_datetime(jiff::tz::TimeZone::system());
     let managed = jiff::fmt::strtime::format(managed, &time);
     let managed = managed.map_err(|error| format!("ansible_managed in ansible.cfg: {error}"))?;
-    let host = fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
-    let host = host.trim();
+    let host = mesoform_platform::host_name();
     let owner = user_name(file.uid()).unwrap_or_else(|| file.uid().to_string());
-    let managed = managed.replace("{host}", host).replace("{uid}", &owner);
+    let managed = managed.replace("{host}", &host).replace("{uid}", &owner);
     Ok(json!({
         "ansible_managed": managed,
         "template_host": host,

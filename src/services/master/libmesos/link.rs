@@ -41,7 +41,7 @@ impl Peer {
         socket.set_tcp_keepalive(
             &socket2::TcpKeepalive::new().with_time(TIMEOUT).with_interval(TIMEOUT),
         )?;
-        socket.set_tcp_user_timeout(Some(4 * TIMEOUT))?;
+        mesoform_platform::set_acknowledge_timeout(&socket, 4 * TIMEOUT)?;
         Ok(Link { stream, peer: self.clone() })
     }
 

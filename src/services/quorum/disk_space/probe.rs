@@ -1,4 +1,4 @@
-use nix::sys::statvfs::statvfs;
+use rustix::fs::statvfs;
 use std::fmt;
 use std::io;
 use std::path::Path;
@@ -55,8 +55,7 @@ impl Default for FreeSpace {
     fn default() -> Self {
         Self(Arc::new(|folder| {
             let stat = statvfs(folder)?;
-            let (free, total) = (stat.blocks_available(), stat.blocks());
-            let block = stat.fragment_size();
+            let (free, total, block) = (stat.f_bavail, stat.f_blocks, stat.f_frsize);
             Ok(Space { free: free.saturating_mul(block), total: total.saturating_mul(block) })
         }))
     }
