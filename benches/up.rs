@@ -1,5 +1,5 @@
-//! Measures `mesoform up`: from three new hosts to a running app, by phase; the second run; and, for comparison, copying
-//! the binary with OpenSSH.
+//! Measures `mesoform up`: from new hosts to a running app, by phase; the second run; and, for comparison, copying
+//! the binary with `scp`. `HOSTS` is the number of hosts; the default is 3.
 
 #![allow(
     clippy::unwrap_used,
@@ -14,7 +14,6 @@ use mesoform_tests::{Cluster, Host, Request, Rig, Run, eventually};
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-const INVENTORY: &str = "[masters]\nh[1:3]\n\n[agents]\nh[1:3]\n";
 const TIMEOUT: Duration = Duration::from_secs(60);
 const SCHEDULER_PORT: u16 = 8080;
 const APP: &str = r#"{"id": "/web", "instances": 3, "cpus": 0.1, "mem": 32,
@@ -31,22 +30,23 @@ struct Measurements {
     /// From the start of `up` until the app responds.
     until_response: Sample,
     second_up: Sample,
-    openssh: Sample,
+    scp: Sample,
 }
 
 fn main() {
     let mut measurements = Measurements::default();
+    let count: usize = std::env::var("HOSTS").map_or(3, |count| count.parse().unwrap());
     for _ in 0..runs(3) {
         let Some(rig) = Rig::new("bench up") else { return };
-        let hosts = rig.hosts(["h1", "h2", "h3"]);
-        measurements.openssh.add(openssh(&rig, &hosts));
+        let hosts: Vec<Host> = (1..=count).map(|number| rig.host(&format!("h{number}"))).collect();
+        measurements.scp.add(scp(&rig, &hosts));
         measure_run(&rig, &hosts, &mut measurements);
     }
     print(&measurements);
 }
 
 fn measure_run(rig: &Rig, hosts: &[Host], measurements: &mut Measurements) {
-    let cluster = rig.cluster(INVENTORY);
+    let cluster = rig.cluster(&format!("[masters]\nh[1:3]\n\n[agents]\nh[1:{}]\n", hosts.len()));
     let begin = Instant::now();
     let up = cluster.run(&["up", "--output", "json"]);
     assert!(up.success(), "{up}");
@@ -96,34 +96,25 @@ fn start_app(rig: &Rig, cluster: &Cluster<'_>, hosts: &[Host]) {
     });
 }
 
-/// Copies the same compressed binary to the same hosts with OpenSSH, and unpacks it there. This is a lower bound for
-/// `mesoform up`.
-fn openssh(rig: &Rig, hosts: &[Host]) -> Duration {
+/// Copies the binary to all hosts at the same time.
+fn scp(rig: &Rig, hosts: &[Host]) -> Duration {
     let binary = std::env::var("MESOFORM_BIN").expect("MESOFORM_BIN names the static binary");
-    let gz = rig.dir().join("binary.gz");
-    let packed = std::process::Command::new("gzip").args(["-c", "-6", &binary]).output().unwrap();
-    std::fs::write(&gz, packed.stdout).unwrap();
-    let script =
-        "gzip -dc > /root/bench && sha256sum /root/bench && sync /root/bench && rm /root/bench";
+    let start = |host: &Host| {
+        let mut scp = rig.program("scp");
+        scp.args(["-q", "-F", "none", "-o", "BatchMode=yes", "-o"])
+            .arg(format!("UserKnownHostsFile={}", rig.known_hosts().display()))
+            .arg("-i")
+            .arg(rig.key())
+            .args([&binary, &format!("root@{}:/opt/bench", host.address())]);
+        scp.spawn().unwrap()
+    };
     let begin = Instant::now();
-    std::thread::scope(|scope| {
-        for host in hosts {
-            let gz = &gz;
-            scope.spawn(move || {
-                let mut ssh = rig.program("ssh");
-                ssh.args(["-F", "none", "-o", "BatchMode=yes", "-o"])
-                    .arg(format!("UserKnownHostsFile={}", rig.known_hosts().display()))
-                    .arg("-i")
-                    .arg(rig.key())
-                    .arg(format!("root@{}", host.address()))
-                    .arg(script)
-                    .stdin(std::fs::File::open(gz).unwrap())
-                    .stdout(std::process::Stdio::null());
-                assert!(ssh.status().unwrap().success(), "OpenSSH to {}", host.name());
-            });
-        }
-    });
-    begin.elapsed()
+    for mut copy in hosts.iter().map(start).collect::<Vec<_>>() {
+        assert!(copy.wait().unwrap().success());
+    }
+    let took = begin.elapsed();
+    hosts.iter().for_each(|host| drop(host.run("rm /opt/bench").expect_success()));
+    took
 }
 
 fn print(measurements: &Measurements) {
@@ -131,14 +122,14 @@ fn print(measurements: &Measurements) {
     for title in &measurements.order {
         table.row(format!("  {title}"), &measurements.phases[title], "");
     }
-    table.row("mesoform up, three new hosts", &measurements.up, "");
+    table.row("mesoform up, new hosts", &measurements.up, "");
     table.row("  then: app created, all instances respond", &measurements.app_start, "");
     table.row("new hosts to the running app", &measurements.until_response, "goal: at most 10 s");
     table.row("mesoform up again, 0 changes", &measurements.second_up, "goal: at most 1.5 s");
     let ratio = format!(
         "`mesoform up` takes {:.1} times as long",
-        measurements.up.ratio(&measurements.openssh)
+        measurements.up.ratio(&measurements.scp)
     );
-    table.row("OpenSSH alone: the binary to three hosts", &measurements.openssh, ratio);
+    table.row("scp of the binary, in parallel", &measurements.scp, ratio);
     table.print();
 }

@@ -140,13 +140,19 @@ impl<'a> Cluster<'a> {
     /// end.
     #[track_caller]
     pub fn upgrade(&self) -> Run {
+        self.upgrade_with(&[])
+    }
+
+    /// Same as [`Self::upgrade`], with further options.
+    #[track_caller]
+    pub fn upgrade_with(&self, options: &[&str]) -> Run {
         let newer = self.rig.dir().join("newer-mesoform");
         let mut program = fs::read(binary::tested()).unwrap();
         program.push(0);
         fs::write(&newer, program).unwrap();
         fs::set_permissions(&newer, fs::Permissions::from_mode(0o755)).unwrap();
         let args = ["up", "-i", &self.inventory.display().to_string()];
-        self.rig.run(&newer.display().to_string(), &args)
+        self.rig.run(&newer.display().to_string(), &[&args, options].concat())
     }
 
     /// Runs `up --check`.

@@ -6,10 +6,12 @@ mod app;
 mod binary;
 mod bundle;
 mod certificates;
+mod doctor;
 mod drain;
 mod hosts;
 mod job;
 mod login;
+mod logs;
 mod majority;
 mod pass_on;
 mod play;
@@ -17,7 +19,9 @@ mod push;
 mod recovery;
 mod render;
 mod serve;
+mod staging;
 mod streams;
+mod time;
 mod tips;
 mod token;
 mod vagrant;
@@ -31,10 +35,12 @@ pub use app::{
 pub use binary::BinaryOptions;
 pub use bundle::BundleArgs;
 pub use certificates::{CertificatesAction, CertificatesArgs};
+pub use doctor::DoctorArgs;
 pub use drain::{DrainArgs, DrainedAction, DrainedArgs, UndrainArgs};
 pub use hosts::{HostsAction, HostsArgs, MachineOptions, Power};
 pub use job::{JobAction, JobArgs};
 pub use login::LoginOptions;
+pub use logs::ServiceLogsArgs;
 pub use majority::MajorityOptions;
 pub use pass_on::PassOnArgs;
 pub use play::{DialectChoice, PlayArgs, PlayCommandArgs, PlaybookArgs};
@@ -42,6 +48,7 @@ pub use push::{ApplyArgs, DocumentOptions, PushArgs};
 pub use recovery::{BackupArgs, RestoreArgs};
 pub use render::{EnrolAt, NewHostRole, RenderArgs};
 pub use serve::ServeArgs;
+pub use staging::StagingOptions;
 pub use streams::{ExecArgs, LogsArgs, StreamChoice, Tail, UiArgs};
 pub use token::{TokenAccess, TokenAction, TokenArgs};
 pub use vagrant::{VagrantAction, VagrantArgs, VagrantUpArgs};
@@ -86,6 +93,8 @@ impl Cli {
         let output = match &self.command {
             Command::Up(args) => args.output,
             Command::Status(args) => args.output,
+            Command::Doctor(args) => args.output,
+            Command::Logs(args) => args.output,
             Command::App(args) => args.action.api().output,
             Command::Job(args) => args.action.api().output,
             Command::Ui(args) => args.api.output,
@@ -119,6 +128,10 @@ pub enum Command {
     Up(UpArgs),
     /// Show the services, leaders and problems of a cluster
     Status(StatusArgs),
+    /// Check this machine, the inventory, the hosts and their network, and change nothing
+    Doctor(DoctorArgs),
+    /// Print the log of a service from all hosts, in the order of time
+    Logs(ServiceLogsArgs),
     /// Deploy, show, scale and remove apps
     App(AppArgs),
     /// Deploy, show, run and remove scheduled jobs
@@ -313,6 +326,8 @@ pub struct UpArgs {
     pub yes: bool,
     #[command(flatten)]
     pub majority: MajorityOptions,
+    #[command(flatten)]
+    pub staging: StagingOptions,
     /// Show the changes in files
     #[arg(long)]
     pub diff: bool,
@@ -471,6 +486,9 @@ pub struct ReportArgs {
     /// Report the formats of the stored data instead
     #[arg(long, value_name = "SCOPE")]
     pub formats: Option<FormatScope>,
+    /// List the formats that another binary can read instead
+    #[arg(long, value_name = "FILE", conflicts_with = "formats")]
+    pub formats_of: Option<PathBuf>,
 }
 
 /// The data whose formats are reported.

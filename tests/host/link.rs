@@ -21,9 +21,15 @@ impl Host {
 
     /// Drops the packets of the operator's machine to this TCP port, like a firewall.
     pub fn block_port(&self, port: u16) {
-        let rule = format!("INPUT -s {} -p tcp --dport {port} -j DROP", crate::network::OPERATOR);
-        self.iptables(&["-I"], &rule.split(' ').map(str::to_owned).collect::<Vec<_>>())
-            .expect_success();
+        self.filter(&format!(
+            "-I INPUT -s {} -p tcp --dport {port} -j DROP",
+            crate::network::OPERATOR
+        ));
+    }
+
+    /// Runs this machine's `iptables` for the host's network. Most hosts have no such program.
+    pub fn filter(&self, arguments: &str) {
+        self.iptables(&arguments.split(' ').collect::<Vec<_>>(), &[]).expect_success();
     }
 
     /// Removes the filter of [`Self::drop_packets`]. A host that was restarted has no filter.

@@ -1,7 +1,7 @@
 //! The metrics that masters and agents share.
 
 use crate::TaskState;
-use nix::unistd::{SysconfVar, sysconf};
+use nix::libc;
 use std::collections::BTreeMap;
 
 impl TaskState {
@@ -13,8 +13,9 @@ impl TaskState {
 
 /// The number of online cores, independent of this process's CPU affinity.
 pub fn online_cores() -> Option<f64> {
-    let online = sysconf(SysconfVar::_NPROCESSORS_ONLN).ok().flatten();
-    online.filter(|count| *count > 0).map(|count| count as f64)
+    // SAFETY: the call only reads a setting. nix has this one only for Linux.
+    let online = unsafe { libc::sysconf(libc::_SC_NPROCESSORS_ONLN) };
+    (online > 0).then_some(online as f64)
 }
 
 /// The load and the memory of the host. Unavailable values are omitted.

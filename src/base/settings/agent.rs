@@ -34,6 +34,10 @@ pub struct ResourceSettings {
     pub ports: Option<Vec<(u16, u16)>>,
 }
 
+impl ResourceSettings {
+    pub const DEFAULT_PORTS: (u16, u16) = (31_000, 32_000);
+}
+
 /// An additional permission for the containers of apps.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]

@@ -51,7 +51,7 @@ pub enum StreamChoice {
     Stderr,
 }
 
-fn parse_tail(text: &str) -> Result<Tail, &'static str> {
+pub(super) fn parse_tail(text: &str) -> Result<Tail, &'static str> {
     match text {
         "all" => Ok(Tail::All),
         _ => text.parse().map(Tail::Lines).map_err(|_| "expected a number or `all`"),

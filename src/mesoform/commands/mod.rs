@@ -10,6 +10,7 @@ mod certificate_request;
 mod certificates;
 mod completions;
 mod confirm;
+mod doctor;
 mod down;
 mod drain;
 #[cfg(target_os = "linux")]
@@ -23,6 +24,7 @@ mod inventory;
 mod job;
 mod join;
 mod local;
+mod logs;
 mod majority;
 mod pass_on;
 mod pipe;
@@ -61,6 +63,8 @@ pub fn run(cli: Cli) -> anyhow::Result<Exit> {
         }
         Command::Up(args) => run_async(up::run(args)),
         Command::Status(args) => run_async(status::run(args)),
+        Command::Doctor(args) => run_async(doctor::run(args)),
+        Command::Logs(args) => run_async(logs::run(args)),
         Command::App(args) => run_async(app::run(args.action)),
         Command::Job(args) => run_async(job::run(args.action)),
         Command::Ui(args) => run_async(ui::run(args)),

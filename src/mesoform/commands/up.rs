@@ -54,6 +54,7 @@ async fn set_up(
     let run = scope.run(&args.hosts, observer.clone(), settings)?;
     let run = run
         .with_prune(args.prune)
+        .with_staging(args.staging.to_staging())
         .with_volume_deletion(args.delete_volumes)
         .with_role_moves(args.yes);
     // With `--check`, the voters of machines that `up` would create cannot be counted.

@@ -16,7 +16,7 @@ pub use text::{Style, count, one_line, print_result, printable, seconds, width};
 use crate::cli::{OutputFormat, OutputOptions};
 use json::Json;
 use live::Live;
-use mesoform_cluster::RunObserver;
+use mesoform_cluster::{RunEvent, RunObserver};
 use plain::Plain;
 use std::io::IsTerminal;
 use std::sync::Arc;
@@ -30,6 +30,24 @@ pub fn observer(options: OutputOptions) -> Arc<dyn RunObserver> {
             Arc::new(Live::new(Style::of(options.color)))
         }
         OutputFormat::Text => Arc::new(Plain::new(Style::of(options.color))),
+    }
+}
+
+/// Returns an observer without live progress, for a command that prints its result while it runs.
+pub fn plain_observer(options: OutputOptions) -> Arc<dyn RunObserver> {
+    match options.output {
+        OutputFormat::Json => Arc::new(WithoutActivities(Json)),
+        OutputFormat::Text => Arc::new(Plain::new(Style::of(options.color))),
+    }
+}
+
+struct WithoutActivities(Json);
+
+impl RunObserver for WithoutActivities {
+    fn on_event(&self, event: RunEvent) {
+        if !matches!(event, RunEvent::Host { .. }) {
+            self.0.on_event(event);
+        }
     }
 }
 

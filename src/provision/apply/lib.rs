@@ -9,7 +9,7 @@
 //! - `machine`: the trait. `host`: the type that implements it. The implementation is in
 //!   `machine_for_host`, and uses `observe` (reads the state), `single_change` (makes one change)
 //!   and `systemd`.
-//! - `plan_changes`: determines and makes all changes of a plan.
+//! - `plan_changes`: determines and makes all changes of a plan. `undo`: the plan that reverts them.
 //! - `session`: answers the requests of the operator's side. `lock`: the host's lock. `wave`: decides
 //!   which units to start.
 //! - `job`: a process that executes a run. `runs`, `journal`: the folder and the events of a run.
@@ -43,6 +43,7 @@ mod session;
 mod single_change;
 mod state;
 mod systemd;
+mod undo;
 mod wave;
 
 pub use commands::{

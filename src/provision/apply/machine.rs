@@ -1,6 +1,7 @@
 use crate::{PlanSecrets, Result};
 use mesoform_plan::{Change, Event, HostState, Plan, StateQuery, UnitState};
 use std::collections::BTreeMap;
+use std::path::Path;
 
 /// The interface through which hosts are examined and changed.
 ///
@@ -13,6 +14,9 @@ pub trait Machine {
     /// # Errors
     /// A path leads through an untrusted symlink, or systemd does not answer.
     fn observe(&self, query: &StateQuery) -> Result<HostState>;
+
+    /// The content of a file, which may be secret. `None` if it cannot be read as text of at most `limit` bytes.
+    fn text(&self, path: &Path, limit: u64) -> Option<String>;
 
     /// Makes one change that [`mesoform_plan::changes`] returned, except `Start` and `Restart`.
     /// `on_event` receives the progress of long changes.

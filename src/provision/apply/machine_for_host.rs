@@ -1,10 +1,15 @@
 use crate::{Host, Machine, PlanSecrets, Result, UnitCommand, UnitStatus, observe, single_change};
 use mesoform_plan::{Change, Event, HostState, Plan, StateQuery, inputs_file};
 use std::collections::BTreeMap;
+use std::path::Path;
 
 impl Machine for Host {
     fn observe(&self, query: &StateQuery) -> Result<HostState> {
         observe::observe(self, query)
+    }
+
+    fn text(&self, path: &Path, limit: u64) -> Option<String> {
+        self.tree.text(path, limit).ok()?
     }
 
     fn make_change(

@@ -13,6 +13,8 @@ use std::path::{Path, PathBuf};
 pub enum SearchScope {
     /// Only search on this machine.
     Local,
+    /// Same as [`Self::Local`], and never run cargo. Where a build is needed, fail if its tools are missing.
+    Inspect,
     /// Also download the binary, if a release server is configured.
     Fetch,
     /// Also build the binary, if this program was built in a checkout; otherwise same as
@@ -65,6 +67,9 @@ impl Search<'_> {
             return Ok(found);
         }
         match (checkout, target, self.remote) {
+            (Some(checkout), Some(target), _) if self.scope == SearchScope::Inspect => {
+                inspect(checkout, target).await
+            }
             (Some(checkout), Some(target), _)
                 if self.scope == SearchScope::Build
                     || checkout.up_to_date_binary(target, Profile::Release).is_some() =>
@@ -72,7 +77,9 @@ impl Search<'_> {
                 // If the binary is up to date, cargo compiles nothing.
                 build(&checkout, target, on_event).await
             }
-            (_, _, Some(remote)) if self.scope != SearchScope::Local => {
+            (_, _, Some(remote))
+                if matches!(self.scope, SearchScope::Fetch | SearchScope::Build) =>
+            {
                 Artifact::load(arch, &remote.download(arch, on_event).await?).await
             }
             (checkout, ..) => {
@@ -81,6 +88,18 @@ impl Search<'_> {
             }
         }
     }
+}
+
+async fn inspect(checkout: Checkout, target: Target) -> Result<Artifact, ArtifactError> {
+    if let Some(path) = checkout.up_to_date_binary(target, Profile::Release) {
+        return Artifact::load(target.arch, &path).await;
+    }
+    Err(match Tools::find(&checkout, &[target]).missing(&[target]) {
+        Some(missing) => missing.into(),
+        None => {
+            ArtifactError::Missing { arch: target.arch.to_owned(), checkout: Some(checkout.root) }
+        }
+    })
 }
 
 async fn build(

@@ -5,6 +5,7 @@ use crate::ArtifactError;
 use object::read::elf::ElfFile64;
 use object::{Endianness, Object, ObjectSection, ReadCache};
 use std::collections::BTreeMap;
+use std::fmt;
 use std::fs::File;
 use std::path::Path;
 
@@ -48,6 +49,13 @@ impl SupportedFormats {
     /// safe only for format 1.
     pub fn newest(&self, kind: &str) -> u32 {
         self.0.get(kind).copied().unwrap_or(1)
+    }
+}
+
+/// The list that [`SupportedFormats::parse`] reads.
+impl fmt::Display for SupportedFormats {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.iter().try_for_each(|(kind, format)| writeln!(f, "{kind}={format}"))
     }
 }
 

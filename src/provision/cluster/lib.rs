@@ -5,17 +5,22 @@
 //! ```
 
 mod artifact;
+mod clock;
 mod distribution;
+pub mod doctor;
 mod error;
 mod formats;
 mod graph;
 mod health;
+mod host_list;
 mod host_paths;
 mod hostplan;
 mod join_claims;
+pub mod journal;
 mod local_cluster;
 mod member_list;
 pub mod membership;
+mod network;
 mod operator_dir;
 mod phases;
 mod preflight;
@@ -34,6 +39,7 @@ pub use error::HostPlanError;
 pub use formats::{FormatReport, StoredFormat};
 pub use graph::{GraphError, UnitDependencies, service_dependencies, start_order};
 pub use health::{AllVoterDataLost, Health, HealthProblem, etcd_members};
+pub use host_list::host_list;
 pub use host_paths::HostPaths;
 pub use hostplan::{BinaryRef, PlanBuilder, removal_plan};
 pub use join_claims::{JoinClaimsError, join_claims, join_claims_for_new_hosts};
@@ -42,13 +48,13 @@ pub use operator_dir::{AdminCredential, OperatorDir, OperatorDirError};
 pub use phases::{
     AdoptResult, HostConnection, HostVolume, LogPosition, NewClusterPreview, QuorumAcceptance,
     Removals, RestoreOptions, RestorePreview, VoterData, accept_quorum, adopt, backup,
-    check_machines, connect_hosts, down, drain, find_volumes, force_new_cluster, has_quorum_data,
-    push, refuse_deletion, restart, restore, status, undrain, up,
+    check_machines, connect_hosts, diagnose, down, drain, find_volumes, force_new_cluster,
+    has_quorum_data, logs, push, refuse_deletion, restart, restore, status, undrain, up,
 };
 pub use preflight::PreflightProblem;
 pub use progress::{RunEvent, RunObserver};
 pub use report::Reports;
-pub use run::{FoundBinaries, Run, RunOptions, RunSummary};
+pub use run::{FoundBinaries, HostCount, Run, RunOptions, RunSummary, Staging};
 pub use run_error::RunError;
 pub use secrets::Secrets;
 pub use service::{Service, UnknownService};

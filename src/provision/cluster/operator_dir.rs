@@ -81,7 +81,7 @@ impl OperatorDir {
     }
 
     /// Whether the operator's certificate is missing or has to be renewed.
-    pub(crate) fn is_renewal_due(&self) -> bool {
+    pub fn is_renewal_due(&self) -> bool {
         !self.authority.has_valid_operator_certificate(&self.dir)
     }
 

@@ -23,7 +23,7 @@ pub(crate) const CLOCK_REMEDY: &str = "start an NTP client there (`timedatectl s
     the host has none, install chrony first), or correct this machine's clock if all hosts differ";
 
 /// Required free space for the initial data of the key-value store, logs and sandboxes.
-const VAR_FREE_MIN_MIB: u64 = 512;
+pub(crate) const VAR_FREE_MIN_MIB: u64 = 512;
 
 /// An unmet requirement and its suggested fix.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
@@ -155,12 +155,7 @@ pub(crate) fn clock_skew(facts: &Facts, now_ms: i64) -> Option<i64> {
 }
 
 pub(crate) fn clock_difference(seconds: i64) -> String {
-    let direction = if seconds < 0 { "behind" } else { "ahead of" };
-    format!(
-        "its clock is {} s {direction} the clock of this machine, which breaks certificates and \
-         logs",
-        seconds.unsigned_abs()
-    )
+    format!("{}, which breaks certificates and logs", crate::clock::describe(seconds))
 }
 
 /// Checks that the host has a container engine or can install one, and that the engine's settings

@@ -64,7 +64,7 @@ impl RunError {
         self.map_message(strip)
     }
 
-    fn map_message(self, change: impl FnOnce(String) -> String) -> Self {
+    pub(crate) fn map_message(self, change: impl FnOnce(String) -> String) -> Self {
         match self {
             Self::Refused(text) => Self::Refused(change(text)),
             Self::Failed(text) => Self::Failed(change(text)),

@@ -54,6 +54,9 @@ impl Service {
         Self::CORE.contains(&self)
     }
 
+    /// The services that all other hosts depend on.
+    pub const CENTRAL: [Self; 3] = [Self::Quorum, Self::Master, Self::Scheduler];
+
     /// Whether the service has an HTTP API for users.
     pub fn has_api(self) -> bool {
         matches!(self, Self::Master | Self::Scheduler | Self::Agent | Self::Balancer)

@@ -6,6 +6,7 @@ use crate::report::HostReport;
 use mesoform_plan::{
     DocumentRequest, Event, Failure, HEARTBEATS_SINCE, Lock, Outcome, PROTOCOL, Plan,
     REPORTS_SINCE, Reply, Request, Secret, SignedChain, SigningRequest, StartUnit, StartedUnit,
+    UNDO_SINCE,
 };
 use mesoform_transport::{Channel, ChannelEnd, ChannelReader, ChannelWriter};
 use std::collections::BTreeMap;
@@ -192,11 +193,23 @@ impl Session {
             let request = Request::Certificates { run_id: run_id.into(), chains };
             reply = self.send_request(&request, on_event).await?;
         }
-        match reply {
-            Reply::Applied { outcome: Outcome::Done { changed }, .. } => Ok(changed),
-            Reply::Applied { outcome, .. } => Err(SessionError::Incomplete(outcome)),
-            other => Err(unexpected(&other)),
+        changes_made(reply)
+    }
+
+    /// Reverts the last plan of this session. Returns the number of changes.
+    pub async fn undo(
+        &mut self,
+        run_id: &str,
+        on_event: EventHandler<'_>,
+    ) -> Result<usize, SessionError> {
+        if self.protocol < UNDO_SINCE {
+            return Err(SessionError::Failed(Failure::new(
+                "its new binary",
+                "it cannot revert changes",
+                "",
+            )));
         }
+        changes_made(self.send_request(&Request::Undo { run_id: run_id.into() }, on_event).await?)
     }
 
     /// Applies a `#cloud-config`. Returns the number of changes.
@@ -207,11 +220,7 @@ impl Session {
         on_event: EventHandler<'_>,
     ) -> Result<usize, SessionError> {
         let request = Request::Document { run_id: run_id.into(), document };
-        match self.send_request_within(DOCUMENT_TIMEOUT, &request, on_event).await? {
-            Reply::Applied { outcome: Outcome::Done { changed }, .. } => Ok(changed),
-            Reply::Applied { outcome, .. } => Err(SessionError::Incomplete(outcome)),
-            other => Err(unexpected(&other)),
-        }
+        changes_made(self.send_request_within(DOCUMENT_TIMEOUT, &request, on_event).await?)
     }
 
     /// Starts units and waits until they are active.
@@ -359,6 +368,14 @@ async fn send_heartbeats(requests: Arc<Mutex<ChannelWriter>>, interval: Duration
 
 async fn timeout<T>(limit: Duration, future: impl Future<Output = T>) -> Result<T, SessionError> {
     tokio::time::timeout(limit, future).await.map_err(|_| SessionError::TimedOut(limit))
+}
+
+fn changes_made(reply: Reply) -> Result<usize, SessionError> {
+    match reply {
+        Reply::Applied { outcome: Outcome::Done { changed }, .. } => Ok(changed),
+        Reply::Applied { outcome, .. } => Err(SessionError::Incomplete(outcome)),
+        other => Err(unexpected(&other)),
+    }
 }
 
 fn unexpected(reply: &Reply) -> SessionError {

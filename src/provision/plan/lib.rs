@@ -47,7 +47,7 @@ pub use plan::{FORMAT, Plan};
 pub use probe::{parse_probe, probe_script};
 pub use protocol::{
     DocumentRequest, HEARTBEATS_SINCE, PROTOCOL, REPORTS_SINCE, Reply, Request, SignedChain,
-    SigningRequest, StartUnit, StartedUnit,
+    SigningRequest, StartUnit, StartedUnit, UNDO_SINCE,
 };
 pub use state_query::{Checksum, PathDetail, StateQuery, VersionPaths, state_query};
 pub use step::{Ownership, Step};

@@ -10,12 +10,15 @@ use std::path::PathBuf;
 ///
 /// Protocol 2 added [`Request::Heartbeat`] (a session times out without heartbeats) and [`Request::Report`].
 /// Protocol 3 added [`Request::Document`]. Protocol 4 carried playbooks, which have their own process.
-pub const PROTOCOL: u32 = 4;
+/// Protocol 5 added [`Request::Undo`].
+pub const PROTOCOL: u32 = 5;
 
 /// The first protocol with heartbeats.
 pub const HEARTBEATS_SINCE: u32 = 2;
 /// The first protocol with [`Request::Report`].
 pub const REPORTS_SINCE: u32 = 2;
+/// The first protocol with [`Request::Undo`].
+pub const UNDO_SINCE: u32 = 5;
 
 /// A unit to start, with its input files. A running unit is restarted if these files have changed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -56,6 +59,9 @@ pub enum Request {
     /// letters, digits and `._-`. `secrets` has the content of the `Credential` steps by name.
     /// Reply: `Requests` if certificates have to be signed, else `Applied`.
     Apply { run_id: String, plan: Plan, secrets: BTreeMap<String, Secret> },
+    /// Restores the files and links that the session's last plan has changed, and removes the units that it has added.
+    /// Restarts nothing. `run_id` is as for `Apply`. Reply: `Applied`.
+    Undo { run_id: String },
     /// Applies a document. With `check`, the host changes nothing, and the session needs no lock.
     /// Reply: `Applied`.
     Document { run_id: String, document: DocumentRequest },

@@ -13,8 +13,6 @@ const MIB: u64 = 1024 * 1024;
 const MEM_RESERVE: u64 = 1024;
 /// Disk space that is not offered, in MiB.
 const DISK_RESERVE: u64 = 5 * 1024;
-/// The first and the last port of the range that is offered by default.
-const DEFAULT_PORTS: (u16, u16) = (31_000, 32_000);
 
 /// The id of the present boot.
 pub fn boot_id() -> Result<String, AgentError> {
@@ -39,7 +37,7 @@ pub fn info(settings: &AgentSettings, work_dir: &Path, port: u16) -> Result<Agen
 }
 
 fn resources(configured: &ResourceSettings, work_dir: &Path) -> Result<Vec<Resource>, AgentError> {
-    let ports = configured.ports.clone().unwrap_or_else(|| vec![DEFAULT_PORTS]);
+    let ports = configured.ports.clone().unwrap_or_else(|| vec![ResourceSettings::DEFAULT_PORTS]);
     let cpus = match configured.cpus {
         Some(cpus) => cpus,
         None => cores()?,

@@ -43,6 +43,11 @@ pub async fn run(args: UpArgs) -> anyhow::Result<Exit> {
         let message = "--check, --diff, --limit and --binary need an inventory; name one with -i";
         bail!(CommandError::Usage(message.to_owned()));
     }
+    if args.staging.to_staging().is_requested() {
+        bail!(CommandError::Usage(
+            "--serial and --max-fail need an inventory; name one with -i".into()
+        ));
+    }
     if !mesoform_platform::IS_LINUX {
         bail!(
             "a cluster on this machine needs Linux; `mesoform vagrant` starts one on virtual \

@@ -46,6 +46,10 @@ pub enum Depth {
 }
 
 pub async fn run(args: ReportArgs) -> anyhow::Result<Exit> {
+    if let Some(binary) = &args.formats_of {
+        render::print_result(&mesoform_artifact::SupportedFormats::of_binary(binary)?.to_string())?;
+        return Ok(Exit::Success);
+    }
     if let Some(scope) = args.formats {
         render::json_line(&formats::report(&args.etc, scope == FormatScope::All).await);
         return Ok(Exit::Success);

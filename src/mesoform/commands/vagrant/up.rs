@@ -41,6 +41,7 @@ pub async fn run(folder: &Folder, args: VagrantUpArgs) -> anyhow::Result<Exit> {
         delete_volumes: false,
         yes: false,
         majority: crate::cli::MajorityOptions::default(),
+        staging: crate::cli::StagingOptions::default(),
         diff: false,
         replace_failed: false,
         timeout: args.timeout.unwrap_or(if is_emulated { EMULATED_TIMEOUT } else { TIMEOUT }),

@@ -3,6 +3,7 @@ use super::serve::{PendingRun, Session};
 use crate::local::create_signing_requests;
 use crate::plan_changes::pending_changes;
 use crate::runs::{self, RunFolder};
+use crate::undo::Undo;
 use crate::{ApplyError, CertifiedKey, PlanSecrets, Result};
 use mesoform_plan::{
     DocumentRequest, Event, HostState, LastRun, Outcome, Plan, Reply, Secret, SignedChain, Step,
@@ -30,6 +31,7 @@ impl Session {
         if todo.is_empty() {
             return Ok(Reply::Applied { run_id, outcome: Outcome::Done { changed: 0 } });
         }
+        self.undo = Some(Undo::of(&plan, &todo, &observed, &*self.machine));
         let requests = create_signing_requests(&plan, &todo)?;
         if requests.is_empty() {
             return self.start_run(
@@ -41,6 +43,22 @@ impl Session {
         let requested = requests.iter().map(|(request, _)| request.clone()).collect();
         self.pending_run = Some(PendingRun { run_id: run_id.clone(), plan, secrets, requests });
         Ok(Reply::Requests { run_id, requests: requested })
+    }
+
+    pub(super) fn undo_last_plan(&mut self, run_id: String) -> Result<Reply> {
+        let Some(Undo { plan, secrets, skipped }) = self.undo.take() else {
+            return Ok(Reply::Applied { run_id, outcome: Outcome::Done { changed: 0 } });
+        };
+        for path in skipped {
+            let text = format!(
+                "{} keeps its new content: the old one was not text of at most 16 MiB",
+                path.display()
+            );
+            self.output.send_event(Event::Note { text })?;
+        }
+        let reply = self.apply(run_id, plan, secrets);
+        self.undo = None;
+        reply
     }
 
     /// Fails if the job of an earlier run is active, since a job can outlive the lock of its session.

@@ -4,6 +4,7 @@ use super::launch::JobLauncher;
 use super::output::Output;
 use crate::runs::RunFolder;
 use crate::state::StateDir;
+use crate::undo::Undo;
 use crate::{ApplyError, Machine, Result, runs};
 use mesoform_plan::{
     HEARTBEATS_SINCE, Lock, PROTOCOL, Plan, Reply, Request, Secret, SigningRequest,
@@ -33,6 +34,8 @@ pub struct Session {
     pub(super) output: Output,
     pub(super) held_lock: Option<HeldLock>,
     pub(super) pending_run: Option<PendingRun>,
+    /// Reverts the last plan that had changes.
+    pub(super) undo: Option<Undo>,
     /// The runs whose systemd units still have to be removed.
     pub(super) ended_runs: Vec<RunFolder>,
 }
@@ -53,6 +56,7 @@ impl Session {
             output,
             held_lock: None,
             pending_run: None,
+            undo: None,
             ended_runs: Vec::new(),
         }
     }
@@ -103,6 +107,7 @@ impl Session {
                 Ok(Reply::Observed { observed })
             }
             Request::Apply { run_id, plan, secrets } => self.apply(run_id, plan, secrets),
+            Request::Undo { run_id } => self.undo_last_plan(run_id),
             Request::Document { run_id, document } => self.apply_document(&run_id, &document),
             Request::Certificates { run_id, chains } => {
                 self.apply_with_certificates(&run_id, chains)

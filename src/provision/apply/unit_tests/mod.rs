@@ -14,6 +14,7 @@ mod release;
 mod rootfs;
 mod sessions;
 mod test_host;
+mod undo;
 mod unit_starts;
 
 pub use test_host::TestHost;

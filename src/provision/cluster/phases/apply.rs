@@ -204,7 +204,7 @@ pub(super) async fn unlock(run: &mut Run) {
     futures::future::join_all(sessions.map(Session::unlock)).await;
 }
 
-/// Applies the plans on all hosts in parallel.
+/// Applies the plans on all hosts of the batch in parallel.
 pub(super) async fn apply(run: &mut Run) -> Result<(), RunError> {
     let observer = Arc::clone(&run.observer);
     let id = run.id.clone();
@@ -253,7 +253,7 @@ async fn apply_to(
     authority: &Authority,
     on_event: EventHandler<'_>,
 ) -> Result<(), RunError> {
-    let Some(plan) = host.plan.clone() else { return Ok(()) };
+    let Some(plan) = host.plan.as_ref().filter(|_| host.in_batch).cloned() else { return Ok(()) };
     let Some(session) = host.session.as_mut() else { return Ok(()) };
     let steps = plan.steps.clone();
     let secrets = secrets.of_steps(&steps)?;

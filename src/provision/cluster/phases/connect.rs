@@ -44,6 +44,12 @@ pub(super) async fn inspect_all_planned(run: &mut Run) -> Result<(), RunError> {
     continue_if_any_host_answers(run)
 }
 
+/// Collects the same state as [`inspect_all`], but needs no binary, and continues whatever hosts fail.
+pub(super) async fn inspect_for_diagnosis(run: &mut Run) {
+    let names = central_host_names(run);
+    query_hosts(run, &names).await;
+}
+
 /// Connects to all hosts and collects the state that their plans need, if they have plans.
 pub(super) async fn inspect(run: &mut Run) {
     query_hosts(run, &BTreeSet::new()).await;
@@ -74,8 +80,7 @@ async fn inspect_with_plans(run: &mut Run) -> Result<(), RunError> {
 
 /// Host names of the voters, masters and schedulers, which all hosts must be able to resolve.
 fn central_host_names(run: &Run) -> BTreeSet<String> {
-    let central = [Service::Quorum, Service::Master, Service::Scheduler];
-    let hosts = run.spec.hosts.iter().filter(|host| central.iter().any(|s| host.runs(*s)));
+    let hosts = run.spec.hosts.iter().filter(|host| host.is_central());
     let addresses = hosts.map(|host| host.address.clone());
     addresses.filter(|address| address.parse::<IpAddr>().is_err()).collect()
 }
@@ -142,7 +147,7 @@ pub(super) async fn start_sessions_with_local_binary(run: &mut Run) -> Option<Ar
             warnings
                 .into_iter()
                 .for_each(|message| observer.on_event(RunEvent::Notice { message }));
-            if let Some(connection) = &mut host.connection
+            if let Some(connection) = host.connection.as_mut().and_then(Arc::get_mut)
                 && !connection.keep_root_if_allowed().await?
             {
                 host.is_unprivileged = true;
@@ -226,7 +231,8 @@ async fn open_connection(
     let mut target = host.spec.connection.clone().resolve().await?;
     target.record_keys(!check);
     let connection = Connection::open(&target, auth).await?;
-    host.connection = Some(connection.on_slow_sudo(slow_sudo_reporter(&host.spec.name, observer)));
+    host.connection =
+        Some(Arc::new(connection.on_slow_sudo(slow_sudo_reporter(&host.spec.name, observer))));
     Ok(())
 }
 

@@ -6,15 +6,14 @@
 use super::connect;
 use super::status::WithoutFailures;
 use crate::run::{HostRun, Run, RunError};
-use crate::{FormatReport, HostPaths, HostSpec, RunEvent, Service, StoredFormat};
+use crate::{FormatReport, HostPaths, HostSpec, RunEvent, StoredFormat};
 use futures::StreamExt;
 use mesoform_artifact::SupportedFormats;
-use mesoform_transport::Exit;
+use mesoform_transport::{Exit, shell_word};
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
 use std::sync::Arc;
 
-/// The services whose data is in the quorum (the key-value store).
-const SHARING_SERVICES: [Service; 3] = [Service::Quorum, Service::Master, Service::Scheduler];
 /// The exit codes of a binary that does not know `--formats`, and of the shell without a binary.
 /// The former stores nothing that this version cannot read.
 const NO_REPORT: [u32; 2] = [5, 127];
@@ -47,8 +46,45 @@ pub(super) async fn check_for_restore(run: &Run, backup: &[StoredFormat]) -> Res
     refuse_conflicts(run.hosts.iter().filter(|host| host.failure.is_none()), &reports, backup)
 }
 
+/// The hosts of the batch whose previous binary cannot read what has been stored since, with the reasons.
+pub(super) async fn rollback_conflicts(run: &Run) -> BTreeMap<String, String> {
+    let goes_back = |host: &HostRun| host.in_batch && is_installed(host) && gets_other_binary(host);
+    if !run.hosts.iter().any(goes_back) {
+        return BTreeMap::new();
+    }
+    let reports = &query(run, "all", |host| goes_back(host) || shares_data(&host.spec)).await;
+    let checks = run.hosts.iter().filter(|host| goes_back(host)).map(|host| async move {
+        let reason = match formats_of_previous_binary(host).await {
+            Ok(supported) => {
+                let conflict = stored_conflicts(&[&host.spec], reports, &supported).pop()?;
+                format!("the previous binary is too old for the stored data: {conflict}")
+            }
+            Err(error) => format!("the previous binary cannot be checked: {error}"),
+        };
+        Some((host.spec.name.clone(), reason))
+    });
+    let results = futures::stream::iter(checks).buffer_unordered(run.options.forks);
+    results.filter_map(std::future::ready).collect().await
+}
+
+/// Lets the new binary read the list of the previous one, which may be too old to print it.
+async fn formats_of_previous_binary(host: &HostRun) -> Result<SupportedFormats, RunError> {
+    let (Some(previous), Some(artifact)) = (installed_binary(host), &host.artifact) else {
+        return Err(RunError::Failed("the host had no link to it".into()));
+    };
+    let program = HostPaths::system().binary(artifact.binary.sha256());
+    let command =
+        format!("{} report --formats-of {}", program.display(), shell_word(previous.display()));
+    let output = host.connection()?.exec_as_root(&command, b"").await?;
+    match output.exit.success() {
+        true => Ok(SupportedFormats::parse(&output.text())),
+        false => Err(RunError::Failed(output.stderr.lines().next().unwrap_or_default().to_owned())),
+    }
+}
+
+/// Whether a service of the host has its data in the quorum (the key-value store).
 fn shares_data(host: &HostSpec) -> bool {
-    SHARING_SERVICES.iter().any(|service| host.runs(*service))
+    host.is_central()
 }
 
 fn is_installed(host: &HostRun) -> bool {
@@ -57,9 +93,12 @@ fn is_installed(host: &HostRun) -> bool {
 
 fn gets_other_binary(host: &HostRun) -> bool {
     let (None, Some(artifact)) = (&host.failure, &host.artifact) else { return false };
-    let paths = HostPaths::system();
-    let link = host.observed.paths.get(&paths.bin.join("mesoform"));
-    link.and_then(|link| link.target.as_ref()) != Some(&paths.binary(artifact.binary.sha256()))
+    installed_binary(host) != Some(&HostPaths::system().binary(artifact.binary.sha256()))
+}
+
+/// The binary that the host had when it was inspected.
+fn installed_binary(host: &HostRun) -> Option<&PathBuf> {
+    host.observed.paths.get(&HostPaths::system().bin.join("mesoform"))?.target.as_ref()
 }
 
 /// Runs `mesoform report --formats SCOPE` on the wanted hosts. A failure causes only a notice,

@@ -21,7 +21,7 @@ pub struct HostConnection {
     program: String,
     /// Holds the lock of the host.
     session: Option<Session>,
-    connection: Connection,
+    connection: Arc<Connection>,
 }
 
 /// Connects to all hosts of a run, and locks them. Returns a result for each host, in the order of the run.

@@ -2,7 +2,7 @@
 
 use crate::hostplan::{BinaryRef, PlanBuilder};
 use crate::run::{HostRun, Run, RunError};
-use crate::{Auth, HostPlanError};
+use crate::{Auth, HostPlanError, HostSpec};
 use mesoform_artifact::Artifact;
 use mesoform_identity::Role;
 use mesoform_plan::{Plan, Step};
@@ -29,11 +29,25 @@ pub(super) fn recreate(run: &mut Run) -> Result<(), RunError> {
 
 /// Creates plans that contain only the units of each host, for restarts.
 pub(super) fn create_unit_plans(run: &mut Run) -> Result<(), RunError> {
+    create_all(run, |builder, host| builder.units(host))
+}
+
+/// Creates plans that can be compared with the hosts, but not applied.
+pub(super) fn create_without_binary(run: &mut Run) -> Result<(), RunError> {
+    create_all(run, |builder, host| {
+        builder.host(host, &BinaryRef { sha256: "none".to_owned(), size: 0 })
+    })
+}
+
+fn create_all(
+    run: &mut Run,
+    create: impl Fn(PlanBuilder<'_>, &HostSpec) -> Result<Plan, HostPlanError>,
+) -> Result<(), RunError> {
     let templates = run.spec.templates().map_err(|e| RunError::Refused(e.to_string()))?;
     for index in 0..run.hosts.len() {
-        let units =
-            with_plan_builder(run, &templates, |builder| builder.units(&run.hosts[index].spec));
-        run.hosts[index].plan = Some(units.map_err(|e| RunError::Refused(e.to_string()))?);
+        let plan =
+            with_plan_builder(run, &templates, |builder| create(builder, &run.hosts[index].spec));
+        run.hosts[index].plan = Some(plan.map_err(|e| RunError::Refused(e.to_string()))?);
     }
     Ok(())
 }

@@ -7,13 +7,18 @@ use crate::run::{HostRun, Run, RunError};
 
 /// Checks all hosts before any is changed, and reports all problems together.
 pub(super) async fn check(run: &mut Run) -> Result<(), RunError> {
-    let spec = run.spec.clone();
+    let problems = find_problems(run).await;
+    refuse(run, problems)
+}
+
+/// The problems of each host of the run, in their order.
+pub(super) async fn find_problems(run: &Run) -> Vec<Vec<PreflightProblem>> {
     let overlay_problems = overlay::check(run).await;
-    refuse(run, |host, expected| {
+    check_each(run, |host, expected| {
         let mut problems = preflight::check(&host.spec, &host.facts, &host.observed, expected);
         // For a host of another cluster, other problems do not matter.
         if preflight::check_cluster(&host.facts, expected).is_none() {
-            problems.extend(etcd::check_quorum_kind(&spec, host));
+            problems.extend(etcd::check_quorum_kind(&run.spec, host));
             problems.extend(overlay_problems.get(&host.spec.name).into_iter().flatten().cloned());
         }
         problems
@@ -22,19 +27,20 @@ pub(super) async fn check(run: &mut Run) -> Result<(), RunError> {
 
 /// Refuses hosts of another cluster.
 pub(super) async fn refuse_other_clusters(run: &mut Run) -> Result<(), RunError> {
-    refuse(run, |host, expected| {
+    let problems = check_each(run, |host, expected| {
         preflight::check_cluster(&host.facts, expected).into_iter().collect()
-    })
+    });
+    refuse(run, problems)
 }
 
-/// Records the problems that `find_problems` returns for a host as its failure.
-fn refuse(
-    run: &mut Run,
-    find_problems: impl Fn(&HostRun, &ExpectedHost) -> Vec<PreflightProblem>,
-) -> Result<(), RunError> {
+/// Skips the hosts that have failed.
+fn check_each(
+    run: &Run,
+    check: impl Fn(&HostRun, &ExpectedHost) -> Vec<PreflightProblem>,
+) -> Vec<Vec<PreflightProblem>> {
     let fingerprint = run.operator_dir.fingerprint();
     let ports = run.spec.options.ports_of_services();
-    for host in run.hosts.iter_mut().filter(|h| h.failure.is_none()) {
+    let check_host = |host: &HostRun| {
         let expected = ExpectedHost {
             cluster: &run.spec.name,
             ca_fingerprint: &fingerprint,
@@ -44,7 +50,15 @@ fn refuse(
             upload_size: upload_size(host),
             now_ms: host.observed_at.as_millisecond(),
         };
-        for problem in find_problems(host, &expected) {
+        if host.failure.is_none() { check(host, &expected) } else { Vec::new() }
+    };
+    run.hosts.iter().map(check_host).collect()
+}
+
+/// Records the problems of each host as its failure.
+fn refuse(run: &mut Run, problems: Vec<Vec<PreflightProblem>>) -> Result<(), RunError> {
+    for (host, problems) in run.hosts.iter_mut().zip(problems) {
+        for problem in problems {
             host.fail(RunError::Refused(problem.to_string()), &*run.observer);
         }
     }

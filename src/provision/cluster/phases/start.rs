@@ -154,7 +154,9 @@ async fn start(
     units::start(host, units, deadline, observer).await
 }
 
-/// Whether the changes of the host contain the start or restart of `unit`.
+/// Whether the current batch still has to start or restart `unit` on the host.
 fn has_start_change(host: &HostRun, unit: &str) -> bool {
-    host.changes.iter().any(|change| change.kind.is_start() && change.subject == unit)
+    host.in_batch
+        && !host.started_units.contains(unit)
+        && host.changes.iter().any(|change| change.kind.is_start() && change.subject == unit)
 }

@@ -47,6 +47,7 @@ async fn start_or_restart(
     }
     let on_event = event_reporter(&host.spec.name, observer, BTreeMap::new());
     let started = host.session()?.start(units, restart, deadline, &on_event).await?;
+    host.started_units.extend(started.iter().map(|unit| unit.unit.clone()));
     for unit in started.into_iter().filter(|unit| unit.changed) {
         let planned = host.changes.iter().find(|c| c.kind.is_start() && c.subject == unit.unit);
         let change = match planned {

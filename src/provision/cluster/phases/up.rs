@@ -1,8 +1,8 @@
 //! Sets up a cluster, or updates it.
 
 use super::{
-    apply, connect, etcd, formats, master_ca, membership, operator_folder, preflight,
-    remove_services, start, volumes, voter_data, wait_healthy,
+    apply, batches, blocked_ports, connect, etcd, formats, master_ca, membership, operator_folder,
+    preflight, remove_services, rollout, start, volumes, voter_data, wait_healthy,
 };
 use crate::run::{HostRun, Run, RunError, RunSummary};
 use crate::{HostPaths, Service};
@@ -26,6 +26,7 @@ pub async fn up(
         before_exposing().await;
     }
     if run.options.check {
+        batches::report_all(run);
         return run.end();
     }
     operator_folder::create_folder_or_renew_certificate(run).await?;
@@ -34,13 +35,14 @@ pub async fn up(
         // "carry" is the name of the upload phase in JSON events.
         run.phase("carry", "Upload the binary", apply::open_sessions).await?;
         run.phase("lock", "Lock the hosts", apply::lock).await?;
-        run.phase("apply", "Apply the plans", apply::apply).await?;
-        run.phase("start", "Start the services", start::start_in_waves).await?;
+        rollout::change_hosts(run).await?;
     }
     if run.hosts.iter().any(|host| !host.services_to_remove.is_empty()) {
         run.phase("remove", "Remove old services", remove_services::remove_all).await?;
     }
-    run.phase("verify", "Check the cluster", wait_healthy::wait_until_healthy).await?;
+    let verify =
+        async |run: &mut Run| blocked_ports::watch(run, wait_healthy::wait_until_healthy).await;
+    run.phase("verify", "Check the cluster", verify).await?;
     apply::unlock(run).await;
     run.end()
 }

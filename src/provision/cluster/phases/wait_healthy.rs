@@ -2,7 +2,7 @@
 
 use super::host_reports;
 use crate::health::HealthBaseline;
-use crate::run::{Run, RunError};
+use crate::run::{HostRun, Run, RunError};
 use crate::{Health, HealthProblem, Reports, RunEvent, Service};
 use std::time::{Duration, Instant};
 
@@ -51,22 +51,48 @@ async fn wait(
     summary: &str,
     awaited: impl Fn(&Run, &Health) -> Vec<HealthProblem>,
 ) -> Result<(), RunError> {
+    let wait = Wait { limit: run.options.deadline, hold: Duration::ZERO };
+    poll(run, wait, |_| true, awaited).await.map_err(|health| timeout_error(run, summary, &health))
+}
+
+/// How long [`poll`] waits.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Wait {
+    pub limit: Duration,
+    /// For how long there must be no problem.
+    pub hold: Duration,
+}
+
+/// Queries the hosts that `is_asked` selects until `awaited` returns no problems. Stores each result in the run's
+/// summary.
+///
+/// # Errors
+/// The last state of the cluster, with only the awaited problems.
+pub(super) async fn poll(
+    run: &mut Run,
+    wait: Wait,
+    is_asked: impl Fn(&HostRun) -> bool,
+    mut awaited: impl FnMut(&Run, &Health) -> Vec<HealthProblem>,
+) -> Result<(), Box<Health>> {
     let begin = Instant::now();
-    // Last time at which there was a problem that waiting may solve.
-    let mut last_temporary_problem = begin;
+    // The last times at which there was any problem, and one that waiting may solve.
+    let (mut last_problem, mut last_temporary_problem) = (begin, begin);
     loop {
         let query_start = Instant::now();
-        let health = check_health(run, &awaited).await;
-        if health.is_healthy() {
+        let health = evaluate(run, &host_reports::query_where(run, &is_asked).await);
+        let health = Health { problems: awaited(run, &health), ..health };
+        run.summary.health = Some(health.clone());
+        if health.is_healthy() && query_start >= last_problem + wait.hold {
             return Ok(());
         }
-        if health.problems.iter().any(|problem| !problem.permanent) {
-            last_temporary_problem = Instant::now();
-        }
-        if last_temporary_problem.elapsed() > PERMANENT_AFTER
-            || begin.elapsed() > run.options.deadline
-        {
-            return Err(timeout_error(run, summary, &health));
+        if !health.is_healthy() {
+            last_problem = Instant::now();
+            if health.problems.iter().any(|problem| !problem.permanent) {
+                last_temporary_problem = last_problem;
+            }
+            if last_temporary_problem.elapsed() > PERMANENT_AFTER || begin.elapsed() > wait.limit {
+                return Err(Box::new(health));
+            }
         }
         for problem in &health.problems {
             let host = problem.host.clone().unwrap_or_else(|| "cluster".into());
@@ -76,24 +102,12 @@ async fn wait(
     }
 }
 
-/// Queries the cluster's health, and keeps only the problems that `awaited` selects. Also stores
-/// the result in the run's summary.
-async fn check_health(
-    run: &mut Run,
-    awaited: impl Fn(&Run, &Health) -> Vec<HealthProblem>,
-) -> Health {
-    let health = evaluate(run, &host_reports::query_all(run).await);
-    let health = Health { problems: awaited(run, &health), ..health };
-    run.summary.health = Some(health.clone());
-    health
-}
-
 fn evaluate(run: &Run, reports: &Reports) -> Health {
     let (operator_certs, now) = (run.operator_dir.certificates(), jiff::Timestamp::now());
     Health::of(&run.spec, reports).with_certificates(reports, &operator_certs, now)
 }
 
-fn timeout_error(run: &Run, summary: &str, health: &Health) -> RunError {
+pub(super) fn timeout_error(run: &Run, summary: &str, health: &Health) -> RunError {
     for problem in &health.problems {
         let host = problem.host.clone().unwrap_or_else(|| "cluster".into());
         let message = format!("{}; {}", problem.message, problem.remedy);

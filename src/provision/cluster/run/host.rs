@@ -10,7 +10,7 @@ use std::sync::Arc;
 /// The state of one host during a run.
 pub(crate) struct HostRun {
     pub spec: HostSpec,
-    pub connection: Option<Connection>,
+    pub connection: Option<Arc<Connection>>,
     pub session: Option<Session>,
     pub facts: Facts,
     pub observed: HostState,
@@ -27,6 +27,10 @@ pub(crate) struct HostRun {
     pub in_membership_change: bool,
     /// Services to remove from the host.
     pub services_to_remove: BTreeSet<Service>,
+    /// Whether plans are applied and units started on this host at present. False while other hosts have their turn.
+    pub in_batch: bool,
+    /// The units that this run has started or restarted, and that became ready.
+    pub started_units: BTreeSet<String>,
     /// For playbooks: the user who logs in cannot become root.
     pub is_unprivileged: bool,
     /// The folder on the host that has the binary's version.
@@ -48,6 +52,8 @@ impl HostRun {
             failure: None,
             in_membership_change: false,
             services_to_remove: BTreeSet::new(),
+            in_batch: true,
+            started_units: BTreeSet::new(),
             is_unprivileged: false,
             versions_dir: VERSIONS_DIR,
         }
@@ -56,6 +62,17 @@ impl HostRun {
     /// Whether the host needs any changes.
     pub fn needs_changes(&self) -> bool {
         !self.changes.is_empty() || self.in_membership_change || !self.services_to_remove.is_empty()
+    }
+
+    /// Whether the run restarts a unit that worked before, so that the host has a state to go back to.
+    pub fn is_upgraded(&self) -> bool {
+        let was_active =
+            |unit: &str| self.observed.units.get(unit).is_some_and(|unit| unit.active == "active");
+        self.facts.cluster.is_some()
+            && self
+                .changes
+                .iter()
+                .any(|change| change.kind == ChangeKind::Restart && was_active(&change.subject))
     }
 
     /// Whether the host needs a new certificate.
@@ -93,7 +110,7 @@ impl HostRun {
 
     pub fn connection(&self) -> Result<&Connection, RunError> {
         self.connection
-            .as_ref()
+            .as_deref()
             .ok_or_else(|| RunError::Unreachable("there is no connection to this host".into()))
     }
 

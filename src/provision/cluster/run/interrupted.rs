@@ -5,11 +5,20 @@ use super::Run;
 impl Run {
     /// Describes what an interruption at this moment leaves undone, and how to continue.
     pub fn interruption_message(&self) -> String {
-        let working = self.hosts.iter().filter(|h| h.failure.is_none() && h.session.is_some());
+        let working =
+            self.hosts.iter().filter(|h| h.in_batch && h.failure.is_none() && h.session.is_some());
         let names: Vec<&str> = working.map(|host| host.spec.name.as_str()).collect();
         let (phase, title) = self.current_phase.unwrap_or_else(|| (self.last_phase(), ""));
         let hosts = if names.is_empty() { "the hosts".to_owned() } else { names.join(", ") };
         let message = remaining_work(phase, &hosts);
+        let has_earlier_batches =
+            self.hosts.iter().any(|h| !h.in_batch && !h.started_units.is_empty());
+        let message = match has_earlier_batches {
+            true => {
+                format!("the hosts of earlier batches keep their changes; in this one, {message}")
+            }
+            false => message,
+        };
         let during = if title.is_empty() { String::new() } else { format!(" during '{title}'") };
         let drained = self.drained_hosts_message().map(|message| format!("; {message}"));
         format!("interrupted{during}: {message}{}", drained.unwrap_or_default())
@@ -64,6 +73,9 @@ fn remaining_work(phase: &str, hosts: &str) -> String {
         "start" => format!(
             "services that are starting will continue; the services of later waves were not \
              started or restarted; {RERUN_HINT}"
+        ),
+        "rollback" => format!(
+            "some hosts may have their previous files, while their services still run with the new ones; {RERUN_HINT}"
         ),
         "restart" => format!(
             "a restart that has begun will be completed; the remaining hosts were not restarted; \

@@ -3,15 +3,18 @@
 mod change_counter;
 mod host;
 mod interrupted;
+mod staging;
 mod summary;
 
 pub(crate) use crate::run_error::RunError;
 use change_counter::ChangeCounter;
 pub(crate) use host::{HostRun, event_reporter};
+pub use staging::{HostCount, Staging};
 pub use summary::RunSummary;
 
 use crate::artifact::find_artifact;
 use crate::membership::MembershipChange;
+use crate::network::{Need, Prober, needs_of};
 use crate::{ClusterSpec, EtcdFiles, OperatorDir, RunEvent, RunObserver};
 use futures::StreamExt;
 use futures::future::LocalBoxFuture;
@@ -59,6 +62,7 @@ pub struct Run {
     pub(crate) id: String,
     /// Remove services and voters that are not in the inventory.
     pub(crate) prune: bool,
+    pub(crate) staging: Staging,
     /// Remove agents even if they have persistent volumes.
     pub(crate) deletes_volumes: bool,
     /// Stop voters even if the quorum loses its majority.
@@ -106,6 +110,7 @@ impl Run {
                 rand::random::<u32>()
             ),
             prune: false,
+            staging: Staging::default(),
             deletes_volumes: false,
             allows_majority_loss: false,
             excluded_voters: None,
@@ -129,6 +134,12 @@ impl Run {
     #[must_use]
     pub fn with_prune(self, prune: bool) -> Self {
         Self { prune, ..self }
+    }
+
+    /// Sets how many hosts `up` changes at a time, and how many may fail.
+    #[must_use]
+    pub fn with_staging(self, staging: Staging) -> Self {
+        Self { staging, ..self }
     }
 
     /// Sets whether persistent volumes may be deleted with their agents.
@@ -235,6 +246,50 @@ impl Run {
     /// Whether the run includes the host `name`, and it has not failed.
     pub(crate) fn is_reachable(&self, name: &str) -> bool {
         self.hosts.iter().any(|host| host.spec.name == name && host.failure.is_none())
+    }
+
+    /// Tests the network from the hosts that have not failed. It does not borrow the run.
+    pub(crate) fn prober(&self) -> Prober {
+        let hosts = self.hosts.iter().filter(|host| host.failure.is_none());
+        let connections =
+            hosts.filter_map(|host| Some((host.spec.name.clone(), host.connection.clone()?)));
+        Prober { connections: connections.collect(), forks: self.options.forks }
+    }
+
+    /// The connections that the hosts of the batch need, except those to hosts that have failed.
+    pub(crate) fn needed_connections(&self) -> Vec<Need> {
+        let (usable, failed): (Vec<_>, Vec<_>) =
+            self.hosts.iter().partition(|host| host.failure.is_none());
+        let failed: BTreeSet<&String> = failed.into_iter().map(|host| &host.spec.name).collect();
+        let needs = usable
+            .into_iter()
+            .filter(|host| host.in_batch)
+            .flat_map(|host| needs_of(&self.spec, &host.spec));
+        needs.filter(|need| !failed.contains(&need.target)).collect()
+    }
+
+    /// Limits changes to the hosts with these names; see [`HostRun::in_batch`].
+    pub(crate) fn select_batch(&mut self, is_wanted: impl Fn(&str) -> bool) {
+        self.hosts.iter_mut().for_each(|host| host.in_batch = is_wanted(&host.spec.name));
+    }
+
+    /// Returns the failures of hosts, and lets the run continue: it uses these hosts again, unless they are unreachable.
+    pub(crate) fn take_failures(&mut self) -> BTreeMap<String, RunError> {
+        let mut failures = BTreeMap::new();
+        for host in &mut self.hosts {
+            let name = &host.spec.name;
+            let Some(error) =
+                host.failure.clone().filter(|_| !self.summary.unreachable.contains(name))
+            else {
+                continue;
+            };
+            match error {
+                RunError::Unreachable(_) => self.summary.unreachable.push(name.clone()),
+                _ => host.failure = None,
+            }
+            failures.insert(name.clone(), error);
+        }
+        failures
     }
 
     /// Runs `work` on all hosts that have not failed, `forks` at a time. Reports and records

@@ -42,6 +42,11 @@ impl HostSpec {
         self.services.contains(&service)
     }
 
+    /// Whether the host runs a voter, a master or a scheduler.
+    pub fn is_central(&self) -> bool {
+        Service::CENTRAL.iter().any(|service| self.runs(*service))
+    }
+
     /// `address:port`, with an IPv6 address in brackets.
     pub fn at(&self, port: u16) -> String {
         match self.address.parse::<IpAddr>() {

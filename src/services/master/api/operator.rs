@@ -57,7 +57,7 @@ pub async fn serve(
 pub fn no_files() -> Rejection {
     Rejection(
         StatusCode::NOT_FOUND,
-        "the master has no files; `journalctl -u mesoform-master` shows its log".to_owned(),
+        "the master has no files; `mesoform logs master` shows its log".to_owned(),
     )
 }
 

@@ -1,0 +1,11 @@
+//! Tries the connections that the hosts of a cluster need. Uses only shell scripts, so that it works on bare hosts and
+//! leaves nothing there.
+
+mod listeners;
+mod needs;
+mod probe;
+mod survey;
+
+pub(crate) use needs::{Need, Port, Purpose, needs_of};
+pub(crate) use probe::{Blocked, Prober, Route};
+pub(crate) use survey::{Survey, survey};
