@@ -156,8 +156,7 @@ fn uploaded_binary_runs_as_root() {
             let artifact = Artifact::load(&file).await?;
             let connection = Connection::open(&target, &Auth::default()).await?;
             let mut times = Vec::new();
-            for mode in [UploadMode::Now, UploadMode::IfMissing, UploadMode::Never, UploadMode::Now]
-            {
+            for mode in [UploadMode::IfMissing, UploadMode::IfMissing, UploadMode::Never] {
                 let started = Instant::now();
                 let mut channel = connection.session(&artifact, mode, &|_, _| {}).await?;
                 times.push((mode, started.elapsed()));

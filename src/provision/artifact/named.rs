@@ -32,14 +32,14 @@ impl ExplicitBinaries {
         Ok(Self { named, installed: None })
     }
 
-    /// Records that hosts were created with `artifact` preinstalled, which avoids finding and compressing it again.
+    /// Records that hosts were created with `artifact` preinstalled, which avoids finding it again.
     #[must_use]
     pub fn with_installed(self, artifact: Artifact) -> Self {
         Self { installed: Some(artifact), ..self }
     }
 
     /// Whether hosts of `arch` were created with the binary on their disks.
-    pub fn is_installed(&self, arch: &str) -> bool {
+    fn is_installed(&self, arch: &str) -> bool {
         self.installed.as_ref().is_some_and(|artifact| artifact.arch == arch)
     }
 

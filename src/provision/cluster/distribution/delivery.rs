@@ -5,7 +5,7 @@ use super::swarm::NextSource;
 use crate::run::{HostRun, RunError};
 use crate::{RunEvent, RunObserver};
 use mesoform_artifact::Artifact;
-use mesoform_transport::{BinaryStatus, Channel, Connection, FetchResult, UploadMode, WaitingHost};
+use mesoform_transport::{BinaryStatus, Channel, Connection, FetchResult, WaitingHost};
 use std::time::Duration;
 use tokio::time::timeout;
 
@@ -36,15 +36,7 @@ impl<'a> BinaryDelivery<'a> {
     /// channel.
     pub async fn run(mut self) -> Result<Channel, RunError> {
         let connection = self.host.connection()?;
-        let source = self.reserve_source();
-        let channel = match source {
-            // The host is known to lack the binary.
-            NextSource::Upload => {
-                let on_progress = |sent, total| self.upload_progressed(sent, total);
-                connection.session(&self.artifact.binary, UploadMode::Now, &on_progress).await?
-            }
-            source => self.deliver_when_possible(connection, source).await?,
-        };
+        let channel = self.deliver_when_possible(connection, self.reserve_source()).await?;
         self.done = true;
         let should_serve = {
             let (mut swarm, now) = self.relay.lock_swarm();

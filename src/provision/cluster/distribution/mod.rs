@@ -63,10 +63,10 @@ impl Distribution {
         let on_progress = |sent: u64, total: u64| {
             self.observer.on_event(RunEvent::Bytes { host: host.spec.name.clone(), sent, total });
         };
-        // A removal plan has no step for the binary, so the host may lack the binary even if
-        // `missing` is false.
-        let mode = if missing { UploadMode::Now } else { UploadMode::IfMissing };
-        Ok(host.connection()?.session(&artifact.binary, mode, &on_progress).await?)
+        Ok(host
+            .connection()?
+            .session(&artifact.binary, UploadMode::IfMissing, &on_progress)
+            .await?)
     }
 
     /// Lets a host that already had the binary serve it, if other hosts are waiting for a source.

@@ -230,15 +230,6 @@ impl Run {
         arch: &str,
         found: Result<Artifact, RunError>,
     ) -> Result<Artifact, RunError> {
-        if let Ok(found) = &found {
-            // Compress the binary for the upload while the hosts are queried. Skip this with
-            // `--check`, since compressing writes a file beside the binary. Also skip it if the
-            // hosts were created with the binary installed, since they need no upload.
-            let binary = found.binary.clone();
-            if !self.options.check && !self.binaries.is_installed(arch) {
-                tokio::spawn(async move { binary.prepare().await });
-            }
-        }
         self.artifacts.0.insert(arch.to_owned(), found.clone());
         found
     }

@@ -21,7 +21,7 @@ const MAX_SIZE: u64 = 1 << 30;
 /// Bytes that are read and hashed at once.
 const BUFFER_SIZE: usize = 256 * 1024;
 
-/// A binary to upload to hosts. Clones share the compressed form.
+/// A binary to upload to hosts. Clones share its content and its compressed form.
 #[derive(Debug, Clone)]
 pub struct Artifact {
     inner: Arc<Inner>,
@@ -34,6 +34,7 @@ struct Inner {
     sha256: String,
     cksum: u32,
     size: u64,
+    content: OnceCell<Arc<Vec<u8>>>,
     compressed: OnceCell<Arc<Vec<u8>>>,
 }
 
@@ -46,9 +47,9 @@ impl Artifact {
         let path = path.to_path_buf();
         blocking(path.clone(), move || {
             let Checksums { sha256, cksum, size } = Checksums::of(&path)?;
-            let compressed = OnceCell::new();
+            let (content, compressed) = (OnceCell::new(), OnceCell::new());
             Ok(Self {
-                inner: Arc::new(Inner { path, sha256, cksum, size, compressed }),
+                inner: Arc::new(Inner { path, sha256, cksum, size, content, compressed }),
                 cache: None,
             })
         })
@@ -85,9 +86,11 @@ impl Artifact {
         &self.inner.path
     }
 
-    /// Compresses the binary in advance, so that no host has to wait for it.
-    pub async fn prepare(&self) -> Result<()> {
-        self.compressed().await.map(drop)
+    /// Reads the file once. If it has changed since it was loaded, the host finds a wrong hash.
+    pub(super) async fn content(&self) -> Result<Arc<Vec<u8>>> {
+        let path = self.inner.path.clone();
+        let read_file = || blocking(path.clone(), move || read(&path).map(Arc::new));
+        self.inner.content.get_or_try_init(read_file).await.cloned()
     }
 
     /// Deletes the cached gzip form after a failed upload, since the cache file may be damaged.
@@ -97,13 +100,13 @@ impl Artifact {
 
     /// Returns the gzip form.
     pub(crate) async fn compressed(&self) -> Result<Arc<Vec<u8>>> {
-        let (inner, cache) = (self.inner.clone(), self.cache.clone());
+        let (inner, cache, content) =
+            (self.inner.clone(), self.cache.clone(), self.content().await?);
         let read_or_compress = || {
             blocking(inner.path.clone(), move || {
                 if let Some(cached) = cache.as_ref().and_then(UploadCache::read) {
                     return Ok(Arc::new(cached));
                 }
-                let content = read(&inner.path)?;
                 if hex::encode(digest(&SHA256, &content)) != inner.sha256 {
                     return Err("the file changed during this run".to_owned());
                 }

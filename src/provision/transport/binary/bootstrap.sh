@@ -1,22 +1,22 @@
 # Executes the mesoform binary with a certain hash, after downloading or receiving it if necessary.
-# Arguments: its folder, its sha256, its cksum, its size, the number of gzip bytes for the mode "now", the mode, then
-# the arguments of the binary.
-# Modes: "now": the gzip bytes follow on standard input; "never": fail if the binary is missing; "ask": see below.
+# Arguments: its folder, its sha256, its cksum, its size, the mode, then the arguments of the binary.
+# Modes: "never": fail if the binary is missing; "ask": see below.
 # Prints "mesoform-carry ready", "mesoform-carry missing REASON" or "mesoform-carry error KIND REASON". KIND is "full"
 # (no disk space), "root" (no permission), "hash", or "place" (another problem with the folder). With "ask",
-# each "missing" gets an answer on standard input: "upload BYTES", with as many gzip bytes behind it, or
-# "fetch ADDRESS PATH SECONDS", to download from another host.
+# each "missing" gets an answer on standard input: "fetch ADDRESS PATH SECONDS", to download from another host, or one of
+# "gzip BYTES", "plain BYTES" and "skip BYTES", with as many bytes behind it.
 # Exit code 75 (EX_TEMPFAIL): the binary was not executed.
 # POSIX sh and coreutils; no single quotes, since the script is passed in single quotes.
 set -uf
 umask 022
-dir=$1 sum=$2 crc=$3 size=$4 bytes=$5 mode=$6
-shift 6
+dir=$1 sum=$2 crc=$3 size=$4 mode=$5
+shift 5
 bin=$dir/mesoform
 say() { printf "mesoform-carry %s\n" "$*"; }
 one_line() { printf "%s" "$1" | tr "\n\r" "  "; }
 fail() { kind=$1; rm -f -- "${tmp:-}" 2>/dev/null; say error "$kind" "$(one_line "$2")"; exit 75; }
-sha256_of() { sha256sum <"$1" 2>/dev/null | cut -c1-64; }
+# openssl uses the instructions of the processor, and is five times as fast as the sha256sum of Debian.
+sha256_of() { { openssl dgst -sha256 -r <"$1" || sha256sum <"$1"; } 2>/dev/null | cut -c1-64; }
 # A new binary is verified by its sha256. An installed one is only checked for damage, which cksum does 30 times faster.
 is_intact() { [ "$(cksum <"$1" 2>/dev/null)" = "$crc $size" ] || [ "$(sha256_of "$1")" = "$sum" ]; }
 is_installed() { [ -x "$bin" ] && is_intact "$bin"; }
@@ -35,9 +35,11 @@ prepare_folder() {
 output=$(mkdir -p -- "$dir" 2>&1) || fail_because "$output"
 tmp=$dir/.arriving.$$
 }
+read_gzip() { head -c "$1" | gzip -dc; }
+read_plain() { head -c "$1"; }
 receive() {
 prepare_folder
-output=$({ head -c "$1" | gzip -dc >"$tmp"; } 2>&1) || fail_because "$output"
+output=$({ "read_$1" "$2" >"$tmp"; } 2>&1) || fail_because "$output"
 got=$(sha256_of "$tmp")
 [ "$got" = "$sum" ] || fail hash "$got"
 install_binary
@@ -104,17 +106,15 @@ why=
 while say missing "$(one_line "$why")"; do
 read -r instruction one two three || exit 75
 case $instruction in
-upload) receive "$one"; return ;;
+gzip | plain) receive "$instruction" "$one"; return ;;
+skip) read_plain "$one" >/dev/null ;;
 fetch) fetch "$one" "$two" "$three" && return ;;
 *) exit 75 ;;
 esac
 done
 }
-if is_installed; then
-[ "$mode" = now ] && head -c "$bytes" >/dev/null
-else
+if ! is_installed; then
 case $mode in
-now) receive "$bytes" ;;
 ask) follow_instructions ;;
 *) say missing; exit 75 ;;
 esac

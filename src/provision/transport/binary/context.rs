@@ -10,7 +10,7 @@ use crate::{Result, TransportError};
 /// Bytes between two progress reports.
 const CHUNK_SIZE: usize = 128 * 1024;
 
-/// Called with the number of compressed bytes sent, and their total.
+/// Called with the number of bytes sent, and their total.
 pub type UploadProgress<'a> = dyn Fn(u64, u64) + Send + Sync + 'a;
 
 const BOOTSTRAP: &str = include_str!("bootstrap.sh");
@@ -18,8 +18,6 @@ const BOOTSTRAP: &str = include_str!("bootstrap.sh");
 /// What `bootstrap.sh` does on a host without the binary.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum OnMissing {
-    /// It reads this number of gzip bytes from standard input.
-    Receive(usize),
     /// It waits for instructions on standard input.
     Wait,
     Fail,
@@ -43,17 +41,16 @@ impl<'a> UploadContext<'a> {
 
     /// The command that runs `bootstrap.sh`, which ends by executing the binary with `arguments`.
     pub fn bootstrap(&self, on_missing: OnMissing, arguments: &str) -> String {
-        let (mode, bytes) = match on_missing {
-            OnMissing::Receive(bytes) => ("now", bytes),
-            OnMissing::Wait => ("ask", 0),
-            OnMissing::Fail => ("never", 0),
+        let mode = match on_missing {
+            OnMissing::Wait => "ask",
+            OnMissing::Fail => "never",
         };
         let program: String = BOOTSTRAP
             .lines()
             .filter(|line| !line.starts_with('#'))
             .fold(String::new(), |program, line| program + line + "\n");
         format!(
-            "exec sh -c {} mesoform {} {} {} {} {bytes} {mode} {arguments}",
+            "exec sh -c {} mesoform {} {} {} {} {mode} {arguments}",
             quote(&program),
             quote(&self.path),
             self.artifact.sha256(),
@@ -113,16 +110,16 @@ impl<'a> UploadContext<'a> {
     }
 }
 
-/// Sends the compressed binary. Ignores write errors, since the next message or the exit status
+/// Sends the binary. Ignores write errors, since the next message or the exit status
 /// reports the cause.
-pub(super) async fn send(channel: &mut Channel, gz: &[u8], progress: &UploadProgress<'_>) {
+pub(super) async fn send(channel: &mut Channel, bytes: &[u8], progress: &UploadProgress<'_>) {
     let mut sent = 0;
-    for chunk in gz.chunks(CHUNK_SIZE) {
+    for chunk in bytes.chunks(CHUNK_SIZE) {
         if channel.stdin.write_all(chunk).await.is_err() {
             return;
         }
         sent += chunk.len() as u64;
-        progress(sent, gz.len() as u64);
+        progress(sent, bytes.len() as u64);
     }
     let _ = channel.stdin.flush().await;
 }

@@ -1,7 +1,7 @@
 //! Uploads the binary and starts a session with it on the same channel.
 //!
 //! The shell script `bootstrap.sh` checks whether the host has the binary. If not, it reads the
-//! announced number of gzip bytes from standard input, verifies the binary, moves it atomically to
+//! announced number of bytes from standard input, verifies the binary, moves it atomically to
 //! its folder, and executes it. The input after these bytes belongs to the session. With a slow
 //! uplink, the host can download the binary from another host instead ([`WaitingHost`],
 //! [`BinaryServer`]).
@@ -23,7 +23,7 @@ use crate::{Result, TransportError};
 pub use artifact::{Artifact, VERSIONS_DIR};
 use bootstrap_reply::{BootstrapError, BootstrapFailure, BootstrapReply, PREFIX, next_message};
 pub use context::UploadProgress;
-use context::{OnMissing, UploadContext, send};
+use context::{OnMissing, UploadContext};
 use server::serve_binary;
 pub use server::{BinaryServer, serving_message};
 pub use waiting_host::{BinaryStatus, BinaryUrl, FetchResult, WaitingHost};
@@ -34,9 +34,7 @@ const SESSION: &str = "apply --session";
 /// When to upload the binary before a session.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum UploadMode {
-    /// The host is known to lack the binary: upload it without a check.
-    Now,
-    /// First check whether the host has the binary, which costs one round trip.
+    /// Upload the binary if the host lacks it, or has a damaged one.
     IfMissing,
     /// The host is known to have the binary: fail if it does not.
     Never,
@@ -109,15 +107,9 @@ async fn session(
             BinaryStatus::Missing(host) => host.upload(progress).await,
         };
     }
-    let gz = if upload_mode == UploadMode::Now { Some(artifact.compressed().await?) } else { None };
-    let on_missing = gz.as_ref().map_or(OnMissing::Fail, |gz| OnMissing::Receive(gz.len()));
     let context = UploadContext::new(connection, artifact, versions_dir);
-    let command = context.bootstrap(on_missing, arguments);
-    let mut channel = connection.stream_as_root(&command).await?;
-    if let Some(gz) = &gz {
-        send(&mut channel, gz, progress).await;
-    }
-    context.wait_until_ready(channel).await
+    let command = context.bootstrap(OnMissing::Fail, arguments);
+    context.wait_until_ready(connection.stream_as_root(&command).await?).await
 }
 
 /// Starts a session if the host has the binary. Otherwise the host waits for the binary.

@@ -128,6 +128,23 @@ async fn missing_download_tools_are_reported() {
     assert!(reply.contains("missing there is none of curl, wget and bash"), "{reply}");
 }
 
+#[tokio::test]
+async fn uncompressed_upload_is_verified_after_a_sample() {
+    let (dir, content) = (TempDir::new().unwrap(), "#!/bin/sh\necho called\n");
+    std::fs::write(dir.path().join("binary"), content).unwrap();
+    let artifact = Artifact::load(&dir.path().join("binary")).await.unwrap();
+    let connection = Connection::open(&Target::local("here"), &Default::default()).await.unwrap();
+    let command = UploadContext::new(&connection, &artifact, dir.path().to_str().unwrap())
+        .bootstrap(OnMissing::Wait, "");
+    for (sent, expected) in
+        [(content.to_uppercase(), "error hash"), (content.to_owned(), "ready\ncalled")]
+    {
+        let input = format!("skip 3\nabcplain {}\n{sent}", sent.len());
+        let output = connection.exec(&command, input.as_bytes()).await.unwrap().text();
+        assert!(output.contains(expected), "{output}");
+    }
+}
+
 /// The fake wget prints its help like busybox, with tabs before the options.
 #[test]
 fn busybox_wget_is_called_with_a_timeout() {

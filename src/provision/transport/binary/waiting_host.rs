@@ -1,4 +1,4 @@
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use tokio::io::AsyncWriteExt;
 
@@ -6,6 +6,11 @@ use super::bootstrap_reply::BootstrapReply;
 use super::context::{UploadContext, UploadProgress, send};
 use crate::Result;
 use crate::channel::Channel;
+
+/// Sizes in bytes, and the times in which they pass a link that is fast: at about 40 MB/s, compressing and unpacking
+/// take longer than they save. A slow link fails with the first sample, which is small.
+const SPEED_SAMPLES: [(usize, Duration); 2] =
+    [(128 << 10, Duration::from_millis(40)), (4 << 20, Duration::from_millis(100))];
 
 /// Whether a host has a binary.
 #[derive(Debug)]
@@ -34,10 +39,31 @@ pub struct BinaryUrl {
 impl<'a> WaitingHost<'a> {
     /// Uploads the binary over this connection. The returned channel belongs to the session.
     pub async fn upload(mut self, progress: &UploadProgress<'_>) -> Result<Channel> {
-        let gz = self.context.artifact.compressed().await?;
-        self.send_instruction(&format!("upload {}", gz.len())).await;
-        send(&mut self.channel, &gz, progress).await;
+        let artifact = self.context.artifact;
+        let content = artifact.content().await?;
+        let (form, bytes) = match self.has_fast_link(&content).await? {
+            true => ("plain", content),
+            false => ("gzip", artifact.compressed().await?),
+        };
+        self.send_instruction(&format!("{form} {}", bytes.len())).await;
+        send(&mut self.channel, &bytes, progress).await;
         self.context.wait_until_ready(self.channel).await
+    }
+
+    /// False for content that is too small to tell.
+    async fn has_fast_link(&mut self, content: &[u8]) -> Result<bool> {
+        for (size, limit) in SPEED_SAMPLES {
+            let (Some(sample), begin) = (content.get(..size), Instant::now()) else {
+                return Ok(false);
+            };
+            self.send_instruction(&format!("skip {size}")).await;
+            send(&mut self.channel, sample, &|_, _| ()).await;
+            self.context.read_reply(&mut self.channel).await?;
+            if begin.elapsed() > limit {
+                return Ok(false);
+            }
+        }
+        Ok(true)
     }
 
     /// Makes the host download the binary from another host.

@@ -193,6 +193,8 @@ fn default_algorithms() -> Preferred {
     let curves = [kex::ECDH_SHA2_NISTP256, kex::ECDH_SHA2_NISTP384, kex::ECDH_SHA2_NISTP521];
     key_exchanges.splice(at..at, curves);
     preferred.cipher.to_mut().push(cipher::AES_128_GCM);
+    // sshd needs a fraction of the time for AES-GCM that it needs for ChaCha20, which shortens uploads.
+    preferred.cipher.to_mut().sort_by_key(|name| *name != cipher::AES_256_GCM);
     preferred.mac.to_mut().extend([mac::HMAC_SHA1_ETM, mac::HMAC_SHA1]);
     preferred
 }

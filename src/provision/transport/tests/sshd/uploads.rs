@@ -69,18 +69,12 @@ async fn missing_or_damaged_binary_is_uploaded() {
                 (EXPECTED_OUTPUT.to_owned(), 0)
             );
         }
-        // The binary is uploaded although the host has it. The host must skip the uploaded bytes,
-        // since the session's input follows them.
-        assert_eq!(
-            run_session(&connection, &versions, &artifact, UploadMode::Now).await.unwrap(),
-            (EXPECTED_OUTPUT.to_owned(), sent)
-        );
         let path = versions.join(artifact.version()).join("mesoform");
         assert_eq!(std::fs::read(&path).unwrap(), std::fs::read(artifact.path()).unwrap());
         // A damaged binary is detected and uploaded again.
         std::fs::write(&path, "#!/bin/sh\necho wrong\n").unwrap();
         assert_eq!(
-            run_session(&connection, &versions, &artifact, UploadMode::Now).await.unwrap().0,
+            run_session(&connection, &versions, &artifact, UploadMode::IfMissing).await.unwrap().0,
             EXPECTED_OUTPUT
         );
         assert_eq!(std::fs::read_dir(path.parent().unwrap()).unwrap().count(), 1);
@@ -94,7 +88,9 @@ async fn compressed_binary_is_cached() {
     let local_connection =
         Connection::open(&Target::local("here"), &Default::default()).await.unwrap();
     let artifact = fake_binary(dir.path()).await.with_cache(cache.path());
-    run_session(&local_connection, versions.path(), &artifact, UploadMode::Now).await.unwrap();
+    run_session(&local_connection, versions.path(), &artifact, UploadMode::IfMissing)
+        .await
+        .unwrap();
     assert!(cache.path().join(format!("uploads/{}.gz", artifact.version())).exists());
     assert_eq!(std::fs::read_dir(dir.path()).unwrap().count(), 1, "nothing is beside the binary");
 }
@@ -109,9 +105,13 @@ async fn damaged_cache_is_used_only_once() {
     std::fs::create_dir(cached.parent().unwrap()).unwrap();
     std::fs::write(cached, "damaged").unwrap();
     let versions = dir.path().join("v");
-    assert!(run_session(&local_connection, &versions, &artifact, UploadMode::Now).await.is_err());
+    assert!(
+        run_session(&local_connection, &versions, &artifact, UploadMode::IfMissing).await.is_err()
+    );
     let next_run = Artifact::load(&dir.path().join("fake")).await.unwrap().with_cache(dir.path());
-    assert!(run_session(&local_connection, &versions, &next_run, UploadMode::Now).await.is_ok());
+    assert!(
+        run_session(&local_connection, &versions, &next_run, UploadMode::IfMissing).await.is_ok()
+    );
 }
 
 #[tokio::test]
@@ -129,7 +129,8 @@ async fn full_disk_is_reported_with_path() {
         Connection::open(&Target::local("here"), &Default::default()).await.unwrap();
     let artifact = fake_binary(dir.path()).await;
     let full =
-        run_session(&local_connection, &small.join("versions"), &artifact, UploadMode::Now).await;
+        run_session(&local_connection, &small.join("versions"), &artifact, UploadMode::IfMissing)
+            .await;
     let leftover_files =
         std::fs::read_dir(small.join("versions").join(artifact.version())).map(Iterator::count);
     run(std::process::Command::new("umount").arg(&small));
@@ -146,8 +147,9 @@ async fn changed_binary_is_not_uploaded() {
     std::fs::write(artifact.path(), "another").unwrap();
     let local_connection =
         Connection::open(&Target::local("here"), &Default::default()).await.unwrap();
-    let changed = run_session(&local_connection, &dir.path().join("v"), &artifact, UploadMode::Now)
-        .await
-        .unwrap_err();
+    let changed =
+        run_session(&local_connection, &dir.path().join("v"), &artifact, UploadMode::IfMissing)
+            .await
+            .unwrap_err();
     assert!(changed.to_string().contains("changed during this run"), "{changed}");
 }
