@@ -19,9 +19,22 @@ pub(crate) fn store() -> PathBuf {
     target.unwrap_or_else(|| repository().join("target")).join("rig")
 }
 
-/// The base image. `tests/rig/setup` creates it if it is missing.
+/// The base image, or the root folder in `MESOFORM_IMAGE`. `tests/rig/setup` creates the base image if it is missing.
 pub(crate) fn image() -> PathBuf {
-    output_path("tests/rig/setup", &[])
+    let base = output_path("tests/rig/setup", &[]);
+    std::env::var_os("MESOFORM_IMAGE").map_or(base, PathBuf::from)
+}
+
+/// The image of another Debian release, if this machine's package archive has it.
+pub(crate) fn debian_image(codename: &str) -> Option<PathBuf> {
+    const NOT_AVAILABLE: i32 = 3;
+    let output =
+        run(Command::new(repository().join("tests/rig/debian")).arg(codename), SETUP_TIMEOUT);
+    if output.code == NOT_AVAILABLE {
+        mesoform_skip::skip(format!("the packages of Debian {codename} cannot be downloaded"));
+        return None;
+    }
+    Some(output.expect_success().text().into())
 }
 
 /// The base image of aarch64 hosts, which run by user-mode emulation.
@@ -52,6 +65,11 @@ pub(crate) fn postgres() -> PathBuf {
 /// The binary of a released commit. `tests/oracles/release.sh` builds it if it is missing.
 pub fn released_binary(commit: &str) -> String {
     output_path("tests/oracles/release.sh", &[commit]).display().to_string()
+}
+
+/// Fills a folder with a signed apt repository and with keys; `tests/rig/repository` lists the files.
+pub fn create_repository(folder: &Path, address: &str) {
+    output_lines("tests/rig/repository", &[folder.to_str().unwrap(), address]);
 }
 
 /// One folder with the base image and Docker.

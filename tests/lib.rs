@@ -51,7 +51,7 @@ mod wait;
 pub use ansible::Ansible;
 pub use app::App;
 pub use background::with_background;
-pub use base::released_binary;
+pub use base::{create_repository, released_binary};
 pub use cluster::Cluster;
 pub use connection_flood::ConnectionFlood;
 pub use definitions::definitions;

@@ -66,6 +66,13 @@ impl Rig {
         Some(rig)
     }
 
+    /// Like [`Rig::new`], with hosts of another Debian release. Records a skip if its packages are not available.
+    pub fn with_debian(story: &str, codename: &str) -> Option<Self> {
+        let mut rig = Self::new(story)?;
+        rig.base = base::debian_image(codename)?;
+        Some(rig)
+    }
+
     /// Prints the progress of the story with the elapsed seconds.
     pub fn log(&self, text: &str) {
         println!("{:6.1} s  {text}", self.begin.elapsed().as_secs_f32());

@@ -44,6 +44,7 @@ const BASE: &[&str] = &[
     "download",
     "archives",
     "hostfiles",
+    "openpgp",
     "errors",
     "files",
     "tlscert",

@@ -1,4 +1,4 @@
-//! `mesoform apply` and cloud-init create the same files from the same document. The documents are
+//! `mesoform apply` and cloud-init create the same files from the same document. Most documents are
 //! cloud-init's examples. `tests/oracles/cloud_config/differences.txt` lists all intended
 //! differences with their reasons.
 
@@ -8,6 +8,8 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 use mesoform_tests::{Host, Rig};
+
+use crate::document_adds_a_repository::Repository;
 
 /// Runs all stages of a first boot in one process, since Python needs a second to start.
 const STAGES: &str = "
@@ -24,10 +26,11 @@ const NO_DEFAULT_MODULES: &str =
 fn as_cloud_init_does_long() {
     let Some(rig) = Rig::new("as_cloud_init_does") else { return };
     let rules = rules();
+    let repository = Repository::create(rig.dir().join("repository"), "127.0.0.1".to_owned());
     let mut failures = Vec::new();
     for (number, document) in documents().iter().enumerate() {
         let name = document.file_stem().unwrap().to_string_lossy().into_owned();
-        let text = fs::read_to_string(document).unwrap();
+        let text = repository.insert_files(&fs::read_to_string(document).unwrap());
         let [cloud_init, mesoform] =
             ["c", "m"].map(|side| create_host(&rig, &format!("{side}{number}")));
         write_user_data(&cloud_init, &text);

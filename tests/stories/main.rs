@@ -34,6 +34,7 @@ mod database_keeps_its_data;
 mod deployments_undo_themselves;
 mod disks_as_cloud_init_does;
 mod docker_is_installed;
+mod document_adds_a_repository;
 mod down_leaves_nothing;
 mod downgrade_is_refused;
 mod external_etcd;

@@ -6,20 +6,32 @@ use std::os::unix::fs::PermissionsExt;
 
 use mesoform_tests::{Host, Rig};
 
-/// Runs cloud-init's module for packages with `/document`. The argument names the distribution.
+/// Runs cloud-init's modules for repositories and packages with `/document`. The argument names the distribution.
 const CLOUD_INIT: &str = "
 import logging, sys
 from cloudinit import distros, helpers, util
-from cloudinit.config import cc_package_update_upgrade_install as packages
+from cloudinit.config import cc_package_update_upgrade_install as packages, cc_yum_add_repo as repositories
 name = sys.argv[1]
 paths = helpers.Paths({'cloud_dir': '/var/lib/cloud', 'run_dir': '/run/cloud-init'})
 class Cloud:
     distro = distros.fetch(name)(name, {}, paths)
-packages.handle('', util.load_yaml(open('/document').read()), Cloud, logging.getLogger(), [])
+for module in [repositories, packages]:
+    module.handle('', util.load_yaml(open('/document').read()), Cloud, logging.getLogger(), [])
 ";
 
-const DOCUMENT: &str =
-    "#cloud-config\npackage_update: true\npackage_upgrade: true\npackages: [pwgen, PACKAGE]\n";
+const DOCUMENT: &str = "#cloud-config
+package_update: true
+package_upgrade: true
+packages: [pwgen, PACKAGE]
+yum_repo_dir: /srv/repos
+yum_repos:
+  epel testing:
+    name: Extra Packages - $basearch
+    baseurl: [https://a.example/$releasever, https://b.example/$releasever]
+    enabled: false
+    gpgcheck: yes
+    Metadata-Expire: 300
+";
 
 #[test]
 fn packages_as_cloud_init_does() {
@@ -41,6 +53,15 @@ fn packages_as_cloud_init_does() {
         mesoform
             .run_in_root(&["/run/mesoform", "apply", "--cloud-config", "/document"])
             .expect_success();
+        if program != "apk" {
+            // The first line names the program.
+            let [expected, found] = [&cloud_init, &mesoform].map(|host| {
+                let text =
+                    fs::read_to_string(host.root().join("srv/repos/epel-testing.repo")).unwrap();
+                text.split_once('\n').unwrap().1.to_owned()
+            });
+            assert_eq!(found, expected);
+        }
         let [cloud_init, mesoform] = [cloud_init, mesoform]
             .map(|host| fs::read_to_string(host.root().join("srv/calls")).unwrap());
         rig.log(&format!("{distro}:\n{mesoform}"));

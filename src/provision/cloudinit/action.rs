@@ -33,6 +33,8 @@ pub enum Action {
         from: PathBuf,
         to: PathBuf,
     },
+    /// Removes a file.
+    Remove(PathBuf),
     /// Sets the name of the running host.
     Hostname(String),
     /// Information for the operator.
@@ -51,6 +53,8 @@ pub struct FileAction {
     pub keep_attributes: bool,
     /// If set, the content is appended, unless the [`Record`] lists this id as already appended.
     pub append_id: Option<String>,
+    /// There is no diff if the old or the new content seems to have a password.
+    pub may_have_passwords: bool,
 }
 
 /// Owner of a file. An unspecified user or group is left unchanged.
@@ -125,6 +129,10 @@ impl Action {
                 let exists = reader.status(from)?.is_some();
                 Ok(exists.then(|| change(ChangeKind::Update, ResourceKind::File, from, reasons)))
             }
+            Self::Remove(path) => {
+                let exists = reader.status(path)?.is_some();
+                Ok(exists.then(|| change(ChangeKind::Remove, ResourceKind::File, path, Vec::new())))
+            }
             Self::Hostname(name) => {
                 let current =
                     reader.text(Path::new("/proc/sys/kernel/hostname"))?.unwrap_or_default();
@@ -176,7 +184,13 @@ impl FileAction {
             owner: Owner::root(),
             keep_attributes: false,
             append_id: None,
+            may_have_passwords: false,
         }
+    }
+
+    /// A settings file of a package manager. All users can read it, but it may have the password of a repository or proxy.
+    pub fn package_settings(path: impl Into<PathBuf>, content: impl Into<Vec<u8>>) -> Self {
+        Self { keep_attributes: true, may_have_passwords: true, ..Self::new(path, content) }
     }
 
     /// The new content of the file, whose current content is `present`.
@@ -232,9 +246,17 @@ impl FileAction {
         if !is_public || old.len().max(new.len()) > MAX_TEXT {
             return None;
         }
-        let text = |bytes: &[u8]| String::from_utf8(bytes.to_owned()).ok();
+        let is_shown = |text: &String| !(self.may_have_passwords && has_password(text));
+        let text = |bytes: &[u8]| String::from_utf8(bytes.to_owned()).ok().filter(is_shown);
         Some(Diff { old: text(old)?, new: text(new)? })
     }
+}
+
+/// Whether settings seem to have a password or token: as a setting, or in a URL.
+pub(crate) fn has_password(text: &str) -> bool {
+    let text = text.to_lowercase();
+    let has_user = |word: &str| word.contains("://") && word.replace("/@", "").contains('@');
+    text.contains("password") || text.contains("token") || text.split_whitespace().any(has_user)
 }
 
 /// Omits the content, which may be secret.

@@ -94,6 +94,23 @@ impl<'a> Fields<'a> {
         texts(node, &self.location_of(key), self.errors)
     }
 
+    /// The keys of the mapping at `key`.
+    pub fn mapping(&mut self, key: &'static str) -> Option<Self> {
+        Self::of(self.node(key)?, self.location_of(key), self.errors)
+    }
+
+    /// The entries of the mapping at `key`, whose keys the document chooses.
+    pub fn entries_of(&mut self, key: &'static str) -> &'a [Entry] {
+        self.mapping(key).map_or(&[], |mapping| mapping.entries)
+    }
+
+    /// Reports an error in the value of `key`. `cause` follows its location.
+    pub fn invalid(&self, key: &str, cause: &str, remedy: &str) {
+        let entry = self.entries.iter().find(|entry| entry.key == key);
+        let line = entry.map_or(self.line, |entry| entry.line);
+        self.errors.add(line, format!("{} {cause}", self.location_of(key)), remedy);
+    }
+
     /// Reports an error if the unsupported `key` is set.
     pub fn unsupported(&mut self, key: &'static str, remedy: &str) {
         if let Some(node) = self.node(key) {

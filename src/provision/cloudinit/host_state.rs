@@ -1,6 +1,7 @@
 //! The trait for reading the state of a host.
 
 use crate::Result;
+use mesoform_download::Proxies;
 use std::path::{Path, PathBuf};
 
 /// Folder for the state of this crate.
@@ -43,6 +44,12 @@ pub trait HostReader {
 
     /// Runs a read-only command and returns its stdout. `None` if the program is missing or fails.
     fn query(&self, program: &str, args: &[&str]) -> Option<String>;
+
+    /// Downloads a small file.
+    ///
+    /// # Errors
+    /// The cause, without the URL.
+    fn download(&self, url: &str, proxies: &Proxies) -> Result<Vec<u8>, String>;
 
     /// Resolves all symlinks.
     fn canonicalize(&self, path: &Path) -> Option<PathBuf>;

@@ -43,7 +43,7 @@ pub fn apply(document: &Document, mut context: ApplyContext<'_>) -> Outcome {
         if record.is_done(module.name()) {
             continue;
         }
-        if module.ends_run() && !progress.failures.is_empty() {
+        if module.needs_success() && !progress.failures.is_empty() {
             note(&mut context, format!("{} is skipped because of earlier errors", module.name()));
             continue;
         }

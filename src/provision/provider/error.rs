@@ -90,6 +90,10 @@ pub enum FleetError {
     )]
     UserData { service: &'static str, host: String, size: usize, limit: usize },
     #[error(
+        "the host key of {host} cannot be verified with these ssh_keys in mesoform_extra_cloud_config; {remedy}"
+    )]
+    ExtraHostKeys { host: String, remedy: &'static str },
+    #[error(
         "mesoform_metal_termination_time of {host} has passed ({end}); set it to a time in the future, or to a duration, \
          such as 8h"
     )]

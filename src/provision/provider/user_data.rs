@@ -20,6 +20,20 @@ pub struct UserData<'a> {
 }
 
 impl UserData<'_> {
+    /// The first login needs the one-time key, or an Ed25519 key that the machine reports. With `ssh_keys`, cloud-init
+    /// generates none.
+    ///
+    /// # Errors
+    /// The remedy, if the operator's `ssh_keys` prevent this.
+    pub fn check_host_keys(&self) -> Result<(), &'static str> {
+        let Some(keys) = self.extra.and_then(|extra| extra.get("ssh_keys")) else { return Ok(()) };
+        match (self.host_key, keys.get("ed25519_private")) {
+            (Some(_), Some(_)) => Err("remove the Ed25519 key"),
+            (None, None) => Err("add ed25519_private, or remove ssh_keys"),
+            _ => Ok(()),
+        }
+    }
+
     /// Writes JSON, which is valid YAML.
     pub fn document(&self) -> String {
         format!("#cloud-config\n{}\n", pretty(&self.config()))
@@ -124,6 +138,11 @@ mod tests {
             "ssh_keys": { "ed25519_private": "PRIVATE\n", "ed25519_public": line },
         });
         assert_eq!(read(&root), expected);
+        let own_key = json!({ "ssh_keys": { "ed25519_private": "OWN" } });
+        for host_key in [Some(&key), None] {
+            let data = UserData { hostname: None, host_key, extra: Some(&own_key), ..root };
+            assert_eq!(data.check_host_keys().is_ok(), host_key.is_none());
+        }
         let extra = json!({
             "users": ["default", { "name": "app" }], "packages": ["jq"], "runcmd": [["true"]],
         });

@@ -1,5 +1,6 @@
 //! Access to the host: a trait for reading its state, and one for all changes.
 
+mod download;
 mod exec;
 mod guard;
 mod reader;

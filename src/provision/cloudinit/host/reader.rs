@@ -1,6 +1,7 @@
 use super::{FileStatus, HostReader, PathKind, is_kernel_file};
 use crate::{CloudInitError, Result};
 use mesoform_apply::{CommandLine, CommandRunner as _, SystemCommands};
+use mesoform_download::Proxies;
 use std::fs::{self, Metadata};
 use std::io::{self, Read as _};
 use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _, PermissionsExt as _};
@@ -58,6 +59,10 @@ impl HostReader for LocalReader {
     fn query(&self, program: &str, args: &[&str]) -> Option<String> {
         let output = SystemCommands.run(&CommandLine::new(program, args)).ok()?;
         (output.code == Some(0)).then_some(output.stdout)
+    }
+
+    fn download(&self, url: &str, proxies: &Proxies) -> Result<Vec<u8>, String> {
+        super::download::get(url, proxies)
     }
 
     fn canonicalize(&self, path: &Path) -> Option<PathBuf> {

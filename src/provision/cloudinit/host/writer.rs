@@ -92,6 +92,7 @@ impl HostWriter for LocalWriter {
             Action::Note(_) => Ok(()),
             Action::Link { path, target } => self.link(path, target),
             Action::Rename { from, to } => self.rename(from, to),
+            Action::Remove(path) => Ok(self.tree.remove(path)?),
             Action::Hostname(name) => {
                 let failed = CloudInitError::io("setting the host name", name);
                 nix::unistd::sethostname(name).map_err(|errno| failed(errno.into()))

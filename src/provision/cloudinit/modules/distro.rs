@@ -8,6 +8,8 @@ use std::path::Path;
 pub struct Distro {
     /// `ID` of os-release.
     pub id: String,
+    /// `VERSION_CODENAME` of os-release; may be empty.
+    pub codename: String,
     pub family: Family,
     /// Whether systemd runs on the host.
     pub has_systemd: bool,
@@ -31,7 +33,12 @@ impl Distro {
         let value = |name| release.get(name).unwrap_or_default().to_lowercase();
         let (id, like) = (value("ID"), value("ID_LIKE"));
         let has_systemd = reader.exists(Path::new("/run/systemd/system"));
-        Ok(Self { family: family(&id, &like), id, has_systemd })
+        Ok(Self {
+            family: family(&id, &like),
+            id,
+            codename: value("VERSION_CODENAME"),
+            has_systemd,
+        })
     }
 }
 

@@ -5,14 +5,18 @@
 //! [`Module`], and add a line to [`read`] at its position in cloud-init's order.
 
 mod account_plan;
+mod apt;
 mod bootcmd;
+mod ca_certs;
 mod cloud_init_per;
 mod devices;
 mod disk;
 mod disk_setup;
 mod distro;
 mod file_system;
+mod final_message;
 mod growpart;
+mod host_keys;
 mod hostname;
 mod hosts;
 mod incomplete_users;
@@ -26,6 +30,7 @@ mod package_manager;
 mod packages;
 mod partitions;
 mod passwords;
+mod placeholders;
 mod power_state;
 mod reboot;
 mod resizefs;
@@ -41,6 +46,7 @@ mod timezone;
 mod user;
 mod users;
 mod write_files;
+mod yum_repos;
 
 use crate::fields::Fields;
 use crate::host::HostReader;
@@ -68,6 +74,11 @@ pub trait Module: Send + Sync {
     /// Whether the module may switch the host off or restart it, so that nothing can run after it.
     fn ends_run(&self) -> bool {
         false
+    }
+
+    /// Whether the module is skipped if an earlier one has failed.
+    fn needs_success(&self) -> bool {
+        self.ends_run()
     }
 }
 
@@ -102,10 +113,14 @@ pub fn read(fields: &mut Fields<'_>) -> Vec<Box<dyn Module>> {
     let names = hostname::Names::read(fields);
     all.extend(hostname::read(fields, &names));
     all.extend(hosts::read(fields, &names));
+    all.extend(ca_certs::read(fields));
     all.extend(accounts.modules());
+    all.extend(host_keys::read(fields));
     all.extend(ssh::read(fields, &accounts));
     all.extend(locale::read(fields));
     all.extend(passwords::read(fields, &accounts));
+    all.extend(apt::read(fields));
+    all.extend(yum_repos::read(fields));
     all.extend(ntp::read(fields));
     all.extend(timezone::read(fields));
     all.extend(write_script);
@@ -113,6 +128,7 @@ pub fn read(fields: &mut Fields<'_>) -> Vec<Box<dyn Module>> {
     all.extend(install_packages);
     all.extend(files.deferred);
     all.extend(run_script);
+    all.extend(final_message::read(fields));
     // Only one module may restart the host; `power_state` has priority.
     all.extend(power_state::read(fields).or(reboot.flatten()));
     for key in UNSUPPORTED {
@@ -138,17 +154,14 @@ const OTHER_SYSTEMS: [(&str, &str); 2] = [
 
 /// Keys of cloud-init that are not supported here. They get a specific message instead of
 /// "unknown".
-const UNSUPPORTED: [&str; 60] = [
+const UNSUPPORTED: [&str; 51] = [
     "allow_public_ssh_keys",
     "ansible",
     "apk_repos",
-    "apt",
     "apt_pipelining",
     "authkey_hash",
     "autoinstall",
     "byobu_by_default",
-    "ca-certs",
-    "ca_certs",
     "chef",
     "cloud_config_modules",
     "cloud_final_modules",
@@ -156,7 +169,6 @@ const UNSUPPORTED: [&str; 60] = [
     "disable_ec2_metadata",
     "drivers",
     "fan",
-    "final_message",
     "grub-dpkg",
     "grub_dpkg",
     "keyboard",
@@ -182,12 +194,9 @@ const UNSUPPORTED: [&str; 60] = [
     "snap",
     "spacewalk",
     "ssh",
-    "ssh_deletekeys",
     "ssh_fp_console_blacklist",
-    "ssh_genkeytypes",
     "ssh_import_id",
     "ssh_key_console_blacklist",
-    "ssh_keys",
     "ssh_publish_hostkeys",
     "ssh_quiet_keygen",
     "system_info",
@@ -196,7 +205,5 @@ const UNSUPPORTED: [&str; 60] = [
     "updates",
     "vendor_data",
     "wireguard",
-    "yum_repo_dir",
-    "yum_repos",
     "zypper",
 ];

@@ -39,6 +39,14 @@ impl PackageActions {
         self.command(ChangeKind::Install, &packages.join(" "), &self.0.install_arguments(packages))
     }
 
+    /// Installs `package` unless the host has `program`.
+    pub fn provide(self, reader: &dyn HostReader, program: &str, package: &str) -> Vec<Action> {
+        match reader.which(program) {
+            Some(_) => Vec::new(),
+            None => vec![self.update(), self.install(&[package.to_owned()])],
+        }
+    }
+
     fn command(self, kind: ChangeKind, subject: &str, arguments: &[String]) -> Action {
         let command = Command::new(kind, ResourceKind::Package, subject);
         let command = command.program(self.0.program(), arguments).with_timeout(TIMEOUT);

@@ -1,4 +1,4 @@
-//! Changes whether sshd accepts passwords.
+//! Changes the settings of sshd.
 
 use super::{Distro, Family};
 use crate::host::HostReader;
@@ -23,16 +23,54 @@ pub fn actions(reader: &dyn HostReader, accepts_passwords: bool) -> Result<Vec<A
         return Ok(vec![Action::Note(text)]);
     };
     let value = if accepts_passwords { "yes" } else { "no" };
+    let mut actions = edit(reader, &main, |text| with_setting(text, value))?;
+    actions.push(restart_after_changes(reader)?);
+    Ok(actions)
+}
+
+/// Adds a `HostCertificate` for each file.
+///
+/// # Errors
+/// The state of the host cannot be read.
+pub fn add_certificates(reader: &dyn HostReader, files: &[String]) -> Result<Vec<Action>> {
+    let Some(main) = reader.text(Path::new(CONFIG))? else {
+        let text = "the certificates of ssh_keys are not used, since sshd is not installed";
+        return Ok(vec![Action::Note(text.to_owned())]);
+    };
+    edit(reader, &main, |text| {
+        let mut lines: Vec<String> = text.lines().map(|line| format!("{line}\n")).collect();
+        for file in files {
+            if !lines.iter().any(|line| value_of(line, "HostCertificate") == Some(file)) {
+                let end = lines.iter().position(|line| value_of(line, "Match").is_some());
+                lines.insert(end.unwrap_or(lines.len()), format!("HostCertificate {file}\n"));
+            }
+        }
+        lines.concat()
+    })
+}
+
+/// Changes [`FILE`] if the main file, with the content `main`, includes it, and otherwise the main file.
+fn edit(
+    reader: &dyn HostReader,
+    main: &str,
+    change: impl Fn(&str) -> String,
+) -> Result<Vec<Action>> {
     let mut actions = Vec::new();
     let file = if main.lines().any(|line| line.starts_with(INCLUDE)) {
         let (path, owner) = (FOLDER.into(), Owner::root());
         actions.push(Action::Folder { path, mode: 0o755, owner, keep_existing: true });
         let text = reader.text(Path::new(FILE))?.unwrap_or_default();
-        FileAction::new(FILE, with_setting(&text, value))
+        FileAction::new(FILE, change(&text))
     } else {
-        FileAction::new(CONFIG, with_setting(&main, value))
+        FileAction::new(CONFIG, change(main))
     };
     actions.push(Action::File(FileAction { mode: 0o600, keep_attributes: true, ..file }));
+    Ok(actions)
+}
+
+/// # Errors
+/// The state of the host cannot be read.
+pub fn restart_after_changes(reader: &dyn HostReader) -> Result<Action> {
     let distro = Distro::of(reader)?;
     let service = if distro.family == Family::Debian { "ssh" } else { "sshd" };
     let restart = Command::new(ChangeKind::Restart, ResourceKind::Unit, service);
@@ -41,8 +79,7 @@ pub fn actions(reader: &dyn HostReader, accepts_passwords: bool) -> Result<Vec<A
     } else {
         restart.program("rc-service", &["--ifstarted", service, "restart"])
     };
-    actions.push(Action::Run(restart.only_after_changes().allow_failure()));
-    Ok(actions)
+    Ok(Action::Run(restart.only_after_changes().allow_failure()))
 }
 
 /// Updates every global occurrence of the setting, or adds it if there is none. The `Match` blocks at the end of the

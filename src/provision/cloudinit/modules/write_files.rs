@@ -90,10 +90,7 @@ fn read_file(
     fields.finish();
     let (path, content, mode) = (path?, content?, mode?);
     let append_id = append.then(|| state.append_id(&path, &content));
-    Some((
-        FileAction { path: path.into(), content, mode, owner, keep_attributes: false, append_id },
-        defer,
-    ))
+    Some((FileAction { mode, owner, append_id, ..FileAction::new(path, content) }, defer))
 }
 
 /// Hashes the base64 form of the content. The algorithm must not change, since hosts have such

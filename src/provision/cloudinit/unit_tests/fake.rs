@@ -1,5 +1,6 @@
 use crate::host::{FileStatus, HostReader, HostWriter, PathKind};
 use crate::{Action, ApplyContext, ApplyOptions, CloudInitError, Document, Result, apply};
+use mesoform_download::Proxies;
 use mesoform_plan::{Event, Outcome};
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -32,7 +33,7 @@ struct State {
     commands: Vec<String>,
     /// Programs that fail.
     broken: BTreeSet<String>,
-    /// The stdout of read-only commands, by command line.
+    /// The stdout of read-only commands, by command line, and downloads by `GET URL`.
     outputs: BTreeMap<String, String>,
     /// Files that only root can read, for a dry run by an unprivileged user.
     unreadable: BTreeSet<PathBuf>,
@@ -179,6 +180,10 @@ impl HostReader for FakeHost {
         self.0.borrow().outputs.get(&command).cloned()
     }
 
+    fn download(&self, url: &str, _: &Proxies) -> Result<Vec<u8>, String> {
+        self.query("GET", &[url]).map(String::into_bytes).ok_or("status 404".to_owned())
+    }
+
     fn canonicalize(&self, path: &Path) -> Option<PathBuf> {
         let state = self.0.borrow();
         let exists = state.files.contains_key(path) || state.folders.contains_key(path);
@@ -219,6 +224,7 @@ impl HostWriter for FakeHost {
                 }
             }
             Action::Hostname(name) => self.put("/proc/sys/kernel/hostname", name),
+            Action::Remove(path) => drop(self.0.borrow_mut().files.remove(path)),
             Action::Note(_) => {}
             Action::Run(command) => {
                 let line = [&[command.program.clone()][..], &command.args].concat().join(" ");

@@ -1,6 +1,6 @@
 use crate::Document;
 
-fn errors(text: &str) -> Vec<String> {
+pub fn errors(text: &str) -> Vec<String> {
     let mistakes = Document::parse("d.yaml", text).unwrap_err().to_string();
     mistakes.lines().map(str::to_owned).collect()
 }

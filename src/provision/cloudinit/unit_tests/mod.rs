@@ -6,3 +6,5 @@ mod edges;
 mod fake;
 mod mistakes;
 mod properties;
+mod repositories;
+mod trust;

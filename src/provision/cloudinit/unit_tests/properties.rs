@@ -16,6 +16,7 @@ proptest! {
         key in prop::sample::select(vec![
             "users", "groups", "write_files", "mounts", "swap", "ntp", "runcmd", "bootcmd", "packages",
             "power_state", "growpart", "disk_setup", "fs_setup", "resize_rootfs", "hostname", "locale", "timezone", "ssh_authorized_keys", "user", "chpasswd", "password", "ssh_pwauth",
+            "apt", "yum_repos", "ca_certs", "ssh_keys", "final_message",
         ]),
         value in "[\\[\\]{}:,a-z0-9 '/-]{0,60}",
     ) {

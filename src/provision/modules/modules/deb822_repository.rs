@@ -1,8 +1,8 @@
-use super::apt_key::is_armored;
 use crate::error::Result;
 use crate::http::Request;
 use crate::system::{Attributes, Mode};
 use crate::{Argument, ArgumentKind, Arguments, Module, ModuleError, Outcome, System};
+use mesoform_openpgp::is_armored;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 

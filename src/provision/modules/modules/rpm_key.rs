@@ -1,8 +1,8 @@
-use super::apt_key::fingerprints;
 use crate::error::Result;
 use crate::http::Request;
 use crate::system::{expand_path, private_folder};
 use crate::{Argument, Arguments, Command, Module, ModuleError, Outcome, System};
+use mesoform_openpgp::fingerprints;
 use std::fs;
 use std::time::Duration;
 

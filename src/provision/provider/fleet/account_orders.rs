@@ -130,6 +130,9 @@ impl AccountOrders {
             metadata: order.metadata.as_deref(),
             extra: order.extra_cloud_config.as_ref(),
         };
+        login
+            .check_host_keys()
+            .map_err(|remedy| FleetError::ExtraHostKeys { host: order.host.clone(), remedy })?;
         device.user_data = match setup.filter(|_| order.sets_itself_up) {
             Some(setup) => setup.document(&order.host, &login.config(), limit)?,
             None => login.document(),
