@@ -8,6 +8,7 @@ use mesoform_plan::{
     Step, engine_settings, has_placeholder, unit_file,
 };
 use serde::Serialize;
+use std::borrow::Cow;
 use std::path::{Path, PathBuf};
 
 /// The configuration that a new machine needs at its first boot, in the order of the steps in its [`Plan`].
@@ -26,6 +27,8 @@ pub struct BootConfig {
     pub units: Vec<String>,
     /// The container engine to install.
     pub engine: Option<Engine>,
+    /// Replaces the file with the same path if the image already contains Docker.
+    pub preinstalled_docker_settings: Option<File>,
     /// Unit that downloads the binary at the first boot and removes itself afterwards.
     pub fetch: Option<String>,
     /// Unit that joins the cluster at the first boot and removes itself afterwards.
@@ -101,6 +104,7 @@ impl BootConfig {
             links: Vec::new(),
             units: Vec::new(),
             engine: None,
+            preinstalled_docker_settings: None,
             fetch: None,
             join: None,
             missing_parts: MissingParts::default(),
@@ -139,7 +143,23 @@ impl BootConfig {
         folders.retain(|path| !self.directories.iter().any(|known| known.path == *path));
         let folder = |path| Directory { path, ownership: Ownership::root(0o755) };
         self.directories.extend(folders.into_iter().map(folder));
-        self.files.push(File { path, ownership: Ownership::root(0o644), content });
+        let file =
+            |content| File { path: path.clone(), ownership: Ownership::root(0o644), content };
+        if ContainerEngine::expected(&new_host) == ContainerEngine::Docker {
+            self.preinstalled_docker_settings = registries.add_to("{}\n").ok().map(file);
+        }
+        self.files.push(file(content));
+    }
+
+    /// Gives Docker only the registries, as `up` does with an existing engine. Fedora CoreOS may start it with
+    /// `--live-restore`, and Docker refuses a setting that is both a flag and in its file.
+    pub(crate) fn with_preinstalled_engine(&self) -> Cow<'_, Self> {
+        let Some(settings) = &self.preinstalled_docker_settings else { return Cow::Borrowed(self) };
+        let mut boot = self.clone();
+        if let Some(file) = boot.files.iter_mut().find(|file| file.path == settings.path) {
+            file.clone_from(settings);
+        }
+        Cow::Owned(boot)
     }
 
     /// Adds a unit that downloads the binary before mesoform's units start, since the user data
