@@ -9,14 +9,16 @@ use mesoform_tests::{Host, Rig};
 /// Runs cloud-init's modules for repositories and packages with `/document`. The argument names the distribution.
 const CLOUD_INIT: &str = "
 import logging, sys
-from cloudinit import distros, helpers, util
+from cloudinit import distros, helpers, safeyaml, util
 from cloudinit.config import cc_package_update_upgrade_install as packages, cc_yum_add_repo as repositories
 name = sys.argv[1]
 paths = helpers.Paths({'cloud_dir': '/var/lib/cloud', 'run_dir': '/run/cloud-init'})
 class Cloud:
     distro = distros.fetch(name)(name, {}, paths)
+# At a boot, cloud-init also stores the document and reads it again, which sorts its keys.
+document = util.load_yaml(safeyaml.dumps(util.load_yaml(open('/document').read())))
 for module in [repositories, packages]:
-    module.handle('', util.load_yaml(open('/document').read()), Cloud, logging.getLogger(), [])
+    module.handle('', document, Cloud, logging.getLogger(), [])
 ";
 
 const DOCUMENT: &str = "#cloud-config

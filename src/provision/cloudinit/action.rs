@@ -149,6 +149,13 @@ impl Action {
         !matches!(self, Self::StateFile(_)) && !self.runs_only_after_changes()
     }
 
+    pub fn updates_package_lists(&self) -> bool {
+        matches!(
+            self,
+            Self::Run(Command { kind: ChangeKind::Update, resource: ResourceKind::Package, .. })
+        )
+    }
+
     /// Whether the action must not be repeated after it has run.
     pub fn runs_once(&self) -> bool {
         match self {

@@ -100,8 +100,8 @@ impl<'a> Fields<'a> {
     }
 
     /// The entries of the mapping at `key`, whose keys the document chooses.
-    pub fn entries_of(&mut self, key: &'static str) -> &'a [Entry] {
-        self.mapping(key).map_or(&[], |mapping| mapping.entries)
+    pub fn entries_of(&mut self, key: &'static str) -> Vec<&'a Entry> {
+        sorted(self.mapping(key).map_or(&[], |mapping| mapping.entries))
     }
 
     /// Reports an error in the value of `key`. `cause` follows its location.
@@ -161,6 +161,13 @@ pub fn texts(node: &Node, location: &str, errors: &ErrorCollector) -> Option<Vec
         }
         _ => text(node, location, errors).map(|text| vec![text]),
     }
+}
+
+/// cloud-init sorts each mapping by its keys before a module reads it.
+pub fn sorted(entries: &[Entry]) -> Vec<&Entry> {
+    let mut entries: Vec<_> = entries.iter().collect();
+    entries.sort_by_key(|entry| &entry.key);
+    entries
 }
 
 /// The items of a list.

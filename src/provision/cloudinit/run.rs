@@ -37,6 +37,7 @@ pub fn apply(document: &Document, mut context: ApplyContext<'_>) -> Outcome {
         changed: 0,
         failures: Vec::new(),
         is_record_unsaved,
+        lists_updated_by: None,
         predicted_accounts: PredictedAccounts::default(),
     };
     for (module_index, module) in document.modules().iter().enumerate() {
@@ -68,6 +69,8 @@ struct Progress {
     /// Whether the record has unsaved changes. It is saved right after actions that must not be repeated. Other actions
     /// are idempotent, so for them the record is saved once at the end.
     is_record_unsaved: bool,
+    /// The module that has updated the package lists from the present sources. Later modules do not repeat this.
+    lists_updated_by: Option<usize>,
     /// Only used in a dry run.
     predicted_accounts: PredictedAccounts,
 }
@@ -81,6 +84,9 @@ impl Progress {
         record: &mut Record,
     ) -> Result<()> {
         let changes_host = !context.options.check;
+        if module.changes_package_sources() {
+            self.lists_updated_by = None;
+        }
         // Save the record before the host is switched off or restarted.
         if module.ends_run() && changes_host {
             record.mark_done(module.name());
@@ -180,6 +186,11 @@ impl Progress {
         if let Action::Note(text) = action {
             note(context, text.clone());
         }
+        if action.updates_package_lists()
+            && self.lists_updated_by.is_some_and(|index| index < module_index)
+        {
+            return Ok(false);
+        }
         let Some(mut change) = action.change(context.reader, record)? else { return Ok(false) };
         change.step = module_index;
         if action.is_reported() && !context.options.check {
@@ -198,6 +209,9 @@ impl Progress {
                 }
                 (Err(error), _) => return Err(error),
             }
+        }
+        if action.updates_package_lists() {
+            self.lists_updated_by = Some(module_index);
         }
         if let Action::File(file) = action
             && let Some(id) = &file.append_id

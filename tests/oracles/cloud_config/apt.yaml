@@ -17,20 +17,22 @@ apt:
     set1: pwgen pwgen/length string 12
   sources:
     shop.list:
-      source: deb [signed-by=$KEY_FILE] http://127.0.0.1/shop $RELEASE stable
+      source: deb [trusted=yes signed-by=$KEY_FILE] file:/srv/shop $RELEASE/
       key: <signing.asc>
     appended:
-      source: deb-src http://127.0.0.1/more $RELEASE main
+      source: deb [trusted=yes] file:/srv/more ./
       filename: shop
     only.the.key:
       key: <signing.asc>
     replaced:
-      source: deb http://127.0.0.1/new/$(ARCH) /
+      source: "# deb http://127.0.0.1/new/$(ARCH) /"
       append: false
 write_files:
   - {path: /etc/apt/sources.list.d/replaced.list, content: "# old\n"}
   - {path: /etc/apt/sources.list.d/shop.list, content: "# old\n"}
-  - {path: /etc/apt/apt.conf.d/10retries, content: "Acquire::Retries 0;\n"}
+  - {path: /srv/more/Packages}
+bootcmd:
+  - install -D /dev/null "/srv/shop/$(lsb_release -cs)/Packages"
 packages: [pwgen]
 runcmd:
   - echo get pwgen/length | debconf-communicate >/srv/answer

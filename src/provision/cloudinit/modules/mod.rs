@@ -76,6 +76,11 @@ pub trait Module: Send + Sync {
         false
     }
 
+    /// Whether package lists from before this module are outdated.
+    fn changes_package_sources(&self) -> bool {
+        false
+    }
+
     /// Whether the module is skipped if an earlier one has failed.
     fn needs_success(&self) -> bool {
         self.ends_run()

@@ -1,6 +1,6 @@
 use super::{Distro, Family, Module};
 use crate::document_error::ErrorCollector;
-use crate::fields::{Fields, texts, wrong_type};
+use crate::fields::{Fields, sorted, texts, wrong_type};
 use crate::host::HostReader;
 use crate::yaml::{Entry, Value};
 use crate::{Action, FileAction, Result};
@@ -51,7 +51,7 @@ fn settings(repository: &Entry, errors: &ErrorCollector) -> String {
         return String::new();
     };
     let (mut lines, mut has_url) = (String::new(), false);
-    for Entry { key, line, node } in entries {
+    for Entry { key, line, node } in sorted(entries) {
         let name = key.trim().to_lowercase().replace('-', "_");
         if !is_name(&name) {
             errors.add(
@@ -81,6 +81,10 @@ fn settings(repository: &Entry, errors: &ErrorCollector) -> String {
 impl Module for YumRepos {
     fn name(&self) -> &'static str {
         "yum_add_repo"
+    }
+
+    fn changes_package_sources(&self) -> bool {
+        true
     }
 
     fn actions(&self, reader: &dyn HostReader) -> Result<Vec<Action>> {

@@ -60,6 +60,10 @@ impl Module for Apt {
         "apt_configure"
     }
 
+    fn changes_package_sources(&self) -> bool {
+        true
+    }
+
     fn actions(&self, reader: &dyn HostReader) -> Result<Vec<Action>> {
         Ok(match apt_of(reader) {
             Some(apt) => self.settings.actions(reader, apt),

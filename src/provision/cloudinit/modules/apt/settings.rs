@@ -6,7 +6,7 @@ use crate::modules::package_manager::{Package, PackageActions};
 use crate::{Action, Command, FileAction};
 use mesoform_download::Proxies;
 use mesoform_plan::{ChangeKind, ResourceKind};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 const CONF_FILE: &str = "/etc/apt/apt.conf.d/94cloud-init-config";
 const PROXY_FILE: &str = "/etc/apt/apt.conf.d/90cloud-init-aptproxy";
@@ -98,7 +98,7 @@ impl Settings {
 
 /// Joins the sets in the order of their names. Checks the lines, since debconf would print a wrong one with its password.
 fn read_answers(fields: &mut Fields<'_>) -> String {
-    let mut sets = BTreeMap::new();
+    let mut sets = Vec::new();
     for entry in fields.entries_of("debconf_selections") {
         let location = format!("apt: debconf_selections: {}", entry.key);
         let set =
@@ -110,9 +110,9 @@ fn read_answers(fields: &mut Fields<'_>) -> String {
                 "write PACKAGE QUESTION TYPE VALUE, with a type such as string, boolean or select";
             fields.errors.add(entry.line, format!("{location} has an invalid line"), remedy);
         }
-        sets.insert(&entry.key, set + "\n");
+        sets.push(set + "\n");
     }
-    sets.into_values().collect()
+    sets.concat()
 }
 
 fn answer_words(text: &str) -> impl Iterator<Item = std::str::SplitWhitespace<'_>> {
