@@ -93,7 +93,7 @@ impl Service<'_> {
 
     #[track_caller]
     fn property(&self, property: &str) -> String {
-        let command = format!("systemctl show -P {property} {}", self.name);
+        let command = format!("systemctl show --value -p {property} {}", self.name);
         self.host.run(&command).expect_success().text().to_owned()
     }
 

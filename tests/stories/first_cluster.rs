@@ -13,11 +13,27 @@ const TIMEOUT: Duration = Duration::from_secs(120);
 #[test]
 fn first_cluster() {
     let Some(rig) = Rig::new("first_cluster") else { return };
+    from_new_hosts_to_an_app(&rig);
+}
+
+#[test]
+fn first_cluster_on_debian_11_long() {
+    let Some(rig) = Rig::with_debian("first_cluster_on_debian_11", "bullseye") else { return };
+    from_new_hosts_to_an_app(&rig);
+}
+
+#[test]
+fn first_cluster_on_debian_13_long() {
+    let Some(rig) = Rig::with_debian("first_cluster_on_debian_13", "trixie") else { return };
+    from_new_hosts_to_an_app(&rig);
+}
+
+fn from_new_hosts_to_an_app(rig: &Rig) {
     let hosts = rig.hosts(["node1", "node2", "node3"]);
     let inventory = "[masters]\nnode[1:3]\n\n[agents]\nnode[1:3]\n";
     let cluster = rig.cluster_named("hosts.ini", inventory);
     hosts.iter().for_each(watch_processes);
-    let up = up_in_a_terminal(&rig, &cluster).expect_output("the cluster \"hosts\" is running");
+    let up = up_in_a_terminal(rig, &cluster).expect_output("the cluster \"hosts\" is running");
     println!("up on three bare hosts took {:.1} s", up.took.as_secs_f32());
     let web = cluster.create_web("/web", 3);
     web.expect_responding(3);
@@ -26,11 +42,11 @@ fn first_cluster() {
     for host in &hosts {
         host.run("systemctl stop watch").expect_success();
     }
-    second_run_changes_nothing(&rig, &cluster, &hosts, &web);
+    second_run_changes_nothing(rig, &cluster, &hosts, &web);
 
     let hosts = hosts.each_ref();
     etcdctl_is_served(&cluster, &hosts);
-    unauthenticated_clients_are_refused(&rig, &cluster, &hosts);
+    unauthenticated_clients_are_refused(rig, &cluster, &hosts);
     check_secrets(&cluster, &hosts, &format!("{up}{status}"));
 }
 

@@ -48,7 +48,7 @@ fn leaders_die() {
             gap.as_secs_f32()
         ));
         assert!(gap < MAX_API_GAP + MAX_LOAD_DELAY.mul_f64(load.busy_fraction()), "{gap:?}");
-        let restarts = dead.run(&format!("systemctl show -P NRestarts mesoform-{service}"));
+        let restarts = dead.run(&format!("systemctl show --value -p NRestarts mesoform-{service}"));
         assert_eq!(restarts.text(), "1", "systemd starts it again, once");
         web.scale(instances).expect_status(200);
         let tasks = web.expect_responding(instances);

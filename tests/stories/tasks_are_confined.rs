@@ -78,7 +78,7 @@ fn an_image_waits_for_an_engine(cluster: &Cluster<'_>) {
 
 fn every_service_has_its_own_user(host: &Host) {
     let who = "for service in quorum master scheduler agent; do
-        pid=$(systemctl show -P MainPID mesoform-$service)
+        pid=$(systemctl show --value -p MainPID mesoform-$service)
         stat -c \"$service %U\" /proc/$pid
         stat -c '%U:%G %a' /etc/mesoform/pki/$service.key /var/lib/mesoform/$service | xargs
     done";

@@ -11,9 +11,8 @@ use mesoform_plan::{
 use std::path::Path;
 use thiserror::Error;
 
-/// The units of tasks use `OOMPolicy`, which systemd supports since version 243. Older versions of
-/// systemd-run refuse unknown properties.
-const SYSTEMD_MIN: u32 = 243;
+/// Older versions lack the group `@system-service`, so the units' filters would refuse almost all system calls.
+const SYSTEMD_MIN: u32 = 239;
 /// Largest accepted difference between clocks, in milliseconds. It is far below five minutes:
 /// certificates are valid from five minutes before their creation, and a host whose clock is further
 /// behind refuses them.

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::Duration;
 use tokio::process::Command;
+use tokio::sync::OnceCell;
 
 /// Time limit for starting a unit.
 const START_TIMEOUT: Duration = Duration::from_secs(20);
@@ -18,18 +19,24 @@ const STOP_MARGIN: Duration = Duration::from_secs(10);
 /// host's pids.
 const TASKS_MAX: u32 = 4096;
 
+/// Properties with the first version of systemd that has them; older versions refuse them. Without `Type=exec`, an
+/// executor that cannot be started is noticed later. Versions without `OOMPolicy` always continue.
+const NEWER_PROPERTIES: [(&str, u32); 2] = [("Type=exec", 240), ("OOMPolicy=continue", 243)];
+
 /// Starts each executor as a transient service, outside of the agent's own unit.
 #[derive(Debug)]
 pub struct SystemdLauncher {
     command: ExecutorCommand,
     /// The folders that are hidden from tasks.
     hidden: Vec<PathBuf>,
+    /// The version of systemd, read at the first launch.
+    version: OnceCell<u32>,
 }
 
 impl SystemdLauncher {
     /// Tasks see nothing in the folders `hidden`, except for their own files.
     pub fn new(command: ExecutorCommand, hidden: Vec<PathBuf>) -> Self {
-        Self { command, hidden }
+        Self { command, hidden, version: OnceCell::new() }
     }
 
     /// The command line for systemd-run.
@@ -43,7 +50,8 @@ impl SystemdLauncher {
             .collect();
         let mounts =
             confinement(settings, &self.hidden).into_iter().chain(settings.binds.iter().map(bind));
-        for property in properties(settings).into_iter().chain(mounts) {
+        for property in properties(settings).into_iter().filter(|p| self.supports(p)).chain(mounts)
+        {
             arguments.extend(["-p".into(), property.into()]);
         }
         arguments.extend(["--".into(), self.command.program.clone().into_os_string()]);
@@ -52,7 +60,14 @@ impl SystemdLauncher {
         arguments
     }
 
+    fn supports(&self, property: &str) -> bool {
+        let version = self.version.get().unwrap_or(&u32::MAX);
+        !NEWER_PROPERTIES.iter().any(|(newer, since)| *newer == property && version < since)
+    }
+
     async fn start(&self, settings: &LaunchSettings) -> Result<(), LaunchError> {
+        // After a failure, this launch uses all properties, and the next one asks again.
+        let _ = self.version.get_or_try_init(|| async { systemd_version().await.ok_or(()) }).await;
         let mut command = Command::new("systemd-run");
         command
             .args(self.arguments(settings))
@@ -80,6 +95,18 @@ impl Launcher for SystemdLauncher {
     ) -> BoxFuture<'a, Result<(), LaunchError>> {
         self.start(settings).boxed()
     }
+}
+
+async fn systemd_version() -> Option<u32> {
+    let mut command = Command::new("systemd-run");
+    command.arg("--version").stdin(Stdio::null()).env_remove("NOTIFY_SOCKET").kill_on_drop(true);
+    let output = tokio::time::timeout(START_TIMEOUT, command.output()).await.ok()?.ok()?;
+    parse_version(&String::from_utf8_lossy(&output.stdout))
+}
+
+/// Parses `systemd 239 (239-82.el8)`.
+fn parse_version(text: &str) -> Option<u32> {
+    text.strip_prefix("systemd ")?.split(|c: char| !c.is_ascii_digit()).next()?.parse().ok()
 }
 
 /// The name of a task's unit, without `.service`. `short_name`: see `TaskKey::short_name`.
@@ -244,6 +271,12 @@ mod tests {
         ");
         (settings.hides_agent_files, settings.binds) = (false, Vec::new());
         assert!(confinement(&settings, &launcher.hidden).is_empty(), "the unit needs no namespace");
+
+        let all = launcher.arguments(&settings);
+        launcher.version.set(parse_version("systemd 239 (239-82.el8)\n+PAM").unwrap()).unwrap();
+        let old = launcher.arguments(&settings);
+        let omitted: Vec<_> = all.iter().filter(|argument| !old.contains(argument)).collect();
+        assert_eq!(omitted, ["Type=exec", "OOMPolicy=continue"]);
     }
 
     #[test]
