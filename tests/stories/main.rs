@@ -35,6 +35,7 @@ mod deployments_undo_themselves;
 mod disks_as_cloud_init_does;
 mod docker_is_installed;
 mod doctor_finds_faults;
+mod document_adds_a_repository;
 mod down_leaves_nothing;
 mod downgrade_is_refused;
 mod external_etcd;
