@@ -22,7 +22,8 @@ const ACKNOWLEDGE_TIMEOUT: Duration = Duration::from_secs(60);
 /// Accepts and serves connections until the shutdown, then stops listening and waits until the open
 /// connections are drained. Dropping the future aborts all connections.
 pub(crate) async fn serve(listener: TcpListener, server: SocketAddr, context: ServerContext) {
-    let slots = ConnectionSlots::new(context.limits.max_connections, server);
+    let slots = ConnectionSlots::new(context.limits.max_connections, server)
+        .sharing(context.limits.shared_connections.clone());
     let mut connections = JoinSet::new();
     let mut throttle = LogThrottle::default();
     loop {

@@ -4,6 +4,8 @@ use nix::sys::resource::{Resource, getrlimit};
 /// The reserve is a quarter of all descriptors or this number, whichever is greater, but never more
 /// than half.
 const MIN_RESERVE: usize = 256;
+/// The upper bound of the reserve in [`ConnectionBudget::with_small_reserve`].
+const SMALL_RESERVE: usize = 512;
 /// The number of file descriptors that is assumed if the limit is unknown.
 const DEFAULT_FILES: u64 = 65_536;
 /// The kernel's default for `fs.nr_open`, the highest possible limit.
@@ -18,13 +20,17 @@ impl ConnectionBudget {
     /// Derived from the present soft limit. The limit is not raised, since child processes would
     /// inherit it.
     pub fn of_this_process() -> Self {
-        let soft = getrlimit(Resource::RLIMIT_NOFILE).map_or(DEFAULT_FILES, |(soft, _)| soft);
-        Self::from_fd_limit(soft)
+        Self::from_fd_limit(soft_limit(), usize::MAX)
     }
 
-    fn from_fd_limit(files: u64) -> Self {
+    /// Like [`Self::of_this_process`], for a process whose other files do not grow with its connections.
+    pub fn with_small_reserve() -> Self {
+        Self::from_fd_limit(soft_limit(), SMALL_RESERVE)
+    }
+
+    fn from_fd_limit(files: u64, max_reserve: usize) -> Self {
         let files = usize::try_from(files).map_or(MAX_FILES, |files| files.min(MAX_FILES));
-        let reserve = (files / 4).max(MIN_RESERVE).min(files / 2);
+        let reserve = (files / 4).max(MIN_RESERVE).min(files / 2).min(max_reserve);
         Self(files - reserve)
     }
 
@@ -43,16 +49,27 @@ impl ConnectionBudget {
     }
 }
 
+fn soft_limit() -> u64 {
+    getrlimit(Resource::RLIMIT_NOFILE).map_or(DEFAULT_FILES, |(soft, _)| soft)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
     fn a_reserve_is_always_left() {
-        assert_eq!(ConnectionBudget::from_fd_limit(65_536), ConnectionBudget(49_152));
-        assert_eq!(ConnectionBudget::from_fd_limit(1024), ConnectionBudget(768));
-        assert_eq!(ConnectionBudget::from_fd_limit(300), ConnectionBudget(150));
-        assert_eq!(ConnectionBudget::from_fd_limit(u64::MAX), ConnectionBudget(786_432));
+        assert_eq!(ConnectionBudget::from_fd_limit(65_536, usize::MAX), ConnectionBudget(49_152));
+        assert_eq!(ConnectionBudget::from_fd_limit(1024, usize::MAX), ConnectionBudget(768));
+        assert_eq!(ConnectionBudget::from_fd_limit(300, usize::MAX), ConnectionBudget(150));
+        assert_eq!(
+            ConnectionBudget::from_fd_limit(u64::MAX, usize::MAX),
+            ConnectionBudget(786_432)
+        );
+        assert_eq!(
+            ConnectionBudget::from_fd_limit(20_000, SMALL_RESERVE),
+            ConnectionBudget(19_488)
+        );
         assert!(ConnectionBudget::of_this_process().0 > 0);
     }
 

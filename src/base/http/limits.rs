@@ -1,14 +1,19 @@
 use crate::ConnectionBudget;
+use crate::slots::SlotLimits;
 use mesoform_settings::HttpSettings;
+use std::sync::Arc;
 use std::time::Duration;
+use tokio::sync::Semaphore;
 
 /// The limits of an HTTP server.
 #[derive(Debug, Clone)]
 pub struct Limits {
-    /// Maximum number of concurrent connections; [`ConnectionBudget`] may reduce it. An eighth is
+    /// Maximum number of concurrent connections; [`ConnectionBudget`] may reduce it. Up to an eighth is
     /// for connections in the TLS handshake, and a quarter is reserved for clients with a cluster
     /// certificate.
     pub max_connections: usize,
+    /// A permit for each connection after its handshake, shared with another server. See [`Self::lend_connections`].
+    pub shared_connections: Option<Arc<Semaphore>>,
     /// Size of a request body, in bytes.
     pub max_body_bytes: usize,
     /// Size of the bodies of all concurrent requests together, in bytes. The bytes that one client
@@ -41,6 +46,7 @@ impl Default for Limits {
     fn default() -> Self {
         Self {
             max_connections: 4096,
+            shared_connections: None,
             max_body_bytes: 4 << 20,
             max_total_body_bytes: 256 << 20,
             max_total_response_bytes: 64 << 20,
@@ -67,8 +73,27 @@ impl Limits {
         self
     }
 
+    /// The part of [`Self::max_connections`] that is not reserved for handshakes.
+    pub fn max_established(&self) -> usize {
+        SlotLimits::of(self.max_connections).assigned
+    }
+
+    /// Lets the server of `other` have all but `kept` of this server's connections, while this one does not use them.
+    /// The sum of both limits must be within the [`ConnectionBudget`].
+    pub fn lend_connections(&mut self, other: &mut Self, kept: usize) {
+        let lent = self.max_established().saturating_sub(kept);
+        other.max_connections += lent;
+        let shared =
+            Arc::new(Semaphore::new(self.max_established() - lent + other.max_established()));
+        self.shared_connections = Some(shared.clone());
+        other.shared_connections = Some(shared);
+    }
+
     /// The same limits, with no more connections than this process has file descriptors for.
     pub(crate) fn within(self, budget: ConnectionBudget) -> Self {
+        if self.shared_connections.is_some() {
+            return self;
+        }
         let [max_connections] = budget.divide([self.max_connections]);
         Self { max_connections, ..self }
     }

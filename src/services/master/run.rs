@@ -18,6 +18,10 @@ use tokio_util::sync::CancellationToken;
 
 /// Maximum number of connections from agents. Each agent has one, with HTTP/2.
 const AGENT_CONNECTIONS: usize = 131_072;
+/// The connections of the public port that agents cannot take if file descriptors are scarce.
+const MIN_PUBLIC_CONNECTIONS: usize = 512;
+/// See [`HttpServers::max_agents`].
+const MAX_SPARE_CONNECTIONS: usize = 256;
 /// Maximum size of a request from an agent, in bytes. A reconnecting agent sends all its tasks at
 /// once.
 const MAX_AGENT_BODY_BYTES: usize = 64 << 20;
@@ -76,7 +80,7 @@ struct HttpServers {
     enrolment: Option<EnrolmentServer>,
     /// Port 5058.
     libmesos: Option<HttpServer>,
-    /// Leaves connections for handshakes and schedulers, and to tell further agents why they are refused.
+    /// Leaves connections for schedulers and overlays, and to tell further agents why they are refused.
     max_agents: usize,
 }
 
@@ -95,25 +99,25 @@ async fn bind_http_servers(
     let requested =
         [defaults.max_connections, AGENT_CONNECTIONS, enrolment::CONNECTIONS, for_libmesos];
     let [public_connections, internal_connections, enrolment_connections, _] =
-        ConnectionBudget::of_this_process().divide(requested);
+        ConnectionBudget::with_small_reserve().divide(requested);
     let enrolment = match &settings.renewal {
         Some(renewal) => {
             Some(EnrolmentServer::bind(renewal, identity, enrolment_connections).await?)
         }
         None => None,
     };
-    let public = public.with_limits(
-        HttpLimits { max_connections: public_connections, ..defaults.clone() }
-            .keeping_idle_clients(&settings.http),
-    );
-    let limits = HttpLimits {
+    let mut public_limits = HttpLimits { max_connections: public_connections, ..defaults.clone() }
+        .keeping_idle_clients(&settings.http);
+    let mut limits = HttpLimits {
         max_connections: internal_connections,
         max_body_bytes: MAX_AGENT_BODY_BYTES,
         ..defaults
     };
-    let max_agents = internal_connections * 5 / 6;
+    public_limits.lend_connections(&mut limits, MIN_PUBLIC_CONNECTIONS);
+    let max_agents =
+        limits.max_established() - (limits.max_established() / 20).min(MAX_SPARE_CONNECTIONS);
     Ok(HttpServers {
-        public,
+        public: public.with_limits(public_limits),
         internal: internal.with_limits(limits),
         enrolment,
         libmesos,

@@ -15,6 +15,8 @@ pub(crate) struct SlotLimits {
     pub(crate) per_agent: usize,
 }
 
+/// Above this number, handshakes get a smaller share of the connections.
+const ENOUGH_HANDSHAKES: usize = 512;
 /// The lower bound of `per_network`. A single browser already opens six connections.
 const MIN_PER_NETWORK: usize = 32;
 /// The upper bound of `per_agent`. An agent needs only two or three connections.
@@ -22,7 +24,7 @@ const MAX_PER_AGENT: usize = 64;
 
 impl SlotLimits {
     pub(crate) fn of(total: usize) -> Self {
-        let handshaking = (total / 8).max(1);
+        let handshaking = (total / 8).clamp(1, ENOUGH_HANDSHAKES).max(total / 32);
         let assigned = total.saturating_sub(handshaking).max(1);
         let without_certificate = (assigned - total / 4).max(1);
         let per_network = (without_certificate / 4).max(MIN_PER_NETWORK).min(without_certificate);

@@ -11,15 +11,15 @@ mod table;
 mod tests;
 
 pub use handshakes::{HandshakeSlot, HandshakeSlots};
+pub(crate) use limits::SlotLimits;
 pub(crate) use table::{ClientKind, SlotsFull};
 
 use crate::log_throttle::LogThrottle;
-use limits::SlotLimits;
 use std::collections::HashMap;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use table::{Admission, SlotId, SlotTable};
-use tokio::sync::Notify;
+use tokio::sync::{Notify, Semaphore};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
@@ -56,6 +56,12 @@ pub(crate) struct ConnectionSlot {
 impl ConnectionSlots {
     pub(crate) fn new(connections: usize, server: SocketAddr) -> Self {
         Self::with_limits(SlotLimits::of(connections), server)
+    }
+
+    /// See [`crate::Limits::shared_connections`].
+    pub(crate) fn sharing(self, permits: Option<Arc<Semaphore>>) -> Self {
+        self.0.state().table.shared = permits;
+        self
     }
 
     /// Slots for a port that only needs handshake slots.

@@ -3,7 +3,9 @@
 use super::limits::SlotLimits;
 use mesoform_identity::ClientNetwork;
 use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
+use std::sync::Arc;
 use std::time::Duration;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::Instant;
 
 /// Minimum age of a handshake before it is evicted, unless its network has more than half of all
@@ -77,7 +79,9 @@ pub(crate) struct SlotTable {
     /// Connections that have finished the handshake, but got no connection slot. They stay in `handshaking` until they
     /// have got a response with status 503.
     rejected: BTreeSet<SlotId>,
-    assigned: HashMap<SlotId, Holder>,
+    assigned: HashMap<SlotId, (Holder, Option<OwnedSemaphorePermit>)>,
+    /// Limits the assigned slots of this table and another one together.
+    pub(super) shared: Option<Arc<Semaphore>>,
     /// Number of assigned slots of clients without a certificate.
     without_certificate: usize,
     /// Number of unauthenticated connections of each network, without networks that have none.
@@ -95,6 +99,7 @@ impl SlotTable {
             by_network: HashMap::new(),
             rejected: BTreeSet::new(),
             assigned: HashMap::new(),
+            shared: None,
             without_certificate: 0,
             anonymous: HashMap::new(),
             agents: HashMap::new(),
@@ -155,7 +160,11 @@ impl SlotTable {
             // The connection was evicted.
             return Err(SlotsFull::Total);
         };
-        let holder = self.reserve(network, client_kind).inspect_err(|_| {
+        let permit = self.shared.clone().map(Semaphore::try_acquire_owned).transpose();
+        let reserved = permit
+            .map_err(|_| SlotsFull::Total)
+            .and_then(|permit| Ok((self.reserve(network, client_kind)?, permit)));
+        let holder = reserved.inspect_err(|_| {
             self.rejected.insert(id);
         })?;
         self.release(id);
@@ -192,7 +201,7 @@ impl SlotTable {
     /// The client has authenticated with a password, so it no longer counts towards the limit of
     /// its network.
     pub(crate) fn set_authenticated(&mut self, id: SlotId) {
-        if let Some(holder @ Holder::Anonymous(_)) = self.assigned.get_mut(&id)
+        if let Some((holder @ Holder::Anonymous(_), _)) = self.assigned.get_mut(&id)
             && let Holder::Anonymous(network) = std::mem::replace(holder, Holder::User)
         {
             decrement(&mut self.anonymous, &network);
@@ -210,7 +219,7 @@ impl SlotTable {
                 self.by_network.remove(&network);
             }
         }
-        match self.assigned.remove(&id) {
+        match self.assigned.remove(&id).map(|(holder, _)| holder) {
             Some(Holder::Anonymous(network)) => {
                 self.without_certificate -= 1;
                 decrement(&mut self.anonymous, &network);

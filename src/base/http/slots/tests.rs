@@ -183,3 +183,26 @@ proptest! {
         prop_assert_eq!(table.sizes(), (0, 0));
     }
 }
+
+#[tokio::test]
+async fn a_server_gets_the_connections_that_another_one_does_not_use() {
+    let [mut lender, mut other] =
+        [80, 160].map(|max_connections| crate::Limits { max_connections, ..Default::default() });
+    lender.lend_connections(&mut other, 10);
+    let address = std::net::SocketAddr::from(([127, 0, 0, 1], 1));
+    let [lender, other] = [lender, other].map(|it| {
+        super::ConnectionSlots::new(it.max_connections, address).sharing(it.shared_connections)
+    });
+    let fill = async |slots: &super::ConnectionSlots| {
+        let mut taken = Vec::new();
+        loop {
+            let slot = slots.acquire(address.ip()).await;
+            match slot.assign(ClientKind::ClusterMember { agent_host: None }) {
+                Ok(()) => taken.push(slot),
+                Err(_) => return taken,
+            }
+        }
+    };
+    assert_eq!([fill(&other).await, fill(&lender).await].map(|it| it.len()), [193, 10]);
+    assert_eq!([fill(&lender).await, fill(&other).await].map(|it| it.len()), [70, 133]);
+}
