@@ -498,6 +498,13 @@ fn short_o_is_a_path(args: &[OsString]) -> bool {
 /// command is `quorum`.
 pub fn parse(args: impl Iterator<Item = OsString>) -> Result<Cli, clap::Error> {
     let mut args: Vec<OsString> = args.collect();
+    // Each task has an executor, which would keep the memory of clap's description of all commands.
+    if let [_, command, option, dir] = &args[..]
+        && command == "executor"
+        && option == "--dir"
+    {
+        return Ok(Cli { command: Command::Executor { dir: dir.into() } });
+    }
     let service = args
         .first()
         .and_then(|arg0| Path::new(arg0).file_name()?.to_str()?.strip_prefix("mesoform-"))

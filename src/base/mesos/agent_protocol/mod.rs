@@ -17,7 +17,7 @@ pub use fence::{Fenced, FencingToken, InvalidQuorumId, QuorumId};
 pub use master_message::{MasterMessage, MasterMessageKind};
 pub use report::{Pong, Report, StatusUpdate};
 pub use subscribe::{Subscribe, TaskReport};
-pub use timing::{CONNECT_TIMEOUT, UNRESPONSIVE_HOST_TIMEOUT};
+pub use timing::{CONNECT_TIMEOUT, PROBE_INTERVAL, PROBE_TIMEOUT, UNRESPONSIVE_HOST_TIMEOUT};
 
 /// The version of this protocol.
 pub const PROTOCOL: u32 = 1;

@@ -4,6 +4,7 @@ use super::{
 };
 use crate::agent_protocol::QuorumId;
 use crate::scheduler::Call;
+use bytes::Bytes;
 use mesoform_errors::cause;
 use reqwest::header::{ACCEPT, CONTENT_TYPE, LOCATION};
 use reqwest::{Client, Response};
@@ -49,11 +50,9 @@ impl Connector {
     pub async fn post(
         &self,
         master: &Url,
-        call: &Call,
+        body: Bytes,
         stream_id: Option<&str>,
     ) -> Result<Reply, ClientError> {
-        let body =
-            serde_json::to_vec(call).map_err(|e| ClientError::Encode { cause: e.to_string() })?;
         let mut master = master.clone();
         let mut previous = master.clone();
         for _ in 0..=MAX_REDIRECTS {
@@ -77,7 +76,7 @@ impl Connector {
     async fn send(
         &self,
         master: &Url,
-        body: Vec<u8>,
+        body: Bytes,
         stream_id: Option<&str>,
     ) -> Result<Response, ClientError> {
         let mut request = self
@@ -102,6 +101,10 @@ impl Connector {
             }
         }
     }
+}
+
+pub(super) fn encode(call: &Call) -> Result<Vec<u8>, ClientError> {
+    serde_json::to_vec(call).map_err(|e| ClientError::Encode { cause: e.to_string() })
 }
 
 fn http_client(options: &ClientOptions) -> Result<Client, ClientError> {

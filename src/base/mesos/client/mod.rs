@@ -28,6 +28,11 @@ pub const SCHEDULER_PATH: &str = "/api/v1/scheduler";
 pub const STREAM_ID: &str = "Mesos-Stream-Id";
 /// The header for [`ClientOptions::quorum`]. Mesos has no such header.
 pub const QUORUM: &str = "Mesoform-Quorum";
+/// With this header in its response to SUBSCRIBE, a master accepts a JSON list of calls in one request. Mesos and
+/// version 0.2 do not.
+pub const CALL_LISTS: &str = "Mesoform-Call-Lists";
+/// The most calls in such a list.
+pub const MAX_LISTED_CALLS: usize = 256;
 
 /// Time limit for a TCP connection. It is short because a host that is down never answers, and the
 /// next master is tried only after this time.
@@ -55,10 +60,10 @@ impl SchedulerClient {
     /// No master could be reached, no master is the leader, or the leader rejected the framework.
     /// With several masters, the error comes from the last master that responded.
     pub async fn subscribe(&self, framework: FrameworkInfo) -> Result<Subscription, ClientError> {
-        let call = Call::subscribe(framework);
+        let call = bytes::Bytes::from(connector::encode(&Call::subscribe(framework))?);
         let mut failure = None;
         for master in self.connector.masters() {
-            match self.connector.post(master, &call, None).await {
+            match self.connector.post(master, call.clone(), None).await {
                 Ok(reply) => return Subscription::new(self.connector.clone(), reply),
                 Err(error) if error.is_refusal() => return Err(error),
                 // An error response is more informative than a later master's timeout.

@@ -1,5 +1,5 @@
 use super::connector::{Connector, Reply};
-use super::{CallSender, ClientError, STREAM_ID};
+use super::{CALL_LISTS, CallSender, ClientError, STREAM_ID};
 use crate::recordio::Decoder;
 use crate::scheduler::Event;
 use bytes::Bytes;
@@ -43,7 +43,9 @@ impl Subscription {
             return Err(ClientError::Refused { master: master.to_string(), status, body });
         }
         let stream_id = response.headers().get(STREAM_ID).and_then(|v| v.to_str().ok());
-        let caller = CallSender::new(connector, master.clone(), stream_id.map(str::to_owned));
+        let takes_lists = response.headers().contains_key(CALL_LISTS);
+        let caller =
+            CallSender::new(connector, master.clone(), stream_id.map(str::to_owned), takes_lists);
         Ok(Self {
             caller,
             master,

@@ -70,7 +70,9 @@ impl RangeSet {
     }
 
     pub fn add(&mut self, other: &Self) {
-        *self = Self::new(self.iter().chain(other.iter()));
+        if !self.contains(other) {
+            *self = Self::new(self.iter().chain(other.iter()));
+        }
     }
 
     pub fn subtract(&mut self, other: &Self) {

@@ -12,7 +12,7 @@ use crate::event::Event;
 use backoff::{Backoff, random_index};
 use mesoform_errors::cause;
 use mesoform_mesos::agent_protocol::{
-    CONNECT_TIMEOUT, Fenced, Pong, Report, SUBSCRIBE_PATH, Subscribe,
+    CONNECT_TIMEOUT, Fenced, PROBE_INTERVAL, PROBE_TIMEOUT, Pong, Report, SUBSCRIBE_PATH, Subscribe,
 };
 use reqwest::{Client, Response, StatusCode, Url, header, redirect};
 use rustls::ClientConfig;
@@ -28,10 +28,6 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 const MAX_MESSAGE_CHARS: usize = 1000;
 /// Maximum number of redirects between masters.
 const MAX_REDIRECTS: usize = 4;
-/// Interval and time limit of the keep-alive probes, by which the agent detects that a master's host or process has
-/// failed.
-const PROBE_INTERVAL: Duration = Duration::from_secs(2);
-const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Messages to the master.
 #[derive(Debug, Clone, PartialEq)]

@@ -48,7 +48,7 @@ fn show(kind: &'static str, field: &'static str) -> MethodRouter<LeaderLookup> {
     let view = move |core: &Core, _: &Selection| {
         let mut response = tagged(kind, Core::view_of_call(kind).map(|view| view(core)).into());
         protobuf::prune("master.Response", &mut response);
-        response[kind.to_lowercase()].get_mut(field).map_or(json!([]), Value::take)
+        response[kind.to_lowercase()].get_mut(field).map_or(json!([]), Value::take).into()
     };
     get(move |lookup, uri| views::show(lookup, uri, kind, view))
 }

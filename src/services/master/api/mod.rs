@@ -10,7 +10,7 @@ pub mod scheduler;
 mod status;
 mod views;
 
-use crate::core::{Core, Selection};
+use crate::core::{Core, JsonText, Selection};
 use crate::leader_lookup::{ApiPort, LeaderLookup};
 use axum::extract::State;
 use axum::response::IntoResponse as _;
@@ -19,26 +19,26 @@ use axum::{Json, Router};
 use mesoform_mesos::ReservationList;
 use mesoform_mesosapi::views::system_statistics;
 use mesoform_mesosapi::{OPERATOR_PATHS, prometheus};
-use serde_json::{Value, json};
+use serde_json::json;
 
-type View = fn(&Core, &Selection) -> Value;
+type View = fn(&Core, &Selection) -> JsonText;
 
 /// The endpoints that show a part of the master's state.
 const VIEWS: [(&str, View); 7] = [
-    ("flags", |core, _| json!({ "flags": core.flags() })),
+    ("flags", |core, _| json!({ "flags": core.flags() }).into()),
     ("state", |core, _| core.state_json()),
     ("state-summary", |core, _| core.state_summary_json()),
     ("slaves", Core::slaves_json),
     ("frameworks", Core::frameworks_json),
     ("tasks", Core::tasks_json),
-    ("roles", |core, _| core.roles_json()),
+    ("roles", |core, _| core.roles_json().into()),
 ];
 
 /// The routes of the internal port from which schedulers read the unused and the reserved resources.
 pub fn resources_router(lookup: LeaderLookup) -> Router {
     let show =
         |lookup, uri| views::show(lookup, uri, "unused", |core, _| core.unused_resources_json());
-    let list: View = |core, _| json!(core.reservation_list());
+    let list: View = |core, _| JsonText::of(&core.reservation_list());
     let show_reserved = move |lookup, uri| views::show(lookup, uri, "reserved", list);
     Router::new()
         .route("/mesoform/unused-resources", get(show))

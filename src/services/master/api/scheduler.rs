@@ -15,7 +15,7 @@ use http::{HeaderMap, HeaderValue, StatusCode, header};
 use mesoform_http::Caller;
 use mesoform_identity::Role;
 use mesoform_mesos::agent_protocol::QuorumId;
-use mesoform_mesos::client::{QUORUM, SCHEDULER_PATH, STREAM_ID};
+use mesoform_mesos::client::{CALL_LISTS, MAX_LISTED_CALLS, QUORUM, SCHEDULER_PATH, STREAM_ID};
 use mesoform_mesos::scheduler::{Call, CallBody, Subscribe};
 use mesoform_mesos::{FrameworkId, recordio};
 use mesoform_mesosapi::{Encoding, Rejection, parse_record};
@@ -46,14 +46,21 @@ async fn scheduler(
     };
     let checked =
         check_caller(&caller).and_then(|()| check_quorum(&headers, engine.fence().quorum));
-    let call = match checked
-        .and_then(|()| parse(port, &headers, &body).map_err(|it| it.into_response().into()))
-    {
+    if let Err(reply) = checked {
+        return *reply;
+    }
+    if port == ApiPort::Internal && body.starts_with(b"[") {
+        return handle_list(&engine, &headers, &body).await;
+    }
+    let call = match parse(port, &headers, &body) {
         Ok(call) => call,
-        Err(reply) => return *reply,
+        Err(rejection) => return rejection.into_response(),
     };
     match call.body {
-        CallBody::Subscribe(body) => subscribe(&engine, &headers, call.framework_id, *body).await,
+        CallBody::Subscribe(body) => {
+            let lists = (port == ApiPort::Internal).then_some([(CALL_LISTS, "1")]);
+            (lists, subscribe(&engine, &headers, call.framework_id, *body).await).into_response()
+        }
         body => handle_call(&engine, &headers, call.framework_id, body).await,
     }
 }
@@ -161,11 +168,7 @@ async fn handle_call(
     id: Option<FrameworkId>,
     body: CallBody,
 ) -> Response {
-    // The id 0 is never assigned, so a value that is not a UUID matches no stream.
-    let stream = headers.get(STREAM_ID).map(|value| {
-        let id = value.to_str().ok().and_then(|id| Uuid::parse_str(id).ok());
-        StreamId(id.map_or(0, |id| id.as_u128()))
-    });
+    let stream = stream_id(headers);
     // Only UPDATE_FRAMEWORK is synchronous. The effects of the other calls follow as events.
     let is_synchronous = matches!(body, CallBody::UpdateFramework(_));
     let success = if is_synchronous { StatusCode::OK } else { StatusCode::ACCEPTED };
@@ -173,6 +176,34 @@ async fn handle_call(
         Ok(()) => text(success, ""),
         Err(failure) => error_response(&failure),
     }
+}
+
+/// See [`CALL_LISTS`].
+async fn handle_list(engine: &EngineHandle, headers: &HeaderMap, json: &[u8]) -> Response {
+    let calls: Vec<Call> = match serde_json::from_slice(json) {
+        Ok(calls) => calls,
+        Err(error) => {
+            return text(StatusCode::BAD_REQUEST, format!("invalid list of calls: {error}"));
+        }
+    };
+    if calls.len() > MAX_LISTED_CALLS
+        || calls.iter().any(|it| matches!(it.body, CallBody::Subscribe(_)))
+    {
+        let message =
+            format!("a list must have at most {MAX_LISTED_CALLS} calls, and no SUBSCRIBE");
+        return text(StatusCode::BAD_REQUEST, message);
+    }
+    let stream = stream_id(headers);
+    match engine.apply(move |core, now| core.call_all(stream, calls, now)).await {
+        Ok(()) => text(StatusCode::ACCEPTED, ""),
+        Err(failure) => error_response(&failure),
+    }
+}
+
+fn stream_id(headers: &HeaderMap) -> Option<StreamId> {
+    let id = headers.get(STREAM_ID)?.to_str().ok().and_then(|id| Uuid::parse_str(id).ok());
+    // The id 0 is never assigned, so a value that is not a UUID matches no stream.
+    Some(StreamId(id.map_or(0, |id| id.as_u128())))
 }
 
 fn error_response(failure: &EngineError) -> Response {

@@ -45,10 +45,10 @@ pub use policy::{DrainConfig, Policy, Quota};
 pub use record::AgentRecord;
 pub use refusal::Refusal;
 pub use term::Term;
-pub use view::{AgentSummary, FencedSummary, Fingerprint, FrameworkSummary, Selection};
+pub use view::{AgentSummary, FencedSummary, Fingerprint, FrameworkSummary, JsonText, Selection};
 
 use agent::Agent;
-use agents::{Admission, AgentTotals, Fenced, Liveness, Unreachable};
+use agents::{Admission, AgentTotals, Fenced, Liveness, Overload, Unreachable};
 use amounts::Amounts;
 use framework::Framework;
 use mesoform_mesos::agent_protocol::{FencingToken, MasterMessage, MasterMessageKind};
@@ -80,6 +80,8 @@ pub struct Core {
     now: Now,
     agents: SharedMap<AgentId, Agent>,
     liveness: Unshared<HashMap<AgentId, Liveness>>,
+    overload: Unshared<Overload>,
+    sweep_order: Unshared<BTreeSet<allocate::SweepPosition>>,
     /// Whether the last input has changed nothing but `liveness` and timers.
     has_same_views: bool,
     /// The agents that the next rounds of offers must visit.
@@ -161,6 +163,8 @@ impl Core {
             now,
             agents: SharedMap::default(),
             liveness: Unshared::default(),
+            overload: Unshared::default(),
+            sweep_order: Unshared::default(),
             has_same_views: false,
             changed_agents: Unshared::default(),
             roles: Roles::default(),
@@ -226,6 +230,7 @@ impl Core {
     pub fn tick(&mut self, now: Now) -> Vec<Effect> {
         self.now = now;
         self.has_same_views = true;
+        self.check_delay_of_timers();
         while let Some(timer) = self.timers.take_due(now.since_start) {
             // These two report it themselves if an agent does not answer.
             self.has_same_views &= matches!(timer, Timer::Ping(_) | Timer::PongTimeout(_));

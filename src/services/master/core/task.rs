@@ -84,6 +84,8 @@ impl Task {
     /// duplicates.
     pub fn add_status(&mut self, status: &TaskStatus) {
         self.statuses.retain(|earlier| earlier.state != status.state);
+        // A status is large, and most tasks have one or two.
+        self.statuses.reserve_exact(1);
         self.statuses.push(status.clone());
     }
 }

@@ -1,6 +1,7 @@
 use super::{FakeAgent, MemoryQuorum, Pki, TestMaster};
+use mesoform_identity::Role;
 use mesoform_mesos::agent_protocol::MasterMessageKind;
-use mesoform_mesos::client::Subscription;
+use mesoform_mesos::client::{MAX_LISTED_CALLS, Subscription};
 use mesoform_mesos::scheduler::{Accept, Acknowledge, CallBody, Event, Kill};
 use mesoform_mesos::{
     ClientEvent, CommandInfo, FrameworkInfo, Operation, Resource, Resources, TaskId, TaskInfo,
@@ -116,4 +117,23 @@ async fn a_framework_without_failover_timeout_is_removed_when_it_disconnects() {
         while !master.get("/frameworks").await["frameworks"].as_array().unwrap().is_empty() {}
     };
     tokio::time::timeout(Duration::from_secs(90), removed).await.unwrap();
+}
+
+#[tokio::test]
+async fn many_calls_keep_their_order_with_and_without_lists() {
+    let (quorum, pki) = (MemoryQuorum::new(), Pki::new());
+    let master = TestMaster::start("m1", &quorum, &pki).await;
+    master.await_leadership().await;
+    let ids = || (0..MAX_LISTED_CALLS + 2).map(|number| TaskId::new(number.to_string()));
+    let kill = |task_id| CallBody::Kill(Kill { task_id, agent_id: None, kill_policy: None });
+    for client in [master.client(), master.internal_client(&pki, Role::Scheduler)] {
+        let mut web = client.subscribe(FrameworkInfo::new("web", "root")).await.unwrap();
+        next_event(&mut web).await;
+        let mut calls = ids().map(kill).chain([CallBody::Teardown, CallBody::Teardown]);
+        let refusal = web.caller().call_all(&mut calls).await.unwrap_err();
+        assert!(refusal.to_string().contains("400"), "{refusal}");
+        for id in ids() {
+            assert_eq!(next_status(&mut web).await.task_id, id);
+        }
+    }
 }

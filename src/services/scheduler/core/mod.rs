@@ -240,7 +240,7 @@ impl Core {
             }
             Input::UnusedResources(unused) => self.preempt(unused, now, &mut output),
             Input::Reservations(list) => self.handle_reservations(&list, now, &mut output),
-            Input::AgentLost(agent) => self.handle_agent_lost(&agent, now),
+            Input::AgentLost(agent) => self.reconciliation.add_lost_agent(agent),
             Input::FrameworkRemoved => self.handle_framework_removed(now, &mut output),
             Input::Wake => {}
         }

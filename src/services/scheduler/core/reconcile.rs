@@ -1,6 +1,6 @@
 use super::{Core, Effect, Now, Output, TaskRef};
 use crate::model::InstanceId;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// Interval of the explicit reconciliation of all known tasks, and the longest interval of the
@@ -15,6 +15,10 @@ const MAX_BACKOFF: Duration = Duration::from_secs(60);
 const ANSWER_TIMEOUT: Duration = Duration::from_millis(500);
 /// Maximum number of tasks in one call.
 const MAX_TASKS: usize = 1000;
+/// The master gets this much more time for each [`MAX_TASKS`] that it is asked about.
+const TIME_PER_CALL: Duration = Duration::from_millis(200);
+/// The search for the instances of lost agents visits all instances. For each this many, the next search waits 1 ms.
+const SEARCHED_PER_MILLISECOND: u64 = 100;
 /// Delay before the second implicit reconciliation. It is short, since agents may reconnect to the master later
 /// than the scheduler.
 const FIRST_IMPLICIT_INTERVAL: Duration = Duration::from_secs(15);
@@ -36,6 +40,9 @@ pub struct Reconciliation {
     /// When to send the next implicit request.
     implicit_at: Duration,
     implicit_interval: Duration,
+    /// Agents whose instances the next search must find.
+    lost_agents: BTreeSet<String>,
+    earliest_search: Duration,
 }
 
 impl Reconciliation {
@@ -48,6 +55,8 @@ impl Reconciliation {
             explicit_at: now.monotonic,
             implicit_at: now.monotonic,
             implicit_interval: FIRST_IMPLICIT_INTERVAL,
+            lost_agents: BTreeSet::new(),
+            earliest_search: now.monotonic,
         }
     }
 
@@ -82,7 +91,16 @@ impl Reconciliation {
     /// When the next request or timeout is due.
     pub fn next(&self) -> Option<Duration> {
         let at = [self.explicit_at, self.implicit_at].into_iter();
-        at.chain(self.request_at).chain(self.answer_timeout_at).min()
+        at.chain(self.request_at).chain(self.answer_timeout_at).chain(self.search_at()).min()
+    }
+
+    /// Asks the master for the state of all tasks on the agent.
+    pub fn add_lost_agent(&mut self, agent: String) {
+        self.lost_agents.insert(agent);
+    }
+
+    fn search_at(&self) -> Option<Duration> {
+        (!self.lost_agents.is_empty()).then_some(self.earliest_search)
     }
 
     /// Whether a request about the tasks in `unanswered` is due.
@@ -92,13 +110,23 @@ impl Reconciliation {
 }
 
 impl Core {
-    /// Asks the master for the state of all tasks on the agent.
-    pub(super) fn handle_agent_lost(&mut self, agent: &str, now: Now) {
+    fn request_tasks_of_lost_agents(&mut self, now: Now) {
+        if self.reconciliation.search_at().is_none_or(|at| at > now.monotonic) {
+            return;
+        }
+        let lost = std::mem::take(&mut self.reconciliation.lost_agents);
         let all_instances = self.state.all_instances();
-        let on_agent: Vec<_> =
-            all_instances.iter().filter(|instance| instance.agent_id == agent).collect();
-        if let Some(first) = on_agent.first() {
-            let (host, instances) = (&first.host, on_agent.len());
+        let pause = Duration::from_millis(all_instances.len() as u64 / SEARCHED_PER_MILLISECOND);
+        self.reconciliation.earliest_search = now.monotonic.saturating_add(pause);
+        let mut by_agent: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for instance in all_instances.iter().filter(|it| lost.contains(&it.agent_id)) {
+            by_agent
+                .entry((&instance.agent_id, &instance.host))
+                .or_default()
+                .push(instance.id.clone());
+        }
+        for ((agent, host), ids) in &by_agent {
+            let instances = ids.len();
             tracing::warn!(
                 agent,
                 host,
@@ -106,8 +134,7 @@ impl Core {
                 "the master has removed an agent with instances"
             );
         }
-        let ids = on_agent.into_iter().map(|instance| instance.id.clone());
-        self.reconciliation.request(ids, now);
+        self.reconciliation.request(by_agent.into_values().flatten(), now);
     }
 
     /// Asks the master for all tasks, so that `handle_status_update` kills those without a record.
@@ -129,6 +156,7 @@ impl Core {
             return;
         }
         self.request_all_tasks(now, output);
+        self.request_tasks_of_lost_agents(now);
         let reconciliation = &mut self.reconciliation;
         // The master does not answer for tasks whose agent may still reconnect to it.
         if reconciliation.answer_timeout_at.take_if(|at| *at <= now.monotonic).is_some() {
@@ -140,8 +168,8 @@ impl Core {
         if !asks_about_all && !reconciliation.is_due(now) {
             return;
         }
-        let all_instances = self.state.all_instances();
         if asks_about_all {
+            let all_instances = self.state.all_instances();
             reconciliation.explicit_at = now.monotonic.saturating_add(INTERVAL);
             reconciliation.unanswered = all_instances.iter().map(|i| i.id.clone()).collect();
             reconciliation.backoff = INITIAL_BACKOFF;
@@ -150,13 +178,18 @@ impl Core {
             reconciliation.request_at = None;
             return;
         }
+        let full_calls = (reconciliation.unanswered.len() / MAX_TASKS) as u32;
+        let answered_at = now.monotonic.saturating_add(TIME_PER_CALL * full_calls);
         let is_retry = !asks_about_all && reconciliation.backoff > INITIAL_BACKOFF;
         if is_retry {
-            reconciliation.answer_timeout_at = Some(now.monotonic.saturating_add(ANSWER_TIMEOUT));
+            reconciliation.answer_timeout_at = Some(answered_at.saturating_add(ANSWER_TIMEOUT));
         }
-        reconciliation.request_at = Some(now.monotonic.saturating_add(reconciliation.backoff));
+        reconciliation.request_at = Some(answered_at.saturating_add(reconciliation.backoff));
         reconciliation.backoff = reconciliation.backoff.saturating_mul(2).min(MAX_BACKOFF);
-        let unanswered = all_instances.iter().filter(|i| reconciliation.unanswered.contains(&i.id));
+        let unanswered = reconciliation
+            .unanswered
+            .iter()
+            .filter_map(|id| self.state.instance(&InstanceId::parse(id.as_str())?.1, id));
         let tasks: Vec<TaskRef> = unanswered.flat_map(|i| TaskRef::all(i)).collect();
         for chunk in tasks.chunks(MAX_TASKS) {
             output.add_effect(Effect::Reconcile(chunk.to_vec()));

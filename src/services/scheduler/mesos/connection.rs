@@ -2,15 +2,13 @@ use super::calls::call;
 use super::offers;
 use super::secrets::SecretFiles;
 use crate::core::{Effect, Input, ReservationList, View};
+use futures::FutureExt;
 use futures::future::BoxFuture;
-use futures::stream::FuturesUnordered;
-use futures::{FutureExt, StreamExt};
 use mesoform_coordination::Leader;
-use mesoform_mesos::client::{CallSender, Subscription};
+use mesoform_mesos::client::{CallSender, MAX_LISTED_CALLS, Subscription};
 use mesoform_mesos::scheduler::{CallBody, Event};
 use mesoform_mesos::{ClientError, ClientEvent, FrameworkId, FrameworkInfo, SchedulerClient};
 use serde::Deserialize;
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{Notify, mpsc, watch};
@@ -19,11 +17,6 @@ use tokio_util::sync::CancellationToken;
 /// Delay before the first attempt to resubscribe. It doubles with each further attempt.
 const INITIAL_BACKOFF: Duration = Duration::from_millis(100);
 const MAX_BACKOFF: Duration = Duration::from_millis(500);
-/// Maximum number of agents for which launches and kills are sent at the same time.
-const MAX_CONCURRENT_AGENTS: usize = 16;
-const MAX_BATCH: usize = 1024;
-/// Maximum number of concurrent acknowledgements.
-const MAX_CONCURRENT_ACKS: usize = 16;
 
 /// Returns the framework's description for a subscription, with its id if it has one.
 pub type DescribeFramework = Box<dyn Fn(Option<FrameworkId>) -> FrameworkInfo + Send + Sync>;
@@ -74,45 +67,21 @@ impl FrameworkConnection {
             caller: watch::Sender::default(),
             call_failed: Notify::new(),
         };
-        let (acks, mut ack_queue) = mpsc::channel(1024);
         let list_requested = Notify::new();
-        let ordered = async {
+        let send_calls = async {
             let (mut calls, mut batch) = (calls, Vec::new());
-            while calls.recv_many(&mut batch, MAX_BATCH).await > 0 {
-                let mut by_agent: BTreeMap<String, Vec<Effect>> = BTreeMap::new();
-                for effect in batch.drain(..) {
-                    match (agent_of(&effect), &effect) {
-                        (Some(agent), _) => by_agent.entry(agent).or_default().push(effect),
-                        (_, Effect::Acknowledge { .. }) => drop(acks.send(effect).await),
-                        (_, Effect::ListReservations) => {
-                            call_queue.send_all(&mut by_agent).await;
-                            list_requested.notify_one();
-                        }
-                        // For example, a reconciliation must not overtake a launch.
-                        _ => {
-                            call_queue.send_all(&mut by_agent).await;
-                            call_queue.send(effect).await;
-                        }
-                    }
-                }
-                call_queue.send_all(&mut by_agent).await;
-            }
-        };
-        let acknowledge = async {
-            let mut running = FuturesUnordered::new();
-            loop {
-                tokio::select! {
-                    effect = ack_queue.recv(), if running.len() < MAX_CONCURRENT_ACKS => match effect {
-                        Some(effect) => running.push(call_queue.send(effect)),
-                        None => break,
-                    },
-                    Some(()) = running.next(), if !running.is_empty() => {}
+            while calls.recv_many(&mut batch, MAX_LISTED_CALLS).await > 0 {
+                let requests_list = batch.iter().any(|it| matches!(it, Effect::ListReservations));
+                call_queue.send(std::mem::take(&mut batch)).await;
+                // The list must show the results of the earlier operations.
+                if requests_list {
+                    list_requested.notify_one();
                 }
             }
         };
         tokio::select! {
             () = self.stop.cancelled() => {}
-            () = async { tokio::join!(ordered, acknowledge); } => {}
+            () = send_calls => {}
             () = self.keep_subscribed(&call_queue) => {}
             () = self.read_reservations(&call_queue, &list_requested) => {}
         }
@@ -250,34 +219,11 @@ impl FrameworkConnection {
     }
 }
 
-/// The agent of a call whose order matters only among the calls for this agent.
-fn agent_of(effect: &Effect) -> Option<String> {
-    match effect {
-        Effect::Accept { launches, .. } => Some(launches.first()?.instance.agent_id.clone()),
-        Effect::Kill(task) => task.agent_id.clone(),
-        _ => None,
-    }
-}
-
 impl CallQueue {
-    async fn send_all(&self, by_agent: &mut BTreeMap<String, Vec<Effect>>) {
-        let send = |effects: Vec<Effect>| async move {
-            for effect in effects {
-                self.send(effect).await;
-            }
-        };
-        futures::stream::iter(std::mem::take(by_agent).into_values())
-            .for_each_concurrent(MAX_CONCURRENT_AGENTS, send)
-            .await;
-    }
-
-    async fn send(&self, effect: Effect) {
+    fn to_call(&self, effect: Effect) -> Option<CallBody> {
         if let Effect::Kill(task) = &effect {
             tracing::info!(task = task.task_id, "killing a task");
         }
-        let mut current_caller = self.caller.subscribe();
-        let caller = current_caller.borrow_and_update().clone();
-        let Some(caller) = caller else { return };
         let mut failed = Vec::new();
         let body = call(effect, &self.secrets, &mut failed);
         for update in failed {
@@ -291,17 +237,23 @@ impl CallQueue {
                 self.call_failed.notify_one();
             }
         }
-        let Some(body) = body else { return };
-        let kind = CallBody::kind(&body);
+        body
+    }
+
+    async fn send(&self, effects: Vec<Effect>) {
+        let mut current_caller = self.caller.subscribe();
+        let caller = current_caller.borrow_and_update().clone();
+        let Some(caller) = caller else { return };
+        let mut calls = effects.into_iter().filter_map(|effect| self.to_call(effect));
         let sent = tokio::select! {
             biased;
             // The subscription has ended. A call to a master that does not answer would delay the calls of the next
             // subscription, and its failure would then end that subscription.
             _ = current_caller.changed() => return,
-            sent = caller.call(body) => sent,
+            sent = caller.call_all(&mut calls) => sent,
         };
         if let Err(error) = sent {
-            tracing::warn!(kind, %error, "a call to the master failed; subscribing again");
+            tracing::warn!(%error, "a call to the master failed; subscribing again");
             self.call_failed.notify_one();
         }
     }

@@ -1,4 +1,5 @@
 use super::Unreachable;
+use crate::core::allocate::SweepPosition;
 use crate::core::amounts::Amounts;
 use crate::core::{AgentRecord, Core, Effect, RegistryWrite, TaskKey, Timer};
 use mesoform_mesos::scheduler::{Event, Failure};
@@ -108,6 +109,7 @@ impl Core {
             self.total.subtract(&agent.total);
             self.roles.change_reserved(&agent.total, Amounts::subtract);
             self.liveness.remove(id);
+            self.sweep_order.remove(&SweepPosition::of(id));
             self.rescind_inverse_offers(id);
             self.publish("AGENT_REMOVED", |_| Some(serde_json::json!({ "agent_id": id })));
         }

@@ -8,6 +8,7 @@
 
 mod fence;
 mod lose;
+mod overload;
 mod ping;
 mod recover;
 mod register;
@@ -15,6 +16,7 @@ mod subscribe;
 mod take_over;
 
 pub use fence::Fenced;
+pub use overload::Overload;
 pub use ping::Liveness;
 
 use super::{AgentRecord, StreamId, TaskKey};

@@ -8,7 +8,8 @@ use std::time::Duration;
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Liveness {
     pub last_heard: Duration,
-    pub last_ping: Duration,
+    /// The time of the first ping since `last_heard`.
+    pub unanswered_since: Option<Duration>,
 }
 
 impl Core {
@@ -52,7 +53,11 @@ impl Core {
             let (certificate_host, agent_host) = (host.to_owned(), agent.info.hostname.clone());
             return Err(Refusal::OtherHost { certificate_host, agent_host });
         }
+        let mut is_late = false;
         if let Some(liveness) = self.liveness.get_mut(id) {
+            is_late = liveness.unanswered_since.take().is_some_and(|since| {
+                self.now.since_start.saturating_sub(since) > self.limits.pong_timeout() / 2
+            });
             liveness.last_heard = self.now.since_start;
         }
         if agent.is_unresponsive
@@ -62,20 +67,25 @@ impl Core {
             self.report_responsive(id);
             self.offer_agent(id);
         }
+        if is_late {
+            self.count_late_agent(id);
+        }
         Ok(())
     }
 
     /// Sends a ping, or removes the agent if it has not responded for too long.
     pub(in crate::core) fn ping(&mut self, id: &AgentId) {
+        let end_of_grace = self.end_of_grace(id);
         let Some(liveness) = self.liveness.get_mut(id) else { return };
-        let deadline = liveness.last_heard.saturating_add(self.limits.unreachable_after());
+        let deadline =
+            liveness.last_heard.saturating_add(self.limits.unreachable_after()).max(end_of_grace);
         if self.now.since_start >= deadline {
             self.has_same_views = false;
             self.begin_agent_loss(id);
             return;
         }
         let next = deadline.min(self.now + self.limits.ping_interval);
-        liveness.last_ping = self.now.since_start;
+        liveness.unanswered_since.get_or_insert(self.now.since_start);
         self.timers.set(Timer::Ping(id.clone()), next);
         self.timers
             .set_at_latest(Timer::PongTimeout(id.clone()), self.now + self.limits.pong_timeout());
@@ -101,8 +111,12 @@ impl Core {
     /// Informs the frameworks if the agent has not answered the last ping. Its tasks may still run, so they are not
     /// lost yet.
     pub(in crate::core) fn mark_if_unresponsive(&mut self, id: &AgentId) {
-        let has_answered = self.liveness.get(id).is_some_and(|it| it.last_heard >= it.last_ping);
+        let has_answered = self.liveness.get(id).is_some_and(|it| it.unanswered_since.is_none());
         if has_answered && self.agents.get(id).is_some_and(|agent| agent.stream_id.is_some()) {
+            return;
+        }
+        // The next ping sets this timer again.
+        if self.now.since_start < self.end_of_grace(id) {
             return;
         }
         let Some(agent) =

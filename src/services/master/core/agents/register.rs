@@ -1,11 +1,11 @@
 use super::{Admission, Liveness};
 use crate::core::agent::Agent;
+use crate::core::allocate::SweepPosition;
 use crate::core::amounts::Amounts;
 use crate::core::{Core, Effect, RegistryWrite, StreamId, StreamOwner, TaskKey, Timer};
 use mesoform_mesos::agent_protocol::MasterMessageKind;
 use mesoform_mesos::{AgentId, Resources};
 use std::collections::BTreeSet;
-use std::time::Duration;
 
 impl Core {
     /// Completes the registration of an agent that is stored in the registry, and imports the tasks
@@ -48,13 +48,16 @@ impl Core {
             });
             self.frameworks.values_mut().for_each(|framework| framework.sweep.add_agent());
             self.limits = self.limits.for_agents(self.agents.len());
+            self.sweep_order.insert(SweepPosition::of(id));
+        } else {
+            self.count_late_agent(id);
         }
         self.take_over_tasks(id, subscribe.tasks, known_tasks, was_unreachable);
         self.drain(id);
         self.send_inverse_offers(id);
         self.liveness.insert(
             id.clone(),
-            Liveness { last_heard: self.now.since_start, last_ping: Duration::ZERO },
+            Liveness { last_heard: self.now.since_start, unanswered_since: None },
         );
         self.timers.set(Timer::Ping(id.clone()), self.now + self.limits.ping_interval);
         self.offer_agent(id);

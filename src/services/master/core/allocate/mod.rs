@@ -9,13 +9,13 @@ mod rounds;
 mod withdraw;
 
 pub use filter::OfferFilters;
-pub use rounds::Sweep;
+pub use rounds::{Sweep, SweepPosition};
 
 use super::agent::Agent;
 use super::amounts::Amounts;
 use super::framework::Framework;
 use super::offer::OpenOffer;
-use super::{Core, Timer};
+use super::{Core, JsonText, Timer};
 use fairness::Recipient;
 use mesoform_mesos::scheduler::{Event, Offers};
 use mesoform_mesos::{
@@ -162,7 +162,7 @@ impl Core {
 
     /// The resources that no task uses, as one offer for each active agent. These offers cannot be
     /// accepted: the scheduler only estimates with them whether an app fits.
-    pub fn unused_resources_json(&self) -> serde_json::Value {
+    pub fn unused_resources_json(&self) -> JsonText {
         let active = self
             .agents
             .iter()
@@ -172,7 +172,7 @@ impl Core {
             unused.subtract(&agent.used);
             anonymous_offer(id, agent, &unused, "*")
         });
-        serde_json::json!(offers.collect::<Vec<_>>())
+        JsonText::list(offers.map(|offer| JsonText::of(&offer)))
     }
 }
 

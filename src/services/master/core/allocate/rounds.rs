@@ -5,6 +5,8 @@ use crate::core::framework::Framework;
 use crate::core::{Core, Timer};
 use mesoform_mesos::{AgentId, FrameworkId};
 use std::collections::BTreeSet;
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
+use std::ops::Bound;
 use std::time::Duration;
 
 const AGENTS_PER_ROUND: usize = 500;
@@ -18,8 +20,19 @@ const QUOTA_PAUSE: Duration = Duration::from_millis(200);
 /// A pass over all agents. It begins where the last one has stopped, so that tasks spread over the cluster.
 #[derive(Debug, Clone, Default)]
 pub struct Sweep {
-    last: Option<AgentId>,
+    last: Option<SweepPosition>,
     remaining: usize,
+}
+
+/// Orders agents by a hash, so that each round is a sample of the whole cluster. The ids follow the order of
+/// registration, in which a round could have only one zone.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct SweepPosition(u64, AgentId);
+
+impl SweepPosition {
+    pub fn of(id: &AgentId) -> Self {
+        Self(BuildHasherDefault::<DefaultHasher>::new().hash_one(id), id.clone())
+    }
 }
 
 impl Sweep {
@@ -86,17 +99,19 @@ impl Core {
         let (share, mut has_more) =
             (AGENTS_PER_ROUND.div_ceil(sweeps.len().max(1)), !self.changed_agents.is_empty());
         for sweep in sweeps {
-            let last = sweep.last.take().unwrap_or_else(|| AgentId::new(""));
-            let later =
-                self.agents.iter_from(&last).map(|(id, _)| id).skip_while(|id| **id == last);
-            let next: Vec<_> =
-                later.chain(self.agents.keys()).take(share.min(sweep.remaining)).cloned().collect();
+            let start = sweep.last.take().map_or(Bound::Unbounded, Bound::Excluded);
+            let later = self.sweep_order.range((start, Bound::Unbounded));
+            let next: Vec<_> = later
+                .chain(self.sweep_order.iter())
+                .take(share.min(sweep.remaining))
+                .cloned()
+                .collect();
             *sweep = Sweep {
                 last: next.last().cloned(),
                 remaining: sweep.remaining.saturating_sub(share),
             };
             has_more |= sweep.remaining > 0;
-            round.extend(next);
+            round.extend(next.into_iter().map(|position| position.1));
         }
         if has_more {
             self.allocate_soon();

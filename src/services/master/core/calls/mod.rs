@@ -13,7 +13,7 @@ mod validate;
 
 use super::{Core, Effect, Now, Refusal, StreamId};
 use mesoform_mesos::FrameworkId;
-use mesoform_mesos::scheduler::CallBody;
+use mesoform_mesos::scheduler::{Call, CallBody};
 
 impl Core {
     /// Handles a call other than SUBSCRIBE. `stream` is the stream id in its header.
@@ -27,11 +27,25 @@ impl Core {
         body: CallBody,
         now: Now,
     ) -> Result<Vec<Effect>, Refusal> {
+        self.call_all(stream, [Call { framework_id: id, body }], now)
+    }
+
+    /// Handles calls in order.
+    /// # Errors
+    /// As [`Self::call`], for the first refused call. The next tick returns the effects of the calls before it.
+    pub fn call_all(
+        &mut self,
+        stream: Option<StreamId>,
+        calls: impl IntoIterator<Item = Call>,
+        now: Now,
+    ) -> Result<Vec<Effect>, Refusal> {
         self.now = now;
-        let id = id.ok_or(Refusal::NoFrameworkId)?;
-        self.check_stream(&id, stream)?;
-        self.count(body.kind());
-        self.handle_call(&id, body)?;
+        for Call { framework_id, body } in calls {
+            let id = framework_id.ok_or(Refusal::NoFrameworkId)?;
+            self.check_stream(&id, stream)?;
+            self.count(body.kind());
+            self.handle_call(&id, body)?;
+        }
         Ok(self.take_effects())
     }
 

@@ -173,7 +173,7 @@ fn each_pid_in_the_state_has_an_address() {
     simulation.apply(effects);
     simulation.add_framework("web");
     simulation.add_agent("h1", 4.0);
-    let state = simulation.core.state_json();
+    let state = simulation.core.state_json().parse();
     assert_eq!(state["frameworks"][0].get("pid"), None);
     assert_eq!(state["slaves"][0]["pid"], "slave(1)@h1:5051");
     assert_eq!(state["leader"], "master@127.0.0.1:5050");

@@ -4,6 +4,7 @@ mod agents;
 mod allocation;
 mod frameworks;
 mod invariants;
+mod large_clusters;
 mod lists;
 mod operators;
 mod random_faults;

@@ -47,7 +47,7 @@ fn a_task_has_one_status_for_each_state_also_after_an_election() {
     let offer = simulation.take_offers(web).remove(0);
     let task = simulation.accept(web, &offer, &[("t1", 1.0)]).remove(0);
     let states = |simulation: &Simulation| -> Vec<String> {
-        let state = simulation.core.state_json();
+        let state = simulation.core.state_json().parse();
         let statuses = state["frameworks"][0]["tasks"][0]["statuses"].as_array().unwrap().iter();
         statuses.map(|status| status["state"].as_str().unwrap().to_owned()).collect()
     };
@@ -66,7 +66,7 @@ fn a_task_has_one_status_for_each_state_also_after_an_election() {
     report.statuses = vec![running];
     next.subscribe_agent(Some(&agent), "h1", cpus(4.0), vec![report]).unwrap();
     assert_eq!(states(&next), ["TASK_RUNNING"]);
-    let state = next.core.state_json();
+    let state = next.core.state_json().parse();
     let container = &state["frameworks"][0]["tasks"][0]["statuses"][0]["container_status"];
     assert_eq!(container["container_id"]["value"], "c1");
 }

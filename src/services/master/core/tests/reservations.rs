@@ -116,7 +116,7 @@ fn a_volume_is_offered_once_the_agent_has_stored_it_and_can_be_removed() {
     assert_eq!(scenario.confirm().len(), 2);
     assert_eq!(scenario.next_offer(), WITH_VOLUME);
 
-    let slave = &scenario.simulation.core.slaves_json(&Default::default())["slaves"][0];
+    let slave = &scenario.simulation.core.slaves_json(&Default::default()).parse()["slaves"][0];
     assert_eq!(slave["reserved_resources"]["db"]["disk"], json!(100.0));
     assert_eq!(slave["reserved_resources_full"]["db"][0]["disk"]["persistence"]["id"], "v1");
     assert_eq!(

@@ -66,7 +66,7 @@ fn a_task_has_the_role_of_its_offer_also_after_a_change_of_leader() {
     simulation.await_offers();
     let offer = simulation.take_offers(web).remove(0);
     simulation.accept(web, &offer, &[("t1", 1.0)]);
-    assert_eq!(simulation.core.tasks_json(&Default::default())["tasks"][0]["role"], "shop");
+    assert_eq!(simulation.core.tasks_json(&Default::default()).parse()["tasks"][0]["role"], "shop");
     let messages = simulation.take_messages(h1);
     let [MasterMessageKind::Launch { tasks, .. }] = messages.as_slice() else {
         panic!("{messages:?}")
@@ -75,7 +75,10 @@ fn a_task_has_the_role_of_its_offer_also_after_a_change_of_leader() {
     let mut next_leader = Simulation::new();
     let report = task_report(&tasks[0], &offer.framework_id, TaskState::Running);
     next_leader.subscribe_agent(None, "h1", cpus(4.0), vec![report]).unwrap();
-    assert_eq!(next_leader.core.tasks_json(&Default::default())["tasks"][0]["role"], "shop");
+    assert_eq!(
+        next_leader.core.tasks_json(&Default::default()).parse()["tasks"][0]["role"],
+        "shop"
+    );
 }
 
 #[test]
@@ -151,7 +154,7 @@ fn ended_tasks_are_counted_by_their_final_state() {
     let counts = ["failed", "gone", "staging", "finished"]
         .map(|state| metrics[&format!("master/tasks_{state}")]);
     assert_eq!(counts, [1.0, 1.0, 0.0, 0.0]);
-    let state = simulation.core.state_json();
+    let state = simulation.core.state_json().parse();
     let ended = state["frameworks"][0]["completed_tasks"].as_array().unwrap();
     let states: Vec<_> = ended.iter().map(|task| task["state"].as_str().unwrap()).collect();
     assert_eq!(states, ["TASK_FAILED", "TASK_GONE"]);
@@ -170,7 +173,7 @@ fn the_summary_lists_the_frameworks_of_each_agent_and_vice_versa() {
     simulation.accept(web, &offer, &[("t1", 1.0)]);
     simulation.add_agent("h2", 4.0);
     let related = |simulation: &Simulation| {
-        let summary = simulation.core.state_summary_json();
+        let summary = simulation.core.state_summary_json().parse();
         let ids = |list: &str, name: &str| -> BTreeMap<String, Value> {
             let items = summary[list].as_array().unwrap().iter();
             items.map(|item| (item["id"].as_str().unwrap().into(), item[name].clone())).collect()

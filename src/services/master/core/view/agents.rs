@@ -1,5 +1,5 @@
 use super::resources::resources_json;
-use super::{Selection, is_selected};
+use super::{JsonText, Selection, is_selected};
 use crate::core::Core;
 use crate::core::agent::Agent;
 use mesoform_mesos::{AgentId, attributes_json};
@@ -7,11 +7,6 @@ use mesoform_mesosapi::views::{AGENT_CAPABILITIES, MESOS_VERSION};
 use serde_json::{Map, Value, json};
 
 impl Core {
-    /// The agents in Mesos' `/slaves` and `/state`.
-    pub fn agents_json(&self) -> Vec<Value> {
-        self.agents.iter().map(|(id, agent)| render(self, id, agent)).collect()
-    }
-
     /// Agents in the registry that have not registered again since the election.
     pub fn recovering_json(&self) -> Vec<Value> {
         let rendered = self.recovering.values();
@@ -19,7 +14,7 @@ impl Core {
     }
 
     /// Mesos' `/slaves`.
-    pub fn slaves_json(&self, selection: &Selection) -> Value {
+    pub fn slaves_json(&self, selection: &Selection) -> JsonText {
         let wanted = selection.slave_id.as_deref();
         let agents = self.agents.iter().filter(|(id, _)| is_selected(wanted, id.as_str())).map(
             |(id, agent)| {
@@ -33,11 +28,14 @@ impl Core {
         );
         let mut recovering = self.recovering_json();
         recovering.retain(|agent| is_selected(wanted, agent["id"].as_str().unwrap_or("")));
-        Value::from_iter([("slaves", agents.collect()), ("recovered_slaves", recovering)])
+        JsonText::object()
+            .with("slaves", JsonText::list(agents))
+            .with("recovered_slaves", JsonText::list(recovering))
     }
 }
 
-fn render(core: &Core, id: &AgentId, agent: &Agent) -> Value {
+/// An agent in Mesos' `/slaves` and `/state`.
+pub fn render(core: &Core, id: &AgentId, agent: &Agent) -> Value {
     let info = &agent.info;
     let reserved = agent.total.by_role().into_iter();
     let reserved: Map<_, _> =

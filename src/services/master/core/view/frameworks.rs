@@ -1,5 +1,5 @@
 use super::resources::resources_json;
-use super::{Selection, is_selected, tasks};
+use super::{JsonText, Selection, is_selected, tasks};
 use crate::core::Core;
 use crate::core::framework::Framework;
 use crate::core::task::Task;
@@ -9,7 +9,11 @@ use std::sync::Arc;
 
 impl Core {
     /// Mesos' `/frameworks`.
-    pub fn frameworks_json(&self, selection: &Selection) -> Value {
+    pub fn frameworks_json(&self, selection: &Selection) -> JsonText {
+        self.with_frameworks(JsonText::object(), selection)
+    }
+
+    pub(super) fn with_frameworks(&self, object: JsonText, selection: &Selection) -> JsonText {
         let (mut current, mut completed) = (Vec::new(), Vec::new());
         for (id, framework) in self.all_frameworks() {
             if is_selected(selection.framework_id.as_deref(), id.as_str()) {
@@ -18,11 +22,10 @@ impl Core {
                 list.push(self.framework_json(id, framework));
             }
         }
-        Value::from_iter([
-            ("frameworks", current),
-            ("completed_frameworks", completed),
-            ("unregistered_frameworks", Vec::new()),
-        ])
+        object
+            .with("frameworks", JsonText::list(current))
+            .with("completed_frameworks", JsonText::list(completed))
+            .with("unregistered_frameworks", json!([]))
     }
 
     /// The current frameworks, and then the latest removed ones.
@@ -30,10 +33,10 @@ impl Core {
         self.frameworks.iter().chain(self.completed_frameworks.iter().map(|(id, it)| (id, &**it)))
     }
 
-    fn framework_json(&self, id: &FrameworkId, framework: &Framework) -> Value {
+    fn framework_json(&self, id: &FrameworkId, framework: &Framework) -> JsonText {
         let (unreachable, reachable) = framework.tasks.values().partition(|t| t.unreachable);
         let tasks_json =
-            |list: Vec<&Arc<Task>>| list.into_iter().map(|t| tasks::render(id, t)).collect();
+            |list: Vec<&Arc<Task>>| JsonText::list(list.into_iter().map(|t| tasks::render(id, t)));
         let offers = framework.offers.keys().filter_map(|offer_id| {
             let offer = self.offers.get(offer_id)?;
             Some(json!({
@@ -44,13 +47,12 @@ impl Core {
                 "resources": resources_json(&offer.resources),
             }))
         });
-        let mut rendered = self.framework_without_lists(id, framework);
-        rendered["tasks"] = tasks_json(reachable);
-        rendered["unreachable_tasks"] = tasks_json(unreachable);
-        rendered["completed_tasks"] = tasks_json(framework.completed_tasks.iter().collect());
-        rendered["offers"] = offers.collect();
-        rendered["executors"] = json!([]);
-        rendered
+        JsonText::from(self.framework_without_lists(id, framework))
+            .with("tasks", tasks_json(reachable))
+            .with("unreachable_tasks", tasks_json(unreachable))
+            .with("completed_tasks", tasks_json(framework.completed_tasks.iter().collect()))
+            .with("offers", JsonText::list(offers))
+            .with("executors", json!([]))
     }
 
     pub(super) fn framework_without_lists(&self, id: &FrameworkId, framework: &Framework) -> Value {

@@ -5,6 +5,7 @@ mod agents;
 mod fingerprint;
 mod framework_list;
 mod frameworks;
+mod json_text;
 mod metrics;
 pub(super) mod operator;
 mod reservations;
@@ -16,6 +17,7 @@ mod task_list;
 mod tasks;
 
 pub use fingerprint::Fingerprint;
+pub use json_text::JsonText;
 pub use summary::{AgentSummary, FencedSummary, FrameworkSummary};
 
 /// The query parameters of Mesos' endpoints.

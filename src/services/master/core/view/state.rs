@@ -1,4 +1,4 @@
-use super::Selection;
+use super::{JsonText, Selection, agents};
 use crate::core::{Core, Term};
 use mesoform_mesosapi::views::with_version;
 use serde_json::{Map, Value, json};
@@ -7,15 +7,12 @@ use std::time::Duration;
 
 impl Core {
     /// Mesos' `/state`.
-    pub fn state_json(&self) -> Value {
-        let mut state = self.master_fields();
-        state.insert("slaves".into(), self.agents_json().into());
-        state.insert("recovered_slaves".into(), json!(self.recovering_json()));
-        if let Value::Object(frameworks) = self.frameworks_json(&Selection::default()) {
-            state.extend(frameworks);
-        }
-        state.insert("orphan_tasks".into(), json!([]));
-        with_version(state.into())
+    pub fn state_json(&self) -> JsonText {
+        let agents = self.agents.iter().map(|(id, agent)| agents::render(self, id, agent));
+        let state = JsonText::from(with_version(self.master_fields().into()))
+            .with("slaves", JsonText::list(agents))
+            .with("recovered_slaves", JsonText::list(self.recovering_json()));
+        self.with_frameworks(state, &Selection::default()).with("orphan_tasks", json!([]))
     }
 
     /// The settings, with the names and formats of Mesos' flags.
@@ -81,18 +78,19 @@ impl Core {
     }
 
     /// Mesos' `/state-summary`: agents with their framework ids, frameworks with their agent ids, and task counts.
-    pub fn state_summary_json(&self) -> Value {
+    pub fn state_summary_json(&self) -> JsonText {
         let agents_of_frameworks = self.agents_of_frameworks();
-        let mut agents = self.agents_json();
-        for ((id, agent), rendered) in self.agents.iter().zip(&mut agents) {
+        let agents = self.agents.iter().map(|(id, agent)| {
+            let mut rendered = agents::render(self, id, agent);
             let frameworks =
                 agents_of_frameworks.iter().filter(|(_, ids)| ids.contains(id.as_str()));
             rendered["framework_ids"] = frameworks.map(|(framework, _)| *framework).collect();
             let tasks = agent.tasks.iter().filter_map(|(framework, task)| {
                 self.frameworks.get(framework).and_then(|f| f.tasks.get(task))
             });
-            add_task_counts(tasks.map(|task| Self::visible_state(task)), rendered);
-        }
+            add_task_counts(tasks.map(|task| Self::visible_state(task)), &mut rendered);
+            rendered
+        });
         let mut frameworks: Vec<_> =
             self.frameworks.iter().map(|(id, it)| self.framework_without_lists(id, it)).collect();
         let frameworks_with_agents = self.frameworks.values().zip(&agents_of_frameworks);
@@ -103,12 +101,9 @@ impl Core {
                 rendered,
             );
         }
-        json!({
-            "hostname": self.term.hostname,
-            "cluster": self.term.cluster,
-            "slaves": agents,
-            "frameworks": frameworks,
-        })
+        JsonText::from(json!({ "hostname": self.term.hostname, "cluster": self.term.cluster }))
+            .with("slaves", JsonText::list(agents))
+            .with("frameworks", JsonText::list(frameworks))
     }
 
     /// The ids of all frameworks, each with the ids of the agents that run or have run its tasks.

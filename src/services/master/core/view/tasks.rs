@@ -1,5 +1,5 @@
 use super::resources::resources_json;
-use super::{Selection, is_selected};
+use super::{JsonText, Selection, is_selected};
 use crate::core::Core;
 use crate::core::task::Task;
 use mesoform_mesos::{FrameworkId, TaskState, TaskStatus};
@@ -18,7 +18,7 @@ impl Core {
     }
 
     /// Mesos' `/tasks`: one page, by default of the newest tasks.
-    pub fn tasks_json(&self, selection: &Selection) -> Value {
+    pub fn tasks_json(&self, selection: &Selection) -> JsonText {
         let Selection { framework_id, task_id, limit, offset, order, .. } = selection;
         let frameworks = self
             .all_frameworks()
@@ -41,7 +41,7 @@ impl Core {
             .into_iter()
             .skip(number(offset).unwrap_or(0))
             .take(number(limit).unwrap_or(DEFAULT_LIMIT));
-        Value::from_iter([("tasks", Value::from_iter(page.map(|(id, task)| render(id, task))))])
+        JsonText::object().with("tasks", JsonText::list(page.map(|(id, task)| render(id, task))))
     }
 }
 

@@ -138,8 +138,14 @@ fn a_list_of_4000_apps_is_one_deployment() {
     assert_eq!(view.queue().count(), 4000);
 }
 
-/// Places one instance for each agent, and reports each as running, 0.1 ms after the previous one.
 fn allocations_per_instance(count: usize, constraints: &serde_json::Value) -> usize {
+    let before = ALLOCATIONS.get();
+    core_with_instances(count, constraints);
+    (ALLOCATIONS.get() - before) / count
+}
+
+/// Places one instance for each agent, and reports each as running, 0.1 ms after the previous one.
+fn core_with_instances(count: usize, constraints: &serde_json::Value) -> (Core, Now) {
     let (mut core, mut now) = (connected_core(), NOW);
     let app = json!({ "cmd": "run", "cpus": 1, "instances": count, "constraints": constraints });
     let change = Box::new(Change { app: id("/web"), update: update(&app) });
@@ -151,7 +157,6 @@ fn allocations_per_instance(count: usize, constraints: &serde_json::Value) -> us
         attributes: [("rack".to_owned(), (number % 10).to_string())].into(),
         ..Offer::for_test(4000)
     };
-    let before = ALLOCATIONS.get();
     for effect in core.handle(Input::Offers((0..count).map(offer).collect()), now).effects {
         let Effect::Accept { launches, .. } = effect else { continue };
         let update = StatusUpdate {
@@ -173,7 +178,7 @@ fn allocations_per_instance(count: usize, constraints: &serde_json::Value) -> us
         core.view(now).state.deployments().is_empty(),
         "{constraints}: each agent runs one instance"
     );
-    (ALLOCATIONS.get() - before) / count
+    (core, now)
 }
 
 #[test]
@@ -184,5 +189,32 @@ fn the_cost_of_an_instance_does_not_depend_on_the_number_of_instances_and_offers
             many <= few * 3 / 2,
             "{constraints}: {few} allocations each for 200, {many} for 2,000"
         );
+    }
+}
+
+/// The number of tasks in each explicit reconciliation that follows `input`.
+fn reconciled(core: &mut Core, input: Input, now: Now) -> Vec<usize> {
+    let size =
+        |effect| if let Effect::Reconcile(tasks) = effect { Some(tasks.len()) } else { None };
+    core.handle(input, now).effects.into_iter().filter_map(size).collect()
+}
+
+#[test]
+fn agents_that_are_lost_together_share_a_reconciliation() {
+    let (mut core, mut now) = core_with_instances(1000, &json!([]));
+    let lose = |number| reconciled(&mut core, Input::AgentLost(format!("S{number}")), now);
+    assert_eq!(Vec::from_iter((0..500).flat_map(lose)), [1]);
+    now.monotonic = core.next_wake().unwrap();
+    assert_eq!(reconciled(&mut core, Input::Wake, now), [500]);
+}
+
+#[test]
+fn a_large_reconciliation_is_repeated_later_than_a_small_one() {
+    for (count, repeated) in [(100, vec![100]), (2000, vec![])] {
+        let (mut core, mut now) = core_with_instances(count, &json!([]));
+        now.monotonic += Duration::from_secs(300);
+        assert_eq!(reconciled(&mut core, Input::Wake, now).iter().sum::<usize>(), count);
+        now.monotonic += Duration::from_secs(2);
+        assert_eq!(reconciled(&mut core, Input::Wake, now), repeated);
     }
 }
