@@ -528,7 +528,7 @@ pub fn parse(args: impl Iterator<Item = OsString>) -> Result<Cli, clap::Error> {
         && command == "executor"
         && option == "--dir"
     {
-        return Ok(Cli { command: Command::Executor { dir: dir.into() } });
+        return Ok(Cli { command: Command::Service(ServiceCommand::Executor { dir: dir.into() }) });
     }
     let service = args
         .first()

@@ -44,7 +44,7 @@ fn cure(cluster: &Cluster<'_>, hosts: &[Host], expected: &[&str]) {
 
 #[test]
 fn blocked_port_is_named() {
-    let Some(rig) = Rig::with_binary("blocked_port_is_named") else { return };
+    let Some(rig) = Rig::new("blocked_port_is_named") else { return };
     let [m1, a1] = rig.hosts(["m1", "a1"]);
     let cluster = rig.cluster("[masters]\nm1\n[agents]\na1\n");
     m1.filter("-I INPUT -p tcp --dport 5055 -j DROP");
@@ -121,8 +121,7 @@ fn commands_of_doctor_repair_hosts_long() {
     ));
     h1.run("mount -t tmpfs -o noexec none /opt && echo 127.0.1.1 three.test >>/etc/hosts")
         .expect_success();
-    h2.run("ip link set host0 mtu 1400 && systemd-run --unit old-web busybox httpd -f -p 8080")
-        .expect_success();
+    h2.run("systemd-run --unit old-web busybox httpd -f -p 8080").expect_success();
     eventually("the port is in use", TIMEOUT, || h2.run("ss -ltn").has_output(":8080"));
     cure(
         &cluster,
@@ -131,11 +130,12 @@ fn commands_of_doctor_repair_hosts_long() {
             "noexec",
             "cannot resolve three.test",
             "leads to the host itself",
-            "h2 has 1400",
             "port 8080",
             "\"apps\"",
         ],
     );
+    h2.run("ip link set host0 mtu 1400").expect_success();
+    cure(&cluster, &hosts, &["h2 has 1400"]);
     cluster.up().expect_success();
 
     h3.filter(&format!("-I INPUT -s {} -m length --length 1350:65535 -j DROP", h1.address()));

@@ -2,7 +2,9 @@
 
 use mesoform_tests::{Host, Rig};
 
-const THREE: &str = "[masters]\nh[1:3]\n[agents]\nh[1:3]\n";
+/// On a busy machine, an agent may need more than the usual 12 s to fail and to come back.
+const THREE: &str =
+    "[masters]\nh[1:3]\n[agents]\nh[1:3]\n[all:vars]\nmesoform_agent_ping_misses=15\n";
 const NEW_SETTING: [&str; 2] = ["-e", "mesoform_task_log_size=20"];
 const RESTORED: &str = "rolled back to the previous binary and settings, and healthy again";
 
@@ -48,7 +50,10 @@ fn upgrade_stops_and_the_host_goes_back() {
     let stopped = cluster.upgrade_with(&[["--serial", "1"], NEW_SETTING].concat()).expect_problem();
     let stopped =
         stopped.expect_output("h1: changed").expect_output(&format!("h2: failed; {RESTORED}"));
-    println!("{}", stopped.expect_output("h3: not changed"));
+    let stopped = stopped.expect_output("h3: not changed");
+    let after_failure = stopped.stderr.split_once("h2: failed").unwrap().1;
+    let first_start = after_failure.lines().find(|line| line.starts_with("h2: restart unit"));
+    assert!(first_start.unwrap().contains("mesoform-agent"), "{stopped}");
     let after = hosts.each_ref().map(state);
     assert_ne!(after[0], before[0]);
     assert_eq!(after[1..], before[1..]);

@@ -6,10 +6,10 @@ use crate::report::HostReport;
 use mesoform_plan::{
     DocumentRequest, Event, Failure, HEARTBEATS_SINCE, Lock, Outcome, PROTOCOL, Plan,
     REPORTS_SINCE, Reply, Request, Secret, SignedChain, SigningRequest, StartUnit, StartedUnit,
-    UNDO_SINCE,
+    StateQuery, UNDO_SINCE, UnitState,
 };
 use mesoform_transport::{Channel, ChannelEnd, ChannelReader, ChannelWriter};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 use thiserror::Error;
@@ -158,6 +158,17 @@ impl Session {
             Reply::Reported { report } => serde_json::from_value(report)
                 .map(Some)
                 .map_err(|error| SessionError::Protocol(error.to_string())),
+            other => Err(unexpected(&other)),
+        }
+    }
+
+    pub async fn unit_states(
+        &self,
+        units: BTreeSet<String>,
+    ) -> Result<BTreeMap<String, UnitState>, SessionError> {
+        let query = StateQuery { units, ..StateQuery::default() };
+        match self.send_request(&Request::Observe { query }, &|_| ()).await? {
+            Reply::Observed { observed } => Ok(observed.units),
             other => Err(unexpected(&other)),
         }
     }

@@ -28,17 +28,16 @@ pub(super) fn check(diagnosis: &mut Diagnosis, spec: &ClusterSpec, hosts: &Hosts
     let mut report = |source: &ExaminedHost, target: &str, wrong: Option<String>| {
         let name = addresses.get(target).copied().unwrap_or(target);
         let right = reachable_at.get(target).or_else(|| hosts.get(target)?.facts.addresses.first());
-        let message = match wrong {
+        let message = match &wrong {
             Some(wrong) => format!("{name}, the address of {target}, leads to {wrong}"),
             None => format!("it cannot resolve {name}; the services use only /etc/hosts and DNS"),
         };
         diagnosis.add(match right.filter(|_| name.parse::<IpAddr>().is_err()) {
-            // The first line with a name counts.
             Some(right) => source.finding(
                 Check::Names,
                 Problem,
                 message,
-                format!("sed -i {} /etc/hosts", shell_word(format!("1i {right} {name}"))),
+                hosts_command(name, *right, wrong.is_some()),
             ),
             None => source
                 .finding(
@@ -76,6 +75,14 @@ pub(super) fn check(diagnosis: &mut Diagnosis, spec: &ClusterSpec, hosts: &Hosts
             Route::Found { .. } => {}
         }
     }
+}
+
+/// Adds a name to `/etc/hosts`. Resolvers return the addresses of all lines, so the name is removed from wrong ones.
+fn hosts_command(name: &str, address: IpAddr, is_wrong: bool) -> String {
+    let add = format!("echo {} >>/etc/hosts", shell_word(format!("{address} {name}")));
+    let pattern = name.replace('.', "[.]");
+    let remove = shell_word(format!("s/[[:space:]]{pattern}([[:space:]]|$)/ /"));
+    if is_wrong { format!("sed -i -E {remove} /etc/hosts && {add}") } else { add }
 }
 
 /// Containers may share a boot id, but not their addresses.

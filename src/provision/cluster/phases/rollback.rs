@@ -2,7 +2,8 @@
 
 use super::batch_health::HealthBefore;
 use super::batches::Batch;
-use super::{formats, start};
+use super::{formats, start, units};
+use crate::Service;
 use crate::run::{HostRun, Run, RunError, event_reporter};
 use std::collections::BTreeMap;
 use std::fmt;
@@ -92,6 +93,11 @@ impl Rollback<'_> {
         run.select_batch(|name| self.remaining.contains(name));
         restore_files(run).await;
         self.finish_failed(run, HostResult::Kept);
+        run.select_batch(|name| self.remaining.contains(name));
+        start_failed_services(run).await;
+        // The waves try such a service again, after they have taken back the earlier ones of its host.
+        let lost = run.take_failures().into_iter().filter(|(name, _)| !run.is_reachable(name));
+        lost.for_each(|(name, error)| self.finish(name, HostResult::Unhealthy(first_line(&error))));
         while !self.remaining.is_empty() {
             run.select_batch(|name| self.remaining.contains(name));
             let result = match start::start_in_waves(run).await {
@@ -137,13 +143,48 @@ async fn restore_files(run: &mut Run) {
     .await;
 }
 
+/// These cannot wait for their wave: the master gives an agent 12 s before it replaces its tasks. If a voter has failed,
+/// the other services need it first.
+async fn start_failed_services(run: &mut Run) {
+    let (observer, deadline) = (Arc::clone(&run.observer), run.options.deadline);
+    run.for_each_host(move |host| {
+        let observer = Arc::clone(&observer);
+        Box::pin(async move {
+            if !host.in_batch {
+                return Ok(());
+            }
+            let mut failed: Vec<Service> = host
+                .spec
+                .services
+                .iter()
+                .copied()
+                .filter(|it| units::was_active(host, *it))
+                .collect();
+            let states = host
+                .session()?
+                .unit_states(failed.iter().map(|service| service.unit()).collect())
+                .await?;
+            failed.retain(|service| {
+                states.get(&service.unit()).is_none_or(|unit| unit.active != "active")
+            });
+            if failed.contains(&Service::Quorum) {
+                return Ok(());
+            }
+            units::start(host, units::of_services(host, &failed), deadline, &observer).await
+        })
+    })
+    .await;
+}
+
 /// Plans the starts of the host's old units again. The host skips those that never ran with the new files.
 fn plan_restarts(host: &mut HostRun) {
     let units = &mut host.observed.units;
     host.changes.retain(|change| units.get(&change.subject).is_some_and(|unit| unit.loaded));
     for name in std::mem::take(&mut host.started_units) {
         // A voter that this run has started may be needed for the majority.
-        units.entry(name).or_default().active = "active".to_owned();
+        if let Some(unit) = units.get_mut(&name).filter(|unit| unit.loaded) {
+            unit.active = "active".to_owned();
+        }
     }
 }
 
