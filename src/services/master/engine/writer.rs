@@ -9,6 +9,8 @@ use tokio_util::sync::CancellationToken;
 
 /// Pause between two attempts.
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
+/// While changes keep arriving, the writer waits this long for more, since each transaction is expensive for the quorum.
+const BATCH_PAUSE: Duration = Duration::from_millis(10);
 
 /// Writes changes to the registry in order and in batches, and sends each completed change to
 /// `completed_writes`. A failed batch is retried, which is safe since puts and deletes are
@@ -36,6 +38,9 @@ pub(super) async fn run<L: Leadership>(
         }
         for write in batch {
             let _ = completed_writes.send(write);
+        }
+        if queue.is_empty() && (1..MAX_WRITES / 2).contains(&requests.len()) {
+            tokio::time::sleep(BATCH_PAUSE).await;
         }
     }
 }

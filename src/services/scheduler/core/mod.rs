@@ -119,6 +119,8 @@ pub const MAX_PROBES: usize = 2 * health::MAX_RUNNING;
 pub struct Core {
     state: State,
     random: Random,
+    /// See [`Self::instance_uuid`].
+    last_id_prefix: Option<u32>,
     subscription: Subscription,
     /// The missing instances of each app.
     launch_queue: LaunchQueue,
@@ -179,6 +181,7 @@ impl Core {
             unfinished_by_deployment: BTreeMap::new(),
             state,
             random: Random::new(seed),
+            last_id_prefix: None,
             subscription: Subscription::default(),
             launch_queue: LaunchQueue::default(),
             autoscaler: Autoscaler::default(),

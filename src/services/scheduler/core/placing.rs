@@ -10,7 +10,10 @@ use mesoform_mesos::TaskState;
 use std::cell::LazyCell;
 use std::sync::Arc;
 use std::time::Duration;
+use uuid::Uuid;
 
+/// Smaller apps have random ids, which users can tell apart by their first characters.
+const MIN_FOR_CONSECUTIVE_IDS: u32 = 1000;
 /// How long the master must not repeat a declined offer while instances are missing. The time is
 /// short, since the agent may soon have more free resources.
 const MISMATCH_REFUSAL: Duration = Duration::from_secs(5);
@@ -118,6 +121,19 @@ impl Core {
         Placed::of(app, self.state.instances_of(&app.id).filter(is_current))
     }
 
+    /// The ids of a large app begin with consecutive numbers. Instances that start together are then neighbours in all
+    /// ordered maps, and a transaction changes few pages of the quorum's store instead of one for each instance.
+    fn instance_uuid(&mut self, app: &AppDefinition) -> Uuid {
+        let random = self.random.uuid();
+        if app.instances < MIN_FOR_CONSECUTIVE_IDS {
+            return random;
+        }
+        let (first, second, third, rest) = random.as_fields();
+        let number = self.last_id_prefix.map_or(first, |last| last.wrapping_add(1));
+        self.last_id_prefix = Some(number);
+        Uuid::from_fields(number, second, third, rest)
+    }
+
     /// Records a new instance. Its task is launched after the record is committed.
     fn launch_on(
         &mut self,
@@ -128,7 +144,7 @@ impl Core {
         output: &mut Output,
     ) -> Option<Launch> {
         let ports = offer_plan.reserve(app, &mut self.random)?;
-        let id = InstanceId::new(&app.id, self.random.uuid());
+        let id = InstanceId::new(&app.id, self.instance_uuid(app));
         let instance = new_instance(id, app, &offer_plan.offer, ports, now.wall);
         let instance = Arc::new(Instance { index, ..instance });
         self.store_instance(instance.clone(), output);

@@ -218,3 +218,10 @@ fn a_large_reconciliation_is_repeated_later_than_a_small_one() {
         assert_eq!(reconciled(&mut core, Input::Wake, now), repeated);
     }
 }
+
+#[test]
+fn instances_of_a_large_app_are_stored_in_the_order_of_their_launches() {
+    let (core, now) = core_with_instances(1000, &json!([]));
+    let hosts = core.view(now).state.all_instances().into_iter().map(|it| it.host.clone());
+    assert!(hosts.eq((0..1000).map(|number| format!("h{number}"))));
+}
