@@ -5,6 +5,7 @@ use axum::body::{Body, Bytes};
 use axum::http::Request;
 use futures::StreamExt as _;
 use futures::stream::BoxStream;
+use mesoform_benches::selected;
 use mesoform_http::Caller;
 use mesoform_mesos::agent_protocol::{
     MasterMessage, MasterMessageKind, PONG_PATH, PROTOCOL, Pong, REPORT_PATH, Report,
@@ -15,14 +16,17 @@ use mesoform_mesos::{
     AgentId, AgentInfo, Attribute, Binary, Resource, TaskInfo, TaskState, TaskStatus,
 };
 use serde_json::to_vec;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::sync::{Arc, LazyLock, Once};
 use std::time::Duration;
 use tokio::sync::Semaphore;
 use tower::ServiceExt as _;
 
-/// Real agents spread their attempts by a random back-off.
-static REGISTERING: Semaphore = Semaphore::const_new(256);
+/// Limits the concurrent registrations, since the agents' part of the handshakes takes the master's cores here.
+static REGISTERING: LazyLock<Semaphore> =
+    LazyLock::new(|| Semaphore::new(selected("AT_ONCE", vec![256])[0]));
+/// Every eleventh agent fails in the last step, which affects all racks.
+pub const FAILING_STEP: usize = 11;
 
 /// What all agents share.
 #[derive(Default)]
@@ -33,6 +37,7 @@ pub struct Fleet {
     pub launches: AtomicUsize,
     /// Tasks whose status RUNNING the scheduler has stored and acknowledged.
     pub running: AtomicUsize,
+    pub tasks_on_failing_agents: AtomicUsize,
     pub kills: AtomicUsize,
 }
 
@@ -58,6 +63,12 @@ impl Transport {
                     .send()
                     .await
                     .ok()?;
+                if path == SUBSCRIBE_PATH && response.status().is_client_error() {
+                    static FIRST: Once = Once::new();
+                    let message = response.text().await.ok()?;
+                    FIRST.call_once(|| println!("an agent is refused: {message}"));
+                    return None;
+                }
                 response
                     .status()
                     .is_success()
@@ -164,6 +175,10 @@ impl Agent {
             }
             MasterMessageKind::Launch { framework, tasks } => {
                 self.fleet.launches.fetch_add(tasks.len(), Relaxed);
+                if self.number.is_multiple_of(FAILING_STEP) {
+                    self.fleet.tasks_on_failing_agents.fetch_add(tasks.len(), Relaxed);
+                }
+                self.tasks.reserve_exact(tasks.len());
                 for task in tasks {
                     let (state, uuid) = (TaskState::Running, Some(Binary::new_uuid()));
                     let status =

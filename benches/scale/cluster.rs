@@ -3,18 +3,22 @@
 use crate::agent::Transport;
 use crate::wait;
 use axum::Router;
+use mesoform_benches::selected;
 use mesoform_checks::{Port, issue};
 use mesoform_cluster::Timing;
 use mesoform_http::Caller;
 use mesoform_identity::{Authority, Identity, Peer, Role};
+use mesoform_mesos::agent_protocol::{CONNECT_TIMEOUT, PROBE_INTERVAL, PROBE_TIMEOUT};
 use serde_json::{Value, json};
 use std::fs::File;
+use std::net::{IpAddr, Ipv4Addr};
 use std::process::{Child, Command};
 use std::time::Duration;
 use tempfile::TempDir;
 use tokio_util::sync::CancellationToken;
 
 const NAME: &str = "bench";
+const FIRST_AGENT: Ipv4Addr = Ipv4Addr::new(127, 1, 0, 1);
 const POLL: Duration = Duration::from_millis(500);
 
 struct Process(Child);
@@ -30,6 +34,7 @@ pub struct Cluster {
     processes: Vec<Process>,
     masters_in_memory: Vec<(Router, CancellationToken)>,
     master_addresses: Vec<String>,
+    first_master_api: String,
     scheduler: String,
     authority: Authority,
     dir: TempDir,
@@ -47,6 +52,7 @@ impl Cluster {
             processes: Vec::new(),
             masters_in_memory: Vec::new(),
             master_addresses: vec![master_1.clone(), master_2.clone()],
+            first_master_api: http_1.clone(),
             scheduler: scheduler.clone(),
             authority: Authority::create(NAME).unwrap(),
             dir: TempDir::with_prefix("mesoform-scale").unwrap(),
@@ -106,29 +112,51 @@ impl Cluster {
         }
         // JSON is YAML.
         std::fs::write(home.join("settings.yml"), settings.to_string()).unwrap();
+        self.processes.push(self.spawn(role, host));
+    }
+
+    fn spawn(&self, role: Role, host: &str) -> Process {
+        let home = self.dir.path().join(host);
         let mut command =
             Command::new(std::env::var_os("MESOFORM_BIN").expect("MESOFORM_BIN names the binary"));
         command
             .args([role.as_str(), "--config"])
             .arg(home.join("settings.yml"))
             .stderr(File::create(home.join("log")).unwrap());
-        self.processes.push(Process(command.spawn().unwrap()));
+        Process(command.spawn().unwrap())
     }
 
-    fn client(&self, role: Role, host: &str) -> reqwest::Client {
+    /// Kills the scheduler and starts it again.
+    pub fn restart_scheduler(&mut self) {
+        self.processes.remove(1);
+        self.processes.insert(1, self.spawn(Role::Scheduler, "s"));
+    }
+
+    fn operator(&self) -> reqwest::Client {
+        self.client(Role::Operator, "operator").timeout(crate::STEP_LIMIT).build().unwrap()
+    }
+
+    fn client(&self, role: Role, host: &str) -> reqwest::ClientBuilder {
         let paths = issue(&self.authority, &self.certificates.path().join(host), role, host);
         let tls = Identity::load(&paths).unwrap().client_config(&[b"h2"]).unwrap();
         let builder =
             reqwest::Client::builder().no_proxy().redirect(reqwest::redirect::Policy::none());
-        builder.tls_backend_preconfigured((*tls).clone()).build().unwrap()
+        builder.tls_backend_preconfigured((*tls).clone())
     }
 
-    pub fn transport(&self, host: &str) -> Transport {
+    pub fn transport(&self, number: usize) -> Transport {
+        let host = &format!("h{number}");
         if self.masters_in_memory.is_empty() {
-            return Transport::Loopback(
-                self.client(Role::Agent, host),
-                self.master_addresses.clone(),
-            );
+            // The master limits the handshakes of each address.
+            let address = Ipv4Addr::from_bits(FIRST_AGENT.to_bits() + number as u32);
+            let has_probes = selected("PROBES", vec![1]) == [1];
+            let client = self
+                .client(Role::Agent, host)
+                .local_address(IpAddr::V4(address))
+                .connect_timeout(CONNECT_TIMEOUT)
+                .http2_keep_alive_interval(has_probes.then_some(PROBE_INTERVAL))
+                .http2_keep_alive_timeout(PROBE_TIMEOUT);
+            return Transport::Loopback(client.build().unwrap(), self.master_addresses.clone());
         }
         let peer = Peer { cluster: NAME.to_owned(), role: Role::Agent, host: host.to_owned() };
         Transport::Memory(
@@ -152,17 +180,20 @@ impl Cluster {
 
     pub async fn deploy(&self, id: &str, instances: usize, constraints: Value) {
         let app = json!({ "id": id, "cmd": "run", "cpus": 1, "instances": instances, "constraints": constraints });
-        let request = self
-            .client(Role::Operator, "operator")
-            .post(format!("http://{}/v2/apps", self.scheduler));
-        request
-            .json(&app)
-            .timeout(crate::STEP_LIMIT)
-            .send()
-            .await
-            .unwrap()
-            .error_for_status()
-            .unwrap();
+        let request = self.operator().post(format!("http://{}/v2/apps", self.scheduler));
+        request.json(&app).send().await.unwrap().error_for_status().unwrap();
+    }
+
+    /// Returns the size of the response.
+    pub async fn read(&self, service: Role, path: &str) -> usize {
+        let address =
+            if service == Role::Master { &self.first_master_api } else { &self.scheduler };
+        let response = self.operator().get(format!("http://{address}{path}")).send().await;
+        let (mut response, mut size) = (response.unwrap().error_for_status().unwrap(), 0);
+        while let Some(chunk) = response.chunk().await.unwrap() {
+            size += chunk.len();
+        }
+        size
     }
 
     pub async fn await_running(&self, instances: usize) {
@@ -170,13 +201,8 @@ impl Cluster {
     }
 
     async fn await_status(&self, is_wanted: impl Fn(Value) -> bool) {
-        let (client, url) = (
-            self.client(Role::Operator, "operator"),
-            format!("http://{}/mesoform/status", self.scheduler),
-        );
-        let status = async || {
-            client.get(&url).timeout(crate::STEP_LIMIT).send().await?.json::<Value>().await
-        };
+        let (client, url) = (self.operator(), format!("http://{}/mesoform/status", self.scheduler));
+        let status = async || client.get(&url).send().await?.json::<Value>().await;
         wait("the status of the scheduler", POLL, async || status().await.is_ok_and(&is_wanted))
             .await;
     }

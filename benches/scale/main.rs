@@ -9,10 +9,16 @@
 
 mod agent;
 mod cluster;
+// The masters in this process need the same `memcpy` and `memcmp` as those in the binary.
+#[cfg(all(target_arch = "x86_64", target_env = "musl"))]
+#[allow(unused, reason = "its tests do not run here")]
+#[path = "../../src/mesoform/memory.rs"]
+mod memory;
 
 use agent::{Agent, Fleet};
 use cluster::Cluster;
 use mesoform_benches::{peak_memory, selected};
+use mesoform_identity::Role;
 use serde_json::json;
 use std::process::Command;
 use std::sync::Arc;
@@ -24,6 +30,13 @@ use std::time::{Duration, Instant};
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 const STEP_LIMIT: Duration = Duration::from_secs(600);
+const READS: [(Role, &str); 5] = [
+    (Role::Master, "/mesoform/status"),
+    (Role::Master, "/state"),
+    (Role::Scheduler, "/mesoform/status"),
+    (Role::Scheduler, "/v2/apps"),
+    (Role::Scheduler, "/v2/tasks"),
+];
 
 fn main() {
     if let [_, transport, agents] = &Vec::from_iter(std::env::args())[..]
@@ -33,7 +46,7 @@ fn main() {
         runtime.block_on(measure(agents, transport == "MEMORY"));
         return runtime.shutdown_background();
     }
-    for (transport, sizes) in [("LOOPBACK", vec![800, 8000]), ("MEMORY", vec![5000, 50_000])] {
+    for (transport, sizes) in [("LOOPBACK", vec![1700, 17_000]), ("MEMORY", vec![5000, 50_000])] {
         for agents in selected::<usize>(transport, sizes) {
             println!("\n{agents} agents, {}", transport.to_lowercase());
             // In a process of its own, for its peak memory.
@@ -47,11 +60,10 @@ fn main() {
 
 async fn measure(agents: usize, in_memory: bool) {
     let (mut cluster, fleet) = (Cluster::start(in_memory).await, Arc::new(Fleet::default()));
-    let new_agent =
-        |number| Agent::new(number, cluster.transport(&format!("h{number}")), fleet.clone());
+    let new_agent = |number| Agent::new(number, cluster.transport(number), fleet.clone());
     let all: Vec<_> = (0..agents).map(new_agent).collect();
     let step = Step::begin(&cluster, &fleet.registrations);
-    all.into_iter().for_each(|agent| drop(tokio::spawn(agent.run())));
+    let agent_tasks: Vec<_> = all.into_iter().map(|agent| tokio::spawn(agent.run())).collect();
     step.finish("agents register", agents, &cluster).await;
 
     let quarter = selected("INSTANCES", vec![2 * agents])[0] / 4;
@@ -65,22 +77,46 @@ async fn measure(agents: usize, in_memory: bool) {
         cluster.deploy(name, instances, constraints).await;
         step.finish(&format!("instances run, {name}"), instances, &cluster).await;
     }
-    let [master, scheduler] = cluster.processes().map(|pid| peak_memory(&pid.to_string()) / 1024);
-    println!("peak memory: master {master} MiB, scheduler {scheduler} MiB");
+    print_memory(&cluster);
+    for (service, path) in READS {
+        let began = Instant::now();
+        let megabytes = cluster.read(service, path).await as f64 / 1e6;
+        let (what, seconds) =
+            (format!("{} {path}", service.as_str()), began.elapsed().as_secs_f64());
+        println!("    GET {what:<34} {seconds:>6.2} s {megabytes:>6.1} MB");
+    }
+    print_memory(&cluster);
 
     let (launched, began) = (fleet.launches.load(Relaxed), Instant::now());
     cluster.stop_leader();
     let step = Step { began, ..Step::begin(&cluster, &fleet.registrations) };
     fleet.leader.store(1, Relaxed);
     step.finish("agents return after a failover", agents, &cluster).await;
+    cluster.restart_scheduler();
     let step = Step::begin(&cluster, &fleet.running);
+    cluster.await_running(launched).await;
+    // Its launch follows the reconciliation of all tasks.
     cluster.deploy("last", 1, json!([])).await;
+    step.finish("more instance with a new scheduler", 1, &cluster).await;
     cluster.await_running(launched + 1).await;
-    step.finish("more instance, and all reconciled", 1, &cluster).await;
     let (kills, replaced) =
         (fleet.kills.load(Relaxed), fleet.launches.load(Relaxed) - launched - 1);
     let repeated = fleet.registrations.load(Relaxed) - 2 * agents;
     println!("{kills} tasks killed, {replaced} replaced; {repeated} further registrations");
+    assert_eq!((kills, replaced, launched), (0, 0, 4 * quarter));
+
+    let (step, lost) =
+        (Step::begin(&cluster, &fleet.running), fleet.tasks_on_failing_agents.load(Relaxed));
+    if selected("LOSS", vec![0]) == [1] {
+        agent_tasks.iter().step_by(agent::FAILING_STEP).for_each(|agent| agent.abort());
+        step.finish("instances of lost agents run again", lost, &cluster).await;
+        assert_eq!(fleet.kills.load(Relaxed), 0);
+    }
+}
+
+fn print_memory(cluster: &Cluster) {
+    let [master, scheduler] = cluster.processes().map(|pid| peak_memory(&pid.to_string()) / 1024);
+    println!("peak memory: master {master} MiB, scheduler {scheduler} MiB");
 }
 
 /// The time until a counter has grown by some number.
