@@ -51,7 +51,8 @@ fn blocked_port_is_named() {
     a1.filter("-I INPUT -p tcp --dport 5051 -j REJECT");
     let before = [&m1, &a1].map(Host::list_with_times);
     let doctor = cluster.run(&["doctor"]).expect_problem();
-    let doctor = doctor.expect_output("a1 cannot connect to port 5055 (master) of m1: no answer");
+    let doctor =
+        doctor.expect_output("a1, m1 cannot connect to port 5055 (master) of m1: no answer");
     println!("{}", doctor.expect_output("m1 cannot connect to port 5051 (agent) of a1: rejected"));
     for (host, before) in [&m1, &a1].into_iter().zip(before) {
         before.expect_same(&host.list_with_times());
@@ -63,11 +64,14 @@ fn blocked_port_is_named() {
 
     let (up, begin) = (rig.start_mesoform(&["up", "-i", "cluster.ini"]), Instant::now());
     eventually("`up` names the port", TIMEOUT, || {
-        up.stderr().contains("a1 cannot connect to port 5055 (master) of m1")
+        up.stderr().contains("a1, m1 cannot connect to port 5055 (master) of m1")
     });
     rig.log(&format!("`up` has named the port {:?} after its start", begin.elapsed()));
     for (host, finding) in [&a1, &m1].into_iter().zip(cures) {
-        host.filter(finding["cure"].as_str().unwrap().strip_prefix("iptables ").unwrap());
+        // These hosts have no iptables of their own.
+        let rules = host
+            .run(&format!("iptables() {{ echo \"$@\"; }}; {}", finding["cure"].as_str().unwrap()));
+        rules.expect_success().stdout.lines().for_each(|rule| host.filter(rule));
     }
     up.wait(TIMEOUT).expect_success();
     assert_eq!(findings(&cluster), [Value::Null; 0]);

@@ -14,11 +14,7 @@ const ETHERNET_MTU: u32 = 1500;
 const SAFE_MTU: u32 = 1280;
 
 pub(super) fn check(diagnosis: &mut Diagnosis, hosts: &Hosts, survey: &Survey) {
-    diagnosis.observe(
-        Check::Ports,
-        format!("{} connections between hosts were tried", survey.tried),
-        0,
-    );
+    diagnosis.observe(Check::Ports, format!("{} connections were tried", survey.tried), 0);
     for host in survey.untried.iter().filter_map(|name| hosts.get(name.as_str())) {
         let message = "its connections to other hosts were not tried, which needs bash and a second session of SSH";
         diagnosis.add(host.finding(Check::Ports, Warning, message, host.install("bash")));
@@ -125,6 +121,10 @@ impl<'a> BlockedPorts<'a> {
                     hosts.get(name).and_then(|host| host.spec.address.parse::<IpAddr>().ok()),
                 ),
             }
+        }
+        if self.sources.contains(self.target) {
+            // A host connects to itself through loopback, and at the address that the others use.
+            from.extend(to.iter().copied().chain([IpAddr::from([127, 0, 0, 1])]));
         }
         (from, to)
     }

@@ -11,7 +11,7 @@ system() {
   for program in apt-get dnf yum zypper; do
     command -v $program >/dev/null && echo "@packages $program" && break
   done
-  ip -o -4 addr show dev mesoform-vxlan | awk '{ sub("/.*", "", $4); print "@overlay", $4 }'
+  ip -4 route show dev mesoform-vxlan | sed -n '1s/.* src \([0-9.]*\).*/@overlay \1/p'
   # A container has the clock of its machine.
   if systemd-detect-virt --container --quiet ||
     is_active chronyd chrony systemd-timesyncd ntpd ntp ntpsec openntpd ntpd-rs phc2sys; then

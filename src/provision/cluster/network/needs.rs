@@ -62,7 +62,13 @@ pub(crate) struct Need {
     pub port: Port,
 }
 
-/// The connections from `source` to other machines.
+impl Need {
+    pub fn is_local(&self) -> bool {
+        self.source == self.target
+    }
+}
+
+/// The connections that `source` opens.
 pub(crate) fn needs_of(spec: &ClusterSpec, source: &HostSpec) -> Vec<Need> {
     use Service::{Agent, Balancer, Dns, Master, Overlay, Quorum, Scheduler};
     let (options, ports) = (&spec.options, spec.options.ports);
@@ -120,7 +126,15 @@ pub(crate) fn needs_of(spec: &ClusterSpec, source: &HostSpec) -> Vec<Need> {
             Port { first: number, last: number, purpose: Purpose::ExternalEtcd },
         ))
     });
-    of_hosts.map(|(host, port)| need(&host.name, &host.address, port)).chain(of_etcd).collect()
+    // `status` asks each service on its own host, and a rule for a port may apply to loopback, too.
+    let own = clients_of_ports.into_iter().filter(|(service, ..)| source.runs(*service));
+    let own =
+        own.map(|(service, number, _)| need(&source.name, "127.0.0.1", Port::of(service, number)));
+    of_hosts
+        .map(|(host, port)| need(&host.name, &host.address, port))
+        .chain(own)
+        .chain(of_etcd)
+        .collect()
 }
 
 fn task_ports(agent: &HostSpec) -> impl Iterator<Item = Port> {
@@ -153,7 +167,8 @@ mod tests {
         assert_eq!(ports("m1", "m2"), "2379 2380 5050 5055 5056 8080");
         assert_eq!(ports("m1", "a1"), "6000 31000-32000");
         assert_eq!(ports("a1", "m1"), "5055 5056 8080");
-        assert_eq!(ports("a1", "a2") + &ports("m1", "m1"), "");
+        assert_eq!(ports("a1", "a2"), "");
+        assert_eq!(ports("a1", "a1"), "6000");
     }
 
     #[test]

@@ -12,6 +12,8 @@ const SCRIPT: &str = include_str!("probe.sh");
 const MAX_PARALLEL_CALLS: usize = 64;
 pub(super) const OPEN: &str = "open";
 pub(super) const SILENT: &str = "silent";
+const NO_ANSWER: &str = "no answer";
+const REJECTED: &str = "rejected, although the port has a listener";
 const REFUSED: &str = "Connection refused";
 
 /// A connection that cannot be opened.
@@ -87,13 +89,14 @@ impl Prober {
             self.listening(refusing.map(|(need, _)| need.target.clone()).collect()).await;
         for (need, answer) in failed {
             let cause = match answer.as_str() {
-                SILENT => "no answer".to_owned(),
+                SILENT => NO_ANSWER.to_owned(),
                 REFUSED if !listening.contains(&(need.target.clone(), need.port.last)) => continue,
-                REFUSED => "rejected, although the port has a listener".to_owned(),
+                REFUSED => REJECTED.to_owned(),
                 other => other.to_lowercase(),
             };
             results.blocked.push(Blocked { need, cause });
         }
+        share_causes(&mut results.blocked);
         results
     }
 
@@ -141,6 +144,21 @@ impl Prober {
         // The empty line ends the output of the login shell.
         let script = format!("{SCRIPT}echo\n{}wait\n", calls.collect::<String>());
         Some(self.connections.get(host)?.exec("sh -s", script.as_bytes()).await.ok()?.text())
+    }
+}
+
+/// A host limits the rate of its ICMP errors, so a firewall that rejects connections leaves most of them unanswered.
+fn share_causes(blocked: &mut [Blocked]) {
+    let is_rejected = |it: &&Blocked| it.cause == REJECTED || it.cause == "no route to host";
+    let causes: BTreeMap<String, String> = blocked
+        .iter()
+        .filter(is_rejected)
+        .map(|it| (it.need.target.clone(), it.cause.clone()))
+        .collect();
+    for Blocked { need, cause } in blocked.iter_mut().filter(|it| it.cause == NO_ANSWER) {
+        if let Some(known) = causes.get(&need.target) {
+            cause.clone_from(known);
+        }
     }
 }
 

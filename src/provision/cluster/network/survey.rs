@@ -50,9 +50,13 @@ pub(crate) async fn survey(
     Survey { tried, routes, blocked, lose_large_packets, untried: results.untried }
 }
 
+/// The first connection between each two different hosts.
 fn one_per_pair<'n>(needs: impl IntoIterator<Item = &'n Need>) -> Vec<&'n Need> {
     let mut pairs = BTreeSet::new();
-    needs.into_iter().filter(|need| pairs.insert((&need.source, &need.target))).collect()
+    needs
+        .into_iter()
+        .filter(|need| !need.is_local() && pairs.insert((&need.source, &need.target)))
+        .collect()
 }
 
 async fn find_routes(prober: &Prober, needs: &[Need]) -> BTreeMap<(String, String), Route> {

@@ -23,7 +23,8 @@ pub(super) async fn watch(
     let awaited = [ports.quorum_client, ports.quorum_peer, ports.master_agents, ports.scheduler];
     let mut needs = run.needed_connections();
     needs.retain(|need| {
-        need.port.purpose == Purpose::ExternalEtcd
+        need.is_local()
+            || need.port.purpose == Purpose::ExternalEtcd
             || (!need.port.is_udp() && awaited.contains(&need.port.last))
     });
     let mut messages = Vec::new();
