@@ -86,6 +86,16 @@ fn upgrade_without_batches_leaves_no_host_half_changed_long() {
         cluster.check().expect_output("0 changes");
         repair(&hosts[1]);
     }
+
+    // An interrupted run has left new links, which no service has started with.
+    for host in &hosts {
+        before_new_binary(host, "quorum", "false");
+        let script = "cd /opt/mesoform; for new in $PWD/versions/*/mesoform; do [ $new -ef bin/mesoform ] || break; done
+            for link in bin/*; do ln -sf $new $link; done";
+        host.run(script).expect_success();
+    }
+    cluster.upgrade().expect_problem().expect_output("not rolled back: an earlier run");
+    assert_eq!(hosts.iter().filter(|host| host.service("quorum").state() == "active").count(), 2);
 }
 
 #[test]

@@ -80,6 +80,9 @@ impl Rollback<'_> {
             let reason = match (&host.failure, host.is_upgraded()) {
                 (Some(_), _) => Some("the connection was lost".to_owned()),
                 (None, false) => Some(NOTHING_RESTARTED.to_owned()),
+                (None, true) if host.changes.iter().all(|change| change.kind.is_start()) => {
+                    Some("an earlier run has replaced the previous files".to_owned())
+                }
                 (None, true) => conflicts.remove(&host.spec.name),
             };
             if let Some(reason) = reason {
@@ -176,9 +179,10 @@ async fn start_failed_services(run: &mut Run) {
     .await;
 }
 
-/// Plans the starts of the host's old units again. The host skips those that never ran with the new files.
+/// Plans to restart those of the host's old units that this run has started with the new files.
 fn plan_restarts(host: &mut HostRun) {
     let units = &mut host.observed.units;
+    host.changes.retain(|change| host.attempted_units.contains(&change.subject));
     host.changes.retain(|change| units.get(&change.subject).is_some_and(|unit| unit.loaded));
     for name in std::mem::take(&mut host.started_units) {
         // A voter that this run has started may be needed for the majority.

@@ -46,6 +46,7 @@ async fn start_or_restart(
         return Ok(());
     }
     let on_event = event_reporter(&host.spec.name, observer, BTreeMap::new());
+    host.attempted_units.extend(units.iter().map(|unit| unit.name.clone()));
     let started = host.session()?.start(units, restart, deadline, &on_event).await?;
     host.started_units.extend(started.iter().map(|unit| unit.unit.clone()));
     for unit in started.into_iter().filter(|unit| unit.changed) {

@@ -29,7 +29,9 @@ pub(crate) struct HostRun {
     pub services_to_remove: BTreeSet<Service>,
     /// Whether plans are applied and units started on this host at present. False while other hosts have their turn.
     pub in_batch: bool,
-    /// The units that this run has started or restarted, and that became ready.
+    /// The units that this run has tried to start or restart.
+    pub attempted_units: BTreeSet<String>,
+    /// Those that became ready.
     pub started_units: BTreeSet<String>,
     /// For playbooks: the user who logs in cannot become root.
     pub is_unprivileged: bool,
@@ -53,6 +55,7 @@ impl HostRun {
             in_membership_change: false,
             services_to_remove: BTreeSet::new(),
             in_batch: true,
+            attempted_units: BTreeSet::new(),
             started_units: BTreeSet::new(),
             is_unprivileged: false,
             versions_dir: VERSIONS_DIR,
