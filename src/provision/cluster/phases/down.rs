@@ -71,6 +71,7 @@ async fn remove(
             apply::apply(run).await
         })
         .await?;
+        apply::unlock(run).await;
         report_remaining_engines(run);
     }
     run.end()
