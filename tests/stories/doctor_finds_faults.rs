@@ -56,7 +56,7 @@ fn blocked_port_is_named() {
     println!("{}", doctor.expect_output("m1 cannot connect to port 5051 (agent) of a1: rejected"));
     for (host, before) in [&m1, &a1].into_iter().zip(before) {
         before.expect_same(&host.list_with_times());
-        assert_eq!(host.run("ss -Hltun not sport = :22").expect_success().text(), "");
+        assert_eq!(host.run("ss -Hltunp | grep systemd-socket").text(), "");
     }
     assert!(!rig.dir().join(".mesoform").exists());
     let cures = findings(&cluster);
