@@ -48,7 +48,9 @@ fn main() {
 fn measure_run(rig: &Rig, hosts: &[Host], measurements: &mut Measurements) {
     let cluster = rig.cluster(&format!("[masters]\nh[1:3]\n\n[agents]\nh[1:{}]\n", hosts.len()));
     let begin = Instant::now();
-    let up = cluster.run(&["up", "--output", "json"]);
+    // The first `up` of an operator finds no compressed binary in the cache.
+    let cache = format!("XDG_CACHE_HOME={}", rig.dir().join("cache").display());
+    let up = rig.run("env", &[&cache, &binary(), "up", "-i", "cluster.ini", "--output", "json"]);
     assert!(up.success(), "{up}");
     measurements.up.add(begin.elapsed());
     start_app(rig, &cluster, hosts);
@@ -96,9 +98,13 @@ fn start_app(rig: &Rig, cluster: &Cluster<'_>, hosts: &[Host]) {
     });
 }
 
+fn binary() -> String {
+    std::env::var("MESOFORM_BIN").expect("MESOFORM_BIN names the static binary")
+}
+
 /// Copies the binary to all hosts at the same time.
 fn scp(rig: &Rig, hosts: &[Host]) -> Duration {
-    let binary = std::env::var("MESOFORM_BIN").expect("MESOFORM_BIN names the static binary");
+    let binary = binary();
     let start = |host: &Host| {
         let mut scp = rig.program("scp");
         scp.args(["-q", "-F", "none", "-o", "BatchMode=yes", "-o"])

@@ -1,6 +1,7 @@
 use std::io::{ErrorKind, Read, Write};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
 use flate2::Compression;
 use flate2::write::GzEncoder;
@@ -21,11 +22,13 @@ const MAX_SIZE: u64 = 1 << 30;
 /// Bytes that are read and hashed at once.
 const BUFFER_SIZE: usize = 256 * 1024;
 
-/// A binary to upload to hosts. Clones share its content and its compressed form.
+/// A binary to upload to hosts. Clones share the compressed form.
 #[derive(Debug, Clone)]
 pub struct Artifact {
     inner: Arc<Inner>,
     cache: Option<UploadCache>,
+    /// Whether an upload without compression has begun.
+    pub(super) is_sent_plain: Arc<AtomicBool>,
 }
 
 #[derive(Debug)]
@@ -34,7 +37,6 @@ struct Inner {
     sha256: String,
     cksum: u32,
     size: u64,
-    content: OnceCell<Arc<Vec<u8>>>,
     compressed: OnceCell<Arc<Vec<u8>>>,
 }
 
@@ -47,10 +49,11 @@ impl Artifact {
         let path = path.to_path_buf();
         blocking(path.clone(), move || {
             let Checksums { sha256, cksum, size } = Checksums::of(&path)?;
-            let (content, compressed) = (OnceCell::new(), OnceCell::new());
+            let compressed = OnceCell::new();
             Ok(Self {
-                inner: Arc::new(Inner { path, sha256, cksum, size, content, compressed }),
+                inner: Arc::new(Inner { path, sha256, cksum, size, compressed }),
                 cache: None,
+                is_sent_plain: Arc::default(),
             })
         })
         .await
@@ -86,11 +89,18 @@ impl Artifact {
         &self.inner.path
     }
 
-    /// Reads the file once. If it has changed since it was loaded, the host finds a wrong hash.
-    pub(super) async fn content(&self) -> Result<Arc<Vec<u8>>> {
-        let path = self.inner.path.clone();
-        let read_file = || blocking(path.clone(), move || read(&path).map(Arc::new));
-        self.inner.content.get_or_try_init(read_file).await.cloned()
+    /// If the file has changed since it was loaded, the host finds a wrong hash.
+    pub(super) async fn open(&self) -> Result<tokio::fs::File> {
+        let opened = tokio::fs::File::open(self.path()).await;
+        opened.map_err(|error| TransportError::BinaryUnreadable {
+            path: self.path().to_owned(),
+            cause: error.to_string(),
+        })
+    }
+
+    /// Whether the gzip form exists, so that using it costs no time.
+    pub(super) fn is_compressed(&self) -> bool {
+        self.inner.compressed.initialized() || self.cache.as_ref().is_some_and(UploadCache::exists)
     }
 
     /// Deletes the cached gzip form after a failed upload, since the cache file may be damaged.
@@ -100,13 +110,13 @@ impl Artifact {
 
     /// Returns the gzip form.
     pub(crate) async fn compressed(&self) -> Result<Arc<Vec<u8>>> {
-        let (inner, cache, content) =
-            (self.inner.clone(), self.cache.clone(), self.content().await?);
+        let (inner, cache) = (self.inner.clone(), self.cache.clone());
         let read_or_compress = || {
             blocking(inner.path.clone(), move || {
                 if let Some(cached) = cache.as_ref().and_then(UploadCache::read) {
                     return Ok(Arc::new(cached));
                 }
+                let content = read(&inner.path)?;
                 if hex::encode(digest(&SHA256, &content)) != inner.sha256 {
                     return Err("the file changed during this run".to_owned());
                 }

@@ -23,6 +23,10 @@ impl UploadCache {
         Self { file: folder.join(format!("{version}.gz")), folder }
     }
 
+    pub fn exists(&self) -> bool {
+        self.file.exists()
+    }
+
     pub fn read(&self) -> Option<Vec<u8>> {
         let content = fs::read(&self.file).ok()?;
         // The time of the last use decides which files stay.

@@ -1,4 +1,4 @@
-use tokio::io::AsyncWriteExt;
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt};
 
 use super::artifact::Artifact;
 use super::bootstrap_reply::{BootstrapError, BootstrapFailure, BootstrapReply, next_message};
@@ -8,7 +8,7 @@ use crate::shell::quote;
 use crate::{Result, TransportError};
 
 /// Bytes between two progress reports.
-const CHUNK_SIZE: usize = 128 * 1024;
+const CHUNK_SIZE: usize = 256 * 1024;
 
 /// Called with the number of bytes sent, and their total.
 pub type UploadProgress<'a> = dyn Fn(u64, u64) + Send + Sync + 'a;
@@ -110,16 +110,22 @@ impl<'a> UploadContext<'a> {
     }
 }
 
-/// Sends the binary. Ignores write errors, since the next message or the exit status
-/// reports the cause.
-pub(super) async fn send(channel: &mut Channel, bytes: &[u8], progress: &UploadProgress<'_>) {
-    let mut sent = 0;
-    for chunk in bytes.chunks(CHUNK_SIZE) {
-        if channel.stdin.write_all(chunk).await.is_err() {
+/// Sends `total` bytes of `source`. If it has fewer, ends the input, so that the host does not wait for the rest.
+/// Ignores write errors, since the next message or the exit status reports the cause.
+pub(super) async fn send(
+    channel: &mut Channel,
+    source: impl AsyncRead + Unpin,
+    total: u64,
+    progress: &UploadProgress<'_>,
+) {
+    let (mut source, mut chunk, mut sent) = (source.take(total), vec![0; CHUNK_SIZE], 0);
+    while let Ok(length @ 1..) = source.read(&mut chunk).await {
+        if channel.stdin.write_all(&chunk[..length]).await.is_err() {
             return;
         }
-        sent += chunk.len() as u64;
-        progress(sent, bytes.len() as u64);
+        sent += length as u64;
+        progress(sent, total);
     }
-    let _ = channel.stdin.flush().await;
+    let _ =
+        if sent == total { channel.stdin.flush().await } else { channel.stdin.shutdown().await };
 }

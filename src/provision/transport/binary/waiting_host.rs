@@ -1,3 +1,4 @@
+use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use tokio::io::AsyncWriteExt;
@@ -7,10 +8,13 @@ use super::context::{UploadContext, UploadProgress, send};
 use crate::Result;
 use crate::channel::Channel;
 
-/// Sizes in bytes, and the times in which they pass a link that is fast: at about 40 MB/s, compressing and unpacking
-/// take longer than they save. A slow link fails with the first sample, which is small.
-const SPEED_SAMPLES: [(usize, Duration); 2] =
-    [(128 << 10, Duration::from_millis(40)), (4 << 20, Duration::from_millis(100))];
+/// In bytes. A slow link shows with the small sample, so that it need not carry the large one.
+const SMALL_SAMPLE: u64 = 128 << 10;
+const LARGE_SAMPLE: u64 = 4 << 20;
+const SMALL_SAMPLE_TIME: Duration = Duration::from_millis(50);
+/// One core compresses the large sample in about 240 ms, which saves 60 % of its transfer. So compressing pays if the
+/// transfer takes longer than this, divided by the number of cores.
+const LARGE_SAMPLE_TIME: Duration = Duration::from_millis(400);
 
 /// Whether a host has a binary.
 #[derive(Debug)]
@@ -40,26 +44,34 @@ impl<'a> WaitingHost<'a> {
     /// Uploads the binary over this connection. The returned channel belongs to the session.
     pub async fn upload(mut self, progress: &UploadProgress<'_>) -> Result<Channel> {
         let artifact = self.context.artifact;
-        let content = artifact.content().await?;
-        let (form, bytes) = match self.has_fast_link(&content).await? {
-            true => ("plain", content),
-            false => ("gzip", artifact.compressed().await?),
-        };
-        self.send_instruction(&format!("{form} {}", bytes.len())).await;
-        send(&mut self.channel, &bytes, progress).await;
+        if !artifact.is_compressed()
+            && artifact.size() > LARGE_SAMPLE
+            && self.has_fast_link().await?
+        {
+            artifact.is_sent_plain.store(true, Ordering::Relaxed);
+            self.send_instruction(&format!("plain {}", artifact.size())).await;
+            send(&mut self.channel, artifact.open().await?, artifact.size(), progress).await;
+        } else {
+            let gz = artifact.compressed().await?;
+            self.send_instruction(&format!("gzip {}", gz.len())).await;
+            send(&mut self.channel, &gz[..], gz.len() as u64, progress).await;
+        }
         self.context.wait_until_ready(self.channel).await
     }
 
-    /// False for content that is too small to tell.
-    async fn has_fast_link(&mut self, content: &[u8]) -> Result<bool> {
-        for (size, limit) in SPEED_SAMPLES {
-            let (Some(sample), begin) = (content.get(..size), Instant::now()) else {
-                return Ok(false);
-            };
+    /// Whether compressing the binary would take longer than it saves.
+    async fn has_fast_link(&mut self) -> Result<bool> {
+        let cores = std::thread::available_parallelism().map_or(1, |cores| cores.get() as u32);
+        for (size, limit) in
+            [(SMALL_SAMPLE, SMALL_SAMPLE_TIME), (LARGE_SAMPLE, LARGE_SAMPLE_TIME / cores)]
+        {
+            let (file, begin) = (self.context.artifact.open().await?, Instant::now());
             self.send_instruction(&format!("skip {size}")).await;
-            send(&mut self.channel, sample, &|_, _| ()).await;
+            send(&mut self.channel, file, size, &|_, _| ()).await;
             self.context.read_reply(&mut self.channel).await?;
-            if begin.elapsed() > limit {
+            // Uploads that have begun delay this sample, and compressing would pay for fewer hosts.
+            let is_late = self.context.artifact.is_sent_plain.load(Ordering::Relaxed);
+            if begin.elapsed() > limit * if is_late { 4 } else { 1 } {
                 return Ok(false);
             }
         }
