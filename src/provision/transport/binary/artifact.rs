@@ -1,7 +1,6 @@
 use std::io::{ErrorKind, Read, Write};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
 
 use flate2::Compression;
 use flate2::write::GzEncoder;
@@ -27,8 +26,6 @@ const BUFFER_SIZE: usize = 256 * 1024;
 pub struct Artifact {
     inner: Arc<Inner>,
     cache: Option<UploadCache>,
-    /// Whether an upload without compression has begun.
-    pub(super) is_sent_plain: Arc<AtomicBool>,
 }
 
 #[derive(Debug)]
@@ -53,7 +50,6 @@ impl Artifact {
             Ok(Self {
                 inner: Arc::new(Inner { path, sha256, cksum, size, compressed }),
                 cache: None,
-                is_sent_plain: Arc::default(),
             })
         })
         .await

@@ -1,4 +1,3 @@
-use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use tokio::io::AsyncWriteExt;
@@ -11,7 +10,7 @@ use crate::channel::Channel;
 /// In bytes. A slow link shows with the small sample, so that it need not carry the large one.
 const SMALL_SAMPLE: u64 = 128 << 10;
 const LARGE_SAMPLE: u64 = 4 << 20;
-const SMALL_SAMPLE_TIME: Duration = Duration::from_millis(50);
+const SMALL_SAMPLE_TIME: Duration = Duration::from_millis(30);
 /// One core compresses the large sample in about 240 ms, which saves 60 % of its transfer. So compressing pays if the
 /// transfer takes longer than this, divided by the number of cores.
 const LARGE_SAMPLE_TIME: Duration = Duration::from_millis(400);
@@ -48,7 +47,6 @@ impl<'a> WaitingHost<'a> {
             && artifact.size() > LARGE_SAMPLE
             && self.has_fast_link().await?
         {
-            artifact.is_sent_plain.store(true, Ordering::Relaxed);
             self.send_instruction(&format!("plain {}", artifact.size())).await;
             send(&mut self.channel, artifact.open().await?, artifact.size(), progress).await;
         } else {
@@ -62,20 +60,23 @@ impl<'a> WaitingHost<'a> {
     /// Whether compressing the binary would take longer than it saves.
     async fn has_fast_link(&mut self) -> Result<bool> {
         let cores = std::thread::available_parallelism().map_or(1, |cores| cores.get() as u32);
-        for (size, limit) in
-            [(SMALL_SAMPLE, SMALL_SAMPLE_TIME), (LARGE_SAMPLE, LARGE_SAMPLE_TIME / cores)]
-        {
-            let (file, begin) = (self.context.artifact.open().await?, Instant::now());
-            self.send_instruction(&format!("skip {size}")).await;
-            send(&mut self.channel, file, size, &|_, _| ()).await;
-            self.context.read_reply(&mut self.channel).await?;
-            // Uploads that have begun delay this sample, and compressing would pay for fewer hosts.
-            let is_late = self.context.artifact.is_sent_plain.load(Ordering::Relaxed);
-            if begin.elapsed() > limit * if is_late { 4 } else { 1 } {
-                return Ok(false);
-            }
-        }
-        Ok(true)
+        Ok(self.sample_passes(SMALL_SAMPLE, SMALL_SAMPLE_TIME).await?
+            && self.sample_passes(LARGE_SAMPLE, LARGE_SAMPLE_TIME / cores).await?)
+    }
+
+    /// A near miss gets a second attempt, since the buffers of sshd and the window of TCP grow during the first.
+    async fn sample_passes(&mut self, size: u64, limit: Duration) -> Result<bool> {
+        let first = self.send_sample(size).await?;
+        Ok(first <= limit || (first <= 3 * limit && self.send_sample(size).await? <= limit))
+    }
+
+    /// Returns the time until the host has read and dropped the sample.
+    async fn send_sample(&mut self, size: u64) -> Result<Duration> {
+        let (file, begin) = (self.context.artifact.open().await?, Instant::now());
+        self.send_instruction(&format!("skip {size}")).await;
+        send(&mut self.channel, file, size, &|_, _| ()).await;
+        self.context.read_reply(&mut self.channel).await?;
+        Ok(begin.elapsed())
     }
 
     /// Makes the host download the binary from another host.
