@@ -62,3 +62,21 @@ fn logs_are_merged() {
     h2.kill();
     assert_eq!(marks(&logs(&[]).expect_unreachable().stdout), ["h1 b", "h1 d", "h1 e"]);
 }
+
+#[test]
+fn logs_are_followed_through_a_reboot_long() {
+    let Some(rig) = Rig::new("logs_are_followed_through_a_reboot") else { return };
+    let h1 = rig.host("h1");
+    rig.write_inventory("[masters]\nh1\n[agents]\nh1\n");
+    let follower = rig.start_mesoform(&["logs", "all", "--follow", "-i", "cluster.ini"]);
+    eventually("the journal is followed", TIMEOUT, || {
+        h1.run("busybox ps | grep -e '--follo[w]'").success()
+    });
+    log(&h1, "before");
+    eventually("the first line arrives", TIMEOUT, || follower.stdout().contains("mark before"));
+    h1.kill();
+    h1.boot();
+    log(&h1, "after");
+    eventually("the next line arrives", TIMEOUT, || follower.stdout().contains("mark after"));
+    assert_eq!(marks(&follower.stdout()).len(), 2, "{}", follower.stdout());
+}
