@@ -277,7 +277,7 @@ fn agent_disk_fills_up(host: &Host, cluster: &Cluster<'_>) {
         let lines = format!("journalctl --no-pager -u mesoform-agent | grep -c '{text}'");
         host.run(&lines).text().to_owned()
     };
-    assert_eq!(count("cannot store the state"), count("the state is stored again"));
+    assert_eq!(count("cannot store the state; retrying"), count("the state is stored again"));
     assert_eq!(count("all tasks can start again"), "1");
 }
 
