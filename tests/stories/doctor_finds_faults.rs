@@ -147,3 +147,35 @@ fn commands_of_doctor_repair_hosts_long() {
     let doctor = cluster.run(&["doctor"]).expect_unreachable().expect_output("h2: no connection");
     println!("{}", doctor.expect_output("h1: small packets reach h3, but those of 1400 bytes"));
 }
+
+#[test]
+fn engines_clocks_and_disks_are_checked_long() {
+    let Some(rig) = Rig::new("engines_clocks_and_disks_are_checked") else { return };
+    let ([docker], podman) = (rig.docker_hosts(["h1"]), rig.podman_host("h2"));
+    podman.boot();
+    let cluster = rig.cluster("[masters]\nh1\n[agents]\nh1\nh2 ansible_user=admin\n");
+    docker.run("systemctl start docker").expect_success();
+    podman.run("systemctl start podman.socket").expect_success();
+    cluster
+        .run(&["doctor"])
+        .expect_success()
+        .expect_output("Docker 2")
+        .expect_output("Podman on 1 host");
+
+    docker.run("systemctl stop docker.socket docker").expect_success();
+    podman
+        .run("systemctl stop podman.socket podman; mount -t tmpfs -o size=8m none /opt")
+        .expect_success();
+    // The hosts share the clock of this machine, so only `date` is wrong.
+    let date = r#"printf '#!/bin/sh\nexec /bin/date -d "+5 min" "$@"\n' >/usr/local/bin/date"#;
+    docker.run(&format!("{date} && chmod 755 /usr/local/bin/date")).expect_success();
+    let doctor = cluster.run(&["doctor"]).expect_problem();
+    for text in [
+        "h1: docker.service is not running",
+        "enable --now podman.socket",
+        "h2: /opt has 8 MiB free",
+        "s ahead of the clock",
+    ] {
+        assert!(doctor.has_output(text), "{text}: {doctor}");
+    }
+}
