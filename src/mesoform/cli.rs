@@ -19,6 +19,7 @@ mod push;
 mod recovery;
 mod render;
 mod serve;
+pub mod service;
 mod staging;
 mod streams;
 mod time;
@@ -48,6 +49,7 @@ pub use push::{ApplyArgs, DocumentOptions, PushArgs};
 pub use recovery::{BackupArgs, RestoreArgs};
 pub use render::{EnrolAt, NewHostRole, RenderArgs};
 pub use serve::ServeArgs;
+pub use service::ServiceCommand;
 pub use staging::StagingOptions;
 pub use streams::{ExecArgs, LogsArgs, StreamChoice, Tail, UiArgs};
 pub use token::{TokenAccess, TokenAction, TokenArgs};
@@ -221,41 +223,6 @@ pub enum Command {
         #[arg(long)]
         port: u16,
     },
-}
-
-// The processes of a cluster, which need Linux.
-#[derive(Debug, Subcommand)]
-pub enum ServiceCommand {
-    /// Run the consensus store in the foreground (used by its unit)
-    #[command(hide = true)]
-    Quorum(ServiceArgs),
-    /// Run a master in the foreground (used by its unit)
-    #[command(hide = true)]
-    Master(ServiceArgs),
-    /// Run a scheduler in the foreground (used by its unit)
-    #[command(hide = true)]
-    Scheduler(ServiceArgs),
-    /// Run an agent in the foreground (used by its unit)
-    #[command(hide = true)]
-    Agent(ServiceArgs),
-    /// Run the overlay network of a host in the foreground (used by its unit)
-    #[command(hide = true)]
-    Overlay(OverlayArgs),
-    /// Run the DNS service of a host in the foreground (used by its unit)
-    #[command(hide = true)]
-    Dns(DnsArgs),
-    /// Run a load balancer in the foreground (used by its unit)
-    #[command(hide = true)]
-    Balancer(ServiceArgs),
-    /// Run one task (used by the agent)
-    #[command(hide = true)]
-    Executor {
-        #[arg(long)]
-        dir: PathBuf,
-    },
-    /// Do nothing, to hold the network of a pod (used by the agent)
-    #[command(hide = true)]
-    Pause,
 }
 
 /// Selects hosts and variables.
@@ -445,34 +412,6 @@ pub struct InventoryArgs {
     /// Show the variables of one host, as ansible-inventory --host
     #[arg(long, value_name = "HOST")]
     pub host: Option<String>,
-}
-
-#[derive(Debug, Args)]
-pub struct ServiceArgs {
-    /// Settings file of the service
-    #[arg(long, value_name = "FILE")]
-    pub config: PathBuf,
-}
-
-#[derive(Debug, Args)]
-pub struct OverlayArgs {
-    #[command(flatten)]
-    pub service: ServiceArgs,
-    /// Remove the network from this host instead of running the service
-    #[arg(long)]
-    pub tear_down: bool,
-}
-
-#[derive(Debug, Args)]
-pub struct DnsArgs {
-    #[command(flatten)]
-    pub service: ServiceArgs,
-    /// Only give this host the service's address, and configure systemd-resolved
-    #[arg(long, conflicts_with = "tear_down")]
-    pub set_up: bool,
-    /// Only remove the service's address from this host
-    #[arg(long)]
-    pub tear_down: bool,
 }
 
 #[derive(Debug, Args)]

@@ -1,6 +1,6 @@
 //! Runs the services in the foreground, as their units do.
 
-use crate::cli::{DnsArgs, ServiceArgs};
+use crate::cli::service::{DnsArgs, OverlayArgs, ServiceArgs};
 use crate::exit::Exit;
 use crate::log;
 use mesoform_settings::{Settings, load};
@@ -35,7 +35,7 @@ pub async fn agent(args: ServiceArgs) -> anyhow::Result<Exit> {
     Ok(Exit::Success)
 }
 
-pub async fn overlay(args: crate::cli::OverlayArgs) -> anyhow::Result<Exit> {
+pub async fn overlay(args: OverlayArgs) -> anyhow::Result<Exit> {
     let (settings, shutdown) = init(&args.service.config)?;
     match args.tear_down {
         true => mesoform_overlay::tear_down(settings).await?,

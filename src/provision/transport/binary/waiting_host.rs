@@ -64,7 +64,7 @@ impl<'a> WaitingHost<'a> {
             && self.sample_passes(LARGE_SAMPLE, LARGE_SAMPLE_TIME / cores).await?)
     }
 
-    /// A near miss gets a second attempt, since the buffers of sshd and the window of TCP grow during the first.
+    /// Repeats a sample that took up to three times the limit: sshd's buffers and the TCP window grow during the first.
     async fn sample_passes(&mut self, size: u64, limit: Duration) -> Result<bool> {
         let first = self.send_sample(size).await?;
         Ok(first <= limit || (first <= 3 * limit && self.send_sample(size).await? <= limit))

@@ -17,7 +17,7 @@ const ANSWER_TIMEOUT: Duration = Duration::from_millis(500);
 const MAX_TASKS: usize = 1000;
 /// The master gets this much more time for each [`MAX_TASKS`] that it is asked about.
 const TIME_PER_CALL: Duration = Duration::from_millis(200);
-/// The search for the instances of lost agents visits all instances. For each this many, the next search waits 1 ms.
+/// The search for the instances of lost agents visits all instances. The next one waits 1 ms per this many instances.
 const SEARCHED_PER_MILLISECOND: u64 = 100;
 /// Delay before the second implicit reconciliation. It is short, since agents may reconnect to the master later
 /// than the scheduler.

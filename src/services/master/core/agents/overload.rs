@@ -32,7 +32,7 @@ impl Core {
         }
     }
 
-    /// If the timers are late, answers may still wait in the master's queues.
+    /// If timers fire late, the event loop is behind, and the agents' pongs may still be in its queue.
     pub(in crate::core) fn check_delay_of_timers(&mut self) {
         let delay = self.timers.next().map(|due| self.now.since_start.saturating_sub(due));
         if delay > Some(self.limits.pong_timeout()) {

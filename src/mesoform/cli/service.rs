@@ -1,0 +1,66 @@
+//! The hidden commands that run the processes of a cluster. They need Linux.
+
+use clap::{Args, Subcommand};
+use std::path::PathBuf;
+
+#[derive(Debug, Subcommand)]
+pub enum ServiceCommand {
+    /// Run the consensus store in the foreground (used by its unit)
+    #[command(hide = true)]
+    Quorum(ServiceArgs),
+    /// Run a master in the foreground (used by its unit)
+    #[command(hide = true)]
+    Master(ServiceArgs),
+    /// Run a scheduler in the foreground (used by its unit)
+    #[command(hide = true)]
+    Scheduler(ServiceArgs),
+    /// Run an agent in the foreground (used by its unit)
+    #[command(hide = true)]
+    Agent(ServiceArgs),
+    /// Run the overlay network of a host in the foreground (used by its unit)
+    #[command(hide = true)]
+    Overlay(OverlayArgs),
+    /// Run the DNS service of a host in the foreground (used by its unit)
+    #[command(hide = true)]
+    Dns(DnsArgs),
+    /// Run a load balancer in the foreground (used by its unit)
+    #[command(hide = true)]
+    Balancer(ServiceArgs),
+    /// Run one task (used by the agent)
+    #[command(hide = true)]
+    Executor {
+        #[arg(long)]
+        dir: PathBuf,
+    },
+    /// Do nothing, to hold the network of a pod (used by the agent)
+    #[command(hide = true)]
+    Pause,
+}
+
+#[derive(Debug, Args)]
+pub struct ServiceArgs {
+    /// Settings file of the service
+    #[arg(long, value_name = "FILE")]
+    pub config: PathBuf,
+}
+
+#[derive(Debug, Args)]
+pub struct OverlayArgs {
+    #[command(flatten)]
+    pub service: ServiceArgs,
+    /// Remove the network from this host instead of running the service
+    #[arg(long)]
+    pub tear_down: bool,
+}
+
+#[derive(Debug, Args)]
+pub struct DnsArgs {
+    #[command(flatten)]
+    pub service: ServiceArgs,
+    /// Only give this host the service's address, and configure systemd-resolved
+    #[arg(long, conflicts_with = "tear_down")]
+    pub set_up: bool,
+    /// Only remove the service's address from this host
+    #[arg(long)]
+    pub tear_down: bool,
+}
