@@ -21,4 +21,7 @@ pub use entries::app_of;
 pub use term::{EndpointFeed, TermInputs};
 
 #[cfg(test)]
+pub use {addresses::Addresses, entries::Entries};
+
+#[cfg(test)]
 mod tests;

@@ -1,3 +1,4 @@
+mod all_features;
 mod app_problems;
 mod autoscaling;
 mod capacity;
@@ -18,8 +19,6 @@ mod placing;
 mod pods;
 mod policies;
 mod preemption;
-mod random_faults;
-mod random_volumes;
 mod readiness;
 mod release;
 mod rollbacks;

@@ -3,8 +3,9 @@
 use super::{Agent, Simulation, Task};
 use crate::core::{
     Check, Input, Offer, Probe, ProbeResult, ReadinessProbeResult, ReadinessResponse, StatusUpdate,
+    TaskRef,
 };
-use mesoform_mesos::TaskState;
+use mesoform_mesos::{TaskState, reason};
 
 impl Simulation {
     /// The master offers the free resources of all reachable agents, unless the core has asked for
@@ -38,7 +39,7 @@ impl Simulation {
             id,
             agent_id: agent_id.clone(),
             host: host.clone(),
-            address: None,
+            address: self.agents[agent].address.clone(),
             attributes: attributes.clone(),
             resources: free.unreserved(),
             reserved: free.reserved(),
@@ -71,6 +72,7 @@ impl Simulation {
             let running = self.tasks.get(&task).filter(|t| t.state == TaskState::Running);
             let reachable = running.is_some_and(|t| self.agents[t.agent].reachable);
             let passes = reachable && !self.unhealthy.contains(&task) && !self.all_unhealthy;
+            let passes = passes && !self.fails_once.remove(&task);
             let input = if matches!(check, Check::Readiness(_)) {
                 let status = if passes { 200 } else { 503 };
                 let response = Ok(ReadinessResponse {
@@ -131,11 +133,29 @@ impl Simulation {
         self.flush()
     }
 
+    /// Like [`Self::agent_lost`], after the master has noticed that none of `agents` answers.
+    pub fn agents_silent(&mut self, agents: &[usize]) -> &mut Self {
+        for &agent in agents {
+            let was_reachable = std::mem::take(&mut self.agents[agent].reachable);
+            for task in self
+                .tasks_where(|t| was_reachable && t.agent == agent && t.state == TaskState::Running)
+            {
+                self.push_master_update(&task, Some(agent), TaskState::Running);
+                self.updates.back_mut().unwrap().reason =
+                    Some(reason::AGENT_DISCONNECTED.to_owned());
+            }
+        }
+        agents.iter().fold(self, |simulation, agent| simulation.agent_lost(*agent))
+    }
+
     pub fn agent_back(&mut self, agent: usize) -> &mut Self {
         self.agents[agent].reachable = true;
         for task in self.tasks_where(|t| t.agent == agent) {
             let state = self.tasks[&task].state;
-            self.push_agent_update(&task, agent, state);
+            match self.killed.contains(&task) && state != TaskState::Killing {
+                true => self.kill_task(&TaskRef { task_id: task, agent_id: None }),
+                false => self.push_agent_update(&task, agent, state),
+            }
         }
         self.flush()
     }

@@ -1,7 +1,8 @@
 //! Queries and assertions.
 
-use super::{Simulation, id};
+use super::{Simulation, Task, id};
 use crate::core::{Now, State};
+use crate::model::AppId;
 use serde_json::Value;
 
 impl Simulation {
@@ -29,6 +30,28 @@ impl Simulation {
     /// The number of tasks of `app` on all agents, whatever the scheduler knows about them.
     pub fn task_count(&self, app: &str) -> usize {
         self.tasks.values().filter(|t| t.app == app).count()
+    }
+
+    /// One task for each instance of `app` on the agents.
+    pub fn first_tasks(&self, app: &AppId) -> impl Iterator<Item = (&String, &Task)> + Clone {
+        self.tasks
+            .iter()
+            .filter(move |(id, task)| task.instance.app == *app && **id == task.instance.task_id())
+    }
+
+    /// The number of tasks that `app` has had.
+    pub fn launches_of(&self, app: &AppId) -> usize {
+        let prefix = format!("{}.", app.safe_path());
+        self.task_ids.iter().filter(|id| id.starts_with(&prefix)).count()
+    }
+
+    /// Checks that a new leader would load the same state.
+    pub fn expect_stored_state(&self) {
+        let records = self.records.iter().map(|(k, v)| (k.as_str(), v.as_bytes()));
+        let (mut loaded, state) = (State::load(records).unwrap(), self.state());
+        loaded.wanted_hosts.clone_from(&state.wanted_hosts);
+        loaded.quorum_id = state.quorum_id;
+        assert_eq!(loaded, state);
     }
 
     /// The number of running instances of `app` according to the scheduler.

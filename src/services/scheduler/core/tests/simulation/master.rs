@@ -56,7 +56,18 @@ impl Simulation {
             for id in instance.live_task_ids() {
                 let resources = resources.take().unwrap_or_default();
                 let state = TaskState::Staging;
-                let task = Task { app: app.id.to_string(), agent, state, resources };
+                let (definition, launched) = (app.clone(), instance.clone());
+                let task = Task {
+                    app: app.id.to_string(),
+                    agent,
+                    state,
+                    resources,
+                    definition,
+                    instance: launched,
+                };
+                if !self.task_ids.insert(id.clone()) {
+                    self.reused_task_id = Some(id.clone());
+                }
                 assert!(self.tasks.insert(id, task).is_none(), "{} is launched twice", instance.id);
             }
             self.launched += 1;
@@ -80,6 +91,7 @@ impl Simulation {
 
     pub(super) fn kill_task(&mut self, task: &TaskRef) {
         self.calls.push("KILL");
+        self.killed.insert(task.task_id.clone());
         let known = self.tasks.get(&task.task_id).map(|t| t.agent);
         match known {
             Some(agent) if self.agents[agent].reachable && self.slow_kills => {

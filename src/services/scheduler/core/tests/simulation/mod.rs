@@ -12,15 +12,17 @@ mod reservations;
 pub use reservations::Backup;
 
 use crate::core::{CommandResult, Core, Now, Probe, Refusal, State, StatusUpdate};
-use crate::model::{AppId, AppUpdate, Timestamp};
+use crate::model::{AppDefinition, AppId, AppUpdate, Instance, Timestamp};
 use mesoform_mesos::{Resources, TaskState};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::Arc;
 use std::time::Duration;
 
 pub struct Agent {
     id: String,
     pub host: String,
+    pub address: Option<String>,
     /// Thousandths of a core.
     pub cpus: i64,
     ports: (u16, u16),
@@ -36,6 +38,9 @@ pub struct Task {
     pub agent: usize,
     pub state: TaskState,
     resources: Resources,
+    /// What the task was launched from.
+    pub definition: Arc<AppDefinition>,
+    pub instance: Arc<Instance>,
 }
 
 pub struct Simulation {
@@ -45,7 +50,8 @@ pub struct Simulation {
     /// The tasks that actually run, by id.
     pub tasks: BTreeMap<String, Task>,
     now: Now,
-    seed: u128,
+    /// Differs for each leader.
+    pub seed: u128,
     quorum_id: u64,
     /// Whether the core waits for the list of reservations.
     is_list_requested: bool,
@@ -58,6 +64,13 @@ pub struct Simulation {
     offered: BTreeMap<String, usize>,
     /// The number of launches since the beginning.
     pub launched: usize,
+    /// The ids of all tasks since the beginning.
+    task_ids: BTreeSet<String>,
+    pub reused_task_id: Option<String>,
+    /// The tasks that the master was asked to kill.
+    pub killed: BTreeSet<String>,
+    /// Tasks whose next health check fails.
+    pub fails_once: BTreeSet<String>,
     /// The types of the core's calls to the master, except for launches, acknowledgements and implicit reconciliations.
     pub calls: Vec<&'static str>,
     /// The number of implicit reconciliations.
@@ -93,6 +106,7 @@ impl Simulation {
         let agent = |n: usize| Agent {
             id: format!("A{n}"),
             host: format!("h{}", n + 1),
+            address: None,
             cpus: 4000,
             ports: (31000, 31099),
             attributes: BTreeMap::from([("rack".to_owned(), format!("r{}", n % 2 + 1))]),
@@ -113,6 +127,10 @@ impl Simulation {
             updates: VecDeque::new(),
             offered: BTreeMap::new(),
             launched: 0,
+            task_ids: BTreeSet::new(),
+            reused_task_id: None,
+            killed: BTreeSet::new(),
+            fails_once: BTreeSet::new(),
             calls: Vec::new(),
             full_reconciliations: 0,
             acknowledged: 0,

@@ -11,7 +11,7 @@ pub type Backup = BTreeMap<String, String>;
 
 impl Simulation {
     /// The resources of an agent that no task uses.
-    pub(super) fn free_resources(&self, number: usize) -> Resources {
+    pub fn free_resources(&self, number: usize) -> Resources {
         let agent = &self.agents[number];
         let amounts =
             [("cpus", agent.cpus as u64), ("mem", 1_000_000_000), ("disk", 1_000_000_000)];

@@ -1,0 +1,94 @@
+//! One simulation with all features of the scheduler at once.
+//!
+//! A seed gives a few apps with random features (`apps`), and random `steps` of users and faults.
+//! `scenario` performs them, and `rules` compares what really runs with `docs/guarantees.md` after each
+//! one. A failure prints the shortest steps that cause it; `MESOFORM_SEED` runs only that seed.
+//!
+//! To add a feature, give it a field of `App` or a `Step`, and a rule if it promises something.
+
+mod apps;
+mod ending;
+mod rules;
+mod scenario;
+mod steps;
+
+use crate::core::random::Random;
+use apps::App;
+use rules::Violations;
+use scenario::Scenario;
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use steps::Step;
+
+const QUICK_SEEDS: u64 = 150;
+const LONG_SEEDS: u64 = 4000;
+/// The generator needs a seed with many set bits.
+const SEED_SPREAD: u128 = 0x9e37_79b9_7f4a_7c15_f39c_c060_5ced_c835;
+
+fn run(apps: &[App], steps: &[Step]) -> Violations {
+    let mut scenario = Scenario::new(apps);
+    let result = catch_unwind(AssertUnwindSafe(|| {
+        steps.iter().for_each(|step| scenario.perform(step));
+        scenario.finish();
+    }));
+    if let Err(panic) = result {
+        let message = panic.downcast_ref::<String>().cloned().unwrap_or_default();
+        scenario.rules.report("an assertion of the simulated cluster fails", message);
+    }
+    scenario.rules.violations
+}
+
+/// Removes the steps that are not needed to break `rule`.
+fn shrink(apps: &[App], mut steps: Vec<Step>, rule: &str) -> Vec<Step> {
+    for size in [8, 3, 1] {
+        for start in (0..steps.len()).step_by(size).rev() {
+            let mut fewer = steps.clone();
+            fewer.drain(start..steps.len().min(start + size));
+            if run(apps, &fewer).contains_key(rule) {
+                steps = fewer;
+            }
+        }
+    }
+    steps
+}
+
+fn check(seeds: Range<u64>) {
+    let only = std::env::var("MESOFORM_SEED").ok().map(|seed| seed.parse::<u64>().unwrap());
+    let mut failures: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for seed in only.map_or(seeds, |seed| seed..seed + 1) {
+        let mut random = Random::new(u128::from(seed).wrapping_mul(SEED_SPREAD));
+        let apps: Vec<_> = (0..=random.below(4)).map(|n| App::random(n, &mut random)).collect();
+        let steps = steps::random(apps.len(), &mut random);
+        for rule in run(&apps, &steps).into_keys() {
+            if !failures.contains_key(rule) {
+                let steps = shrink(&apps, steps.clone(), rule);
+                println!("\nseed {seed}: {rule}: {}", run(&apps, &steps)[rule]);
+                apps.iter().for_each(|app| println!("  {app:?}"));
+                steps.iter().for_each(|step| println!("    {step:?}"));
+            }
+            failures.entry(rule).or_default().push(seed);
+        }
+    }
+    assert!(failures.is_empty(), "broken rules, with their seeds: {failures:?}");
+}
+
+#[test]
+fn the_guarantees_hold_under_random_events() {
+    check(0..QUICK_SEEDS);
+}
+
+#[test]
+fn the_guarantees_hold_under_random_events_long() {
+    check(QUICK_SEEDS..LONG_SEEDS);
+}
+
+impl Random {
+    fn one_in(&mut self, count: usize) -> bool {
+        self.below(count) == 0
+    }
+
+    fn pick<T: Copy>(&mut self, choices: &[T]) -> T {
+        choices[self.below(choices.len())]
+    }
+}

@@ -1,0 +1,365 @@
+//! The guarantees, as checks of the tasks and volumes on the agents, and of the table of endpoints.
+//! Of the scheduler's own state, they use only what its API shows.
+
+use super::apps::{App, DEADLINE_SECONDS, Feature, Kind, Quality, RETENTION_SECONDS};
+use super::steps::Step;
+use crate::core::tests::simulation::{Simulation, Task};
+use crate::core::{Event, View};
+use crate::feed::{Addresses, Entries};
+use crate::model::{Action, AppDefinition, AppId, Deployment, Instance, Timestamp, milli};
+use mesoform_endpoints::Health;
+use mesoform_mesos::obstacle;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// How long followers keep the health of instances about which a new leader knows nothing.
+const LEARNING_SECONDS: f64 = 30.0;
+
+/// The first violation of each rule.
+pub type Violations = BTreeMap<&'static str, String>;
+
+#[derive(Default)]
+pub struct Rules<'a> {
+    pub violations: Violations,
+    apps: &'a [App],
+    histories: BTreeMap<AppId, History>,
+    /// The first tasks of the instances that have crashed, or that a user has stopped.
+    may_end: BTreeSet<String>,
+    wiped: BTreeSet<String>,
+    entries: Entries,
+    leading_since: Timestamp,
+    restored_at: Timestamp,
+    /// The leader whose events are read, and the number of the next one.
+    events: (u128, usize),
+}
+
+/// What earlier checks have seen of an app.
+#[derive(Default)]
+struct History {
+    /// The tasks that balancers send requests to.
+    routed: BTreeSet<String>,
+    /// The tasks of good releases that were routed and are not killed, with their agents.
+    serving: BTreeMap<String, usize>,
+    /// The agent on which a task has ended that still needs a replacement, and the launches until then.
+    vacated: Option<(usize, usize)>,
+    volumes: BTreeSet<String>,
+    /// Those that a task has used.
+    with_data: BTreeSet<String>,
+    removed_at: Option<Timestamp>,
+    /// Since when a bad release must be rolled back.
+    bad_since: Option<Timestamp>,
+    was_good: bool,
+    /// Whether a user has changed the app since the last check.
+    version: Timestamp,
+    instances: u32,
+}
+
+impl<'a> Rules<'a> {
+    pub fn new(apps: &'a [App]) -> Self {
+        Self { apps, ..Self::default() }
+    }
+
+    pub fn report(&mut self, rule: &'static str, details: impl ToString) {
+        self.violations.entry(rule).or_insert_with(|| details.to_string());
+    }
+
+    pub fn routed(&self, app: &AppId) -> impl Iterator<Item = &str> {
+        self.histories[app].routed.iter().map(String::as_str)
+    }
+
+    pub fn allow_end(&mut self, instance: &Instance) {
+        self.may_end.insert(instance.task_id());
+    }
+
+    pub fn allow_wipe(&mut self, instance: &Instance) {
+        self.allow_end(instance);
+        self.wiped.extend(instance.volumes().iter().map(|it| it.persistence_id.clone()));
+    }
+
+    /// Gives up the expectations that `step` cancels.
+    pub fn expect(&mut self, step: &Step, cluster: &Simulation) {
+        if !matches!(step, Step::Run { .. } | Step::Demand { .. }) {
+            self.histories.values_mut().for_each(|history| history.vacated = None);
+        }
+        match step {
+            Step::Restore | Step::CancelDeployment { .. } | Step::RevertRootGroup => {
+                self.histories
+                    .values_mut()
+                    .for_each(|it| (it.bad_since, it.was_good, it.instances) = (None, false, 0));
+            }
+            Step::Remove(app) => {
+                cluster
+                    .first_tasks(&self.apps[*app].id)
+                    .for_each(|(_, it)| self.allow_end(&it.instance));
+            }
+            _ => {}
+        }
+        if matches!(step, Step::Restore) {
+            self.restored_at = cluster.now().wall;
+        }
+    }
+
+    pub fn check(&mut self, cluster: &Simulation) {
+        let view = cluster.core.view(cluster.now());
+        if self.events.0 != cluster.seed {
+            (self.events, self.leading_since) = ((cluster.seed, 0), cluster.now().wall);
+            self.entries = Entries::default();
+        }
+        self.follow_table(&view, cluster.now().wall);
+        for app in self.apps {
+            let mut history = self.histories.remove(&app.id).unwrap_or_default();
+            self.check_data(app, &mut history, cluster, &view);
+            self.check_room(app, &mut history, cluster, &view);
+            self.check_service(app, &mut history, cluster, &view);
+            self.check_uniqueness(app, cluster);
+            self.check_release(app, &mut history, cluster, &view);
+            self.histories.insert(app.id.clone(), history);
+        }
+        for (_, event) in view.events.since(self.events.1) {
+            if let Event::DeploymentEnded { deployment, succeeded: true } = &**event {
+                self.check_success(deployment, &view);
+            }
+        }
+        self.events.1 = view.events.next_number();
+    }
+
+    fn follow_table(&mut self, view: &View, now: Timestamp) {
+        let table = self.entries.of(view, &mut Addresses::default());
+        let is_learning = self.leading_since.seconds_until(now) < LEARNING_SECONDS;
+        for app in self.apps {
+            let history = self.histories.entry(app.id.clone()).or_default();
+            let listed =
+                table.get(app.id.as_str()).into_iter().flat_map(|it| it.instances.values());
+            let routed = listed.filter(|it| {
+                let is_kept = is_learning && it.health == Health::Pending && !it.is_draining;
+                it.is_servable() || is_kept && history.routed.contains(&*it.task_id)
+            });
+            history.routed = routed.map(|it| it.task_id.to_string()).collect();
+        }
+    }
+
+    fn check_data(&mut self, app: &App, history: &mut History, cluster: &Simulation, view: &View) {
+        if app.kind != Kind::Volume {
+            return;
+        }
+        let (now, prefix) = (cluster.now().wall, app.id.safe_path());
+        let own = |all: BTreeSet<String>| {
+            BTreeSet::from_iter(all.into_iter().filter(|id| id.starts_with(&prefix)))
+        };
+        let has_expired =
+            history.removed_at.is_some_and(|at| at.seconds_until(now) >= RETENTION_SECONDS - 0.1);
+        if has_expired && app.has(Feature::Retention) {
+            history.with_data.clear();
+        }
+        let exists = view.state.apps.contains_key(&app.id);
+        history.removed_at = (!exists).then(|| history.removed_at.unwrap_or(now));
+        history.with_data.retain(|id| !self.wiped.contains(id));
+        let volumes = own(cluster.volumes());
+        if !volumes.is_superset(&history.with_data) {
+            let rule = if exists {
+                "a volume of an app is deleted"
+            } else {
+                "a volume is deleted unasked"
+            };
+            self.report(rule, &app.id);
+            history.with_data.clear();
+        }
+        let wanted = view.state.effective_definition(&app.id).map_or(0, |it| it.instances as usize);
+        if !volumes.is_subset(&history.volumes)
+            && history.with_data.len() >= wanted
+            && self.wiped.is_empty()
+        {
+            self.report("an empty volume takes the place of data", &app.id);
+        }
+        history.volumes = volumes;
+        let live = cluster.first_tasks(&app.id).filter(|(id, _)| !cluster.killed.contains(*id));
+        history.with_data.extend(
+            live.flat_map(|(_, it)| it.instance.volumes()).map(|it| it.persistence_id.clone()),
+        );
+    }
+
+    fn check_service(
+        &mut self,
+        app: &App,
+        history: &mut History,
+        cluster: &Simulation,
+        view: &View,
+    ) {
+        let is_live = |id: &String| !cluster.killed.contains(id) && !self.may_end.contains(id);
+        let good = cluster
+            .first_tasks(&app.id)
+            .filter(|(_, it)| Quality::of(&it.definition) == Quality::Good);
+        let serving = good.filter(|(id, _)| {
+            is_live(id) && (history.routed.contains(*id) || history.serving.contains_key(*id))
+        });
+        let serving = serving.map(|(id, task)| (id.clone(), task.agent)).collect();
+        let before = std::mem::replace(&mut history.serving, serving);
+        let Some(current) = view.state.effective_definition(&app.id) else { return };
+        let is_restored = self.restored_at.seconds_until(cluster.now().wall) < 10.0;
+        let is_reachable = |agent: &usize| cluster.agents[*agent].reachable;
+        for (task, agent) in before.iter().filter(|(id, _)| !history.serving.contains_key(*id)) {
+            let host = &cluster.agents[*agent];
+            let is_drained = view.state.drained.contains_key(host.host.as_str());
+            let is_full = host.attributes.contains_key(obstacle::ALL_TASKS);
+            let is_bound = matches!(app.kind, Kind::Volume | Kind::EveryAgent);
+            let can_start = !(Quality::of(&current).fits_nowhere() || is_bound && is_full);
+            let minimum = minimum(app, &current, view, can_start);
+            if history.serving.len() < minimum
+                && !self.may_end.contains(task)
+                && !(is_bound && is_drained)
+            {
+                let rule = match () {
+                    () if is_restored => "a restore stops an instance",
+                    () if !can_start && is_full => {
+                        "an instance stops on a host that can start nothing"
+                    }
+                    () if !can_start => "an instance stops for a release that fits nowhere",
+                    () if Quality::of(&current) == Quality::Broken => {
+                        "an instance stops for a broken release"
+                    }
+                    () => "an instance stops before its replacement serves",
+                };
+                self.report(
+                    rule,
+                    format!("{task}: {} of {minimum} are left", history.serving.len()),
+                );
+            }
+            if app.kind != Kind::Preemptible
+                && !is_drained
+                && !is_full
+                && current.cpus <= 1.0
+                && !is_restored
+            {
+                history.vacated = Some((*agent, cluster.launches_of(&app.id)))
+                    .filter(|_| !cluster.tasks.contains_key(task));
+            }
+        }
+        // A replaced instance on a silent agent is not brought back when its replacement ends.
+        history.serving.retain(|id, agent| {
+            is_reachable(agent)
+                || history.routed.is_empty()
+                || history.routed.contains(id)
+                || is_recorded(cluster, view, id)
+        });
+        if current.instances > 0 && !history.serving.is_empty() && history.routed.is_empty() {
+            let rule = match history.serving.values().any(is_reachable) {
+                true => "the last instances are hidden",
+                false => "the last instances are hidden with their silent agents",
+            };
+            self.report(rule, format!("{:?}", history.serving));
+        }
+    }
+
+    fn check_room(&mut self, app: &App, history: &mut History, cluster: &Simulation, view: &View) {
+        let Some((agent, launches)) = history.vacated else { return };
+        let waiting = view.queue_item(&app.id).filter(|it| Quality::of(&it.app) == Quality::Good);
+        if waiting.is_none_or(|it| it.app.cpus > 1.0) || cluster.launches_of(&app.id) > launches {
+            history.vacated = None;
+        } else if cluster.free_resources(agent).milli("cpus") < milli(1.0) as u64
+            && app.kind != Kind::Volume
+        {
+            self.report(
+                "another app takes the room of a replacement",
+                format!("{} on h{}", app.id, agent + 1),
+            );
+        }
+    }
+
+    fn check_uniqueness(&mut self, app: &App, cluster: &Simulation) {
+        // A user who stops an instance on a silent agent gives it up.
+        let tasks = cluster.first_tasks(&app.id).filter(|(id, _)| !self.may_end.contains(*id));
+        let tasks: Vec<&Task> = tasks.map(|(_, task)| task).collect();
+        let instances = BTreeSet::from_iter(tasks.iter().map(|task| &task.instance.id));
+        if instances.len() < tasks.len() || app.kind == Kind::Singleton && tasks.len() > 1 {
+            self.report("an instance runs twice", format!("{instances:?}"));
+        }
+        if let Some(id) = &cluster.reused_task_id {
+            self.report("a task id is used twice", id);
+        }
+    }
+
+    fn check_release(
+        &mut self,
+        app: &App,
+        history: &mut History,
+        cluster: &Simulation,
+        view: &View,
+    ) {
+        let (now, current) = (cluster.now().wall, view.state.apps.get(&app.id));
+        let Some(current) = current.filter(|it| it.instances > 0) else {
+            (history.bad_since, history.was_good) = (None, false);
+            return;
+        };
+        let is_changed =
+            std::mem::replace(&mut history.version, current.version) != current.version;
+        let has_shrunk =
+            std::mem::replace(&mut history.instances, current.instances) > current.instances;
+        if Quality::of(current) == Quality::Good {
+            history.bad_since = None;
+            history.was_good |=
+                view.state.locks(&app.id).next().is_none() && !history.serving.is_empty();
+            return;
+        }
+        if has_shrunk && !is_changed && !history.serving.is_empty() {
+            self.report("an app scales down while it cannot scale up again", &app.id);
+        }
+        // Without checks, only a comparison with running predecessors finds a broken release. An app
+        // without a minimum is deployed while there is no room for it.
+        let is_undetectable = Quality::of(current) == Quality::Broken && !app.has_checks()
+            || app.kind == Kind::Preemptible && !Quality::of(current).fits_nowhere();
+        if is_undetectable && history.serving.is_empty() {
+            (history.bad_since, history.was_good) = (None, false);
+        }
+        if is_changed && history.was_good && app.has(Feature::Deadline) {
+            history.bad_since = Some(now);
+        }
+        let since = history.bad_since.map(|since| since.max(self.leading_since));
+        if since.is_some_and(|since| since.seconds_until(now) > DEADLINE_SECONDS + 2.0) {
+            self.report("a bad release outlasts its deadline", &app.id);
+        }
+    }
+
+    fn check_success(&mut self, deployment: &Deployment, view: &View) {
+        for target in deployment.targets.iter().filter(|_| !deployment.is_rollback) {
+            let Some(current) = view.state.apps.get(&target.app) else { continue };
+            let Some(app) = self.apps.iter().find(|app| app.id == target.app) else { continue };
+            let is_excused = match Quality::of(current) {
+                Quality::Good => true,
+                _ if app.kind == Kind::EveryAgent && !self.histories[&app.id].was_good => true,
+                Quality::Typo | Quality::TooLarge => false,
+                _ if app.kind == Kind::Preemptible => true,
+                quality => quality == Quality::Broken && !app.has_checks(),
+            };
+            let is_release = matches!(target.action, Action::Start | Action::Restart);
+            if is_release
+                && current.version == deployment.version
+                && current.instances > 0
+                && !is_excused
+            {
+                self.report("a release succeeds without running", &app.id);
+            }
+        }
+    }
+}
+
+fn is_recorded(cluster: &Simulation, view: &View, task: &str) -> bool {
+    let instance = &cluster.tasks[task].instance;
+    view.state.instance(&instance.app, &instance.id).is_some()
+}
+
+/// How many instances must serve after the scheduler has stopped one. `can_start`: whether a
+/// replacement has a chance.
+fn minimum(app: &App, current: &AppDefinition, view: &View, can_start: bool) -> usize {
+    let wanted = match app.kind {
+        Kind::EveryAgent => view.state.wanted_instances(current).max(current.instances as usize),
+        _ => view.state.wanted_instances(current),
+    };
+    let by_strategy = current.upgrade_strategy.min_healthy(wanted);
+    match app.kind {
+        Kind::Preemptible => 0,
+        _ if !can_start => wanted,
+        Kind::Plain => by_strategy,
+        // In a full cluster, it makes room for its own update.
+        Kind::Autoscaled => wanted.min(1),
+        _ => by_strategy.min(wanted.saturating_sub(1)),
+    }
+}

@@ -1,0 +1,254 @@
+//! Performs steps on a simulated cluster, whose tasks behave as their release says.
+
+use super::apps::{App, Feature, Quality, Release};
+use super::rules::Rules;
+use super::steps::{AGENTS, Step};
+use crate::core::tests::simulation::{Backup, Simulation, update};
+use crate::core::{Change, Command, DeployMode, GroupOptions, Input, KillScope};
+use crate::model::{GroupChange, GroupId, Pod};
+use mesoform_mesos::{TaskState, obstacle};
+use serde_json::{Value, json};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The seconds until a good task passes its checks, and until a job ends.
+const START_SECONDS: usize = 3;
+
+pub struct Scenario<'a> {
+    pub apps: &'a [App],
+    pub cluster: Simulation,
+    pub rules: Rules<'a>,
+    backup: Backup,
+    /// The seconds since each task was launched.
+    ages: BTreeMap<String, usize>,
+    /// The master learns of the end of their tasks only when they return.
+    dead_hosts: BTreeSet<usize>,
+}
+
+impl<'a> Scenario<'a> {
+    /// All apps run, and are in a backup.
+    pub fn new(apps: &'a [App]) -> Self {
+        let mut cluster = Simulation::with_agents(AGENTS);
+        for (number, agent) in cluster.agents.iter_mut().enumerate() {
+            agent.address = Some(format!("192.0.2.{}", number + 1));
+        }
+        let (backup, ages, dead_hosts) = Default::default();
+        let mut scenario =
+            Self { apps, cluster, rules: Rules::new(apps), backup, ages, dead_hosts };
+        scenario.deploy_all(Release::good(0, 2));
+        scenario.run(12);
+        scenario.perform(&Step::Backup);
+        scenario
+    }
+
+    pub fn deploy_all(&mut self, release: Release) {
+        let releases = (0..self.apps.len()).map(|app| (app, release)).collect();
+        self.perform(&Step::Deploy { releases, force: true });
+        let state = self.cluster.state();
+        assert!(self.apps.iter().all(|app| state.apps.contains_key(&app.id)), "{:?}", self.apps);
+    }
+
+    pub fn perform(&mut self, step: &Step) {
+        self.rules.expect(step, &self.cluster);
+        let (apps, cluster) = (self.apps, &mut self.cluster);
+        let id = |app: usize| apps[app].id.clone();
+        let host = |agent: usize| format!("h{}", agent + 1);
+        match *step {
+            Step::Deploy { ref releases, force } => self.deploy(releases, force),
+            Step::Scale { app, instances } => {
+                let changes = vec![Change {
+                    app: id(app),
+                    update: update(&json!({ "instances": instances })),
+                }];
+                self.request(Command::Update {
+                    changes,
+                    partial: true,
+                    may_create: false,
+                    force: true,
+                });
+            }
+            Step::ScaleRootGroup => self.change_root_group(&json!({ "scaleBy": 1.5 })),
+            Step::RevertRootGroup => {
+                let Some(oldest) = cluster.state().group_versions.into_keys().next() else {
+                    return;
+                };
+                self.change_root_group(&json!({ "version": oldest }));
+            }
+            Step::Demand { app, instances } => {
+                self.request(Command::PushDemand { app: id(app), value: instances as f64 })
+            }
+            Step::Restart(app) => self.request(Command::Restart { app: id(app), force: false }),
+            Step::Remove(app) => self.request(Command::Delete { app: id(app), force: true }),
+            Step::CancelDeployment { force } => {
+                let deployment = cluster.last_deployment_id.clone();
+                self.request(Command::Cancel { deployment, force });
+            }
+            Step::Kill { task, scale } => {
+                let Some(task) = self.nth_task(task) else { return };
+                self.rules.allow_end(&self.cluster.tasks[&task].instance);
+                self.request(Command::Kill {
+                    scope: KillScope::Tasks(vec![task]),
+                    scale,
+                    force: false,
+                });
+            }
+            Step::Wipe(number) => {
+                let all = cluster.state().with_reservation();
+                let Some(instance) = all.get(number % all.len().max(1)) else { return };
+                self.rules.allow_wipe(instance);
+                self.request(Command::Wipe { scope: KillScope::Tasks(vec![instance.task_id()]) });
+            }
+            Step::Drain(agent) => self.request(Command::Drain { host: host(agent) }),
+            Step::Undrain(agent) => self.request(Command::Undrain { host: host(agent) }),
+            Step::DefineJob { period, disabled } => self.define_job(period, disabled),
+            Step::TaskCrashes(task) => {
+                let Some(task) = self.nth_task(task) else { return };
+                self.end_task(&task, TaskState::Failed);
+            }
+            Step::OneCheckFails(task) => {
+                let task = self.nth_task(task);
+                self.cluster.fails_once.extend(task);
+            }
+            Step::SlowKills(slow) => cluster.slow_kills = slow,
+            Step::DiskFull(agent, is_full) => {
+                let attributes = &mut cluster.agents[agent].attributes;
+                attributes.remove(obstacle::ALL_TASKS);
+                attributes.extend(is_full.then(|| (obstacle::ALL_TASKS.into(), "full".into())));
+            }
+            Step::AgentSilent(agent) => _ = cluster.agents_silent(&[agent]),
+            Step::AllAgentsSilent => _ = cluster.agents_silent(&Vec::from_iter(0..AGENTS)),
+            Step::HostDies(agent) => {
+                self.dead_hosts.insert(agent);
+                cluster.agents_silent(&[agent]);
+            }
+            Step::AgentReturns { agent, has_new_id } => self.bring_back(agent, has_new_id),
+            Step::MasterFails { seconds } => {
+                _ = cluster.disconnect().wait(seconds as f64).connect()
+            }
+            Step::Failover => _ = cluster.failover(),
+            Step::CrashInLaunch { operations } => _ = cluster.crash_between_operations(operations),
+            Step::Backup => self.backup = cluster.records.clone(),
+            Step::Restore => {
+                // Nothing tells a restored scheduler what is on an agent that is down.
+                (0..AGENTS).for_each(|agent| self.bring_back(agent, false));
+                self.rules.expect(step, &self.cluster);
+                self.cluster.restore(&self.backup);
+            }
+            Step::Run { seconds } => self.run(seconds),
+            Step::DaysPass => {
+                cluster.advance(3.0 * 24.0 * 3600.0);
+                cluster.failover();
+            }
+        }
+        self.rules.check(&self.cluster);
+        self.cluster.expect_stored_state();
+    }
+
+    pub fn run(&mut self, seconds: usize) {
+        for _ in 0..seconds {
+            self.cluster.list_agents().answer_survey().send_offers();
+            self.rules.check(&self.cluster);
+            for task in self.cluster.tasks_where(|_| true) {
+                self.advance_task(&task);
+            }
+            self.cluster.wait(1.0);
+            self.rules.check(&self.cluster);
+        }
+    }
+
+    fn advance_task(&mut self, id: &str) {
+        let Some(task) = self.cluster.tasks.get(id) else { return };
+        if !self.cluster.agents[task.agent].reachable {
+            return;
+        }
+        let age = *self.ages.entry(id.to_owned()).and_modify(|age| *age += 1).or_default();
+        let app = self.apps.iter().find(|app| app.id == task.definition.id);
+        match (task.state, Quality::of(&task.definition)) {
+            (TaskState::Killing, _) if age.is_multiple_of(4) => {
+                self.end_task(id, TaskState::Killed)
+            }
+            (TaskState::Staging, Quality::FailsToStart) => self.end_task(id, TaskState::Failed),
+            (TaskState::Staging, _) => {
+                self.cluster.unhealthy.insert(id.to_owned());
+                self.cluster.set_task_state(id, TaskState::Running);
+            }
+            (TaskState::Running, Quality::Broken) if !app.is_some_and(App::has_checks) => {
+                self.end_task(id, TaskState::Failed);
+            }
+            (TaskState::Running, Quality::Good) if age == START_SECONDS => match app {
+                Some(_) => _ = self.cluster.unhealthy.remove(id),
+                None => self.end_task(id, TaskState::Finished),
+            },
+            _ => {}
+        }
+    }
+
+    fn end_task(&mut self, id: &str, state: TaskState) {
+        let Some(task) = self.cluster.tasks.get(id) else { return };
+        if self.cluster.agents[task.agent].reachable {
+            self.rules.allow_end(&task.instance);
+            self.cluster.set_task_state(id, state);
+            self.rules.check(&self.cluster);
+        }
+    }
+
+    pub fn bring_back(&mut self, agent: usize, has_new_id: bool) {
+        if self.dead_hosts.remove(&agent) {
+            self.cluster.agents[agent].reachable = true;
+            for task in self.cluster.tasks_where(|task| task.agent == agent) {
+                self.end_task(&task, TaskState::Gone);
+            }
+            if has_new_id {
+                self.cluster.agent_back_with_new_id(agent);
+            }
+        } else if !self.cluster.agents[agent].reachable {
+            self.cluster.agent_back(agent);
+        }
+        self.rules.check(&self.cluster);
+    }
+
+    fn nth_task(&self, number: usize) -> Option<String> {
+        let all = self.cluster.tasks_where(|task| !task.definition.id.is_job_run());
+        all.get(number % all.len().max(1)).cloned()
+    }
+
+    /// Refusals are part of the scenario.
+    pub fn request(&mut self, command: Command) {
+        let _ = self.cluster.command(command);
+        self.rules.check(&self.cluster);
+    }
+
+    fn deploy(&mut self, releases: &[(usize, Release)], force: bool) {
+        let mut changes = Vec::new();
+        for (app, release) in releases {
+            let app = &self.apps[*app];
+            if app.has(Feature::Pod) {
+                let pod = Box::new(Pod::read(&app.json(*release), "/").unwrap().0);
+                self.request(Command::PutPod { pod, is_new: false, force });
+            } else {
+                changes.push(Change { app: app.id.clone(), update: update(&app.json(*release)) });
+            }
+        }
+        if !changes.is_empty() {
+            self.request(Command::Update { changes, partial: false, may_create: true, force });
+        }
+    }
+
+    fn change_root_group(&mut self, body: &Value) {
+        let change = Box::new(GroupChange::read(body, &GroupId::root()).unwrap());
+        self.request(Command::ChangeGroup { change, options: GroupOptions::default() });
+    }
+
+    fn define_job(&mut self, period: usize, disabled: bool) {
+        let runs = |cluster: &Simulation| {
+            cluster.state().jobs.get("report").map_or(0, |job| job.state.last_number)
+        };
+        let before = runs(self.cluster.input(Input::Wake));
+        let schedule = format!("R/2020-01-01T00:00:00Z/PT{period}S");
+        let job =
+            json!([{ "name": "report", "cpus": 1, "schedule": schedule, "disabled": disabled }]);
+        let _result = self.cluster.deploy_jobs(job, DeployMode::Declare).unwrap();
+        if runs(&self.cluster) > before {
+            self.rules.report("a job runs unannounced", schedule);
+        }
+    }
+}

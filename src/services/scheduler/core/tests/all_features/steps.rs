@@ -1,0 +1,121 @@
+//! What users do, and what fails.
+
+use super::apps::Release;
+use crate::core::random::Random;
+
+pub const AGENTS: usize = 3;
+
+/// Unnamed numbers are indexes of apps, tasks, volumes or agents.
+#[derive(Debug, Clone)]
+pub enum Step {
+    /// In one deployment, except for pods.
+    Deploy {
+        releases: Vec<(usize, Release)>,
+        force: bool,
+    },
+    Scale {
+        app: usize,
+        instances: usize,
+    },
+    ScaleRootGroup,
+    RevertRootGroup,
+    Demand {
+        app: usize,
+        instances: usize,
+    },
+    Restart(usize),
+    Remove(usize),
+    CancelDeployment {
+        force: bool,
+    },
+    Kill {
+        task: usize,
+        scale: bool,
+    },
+    Wipe(usize),
+    Drain(usize),
+    Undrain(usize),
+    DefineJob {
+        period: usize,
+        disabled: bool,
+    },
+    TaskCrashes(usize),
+    OneCheckFails(usize),
+    SlowKills(bool),
+    DiskFull(usize, bool),
+    /// Its tasks run on.
+    AgentSilent(usize),
+    AllAgentsSilent,
+    HostDies(usize),
+    AgentReturns {
+        agent: usize,
+        has_new_id: bool,
+    },
+    MasterFails {
+        seconds: usize,
+    },
+    Failover,
+    /// The leader fails after this many operations on each offer, before any launch.
+    CrashInLaunch {
+        operations: usize,
+    },
+    Backup,
+    Restore,
+    Run {
+        seconds: usize,
+    },
+    /// Longer than any time that mesoform has ever kept a volume by default.
+    DaysPass,
+}
+
+/// Each scenario leaves out half of the kinds of steps, so that the others meet more often.
+pub fn random(apps: usize, random: &mut Random) -> Vec<Step> {
+    let mut kinds: Vec<usize> = (0..32).filter(|_| random.one_in(2)).collect();
+    kinds.extend([0, 1]);
+    let mut steps = Vec::new();
+    for _ in 0..10 + random.below(20) {
+        steps.push(of_kind(random.pick(&kinds), apps, random));
+        if !random.one_in(3) {
+            steps.push(Step::Run { seconds: random.pick(&[1, 2, 4, 12, 12, 45]) });
+        }
+    }
+    steps
+}
+
+fn of_kind(kind: usize, apps: usize, random: &mut Random) -> Step {
+    let (app, agent, task) = (random.below(apps), random.below(AGENTS), random.below(20));
+    let force = !random.one_in(4);
+    match kind {
+        0 | 2 => Step::Deploy { releases: vec![(app, Release::random(random))], force },
+        1 => Step::Deploy {
+            releases: (0..apps).map(|n| (n, Release::random(random))).collect(),
+            force,
+        },
+        3 => Step::Scale { app, instances: random.pick(&[0, 1, 2, 4, 12]) },
+        4 if force => Step::ScaleRootGroup,
+        4 => Step::RevertRootGroup,
+        5..=7 => Step::Demand { app, instances: random.pick(&[1, 4, 12]) },
+        8 => Step::Restart(app),
+        9 => Step::Remove(app),
+        10 => Step::CancelDeployment { force: !force },
+        11 => Step::Kill { task, scale: !force },
+        12 => Step::Wipe(task),
+        13 if random.one_in(2) => Step::Drain(agent),
+        13 => Step::Undrain(agent),
+        14 => Step::DefineJob { period: random.pick(&[20, 50, 7200]), disabled: !force },
+        15 | 16 => Step::TaskCrashes(task),
+        17 => Step::OneCheckFails(task),
+        18 => Step::SlowKills(force),
+        19 => Step::DiskFull(agent, random.one_in(2)),
+        20 => Step::AgentSilent(agent),
+        21 => Step::AllAgentsSilent,
+        22 => Step::HostDies(agent),
+        23..=25 => Step::AgentReturns { agent, has_new_id: !force },
+        26 => Step::MasterFails { seconds: random.pick(&[1, 20]) },
+        27 => Step::Failover,
+        28 => Step::CrashInLaunch { operations: random.below(4) },
+        29 => Step::Backup,
+        30 => Step::Restore,
+        _ => Step::DaysPass,
+    }
+}
