@@ -21,6 +21,8 @@ pub const FORMAT: u32 = 3;
 pub const PREFIX: &str = "/mesoform/scheduler/";
 /// The framework's id.
 pub const FRAMEWORK: &str = "/mesoform/scheduler/framework";
+/// Shows whether the records come from a backup. Earlier versions of mesoform ignore this record.
+pub const QUORUM: &str = "/mesoform/scheduler/quorum";
 /// The current versions of all apps.
 pub const APPS: &str = "/mesoform/scheduler/apps/";
 /// The stored versions of all apps.
@@ -151,6 +153,7 @@ pub trait Record: Serialize {
 }
 
 impl Record for &str {}
+impl Record for crate::model::QuorumRecord {}
 impl Record for Group {}
 impl Record for DrainedHost {}
 impl Record for Rollback {}

@@ -34,13 +34,16 @@ const VIEWS: [(&str, View); 7] = [
     ("roles", |core, _| core.roles_json().into()),
 ];
 
-/// The routes of the internal port from which schedulers read the unused and the reserved resources.
+/// The routes of the internal port from which schedulers read their tasks, and the unused and the reserved resources.
 pub fn resources_router(lookup: LeaderLookup) -> Router {
     let show =
         |lookup, uri| views::show(lookup, uri, "unused", |core, _| core.unused_resources_json());
     let list: View = |core, _| JsonText::of(&core.reservation_list());
     let show_reserved = move |lookup, uri| views::show(lookup, uri, "reserved", list);
+    let show_tasks =
+        |lookup, uri| views::show(lookup, uri, "live", |core, _| core.live_tasks_json());
     Router::new()
+        .route("/mesoform/live-tasks", get(show_tasks))
         .route("/mesoform/unused-resources", get(show))
         .route(ReservationList::PATH, get(show_reserved))
         .with_state(lookup)

@@ -88,6 +88,7 @@ impl Check<'_> {
             .or_else(|| as_kind(Kind::Unhealthy, self.failing_checks(self.current())))
             .or_else(|| as_kind(Kind::Unhealthy, self.killed_as_unhealthy()))
             .or_else(|| as_kind(Kind::Waiting, self.long_wait()))
+            .or_else(|| as_kind(Kind::Waiting, self.blocked_handover()))
             .or_else(|| as_kind(Kind::Staging, self.long_staging()))
             .or_else(|| as_kind(Kind::Unreachable, self.unreachable()))
             .or_else(|| as_kind(Kind::Stalled, self.not_ready(MAX_IDLE_SECONDS)))
@@ -116,7 +117,7 @@ impl Check<'_> {
                 last.message
             ))
         };
-        let waiting = || Some(self.view.reason(&self.view.queue_item(&self.app.id)?, self.now));
+        let waiting = || Some(self.view.waiting_in_queue(&self.app.id, self.now)?.reason);
         let starting = || {
             let is_pending =
                 |it: &Instance| self.results(it).iter().any(|check| check.alive.is_none());
@@ -210,6 +211,13 @@ impl Check<'_> {
         })
     }
 
+    fn blocked_handover(&self) -> Option<String> {
+        let blocked = self.view.waiting_for_handover(&self.app.id)?;
+        let (share, waited) = (self.share(blocked.instances), self.age(blocked.since));
+        (waited > MAX_WAIT_SECONDS)
+            .then(|| format!("{share} could not be replaced for {waited:.0} s: {}", blocked.reason))
+    }
+
     fn long_staging(&self) -> Option<String> {
         let is_late = |instance: &&Instance| {
             matches!(instance.state, TaskState::Staging | TaskState::Starting)
@@ -227,7 +235,8 @@ impl Check<'_> {
         let is_lost = |instance: &&Instance| {
             instance.unreachable_since.is_some_and(|at| self.age(at) > MAX_WAIT_SECONDS)
         };
-        let host = &self.current().find(is_lost)?.host;
+        let all = self.view.state.instances_of(&self.app.id);
+        let host = &all.map(|it| &**it).find(is_lost)?.host;
         let reachable = self.instances().filter(|i| i.unreachable_since.is_none()).count();
         let missing = self.wanted().saturating_sub(reachable);
         (missing > 0).then(|| {

@@ -127,7 +127,7 @@ impl Core {
         let found = self.instances_in(scope)?;
         if !scale {
             for instance in &found {
-                self.stop_instance(instance, Goal::Replaced, output);
+                self.kill_on_request(instance, Goal::Replaced, now, output);
             }
             return Ok(CommandResult::Killing(found));
         }
@@ -141,16 +141,18 @@ impl Core {
         let draft = Draft::of_apps(planned);
         let (deployment, version) = self.deploy(draft, force, now, output)?;
         for instance in &found {
-            self.stop_instance(instance, Goal::Decommissioned, output);
+            self.kill_on_request(instance, Goal::Decommissioned, now, output);
         }
         Ok(CommandResult::Deploying { deployment, version, created: false })
     }
 
     /// The instances in `scope` that have tasks, except for those that are being killed without a
-    /// replacement.
+    /// replacement on an agent that answers.
     fn instances_in(&self, scope: &KillScope) -> Result<Vec<Arc<Instance>>, Refusal> {
         let all = self.all_instances_in(scope)?.into_iter();
-        Ok(all.filter(|instance| instance.is_active() && !instance.is_stopped()).collect())
+        Ok(all
+            .filter(|it| (it.is_active() || it.unreachable_since.is_some()) && !it.is_stopped())
+            .collect())
     }
 
     pub(super) fn all_instances_in(

@@ -24,6 +24,8 @@ pub(super) type Ready<'a> = BTreeSet<&'a InstanceId>;
 pub(super) struct InstanceDiff {
     /// Instances to kill.
     pub to_kill: Vec<InstanceId>,
+    /// Running instances that must stop before their replacements start; see `preemption::handover`.
+    pub to_hand_over: Vec<InstanceId>,
     /// The number of instances to launch.
     pub missing: usize,
 }
@@ -53,37 +55,103 @@ impl Core {
         for instance in &instances {
             self.schedule_health_checks(instance, now);
             self.schedule_readiness_checks(instance, now);
-            self.start_unreachable_timeouts(instance, now);
+            if !instance.was_ready
+                && self.health.results_of(instance).is_some()
+                && self.is_ready(instance)
+            {
+                self.store_instance(
+                    Arc::new(Instance { was_ready: true, ..Instance::clone(instance) }),
+                    output,
+                );
+            }
         }
+        self.find_silent_agents(app, now);
+        self.review_unreachable(app, now, output);
         self.count_wanted_hosts(app);
-        if let Some(definition) = definition.as_ref().filter(|app| app.is_resident()) {
-            let missing = self.converge_resident(definition, output);
-            return self.queue_launches(app, missing, now);
+        if self.takeover.is_restoring {
+            return;
         }
-        let ready = instances.iter().filter(|i| self.is_ready(i)).map(|i| &i.id).collect();
-        let reachable = instances.iter().filter(|i| !self.is_unreachable_too_long(i)).cloned();
         let diff = match definition {
+            Some(definition) if definition.is_resident() => {
+                self.converge_resident(&definition, output)
+            }
             Some(definition) if definition.restart_rule() == RestartRule::Never => {
-                InstanceDiff { to_kill: Vec::new(), missing: usize::from(instances.is_empty()) }
+                InstanceDiff { missing: usize::from(instances.is_empty()), ..Default::default() }
             }
-            Some(definition) => {
-                let wanted = self.state.wanted_instances(&definition);
-                let is_on_drained_host = |instance: &Instance| self.is_on_drained_host(instance);
-                let reachable: Vec<_> = reachable.collect();
-                let diff = self.diff_slots(&definition, &reachable, &ready).unwrap_or_else(|| {
-                    diff_instances(&definition, wanted, &reachable, &ready, is_on_drained_host)
-                });
-                // Killed instances count until they have ended, since they may still write data.
-                let free_capacity = self.capacity(&definition).saturating_sub(reachable.len());
-                InstanceDiff { missing: diff.missing.min(free_capacity), ..diff }
-            }
-            None => InstanceDiff { to_kill: ids(&instances), missing: 0 },
+            Some(definition) => self.diff_app(&definition),
+            None => InstanceDiff { to_kill: ids(&instances), ..Default::default() },
         };
-        let to_kill = BTreeSet::from_iter(diff.to_kill);
-        for instance in instances.iter().filter(|i| to_kill.contains(&i.id)) {
-            self.stop_instance(instance, Goal::Decommissioned, output);
+        for id in BTreeSet::from_iter(diff.to_kill) {
+            if let Some(instance) = self.state.instance(app, &id).cloned() {
+                self.stop_instance(&instance, Goal::Decommissioned, output);
+            }
         }
+        self.request_handover(app, diff.to_hand_over);
+        self.rooms.limit(app, diff.missing, &self.state);
         self.queue_launches(app, diff.missing, now);
+    }
+
+    fn diff_app(&self, app: &AppDefinition) -> InstanceDiff {
+        let (replaced, instances): (Vec<_>, Vec<_>) = self
+            .state
+            .instances_of(&app.id)
+            .cloned()
+            .partition(|i| self.is_unreachable_too_long(i));
+        let ready = instances.iter().filter(|i| self.is_ready(i)).map(|i| &i.id).collect();
+        let diff = self.diff_slots(app, &instances, &ready);
+        let mut diff = diff.unwrap_or_else(|| self.diff_instances(app, &instances, &ready));
+        // Killed instances count until they have ended, since they may still write data.
+        diff.missing = diff.missing.min(self.capacity(app).saturating_sub(instances.len()));
+        if self.silence.delays_replacements() && !app.runs_on_every_agent() {
+            diff.missing = diff.missing.saturating_sub(replaced.len());
+        }
+        diff
+    }
+
+    /// Compares the instances of `app` with its definition. Instances on drained hosts are replaced
+    /// like outdated ones.
+    fn diff_instances(
+        &self,
+        app: &AppDefinition,
+        all: &[Arc<Instance>],
+        ready: &Ready<'_>,
+    ) -> InstanceDiff {
+        let wanted = self.state.wanted_instances(app);
+        let (old, new): (Vec<_>, Vec<_>) = all
+            .iter()
+            .filter(|i| i.is_active())
+            .partition(|i| self.is_outdated(app, i) && !self.waits_for_agent(i));
+        let mut to_kill = excess(app, new.clone(), wanted, ready);
+        let unconfirmed = all.iter().filter(|i| !i.is_active() && self.waits_for_agent(i)).count();
+        let missing = wanted.saturating_sub(new.len() + unconfirmed);
+        let ready_count = new.iter().filter(|i| ready.contains(&i.id)).count()
+            - to_kill.iter().filter(|id| ready.contains(id)).count();
+        let (running, not_running): (Vec<_>, Vec<_>) =
+            old.into_iter().partition(|i| i.may_be_running());
+        to_kill.extend(not_running.iter().map(|i| i.id.clone()));
+        // Unhealthy old instances also count towards the minimum health capacity: a new leader has no
+        // health check results yet, and an app that was never healthy could not be repaired otherwise.
+        // Unhealthy instances are killed before healthy ones.
+        let available = ready_count + running.len();
+        let mut ordered = kill_order(app, running, ready).into_iter().map(|i| i.id.clone());
+        to_kill.extend(ordered.by_ref().take(available.saturating_sub(wanted)));
+        let early =
+            available.min(wanted).saturating_sub(app.replacement_strategy().min_healthy(wanted));
+        let to_hand_over = ordered.take(if missing > 0 { early } else { 0 }).collect();
+        InstanceDiff { to_kill, to_hand_over, missing }
+    }
+
+    pub(super) fn is_outdated(&self, app: &AppDefinition, instance: &Instance) -> bool {
+        instance.config_version != app.config_version() || self.is_on_drained_host(instance)
+    }
+
+    /// Only an instance with volumes returns after its stop.
+    pub(super) fn stop_outdated(&mut self, instance: &Arc<Instance>, output: &mut Output) {
+        self.stop_instance(
+            instance,
+            instance.claim().map_or(Goal::Decommissioned, |_| Goal::Replaced),
+            output,
+        );
     }
 
     /// The maximum number of instances of `app`. During a scale-down, the previous number is
@@ -129,6 +197,7 @@ impl Core {
         output: &mut Output,
     ) {
         self.end_run(&instance.app, Some(instance.clone()), state, message, now, output);
+        self.rooms.keep(instance);
         match instance.reservation {
             Some(_) => self.keep_stopped(instance, state, now, output),
             None => self.expunge(&instance.app, &instance.id, output),
@@ -154,37 +223,6 @@ impl Core {
     }
 }
 
-/// Compares the instances of `app` with its definition. `ready` are the instances that run and are
-/// healthy. Instances on drained hosts are replaced like outdated ones.
-fn diff_instances(
-    app: &AppDefinition,
-    wanted: usize,
-    all: &[Arc<Instance>],
-    ready: &Ready<'_>,
-    is_on_drained_host: impl Fn(&Instance) -> bool,
-) -> InstanceDiff {
-    let active = all.iter().filter(|i| i.is_active());
-    let (new, old): (Vec<_>, Vec<_>) =
-        active.partition(|i| i.config_version == app.config_version() && !is_on_drained_host(i));
-    let mut to_kill = excess(app, new.clone(), wanted, ready);
-    let missing = wanted.saturating_sub(new.len());
-    if old.is_empty() {
-        return InstanceDiff { to_kill, missing };
-    }
-    let strategy = app.replacement_strategy();
-    let ready_count = new.iter().filter(|i| ready.contains(&i.id)).count()
-        - to_kill.iter().filter(|id| ready.contains(id)).count();
-    let (running, not_running): (Vec<_>, Vec<_>) = old.into_iter().partition(|i| i.is_running());
-    // Unhealthy old instances also count towards the minimum health capacity: a new leader has no
-    // health check results yet, and an app that was never healthy could not be repaired otherwise.
-    // Unhealthy instances are killed before healthy ones.
-    let removable = (ready_count + running.len()).saturating_sub(strategy.min_healthy(wanted));
-    to_kill.extend(not_running.iter().map(|i| i.id.clone()));
-    let removed = kill_order(app, running, ready).into_iter().take(removable);
-    to_kill.extend(removed.map(|i| i.id.clone()));
-    InstanceDiff { to_kill, missing }
-}
-
 /// The instances to kill so that `wanted` are left.
 pub(super) fn excess(
     app: &AppDefinition,
@@ -196,18 +234,23 @@ pub(super) fn excess(
     if count == 0 {
         return Vec::new();
     }
-    let chosen = even_groups::choose(app, kill_order(app, instances, ready), count);
+    let (proven, starting): (Vec<_>, Vec<_>) =
+        kill_order(app, instances, ready).into_iter().partition(|i| is_proven(i, ready));
+    let mut chosen = even_groups::choose(app, starting, count);
+    chosen.extend(even_groups::choose(app, proven, count - chosen.len()));
     chosen.into_iter().map(|i| i.id.clone()).collect()
 }
 
-/// The order in which instances are killed: first those that are being killed already, do not run, or are not healthy.
-/// `killSelection` breaks ties: youngest or oldest first.
+/// The order in which instances are killed: first those that are being killed already, have never served,
+/// do not run, or are not healthy. `killSelection` breaks ties: youngest or oldest first.
 pub(super) fn kill_order<'a>(
     app: &AppDefinition,
     mut instances: Vec<&'a Arc<Instance>>,
     ready: &Ready<'_>,
 ) -> Vec<&'a Arc<Instance>> {
-    let rank = |i: &Instance| (i.goal == Goal::Running, i.is_running(), ready.contains(&i.id));
+    let rank = |i: &Instance| {
+        (i.goal == Goal::Running, is_proven(i, ready), i.is_running(), ready.contains(&i.id))
+    };
     match app.kill_selection {
         KillSelection::YoungestFirst => {
             instances.sort_by_cached_key(|i| (rank(i), Reverse(i.staged_at)))
@@ -215,6 +258,12 @@ pub(super) fn kill_order<'a>(
         KillSelection::OldestFirst => instances.sort_by_cached_key(|i| (rank(i), i.staged_at)),
     }
     instances
+}
+
+/// Whether `instance` serves, or did so before a failed check, a new leader or a silent agent.
+fn is_proven(instance: &Instance, ready: &Ready<'_>) -> bool {
+    ready.contains(&instance.id)
+        || instance.may_be_running() && (instance.was_ready || !instance.is_running())
 }
 
 fn ids(instances: &[Arc<Instance>]) -> Vec<InstanceId> {

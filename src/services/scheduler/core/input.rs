@@ -32,6 +32,8 @@ pub enum Input {
     /// The answer to [`super::View::survey`]: one offer for each agent, with the resources that no
     /// task uses. `None`: the master has not answered.
     UnusedResources(Option<Vec<Offer>>),
+    /// The answer to [`super::View::task_request`]; `None`: the master has not answered.
+    Tasks(Option<super::TaskList>),
     /// The answer to `Effect::ListReservations`.
     Reservations(ReservationList),
     /// The master has removed this agent. If the agent was lost before the current master was

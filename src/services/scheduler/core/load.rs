@@ -38,6 +38,8 @@ impl State {
     fn add_record(&mut self, key: &str, value: &[u8]) -> Result<(), LoadError> {
         if key == FRAMEWORK {
             self.framework_id = Some(read(key, value)?);
+        } else if key == crate::records::QUORUM {
+            self.quorum = read(key, value)?;
         } else if key.starts_with(APPS) {
             let app: AppDefinition = read(key, value)?;
             self.apps.insert(app.id.clone(), Arc::new(app));

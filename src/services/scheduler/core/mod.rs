@@ -52,12 +52,15 @@ mod readiness;
 mod reconcile;
 mod rejections;
 mod rollbacks;
+mod rooms;
 mod runs;
 mod service_ports;
+mod silence;
 mod slots;
 mod state;
 mod status;
 mod subscription;
+mod takeover;
 mod totals;
 mod unreachable;
 mod versions;
@@ -85,6 +88,7 @@ pub use offer_stats::OfferStats;
 pub use output::Output;
 pub use readiness::{ReadinessProbeResult, ReadinessResponse, ReadinessResult};
 pub use state::{Instances, State};
+pub use takeover::{ListedTask, TaskList};
 pub use totals::Totals;
 pub use view::{QueueItem, View};
 pub use volumes::ReservationList;
@@ -134,6 +138,10 @@ pub struct Core {
     unfinished_by_deployment: BTreeMap<Arc<str>, BTreeSet<(u32, Option<AppId>)>>,
     autoscaler: Autoscaler,
     preemption: Preemption,
+    handovers: preemption::Handovers,
+    rooms: rooms::Rooms,
+    silence: silence::Silence,
+    takeover: takeover::Takeover,
     backoffs: Backoffs,
     failure_streaks: SharedMap<AppId, FailureStreak>,
     leading_since: Timestamp,
@@ -179,6 +187,7 @@ impl Core {
             job_timers: JobTimers::new(&state.jobs, now),
             unfinished: SharedSet::default(),
             unfinished_by_deployment: BTreeMap::new(),
+            takeover: takeover::Takeover::new(&state),
             state,
             random: Random::new(seed),
             last_id_prefix: None,
@@ -186,6 +195,9 @@ impl Core {
             launch_queue: LaunchQueue::default(),
             autoscaler: Autoscaler::default(),
             preemption: Preemption::default(),
+            handovers: Default::default(),
+            rooms: Default::default(),
+            silence: Default::default(),
             backoffs: Backoffs::default(),
             failure_streaks: SharedMap::default(),
             leading_since: now.wall,
@@ -243,6 +255,7 @@ impl Core {
             }
             Input::UnusedResources(unused) => self.preempt(unused, now, &mut output),
             Input::Reservations(list) => self.handle_reservations(&list, now, &mut output),
+            Input::Tasks(list) => self.take_over(list, now, &mut output),
             Input::AgentLost(agent) => self.reconciliation.add_lost_agent(agent),
             Input::FrameworkRemoved => self.handle_framework_removed(now, &mut output),
             Input::Wake => {}
@@ -270,6 +283,8 @@ impl Core {
             .chain(self.reconciliation.next())
             .chain([self.reservation_polling.next()])
             .chain(self.unreachable_instances.next())
+            .chain(self.silence.next())
+            .chain(self.takeover.next())
             .chain(self.deployment_deadlines.next())
             .chain(checks)
             .min()
@@ -288,7 +303,7 @@ impl Core {
         }
         self.autoscale_if_due(now, output);
         self.expire_unreachable(now, output);
-        self.store_new_failures(output);
+        self.end_wait_for_agents(now);
         self.roll_back_late_deployments(now, output);
         self.converge_jobs(now, output);
         // A deployment that advances marks its next apps as dirty.
@@ -302,6 +317,8 @@ impl Core {
             }
             self.advance_deployments(&touched, now, output);
         }
+        self.store_new_failures(output);
+        self.request_tasks_if_due(now);
         self.start_due_probes(now, output);
         self.start_due_readiness_checks(now, output);
         self.send_due_kills(now, output);
@@ -325,6 +342,7 @@ impl Core {
             output.put_framework(&framework_id);
             self.state.framework_id = Some(framework_id);
         }
+        self.record_quorum(None, output);
         self.subscription = Subscription::connected_to(master);
         // Send all kills again: a new master has not received them, and a new leading scheduler has
         // not sent them yet.

@@ -4,7 +4,7 @@ use super::constraints::PlacementRules;
 use super::offer_plan::{OfferPlan, max_task_size};
 use super::offer_queue::OfferQueue;
 use super::placed::Placed;
-use super::{Core, Effect, Launch, Now, Offer, Output};
+use super::{Core, Effect, Launch, Now, Offer, Output, rooms};
 use crate::model::{AppDefinition, AppId, Goal, Instance, InstanceId, Task, Timestamp};
 use mesoform_mesos::TaskState;
 use std::cell::LazyCell;
@@ -33,9 +33,21 @@ impl Core {
         let is_drained =
             |it: &mut OfferPlan| self.state.drained.contains_key(it.offer.host.as_str());
         answer_offers(offer_plans.extract_if(.., is_drained), IDLE_REFUSAL, output);
-        for app in self.launchable_by_priority() {
-            let unclaimed = self.unclaimed(&app, &mut offer_plans);
-            self.place_app(&app, unclaimed, now, output);
+        let mut aside = rooms::SetAside::new();
+        for app in self.apps_with_rooms() {
+            self.set_rooms_aside(&app, &mut offer_plans, &mut aside);
+        }
+        for id in self.launchable_by_priority() {
+            let has_rooms = rooms::give_back(&id, &mut offer_plans, &mut aside);
+            let usable = if has_rooms {
+                &mut offer_plans[..]
+            } else {
+                self.unclaimed(&id, &mut offer_plans)
+            };
+            self.place_app(&id, usable, now, output);
+            if let Some(app) = self.state.effective_definition(&id).filter(|_| has_rooms) {
+                self.set_rooms_aside(&app, &mut offer_plans, &mut aside);
+            }
         }
         // This call clears earlier requests to revive offers, so it must precede `request_revive`.
         self.subscription.record_declined_offers();
@@ -118,7 +130,11 @@ impl Core {
             app.runs_on_every_agent()
                 || i.config_version == app.config_version() && !self.is_on_drained_host(i)
         };
-        Placed::of(app, self.state.instances_of(&app.id).filter(is_current))
+        let counted = self
+            .state
+            .instances_of(&app.id)
+            .filter(|i| app.runs_on_every_agent() || !self.is_unreachable_too_long(i));
+        Placed::of(app, counted.filter(is_current))
     }
 
     /// The ids of a large app begin with consecutive numbers. Instances that start together are then neighbours in all
@@ -148,6 +164,7 @@ impl Core {
         let instance = new_instance(id, app, &offer_plan.offer, ports, now.wall);
         let instance = Arc::new(Instance { index, ..instance });
         self.store_instance(instance.clone(), output);
+        self.rooms.take(&instance);
         Some(Launch { instance, app: app.clone() })
     }
 }
@@ -194,6 +211,7 @@ pub(super) fn new_instance(
         state: TaskState::Staging,
         staged_at: now,
         started_at: None,
+        was_ready: false,
         unreachable_since: None,
         incarnation: 1,
         tasks: app.container_names().into_iter().map(Task::staging).collect(),

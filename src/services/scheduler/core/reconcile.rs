@@ -137,9 +137,7 @@ impl Core {
         self.reconciliation.request(by_agent.into_values().flatten(), now);
     }
 
-    /// Asks the master for all tasks, so that `handle_status_update` kills those without a record.
-    /// Such tasks exist after a restore of an older backup. No known task is killed, since all
-    /// records are loaded before the scheduler subscribes.
+    /// Asks the master for all tasks, so that `handle_status_update` finds those without a record.
     fn request_all_tasks(&mut self, now: Now, output: &mut Output) {
         let reconciliation = &mut self.reconciliation;
         if reconciliation.implicit_at > now.monotonic {
@@ -161,7 +159,11 @@ impl Core {
         // The master does not answer for tasks whose agent may still reconnect to it.
         if reconciliation.answer_timeout_at.take_if(|at| *at <= now.monotonic).is_some() {
             for id in &reconciliation.unanswered {
-                self.on_disconnected_agents.insert(id.clone(), ());
+                if self.on_disconnected_agents.insert(id.clone(), ()).is_none()
+                    && let Some((_, app)) = InstanceId::parse(id.as_str())
+                {
+                    self.delayed.set(&app, Some(now.monotonic + Duration::from_millis(1)));
+                }
             }
         }
         let asks_about_all = reconciliation.explicit_at <= now.monotonic;

@@ -40,6 +40,7 @@ impl Core {
         let mut empty = slots.clone();
         let mut unfilled = slots.clone();
         let (mut to_kill, mut outdated, mut available) = (Vec::new(), Vec::new(), 0);
+        let mut displaced = Vec::new();
         // The instance that would be killed last keeps a slot.
         for instance in kill_order(app, instances.iter().collect(), ready).into_iter().rev() {
             let slot = match app.runs_on_every_agent() {
@@ -49,14 +50,16 @@ impl Core {
                 }
             };
             empty.remove(&slot);
-            let is_current = instance.config_version == app.config_version()
-                && !self.is_on_drained_host(instance);
+            // An instance on a silent agent cannot be stopped, and may still serve.
+            let is_current = !self.is_outdated(app, instance) || self.is_silent(instance);
             if !instance.is_active() {
                 continue;
+            } else if !slots.contains(&slot) && self.lost_host_by_update(app, instance) {
+                displaced.push(instance.id.clone());
             } else if !unfilled.remove(&slot) || !(is_current || instance.is_running()) {
                 to_kill.push(instance.id.clone());
             } else if is_current {
-                available += usize::from(ready.contains(&instance.id));
+                available += usize::from(ready.contains(&instance.id) && !self.is_silent(instance));
             } else {
                 outdated.push(instance.id.clone());
             }
@@ -64,8 +67,22 @@ impl Core {
         // With the default strategy, which keeps all instances, one slot is replaced at a time.
         let kept = app.upgrade_strategy.min_healthy(slots.len()).min(slots.len().saturating_sub(1));
         let removable = (available + outdated.len()).saturating_sub(kept);
-        to_kill.extend(outdated.into_iter().rev().take(removable));
-        Some(InstanceDiff { to_kill, missing: empty.len() })
+        if available > 0 && available == slots.len() {
+            to_kill.extend(displaced);
+        }
+        let to_hand_over = outdated.into_iter().rev().take(removable).collect();
+        Some(InstanceDiff { to_kill, to_hand_over, missing: empty.len() })
+    }
+
+    /// Whether `instance` serves on an agent that the new version of its app does not match. It stays
+    /// until that version is ready on its own agents, so a mistake in a constraint stops nothing.
+    fn lost_host_by_update(&self, app: &AppDefinition, instance: &Instance) -> bool {
+        app.runs_on_every_agent()
+            && app.instances > 0
+            && instance.config_version != app.config_version()
+            && !self.is_on_drained_host(instance)
+            && instance.may_be_running()
+            && self.state.has_served(instance)
     }
 
     /// Records how many instances an app should have that runs on every agent.
@@ -103,9 +120,13 @@ impl Core {
     /// only be on its way to a new master.
     fn wanted_hosts<'a>(&'a self, app: &AppDefinition) -> BTreeSet<&'a str> {
         let rules = PlacementRules::of(app);
+        let has_paused_engine = |agent: &Offer| {
+            agent.obstacle(app).is_some()
+                && self.state.instances_of(&app.id).any(|it| it.host == agent.host)
+        };
         let matches = |agent: &&Offer| {
             app.accepted_resource_roles.iter().any(|role| agent.has_role(role))
-                && (!app.needs_image() || agent.runs_images())
+                && (!app.needs_image() || agent.runs_images() || has_paused_engine(agent))
                 && rules.allow(agent, &Default::default())
         };
         let listed = self.agents.iter().flat_map(|all| all.values()).filter(matches);

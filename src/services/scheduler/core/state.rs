@@ -19,6 +19,7 @@ pub type Versions = BTreeMap<Timestamp, Arc<AppDefinition>>;
 pub struct State {
     /// The quorum that the records were loaded from. A restore changes its id.
     pub quorum_id: u64,
+    pub quorum: crate::model::QuorumRecord,
     pub framework_id: Option<String>,
     /// Apps and pods.
     pub apps: SharedMap<AppId, Arc<AppDefinition>>,
@@ -241,6 +242,14 @@ impl State {
         let has_same_config =
             |app: &Arc<AppDefinition>| app.config_version() == instance.config_version;
         launched.or_else(|| self.definition(&instance.app).cloned().filter(has_same_config))
+    }
+
+    /// Whether the task of `instance` has been ready at some time.
+    pub fn has_served(&self, instance: &Instance) -> bool {
+        let is_unchecked =
+            || self.launched_from(instance).is_none_or(|app| app.health_checks.is_empty());
+        instance.was_ready
+            || instance.started_at.is_some() && !self.awaits_readiness(instance) && is_unchecked()
     }
 
     /// The definition of an app before a deployment.

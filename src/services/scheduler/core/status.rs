@@ -25,7 +25,7 @@ impl Core {
             // The task has no record. Either its instance was removed and replaced while its agent
             // was unreachable, or a backup from before its launch was restored.
             None if is_active_state(update.state) => {
-                output.add_effect(Effect::Kill(task_of(update)))
+                self.handle_unknown_task(task_of(update), update.state, output)
             }
             None => {}
         }
@@ -44,6 +44,9 @@ impl Core {
     ) {
         let connection_changed = is_active_state(update.state)
             && self.update_agent_connection(&instance.id, update.reason.as_deref());
+        if connection_changed {
+            self.dirty.insert(instance.app.clone());
+        }
         if connection_changed || instance.live_task_state(container) != Some(update.state) {
             self.add_status_event(&instance, update, now);
         }

@@ -1,37 +1,32 @@
-//! Instances on unreachable agents. They may return, and are replaced after some time.
+//! Instances on unreachable agents. They are replaced as their `unreachableStrategy` says. Since only
+//! the agent or the master may have failed, an instance keeps its record until its replacement serves.
 
 use super::deadlines::Deadlines;
-use super::{Core, Now, Output, StatusUpdate};
+use super::{Core, Effect, Now, Output, StatusUpdate, TaskRef};
 use crate::model::{AppId, Goal, Instance, InstanceId, UnreachableStrategy};
 use mesoform_mesos::TaskState;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// The timeouts of an app's `unreachableStrategy`, in seconds after the agent became unreachable.
-/// `None` means never.
-struct UnreachableTimeouts {
-    /// When the instance is replaced.
-    inactive_after: Option<u64>,
-    /// When the instance is removed.
-    expunge_after: Option<u64>,
-}
+/// How long an instance without a replacement is kept while others of its app serve.
+const MAX_KEPT: Duration = Duration::from_secs(600);
 
 #[derive(Debug)]
 struct UnreachableInstance {
-    app: AppId,
-    /// When another instance replaces this one; `None`: never, or already done.
-    inactive_at: Option<Duration>,
+    /// When this leader first saw it, and how long it had been unreachable by then.
+    seen_at: Duration,
+    age_when_seen: Duration,
+    /// Whether another instance replaces this one.
     is_inactive: bool,
-    /// When the instance is removed. If its task returns after that, the scheduler kills the task.
-    expunge_at: Option<Duration>,
 }
 
 /// All unreachable instances that were not removed yet.
 #[derive(Debug, Default)]
 pub struct UnreachableInstances {
     all: BTreeMap<InstanceId, UnreachableInstance>,
-    due: Deadlines<InstanceId>,
+    /// The next timeout of each app.
+    due: Deadlines<AppId>,
     /// The instances that the master has reported as unreachable in the current subscription. The
     /// agents of unreported instances may have returned in the meantime, or may still register with
     /// a new master. So unreported instances are neither replaced nor removed before the master
@@ -49,31 +44,9 @@ impl UnreachableInstances {
     /// unreachable.
     pub fn forget_reports(&mut self) {
         self.reported.clear();
-        let all: Vec<InstanceId> = self.all.keys().cloned().collect();
-        all.iter().for_each(|id| self.schedule(id));
-    }
-
-    /// The master has reported this instance as unreachable.
-    fn record_report(&mut self, id: &InstanceId) {
-        if self.reported.insert(id.clone()) {
-            self.schedule(id);
-        }
-    }
-
-    fn insert(&mut self, id: &InstanceId, unreachable: UnreachableInstance) {
-        self.all.insert(id.clone(), unreachable);
-        self.schedule(id);
-    }
-
-    /// Sets when the next timeout of an instance is handled.
-    fn schedule(&mut self, id: &InstanceId) {
-        let Some(unreachable) = self.all.get(id) else { return };
-        let next = unreachable.inactive_at.into_iter().chain(unreachable.expunge_at).min();
-        self.due.set(id, next.filter(|_| self.reported.contains(id)));
     }
 
     pub fn remove(&mut self, id: &InstanceId) {
-        self.due.set(id, None);
         self.all.remove(id);
         self.reported.remove(id);
     }
@@ -81,7 +54,7 @@ impl UnreachableInstances {
 
 impl Core {
     /// Records that the agent of `instance` is unreachable, and keeps the instance for now. Returns
-    /// false without a change if the task has ended, is being killed, or must be replaced at once.
+    /// false without a change if the task has ended, or is being killed and may be given up.
     pub(super) fn record_if_unreachable(
         &mut self,
         instance: &Arc<Instance>,
@@ -89,92 +62,134 @@ impl Core {
         now: Now,
         output: &mut Output,
     ) -> bool {
-        if update.state != TaskState::Unreachable || instance.goal != Goal::Running {
-            return false;
-        }
-        if self.unreachable_timeouts(instance).expunge_after == Some(0) {
+        // The master itself prevents a second task on the same volumes.
+        let must_see_end =
+            instance.reservation.is_none() && self.unreachable_timeouts(instance).is_none();
+        if update.state != TaskState::Unreachable || instance.goal != Goal::Running && !must_see_end
+        {
             return false;
         }
         self.reconciliation.stop_asking_about(&instance.id);
-        self.unreachable_instances.record_report(&instance.id);
+        if self.unreachable_instances.reported.insert(instance.id.clone()) {
+            self.dirty.insert(instance.app.clone());
+            if instance.app.is_job_run() {
+                // A run must end before the jobs are converged.
+                self.unreachable_instances.due.set(&instance.app, Some(now.monotonic));
+            }
+        }
         if instance.state != TaskState::Unreachable {
             let mut changed = (**instance).clone();
             changed.state = TaskState::Unreachable;
             changed.unreachable_since = Some(now.wall);
             self.store_instance(Arc::new(changed), output);
-            self.health.forget(&instance.app, &instance.id);
         }
         true
     }
 
-    /// Starts the timeouts of an unreachable instance, or resumes them after an election.
-    pub(super) fn start_unreachable_timeouts(&mut self, instance: &Instance, now: Now) {
-        let Some(since) = instance.unreachable_since else { return };
-        if self.unreachable_instances.all.contains_key(&instance.id) {
-            return;
-        }
-        let unreachable_timeouts = self.unreachable_timeouts(instance);
-        let elapsed_seconds = since.seconds_until(now.wall);
-        let deadline_for = |timeout_seconds: Option<u64>| {
-            let remaining = (timeout_seconds? as f64 - elapsed_seconds).max(0.0);
-            let remaining = Duration::try_from_secs_f64(remaining).unwrap_or(Duration::MAX);
-            Some(now.monotonic.saturating_add(remaining))
-        };
-        let unreachable = UnreachableInstance {
-            app: instance.app.clone(),
-            inactive_at: deadline_for(unreachable_timeouts.inactive_after),
-            is_inactive: false,
-            expunge_at: deadline_for(unreachable_timeouts.expunge_after),
-        };
-        self.unreachable_instances.insert(&instance.id, unreachable);
-    }
-
-    /// The timeouts in the `unreachableStrategy` of the instance's app.
-    fn unreachable_timeouts(&self, instance: &Instance) -> UnreachableTimeouts {
+    /// After how long an unreachable instance is replaced, and removed; `None`: never.
+    fn unreachable_timeouts(&self, instance: &Instance) -> Option<[Duration; 2]> {
         let app = self.state.definition(&instance.app);
         match app.map(|app| app.unreachable_strategy).unwrap_or_default() {
             UnreachableStrategy::Replace { inactive_after_seconds, expunge_after_seconds }
                 if instance.reservation.is_none() =>
             {
-                UnreachableTimeouts {
-                    inactive_after: Some(inactive_after_seconds),
-                    expunge_after: Some(expunge_after_seconds),
-                }
+                Some([inactive_after_seconds, expunge_after_seconds].map(Duration::from_secs))
             }
-            _ => UnreachableTimeouts { inactive_after: None, expunge_after: None },
+            _ => None,
         }
     }
 
     /// Whether `instance` was unreachable for long enough to be replaced.
     pub(super) fn is_unreachable_too_long(&self, instance: &Instance) -> bool {
-        self.unreachable_instances
-            .all
-            .get(&instance.id)
-            .is_some_and(|unreachable| unreachable.is_inactive)
+        self.unreachable_instances.all.get(&instance.id).is_some_and(|it| it.is_inactive)
     }
 
-    /// Replaces and removes instances whose timeouts have expired.
+    /// Whether nothing may take the place of `instance` until its agent answers.
+    pub(super) fn waits_for_agent(&self, instance: &Instance) -> bool {
+        self.is_silent(instance) && self.unreachable_timeouts(instance).is_none()
+    }
+
     pub(super) fn expire_unreachable(&mut self, now: Now, output: &mut Output) {
-        if !self.subscription.is_connected() {
-            return;
+        while let Some((_, app)) = self.unreachable_instances.due.take_due(now.monotonic) {
+            self.review_unreachable(&app, now, output);
+            self.dirty.insert(app);
         }
-        while let Some((_, id)) = self.unreachable_instances.due.take_due(now.monotonic) {
-            let Some(mut unreachable) = self.unreachable_instances.all.remove(&id) else {
+    }
+
+    /// Replaces and removes the instances of `app` whose timeouts have expired.
+    pub(super) fn review_unreachable(&mut self, app: &AppId, now: Now, output: &mut Output) {
+        let reported = self.state.instances_of(app).filter(|it| {
+            self.subscription.is_connected() && self.unreachable_instances.reported.contains(&it.id)
+        });
+        let (mut serving, mut waits) = (None, Vec::new());
+        for instance in reported.cloned().collect::<Vec<_>>() {
+            let Some([inactive_after, expunge_after]) = self.unreachable_timeouts(&instance) else {
                 continue;
             };
-            let app = unreachable.app.clone();
-            if unreachable.expunge_at.is_none_or(|at| at > now.monotonic) {
-                unreachable.inactive_at = None;
-                unreachable.is_inactive = true;
-                self.unreachable_instances.insert(&id, unreachable);
-                self.dirty.insert(app);
+            let seconds = instance.unreachable_since.map_or(0.0, |at| at.seconds_until(now.wall));
+            let known = self.unreachable_instances.all.entry(instance.id.clone()).or_insert(
+                UnreachableInstance {
+                    seen_at: now.monotonic,
+                    age_when_seen: Duration::try_from_secs_f64(seconds).unwrap_or_default(),
+                    is_inactive: false,
+                },
+            );
+            let age =
+                known.age_when_seen.saturating_add(now.monotonic.saturating_sub(known.seen_at));
+            known.is_inactive |= age >= inactive_after;
+            let serving = *serving.get_or_insert_with(|| self.count_serving(app));
+            if age < expunge_after || self.is_needed(&instance, age, serving) {
+                let later =
+                    [inactive_after, expunge_after, MAX_KEPT].into_iter().filter(|at| *at > age);
+                waits.extend(later.map(|at| at - age));
                 continue;
             }
-            if let Some(instance) = self.state.instance(&app, &id).cloned() {
-                let message = "the agent did not answer for as long as unreachableStrategy allows";
-                self.record_failure(&instance, TaskState::Unreachable, message.to_owned(), now);
-                self.end_instance(&instance, TaskState::Unreachable, message, now, output);
-            }
+            let message = "the agent did not answer for as long as unreachableStrategy allows";
+            self.record_failure(&instance, TaskState::Unreachable, message.to_owned(), now);
+            self.end_instance(&instance, TaskState::Unreachable, message, now, output);
+        }
+        let due = waits.into_iter().min().map(|wait| now.monotonic.saturating_add(wait));
+        self.unreachable_instances.due.set(app, due);
+    }
+
+    /// The number of ready instances whose agents answer.
+    pub(super) fn count_serving(&self, app: &AppId) -> usize {
+        self.state.instances_of(app).filter(|it| self.is_ready(it) && !self.is_silent(it)).count()
+    }
+
+    /// Whether the app would miss an unreachable instance, if that still runs.
+    fn is_needed(&self, instance: &Instance, age: Duration, serving: usize) -> bool {
+        let Some(app) = self.state.effective_definition(&instance.app) else { return false };
+        if app.instances == 0
+            || app.id.is_job_run()
+            || instance.goal != Goal::Running
+            || instance.started_at.is_none()
+        {
+            return false;
+        }
+        let is_suspect = self.silence.is_of_most_agents();
+        let lacks_replacement = match app.runs_on_every_agent() {
+            true => is_suspect,
+            false => serving < self.state.wanted_instances(&app) && (is_suspect || age < MAX_KEPT),
+        };
+        match self.is_on_drained_host(instance) {
+            true => serving == 0 && age < MAX_KEPT && !app.runs_on_every_agent(),
+            false => serving == 0 || lacks_replacement,
+        }
+    }
+
+    /// Kills an instance on a user's request. That also gives it up if its agent is unreachable.
+    pub(super) fn kill_on_request(
+        &mut self,
+        instance: &Arc<Instance>,
+        goal: Goal,
+        now: Now,
+        output: &mut Output,
+    ) {
+        self.stop_instance(instance, goal, output);
+        if instance.state == TaskState::Unreachable && instance.reservation.is_none() {
+            output.effects.extend(TaskRef::all(instance).map(Effect::Kill));
+            self.end_instance(instance, TaskState::Unreachable, "", now, output);
         }
     }
 }

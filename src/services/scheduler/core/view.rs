@@ -45,6 +45,12 @@ pub struct View {
     pub scaled: SharedMap<AppId, ScaledApp>,
     /// The number of the survey for which the core needs `Input::UnusedResources`.
     pub survey: Option<u64>,
+    /// The number of the request for which the core needs `Input::Tasks`.
+    pub task_request: Option<u64>,
+    /// The records come from a backup, and may lack running instances.
+    pub is_restoring: bool,
+    pub are_most_agents_silent: bool,
+    pub(super) blocked_handovers: SharedMap<AppId, super::preemption::BlockedHandover>,
     /// The latest events.
     pub events: EventLog,
     pub totals: Totals,
@@ -67,6 +73,10 @@ impl View {
             master: core.subscription.master().map(str::to_owned),
             scaled: core.autoscaler.apps.clone(),
             survey: core.preemption.open_survey(),
+            task_request: core.takeover.open_request(),
+            is_restoring: core.takeover.is_restoring,
+            are_most_agents_silent: core.silence.is_of_most_agents(),
+            blocked_handovers: core.handovers.blocked.clone(),
             events: core.events.clone(),
             totals: core.totals,
             now,
@@ -91,6 +101,7 @@ impl View {
             && self.state.groups.is_clone_of(&other.state.groups)
             && self.state.instances.is_clone_of(&other.state.instances)
             && self.launch_queue.is_clone_of(&other.launch_queue)
+            && self.blocked_handovers == other.blocked_handovers
             && self.on_disconnected_agents == other.on_disconnected_agents
     }
 

@@ -1,5 +1,6 @@
 //! Messages for users about apps with missing instances.
 
+use super::preemption::BlockedHandover;
 use super::{QueueItem, View};
 use crate::model::{AppId, Claim, Deployment, Instance, Timestamp};
 
@@ -20,13 +21,22 @@ impl View {
         let queued =
             self.queue().filter(is_needed).map(move |item| self.waiting_for_launch(&item, now));
         let deployments = self.state.deployments().values();
-        queued.chain(deployments.flat_map(move |d| self.waiting_for_dependencies(d)))
+        let blocked = self.blocked_handovers.keys().filter(|app| self.queue_item(app).is_none());
+        queued
+            .chain(blocked.filter_map(|app| self.waiting_for_handover(app)))
+            .chain(deployments.flat_map(move |d| self.waiting_for_dependencies(d)))
     }
 
-    /// Why the missing instances of `app` are not launched yet; `None` if the app is not in the
-    /// launch queue.
+    /// Why the missing instances of `app` are not launched yet; `None` if it lacks none.
     pub fn waiting_in_queue(&self, app: &AppId, now: Timestamp) -> Option<Waiting> {
-        Some(self.waiting_for_launch(&self.queue_item(app)?, now))
+        let queued = self.queue_item(app).map(|item| self.waiting_for_launch(&item, now));
+        queued.or_else(|| self.waiting_for_handover(app))
+    }
+
+    pub(super) fn waiting_for_handover(&self, app: &AppId) -> Option<Waiting> {
+        let BlockedHandover { instances, since, reason, .. } =
+            self.blocked_handovers.get(app)?.clone();
+        Some(Waiting { app: app.clone(), instances, reason, since })
     }
 
     fn waiting_for_launch(&self, item: &QueueItem, now: Timestamp) -> Waiting {

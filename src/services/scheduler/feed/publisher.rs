@@ -31,6 +31,7 @@ pub struct Publisher {
     pub hosts: watch::Sender<Hosts>,
     pub overlay: Option<Ipv4Net>,
     pub history: watch::Sender<Option<History>>,
+    pub is_current: watch::Sender<bool>,
 }
 
 /// The part of a master's record in the election that is needed here.
@@ -41,16 +42,22 @@ struct MasterRecord {
 }
 
 impl Publisher {
-    /// Never returns.
+    /// Runs until the end of the term.
     pub async fn run(mut self) {
         let (mut entries, mut addresses) = (Entries::new(self.overlay), Addresses::default());
         let mut hosts = self.hosts.subscribe();
+        if self.view.borrow().is_restoring {
+            // The gate passes no call on without a table.
+            self.history.send_replace(Some(History::new(Table::default())));
+            let Ok(_) = self.view.wait_for(|view| !view.is_restoring).await else { return };
+        }
         // The first table must not lack the instances on hosts with names, so it starts their lookups
         // and is dropped.
         self.table(&mut entries, &mut addresses);
         while addresses.finish_lookup().await.is_some() {}
         let mut history = History::new(self.table(&mut entries, &mut addresses));
         self.history.send_replace(Some(history.clone()));
+        self.is_current.send_replace(true);
 
         let every = |period| interval_at(Instant::now() + period, period);
         let (mut expiry, mut lookups) = (every(EXPIRY_INTERVAL), every(LOOKUP_INTERVAL));

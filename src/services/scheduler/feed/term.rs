@@ -12,7 +12,7 @@ use mesoform_identity::{Peer, Role};
 use mesoform_settings::DiscoverySettings;
 use std::sync::Arc;
 use tokio::sync::{mpsc, watch};
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, timeout_at};
 use tokio_util::sync::CancellationToken;
 
 /// The feed of this scheduler. It answers only while the scheduler leads.
@@ -26,6 +26,8 @@ pub struct EndpointFeed {
 struct Term {
     /// `None` until the first table is complete.
     history: watch::Receiver<Option<History>>,
+    /// False while the table comes from a backup. Followers then keep their own, which is newer.
+    is_current: watch::Receiver<bool>,
     hosts: watch::Sender<Hosts>,
     balancers: watch::Sender<Balancers>,
 }
@@ -57,9 +59,17 @@ impl EndpointFeed {
         let gate =
             KillGate { effects, calls, tables: tables.clone(), balancers: balancers.subscribe() };
         let overlay = self.settings.overlay;
-        let publisher =
-            Publisher { view, masters, scheduler, hosts: hosts.clone(), overlay, history };
-        self.term.send_replace(Some(Term { history: tables, hosts, balancers }));
+        let (current, is_current) = watch::channel(false);
+        let publisher = Publisher {
+            view,
+            masters,
+            scheduler,
+            hosts: hosts.clone(),
+            overlay,
+            history,
+            is_current: current,
+        };
+        self.term.send_replace(Some(Term { history: tables, is_current, hosts, balancers }));
         // Separate tasks, so that a large table does not delay the calls.
         let publishing =
             tokio::spawn(end_of_term.clone().run_until_cancelled_owned(publisher.run()));
@@ -90,11 +100,13 @@ impl EndpointFeed {
     /// scheduler has no table.
     pub async fn poll(&self, follower: &Peer, poll: &Poll) -> Option<Bytes> {
         self.record(follower, &poll.report);
-        let mut histories = self.term.borrow().as_ref()?.history.clone();
+        let Term { history: mut histories, mut is_current, .. } = self.term.borrow().clone()?;
+        let end = Instant::now() + POLL_TIME;
+        timeout_at(end, is_current.wait_for(|it| *it)).await.ok()?.ok()?;
         let is_newer = |history: &Option<History>| {
             history.as_ref().is_some_and(|history| history.table().position != poll.position)
         };
-        if matches!(timeout(POLL_TIME, histories.wait_for(is_newer)).await, Ok(Err(_))) {
+        if matches!(timeout_at(end, histories.wait_for(is_newer)).await, Ok(Err(_))) {
             return None;
         }
         // A clone, so that the publisher does not wait while a snapshot is encoded.

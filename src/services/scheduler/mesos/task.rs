@@ -29,6 +29,7 @@ pub fn task_info(launch: &Launch, secrets: &SecretFiles) -> Result<TaskInfo, Str
     );
     task.name = app.id.discovery_name();
     task.limits = limits(app.resource_limits);
+    task.extra = super::task_list::takeover_fields(app, instance);
     task.container = container;
     task.health_check = health_check(app, &ports);
     task.discovery = Some(discovery(app, &ports));

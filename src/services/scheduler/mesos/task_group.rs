@@ -105,6 +105,7 @@ impl TaskBuilder<'_> {
             )),
             labels: (!labels.is_empty()).then(|| labels.iter().collect()),
             kill_policy: grace.map(|grace| KillPolicy { grace_period: Some(grace.into()) }),
+            extra: super::task_list::takeover_fields(common, instance),
             ..TaskInfo::command(id, agent, command, resources)
         })
     }

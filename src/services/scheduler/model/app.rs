@@ -6,6 +6,7 @@ use super::{
 };
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
+use sha2::{Digest, Sha256};
 use std::collections::BTreeMap;
 
 /// When an app was last scaled or reconfigured.
@@ -145,6 +146,17 @@ impl AppDefinition {
             ..self.clone()
         };
         comparable == *other && other_labels(&self.labels).eq(other_labels(&other.labels))
+    }
+
+    /// A hash that is equal for the [same configuration](Self::same_configuration). The instance
+    /// is its salt, since variables may be secret.
+    pub fn fingerprint(&self, instance: &super::InstanceId) -> String {
+        let (instances, labels, version, version_info) = Default::default();
+        let comparable = Self { instances, labels, version, version_info, ..self.clone() };
+        let labels = Vec::from_iter(other_labels(&self.labels));
+        let hash =
+            Sha256::digest(serde_json::to_vec(&(instance, comparable, labels)).unwrap_or_default());
+        hash.iter().take(8).map(|byte| format!("{byte:02x}")).collect()
     }
 
     /// The default of `acceptedResourceRoles`. It matches all agents, since each agent has the role

@@ -68,6 +68,10 @@ pub struct Instance {
     pub staged_at: Timestamp,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub started_at: Option<Timestamp>,
+    /// The task has passed its health checks at some time. A new leader has no results yet, and gets
+    /// none from a silent agent.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub was_ready: bool,
     /// Set while the agent is unreachable.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unreachable_since: Option<Timestamp>,
@@ -143,6 +147,14 @@ impl Instance {
         self.state == TaskState::Running && self.goal == Goal::Running
     }
 
+    /// Like [`Self::is_running`], but also true if the task ran when its agent became unreachable.
+    pub fn may_be_running(&self) -> bool {
+        self.is_running()
+            || self.goal == Goal::Running
+                && self.unreachable_since.is_some()
+                && self.started_at.is_some()
+    }
+
     /// The value of a constraint's field on this instance's agent.
     pub fn field(&self, name: &str) -> Option<&str> {
         match name {
@@ -179,6 +191,7 @@ impl Instance {
             state: TaskState::Running,
             staged_at: Timestamp::default(),
             started_at: None,
+            was_ready: false,
             unreachable_since: None,
             incarnation: 1,
             tasks: Vec::new(),

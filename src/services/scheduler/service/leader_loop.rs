@@ -2,7 +2,7 @@ use super::demand::DemandSources;
 use super::{agent_list, framework, master_views, probes};
 use crate::SchedulerError;
 use crate::api::{Candidate, ElectedLeader, LeaderHandle, Role};
-use crate::core::{Core, MAX_PROBES, State, View};
+use crate::core::{Core, Input, MAX_PROBES, State, View};
 use crate::engine::{Engine, Inbox, JournalError, StopCause, journal, write_error_message};
 use crate::feed::{EndpointFeed, TermInputs};
 use crate::mesos::{FrameworkConnection, SecretFiles};
@@ -242,11 +242,17 @@ impl LeaderLoop {
     fn spawn_scaling_tasks(
         &self,
         view: &watch::Receiver<Arc<View>>,
-        inputs: &mpsc::Sender<crate::core::Input>,
+        inputs: &mpsc::Sender<Input>,
         end_of_term: &CancellationToken,
     ) -> Result<(), SchedulerError> {
         let read = master_views::free_resources(&self.identity)?;
-        let surveys = super::surveys::run(read, view.clone(), inputs.clone());
+        let surveys = super::surveys::run(
+            read,
+            |it| it.survey,
+            Input::UnusedResources,
+            view.clone(),
+            inputs.clone(),
+        );
         let demand = self.demand.clone().run(view.clone(), inputs.clone());
         tokio::spawn(end_of_term.clone().run_until_cancelled_owned(surveys));
         tokio::spawn(end_of_term.clone().run_until_cancelled_owned(demand));
@@ -282,6 +288,15 @@ impl LeaderLoop {
             inputs.clone(),
         );
         tokio::spawn(end_of_term.clone().run_until_cancelled_owned(listing));
+        let read = master_views::tasks(&self.identity)?;
+        let task_lists = super::surveys::run(
+            read,
+            |it| it.task_request,
+            Input::Tasks,
+            view.clone(),
+            inputs.clone(),
+        );
+        tokio::spawn(end_of_term.clone().run_until_cancelled_owned(task_lists));
         self.spawn_scaling_tasks(&view, &inputs, &end_of_term)?;
         let connection = FrameworkConnection {
             client: framework::client(&self.settings, &self.identity, quorum)?,

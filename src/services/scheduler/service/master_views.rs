@@ -2,7 +2,8 @@
 
 use crate::SchedulerError;
 use crate::api::FreeResources;
-use crate::mesos::{ListReservations, read_offer, read_reservations};
+use crate::core::TaskList;
+use crate::mesos::{ListReservations, read_offer, read_reservations, read_task_list};
 use futures::future::BoxFuture;
 use mesoform_identity::{Identity, Role};
 use mesoform_mesos::{Offer, ReservationList};
@@ -13,7 +14,7 @@ use std::time::Duration;
 const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Takes the master's `host:port`.
-type Reader<T> = Arc<dyn Fn(String) -> BoxFuture<'static, Result<T, String>> + Send + Sync>;
+pub type Reader<T> = Arc<dyn Fn(String) -> BoxFuture<'static, Result<T, String>> + Send + Sync>;
 
 pub fn free_resources(identity: &Identity) -> Result<FreeResources, SchedulerError> {
     reader(identity, "/mesoform/unused-resources", |offers: Vec<Offer>| {
@@ -23,6 +24,10 @@ pub fn free_resources(identity: &Identity) -> Result<FreeResources, SchedulerErr
 
 pub fn reservations(identity: &Identity) -> Result<ListReservations, SchedulerError> {
     reader(identity, ReservationList::PATH, read_reservations)
+}
+
+pub fn tasks(identity: &Identity) -> Result<Reader<TaskList>, SchedulerError> {
+    reader(identity, "/mesoform/live-tasks", read_task_list)
 }
 
 fn reader<Json: DeserializeOwned + 'static, T: 'static>(

@@ -1,6 +1,6 @@
-//! Answers the core's surveys of unused resources, which preemption needs.
+//! Answers the core's questions to the master: surveys of unused resources, and lists of tasks.
 
-use crate::api::FreeResources;
+use super::master_views::Reader;
 use crate::core::{Input, View};
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,25 +12,27 @@ use tokio::time::{Instant, sleep};
 const PAUSE_FACTOR: u32 = 4;
 const MAX_PAUSE: Duration = Duration::from_secs(2);
 
-/// Returns when the engine has stopped.
-pub async fn run(
-    read: FreeResources,
+/// `open` gives the number of the question that waits for an `answer`. Returns when the engine has stopped.
+pub async fn run<T>(
+    read: Reader<T>,
+    open: fn(&View) -> Option<u64>,
+    answer: fn(Option<T>) -> Input,
     mut view: watch::Receiver<Arc<View>>,
     inputs: mpsc::Sender<Input>,
 ) -> Option<()> {
     let mut answered = None;
     loop {
-        let is_open = |view: &Arc<View>| view.survey.is_some() && view.survey != answered;
+        let is_open = |view: &Arc<View>| open(view).is_some() && open(view) != answered;
         let master;
         (answered, master) =
-            view.wait_for(is_open).await.map(|view| (view.survey, view.master.clone())).ok()?;
+            view.wait_for(is_open).await.map(|view| (open(&view), view.master.clone())).ok()?;
         let began = Instant::now();
-        let warn = |cause: &String| tracing::warn!(cause, "preemption waits for the master");
-        let unused = match master {
+        let warn = |cause: &String| tracing::warn!(cause, "the master does not list its agents");
+        let result = match master {
             Some(master) => read(master).await.inspect_err(warn).ok(),
             None => None,
         };
-        inputs.send(Input::UnusedResources(unused)).await.ok()?;
+        inputs.send(answer(result)).await.ok()?;
         sleep(MAX_PAUSE.min(began.elapsed() * PAUSE_FACTOR)).await;
     }
 }

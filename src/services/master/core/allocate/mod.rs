@@ -187,7 +187,12 @@ fn may_use(framework: &Framework, role: &str, stack: &[Reservation]) -> bool {
 }
 
 /// An offer without an id and a framework.
-fn anonymous_offer(agent_id: &AgentId, agent: &Agent, resources: &Resources, role: &str) -> Offer {
+pub(super) fn anonymous_offer(
+    agent_id: &AgentId,
+    agent: &Agent,
+    resources: &Resources,
+    role: &str,
+) -> Offer {
     let info = &agent.info;
     Offer {
         id: OfferId::new(""),

@@ -6,6 +6,7 @@ mod fingerprint;
 mod framework_list;
 mod frameworks;
 mod json_text;
+mod live_tasks;
 mod metrics;
 pub(super) mod operator;
 mod reservations;

@@ -193,6 +193,9 @@ impl Core {
         }
         let decided = scaled.controller.decide(&scaled.policy, from, now.monotonic);
         let Some((to, reason)) = decided else { return };
+        if to < from && self.depends_on_old_instances(app) {
+            return;
+        }
         let app = Arc::new(AppDefinition { instances: to, ..(**app).clone() });
         output.put_current_app(&app);
         self.state.apps.insert(id.clone(), app);
@@ -203,6 +206,17 @@ impl Core {
             output,
         );
         self.dirty.insert(id.clone());
+    }
+
+    /// Whether only instances of earlier versions serve. They could not be launched again.
+    fn depends_on_old_instances(&self, app: &AppDefinition) -> bool {
+        let Some(app) = self.state.effective_definition(&app.id) else { return false };
+        let mut serving = self
+            .state
+            .instances_of(&app.id)
+            .filter(|it| it.may_be_running() && self.state.has_served(it))
+            .peekable();
+        serving.peek().is_some() && serving.all(|it| it.config_version != app.config_version())
     }
 
     pub(super) fn record_scaling(

@@ -7,7 +7,10 @@
 //! gets them when there is room again. Nothing here is stored: a new leader counts the instances
 //! that are stopping as free, and comes to the same claims.
 
+mod handover;
 mod plan;
+
+pub use handover::{BlockedHandover, Handovers};
 
 use super::converge::kill_order;
 use super::offer_plan::OfferPlan;
@@ -47,6 +50,10 @@ impl Preemption {
         self.due.filter(|_| self.surveyed.is_none())
     }
 
+    pub fn survey_at_once(&mut self) {
+        self.due = Some(Duration::ZERO);
+    }
+
     /// The number of the survey that waits for `Input::UnusedResources`.
     pub fn open_survey(&self) -> Option<u64> {
         self.surveyed.as_ref().map(|_| self.surveys)
@@ -63,15 +70,22 @@ type Victims = BTreeMap<AppId, Vec<(String, Vec<Arc<Instance>>)>>;
 impl Core {
     pub(super) fn request_survey(&mut self) {
         if !self.autoscaler.apps.is_empty() {
-            self.preemption.due = Some(self.preemption.earliest);
+            let Preemption { due, earliest, .. } = &mut self.preemption;
+            *due = Some(due.map_or(*earliest, |due| due.min(*earliest)));
         }
     }
 
-    /// The apps whose missing instances can be launched now: the highest priority first, and then
-    /// the one that has waited longest.
+    /// The apps whose missing instances can be launched now: the highest priority first, then those
+    /// below their minimum, and then the one that has waited longest.
     pub(super) fn launchable_by_priority(&self) -> Vec<AppId> {
         let mut apps = self.launch_queue.launchable();
-        apps.sort_by_key(|app| Reverse(self.priority(app)));
+        let only_grows = |id: &AppId| {
+            let policy = self.autoscaler.apps.get(id).map(|scaled| &scaled.policy);
+            policy.is_some_and(|it| {
+                it.autoscaling.is_some() && self.state.kept_instances(id) >= it.min.max(1) as usize
+            })
+        };
+        apps.sort_by_cached_key(|app| (Reverse(self.priority(app)), only_grows(app)));
         apps
     }
 
@@ -102,7 +116,10 @@ impl Core {
         }
         self.preemption.due = None;
         self.preemption.earliest = now.monotonic + MIN_SURVEY_INTERVAL;
-        if self.claimants().is_empty() {
+        if self.claimants().is_empty()
+            && !self.handovers.needs_survey()
+            && !self.silence.needs_survey()
+        {
             self.preemption.without_room.clear();
             return self.set_claims(BTreeMap::new());
         }
@@ -115,11 +132,17 @@ impl Core {
         let Some(surveyed) = self.preemption.surveyed.take() else { return };
         self.preemption.due.get_or_insert(now.monotonic + RETRY_INTERVAL);
         let Some(unused) = unused else { return };
-        let state = self.state.clone();
-        let mut plan = self.start_plan(&state, &surveyed, unused);
+        self.count_answering_agents(&unused, now);
+        if self.handovers.needs_survey() {
+            let state = self.state.clone();
+            let mut plan = self.start_plan(&state, &surveyed, unused.clone(), &[]);
+            self.hand_over(&mut plan, now, output);
+        }
+        let (state, claimants) = (self.state.clone(), self.claimants());
+        let mut plan = self.start_plan(&state, &surveyed, unused, &claimants);
         let (mut claims, mut without_room) = (BTreeMap::new(), BTreeSet::new());
         let mut victims = Victims::new();
-        for app in self.claimants() {
+        for app in claimants {
             let priority = self.priority(&app.id);
             let mut reason = format!("made room for {}, which has the priority {priority}", app.id);
             let mut placements = self.find_room(&mut plan, &app);
@@ -149,7 +172,14 @@ impl Core {
         self.preemption.without_room = without_room;
     }
 
-    fn priority(&self, app: &AppId) -> i32 {
+    /// Whether `id` is preemptible, and has its minimum.
+    pub(super) fn is_above_minimum(&self, id: &AppId) -> bool {
+        let policy = self.autoscaler.apps.get(id).map(|scaled| &scaled.policy);
+        policy
+            .is_some_and(|it| it.is_preemptible && self.state.kept_instances(id) >= it.min as usize)
+    }
+
+    pub(super) fn priority(&self, app: &AppId) -> i32 {
         self.autoscaler.apps.get(app).map_or(0, |scaled| scaled.policy.priority)
     }
 
@@ -186,7 +216,14 @@ impl Core {
         missing.min(limit).min(MAX_PLACEMENTS)
     }
 
-    fn start_plan<'a>(&self, state: &'a State, surveyed: &State, unused: Vec<Offer>) -> Plan<'a> {
+    /// The rooms that apps keep are taken, except for those of the `claimants`.
+    fn start_plan<'a>(
+        &self,
+        state: &'a State,
+        surveyed: &State,
+        unused: Vec<Offer>,
+        claimants: &[Arc<AppDefinition>],
+    ) -> Plan<'a> {
         let mut plan = Plan::new(state, unused);
         // The master may or may not have known the end of these. Counting one twice only delays a
         // preemption until the next survey; missing one would stop an instance too many.
@@ -196,8 +233,16 @@ impl Core {
                 plan.release(surveyed, instance);
             }
         }
+        for app in
+            self.apps_with_rooms().iter().filter(|app| claimants.iter().all(|it| it.id != app.id))
+        {
+            self.rooms_of(&app.id)
+                .into_iter()
+                .for_each(|(agent, count)| plan.occupy(agent, app, count));
+        }
         for (id, policy) in self.preemptible_apps() {
-            plan.allow(id, &self.candidates(id, policy.priority), policy.min as usize, |_| true);
+            let is_spare = |it: &Instance| it.index.is_none_or(|index| index >= policy.min);
+            plan.allow(id, &self.candidates(id, policy.priority), policy.min as usize, is_spare);
         }
         plan
     }
@@ -214,7 +259,9 @@ impl Core {
             let is_ready = ready.contains(&instance.id);
             Candidate { instance: instance.clone(), priority, is_ready }
         };
-        kill_order(app, kept.clone(), &ready).into_iter().map(candidate).collect()
+        let mut ordered = kill_order(app, kept.clone(), &ready);
+        ordered.sort_by_key(|instance| Reverse(instance.index));
+        ordered.into_iter().map(candidate).collect()
     }
 
     fn find_room(&self, plan: &mut Plan<'_>, app: &AppDefinition) -> Vec<Placement> {
@@ -292,10 +339,6 @@ impl Core {
     fn claimant<'a>(&self, app: &'a AppDefinition, takes: Takes) -> Claimant<'a> {
         let placed = self.placed_instances(app);
         Claimant { app, takes, placed, home: None }
-    }
-
-    fn is_outdated(&self, app: &AppDefinition, instance: &Instance) -> bool {
-        instance.config_version != app.config_version() || self.is_on_drained_host(instance)
     }
 
     fn stop_victims(

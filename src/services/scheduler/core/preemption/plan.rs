@@ -6,9 +6,11 @@ use crate::core::offer_plan::OfferPlan;
 use crate::core::placed::Placed;
 use crate::core::placing::new_instance;
 use crate::core::random::Random;
+use crate::core::rejections::Rejections;
 use crate::core::{Offer, State};
 use crate::model::{AppDefinition, AppId, Instance, InstanceId};
 use mesoform_mesos::Resources;
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -80,6 +82,53 @@ impl<'a> Plan<'a> {
         if let Some(agent) = self.agents.get_mut(&instance.agent_id) {
             add_resources(state, instance, &mut agent.free);
         }
+    }
+
+    /// Takes the resources for up to `count` instances of `app` on an agent.
+    pub fn occupy(&mut self, agent_id: &str, app: &AppDefinition, count: usize) {
+        let Some(agent) = self.agents.get_mut(agent_id) else { return };
+        let mut room = OfferPlan::new(std::mem::take(&mut agent.free));
+        if PlacementRules::of(app).allow(&room.offer, &Placed::default()) {
+            (0..count).for_each(|_| _ = room.reserve(app, &mut self.random));
+        }
+        agent.free = room.offer;
+    }
+
+    /// Finds an agent for one instance after `predecessors` have ended, if possible one of theirs.
+    /// Otherwise the plan stays as it is, and the error is the reason for users.
+    pub fn replace(
+        &mut self,
+        predecessors: &[Arc<Instance>],
+        claimant: &mut Claimant<'_>,
+    ) -> Result<String, String> {
+        let (app, rules) = (claimant.app, PlacementRules::of(claimant.app));
+        let before: Vec<Offer> = predecessors
+            .iter()
+            .filter_map(|it| Some(self.agents.get(&it.agent_id)?.free.clone()))
+            .collect();
+        predecessors.iter().for_each(|instance| self.release(self.state, instance));
+        let own = before.iter().find_map(|Offer { agent_id, .. }| {
+            Some((agent_id.clone(), self.victims(self.agents.get(agent_id)?, claimant, &rules)?))
+        });
+        let placement = own.and_then(|(id, victims)| self.place(id, victims, claimant));
+        if let Some(placement) = placement.or_else(|| self.make_room(claimant, 1).pop()) {
+            return Ok(placement.agent_id);
+        }
+        let mut rejections = Rejections::default();
+        let home = claimant.home.as_ref().map(|(id, _)| id);
+        for (_, agent) in self.agents.iter().filter(|(id, _)| home.is_none_or(|home| home == *id)) {
+            let room = self.after(agent, &[], claimant);
+            if let Some(mismatch) = room.mismatch(app, &rules, &claimant.placed) {
+                rejections.add(app, &room.offer, mismatch);
+            }
+        }
+        for free in before {
+            self.agents.entry(free.agent_id.clone()).and_modify(|agent| agent.free = free);
+        }
+        Err(match predecessors.first().filter(|_| home.is_some()) {
+            Some(instance) => format!("it needs {}: {}", instance.host, rejections.explain(app, 0)),
+            None => rejections.explain(app, self.state.drained.len()),
+        })
     }
 
     /// Allows to stop the `candidates` of `app`, the first ones first, as long as `min` of its
@@ -212,7 +261,12 @@ impl<'a> Plan<'a> {
     }
 }
 
-/// The highest priority among the victims, and their number.
-fn cost(victims: &[Candidate]) -> (Option<i32>, usize) {
-    (victims.iter().map(|victim| victim.priority).max(), victims.len())
+/// The highest priority among the victims, their number, and their lowest stable index.
+fn cost(victims: &[Candidate]) -> (Option<i32>, usize, Reverse<u32>) {
+    let index = victims.iter().filter_map(|victim| victim.instance.index).min();
+    (
+        victims.iter().map(|victim| victim.priority).max(),
+        victims.len(),
+        Reverse(index.unwrap_or(u32::MAX)),
+    )
 }

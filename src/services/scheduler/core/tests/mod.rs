@@ -13,6 +13,7 @@ mod groups;
 mod health_effects;
 mod job_year;
 mod jobs;
+mod keeping;
 mod launching;
 mod obstacles;
 mod placing;

@@ -1,20 +1,19 @@
 //! Brings the instances of a resident app in line with its definition. Unlike other instances, they
 //! are restarted in place, and keep their volumes when the app is scaled down.
 
-use crate::core::converge::{Ready, excess, kill_order};
+use crate::core::converge::{InstanceDiff, Ready, excess, kill_order};
 use crate::core::{Core, Now, Output};
-use crate::model::{AppDefinition, Claim, Goal, Instance};
+use crate::model::{AppDefinition, Claim, Goal, Instance, InstanceId};
 use mesoform_mesos::TaskState;
 use std::cmp::Reverse;
 use std::sync::Arc;
 
 impl Core {
-    /// Returns the number of instances that must be launched.
     pub(in crate::core) fn converge_resident(
         &mut self,
         app: &AppDefinition,
         output: &mut Output,
-    ) -> usize {
+    ) -> InstanceDiff {
         self.recover_retained(app, output);
         let wanted = self.state.wanted_instances(app);
         for instance in self.surplus(app, wanted) {
@@ -25,13 +24,14 @@ impl Core {
             let goal = if instance.is_stopped() { Goal::Running } else { Goal::Replaced };
             self.set_claim(&instance, Claim::Held, goal, output);
         }
-        self.restart_outdated(app, wanted, output);
+        let to_hand_over = self.restart_outdated(app, wanted, output);
 
         let members = self.members(app);
         let stopped = members.iter().filter(|instance| instance.is_stopped()).count();
         // A wiped instance is replaced only after it has ended.
         let others = self.state.instances_of(&app.id).filter(|i| i.claim() != Some(Claim::Held));
-        stopped + wanted.saturating_sub(members.len() + others.count())
+        let missing = stopped + wanted.saturating_sub(members.len() + others.count());
+        InstanceDiff { to_kill: Vec::new(), to_hand_over, missing }
     }
 
     /// Keeps the record of an instance whose tasks have ended in `state`.
@@ -83,27 +83,43 @@ impl Core {
     }
 
     /// Stops instances that have an old configuration or are on a drained host, as far as the
-    /// upgrade strategy allows.
-    fn restart_outdated(&mut self, app: &AppDefinition, wanted: usize, output: &mut Output) {
-        let should_run = self.state.instances_of(&app.id).filter(|i| i.goal == Goal::Running);
-        let (current, outdated): (Vec<_>, Vec<_>) = should_run
-            .cloned()
-            .partition(|i| i.config_version == app.config_version() && !self.is_on_drained_host(i));
+    /// upgrade strategy allows. Returns those that may stop only if they can start again.
+    fn restart_outdated(
+        &mut self,
+        app: &AppDefinition,
+        wanted: usize,
+        output: &mut Output,
+    ) -> Vec<InstanceId> {
+        // An instance on a silent agent cannot be stopped, and may still serve.
+        let should_run = self.state.instances_of(&app.id).filter(|i| {
+            i.goal == Goal::Running && (!self.is_silent(i) || self.is_on_drained_host(i))
+        });
+        let (outdated, current): (Vec<_>, Vec<_>) =
+            should_run.cloned().partition(|i| self.is_outdated(app, i));
         let mut available = current.iter().filter(|instance| self.is_ready(instance)).count()
             + outdated.iter().filter(|instance| instance.is_running()).count();
         // There is no room for an additional instance, so one may always be down.
         let minimum = app.upgrade_strategy.min_healthy(wanted).min(wanted.saturating_sub(1));
-        for instance in kill_order(app, outdated.iter().collect(), &self.ready_ids(&outdated)) {
+        let (members, mut to_hand_over) = (self.members(app), Vec::new());
+        let mut ordered = kill_order(app, outdated.iter().collect(), &self.ready_ids(&outdated));
+        ordered.sort_by_key(|instance| !self.is_on_drained_host(instance));
+        for instance in ordered {
+            let is_drained = self.is_on_drained_host(instance);
+            // Instances cannot return to a drained host, so they do not wait for each other there.
+            let follows =
+                is_drained && members.iter().any(|it| it.is_stopped() && it.host == instance.host);
             if instance.is_running() {
-                if available <= minimum {
-                    return;
+                if available <= minimum && !follows {
+                    continue;
                 }
                 available -= 1;
             }
-            // An instance from before the app had volumes cannot return.
-            let goal = instance.claim().map_or(Goal::Decommissioned, |_| Goal::Replaced);
-            self.stop_instance(instance, goal, output);
+            match instance.is_running() && !is_drained {
+                true => to_hand_over.push(instance.id.clone()),
+                false => self.stop_outdated(instance, output),
+            }
         }
+        to_hand_over
     }
 
     fn ready_ids<'a>(&self, instances: &'a [Arc<Instance>]) -> Ready<'a> {

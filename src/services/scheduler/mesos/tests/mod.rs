@@ -152,3 +152,20 @@ fn the_options_of_fetch_are_passed_to_the_agent() {
     let expected = json!([{ "value": "file:///a.tgz", "output_file": "b", "cache": true, "extract": false, "executable": true }]);
     assert_eq!(json!(command.uris), expected);
 }
+
+#[test]
+fn a_task_has_what_is_needed_to_take_it_over() {
+    let ports = json!([{ "name": "dns", "protocol": "udp,tcp" }, {}]);
+    let launch = launch(json!({ "cmd": "x", "portDefinitions": ports }), &[31005, 31001]);
+    let sent = json!(task_info(&launch, &no_secrets()).unwrap());
+    let listed =
+        super::task_list::read_task(&serde_json::from_value(sent).unwrap(), TaskState::Running);
+    assert_eq!(listed.ports, [(Some("dns".to_owned()), 31005), (None, 31001)]);
+    let scaled =
+        AppDefinition { instances: 9, version: Timestamp::default(), ..(*launch.app).clone() };
+    assert_eq!(listed.fingerprint, Some(scaled.fingerprint(&launch.instance.id)));
+    assert_ne!(
+        listed.fingerprint,
+        Some(AppDefinition { mem: 1.0, ..scaled }.fingerprint(&launch.instance.id))
+    );
+}

@@ -123,6 +123,11 @@ impl<'a> Rules<'a> {
     }
 
     fn follow_table(&mut self, view: &View, now: Timestamp) {
+        if view.is_restoring {
+            // The feed withholds the table.
+            self.leading_since = now;
+            return;
+        }
         let table = self.entries.of(view, &mut Addresses::default());
         let is_learning = self.leading_since.seconds_until(now) < LEARNING_SECONDS;
         for app in self.apps {

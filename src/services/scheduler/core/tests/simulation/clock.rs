@@ -46,7 +46,11 @@ impl Simulation {
 
     /// Passes all pending status updates and results of health checks to the core.
     pub(super) fn flush(&mut self) -> &mut Self {
-        while !self.updates.is_empty() || !self.probes.is_empty() || self.is_list_requested {
+        while !self.updates.is_empty()
+            || !self.probes.is_empty()
+            || self.is_list_requested
+            || self.answer_questions()
+        {
             while let Some(update) = self.updates.pop_front() {
                 let output = self.core.handle(Input::Update(update), self.now);
                 self.carry_out(output);
@@ -58,6 +62,21 @@ impl Simulation {
             }
         }
         self
+    }
+
+    /// Answers a request for tasks, and a survey unless only preemption needs it: its tests choose the time.
+    fn answer_questions(&mut self) -> bool {
+        let needs_survey = self.core.handovers.needs_survey() || self.core.silence.needs_survey();
+        let answer = if self.core.takeover.open_request().is_some() {
+            Input::Tasks(Some(self.list_tasks()))
+        } else if needs_survey && self.core.preemption.open_survey().is_some() {
+            Input::UnusedResources(Some(self.make_offers()))
+        } else {
+            return false;
+        };
+        let output = self.core.handle(answer, self.now);
+        self.carry_out(output);
+        true
     }
 
     pub(super) fn commit(&mut self, ops: &[Op]) {

@@ -1,7 +1,7 @@
 //! A master that carries out the core's effects, and validates them as a real master would.
 
 use super::{Simulation, Task};
-use crate::core::{Effect, Launch, Output, TaskRef};
+use crate::core::{Effect, Launch, ListedTask, Output, TaskList, TaskRef};
 use crate::model::{Action, AppId};
 use mesoform_mesos::TaskState;
 
@@ -107,6 +107,30 @@ impl Simulation {
             Some(_) => {}
             None => self.push_master_update(&task.task_id, None, TaskState::Unknown),
         }
+    }
+
+    pub(super) fn list_tasks(&mut self) -> TaskList {
+        let listed = |(id, Task { definition, instance, state, .. }): (&String, &Task)| {
+            let ports = definition
+                .assigned_ports(instance)
+                .into_iter()
+                .filter(|_| *id == instance.task_id());
+            ListedTask {
+                id: id.clone(),
+                state: *state,
+                ports: ports
+                    .filter_map(|it| Some((it.port.name.map(str::to_owned), it.host?)))
+                    .collect(),
+                volumes: instance.volumes().to_vec(),
+                fingerprint: Some(definition.fingerprint(&instance.id)),
+                index: instance.index,
+            }
+        };
+        let agents = self.make_offers().into_iter().map(|offer| {
+            let agent = self.offered[&offer.id];
+            (offer, self.tasks.iter().filter(|(_, task)| task.agent == agent).map(listed).collect())
+        });
+        TaskList { agents: agents.collect(), is_complete: true }
     }
 
     fn reconcile_all(&mut self) {

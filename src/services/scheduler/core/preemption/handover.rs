@@ -1,0 +1,95 @@
+//! Stops a running instance before its replacement has started: for volumes, slots, and strategies
+//! that ask for it. All these stops wait here until a survey shows that the replacement can start.
+
+use super::plan::{Claimant, Plan, Takes};
+use crate::core::{Core, Now, Output};
+use crate::model::{AppDefinition, AppId, Instance, InstanceId, Timestamp};
+use mesoform_sharedmap::SharedMap;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+#[derive(Debug, Default)]
+pub struct Handovers {
+    /// The instances that their app's strategy would stop now.
+    waiting: BTreeMap<AppId, Vec<InstanceId>>,
+    pub blocked: SharedMap<AppId, BlockedHandover>,
+}
+
+/// Instances that run on, since their replacements could not start.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct BlockedHandover {
+    pub instances: usize,
+    pub since: Timestamp,
+    pub reason: String,
+    config_version: Timestamp,
+}
+
+impl Handovers {
+    pub fn needs_survey(&self) -> bool {
+        !self.waiting.is_empty()
+    }
+}
+
+impl Core {
+    pub(in crate::core) fn request_handover(&mut self, app: &AppId, instances: Vec<InstanceId>) {
+        let config = self.state.effective_definition(app).map(|it| it.config_version());
+        let Handovers { waiting, blocked } = &mut self.handovers;
+        if blocked
+            .get(app)
+            .is_some_and(|it| instances.is_empty() || Some(it.config_version) != config)
+        {
+            blocked.remove(app);
+            waiting.remove(app);
+        }
+        if instances.is_empty() {
+            waiting.remove(app);
+        } else if waiting.get(app) != Some(&instances) {
+            waiting.insert(app.clone(), instances);
+            self.preemption.survey_at_once();
+        }
+    }
+
+    /// Stops the waiting instances for whose replacements `plan` has room.
+    pub(super) fn hand_over(&mut self, plan: &mut Plan<'_>, now: Now, output: &mut Output) {
+        for (id, waiting) in self.handovers.waiting.clone() {
+            let Some(app) = self.state.effective_definition(&id) else { continue };
+            let instances = waiting.iter().filter_map(|it| self.state.instance(&id, it));
+            let instances: Vec<_> = instances.filter(|it| !self.is_silent(it)).cloned().collect();
+            // Without a fixed agent, a replacement may need the room of several predecessors.
+            let is_bound = app.is_resident() || app.runs_on_every_agent();
+            let together = if is_bound { 1 } else { instances.len().max(1) };
+            let (mut blocked, mut reason) = (0, String::new());
+            for group in instances.chunks(together).take(super::MAX_PLACEMENTS) {
+                match plan.replace(group, &mut self.successor_of(&app, group)) {
+                    Ok(agent_id) => {
+                        group.iter().for_each(|it| self.stop_outdated(it, output));
+                        self.rooms.keep_for_handover(group, agent_id);
+                    }
+                    Err(cause) => (blocked, reason) = (blocked + group.len(), cause),
+                }
+            }
+            let since = self.handovers.blocked.remove(&id).map_or(now.wall, |it| it.since);
+            if blocked > 0 {
+                let reason = format!("{reason}; the old instances keep running");
+                let config_version = app.config_version();
+                self.handovers.blocked.insert(
+                    id,
+                    BlockedHandover { instances: blocked, since, reason, config_version },
+                );
+            }
+        }
+    }
+
+    fn successor_of<'a>(&self, app: &'a AppDefinition, group: &[Arc<Instance>]) -> Claimant<'a> {
+        let takes = Takes::BelowPriority(self.priority(&app.id));
+        let bound =
+            group.first().filter(|it| it.reservation.is_some() || app.runs_on_every_agent());
+        let Some(instance) = bound else { return self.claimant(app, takes) };
+        let launched = self.state.launched_from(instance);
+        let reserved = instance
+            .claim()
+            .map(|_| launched.as_deref().unwrap_or(app).total_resources(&instance.ports));
+        let home = Some((instance.agent_id.clone(), reserved.unwrap_or_default()));
+        Claimant { app, takes, placed: Default::default(), home }
+    }
+}
