@@ -2,7 +2,7 @@
 //! and [`Probe`] runs checks over the network.
 //!
 //! The caller waits until [`Tracker::next_probe`], runs the probe, and passes the result to
-//! [`Tracker::record`], or calls [`Tracker::skip`] if the probe has no result.
+//! [`Tracker::record`]. In between, it runs the probes that [`Tracker::next_recheck`] asks for.
 
 mod http;
 mod probe;

@@ -2,6 +2,8 @@ use std::time::Duration;
 
 /// Minimum time between the end of a probe and the start of the next one.
 const MIN_PAUSE: Duration = Duration::from_millis(100);
+/// The pause before a recheck is a quarter of the time since the first failure, and at least this.
+const MIN_RECHECK_PAUSE: Duration = Duration::from_secs(1);
 
 /// The schedule of a health check, and the number of failures that it tolerates.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -27,6 +29,7 @@ pub struct Tracker {
     next_probe: Duration,
     healthy: Option<bool>,
     failures: u32,
+    unhealthy_since: Option<Duration>,
 }
 
 /// How a probe's result has changed the state.
@@ -47,6 +50,7 @@ impl Tracker {
             next_probe: started.saturating_add(timing.delay),
             healthy: None,
             failures: 0,
+            unhealthy_since: None,
         }
     }
 
@@ -63,20 +67,43 @@ impl Tracker {
     /// Records the result of the due probe.
     pub fn record(&mut self, result: &Result<(), String>, now: Duration) -> Change {
         self.schedule_next(now);
+        let change = self.record_uncounted(result, now);
+        self.failures = self.failures.saturating_add(u32::from(self.healthy == Some(false)));
+        let max = self.timing.max_failures;
+        Change { must_kill: max > 0 && self.failures >= max, ..change }
+    }
+
+    /// Records a result that changes neither the schedule nor brings the kill closer, such as that
+    /// of a recheck.
+    pub fn record_uncounted(&mut self, result: &Result<(), String>, now: Duration) -> Change {
         let before = self.healthy;
         match result {
             Ok(()) => {
                 self.healthy = Some(true);
                 self.failures = 0;
+                self.unhealthy_since = None;
             }
             Err(_) if before.is_none() && now < self.grace_ends => {}
             Err(_) => {
                 self.healthy = Some(false);
-                self.failures = self.failures.saturating_add(1);
+                self.unhealthy_since.get_or_insert(now);
             }
         }
-        let max = self.timing.max_failures;
-        Change { changed: self.healthy != before, must_kill: max > 0 && self.failures >= max }
+        Change { changed: self.healthy != before, must_kill: false }
+    }
+
+    /// When to probe an unhealthy task in addition, so that its recovery is noticed soon. The last
+    /// probe ran from `began` until `now`. `None` if a recheck that takes as long would delay the
+    /// probe that is due at `regular`.
+    pub fn next_recheck(
+        &self,
+        began: Duration,
+        now: Duration,
+        regular: Duration,
+    ) -> Option<Duration> {
+        let pause = (now.saturating_sub(self.unhealthy_since?) / 4).max(MIN_RECHECK_PAUSE);
+        let at = now.saturating_add(pause);
+        (at.saturating_add(now.saturating_sub(began)) < regular).then_some(at)
     }
 
     fn schedule_next(&mut self, now: Duration) {

@@ -55,7 +55,8 @@ impl Goal {
         }
         // The instances that autoscaling adds meanwhile must not prolong the wait.
         let awaited = app.required.map_or(usize::MAX, |required| required.max(1));
-        let stable = app.instances().iter().filter(|it| it.seconds >= MIN_RUN_SECONDS).count();
+        let confirmed = app.instances().iter().filter(|it| !it.unconfirmed);
+        let stable = confirmed.filter(|it| it.seconds >= MIN_RUN_SECONDS).count();
         let is_stable = app.healthy.is_some() || stable >= awaited.min(app.instances().len());
         let is_ready = is_deployed && is_stable && app.ready >= app.required.unwrap_or(app.wanted);
         // During a deployment, a problem that does not block it is one of the old instances.
@@ -94,16 +95,17 @@ mod tests {
             let problem = json!({ "kind": kind, "cause": "why", "deployment": blocks });
             json!({ "ready": 0, "deployment": "d", "problem": problem, "stopping": stopping })
         };
-        let unchecked = |seconds: f64| {
-            let instance = Instance { seconds, ..Default::default() };
+        let unchecked = |seconds: f64, unconfirmed| {
+            let instance = Instance { seconds, unconfirmed, ..Default::default() };
             json!({ "healthy": null, "instances": [instance] })
         };
         for (fields, expected) in [
             (json!({}), Reached),
             (json!({ "deployment": "d" }), Pending),
             (json!({ "version": "v3" }), Replaced),
-            (unchecked(0.2), Pending),
-            (unchecked(3.0), Reached),
+            (unchecked(0.2, false), Pending),
+            (unchecked(3.0, false), Reached),
+            (unchecked(3.0, true), Pending),
             (problem("crashing", Some("d"), 0), Failed("why".into())),
             (problem("unhealthy", None, 0), Pending),
             (problem("staging", Some("d"), 0), Pending),

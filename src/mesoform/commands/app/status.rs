@@ -97,6 +97,9 @@ pub struct Instance {
     pub outdated: bool,
     pub version: String,
     pub seconds: f64,
+    /// It runs, but has not passed the scheduler's start check.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub unconfirmed: bool,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub containers: Vec<Container>,
 }

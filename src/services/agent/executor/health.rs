@@ -48,15 +48,21 @@ pub async fn run(check: HealthCheck, task: Started, kill_grace: Duration, events
     // The agent rejects invalid checks.
     let Ok(parsed) = Check::parse(&check) else { return };
     let mut tracker = Tracker::new(timing(&check), Duration::ZERO);
+    let mut recheck = None;
     loop {
-        sleep_until(start + tracker.next_probe()).await;
+        sleep_until(start + recheck.unwrap_or(tracker.next_probe())).await;
+        let began = start.elapsed();
         let result = parsed.run(&task, tracker.timeout(), &events).await;
         let result = result.and_then(|finding| match finding {
             Finding::ExitCode(0) => Ok(()),
             Finding::ExitCode(status) => Err(format!("exited with status {status}")),
             Finding::Status(status) => Probe::judge(status),
         });
-        let change = tracker.record(&result, start.elapsed());
+        let change = match recheck {
+            Some(_) => tracker.record_uncounted(&result, start.elapsed()),
+            None => tracker.record(&result, start.elapsed()),
+        };
+        recheck = tracker.next_recheck(began, start.elapsed(), tracker.next_probe());
         let message = match &result {
             Ok(()) => "the health check succeeded".to_owned(),
             Err(cause) => format!("the health check failed: {cause}"),

@@ -17,6 +17,8 @@ pub(crate) struct Routing {
     meters: BTreeMap<Arc<str>, (Meter, Arc<AppMetrics>)>,
     /// Members that have left their pools, and may have requests in flight.
     retired: Vec<Arc<Member>>,
+    /// Pools whose index means another port in the new router. They serve until that is in use.
+    replaced: Vec<Arc<Pool>>,
 }
 
 #[derive(Debug, Default)]
@@ -30,7 +32,13 @@ struct AppState {
 
 impl Routing {
     pub fn new(settings: RouteSettings) -> Self {
-        Self { settings, apps: BTreeMap::new(), meters: BTreeMap::new(), retired: Vec::new() }
+        Self {
+            settings,
+            apps: BTreeMap::new(),
+            meters: BTreeMap::new(),
+            retired: Vec::new(),
+            replaced: Vec::new(),
+        }
     }
 
     /// Updates the pools. Returns a new router if the routes may have changed.
@@ -48,7 +56,11 @@ impl Routing {
         for (id, entry) in &table.apps {
             let app = self.apps.entry(id.clone()).or_default();
             if !Arc::ptr_eq(&app.entry, entry) {
-                definitions_changed |= app.entry.app != entry.app;
+                let is_redefined = app.entry.app != entry.app;
+                definitions_changed |= is_redefined;
+                if is_redefined && have_ports_moved(&app.entry, entry) {
+                    self.replaced.extend(std::mem::take(&mut app.pools).into_values());
+                }
                 app.entry = entry.clone();
                 left.extend(app.pools.iter().flat_map(|(index, pool)| pool.update(entry, *index)));
             }
@@ -91,8 +103,13 @@ impl Routing {
         router
     }
 
-    /// The tasks that get no new requests, but still have some in flight.
+    /// The tasks that get no new requests, but still have some in flight. The last router from
+    /// [`Self::apply`] must be in use.
     pub fn busy_tasks(&mut self) -> BTreeSet<Arc<str>> {
+        for member in self.replaced.drain(..).flat_map(|pool| empty(&pool)) {
+            member.retire();
+            self.retired.push(member);
+        }
         self.retired.retain(|member| member.leases() > 0);
         self.retired.iter().map(|member| member.task_id.clone()).collect()
     }
@@ -110,6 +127,11 @@ impl Routing {
     pub fn is_draining(&self) -> bool {
         !self.retired.is_empty()
     }
+}
+
+fn have_ports_moved(old: &AppEntry, new: &AppEntry) -> bool {
+    let mut instances = old.instances.iter();
+    instances.any(|(id, old)| new.instances.get(id).is_some_and(|new| new.ports != old.ports))
 }
 
 /// Removes all members, and returns them.

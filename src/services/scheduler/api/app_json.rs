@@ -91,7 +91,7 @@ fn readiness_json(view: &View, app: &str) -> Value {
             view.state.locks(&instance.app).any(|it| it.deployment.version == instance.version);
         view.readiness.get(&instance.id).filter(|result| is_deploying || !result.ready)
     });
-    json!(shown.collect::<Vec<_>>())
+    json!(shown.filter(|result| !result.is_start_check).collect::<Vec<_>>())
 }
 
 /// The JSON for a task in `GET` responses.

@@ -85,6 +85,9 @@ struct InstanceStatus<'a> {
     version: Timestamp,
     /// The time since its start, or else since its launch.
     seconds: f64,
+    /// It has not passed its start check or its readiness checks.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    unconfirmed: bool,
     #[serde(skip_serializing_if = "<[Task]>::is_empty")]
     containers: &'a [Task],
 }
@@ -232,6 +235,7 @@ fn instance_status<'a>(
         outdated: app.is_none_or(|app| app.config_version() != instance.config_version),
         version: instance.version,
         seconds: instance.started_at.unwrap_or(instance.staged_at).seconds_until(now),
+        unconfirmed: view.readiness.get(&instance.id).is_some_and(|result| !result.ready),
         containers: &instance.tasks,
     }
 }

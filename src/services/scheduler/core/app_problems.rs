@@ -84,13 +84,14 @@ struct Check<'a> {
 impl Check<'_> {
     fn problem(&self) -> Option<AppProblem> {
         let as_kind = |kind, cause: Option<String>| Some((kind, cause?));
+        let min_run = self.app.min_run().as_secs_f64();
         let blocking = as_kind(Kind::Crashing, self.crash_loop())
             .or_else(|| as_kind(Kind::Unhealthy, self.failing_checks(self.current())))
             .or_else(|| as_kind(Kind::Unhealthy, self.killed_as_unhealthy()))
             .or_else(|| as_kind(Kind::Waiting, self.long_wait()))
             .or_else(|| as_kind(Kind::Staging, self.long_staging()))
             .or_else(|| as_kind(Kind::Unreachable, self.unreachable()))
-            .or_else(|| as_kind(Kind::Stalled, self.not_ready(MAX_IDLE_SECONDS)))
+            .or_else(|| as_kind(Kind::Stalled, self.not_ready(MAX_IDLE_SECONDS + min_run)))
             .or_else(|| as_kind(Kind::Stalled, self.stalled_deployment()));
         let deployment = self.deployment().filter(|_| blocking.is_some());
         // Unhealthy instances of an older configuration do not block the update that replaces them.
@@ -144,7 +145,8 @@ impl Check<'_> {
         let mut failing = results.filter(|(_, result)| !result.ready);
         let (Instance { host, .. }, result) = failing.next()?;
         let share = self.share(1 + failing.count());
-        Some(format!("the readiness check fails for {share} (on {host}: {})", result.cause))
+        let kind = if result.is_start_check { "start" } else { "readiness" };
+        Some(format!("the {kind} check fails for {share} (on {host}: {})", result.cause))
     }
 
     fn crash_loop(&self) -> Option<String> {
@@ -280,7 +282,8 @@ impl Check<'_> {
             let first = [check.delay_seconds, check.grace_period_seconds];
             first.into_iter().chain([check.interval_seconds, check.timeout_seconds]).map(f64::from)
         });
-        limits.map(|seconds| seconds.sum::<f64>()).fold(0.0, f64::max)
+        let min_run = self.app.labelled_min_run().unwrap_or_default().as_secs_f64();
+        limits.map(|seconds| seconds.sum::<f64>()).fold(min_run, f64::max)
     }
 
     /// The instances that are not being killed.

@@ -55,6 +55,7 @@ impl Core {
             self.schedule_readiness_checks(instance, now);
             self.start_unreachable_timeouts(instance, now);
         }
+        self.find_predecessors(app);
         self.count_wanted_hosts(app);
         if let Some(definition) = definition.as_ref().filter(|app| app.is_resident()) {
             let missing = self.converge_resident(definition, output);

@@ -1,8 +1,8 @@
 //! The health of instances, and the schedule of the scheduler's own health checks.
 
-use super::Now;
 use super::deadlines::Deadlines;
 use super::random::Random;
+use super::{Now, PortCheck};
 use crate::model::{
     AppDefinition, AppId, HealthCheck, Instance, InstanceId, ReadinessCheck, Timestamp,
 };
@@ -22,6 +22,9 @@ const INITIAL_INTERVAL: Duration = Duration::from_secs(1);
 const SPREAD_PER_CHECK: Duration = Duration::from_millis(2);
 /// Minimum pause between the end of a check and the next start.
 const MIN_PAUSE: Duration = Duration::from_millis(100);
+/// The master reports a silent agent within this time. Until then, a check that times out may mean
+/// that the scheduler is cut off, and kills nothing.
+const AGENT_REPORT_TIME: Duration = Duration::from_secs(10);
 
 /// The state of one health check of an instance, for `healthCheckResults`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -45,6 +48,8 @@ pub type Results = SharedMap<InstanceId, Arc<Vec<CheckResult>>>;
 pub enum Check {
     Health(Arc<HealthCheck>),
     Readiness(Arc<ReadinessCheck>),
+    /// The start check. It is answered like a readiness check; any response means that it has passed.
+    Ports(Vec<PortCheck>),
 }
 
 /// A check that the scheduler must run.
@@ -81,6 +86,25 @@ struct ScheduledCheck {
     started: Duration,
     /// See [`Health::hurry`].
     initial_pause: Option<Duration>,
+    /// Set if the next or running check is a recheck: when the regular one is due.
+    regular: Option<Duration>,
+    /// Since when the checks time out although the agent counts as connected.
+    silent_since: Option<Duration>,
+}
+
+impl ScheduledCheck {
+    fn record(&mut self, result: &Result<(), String>, has_contact: bool, now: Duration) -> Change {
+        let has_timed_out =
+            result.is_err() && now.saturating_sub(self.started) >= self.tracker.timeout();
+        self.silent_since =
+            (has_timed_out && has_contact).then(|| self.silent_since.unwrap_or(now));
+        if self.regular.is_some() || !has_contact {
+            return self.tracker.record_uncounted(result, now);
+        }
+        let change = self.tracker.record(result, now);
+        let is_certain = self.silent_since.is_none_or(|since| now >= since + AGENT_REPORT_TIME);
+        Change { must_kill: change.must_kill && is_certain, ..change }
+    }
 }
 
 /// An instance, and the index of one of its checks.
@@ -146,6 +170,8 @@ impl Health {
                 grace_ends: now.monotonic.saturating_add(timing.grace),
                 started: now.monotonic,
                 initial_pause: None,
+                regular: None,
+                silent_since: None,
             };
             let key = (instance.id.clone(), index);
             self.due.set(&key, Some(due));
@@ -161,6 +187,14 @@ impl Health {
                 check.initial_pause = Some(pause);
                 self.due.set(key, Some(now.monotonic));
             }
+        }
+    }
+
+    /// Sends the checks of an instance that go to the host `old` to `new` instead.
+    pub fn change_host(&mut self, id: &InstanceId, old: &str, new: &str) {
+        let checks = self.scheduled.range_mut((id.clone(), 0)..=(id.clone(), usize::MAX));
+        for (_, check) in checks.filter(|(_, check)| check.probe.host == old) {
+            new.clone_into(&mut check.probe.host);
         }
     }
 
@@ -226,13 +260,21 @@ impl Health {
         probes
     }
 
-    /// Records the result of a check. Returns `None` if the instance is not checked any more.
-    pub fn record(&mut self, probed: &ProbeResult, now: Now) -> Option<(AppId, Change)> {
+    /// Records the result of a check. Returns `None` if the instance is not checked any more, or
+    /// if a recheck has changed nothing. Failures count only while the scheduler `has_contact` with the agent.
+    pub fn record(
+        &mut self,
+        probed: &ProbeResult,
+        has_contact: impl FnOnce(&AppId) -> bool,
+        now: Now,
+    ) -> Option<(AppId, Change)> {
         self.running = self.running.saturating_sub(1);
         let key = (probed.instance.clone(), probed.index);
         let scheduled = self.scheduled.get_mut(&key)?;
+        let is_recheck = scheduled.regular.is_some();
+        let has_contact = has_contact(&scheduled.app);
         let change = match &probed.result {
-            Some(result) => scheduled.tracker.record(result, now.monotonic),
+            Some(result) => scheduled.record(result, has_contact, now.monotonic),
             None => Change { changed: false, must_kill: false },
         };
         let interval = scheduled.interval;
@@ -243,9 +285,15 @@ impl Health {
             scheduled.started.saturating_add(pause).max(now.monotonic.saturating_add(MIN_PAUSE));
         let hurried = scheduled.initial_pause.filter(|_| is_initial);
         let due = hurried.map_or(due, |pause| now.monotonic + pause);
+        let due = scheduled.regular.unwrap_or(due);
+        let recheck = scheduled.tracker.next_recheck(scheduled.started, now.monotonic, due);
+        scheduled.regular = recheck.map(|_| due);
         let (app, healthy) = (scheduled.app.clone(), scheduled.tracker.healthy());
         let failures = scheduled.tracker.consecutive_failures();
-        self.due.set(&key, Some(due));
+        self.due.set(&key, recheck.or(Some(due)));
+        if is_recheck && !change.changed {
+            return None;
+        }
         // Failures in the grace period are not recorded, as in Marathon.
         if let (Some(result), Some(healthy)) = (&probed.result, healthy) {
             let results = self.results.get_mut(&app)?.get_mut(&probed.instance)?;

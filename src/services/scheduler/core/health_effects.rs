@@ -2,7 +2,7 @@
 
 use super::health::ProbeResult;
 use super::{Core, Effect, Event, Now, Output};
-use crate::model::{Goal, Instance};
+use crate::model::{AppId, Goal, Instance, InstanceId};
 use mesoform_mesos::TaskState;
 use std::sync::Arc;
 
@@ -20,11 +20,17 @@ impl Core {
         }
     }
 
-    /// Whether `instance` runs, its health checks pass, and it has passed its readiness checks.
+    /// Whether `instance` runs, its health checks pass, and it has passed its readiness checks
+    /// and its start check.
     pub(super) fn is_ready(&self, instance: &Instance) -> bool {
         instance.is_running()
             && self.health.is_healthy(instance)
             && !self.state.awaits_readiness(instance)
+    }
+
+    /// Whether a master answers, and has not reported that the agent of the instance is silent.
+    pub(super) fn reaches_agent_of(&self, id: &InstanceId) -> bool {
+        self.subscription.is_connected() && !self.on_disconnected_agents.contains_key(id)
     }
 
     /// Starts the health checks that are due, even without a connection to a master.
@@ -41,7 +47,15 @@ impl Core {
         now: Now,
         output: &mut Output,
     ) {
-        let Some((app, change)) = self.health.record(probed, now) else { return };
+        // The scheduler may be the one that is cut off. Its kill would hide an instance that serves.
+        let has_contact = self.reaches_agent_of(&probed.instance);
+        let runs = |app: &AppId| {
+            self.state.instance(app, &probed.instance).is_some_and(|it| it.is_running())
+        };
+        let Some((app, change)) = self.health.record(probed, |app| has_contact && runs(app), now)
+        else {
+            return;
+        };
         let instance = self.state.instance(&app, &probed.instance).cloned();
         if let (Some(instance), Some(Err(_))) = (instance.clone(), &probed.result)
             && self.health.has_result(&instance, probed.index)

@@ -25,7 +25,7 @@ pub enum Input {
     /// The result of a health check that the scheduler has run.
     Probed(ProbeResult),
     ReadinessProbed(ReadinessProbeResult),
-    /// All connected agents, while an app runs on each of them.
+    /// All connected agents.
     Agents(Vec<Offer>),
     /// Measurements for the autoscaler.
     Demand(Vec<(AppId, Demand)>),

@@ -6,6 +6,7 @@
 //! a status before it is acknowledged, and a change of an app before it has any effect. If a commit
 //! fails, the core is discarded, and the next leader loads the records.
 
+mod agent_addresses;
 mod app_problems;
 mod apps;
 mod autoscale;
@@ -55,6 +56,7 @@ mod rollbacks;
 mod runs;
 mod service_ports;
 mod slots;
+mod start_check;
 mod state;
 mod status;
 mod subscription;
@@ -84,6 +86,7 @@ pub use offer::{Offer, decimal};
 pub use offer_stats::OfferStats;
 pub use output::Output;
 pub use readiness::{ReadinessProbeResult, ReadinessResponse, ReadinessResult};
+pub use start_check::{Endpoint, PortCheck};
 pub use state::{Instances, State};
 pub use totals::Totals;
 pub use view::{QueueItem, View};
@@ -235,7 +238,10 @@ impl Core {
             Input::ReadinessProbed(result) => {
                 self.handle_readiness_result(result, now, &mut output)
             }
-            Input::Agents(agents) => self.handle_agents(agents),
+            Input::Agents(agents) => {
+                self.follow_agent_addresses(&agents, &mut output);
+                self.handle_agents(agents);
+            }
             Input::Demand(demands) => {
                 for (app, demand) in demands {
                     self.handle_demand(&app, demand, now, &mut output);

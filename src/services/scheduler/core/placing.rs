@@ -200,6 +200,7 @@ pub(super) fn new_instance(
         reservation: None,
         index: None,
         ready_incarnation: None,
+        needs_start_check: false,
         stopped_at: None,
     }
 }

@@ -1,10 +1,10 @@
-//! Readiness checks. A new task passes the checks of its app once, one after the other. That is
-//! stored, so a new leader only checks the tasks that are still starting.
+//! Readiness checks. A new task passes the checks of its app once, one after the other, and then
+//! the start check. That is stored, so a new leader only checks the tasks that are still starting.
 
 use super::deadlines::Deadlines;
 use super::health::{MAX_RUNNING, address_of};
-use super::{Check, Core, Effect, Now, Output, Probe, State};
-use crate::model::{AppId, Instance, InstanceId};
+use super::{Check, Core, Effect, Now, Output, Probe, State, start_check};
+use crate::model::{AppId, Instance, InstanceId, MIN_RUN, ReadinessCheck};
 use mesoform_sharedmap::SharedMap;
 use serde::Serialize;
 use std::collections::BTreeMap;
@@ -14,9 +14,10 @@ use std::time::Duration;
 /// The pause between two requests is a quarter of the time that the task has needed so far, within
 /// this minimum and `intervalSeconds`. So a quick start is not delayed by a long interval.
 const MIN_PAUSE: Duration = Duration::from_millis(100);
+const START_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The response to a readiness check.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ReadinessResponse {
     pub status: u16,
@@ -46,6 +47,9 @@ pub struct ReadinessResult {
     /// Such as `status 503`. Marathon's clients may refuse unknown fields.
     #[serde(skip)]
     pub cause: String,
+    /// Marathon's API does not show such a result.
+    #[serde(skip)]
+    pub is_start_check: bool,
 }
 
 #[derive(Debug, Default)]
@@ -55,6 +59,8 @@ pub struct Readiness {
     due: Deadlines<InstanceId>,
     running: usize,
     pub results: SharedMap<InstanceId, Arc<ReadinessResult>>,
+    /// The apps whose new instances need the start check, with some of the instances that they replace.
+    pub(super) predecessors: BTreeMap<AppId, Vec<Arc<Instance>>>,
 }
 
 #[derive(Debug)]
@@ -64,6 +70,39 @@ struct Starting {
     /// The number of checks that have passed.
     passed: usize,
     since: Duration,
+    /// The number of readiness checks.
+    checks: usize,
+    /// The time from `since` to the start check, if the task has one.
+    start_delay: Option<Duration>,
+}
+
+impl ReadinessResult {
+    fn of_response(
+        instance: &Instance,
+        check: &ReadinessCheck,
+        response: Result<ReadinessResponse, String>,
+    ) -> Self {
+        let status = response.as_ref().map(|it| it.status);
+        Self {
+            name: check.name.clone(),
+            task_id: instance.task_id(),
+            ready: status.is_ok_and(|it| check.http_status_codes_for_ready.contains(&it)),
+            cause: status.map_or_else(Clone::clone, |it| format!("status {it}")),
+            last_response: response.ok().filter(|_| check.preserve_last_response),
+            is_start_check: false,
+        }
+    }
+
+    fn of_start_check(instance: &Instance, failure: Option<String>) -> Self {
+        Self {
+            name: String::new(),
+            task_id: instance.task_id(),
+            ready: failure.is_none(),
+            last_response: None,
+            cause: failure.unwrap_or_default(),
+            is_start_check: true,
+        }
+    }
 }
 
 impl Readiness {
@@ -73,29 +112,56 @@ impl Readiness {
 }
 
 impl State {
-    /// Whether the task of `instance` has readiness checks, and has not passed them yet.
+    /// Whether the task of `instance` has yet to pass readiness checks or the start check.
     pub fn awaits_readiness(&self, instance: &Instance) -> bool {
         instance.ready_incarnation != Some(instance.incarnation)
-            && self.launched_from(instance).is_some_and(|app| !app.readiness_checks.is_empty())
+            && self
+                .launched_from(instance)
+                .is_some_and(|app| instance.needs_start_check || !app.readiness_checks.is_empty())
     }
 }
 
 impl Core {
     pub(super) fn schedule_readiness_checks(&mut self, instance: &Instance, now: Now) {
-        let is_scheduled = self.readiness.starting.contains_key(&instance.id);
-        if !is_scheduled && instance.is_running() && self.state.awaits_readiness(instance) {
-            let (app, incarnation) = (instance.app.clone(), instance.incarnation);
-            let starting = Starting { app, incarnation, passed: 0, since: now.monotonic };
-            self.readiness.starting.insert(instance.id.clone(), starting);
-            self.readiness.due.set(&instance.id, Some(now.monotonic));
+        let (id, incarnation) = (&instance.id, instance.incarnation);
+        // A request to the previous task must end first.
+        let is_scheduled =
+            self.readiness.starting.get(id).is_some_and(|it| {
+                it.incarnation == incarnation || !self.readiness.due.contains(id)
+            });
+        let has_passed = instance.ready_incarnation == Some(incarnation)
+            || self.readiness.results.get(id).is_some_and(|result| result.ready);
+        if is_scheduled || has_passed || !instance.is_running() {
+            return;
         }
+        let Some(app) = self.state.launched_from(instance) else { return };
+        let (checks, start_delay) =
+            (app.readiness_checks.len(), start_check::delay(instance, &app, now));
+        if checks > 0 || start_delay.is_some() {
+            let (app, since) = (instance.app.clone(), now.monotonic);
+            let starting = Starting { app, incarnation, passed: 0, since, checks, start_delay };
+            self.readiness.starting.insert(id.clone(), starting);
+            self.schedule_next_check(instance, now);
+        }
+    }
+
+    fn schedule_next_check(&mut self, instance: &Instance, now: Now) {
+        let Some(starting) = self.readiness.starting.get(&instance.id) else { return };
+        let mut due = now.monotonic;
+        if let Some(delay) = starting.start_delay.filter(|_| starting.passed == starting.checks) {
+            due = due.max(starting.since.saturating_add(delay));
+            let cause = format!("it has not run for {} s yet; see {MIN_RUN}", delay.as_secs());
+            let result = ReadinessResult::of_start_check(instance, Some(cause));
+            self.readiness.results.insert(instance.id.clone(), Arc::new(result));
+        }
+        self.readiness.due.set(&instance.id, Some(due));
     }
 
     pub(super) fn start_due_readiness_checks(&mut self, now: Now, output: &mut Output) {
         while self.readiness.running < MAX_RUNNING
             && let Some((_, id)) = self.readiness.due.take_due(now.monotonic)
         {
-            match self.next_readiness_probe(&id) {
+            match self.next_readiness_probe(&id, now) {
                 Some((_, probe)) => {
                     self.readiness.running += 1;
                     output.add_effect(Effect::Probe(probe));
@@ -113,57 +179,62 @@ impl Core {
     ) {
         let ReadinessProbeResult { instance: id, response } = result;
         self.readiness.running = self.readiness.running.saturating_sub(1);
-        let Some((instance, Probe { check: Check::Readiness(check), .. })) =
-            self.next_readiness_probe(&id)
-        else {
+        let Some((instance, probe)) = self.next_readiness_probe(&id, now) else {
             return self.end_readiness_checks(&id, now);
         };
+        let (result, interval) = match &probe.check {
+            Check::Readiness(check) => {
+                let result = ReadinessResult::of_response(&instance, check, response);
+                (result, Duration::from_secs(check.interval_seconds))
+            }
+            _ => {
+                // The task may have ended unnoticed.
+                let silence =
+                    (!self.reaches_agent_of(&id)).then(|| "its agent does not answer".into());
+                (
+                    ReadinessResult::of_start_check(&instance, response.err().or(silence)),
+                    START_CHECK_INTERVAL,
+                )
+            }
+        };
         let Some(starting) = self.readiness.starting.get_mut(&id) else { return };
-        let passes = response
-            .as_ref()
-            .is_ok_and(|it| check.http_status_codes_for_ready.contains(&it.status));
+        let passes = result.ready;
         starting.passed += usize::from(passes);
-        let checks =
-            self.state.launched_from(&instance).map_or(0, |app| app.readiness_checks.len());
-        let ready = starting.passed >= checks;
+        let ready =
+            starting.passed >= starting.checks + usize::from(starting.start_delay.is_some());
+        self.readiness.results.insert(id.clone(), Arc::new(ReadinessResult { ready, ..result }));
         if ready {
             self.readiness.starting.remove(&id);
-            let ready_incarnation = Some(instance.incarnation);
-            self.store_instance(
-                Arc::new(Instance { ready_incarnation, ..(*instance).clone() }),
-                output,
-            );
+            if self.state.awaits_readiness(&instance) {
+                let ready_incarnation = Some(instance.incarnation);
+                let instance = Instance { ready_incarnation, ..(*instance).clone() };
+                self.store_instance(Arc::new(instance), output);
+            }
+        } else if passes {
+            self.schedule_next_check(&instance, now);
         } else {
             let pause = (now.monotonic.saturating_sub(starting.since) / 4).max(MIN_PAUSE);
-            let pause = if passes {
-                Duration::ZERO
-            } else {
-                pause.min(Duration::from_secs(check.interval_seconds))
-            };
-            self.readiness.due.set(&id, Some(now.monotonic + pause));
+            self.readiness.due.set(&id, Some(now.monotonic + pause.min(interval)));
         }
-        let result = ReadinessResult {
-            name: check.name.clone(),
-            task_id: instance.task_id(),
-            ready,
-            cause: response
-                .as_ref()
-                .map_or_else(Clone::clone, |it| format!("status {}", it.status)),
-            last_response: response.ok().filter(|_| check.preserve_last_response),
-        };
-        self.readiness.results.insert(id, Arc::new(result));
     }
 
     /// `None` if the task that was being checked does not run any more.
-    fn next_readiness_probe(&self, id: &InstanceId) -> Option<(Arc<Instance>, Probe)> {
+    fn next_readiness_probe(&self, id: &InstanceId, now: Now) -> Option<(Arc<Instance>, Probe)> {
         let starting = self.readiness.starting.get(id)?;
         let instance = self.state.instance(&starting.app, id)?;
         let is_same_task = instance.is_running() && instance.incarnation == starting.incarnation;
         let app = self.state.launched_from(instance).filter(|_| is_same_task)?;
-        let check = app.readiness_checks.get(starting.passed)?;
-        let port_index = app.ports().position(|port| port.name == Some(&check.port_name));
+        let (check, port_index) = match app.readiness_checks.get(starting.passed) {
+            Some(check) => {
+                let port_index = app.ports().position(|port| port.name == Some(&check.port_name));
+                (Check::Readiness(Arc::new(check.clone())), port_index)
+            }
+            None => {
+                let waited = now.monotonic.saturating_sub(starting.since);
+                (Check::Ports(self.port_checks(instance, &app, waited)), None)
+            }
+        };
         let (host, port) = address_of(&app, instance, port_index);
-        let check = Check::Readiness(Arc::new(check.clone()));
         Some((
             instance.clone(),
             Probe { instance: id.clone(), index: starting.passed, check, host, port },

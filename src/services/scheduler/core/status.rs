@@ -107,6 +107,7 @@ impl Core {
         if changed.unreachable_since.take().is_some() {
             self.unreachable_instances.remove(&changed.id);
         }
+        changed.needs_start_check |= running && self.starts_as_replacement(instance);
         if !same_addresses {
             changed.task_addresses.clone_from(&update.addresses);
         }

@@ -82,11 +82,19 @@ impl Entries {
                 Health::Healthy if state.awaits_readiness(instance) => Health::Pending,
                 health => health,
             };
-            let instance = self.instance(instance, &launched, health, addresses)?;
-            Some((instance.task_id.clone(), Arc::new(instance)))
+            let has_passed = results.map_or(launched.health_checks.is_empty(), |all| {
+                all.iter().all(|check| check.first_success.is_some())
+            });
+            let may_serve = has_passed
+                && (launched.readiness_checks.is_empty() || !state.awaits_readiness(instance));
+            let mut instance = self.instance(instance, &launched, health, addresses)?;
+            if launched.config_version() != definition.config_version() {
+                reorder_ports(&mut instance, &definition.matching_ports(&launched));
+            }
+            Some((instance, may_serve))
         });
         let app = old.map_or_else(|| Arc::new(app_of(&definition)), |old| old.entry.app.clone());
-        let entry = AppEntry { app, instances: converted.collect() };
+        let entry = AppEntry { app, instances: keep_last_instances(converted.collect()) };
         // Most changes are only the times of health checks.
         let unchanged = old.map(|old| old.entry.clone()).filter(|old| **old == entry);
         let entry = unchanged.unwrap_or_else(|| Arc::new(entry));
@@ -127,6 +135,29 @@ impl Entries {
             is_draining: instance.goal != Goal::Running,
         })
     }
+}
+
+/// If no instance is servable, publishes those as healthy that may serve nevertheless.
+fn keep_last_instances(all: Vec<(Instance, bool)>) -> BTreeMap<Arc<str>, Arc<Instance>> {
+    let is_served = all.iter().any(|(instance, _)| instance.is_servable());
+    let publish = |(mut instance, may_serve): (Instance, bool)| {
+        if may_serve && !is_served && !instance.is_draining {
+            instance.health = Health::Healthy;
+        }
+        (instance.task_id.clone(), Arc::new(instance))
+    };
+    all.into_iter().map(publish).collect()
+}
+
+/// Gives the ports of another version's instance the indexes that they have in the app's entry.
+fn reorder_ports(instance: &mut Instance, matches: &[Option<usize>]) {
+    // DNS takes a port without a host port as a sign that the container's address is routed, and
+    // a port that the instance lacks looks the same.
+    if !instance.is_on_overlay && instance.ports.iter().all(|port| port.host.is_some()) {
+        instance.container_address = None;
+    }
+    let ports = matches.iter().map(|index| instance.ports.get((*index)?).copied());
+    instance.ports = ports.map(Option::unwrap_or_default).collect();
 }
 
 fn is_same<K, V>(old: &Option<SharedMap<K, V>>, new: Option<&SharedMap<K, V>>) -> bool {

@@ -77,7 +77,12 @@ impl HeldKill {
     fn is_due(&mut self, table: &Table, balancers: &Balancers, now: Instant) -> bool {
         let task_id = &*self.id_in_table;
         let entry = table.apps.get(self.app.as_str());
-        if entry.and_then(|entry| entry.instances.get(task_id)).is_none_or(|i| i.is_draining) {
+        let instance = entry.and_then(|entry| entry.instances.get(task_id));
+        // The last instance of an app is published as unhealthy only once it is being killed.
+        if instance.is_some_and(|it| it.health == Health::Unhealthy) {
+            return true;
+        }
+        if instance.is_none_or(|i| i.is_draining) {
             self.withdrawn_at.get_or_insert(table.position);
         }
         let is_released =

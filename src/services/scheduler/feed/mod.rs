@@ -22,3 +22,12 @@ pub use term::{EndpointFeed, TermInputs};
 
 #[cfg(test)]
 mod tests;
+
+/// The entry of an app in the table for `view`.
+#[cfg(test)]
+pub fn entry_of(
+    view: &crate::core::View,
+    app: &str,
+) -> std::sync::Arc<mesoform_endpoints::AppEntry> {
+    entries::Entries::default().of(view, &mut Default::default())[app].clone()
+}

@@ -97,6 +97,11 @@ fn nothing_waits_without_a_balancer_or_for_an_unhealthy_instance() {
     let mut drain = Drain::new(&["b1"], &[]);
     drain.instance.health = Health::Unhealthy;
     assert!(!drain.kill());
+
+    let mut drain = Drain::new(&["b1"], &[]);
+    assert!(drain.kill());
+    drain.instance.health = Health::Unhealthy;
+    assert!(drain.is_released_after(0));
 }
 
 #[test]

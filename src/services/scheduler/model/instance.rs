@@ -86,6 +86,9 @@ pub struct Instance {
     /// The last incarnation that has passed the readiness checks of its app.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ready_incarnation: Option<u32>,
+    /// The task has started in an update or a drain, and is ready only after the start check.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub needs_start_check: bool,
     /// Set while the instance has only its reservation, and no tasks.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stopped_at: Option<Timestamp>,
@@ -185,6 +188,7 @@ impl Instance {
             reservation: None,
             index: None,
             ready_incarnation: None,
+            needs_start_check: false,
             stopped_at: None,
         }
     }

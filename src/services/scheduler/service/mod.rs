@@ -5,6 +5,7 @@ mod demand;
 mod framework;
 mod leader_loop;
 mod master_views;
+mod port_probes;
 mod probes;
 mod status_notifier;
 mod surveys;

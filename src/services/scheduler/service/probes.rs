@@ -1,5 +1,6 @@
 //! Runs the scheduler's health checks and readiness checks.
 
+use super::port_probes;
 use crate::core::{Check, Input, Probe, ProbeResult, ReadinessProbeResult, ReadinessResponse};
 use crate::model::{HealthCheck, HealthProtocol, ReadinessCheck, ReadinessProtocol};
 use futures::StreamExt;
@@ -51,6 +52,10 @@ async fn check(probe: Probe) -> Input {
                 Err(cause) => Some(Err(cause)),
             };
             Input::Probed(ProbeResult { instance, index, result })
+        }
+        Check::Ports(ports) => {
+            let response = port_probes::check(ports).await.map(|()| ReadinessResponse::default());
+            Input::ReadinessProbed(ReadinessProbeResult { instance, response })
         }
         Check::Readiness(check) => {
             let limit = Duration::from_secs(check.timeout_seconds);

@@ -179,6 +179,12 @@ fn scheduler_with(cpus: Option<u64>, feed: Option<EndpointFeed>) -> TestSchedule
 /// All health checks pass, except those with the path `/fails`.
 async fn answer_probes(inputs: mpsc::Sender<Input>, mut probes: mpsc::Receiver<Probe>) {
     while let Some(Probe { instance, index, check, .. }) = probes.recv().await {
+        if matches!(check, crate::core::Check::Ports(_)) {
+            let result =
+                crate::core::ReadinessProbeResult { instance, response: Ok(Default::default()) };
+            let _ = inputs.send(Input::ReadinessProbed(result)).await;
+            continue;
+        }
         let fails =
             matches!(check, crate::core::Check::Health(it) if it.path.as_deref() == Some("/fails"));
         let result = Some(if fails { Err("status 500".to_owned()) } else { Ok(()) });

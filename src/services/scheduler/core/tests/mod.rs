@@ -24,6 +24,7 @@ mod readiness;
 mod release;
 mod rollbacks;
 mod run_kinds;
+mod serving;
 mod simulation;
 mod unreachable;
 mod upgrading;

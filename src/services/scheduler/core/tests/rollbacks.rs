@@ -43,7 +43,7 @@ fn a_late_update_is_rolled_back_and_spares_the_old_tasks() {
 fn a_finished_deployment_stays() {
     let mut simulation = with_good_version();
     simulation.put("/web", version("better")).unwrap();
-    simulation.wait(99.0).send_offers().run_all_tasks().kill("/web").unwrap();
+    simulation.wait(94.0).send_offers().run_all_tasks().kill("/web").unwrap();
     simulation.wait(1000.0);
     assert_eq!((command(&simulation).unwrap().as_str(), reasons(&simulation).len()), ("better", 0));
 }

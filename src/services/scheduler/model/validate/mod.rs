@@ -39,6 +39,7 @@ const CHECKS: &[(Check, &[&str])] = &[
         &["readinessChecks", "ports", "portDefinitions", "container", "networks", "ipAddress"],
     ),
     (policy::validate, &[]),
+    (super::start_check::validate, &[]),
     (persistent::check, &["container", "upgradeStrategy", "unreachableStrategy"]),
     (super::external::check, &["container", "instances", "upgradeStrategy"]),
     (check_roles, &[]),

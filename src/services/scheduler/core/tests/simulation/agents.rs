@@ -71,7 +71,14 @@ impl Simulation {
             let running = self.tasks.get(&task).filter(|t| t.state == TaskState::Running);
             let reachable = running.is_some_and(|t| self.agents[t.agent].reachable);
             let passes = reachable && !self.unhealthy.contains(&task) && !self.all_unhealthy;
-            let input = if matches!(check, Check::Readiness(_)) {
+            let input = if let Check::Ports(ports) = &check {
+                let accepts = |endpoint| self.listening.contains(endpoint);
+                let mut closed = ports.iter().filter(|port| !accepts(&port.endpoint));
+                let fails = closed
+                    .any(|it| it.predecessors.as_ref().is_none_or(|old| old.iter().any(accepts)));
+                let response = if fails { Err("closed".into()) } else { Ok(Default::default()) };
+                Input::ReadinessProbed(ReadinessProbeResult { instance, response })
+            } else if matches!(check, Check::Readiness(_)) {
                 let status = if passes { 200 } else { 503 };
                 let response = Ok(ReadinessResponse {
                     status,
@@ -88,8 +95,18 @@ impl Simulation {
         }
     }
 
-    /// Moves all staging tasks to `TASK_RUNNING`.
+    /// Starts all staging tasks, and waits for the default time of the start check if one needs it.
     pub fn run_all_tasks(&mut self) -> &mut Self {
+        let state = self.start_all_tasks().state();
+        let mut running = state.app_instances().filter(|it| it.is_running());
+        if running.any(|it| it.needs_start_check && state.awaits_readiness(it)) {
+            self.wait(5.0);
+        }
+        self
+    }
+
+    /// Moves all staging tasks to `TASK_RUNNING`.
+    pub fn start_all_tasks(&mut self) -> &mut Self {
         let staging = |t: &Task| t.state == TaskState::Staging;
         for task in self.tasks_where(staging) {
             self.set_task_state(&task, TaskState::Running);

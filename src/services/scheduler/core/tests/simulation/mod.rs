@@ -70,6 +70,8 @@ pub struct Simulation {
     pub probes: Vec<Probe>,
     /// Tasks whose health checks fail.
     pub unhealthy: BTreeSet<String>,
+    /// The addresses and ports that accept connections in a start check.
+    pub listening: BTreeSet<crate::core::Endpoint>,
     /// All checks fail, as if the scheduler could reach no agent.
     pub all_unhealthy: bool,
     /// Killed tasks continue to run until [`Self::end_killed_tasks`], as in a grace period.
@@ -119,6 +121,7 @@ impl Simulation {
             suppressed: false,
             probes: Vec::new(),
             unhealthy: BTreeSet::new(),
+            listening: BTreeSet::new(),
             all_unhealthy: false,
             slow_kills: false,
             last_deployment_id: String::new(),

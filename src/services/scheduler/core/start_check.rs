@@ -1,0 +1,102 @@
+//! The start check stands in for the checks that an app lacks: a new task must run for some time,
+//! and listen where its predecessors do. `readiness` runs it as the last check of a task.
+//!
+//! Only a replacement must pass it to be ready. For other tasks, the result tells the command line
+//! when it can report success.
+
+use super::health::address_of;
+use super::{Core, Now};
+use crate::model::{Action, AppDefinition, AppId, Instance, Protocol};
+use std::time::Duration;
+
+/// More than one, since a predecessor may be broken.
+const MAX_PREDECESSORS: usize = 3;
+/// After this time, a container that does not listen is taken for a worker. Servers may need
+/// several seconds to fail: nginx tries for 2.5 s to bind its port.
+const MAX_LISTEN_WAIT: Duration = Duration::from_secs(10);
+
+/// A host and a port.
+pub type Endpoint = (String, u16);
+
+/// A port that must accept connections.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PortCheck {
+    /// In the app's definition.
+    pub index: usize,
+    pub endpoint: Endpoint,
+    /// If set, the port is only required if one of these accepts connections.
+    pub predecessors: Option<Vec<Endpoint>>,
+}
+
+impl Core {
+    /// Records whether instances of the app are being replaced, and some of them.
+    pub(super) fn find_predecessors(&mut self, id: &AppId) {
+        self.readiness.predecessors.remove(id);
+        let app = self.state.effective_definition(id);
+        let Some(app) = app.filter(|app| !id.is_job_run() && !app.min_run().is_zero()) else {
+            return;
+        };
+        let old = self.state.instances_of(id).filter(|it| {
+            (it.config_version != app.config_version() || self.is_on_drained_host(it))
+                && it.is_running()
+                && !self.state.awaits_readiness(it)
+        });
+        let old: Vec<_> = old.take(MAX_PREDECESSORS).cloned().collect();
+        // An update without overlap has stopped the predecessor already.
+        if !old.is_empty() || self.state.locks(id).any(|it| it.target.action == Action::Restart) {
+            self.readiness.predecessors.insert(id.clone(), old);
+        }
+    }
+
+    /// Whether `instance`, which is about to be recorded as running, must pass the start check.
+    pub(super) fn starts_as_replacement(&self, instance: &Instance) -> bool {
+        instance.started_at.is_none() && self.readiness.predecessors.contains_key(&instance.app)
+    }
+
+    /// The ports that `instance` must listen on, after it has been checked for the time `waited`.
+    pub(super) fn port_checks(
+        &self,
+        instance: &Instance,
+        app: &AppDefinition,
+        waited: Duration,
+    ) -> Vec<PortCheck> {
+        let old = self.readiness.predecessors.get(&instance.app).into_iter().flatten();
+        let old: Vec<_> = old.filter_map(|it| Some((it, self.state.launched_from(it)?))).collect();
+        let tcp = app.ports().enumerate().filter(|(_, port)| port.protocol != Protocol::Udp);
+        let checks = tcp.filter(|_| !app.has_checks()).filter_map(|(index, _)| {
+            Some(PortCheck { index, endpoint: endpoint(app, instance, index)?, predecessors: None })
+        });
+        if old.is_empty() {
+            return checks
+                .take(usize::from(app.needs_image() && waited < MAX_LISTEN_WAIT))
+                .collect();
+        }
+        let matches: Vec<_> = old.iter().map(|(_, version)| app.matching_ports(version)).collect();
+        let with_predecessors = |check: PortCheck| {
+            let same = old.iter().zip(&matches).filter_map(|((old, version), matches)| {
+                endpoint(version, old, (*matches.get(check.index)?)?)
+            });
+            PortCheck { predecessors: Some(same.collect()), ..check }
+        };
+        checks.map(with_predecessors).collect()
+    }
+}
+
+/// How long the task must run before its ports are checked; `None` if it gets no start check.
+pub(super) fn delay(instance: &Instance, app: &AppDefinition, now: Now) -> Option<Duration> {
+    if instance.needs_start_check {
+        return Some(app.min_run());
+    }
+    if app.has_checks() || app.min_run().is_zero() || instance.app.is_job_run() {
+        return None;
+    }
+    let may_listen = app.needs_image() && app.ports().next().is_some();
+    let delay = app.labelled_min_run().or(may_listen.then_some(Duration::ZERO))?;
+    let age = instance.started_at?.seconds_until(now.wall);
+    (age < delay.max(MAX_LISTEN_WAIT).as_secs_f64()).then_some(delay)
+}
+
+fn endpoint(app: &AppDefinition, instance: &Instance, index: usize) -> Option<Endpoint> {
+    let (host, port) = address_of(app, instance, Some(index));
+    Some((host, port?))
+}
