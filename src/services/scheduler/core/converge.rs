@@ -67,6 +67,7 @@ impl Core {
         }
         self.find_silent_agents(app, now);
         self.review_unreachable(app, now, output);
+        self.find_predecessors(app);
         self.count_wanted_hosts(app);
         if self.takeover.is_restoring {
             return;

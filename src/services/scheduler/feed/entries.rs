@@ -17,6 +17,7 @@ use std::sync::Arc;
 pub struct Entries {
     overlay: Option<Ipv4Net>,
     by_app: BTreeMap<AppId, Converted>,
+    are_most_agents_silent: bool,
 }
 
 /// An app's entry in the table of endpoints, with the definition, instances and health results that it was built from.
@@ -30,12 +31,14 @@ struct Converted {
 
 impl Entries {
     pub fn new(overlay: Option<Ipv4Net>) -> Self {
-        Self { overlay, by_app: BTreeMap::new() }
+        Self { overlay, ..Self::default() }
     }
 
     /// Makes the next call of [`Self::of`] convert all instances.
     pub fn invalidate(&mut self) {
-        self.by_app.values_mut().for_each(|converted| converted.instances = None);
+        self.by_app
+            .values_mut()
+            .for_each(|converted| converted.instances = Some(Instances::default()));
     }
 
     pub fn of(
@@ -44,6 +47,10 @@ impl Entries {
         addresses: &mut Addresses,
     ) -> BTreeMap<Arc<str>, Arc<AppEntry>> {
         let state = &view.state;
+        if self.are_most_agents_silent != view.are_most_agents_silent {
+            self.are_most_agents_silent = view.are_most_agents_silent;
+            self.invalidate();
+        }
         self.by_app.retain(|id, _| state.apps.contains_key(id) || state.instances.contains_key(id));
         let deleted =
             state.instances.keys().filter(|id| !state.apps.contains_key(*id) && !id.is_job_run());
@@ -74,7 +81,8 @@ impl Entries {
         {
             return None;
         }
-        let running = state.instances_of(id).filter(|i| i.state == TaskState::Running);
+        let running =
+            state.instances_of(id).filter(|i| i.state == TaskState::Running || i.may_be_running());
         let converted = running.filter_map(|instance| {
             let launched = state.launched_from(instance).unwrap_or_else(|| definition.clone());
             let results = health.and_then(|all| all.get(&instance.id));
@@ -82,11 +90,28 @@ impl Entries {
                 Health::Healthy if state.awaits_readiness(instance) => Health::Pending,
                 health => health,
             };
-            let instance = self.instance(instance, &launched, health, addresses)?;
-            Some((instance.task_id.clone(), Arc::new(instance)))
+            let has_passed = results.map_or(launched.health_checks.is_empty(), |all| {
+                all.iter().all(|check| check.first_success.is_some())
+            });
+            let may_serve = instance.was_ready
+                || has_passed
+                    && (launched.readiness_checks.is_empty() || !state.awaits_readiness(instance));
+            let is_unreachable = instance.state == TaskState::Unreachable;
+            let health = match is_unreachable {
+                true if self.are_most_agents_silent && state.has_served(instance) => {
+                    Health::Healthy
+                }
+                true => Health::Unhealthy,
+                false => health,
+            };
+            let mut instance = self.instance(instance, &launched, health, addresses)?;
+            if launched.config_version() != definition.config_version() {
+                reorder_ports(&mut instance, &definition.matching_ports(&launched));
+            }
+            Some(Candidate { instance, may_serve, is_unreachable })
         });
         let app = old.map_or_else(|| Arc::new(app_of(&definition)), |old| old.entry.app.clone());
-        let entry = AppEntry { app, instances: converted.collect() };
+        let entry = AppEntry { app, instances: keep_last_instances(converted.collect()) };
         // Most changes are only the times of health checks.
         let unchanged = old.map(|old| old.entry.clone()).filter(|old| **old == entry);
         let entry = unchanged.unwrap_or_else(|| Arc::new(entry));
@@ -127,6 +152,38 @@ impl Entries {
             is_draining: instance.goal != Goal::Running,
         })
     }
+}
+
+struct Candidate {
+    instance: Instance,
+    /// It gets requests if no other instance is servable.
+    may_serve: bool,
+    is_unreachable: bool,
+}
+
+/// If no instance is servable, publishes those as healthy that may serve nevertheless. Other
+/// unreachable instances are left out.
+fn keep_last_instances(all: Vec<Candidate>) -> BTreeMap<Arc<str>, Arc<Instance>> {
+    let is_served = all.iter().any(|it| it.instance.is_servable());
+    let publish = |Candidate { mut instance, may_serve, is_unreachable }| {
+        if may_serve && !is_served && !instance.is_draining {
+            instance.health = Health::Healthy;
+        }
+        (!is_unreachable || instance.is_servable())
+            .then(|| (instance.task_id.clone(), Arc::new(instance)))
+    };
+    all.into_iter().filter_map(publish).collect()
+}
+
+/// Gives the ports of another version's instance the indexes that they have in the app's entry.
+fn reorder_ports(instance: &mut Instance, matches: &[Option<usize>]) {
+    // DNS takes a port without a host port as a sign that the container's address is routed, and
+    // a port that the instance lacks looks the same.
+    if !instance.is_on_overlay && instance.ports.iter().all(|port| port.host.is_some()) {
+        instance.container_address = None;
+    }
+    let ports = matches.iter().map(|index| instance.ports.get((*index)?).copied());
+    instance.ports = ports.map(Option::unwrap_or_default).collect();
 }
 
 fn is_same<K, V>(old: &Option<SharedMap<K, V>>, new: Option<&SharedMap<K, V>>) -> bool {

@@ -5,9 +5,10 @@ mod demand;
 mod framework;
 mod leader_loop;
 mod master_views;
+mod port_probes;
 mod probes;
 mod status_notifier;
-mod surveys;
+pub(crate) mod surveys;
 
 use crate::SchedulerError;
 use crate::api::{self, ApiServer, Candidate, ConsensusCheck, Proxy, Role, Standby, Streams};

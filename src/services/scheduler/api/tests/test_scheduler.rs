@@ -150,6 +150,15 @@ fn scheduler_with(cpus: Option<u64>, feed: Option<EndpointFeed>) -> TestSchedule
     let stop = CancellationToken::new();
     let abdicate = stop.child_token();
     tokio::spawn(engine.run(stop.child_token()));
+    let read: crate::api::FreeResources =
+        Arc::new(|_| Box::pin(std::future::ready(Ok(vec![offer(0, 4000)]))));
+    tokio::spawn(crate::service::surveys::run(
+        read,
+        |it| it.survey,
+        Input::UnusedResources,
+        view.clone(),
+        inputs.clone(),
+    ));
     tokio::spawn(answer_probes(inputs.clone(), probe_queue));
     if let Some(feed) = feed.clone() {
         let (calls, passed_on) = mpsc::channel(64);
@@ -179,6 +188,12 @@ fn scheduler_with(cpus: Option<u64>, feed: Option<EndpointFeed>) -> TestSchedule
 /// All health checks pass, except those with the path `/fails`.
 async fn answer_probes(inputs: mpsc::Sender<Input>, mut probes: mpsc::Receiver<Probe>) {
     while let Some(Probe { instance, index, check, .. }) = probes.recv().await {
+        if matches!(check, crate::core::Check::Ports(_)) {
+            let result =
+                crate::core::ReadinessProbeResult { instance, response: Ok(Default::default()) };
+            let _ = inputs.send(Input::ReadinessProbed(result)).await;
+            continue;
+        }
         let fails =
             matches!(check, crate::core::Check::Health(it) if it.path.as_deref() == Some("/fails"));
         let result = Some(if fails { Err("status 500".to_owned()) } else { Ok(()) });

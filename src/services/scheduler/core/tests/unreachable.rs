@@ -123,5 +123,7 @@ fn a_new_leader_waits_until_the_master_reports_an_agent_as_unreachable() {
     assert!(core.handle(Input::Wake, now).ops.is_empty());
     let task_id = simulation.tasks.keys().next().unwrap();
     let report = status(task_id, TaskState::Unreachable, reason::RECONCILIATION);
-    assert!(!core.handle(report, now).ops.is_empty(), "the instance is removed");
+    assert_eq!(core.view(now).queue().count(), 0);
+    core.handle(report, now);
+    assert_eq!(core.view(now).queue().count(), 1, "the instance is replaced");
 }

@@ -95,7 +95,8 @@ impl Core {
         let ports = released.reserve_preferring(app, &stopped.ports, &mut self.random)?;
         let instance = next_incarnation(stopped, app, &released.offer, ports, now);
         let index = self.free_indexes(app).next().map(|free| stopped.index.unwrap_or(free));
-        let instance = Arc::new(Instance { index, ..instance });
+        let incarnation = self.state.next_incarnation(stopped, now);
+        let instance = Arc::new(Instance { index, incarnation, ..instance });
         offer_plan.offer = released.offer;
         offer_plan.operations.extend(resize(&reserved, &instance, app));
         self.store_instance(instance.clone(), output);
@@ -140,7 +141,6 @@ fn next_incarnation(
     };
     let volumes = stopped.volumes().iter().map(resized).collect();
     Instance {
-        incarnation: stopped.incarnation.saturating_add(1),
         reservation: Some(Reservation { volumes, is_created: true, claim: Claim::Held }),
         ..new_instance(stopped.id.clone(), app, offer, ports, now.wall)
     }
