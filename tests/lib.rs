@@ -65,7 +65,7 @@ pub use http::{Answer, Request};
 pub use load::MachineLoad;
 pub use local_cluster::{LocalCluster, User};
 pub use observer::{Gap, Observer, Outages};
-pub use prober::Prober;
+pub use prober::{Prober, get};
 pub use rig::Rig;
 pub use run::{Run, Running};
 pub use servers::{REGISTRY_USER, Server};

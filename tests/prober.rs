@@ -85,7 +85,7 @@ pub(crate) fn fetch(address: SocketAddrV4, timeout: Duration) -> Result<String> 
 }
 
 /// The body of a response with status 200, over plain HTTP. `timeout` limits the connection, and each read.
-pub(crate) fn get(address: SocketAddrV4, path: &str, timeout: Duration) -> Result<String> {
+pub fn get(address: SocketAddrV4, path: &str, timeout: Duration) -> Result<String> {
     let mut stream = TcpStream::connect_timeout(&SocketAddr::V4(address), timeout)?;
     stream.set_read_timeout(Some(timeout))?;
     stream.set_write_timeout(Some(timeout))?;

@@ -316,7 +316,8 @@ impl Rig {
         self.network.inside(work)
     }
 
-    pub(crate) fn spawn_inside<T: Send + 'static>(
+    /// Like [`Rig::inside`], without waiting.
+    pub fn spawn_inside<T: Send + 'static>(
         &self,
         work: impl FnOnce() -> T + Send + 'static,
     ) -> std::thread::JoinHandle<T> {

@@ -20,6 +20,8 @@ pub enum Symptom {
     Connection([String; 2]),
     /// A problem of no single host, whose message contains this text.
     Cluster(&'static str),
+    /// A problem that has all these texts in its host, message or remedy.
+    Texts(&'static [&'static str]),
 }
 
 impl Symptom {
@@ -69,6 +71,7 @@ impl Symptom {
                 let names = |from: &str, to: &str| host == from && message.contains(to);
                 message.contains("cannot connect") && (names(one, other) || names(other, one))
             }
+            Self::Texts(texts) => texts.iter().all(|text| problem.to_string().contains(text)),
             Self::Cluster(text) => host.is_empty() && message.contains(text),
         };
         is_named && !field("cure").is_empty()
