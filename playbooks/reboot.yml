@@ -1,5 +1,6 @@
-# Updates the packages of a cluster's hosts and reboots them, one by one. Instances move to other hosts first, and the
-# next host follows when the cluster is healthy again. The first failure stops the run, and leaves its host drained.
+# Updates the packages of a cluster's hosts and reboots them, one by one. Instances move to other hosts first; those with
+# persistent volumes are down until their host is back. The next host follows when services and apps have recovered. The
+# first failure stops the run, and may leave its host drained.
 #
 #   mesoform play playbooks/reboot.yml -i hosts.ini
 #
@@ -14,6 +15,7 @@
   vars:
     program: "{{ mesoform | default('mesoform') | quote }}"
     inventory: "-i {{ ansible_inventory_sources | map('quote') | join(' -i ') }}"
+    app_problems: '"apps_with_problems":([0-9]+)'
 
   tasks:
     - name: Find out whether the host runs instances
@@ -21,9 +23,9 @@
       register: agent
 
     # With a voter that is down already, this reboot could stop the quorum.
-    - name: Check that the cluster is healthy
+    - name: Check that the cluster's services are healthy
       <<: &status
-        ansible.builtin.command: "{{ program }} status {{ inventory }}"
+        ansible.builtin.command: "{{ program }} status --services {{ inventory }}"
         delegate_to: localhost
         vars: {ansible_become: false}
         register: status
@@ -33,8 +35,15 @@
         check_mode: false
       retries: 5
 
+    - name: Count the apps that have problems already
+      <<: *status
+      ansible.builtin.command: &report "{{ program }} status --services --output json {{ inventory }}"
+      register: before
+      until: before.rc == 0
+      retries: 5
+
     - name: Move the instances to other hosts
-      ansible.builtin.command: "{{ program }} drain {{ inventory_hostname | quote }} {{ inventory }}"
+      ansible.builtin.command: "{{ program }} drain --yes {{ inventory_hostname | quote }} {{ inventory }}"
       delegate_to: localhost
       vars: {ansible_become: false}
       when: agent.stat.exists
@@ -53,7 +62,8 @@
     - name: Reboot
       ansible.builtin.reboot:
 
-    - name: Wait until the cluster is healthy
+    # Not the apps: an instance with a persistent volume waits for `undrain`.
+    - name: Wait until the cluster's services are healthy
       <<: *status
       retries: 150
 
@@ -62,3 +72,13 @@
       delegate_to: localhost
       vars: {ansible_become: false}
       when: agent.stat.exists
+
+    - name: Wait until no more apps have problems than before
+      <<: *status
+      ansible.builtin.command: *report
+      until:
+        - status.rc == 0
+        - >-
+          status.stdout | regex_findall(app_problems) | map('int') | sum
+          <= before.stdout | regex_findall(app_problems) | map('int') | sum
+      retries: 150

@@ -317,6 +317,9 @@ pub struct StatusArgs {
     pub hosts: InventoryOptions,
     #[command(flatten)]
     pub output: OutputOptions,
+    /// Judge only the cluster's own services: problems of apps and jobs do not count
+    #[arg(long)]
+    pub services: bool,
     /// Also show the full causes of errors
     #[arg(short, long)]
     pub verbose: bool,

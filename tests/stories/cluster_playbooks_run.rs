@@ -4,6 +4,7 @@ use std::fs;
 use std::time::Duration;
 
 use mesoform_tests::{Rig, eventually};
+use serde_json::json;
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 const CLUSTER: &str = "[masters]\nh1\nh2\nh3\n\n[agents]\nh2\nh3\n";
@@ -46,6 +47,12 @@ fn hosts_are_rebooted_and_backed_up_long() {
     cluster.up().expect_success();
     let web = cluster.create_web("/web", 2);
     web.expect_responding(2);
+    let volume = json!({ "containerPath": "data", "persistent": { "size": 16 } });
+    let container = json!({ "type": "MESOS", "volumes": [volume] });
+    let database =
+        cluster.create_app("/db", &json!({ "cmd": "sleep 10000", "container": container }));
+    database.expect_running(1);
+    let home = database.state()["tasks"][0]["host"].take();
     let ansible = rig.ansible();
     let [backup, reboot] = ["backup", "reboot"].map(playbook);
     ansible.playbook(&[&backup, &reboot, "-i", "cluster.ini", "--syntax-check"]).expect_success();
@@ -73,12 +80,18 @@ fn hosts_are_rebooted_and_backed_up_long() {
                 assert!(play.is_running(), "{}{}", play.stdout(), play.stderr());
                 !host.has_power()
             });
+            if home == host.name() {
+                eventually("the database that waits is a problem", 2 * TIMEOUT, || {
+                    cluster.run(&["status"]).text().contains("the volume data cannot move")
+                });
+            }
             // A reboot ends systemd-nspawn, so the test has to start the host again.
             host.boot();
         }
         play.wait(3 * TIMEOUT).expect_success();
     });
     cluster.expect_healthy().expect_no_output("drained");
+    database.expect_running(1);
     rig.log("all hosts have rebooted");
 
     cluster.run(&["restore", "quorum.backup", "--overwrite", "--yes"]).expect_success();

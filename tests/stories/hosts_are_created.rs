@@ -128,7 +128,13 @@ fn host_is_reinstalled(cluster: &Cluster<'_>, host: &Host) {
     let name = host.name();
     host.run("touch /var/lib/old-installation").expect_success();
     cluster.run(&["hosts", "reinstall", name]).expect_refused().expect_output("lose all data");
-    let reinstalled = cluster.run(&["hosts", "reinstall", name, "--yes"]).expect_success();
+    host.run("mkdir -p /var/lib/mesoform/agent/volumes/db").expect_success();
+    for action in ["reinstall", "delete"] {
+        let refused = cluster.run(&["hosts", action, name, "--yes"]).expect_refused();
+        refused.expect_output("the persistent volume in the folder db");
+    }
+    let reinstalled =
+        cluster.run(&["hosts", "reinstall", name, "--yes", "--delete-volumes"]).expect_success();
     reinstalled.expect_output(&format!("{name} is being installed"));
     let up = cluster.up().expect_success();
     up.expect_output("the cluster \"cloud\" is running").expect_no_output(Metal::TOKEN);

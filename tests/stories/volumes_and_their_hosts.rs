@@ -16,10 +16,13 @@ fn volumes_are_deleted_only_with_consent_long() {
     let _registry = rig.start_registry();
     let [_, host] = &rig.docker_hosts(["h1", "h2"]);
     let inventory = "[masters]\nh1\n\n[agents]\nh[1:2]\n\n[balancers]\nh2\n";
+    host.run(&format!("mkdir -p {VOLUMES} && mount -t tmpfs disk {VOLUMES}")).expect_success();
     let cluster = rig.cluster(inventory);
     cluster.up().expect_success();
     containers_keep_their_data(&cluster, host, "docker");
 
+    let check = cluster.run(&["drain", "h2", "--check"]).expect_success();
+    check.expect_output("1 instance of /db would stop").expect_output("runs nowhere else");
     cluster.run(&["drain", "h2"]).expect_success().expect_output(&format!("{NAMED} cannot move"));
     cluster.run(&["undrain", "h2"]).expect_success();
     expect_starts(host, 3);
@@ -39,7 +42,8 @@ fn volumes_are_deleted_only_with_consent_long() {
     cluster.up().expect_success();
     expect_starts(host, 4);
     cluster.run(&["down", "--yes", "--delete-volumes"]).expect_success();
-    host.run(&format!("test ! -e {VOLUMES}")).expect_success();
+    let left = host.run("find /var/lib/mesoform -mindepth 2").expect_success().stdout;
+    assert_eq!(left.trim(), VOLUMES, "only the empty mount point stays");
 }
 
 #[test]
@@ -70,11 +74,12 @@ fn containers_keep_their_data(cluster: &Cluster<'_>, host: &Host, engine: &str) 
         { "containerPath": "data", "mode": "RW", "persistent": { "size": 16 } },
         { "containerPath": "/db", "hostPath": "data", "mode": "RW" },
         { "containerPath": "/wal", "hostPath": "data/wal", "mode": "RW" },
+        { "containerPath": "/var/lib/index", "persistent": { "size": 16 } },
     ]);
     create(
         "/db",
         "app",
-        "touch /wal/log && test -e $MESOS_SANDBOX/data/wal/log && id -un >>/db/starts",
+        "touch /wal/log && test -e $MESOS_SANDBOX/data/wal/log && id -un | tee -a /var/lib/index/starts >>/db/starts",
         persistent,
     );
     let external =
@@ -97,8 +102,8 @@ fn containers_keep_their_data(cluster: &Cluster<'_>, host: &Host, engine: &str) 
 }
 
 fn expect_starts(host: &Host, count: usize) {
-    let starts = || host.run(&format!("cat {VOLUMES}/db_data_*/starts")).stdout;
-    eventually(&format!("the volume shows {count} starts"), TIMEOUT, || {
-        starts() == "app\n".repeat(count)
+    let starts = || host.run(&format!("cat {VOLUMES}/db_*/starts")).stdout;
+    eventually(&format!("both volumes show {count} starts"), TIMEOUT, || {
+        starts() == "app\n".repeat(2 * count)
     });
 }

@@ -56,6 +56,22 @@ impl ApiOptions {
 }
 
 impl InventoryOptions {
+    /// The options that reach the API of the same cluster.
+    pub fn api(&self, output: OutputOptions) -> ApiOptions {
+        ApiOptions {
+            output,
+            inventory: self.inventory.clone(),
+            extra_vars: self.extra_vars.clone(),
+            data_dir: None,
+            url: Vec::new(),
+            ca_file: None,
+            token_file: None,
+            user: self.login.user.clone(),
+            private_key: self.login.private_key.clone(),
+            ask_pass: self.login.ask_pass,
+        }
+    }
+
     /// The options with which another command reaches the same cluster, each after a space. Most
     /// variables are left out, since they may be secrets.
     pub fn for_messages(&self) -> String {

@@ -135,7 +135,7 @@ pub struct DeployArgs {
     /// Show the changes and whether they fit, without making them
     #[arg(long)]
     pub check: bool,
-    /// Do not ask before removing apps that a group's file does not contain
+    /// Do not ask before removing apps that a group's file does not contain, or leaving volumes unused
     #[arg(short, long)]
     pub yes: bool,
     #[command(flatten)]

@@ -11,6 +11,12 @@ pub struct DrainArgs {
     pub hosts: InventoryOptions,
     #[command(flatten)]
     pub output: OutputOptions,
+    /// Show what would happen to each app, and change nothing
+    #[arg(long)]
+    pub check: bool,
+    /// Do not ask before an app loses its last instance (only a terminal is asked)
+    #[arg(short, long)]
+    pub yes: bool,
     /// Seconds to wait until no instance runs there
     #[arg(long, value_name = "SECONDS", default_value_t = 600, value_parser = clap::value_parser!(u64).range(1..=86_400))]
     pub timeout: u64,
@@ -43,4 +49,5 @@ pub enum DrainedAction {
     Drain,
     Undrain,
     Show,
+    Check,
 }

@@ -40,6 +40,9 @@ pub enum HostsAction {
         /// Do not ask for confirmation
         #[arg(short, long)]
         yes: bool,
+        /// Also accept machines that have persistent volumes, and delete their data
+        #[arg(long)]
+        delete_volumes: bool,
         #[command(flatten)]
         majority: MajorityOptions,
         #[command(flatten)]
@@ -63,6 +66,9 @@ pub enum HostsAction {
         /// Do not ask for confirmation
         #[arg(short, long)]
         yes: bool,
+        /// Also accept machines that have persistent volumes, and delete their data
+        #[arg(long)]
+        delete_volumes: bool,
         #[command(flatten)]
         majority: MajorityOptions,
         #[command(flatten)]

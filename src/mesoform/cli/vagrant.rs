@@ -32,6 +32,9 @@ pub enum VagrantAction {
         /// Do not ask for confirmation
         #[arg(short, long)]
         yes: bool,
+        /// Also accept machines that have persistent volumes, and delete their data
+        #[arg(long)]
+        delete_volumes: bool,
         #[command(flatten)]
         output: OutputOptions,
     },

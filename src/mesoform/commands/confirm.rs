@@ -15,6 +15,17 @@ pub async fn confirm(question: Confirmation) -> bool {
     tokio::task::spawn_blocking(move || read_confirmation(&question)).await.unwrap_or(false)
 }
 
+/// Asks whether to accept the consequences in `lines`. Without any, or without a terminal, the answer is yes.
+pub async fn confirm_on_terminal(lines: Vec<String>) -> bool {
+    let (question, answer) = ("Enter yes to continue".to_owned(), "yes".to_owned());
+    lines.is_empty() || !has_terminal() || confirm(Confirmation { lines, question, answer }).await
+}
+
+/// Whether a person can see a question, and answer it.
+pub fn has_terminal() -> bool {
+    std::io::stdin().is_terminal() && std::io::stderr().is_terminal()
+}
+
 /// Without a terminal, the answer is no.
 fn read_confirmation(question: &Confirmation) -> bool {
     for line in &question.lines {

@@ -1,15 +1,14 @@
 use super::confirm::{Confirmation, confirm};
 use super::hosts::describe;
-use super::majority::{self, NoProgress};
 use super::run::{OperatorDirUse, RunSettings, finish, until_interrupted};
 use super::spec::{Scope, SpecBuilder};
+use super::{majority, volume_guard};
 use crate::cli::{DownArgs, OutputFormat};
 use crate::exit::{CommandError, Exit};
 use crate::render::{self, count, seconds};
 use mesoform_cluster::membership::Stop;
 use mesoform_cluster::{
-    EtcdSpec, OperatorDir, Removals, Run, RunError, RunEvent, RunObserver, down, drain,
-    find_volumes, refuse_deletion, resolve, undrain,
+    EtcdSpec, Removals, Run, RunError, RunEvent, RunObserver, down, drain, resolve, undrain,
 };
 use mesoform_provider::{Device, FleetError};
 use serde_json::json;
@@ -45,9 +44,9 @@ async fn destroy(args: DownArgs) -> anyhow::Result<Exit> {
     let non_cloud_hosts: Vec<String> = non_cloud_hosts
         .filter(|host| is_selected(host) && !machine_hosts.contains(host.as_str()))
         .collect();
-    // `up` creates the credentials before it starts any agent.
-    if !args.delete_volumes && OperatorDir::exists(&spec.state_dir) {
-        refuse_machines_with_volumes(&builder, &args, &devices).await?;
+    if !args.delete_volumes {
+        let hosts = machines.hosts_of(&devices);
+        volume_guard::check(&builder, options, args.output, &hosts).await?;
     }
     if !args.yes
         && !devices.is_empty()
@@ -99,31 +98,6 @@ async fn destroy(args: DownArgs) -> anyhow::Result<Exit> {
     // An interrupted `up` may have ordered machines that do not exist yet.
     machines.fleet.check_queue().await.map_err(to_run_error)?;
     Ok(Exit::Success)
-}
-
-/// Looks for persistent volumes on the machines. Those that cannot be reached can still be deleted, since they cost money.
-async fn refuse_machines_with_volumes(
-    builder: &SpecBuilder,
-    args: &DownArgs,
-    devices: &[Device],
-) -> anyhow::Result<()> {
-    let hosts: Vec<String> = devices.iter().map(|device| device.labels.host.clone()).collect();
-    let settings = RunSettings::new(OperatorDirUse::MayBeMissing);
-    let scope = builder.select_all(&args.hosts);
-    let run = scope.and_then(|scope| scope.run(&args.hosts, Arc::new(NoProgress), settings));
-    let (volumes, unchecked) = match run {
-        Ok(mut run) => {
-            until_interrupted(&mut run, async |run| find_volumes(run, &hosts).await).await?
-        }
-        // For example, a machine has no address yet.
-        Err(_) => (Vec::new(), hosts),
-    };
-    refuse_deletion(&volumes, "keep these machines")?;
-    if !unchecked.is_empty() {
-        let message = format!("cannot look for persistent volumes on {}", unchecked.join(", "));
-        render::observer(args.output).on_event(RunEvent::Notice { message });
-    }
-    Ok(())
 }
 
 /// Adds a hint to "unreachable" errors: if other hosts remain, `down --destroy` must connect to the hosts that it

@@ -1,17 +1,20 @@
+use super::confirm::{confirm_on_terminal, has_terminal};
+use super::majority::NoProgress;
 use super::report::service_client;
 use super::run::{OperatorDirUse, RunSettings, finish, until_interrupted};
 use super::spec::Scope;
-use crate::cli::{DrainArgs, DrainedAction, DrainedArgs, UndrainArgs};
+use crate::cli::{DrainArgs, DrainedAction, DrainedArgs, OutputFormat, UndrainArgs};
 use crate::exit::Exit;
 use crate::render::{self, count, printable, seconds};
 use anyhow::{Context as _, bail};
 use mesoform_cluster::report::ForeignTasks;
-use mesoform_cluster::{RunSummary, drain, undrain};
+use mesoform_cluster::{DrainedApp, RunError, RunSummary, drain, preview_drain, undrain};
 use mesoform_identity::Role;
 use mesoform_mesos::{ReservationList, Resources};
 use mesoform_settings::{SchedulerSettings, load};
 use reqwest::{Client, Method, RequestBuilder};
 use serde_json::{Value, json};
+use std::sync::Arc;
 use std::time::Duration;
 
 /// Timeout for the request to the local scheduler. It is longer than the 45 s that the scheduler
@@ -24,6 +27,13 @@ const RESERVATIONS_TIMEOUT: Duration = Duration::from_secs(5);
 pub async fn run(args: DrainArgs) -> anyhow::Result<Exit> {
     let observer = render::observer(args.output);
     let scope = Scope::of(&args.hosts, &*observer).await?;
+    if args.check {
+        drop(observer);
+        return print_preview(&args, &preview(&args, scope).await?);
+    }
+    if !args.yes && has_terminal() {
+        confirm_outages(&args, scope.without_limit()).await?;
+    }
     let settings = RunSettings::new(OperatorDirUse::MayBeMissing).with_timeout(args.timeout);
     let mut run = scope.run(&args.hosts, observer.clone(), settings)?;
     let drained = until_interrupted(&mut run, async |run| drain(run, &args.names).await).await?;
@@ -47,6 +57,51 @@ pub async fn run(args: DrainArgs) -> anyhow::Result<Exit> {
     let mut object = summary_event("drained", &args.names, &summary);
     object["remaining"] = json!(remaining);
     finish(args.output, &summary, &object, &text)
+}
+
+async fn preview(args: &DrainArgs, scope: Scope) -> anyhow::Result<Vec<DrainedApp>> {
+    let settings = RunSettings::new(OperatorDirUse::MayBeMissing);
+    let mut run = scope.run(&args.hosts, Arc::new(NoProgress), settings)?;
+    until_interrupted(&mut run, async |run| preview_drain(run, &args.names).await).await
+}
+
+fn print_preview(args: &DrainArgs, apps: &[DrainedApp]) -> anyhow::Result<Exit> {
+    if args.output.output == OutputFormat::Json {
+        render::json_line(&json!({ "event": "summary", "check": true, "apps": apps }));
+    } else {
+        let lines: String = apps.iter().map(|app| describe(app) + "\n").collect();
+        let instances = count(apps.iter().map(|app| app.instances).sum(), "instance");
+        render::print_result(&format!(
+            "{lines}{instances} would be drained; nothing was changed\n"
+        ))?;
+    }
+    Ok(Exit::Success)
+}
+
+/// Asks before an app loses its last instance.
+async fn confirm_outages(args: &DrainArgs, scope: Scope) -> anyhow::Result<()> {
+    let lines = match preview(args, scope).await {
+        Ok(apps) => apps.iter().filter(|app| app.goes_down).map(describe).collect(),
+        Err(error) if matches!(error.downcast_ref(), Some(RunError::Failed(_))) => {
+            vec![format!("cannot tell whether an app would lose its last instance: {error}")]
+        }
+        Err(error) => return Err(error),
+    };
+    if !confirm_on_terminal(lines).await {
+        bail!("not confirmed; nothing was changed");
+    }
+    Ok(())
+}
+
+fn describe(DrainedApp { host, app, instances, effect, goes_down, .. }: &DrainedApp) -> String {
+    let effect = match effect.as_str() {
+        "moves" => "move to other hosts, if they have room",
+        "restarts" => "stop, and then start on other hosts",
+        "waits" => "stop until `mesoform undrain`, since persistent volumes cannot move",
+        _ => "stop",
+    };
+    let outage = if *goes_down { "; the app runs nowhere else" } else { "" };
+    printable(&format!("{host}: {} of {app} would {effect}{outage}", count(*instances, "instance")))
 }
 
 /// Formats the task counts by framework: "jenkins: 2, chronos: 1".
@@ -81,10 +136,12 @@ pub async fn run_drained(args: DrainedArgs) -> anyhow::Result<Exit> {
     let method = match args.action {
         DrainedAction::Drain => Method::PUT,
         DrainedAction::Undrain => Method::DELETE,
-        DrainedAction::Show => Method::GET,
+        DrainedAction::Show | DrainedAction::Check => Method::GET,
     };
     let base = format!("https://{}", settings.http.advertise);
-    let (url, is_drain) = (format!("{base}/mesoform/drained/{}", args.host), method == Method::PUT);
+    let query = if args.action == DrainedAction::Check { "?dryRun=true" } else { "" };
+    let url = format!("{base}/mesoform/drained/{}{query}", args.host);
+    let is_drain = method == Method::PUT;
     let mut body = send(client.request(method, url), REQUEST_TIMEOUT).await?;
     if let Some(fields) = body.as_object_mut().filter(|_| is_drain)
         && let Some(reserved) = reservations(&client, &base, &args.host).await

@@ -1,8 +1,8 @@
 use super::confirm::{Confirmation, confirm};
 use super::find_cluster::find_inventory;
-use super::majority;
 use super::spec::SpecBuilder;
 use super::spec::machines::{Machines, to_run_error};
+use super::{majority, volume_guard};
 use crate::cli::{
     HostsAction, HostsArgs, InventoryOptions, LoginOptions, MachineOptions, OutputFormat, Power,
 };
@@ -29,6 +29,12 @@ pub async fn run(mut args: HostsArgs) -> anyhow::Result<Exit> {
         bail!(CommandError::Usage("no host of the inventory has mesoform_provider".to_owned()));
     };
     check_majority(&builder, machines, &args.action).await?;
+    if let HostsAction::Reinstall { hosts, delete_volumes: false, .. }
+    | HostsAction::Delete { hosts, delete_volumes: false, .. } = &args.action
+    {
+        let hosts = machines.hosts_of(find_all(machines, hosts)?);
+        volume_guard::check(&builder, &all_hosts(options), options.output, &hosts).await?;
+    }
     // The state may have changed while the operator answered.
     let check_after_question = async |yes: bool| match yes {
         true => Ok(()),
@@ -83,14 +89,18 @@ async fn check_majority(
         HostsAction::Reinstall { hosts, majority, .. }
         | HostsAction::Delete { hosts, majority, .. } => (Stop::Erase, hosts, majority),
     };
-    let options = InventoryOptions {
-        inventory: action.options().inventory.clone(),
+    let options = all_hosts(action.options());
+    majority::check(builder, &options, stop, &find_all(machines, hosts)?, *majority).await
+}
+
+fn all_hosts(options: &MachineOptions) -> InventoryOptions {
+    InventoryOptions {
+        inventory: options.inventory.clone(),
         limit: None,
-        extra_vars: action.options().extra_vars.clone(),
+        extra_vars: options.extra_vars.clone(),
         forks: FORKS,
         login: LoginOptions::default(),
-    };
-    majority::check(builder, &options, stop, &find_all(machines, hosts)?, *majority).await
+    }
 }
 
 fn list(machines: &Machines, options: &MachineOptions) -> anyhow::Result<()> {

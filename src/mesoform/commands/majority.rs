@@ -22,12 +22,7 @@ pub async fn check(
 ) -> anyhow::Result<()> {
     let Some(machines) = &builder.machines else { return Ok(()) };
     let spec = resolve(&builder.inventory)?;
-    // A host's second machine runs no voter. The machine of a host that has left the inventory may.
-    let is_duplicate = |device: &Device| {
-        machines.found.hosts().any(|(_, host, own)| host == device.labels.host && own != device)
-    };
-    let devices = devices.iter().filter(|device| !is_duplicate(device));
-    let hosts: Vec<String> = devices.map(|device| device.labels.host.clone()).collect();
+    let hosts = machines.hosts_of(devices.iter().copied());
     let stays = |name: &String| !hosts.contains(name) && !machines.found.missing().contains(name);
     let is_whole_cluster = !spec.hosts.iter().any(|host| stays(&host.name));
     // `up` creates the credentials before it starts any voter.

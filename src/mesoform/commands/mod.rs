@@ -45,6 +45,7 @@ mod token;
 mod ui;
 mod up;
 mod vagrant;
+mod volume_guard;
 mod voter;
 mod warnings;
 

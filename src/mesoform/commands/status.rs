@@ -39,6 +39,7 @@ pub async fn run(mut args: StatusArgs) -> anyhow::Result<Exit> {
     let settings = RunSettings::new(OperatorDirUse::MayBeMissing);
     let mut run = scope.run(&args.hosts, observer.clone(), settings)?;
     let (health, reports) = until_interrupted(&mut run, status).await?;
+    let health = if args.services { health } else { health.with_apps(&reports) };
     // Ends the live progress.
     drop(run);
     drop(observer);
@@ -50,7 +51,7 @@ pub async fn run(mut args: StatusArgs) -> anyhow::Result<Exit> {
         OutputFormat::Text => {
             let style = Style::of_stdout(args.output.color);
             render::print_result(&table(&spec, &reports).text(render::width()))?;
-            render::print_result(&summary(&spec, &health, &reports, style))?;
+            render::print_result(&summary(&spec, &health, &reports, args.services, style))?;
             if args.verbose {
                 render::print_result(&details(&reports))?;
             }
@@ -91,7 +92,13 @@ fn details(reports: &Reports) -> String {
 }
 
 /// The text below the table: the leaders, warnings and problems.
-fn summary(spec: &ClusterSpec, health: &Health, reports: &Reports, style: Style) -> String {
+fn summary(
+    spec: &ClusterSpec,
+    health: &Health,
+    reports: &Reports,
+    only_services: bool,
+    style: Style,
+) -> String {
     let mut lines = vec![String::new()];
     if reports.values().any(Result::is_ok) {
         lines.push(leaders::line(spec, health, reports));
@@ -100,7 +107,7 @@ fn summary(spec: &ClusterSpec, health: &Health, reports: &Reports, style: Style)
     lines.extend(warnings::of(spec).into_iter().map(|warning| style.bad(warning)));
     lines.extend(notes::of(reports));
     if health.is_healthy() {
-        lines.push(style.good("all is well"));
+        lines.push(style.good(all_is_well(only_services)));
     }
     let warning = |problem: &HealthProblem| {
         style.bad(&format!("warning: {}", printable(&problem.to_string())))
@@ -118,6 +125,10 @@ fn summary(spec: &ClusterSpec, health: &Health, reports: &Reports, style: Style)
     lines.extend(drained_hosts(reports).map(|drained| drained_line(spec, reports, drained)));
     lines.extend(waiting_app_lines(reports));
     lines.join("\n") + "\n"
+}
+
+fn all_is_well(only_services: bool) -> &'static str {
+    if only_services { "all is well with the cluster's services" } else { "all is well" }
 }
 
 /// Lists old data that voters moved aside when a new quorum (key-value store) was started. Only the
@@ -427,7 +438,7 @@ mod tests {
         let line = drained_line(&spec, &reports, drained);
         insta::assert_snapshot!(line, @"drained: n1 since 2026-12-20 04:00 UTC, with 1 instance left, and tasks of other frameworks (jenkins: 3); `mesoform undrain n1` lets instances run there again");
         let style = Style::of(ColorChoice::Never);
-        let text = summary(&spec, &Health::default(), &reports, style);
+        let text = summary(&spec, &Health::default(), &reports, false, style);
         assert!(text.lines().any(|printed| printed == line), "{text}");
     }
 

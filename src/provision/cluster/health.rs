@@ -206,7 +206,13 @@ impl Health {
         self.check_connections(spec, reports);
         self.check_standbys(spec, &views);
         self.check_obstacles(spec, &views);
-        self.check_apps(&views);
+        self
+    }
+
+    /// Adds the problems of apps, pods and jobs, which `status --services` leaves out.
+    #[must_use]
+    pub fn with_apps(mut self, reports: &Reports) -> Self {
+        self.check_apps(&Views::of(reports));
         self
     }
 

@@ -93,6 +93,7 @@ interface Volume {
   task: string | null;
   state: string;
   deleteAt: string | null;
+  appExists?: boolean;
 }
 
 interface Group {

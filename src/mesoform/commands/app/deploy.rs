@@ -6,6 +6,7 @@ use super::session::{LOCKED, Session, print_event, print_warning};
 use super::wait;
 use crate::cli::{ChangeOptions, DeployArgs, OutputFormat, OutputOptions};
 use crate::commands::api::ErrorResponse;
+use crate::commands::confirm::confirm_on_terminal;
 use crate::exit::Exit;
 use crate::render::{self, count, one_line};
 use anyhow::{anyhow, bail};
@@ -77,7 +78,13 @@ pub async fn apply(
     let removed: Vec<String> =
         removed.map(|app| format!("{}, which its group does not list", app.id)).collect();
     if !removed.is_empty() && !mode.is_confirmed {
-        session.confirm_removal(removed).await?;
+        session
+            .confirm_removal(removed.into_iter().chain(plan.unused_volumes().cloned()).collect())
+            .await?;
+    } else if !mode.is_confirmed
+        && !confirm_on_terminal(plan.unused_volumes().cloned().collect()).await
+    {
+        bail!("not confirmed; nothing was changed");
     }
     let path = format!("/mesoform/deploy?force={}", mode.change.force);
     let plan = match plan.changes() {
@@ -110,7 +117,10 @@ async fn dry_run(
     let body = body(definitions);
     match session.client.query::<Plan>("/mesoform/deploy?dryRun=true", &body).await {
         Ok(plan) => {
-            warn(session, definitions, &plan.warnings);
+            // The plan shows those about volumes beside their apps.
+            let mut warnings = plan.warnings.clone();
+            warnings.retain(|warning| plan.unused_volumes().all(|it| it != warning));
+            warn(session, definitions, &warnings);
             Ok(Ok(plan))
         }
         Err(error) => mistakes_in(error, session, definitions).map(Err),

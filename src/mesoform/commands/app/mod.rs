@@ -23,7 +23,7 @@ mod scale;
 pub mod session;
 mod show;
 pub mod status;
-mod volumes;
+pub mod volumes;
 mod wait;
 mod wipe;
 

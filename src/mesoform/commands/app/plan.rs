@@ -26,6 +26,9 @@ pub struct AppChange {
     version: Option<String>,
     differences: Vec<Difference>,
     pub fit: Option<Fit>,
+    /// A sentence for each volume that this change leaves without an app.
+    #[serde(default, rename = "unusedVolumes", skip_serializing_if = "Vec::is_empty")]
+    pub unused_volumes: Vec<String>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Deserialize, Serialize)]
@@ -58,6 +61,10 @@ impl Plan {
     pub fn changes(&self) -> usize {
         self.apps.iter().filter(|app| app.action != Action::None).count()
             + self.changed_groups.len()
+    }
+
+    pub fn unused_volumes(&self) -> impl Iterator<Item = &String> {
+        self.apps.iter().flat_map(|app| &app.unused_volumes)
     }
 
     pub fn fits(&self) -> bool {
@@ -99,6 +106,9 @@ impl Plan {
             if is_check || app.action != Action::Create {
                 text +=
                     &style.diff(&app.differences.iter().map(Difference::lines).collect::<String>());
+            }
+            for volume in &app.unused_volumes {
+                text += &format!("  {} {}\n", style.bad("warning:"), one_line(volume));
             }
             match &app.fit {
                 Some(fit) if !fit.fits => {

@@ -2,13 +2,13 @@
 
 use super::goal::Goal;
 use super::lookup::{absolute, is_at, not_found};
-use super::session::{Session, Started, print_event};
+use super::session::{Session, Started};
 use super::status::{self, AppStatus, Detail};
 use super::{volumes, wait};
 use crate::cli::ChangeOptions;
 use crate::commands::api::ApiClient;
 use crate::exit::{CommandError, Exit};
-use crate::render::{self, count};
+use crate::render::count;
 use anyhow::bail;
 use axum::http::Method;
 use serde::Deserialize;
@@ -50,6 +50,7 @@ pub async fn run(
         goals.push(Goal::removed(path));
     }
     if !is_confirmed {
+        lines.extend(volumes::after_removal(&session.client, &goals).await?);
         session.confirm_removal(lines).await?;
     }
     let mut deployment = None;
@@ -62,15 +63,7 @@ pub async fn run(
         let started: Started = session.change(Method::DELETE, &url, None).await?;
         deployment = Some(started.deployment_id);
     }
-    let exit = wait::finish(session, deployment.as_deref(), &goals, options).await?;
-    // The apps are removed, even if their volumes cannot be listed.
-    let mut kept = volumes::read(&session.client, "/").await.unwrap_or_default();
-    kept.retain(|volume| apps.iter().any(|app| app.id == volume.app));
-    match session.is_json() {
-        true => kept.iter().for_each(|volume| print_event("volume", volume)),
-        false => render::print_result(&volumes::remarks(session, &kept))?,
-    }
-    Ok(exit)
+    wait::finish(session, deployment.as_deref(), &goals, options).await
 }
 
 async fn check_group(client: &ApiClient, path: &str) -> anyhow::Result<()> {

@@ -108,7 +108,9 @@ async fn undo_deployment(session: &Session, id: &str, args: &RollbackArgs) -> an
         actions.filter(|it| it.action.starts_with("Start")).map(|it| &it.app).collect();
     if !created.is_empty() && !args.yes {
         let line = |app: &&String| format!("{app}, which the running deployment has created");
-        session.confirm_removal(created.iter().map(line).collect()).await?;
+        let removed: Vec<Goal> = created.iter().map(|app| Goal::removed(app)).collect();
+        let volumes = super::volumes::after_removal(&session.client, &removed).await?;
+        session.confirm_removal(created.iter().map(line).chain(volumes).collect()).await?;
     }
     if !session.is_json() {
         let apps = one_line(&affected.join(", "));

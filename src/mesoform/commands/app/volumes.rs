@@ -1,5 +1,6 @@
 //! `mesoform app volumes`, and the persistent volumes for other commands.
 
+use super::goal::Goal;
 use super::lookup::{absolute, find_app, is_at};
 use super::session::{Session, print_event};
 use super::status::short_name;
@@ -11,8 +12,8 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// How long to wait for the leading master, which only adds the used space.
-const USAGE_TIMEOUT: Duration = Duration::from_secs(5);
+/// How long to wait for an answer that only adds details.
+const DETAILS_TIMEOUT: Duration = Duration::from_secs(5);
 const MIB: u64 = 1024 * 1024;
 
 #[derive(Debug, Clone, Deserialize, Serialize)]
@@ -28,6 +29,10 @@ pub struct Volume {
     pub task: Option<String>,
     pub state: String,
     pub delete_at: Option<String>,
+    /// How long after a removal of its app it would be deleted.
+    pub retention_seconds: Option<u64>,
+    #[serde(default)]
+    pub app_exists: bool,
     /// The folder on the host, if its agent has reported it.
     pub path: Option<String>,
     pub used_bytes: Option<u64>,
@@ -81,13 +86,49 @@ pub async fn read_if_supported(client: &ApiClient, path: &str) -> anyhow::Result
     }
 }
 
+async fn of_goals(client: &ApiClient, goals: &[Goal]) -> anyhow::Result<Vec<Volume>> {
+    let mut volumes = read_if_supported(client, "/").await?;
+    volumes.retain(|it| it.state != "deleting" && goals.iter().any(|goal| goal.app == it.app));
+    Ok(volumes)
+}
+
+/// What the removal of the apps of `goals` would do to each of their volumes.
+pub(super) async fn after_removal(
+    client: &ApiClient,
+    goals: &[Goal],
+) -> anyhow::Result<Vec<String>> {
+    let line = |volume: &Volume| {
+        let fate = match volume.retention_seconds {
+            Some(seconds) => format!("deleted {seconds} s later"),
+            None if volume.app_exists => "kept until it is wiped".to_owned(),
+            // Release 0.3.0 sends neither field.
+            None => "kept for a limited time".to_owned(),
+        };
+        format!("{} loses its app, and is {fate}", volume.describe())
+    };
+    Ok(of_goals(client, goals).await?.iter().map(line).collect())
+}
+
+/// Names the volumes that a change has left without an app. The change is made, even if they cannot
+/// be listed.
+pub(super) async fn report_unused(session: &Session, goals: &[Goal]) -> anyhow::Result<()> {
+    let request = tokio::time::timeout(DETAILS_TIMEOUT, of_goals(&session.client, goals));
+    let Ok(Ok(mut volumes)) = request.await else { return Ok(()) };
+    volumes.retain(|volume| ["retained", "unknown", "unused"].contains(&volume.state.as_str()));
+    match session.is_json() {
+        true => volumes.iter().for_each(|volume| print_event("volume", volume)),
+        false => render::print_result(&remarks(session, &volumes))?,
+    }
+    Ok(())
+}
+
 /// Adds what the agents have measured, if a master answers.
 pub async fn with_usage(client: &ApiClient, mut volumes: Vec<Volume>) -> Vec<Volume> {
     if volumes.is_empty() {
         return volumes;
     }
     let request = client.get::<ReservationList>(ReservationList::PATH);
-    let Ok(Ok(list)) = tokio::time::timeout(USAGE_TIMEOUT, request).await else { return volumes };
+    let Ok(Ok(list)) = tokio::time::timeout(DETAILS_TIMEOUT, request).await else { return volumes };
     let usage = list.agents.into_iter().flat_map(|agent| agent.usage);
     let mut usage: BTreeMap<_, _> = usage.map(|usage| (usage.id.clone(), usage)).collect();
     for volume in &mut volumes {
@@ -122,12 +163,21 @@ pub fn remarks(session: &Session, volumes: &[Volume]) -> String {
     let remark = |volume: &Volume| {
         let Volume { app, container_path, .. } = volume;
         let wipe = session.command(&format!("wipe {app} {}", short_name(&volume.instance)));
-        let recover = format!("to recover it, deploy {app} with the volume {container_path}");
+        let recover = match volume.app_exists {
+            true => format!(
+                "to recover it, remove {app} and deploy it with the volumes of this instance"
+            ),
+            false => format!("to recover it, deploy {app} with the volume {container_path}"),
+        };
         let text = match (volume.state.as_str(), &volume.delete_at) {
             ("retained", Some(time)) => {
                 format!("is kept until {time}; {recover}; {wipe} deletes it")
             }
-            ("unknown", _) => format!("is not used by any app; {recover}; {wipe} deletes it"),
+            ("retained" | "unknown", _) => {
+                format!("is kept, but not used by any app; {recover}; {wipe} deletes it")
+            }
+            // A wipe would also delete the volumes that the instance uses.
+            ("unused", _) => format!("is kept, but not mounted; to use it, add it to {app} again"),
             ("missing", _) => format!("is missing; restore its folder, or start empty with {wipe}"),
             _ if volume.used_bytes? > volume.size_mib.saturating_mul(MIB) => {
                 "uses more than its size; raise persistent.size".to_owned()

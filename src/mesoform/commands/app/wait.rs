@@ -44,6 +44,7 @@ pub async fn finish(
         _ => session.command("list"),
     };
     if options.no_wait {
+        super::volumes::report_unused(session, goals).await?;
         if session.is_json() {
             print_event("summary", json!({ "deployment": deployment, "finished": false }));
         } else if deployment.is_some() {
@@ -62,6 +63,7 @@ pub async fn finish(
     if is_late && let Some(cause) = &wait.unreachable {
         bail!(RunError::Unreachable(format!("the result of the deployment is unknown: {cause}")));
     }
+    super::volumes::report_unused(session, goals).await?;
     if let Some((goal, mut cause)) = wait.failure(is_late.then_some(options.timeout)) {
         if let Some(version) = &goal.version
             && let Some(reason) = status::rollback_reason(&session.client, version).await

@@ -43,6 +43,16 @@ impl Machines {
         }
     }
 
+    /// The hosts whose services run on `devices`. A host's second machine runs none. The machine of a
+    /// host that has left the inventory may.
+    pub fn hosts_of<'a>(&self, devices: impl IntoIterator<Item = &'a Device>) -> Vec<String> {
+        let is_duplicate = |device: &Device| {
+            self.found.hosts().any(|(_, host, own)| host == device.labels.host && own != device)
+        };
+        let devices = devices.into_iter().filter(|device| !is_duplicate(device));
+        devices.map(|device| device.labels.host.clone()).collect()
+    }
+
     /// Reports hosts without a machine, which the command ignores.
     pub fn report_missing(&self, observer: &dyn RunObserver) {
         if !self.found.missing().is_empty() {

@@ -1,6 +1,6 @@
 //! `mesoform status` for the cluster on this machine.
 
-use super::{exit_code, leaders, notes, reports_json, table, waiting_app_lines};
+use super::{all_is_well, exit_code, leaders, notes, reports_json, table, waiting_app_lines};
 use crate::cli::{OutputFormat, StatusArgs};
 use crate::commands::{local, report};
 use crate::exit::{CommandError, Exit};
@@ -49,6 +49,7 @@ pub async fn run(args: StatusArgs) -> anyhow::Result<Exit> {
     let health = health(&cluster, &Reports::from([(host.clone(), Ok(host_report.clone()))]));
     host_report.services.values_mut().for_each(add_systemd_fields);
     let reports = Reports::from([(host, Ok(host_report))]);
+    let health = if args.services { health } else { health.with_apps(&reports) };
     match args.output.output {
         OutputFormat::Json => render::json_line(&json!({
             "event": "status", "cluster": cluster.spec.name, "health": health, "hosts": reports_json(&reports),
@@ -57,7 +58,14 @@ pub async fn run(args: StatusArgs) -> anyhow::Result<Exit> {
         OutputFormat::Text => {
             render::print_result(&table(&cluster.spec, &reports).text(render::width()))?;
             let style = Style::of_stdout(args.output.color);
-            render::print_result(&summary(&cluster, &data_dir, &health, &reports, style))?;
+            render::print_result(&summary(
+                &cluster,
+                &data_dir,
+                &health,
+                &reports,
+                args.services,
+                style,
+            ))?;
         }
     }
     Ok(exit_code(&health, &reports))
@@ -109,6 +117,7 @@ fn summary(
     data_dir: &Path,
     health: &Health,
     reports: &Reports,
+    only_services: bool,
     style: Style,
 ) -> String {
     let mut lines = vec![String::new(), leaders::line(&cluster.spec, health, reports)];
@@ -116,7 +125,7 @@ fn summary(
     lines.push(format!("data and logs: {}", data_dir.display()));
     lines.extend(notes::of(reports));
     if health.is_healthy() {
-        lines.push(style.good("all is well"));
+        lines.push(style.good(all_is_well(only_services)));
     }
     let warning = |warning: &HealthProblem| {
         style.bad(&printable(&format!("warning: {}; {}", warning.message, warning.remedy)))

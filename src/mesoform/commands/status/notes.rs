@@ -1,11 +1,34 @@
 //! Remarks that are neither problems nor warnings, and do not change the exit code.
 
+use crate::render::{count, one_line};
 use mesoform_cluster::Reports;
+use mesoform_cluster::report::{SchedulerView, UnusedVolume, View};
 
 /// With more hosts than this, a note has their number instead of their names.
 const MAX_NAMES: usize = 5;
 
 pub fn of(reports: &Reports) -> Vec<String> {
+    let services = reports.values().flatten().flat_map(|report| report.services.values());
+    let volumes = services.flat_map(|service| match &service.view {
+        Some(View::Scheduler(view)) => unused_volumes(view),
+        _ => Vec::new(),
+    });
+    unoptimised(reports).into_iter().chain(volumes).collect()
+}
+
+fn unused_volumes(view: &SchedulerView) -> Vec<String> {
+    let describe = |UnusedVolume { app, path, host, delete_at }: &UnusedVolume| {
+        let fate =
+            delete_at.as_ref().map_or("kept".to_owned(), |time| format!("deleted at {time}"));
+        format!("the volume {path} of {app} on {host}, which is {fate}")
+    };
+    let more = view.unused_volume_count.saturating_sub(view.unused_volumes.len());
+    let more = (more > 0).then(|| count(more, "further volume"));
+    let note = |what| one_line(&format!("note: no app uses {what}; see `mesoform app volumes`"));
+    view.unused_volumes.iter().map(describe).chain(more).map(note).collect()
+}
+
+fn unoptimised(reports: &Reports) -> Vec<String> {
     let unoptimised =
         reports.iter().filter(|(_, report)| report.as_ref().is_ok_and(|r| r.unoptimised));
     let names: Vec<&str> = unoptimised.map(|(host, _)| host.as_str()).collect();

@@ -6,7 +6,9 @@ mod show;
 mod ssh;
 mod up;
 
-use crate::cli::{OutputFormat, OutputOptions, VagrantAction, VagrantArgs};
+use crate::cli::{
+    InventoryOptions, LoginOptions, OutputFormat, OutputOptions, VagrantAction, VagrantArgs,
+};
 use crate::exit::{CommandError, Exit};
 use crate::render;
 use anyhow::{Context as _, bail};
@@ -16,6 +18,8 @@ use std::pin::pin;
 use std::time::{Duration, Instant};
 use tokio::signal::ctrl_c;
 
+/// Maximum number of concurrent connections.
+const FORKS: u16 = 32;
 /// How long Vagrant may take after Ctrl-C to remove the machines that it was creating.
 const CLEANUP_TIMEOUT: Duration = Duration::from_secs(120);
 /// Ctrl-C reaches both this process and its children, and a child may exit first. This is how long to wait for our own
@@ -32,7 +36,9 @@ pub async fn run(args: VagrantArgs) -> anyhow::Result<Exit> {
         VagrantAction::Status(output) => show::run(&folder, output).await,
         VagrantAction::Ssh { name, command } => ssh::run(&folder, &name, &command),
         VagrantAction::Halt(output) => halt(&folder, output).await,
-        VagrantAction::Destroy { yes, output } => remove::run(&folder, yes, output).await,
+        VagrantAction::Destroy { yes, delete_volumes, output } => {
+            remove::run(&folder, yes, delete_volumes, output).await
+        }
         VagrantAction::Validate => validate(&folder).await,
     }
 }
@@ -54,6 +60,16 @@ async fn validate(folder: &Folder) -> anyhow::Result<Exit> {
     folder.backend()?.validate().await?;
     render::print_result(&format!("{} is valid\n", folder.path().display()))?;
     Ok(Exit::Success)
+}
+
+fn all_hosts(folder: &Folder) -> InventoryOptions {
+    InventoryOptions {
+        inventory: vec![folder.inventory().display().to_string()],
+        limit: None,
+        extra_vars: Vec::new(),
+        forks: FORKS,
+        login: LoginOptions::default(),
+    }
 }
 
 /// # Errors

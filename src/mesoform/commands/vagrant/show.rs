@@ -1,5 +1,5 @@
 use super::check_machines_usable;
-use crate::cli::{InventoryOptions, LoginOptions, OutputFormat, OutputOptions, StatusArgs};
+use crate::cli::{OutputFormat, OutputOptions, StatusArgs};
 use crate::exit::Exit;
 use crate::render::{self, Table};
 use mesoform_machines::{Folder, Machine, State};
@@ -31,15 +31,8 @@ pub async fn run(folder: &Folder, output: OutputOptions) -> anyhow::Result<Exit>
     if !some_running || !folder.inventory().exists() {
         return Ok(Exit::Success);
     }
-    let inventory = vec![folder.inventory().display().to_string()];
-    let hosts = InventoryOptions {
-        inventory,
-        limit: None,
-        extra_vars: Vec::new(),
-        forks: 32,
-        login: LoginOptions::default(),
-    };
-    let status = StatusArgs { hosts, output, verbose: false, data_dir: None };
+    let hosts = super::all_hosts(folder);
+    let status = StatusArgs { hosts, output, services: false, verbose: false, data_dir: None };
     crate::commands::status::run(status).await
 }
 

@@ -1,5 +1,5 @@
 use super::{documents, phase, report_event};
-use crate::cli::{InventoryOptions, LoginOptions, UpArgs, VagrantUpArgs};
+use crate::cli::{UpArgs, VagrantUpArgs};
 use crate::exit::Exit;
 use crate::render;
 use mesoform_artifact::{Artifact, ArtifactError, ExplicitBinaries, SearchScope};
@@ -8,8 +8,6 @@ use mesoform_machines::{BackendKind, Binary, Folder, SavedOptions, State};
 use mesoform_transport::VERSIONS_DIR;
 use std::path::Path;
 
-/// Maximum number of concurrent connections.
-const FORKS: u16 = 32;
 /// Seconds to wait until the cluster is ready.
 const TIMEOUT: u64 = 120;
 /// Seconds to wait until the cluster is ready if processors are emulated, which is slow.
@@ -26,13 +24,7 @@ pub async fn run(folder: &Folder, args: VagrantUpArgs) -> anyhow::Result<Exit> {
     let binaries = phase(&*observer, "machines", "Start the machines", start).await?;
     // Ends the live progress, and unlocks the folder.
     drop((observer, lock));
-    let hosts = InventoryOptions {
-        inventory: vec![folder.inventory().display().to_string()],
-        limit: None,
-        extra_vars: Vec::new(),
-        forks: FORKS,
-        login: LoginOptions::default(),
-    };
+    let hosts = super::all_hosts(folder);
     let up = UpArgs {
         hosts,
         output: args.output,

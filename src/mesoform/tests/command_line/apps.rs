@@ -170,9 +170,16 @@ fn volumes_are_listed_recovered_and_wiped() {
     expect_log("start\n");
     assert!(app("show db").expect_code(0).stdout.contains("8 MiB  in-use"));
 
+    assert!(app("remove db").expect_code(REFUSED).stderr.contains("kept until it is wiped"));
     let removed = app("remove db --yes").expect_code(0).stdout;
     assert!(removed.contains("to recover it, deploy /db with the volume data"), "{removed}");
     assert!(app("volumes").expect_code(0).stdout.contains("retained"));
+    let status = folder.call("status").expect_code(0).stdout;
+    assert!(status.contains("note: no app uses the volume data of /db"), "{status}");
+    let further = volume.replace("data", "logs");
+    folder.write("renamed.yml", definition.replace(volume, &further).as_bytes());
+    assert!(app("deploy renamed.yml --check").stdout.contains("starts without this data"));
+    folder.write("db.yml", definition.replace(volume, &format!("{volume}, {further}")).as_bytes());
     app("deploy db.yml").expect_code(0);
     expect_log("start\nstart\n");
 

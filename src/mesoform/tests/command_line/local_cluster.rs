@@ -287,6 +287,7 @@ async fn status_names_crash_loops_and_restart_ignores_those_of_apps() {
     assert_eq!(created.status(), StatusCode::CREATED);
     let line = problem("times in a row").await;
     assert!(line.contains("app /a") && line.contains("correct the app"), "{line}");
+    call("status --services").expect_code(0);
     call("restart master").expect_code(0);
 
     let settings = cluster.folder.read("data/etc/scheduler.yml") + "mistake: 1\n";

@@ -11,7 +11,8 @@ impl RootFs {
         self.remove_entry(path, false)
     }
 
-    /// Same as [`RootFs::remove`], but also removes a non-empty folder.
+    /// Same as [`RootFs::remove`], but also removes a non-empty folder. A mount point in it is
+    /// emptied, and stays with its parents.
     pub fn remove_recursively(&self, path: &Path) -> Result<()> {
         self.remove_entry(path, true)
     }
@@ -44,8 +45,23 @@ fn remove_all(path: &Path) -> io::Result<()> {
     for _ in 1..MAX_ATTEMPTS {
         match std::fs::remove_dir_all(path) {
             Err(error) if error.kind() == io::ErrorKind::DirectoryNotEmpty => {}
+            Err(error) if error.kind() == io::ErrorKind::ResourceBusy => {
+                return remove_content(path);
+            }
             done => return done,
         }
     }
     std::fs::remove_dir_all(path)
+}
+
+/// Empties a folder that is a mount point, or contains one.
+fn remove_content(folder: &Path) -> io::Result<()> {
+    for entry in std::fs::read_dir(folder)? {
+        let entry = entry?;
+        match entry.file_type()?.is_dir() {
+            true => remove_all(&entry.path())?,
+            false => std::fs::remove_file(entry.path())?,
+        }
+    }
+    Ok(())
 }

@@ -1,7 +1,7 @@
 //! Reports the apps that do not run as they are defined. The leading scheduler finds them.
 
 use super::{Health, HealthProblem, Views, excerpt};
-use crate::report::AppProblem;
+use crate::report::{AppProblem, DrainedHost};
 
 /// Maximum number of apps that are listed one by one.
 const MAX_APPS: usize = 10;
@@ -13,7 +13,7 @@ impl Health {
         };
         let listed = view.app_problems.iter().take(MAX_APPS);
         let more = view.apps_with_problems.saturating_sub(listed.len());
-        self.problems.extend(listed.map(problem));
+        self.problems.extend(listed.map(|found| problem(found, &view.drained)));
         if more > 0 {
             let message = format!("more apps have problems ({more})");
             let remedy = "`mesoform status --output json` lists up to 100, as `app_problems`";
@@ -22,26 +22,38 @@ impl Health {
     }
 }
 
-fn problem(found: &AppProblem) -> HealthProblem {
-    let (app, cause) = (&found.app, excerpt(&found.cause));
-    let fix = match found.kind.as_str() {
-        "crashing" => "correct the app (its output is in `stderr` in the task's sandbox)",
-        "unhealthy" => "correct the app or its health check, or raise `gracePeriodSeconds`",
-        "waiting" => "add or repair agents, or change what the app needs (GET /v2/queue)",
+fn remedy(found: &AppProblem, drained: &[DrainedHost]) -> String {
+    let app = &found.app;
+    match found.kind.as_str() {
+        "crashing" => format!("correct the app (`mesoform app logs {app}` shows its output)"),
+        "unhealthy" => "correct the app or its health check, or raise `gracePeriodSeconds`".into(),
+        "waiting" => {
+            let undrain = drained.first().map(|it| format!("run `mesoform undrain {}`, ", it.host));
+            format!(
+                "{}add or repair agents, or change what the app needs (`mesoform app show {app}`)",
+                undrain.unwrap_or_default()
+            )
+        }
         "staging" => {
             "wait if its image or files are large, or else see the log of the agent on that host"
+                .into()
         }
-        "unreachable" => "repair that host, or change the app's `unreachableStrategy`",
-        _ => "check the app's tasks (GET /v2/tasks)",
-    };
-    let Some(id) = &found.deployment else {
+        "unreachable" => "repair that host, or change the app's `unreachableStrategy`".into(),
+        _ => format!("`mesoform app show {app}` shows its instances"),
+    }
+}
+
+fn problem(found: &AppProblem, drained: &[DrainedHost]) -> HealthProblem {
+    let (app, cause) = (&found.app, excerpt(&found.cause));
+    let fix = found.remedy.as_deref().map_or_else(|| remedy(found, drained), excerpt);
+    if found.deployment.is_none() {
         let message = format!("the app {app} does not run as defined: {cause}");
-        return HealthProblem::new(message, fix).made_permanent();
-    };
+        return HealthProblem::new(message, &fix).made_permanent();
+    }
     let change = if found.is_update { "update" } else { "deployment" };
     let remedy = format!(
-        "{fix}; a change needs PUT /v2/apps{app}?force=true, and DELETE /v2/deployments/{id} rolls \
-         the {change} back"
+        "{fix}; a change needs `mesoform app deploy --force`, and `mesoform app rollback {app}` \
+         undoes the {change}"
     );
     HealthProblem::new(format!("the {change} of the app {app} is stuck: {cause}"), &remedy)
         .made_permanent()

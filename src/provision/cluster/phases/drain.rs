@@ -7,7 +7,7 @@ use crate::run::{Run, RunError, RunSummary};
 use crate::{HostPaths, HostSpec, RunEvent, RunObserver, Service};
 use mesoform_mesos::Resources;
 use mesoform_transport::Exit;
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
@@ -18,6 +18,8 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Interval at which an unchanged number of instances is reported again, with the current reasons.
 /// Reasons are not compared, since some contain a countdown to the next launch.
 const REPORT_INTERVAL: Duration = Duration::from_secs(10);
+/// How long the start of a drain waits for a scheduler that restarts.
+const START_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// The scheduler's response about a drained host.
 #[derive(Debug, Deserialize)]
@@ -31,6 +33,25 @@ struct DrainStatus {
     /// The reservations on the host. `mesoform drained` adds them when a drain begins.
     #[serde(default)]
     reserved: Resources,
+    /// Only in the answer to `mesoform drained check`.
+    #[serde(default)]
+    apps: Vec<DrainedApp>,
+}
+
+/// What a drain would do to the instances of an app on one host.
+#[derive(Debug, Default, Deserialize, Serialize)]
+#[serde(default)]
+pub struct DrainedApp {
+    pub host: String,
+    pub app: String,
+    pub instances: usize,
+    /// `moves`, `restarts` (stops before its replacement starts), `stops`, or `waits` for the host.
+    pub effect: String,
+    /// Whether the app would be left without a running instance.
+    pub goes_down: bool,
+    /// The host names of all running instances.
+    #[serde(skip_serializing)]
+    running_on: Vec<String>,
 }
 
 #[derive(Debug, Deserialize)]
@@ -69,10 +90,33 @@ pub async fn drain(
     Ok((run.summary.clone(), remaining))
 }
 
+/// What [`drain`] would do.
+///
+/// # Errors
+/// No scheduler can be reached, or it is too old.
+pub async fn preview_drain(run: &mut Run, hosts: &[String]) -> Result<Vec<DrainedApp>, RunError> {
+    let hosts = find_agents(run, hosts)?;
+    connect_to(run, &[Service::Scheduler]).await?;
+    let is_drained = |host: &String| hosts.iter().any(|(_, hostname)| hostname == host);
+    let mut apps = Vec::new();
+    for (name, hostname) in &hosts {
+        let status = run_drained_command(run, "check", hostname).await.map_err(|error| {
+            error.with_suffix("; if the cluster has an earlier version, run `mesoform up`")
+        })?;
+        apps.extend(status.apps.into_iter().map(|app| {
+            let has_all = !app.running_on.is_empty() && app.running_on.iter().all(is_drained);
+            DrainedApp { host: name.clone(), goes_down: has_all && app.effect != "moves", ..app }
+        }));
+    }
+    Ok(apps)
+}
+
 /// Same as [`drain`], for a run that is connected to the hosts of the schedulers.
 pub(super) async fn move_instances(run: &Run, hosts: &[AgentHost]) -> Result<(), RunError> {
     for (name, hostname) in hosts {
-        let status = run_drained_command(run, "drain", hostname).await?;
+        let deadline = Instant::now() + START_TIMEOUT.min(run.options.deadline);
+        let mut start = async || run_drained_command(run, "drain", hostname).await;
+        let status = wait_for_scheduler(name, deadline, &*run.observer, &mut start).await?;
         for volume in status.reserved.volumes().map(volumes::describe) {
             let message =
                 format!("{name}: {volume} cannot move, so its instance waits for this host");
@@ -162,7 +206,7 @@ async fn wait_until_empty(
     let mut reported = (0, 0);
     let mut next_report = Instant::now();
     loop {
-        let drained = query().await?;
+        let drained = wait_for_scheduler(name, deadline, observer, &mut query).await?;
         if drained.instances.is_empty() {
             report("no instance runs on this host".to_owned());
             return Ok(());
@@ -174,6 +218,28 @@ async fn wait_until_empty(
         if reported != counts || Instant::now() >= next_report {
             report(drained.progress());
             (reported, next_report) = (counts, Instant::now() + REPORT_INTERVAL);
+        }
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+}
+
+/// Repeats `request` about the host `name` while no scheduler answers it.
+async fn wait_for_scheduler(
+    name: &str,
+    deadline: Instant,
+    observer: &dyn RunObserver,
+    request: &mut impl AsyncFnMut() -> Result<DrainStatus, RunError>,
+) -> Result<DrainStatus, RunError> {
+    let mut notice = Some("waiting for a scheduler".to_owned());
+    loop {
+        match request().await {
+            // The one refusal of a working scheduler: another command has undrained the host.
+            Err(RunError::Failed(cause))
+                if !cause.contains("is not drained") && Instant::now() < deadline => {}
+            result => return result,
+        }
+        if let Some(text) = notice.take() {
+            observer.on_event(RunEvent::Host { host: name.to_owned(), text });
         }
         tokio::time::sleep(POLL_INTERVAL).await;
     }
@@ -275,8 +341,8 @@ mod tests {
         let deadline = Instant::now() + Duration::from_secs(25);
         let mut states = states.iter();
         let query = async || {
-            let state: DrainStatus = serde_json::from_str(states.next().unwrap()).unwrap();
-            Ok::<_, RunError>(state)
+            let state = *states.next().unwrap();
+            serde_json::from_str::<DrainStatus>(state).map_err(|_| RunError::Failed(state.into()))
         };
         let result = wait_until_empty("h1", deadline, &observer, query).await;
         (result, observer.0.into_inner().unwrap())
@@ -293,6 +359,14 @@ mod tests {
             "h1: no instance runs on this host",
         ];
         assert_eq!(progress, expected);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_drain_waits_for_a_scheduler_that_restarts() {
+        let (result, progress) = drain_host(&[STUCK, "no answer", "no answer", "{}"]).await;
+        assert_eq!((result, progress[1].as_str()), (Ok(()), "h1: waiting for a scheduler"));
+        assert!(drain_host(&["no answer"; 30]).await.0.is_err());
+        assert!(drain_host(&["h1 is not drained"]).await.0.is_err());
     }
 
     #[tokio::test(start_paused = true)]

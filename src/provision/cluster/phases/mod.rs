@@ -52,7 +52,7 @@ pub use adopt::{AdoptResult, adopt};
 pub use backup::backup;
 pub use doctor::diagnose;
 pub use down::{Removals, down};
-pub use drain::{drain, undrain};
+pub use drain::{DrainedApp, drain, preview_drain, undrain};
 pub use force::{NewClusterPreview, force_new_cluster};
 pub use host_connection::{HostConnection, connect_hosts};
 pub use logs::logs;

@@ -3,7 +3,7 @@
 
 use super::connect;
 use crate::run::{HostRun, Run, RunError};
-use crate::{HostPaths, RunEvent, Service};
+use crate::{HostPaths, RunEvent};
 use futures::StreamExt as _;
 use mesoform_mesos::{PersistentVolume, Resources};
 use mesoform_transport::Exit;
@@ -33,7 +33,8 @@ pub(super) fn describe(volume: &PersistentVolume) -> String {
     format!("the persistent volume {name} ({} MiB)", volume.size_mib())
 }
 
-/// Connects to the agents among `hosts`. Returns their volumes, and the names of those that cannot be reached.
+/// Connects to `hosts`, each of which may have been an agent. Returns their volumes, and the names of those that cannot
+/// be reached or are not in the cluster.
 ///
 /// # Errors
 /// The volumes of a reachable host cannot be read.
@@ -41,10 +42,11 @@ pub async fn find_volumes(
     run: &mut Run,
     hosts: &[String],
 ) -> Result<(Vec<HostVolume>, Vec<String>), RunError> {
-    run.hosts.retain(|host| hosts.contains(&host.spec.name) && host.spec.runs(Service::Agent));
+    run.hosts.retain(|host| hosts.contains(&host.spec.name));
     connect::inspect(run).await;
-    let failed = run.hosts.iter().filter(|host| host.failure.is_some());
-    Ok((read(run, |_| true).await?, failed.map(|host| host.spec.name.clone()).collect()))
+    let is_read =
+        |name: &str| run.hosts.iter().any(|it| it.spec.name == name && it.failure.is_none());
+    Ok((read(run, |_| true).await?, hosts.iter().filter(|name| !is_read(name)).cloned().collect()))
 }
 
 /// The refusal to delete `volumes` without the operator's consent, if there are any.

@@ -49,4 +49,7 @@ pub struct AppProblem {
     pub deployment: Option<String>,
     /// Whether that deployment replaces an older configuration.
     pub is_update: bool,
+    /// Replaces the usual remedy for this kind.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub remedy: Option<String>,
 }

@@ -283,6 +283,10 @@ pub struct SchedulerView {
     /// Set by the leading scheduler.
     pub drained: Vec<DrainedHost>,
     /// Set by the leading scheduler.
+    pub unused_volume_count: usize,
+    /// The first of these volumes.
+    pub unused_volumes: Vec<UnusedVolume>,
+    /// Set by the leading scheduler.
     pub apps_with_problems: usize,
     /// The first of these problems.
     pub app_problems: Vec<AppProblem>,
@@ -298,6 +302,17 @@ pub struct WaitingApp {
     pub reason: String,
     /// RFC 3339.
     pub since: String,
+}
+
+/// A persistent volume that is kept, although no app uses it.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct UnusedVolume {
+    pub app: String,
+    pub path: String,
+    pub host: String,
+    /// RFC 3339.
+    pub delete_at: Option<String>,
 }
 
 /// `GET /mesoform/status` of an agent.

@@ -47,6 +47,9 @@ struct AppAnswer {
     version: Option<Timestamp>,
     differences: Vec<Difference>,
     fit: Option<Fit>,
+    /// Those of the warnings that name a volume which this change leaves without an app.
+    #[serde(rename = "unusedVolumes", skip_serializing_if = "Vec::is_empty")]
+    unused_volumes: Vec<String>,
 }
 
 pub async fn serve(
@@ -115,8 +118,11 @@ fn answer(
     state: &State,
     result: DeployResult,
     unused: Option<Vec<Offer>>,
-    warnings: Vec<String>,
+    mut warnings: Vec<String>,
 ) -> Answer {
+    let mut volumes: BTreeMap<AppId, Vec<String>> =
+        result.apps.iter().map(|it| (it.app.clone(), state.volumes_left_by(it))).collect();
+    warnings.extend(volumes.values().flatten().cloned());
     let fits = unused.map(|unused| FitEstimate::of(state, &result.apps, unused));
     let mut fits = fits.unwrap_or_default();
     let app = |AppChange { app, action, before, after }: AppChange| AppAnswer {
@@ -127,6 +133,7 @@ fn answer(
             .map(|after| differences(before.as_deref(), &after))
             .unwrap_or_default(),
         fit: fits.remove(&app),
+        unused_volumes: volumes.remove(&app).unwrap_or_default(),
         id: app,
     };
     Answer {

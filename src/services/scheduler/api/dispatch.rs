@@ -221,7 +221,9 @@ async fn respond(api: &ApiServer, handle: &LeaderHandle, api_request: ApiRequest
         ["mesoform", "deploy"] => {
             deploy::serve(handle, &api.free_resources, &api.feed.settings, api_request).await
         }
-        _ => route::route(handle, api_request).await,
+        _ => route::route(handle, api_request)
+            .await
+            .map(|it| super::volumes::with_warnings(handle, it)),
     };
     let mut response = outcome.unwrap_or_else(ErrorResponse::into_response);
     let no_cache = HeaderValue::from_static("no-cache, no-store, must-revalidate");

@@ -26,6 +26,9 @@ pub async fn serve(handle: &LeaderHandle, request: &ApiRequest, path: &[&str]) -
         _ => return Err(ErrorResponse::no_such_route()),
     };
     match request.method {
+        Method::GET | Method::HEAD if request.flag_or("dryRun", false) => {
+            Ok(reply::ok(preview(&handle.view(), &host)))
+        }
         Method::GET | Method::HEAD => {
             let view = handle.view();
             let drained = view.state.drained.get(host.as_str());
@@ -50,6 +53,30 @@ pub async fn serve(handle: &LeaderHandle, request: &ApiRequest, path: &[&str]) -
 
 fn list(view: &View) -> Response {
     reply::list("hosts", view.state.drained.values().map(|drained| show(view, drained)))
+}
+
+/// What a drain would do to the apps and pods on `host`.
+fn preview(view: &View, host: &str) -> Value {
+    let ids: BTreeSet<&AppId> = view.state.instances_on(host).map(|it| &it.app).collect();
+    let apps = ids.into_iter().filter_map(|id| view.state.apps.get(id)).map(|app| {
+        let wanted = view.state.wanted_instances(app);
+        let has_one_slot = wanted == 1 && (app.is_single_instance() || app.has_stable_index());
+        let effect = if app.is_resident() {
+            "waits"
+        } else if app.runs_on_every_agent() {
+            "stops"
+        } else if has_one_slot || app.replacement_strategy().min_healthy(wanted) == 0 {
+            "restarts"
+        } else {
+            "moves"
+        };
+        let all = || view.state.instances_of(&app.id);
+        let running_on: BTreeSet<&String> =
+            all().filter(|it| it.is_running()).map(|it| &it.host).collect();
+        let instances = all().filter(|it| it.host == host).count();
+        json!({ "app": app.id, "instances": instances, "effect": effect, "running_on": running_on })
+    });
+    json!({ "host": host, "apps": apps.collect::<Vec<_>>() })
 }
 
 /// A drained host with its remaining instances, and why their apps still wait for replacements.

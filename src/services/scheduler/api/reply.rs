@@ -181,7 +181,7 @@ pub fn deployment(status: StatusCode, id: &str, version: Timestamp) -> Response 
 /// body does not contain them, since some clients reject unknown fields.
 pub fn with_warnings(mut response: Response, warnings: &[String]) -> Response {
     for warning in warnings.iter().take(MAX_WARNINGS) {
-        tracing::warn!(warning, "a field of a definition has no effect");
+        tracing::warn!(warning, "a change was accepted with a warning");
         let plain = |c: char| if c == '"' || !(' '..='~').contains(&c) { '\'' } else { c };
         let text: String = warning.chars().map(plain).collect();
         if let Ok(value) = HeaderValue::from_str(&format!("299 mesoform \"{text}\"")) {

@@ -40,6 +40,7 @@ pub fn show(api: &ApiServer) -> Response {
         body["deployments"] = view.state.deployments().len().into();
         body["waiting"] = waiting(&view);
         body["drained"] = drained(&view);
+        super::volumes::add_to_status(&view, &mut body);
         let problems: Vec<_> = view.app_problems(Timestamp::now()).collect();
         body["apps_with_problems"] = problems.len().into();
         body["app_problems"] = problems.iter().take(MAX_APPS).map(|found| json!(found)).collect();

@@ -30,6 +30,9 @@ pub struct AppProblem {
     pub deployment: Option<String>,
     /// Whether that deployment replaces an older configuration.
     pub is_update: bool,
+    /// Set if the usual remedy for this kind would not help.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub remedy: Option<String>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
@@ -103,6 +106,7 @@ impl Check<'_> {
             cause,
             deployment: deployment.map(|(deployment, _)| deployment.id.clone()),
             is_update: deployment.is_some_and(|(_, action)| action == Action::Restart),
+            remedy: self.view.volume_remedy(self.app, kind),
         })
     }
 

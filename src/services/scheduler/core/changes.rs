@@ -114,7 +114,9 @@ impl Core {
             }
             self.check_kind(&definition)?;
             if let Some(current) = self.state.apps.get(&app) {
-                current.check_volume_change(&definition).map_err(Refusal::Invalid)?;
+                let versions = self.state.versions.get(&app).into_iter();
+                let versions = versions.flat_map(|all| all.values().map(|it| &**it));
+                current.check_volume_change(&definition, versions).map_err(Refusal::Invalid)?;
             }
             // Release the app's ports only just before assigning its new ones, so that no app
             // earlier in `definitions` takes them.

@@ -45,6 +45,7 @@ impl Core {
         self.delayed.set(app, None);
         self.placed.remove(app);
         self.update_scaling_policy(app, output);
+        self.cancel_deletion_times(app, output);
         let definition = self.state.effective_definition(app);
         if let Some(definition) = &definition {
             self.disown_unsuitable(definition, output);

@@ -98,6 +98,7 @@ impl Container {
         }
         let kind = object.choice("type", problems).unwrap_or_default();
         let volumes = Volume::read_all(object, problems).unwrap_or_default();
+        super::persistent::warn_lost_mounts(object, &volumes, problems);
         let mut port_mappings = PortMapping::read_all(object, problems);
         let docker = object.object("docker", problems);
         let mut network = None;

@@ -42,6 +42,15 @@ impl InstanceId {
         task.map(|task| (task.instance, task.app)).or_else(|| Self::parse(task_id))
     }
 
+    pub fn uuid(&self) -> &str {
+        self.0.rsplit_once(".instance-").map_or(self.as_str(), |(_, uuid)| uuid)
+    }
+
+    /// The name of the instance in the command line and the web UI.
+    pub fn short_name(&self) -> &str {
+        self.uuid().get(..8).unwrap_or(self.uuid())
+    }
+
     pub fn as_str(&self) -> &str {
         &self.0
     }

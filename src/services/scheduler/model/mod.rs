@@ -17,6 +17,7 @@ mod instance;
 mod instance_id;
 mod ip_address;
 pub mod job;
+mod labels;
 mod network;
 mod normalize;
 mod persistent;
@@ -61,6 +62,7 @@ pub use health_check::{HealthCheck, HealthProtocol, IpProtocol};
 pub use instance::{Goal, Instance, delays_next_launch, is_active_state};
 pub use instance_id::{InstanceId, TaskId};
 pub use network::{MESOS_BRIDGE, NO_NETWORK, Network, NetworkMode};
+pub use persistent::RETENTION_LABEL;
 pub use pod::{
     Pod, PodCommand, PodContainer, PodImage, PodProbe, PodResources, PodVolumeSource, VolumeMount,
 };

@@ -10,10 +10,10 @@ use super::{
 };
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
 
 /// The label for the time that the volumes of a destroyed app are kept.
-const RETENTION_LABEL: &str = "MESOFORM_VOLUME_RETENTION_SECONDS";
-const DEFAULT_RETENTION_SECONDS: u64 = 24 * 3600;
+pub const RETENTION_LABEL: &str = "MESOFORM_VOLUME_RETENTION_SECONDS";
 /// MiB.
 const MAX_SIZE: u64 = 1_000_000_000;
 /// A volume's id is a file name of at most 255 bytes, of which a UUID and separators take 37.
@@ -90,10 +90,14 @@ impl AppDefinition {
         self.container.iter().flat_map(Container::persistent_volumes).collect()
     }
 
-    /// How long the volumes are kept after the app was destroyed.
-    pub fn retention_seconds(&self) -> u64 {
-        let label = self.labels.get(RETENTION_LABEL);
-        label.and_then(|text| parse_retention(text)).unwrap_or(DEFAULT_RETENTION_SECONDS)
+    /// How long the volumes are kept after the app was destroyed; `None`: until they are wiped.
+    pub fn retention_seconds(&self) -> Option<u64> {
+        parse_retention(self.labels.get(RETENTION_LABEL)?)
+    }
+
+    /// Whether both have persistent volumes with the same paths, whatever their sizes.
+    pub fn has_same_volumes(&self, other: &Self) -> bool {
+        self.volume_sizes().keys().eq(other.volume_sizes().keys())
     }
 
     /// Sets Marathon's default strategies for resident apps.
@@ -104,17 +108,24 @@ impl AppDefinition {
         Self { upgrade_strategy, unreachable_strategy, ..self }
     }
 
+    /// An app can get further volumes, and can give them up by returning to those of one of its
+    /// `versions`.
     /// # Errors
-    /// The instances of this app could not keep their volumes as instances of `next`.
-    pub fn check_volume_change(&self, next: &Self) -> Result<(), Problems> {
-        let sizes = self.volume_sizes();
-        if sizes.is_empty() || sizes.keys().eq(next.volume_sizes().keys()) {
+    /// `next` lacks a volume in any other way, so its instances would start without their data.
+    pub fn check_volume_change<'a>(
+        &self,
+        next: &Self,
+        mut versions: impl Iterator<Item = &'a Self>,
+    ) -> Result<(), Problems> {
+        let (sizes, next_sizes) = (self.volume_sizes(), next.volume_sizes());
+        let kept = sizes.keys().filter(|path| next_sizes.contains_key(*path)).count();
+        if kept == sizes.len() || kept > 0 && versions.any(|it| it.has_same_volumes(next)) {
             return Ok(());
         }
         let paths: Vec<&str> = sizes.into_keys().collect();
         let message = format!(
-            "{} must keep its persistent volumes ({}), and cannot get further ones; only their \
-             sizes may change",
+            "{} must keep its persistent volumes ({}); it can get further ones, and their sizes \
+             may change",
             self.id,
             paths.join(", ")
         );
@@ -142,6 +153,43 @@ pub(super) fn check_residency(app: &Object<'_>, problems: &mut Problems) {
     }
 }
 
+/// Warns about the writable mounts among the `volumes` of `container` that end with the sandbox.
+pub(super) fn warn_lost_mounts(
+    container: &Object<'_>,
+    volumes: &[Volume],
+    problems: &mut Problems,
+) {
+    let persistent = volumes.iter().filter(|volume| matches!(volume, Volume::Persistent { .. }));
+    let names: Vec<&str> =
+        persistent.map(Volume::container_path).filter(|path| !path.starts_with('/')).collect();
+    for (index, volume) in volumes.iter().enumerate() {
+        if let Volume::Host { host_path, mode: VolumeMode::Rw, .. } = volume {
+            let field = format!("{}({index})/hostPath", container.path("volumes"));
+            warn_if_in_sandbox(&field, host_path, &names, problems);
+        }
+    }
+}
+
+/// Warns if `source`, the folder of a writable mount, is relative and in no `persistent` volume.
+pub(super) fn warn_if_in_sandbox(
+    field: &str,
+    source: &str,
+    persistent: &[&str],
+    problems: &mut Problems,
+) {
+    let path = Path::new(source.trim_start_matches("./"));
+    if path.is_absolute() || persistent.iter().any(|name| path.starts_with(name)) {
+        return;
+    }
+    let cure = match persistent.iter().min_by_key(|name| strsim::levenshtein(name, source)) {
+        Some(name) => format!("did you mean the persistent volume '{name}'?"),
+        None => "to keep it, replace this field by 'persistent' with a 'size' in MiB".to_owned(),
+    };
+    let message =
+        format!("'{source}' is in the sandbox, so its data is lost at the next start; {cure}");
+    problems.warn(field, &message);
+}
+
 /// Validates the persistent volumes of `app`, and the fields that they restrict.
 pub(super) fn check(app: &AppDefinition, problems: &mut Problems) {
     if app.labels.get(RETENTION_LABEL).is_some_and(|text| parse_retention(text).is_none()) {
@@ -154,7 +202,7 @@ pub(super) fn check(app: &AppDefinition, problems: &mut Problems) {
         let Volume::Persistent { container_path, mode, .. } = volume else { continue };
         let field = |name: &str| format!("/container/volumes({index})/{name}");
         let defect = path_defect(app, container_path);
-        let repeated = (!paths.insert(container_path)).then_some("must be unique");
+        let repeated = (!paths.insert(Path::new(container_path))).then_some("must be unique");
         if let Some(message) = defect.or(repeated) {
             problems.add(&field("containerPath"), message);
         }
@@ -185,10 +233,12 @@ pub(super) fn check(app: &AppDefinition, problems: &mut Problems) {
 }
 
 fn path_defect(app: &AppDefinition, path: &str) -> Option<&'static str> {
-    if path == "." || path.contains(|c: char| matches!(c, '/' | '\\') || c.is_control()) {
+    let is_valid = if path.starts_with('/') { !path.contains(':') } else { !path.contains('/') };
+    let is_plain = !path.contains(|c: char| c == '\\' || c.is_control());
+    if !is_valid || !is_plain || Path::new(path).file_name().is_none() {
         return Some(
-            "must be the name of a folder, without slashes; to mount the volume elsewhere, add a \
-             volume that has this name as its 'hostPath'",
+            "must be an absolute path without colons, such as /data, or the name of a folder in \
+             the sandbox, without slashes",
         );
     }
     let length = app.id.as_str().len() + path.len();

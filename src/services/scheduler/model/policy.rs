@@ -1,13 +1,13 @@
 //! The labels that change how the instances of an app are deployed.
 
-use super::read::{MAX_SECONDS, Object};
+use super::read::MAX_SECONDS;
 use super::{AppDefinition, Constraint, Operator, Problems};
 
 const DEADLINE: &str = "MESOFORM_DEADLINE_SECONDS";
 pub const EVERY_AGENT: &str = "MESOFORM_EVERY_AGENT";
 const STABLE_INDEX: &str = "MESOFORM_STABLE_INDEX";
 const SINGLE_INSTANCE: &str = "MARATHON_SINGLE_INSTANCE_APP";
-pub(super) const LABELS: [&str; 3] = [DEADLINE, EVERY_AGENT, STABLE_INDEX];
+const LABELS: [&str; 3] = [DEADLINE, EVERY_AGENT, STABLE_INDEX];
 
 impl AppDefinition {
     /// The time after which a deployment of this version is rolled back, if it has not finished.
@@ -74,23 +74,6 @@ pub(super) fn validate(app: &AppDefinition, problems: &mut Problems) {
     }
 }
 
-/// Warns about labels that are probably meant as one of [`LABELS`].
-pub(super) fn warn_misspelt(app: &Object<'_>, problems: &mut Problems) {
-    let labels = app.get("labels").and_then(|labels| labels.as_object());
-    for name in labels.into_iter().flat_map(|labels| labels.keys()) {
-        let is_similar = |label: &&str| {
-            strsim::damerau_levenshtein(&name.to_uppercase(), label) <= 2
-                || label
-                    .strip_suffix("_SECONDS")
-                    .is_some_and(|start| name.eq_ignore_ascii_case(start))
-        };
-        if let Some(label) = LABELS.into_iter().find(is_similar).filter(|label| label != name) {
-            let path = format!("{}/{name}", app.path("labels"));
-            problems.warn(&path, &format!("has no effect; did you mean {label}?"));
-        }
-    }
-}
-
 fn depends_on_other_instances(constraint: &Constraint) -> bool {
     match constraint.operator {
         Operator::Like | Operator::Unlike | Operator::Is => false,
@@ -98,21 +81,5 @@ fn depends_on_other_instances(constraint: &Constraint) -> bool {
         // Under Marathon, this constraint and many `instances` imitate one instance on each agent.
         Operator::Unique => !matches!(constraint.field.as_str(), "hostname" | "@hostname"),
         Operator::MaxPer | Operator::GroupBy => true,
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use crate::model::AppUpdate;
-    use serde_json::json;
-
-    #[test]
-    fn misspelt_labels_are_named() {
-        let warnings =
-            |label: &str| AppUpdate::read(&json!({ "labels": { label: "1" } })).unwrap().warnings;
-        for label in ["MESOFORM_DEADLINE", "mesoform_stable_index", "MESOFORM_EVERY_AGNET"] {
-            assert!(warnings(label)[0].contains("did you mean MESOFORM_"), "{label}");
-        }
-        assert!(warnings("MESOFORM_DEADLINE_SECONDS").is_empty() && warnings("team").is_empty());
     }
 }

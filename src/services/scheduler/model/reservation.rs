@@ -15,23 +15,40 @@ const APP_LABEL: &str = "marathon_app_id";
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Reservation {
+    /// The volumes that the last launch has mounted.
     pub volumes: Vec<LocalVolume>,
+    /// The other volumes on the agent, such as those of an update that was rolled back.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unmounted: Vec<LocalVolume>,
     /// Whether an offer has contained the volumes. No task is launched before that, so a
     /// reservation that was never created can be given up without losing data.
     pub is_created: bool,
     pub claim: Claim,
+    /// While a wiped instance waits for its replacement: this suspended one must not take its place,
+    /// and only starts if the app wants more instances than this.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub suspended_up_to: Option<u32>,
 }
 
 /// Why a reservation is kept.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[serde(rename_all = "camelCase", rename_all_fields = "camelCase")]
 pub enum Claim {
     /// It belongs to an app, which may be suspended.
     Held,
-    /// Its app was destroyed. The deadline only applies in the quorum with this id: if the record is
-    /// restored from a backup, the app may have taken the volumes back in the meantime.
-    Retained { until: Timestamp, quorum: u64 },
-    /// No app uses it, and nobody has asked to delete it.
+    /// It has lost its app. Only the volumes stay reserved.
+    Retained {
+        /// Release 0.3.0 deletes the volumes at this time, which it set without a request. So this
+        /// version never acts on it, and writes [`Timestamp::NEVER`].
+        until: Timestamp,
+        /// `delete_at` only applies in the quorum with this id: if the record is restored from a
+        /// backup, the app may have taken the volumes back in the meantime.
+        quorum: u64,
+        /// The time that a label of the removed app has asked for.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        delete_at: Option<Timestamp>,
+    },
+    /// An agent has it, and it had no record.
     Unknown,
     /// It is deleted as soon as its agent offers it.
     Deleting,
@@ -49,21 +66,54 @@ pub struct LocalVolume {
 }
 
 impl Reservation {
-    /// Whether these are the volumes that `app` defines, whatever their sizes.
+    pub fn new(volumes: Vec<LocalVolume>, is_created: bool, claim: Claim) -> Self {
+        Self { volumes, unmounted: Vec::new(), is_created, claim, suspended_up_to: None }
+    }
+
+    pub fn all_volumes(&self) -> impl Iterator<Item = &LocalVolume> {
+        self.volumes.iter().chain(&self.unmounted)
+    }
+
+    pub fn volume_at(&self, path: &str) -> Option<&LocalVolume> {
+        self.all_volumes().find(|volume| volume.container_path == path)
+    }
+
+    /// Whether `app` defines one of these volumes. The others are added before a launch.
     pub fn suits(&self, app: &AppDefinition) -> bool {
-        let sizes = app.volume_sizes();
-        app.is_resident()
-            && sizes.len() == self.volumes.len()
-            && self.volumes.iter().all(|volume| sizes.contains_key(volume.container_path.as_str()))
+        app.volume_sizes().keys().any(|path| self.volume_at(path).is_some())
+    }
+
+    /// Whether these are the volumes of a former app that `app` can use without further ones.
+    pub fn is_recovered_by(&self, app: &AppDefinition) -> bool {
+        matches!(self.claim, Claim::Retained { .. })
+            && app.is_resident()
+            && app.volume_sizes().keys().all(|path| self.volume_at(path).is_some())
     }
 
     /// Whether `resources` include all volumes.
     pub fn is_in(&self, resources: &Resources) -> bool {
-        self.volumes.iter().all(|volume| volume.find_in(resources).is_some())
+        self.all_volumes().all(|volume| volume.find_in(resources).is_some())
+    }
+
+    /// This reservation with the further volumes that its agent has `reserved` for the instance.
+    pub fn with_volumes_in(&self, reserved: &Resources) -> Self {
+        let is_new = |found: &&PersistentVolume| {
+            self.all_volumes().all(|volume| volume.persistence_id != found.id)
+        };
+        let mut complete = self.clone();
+        complete.unmounted.extend(reserved.volumes().filter(is_new).map(LocalVolume::from));
+        complete
     }
 }
 
 impl LocalVolume {
+    /// The id follows from the arguments, so two leaders cannot create two volumes for one path.
+    pub fn new(app: &AppId, instance: &InstanceId, path: &str, size: u64) -> Self {
+        // An id has no slashes, and a path no colons.
+        let (app, name, uuid) = (app.safe_path(), path.replace('/', ":"), instance.uuid());
+        Self { persistence_id: format!("{app}#{name}#{uuid}"), container_path: path.into(), size }
+    }
+
     pub fn find_in<'a>(&self, resources: &'a Resources) -> Option<&'a PersistentVolume> {
         resources.volumes().find(|volume| volume.id == self.persistence_id)
     }
@@ -101,10 +151,27 @@ impl Instance {
         self.reservation.as_ref().map(|reservation| reservation.claim)
     }
 
+    pub fn has_created_volumes(&self) -> bool {
+        self.reservation.as_ref().is_some_and(|reservation| reservation.is_created)
+    }
+
     pub fn is_stopped(&self) -> bool {
         self.stopped_at.is_some()
     }
 
+    /// When the volumes are deleted, unless an app gets their id before.
+    pub fn delete_at(&self) -> Option<Timestamp> {
+        match self.claim()? {
+            Claim::Retained { delete_at, .. } => delete_at,
+            _ => None,
+        }
+    }
+
+    pub fn all_volumes(&self) -> impl Iterator<Item = &LocalVolume> {
+        self.reservation.iter().flat_map(Reservation::all_volumes)
+    }
+
+    /// The volumes that the instance's tasks mount.
     pub fn volumes(&self) -> &[LocalVolume] {
         self.reservation.as_ref().map_or(&[], |reservation| &reservation.volumes)
     }
@@ -125,21 +192,29 @@ impl Instance {
 
     /// The part of the instance's `reserved` resources that it should give up.
     pub fn releasable_part_of(&self, reserved: &Resources) -> Resources {
-        let volumes = match self.claim().filter(|_| self.is_stopped()) {
-            Some(Claim::Deleting) => self.volumes(),
-            Some(Claim::Retained { .. }) => &[],
+        let is_deleted = match self.claim().filter(|_| self.is_stopped()) {
+            Some(Claim::Deleting) => true,
+            Some(Claim::Retained { .. }) => false,
             Some(Claim::Held | Claim::Unknown) | None => return Resources::new(),
         };
         let mut releasable = reserved.without_volumes();
-        for volume in volumes.iter().filter_map(|volume| volume.find_in(reserved)) {
+        let deleted = self.all_volumes().filter(|_| is_deleted);
+        for volume in deleted.filter_map(|volume| volume.find_in(reserved)) {
             releasable.add(&volume.clone().into());
         }
         releasable
     }
 
     pub fn volume_resources(&self) -> Resources {
+        self.resources_of(self.volumes())
+    }
+
+    pub fn resources_of<'a>(
+        &self,
+        volumes: impl IntoIterator<Item = &'a LocalVolume>,
+    ) -> Resources {
         let mut resources = Resources::new();
-        for volume in self.volumes() {
+        for volume in volumes {
             resources.add(&Resources::from(PersistentVolume {
                 reservations: vec![mesos_reservation(&self.id, &self.app)],
                 id: volume.persistence_id.clone(),

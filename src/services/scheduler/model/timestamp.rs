@@ -8,6 +8,9 @@ use std::str::FromStr;
 pub struct Timestamp(i64);
 
 impl Timestamp {
+    /// The start of the year 9999.
+    pub const NEVER: Self = Self(253_370_764_800_000);
+
     /// From milliseconds since 1970.
     #[cfg(test)]
     pub const fn from_millis(millis: i64) -> Self {

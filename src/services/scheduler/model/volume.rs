@@ -20,7 +20,7 @@ pub enum Volume {
     Host { container_path: String, host_path: String, mode: VolumeMode },
     /// A file that contains the value of a secret.
     Secret { container_path: String, secret: String },
-    /// A folder in the sandbox whose data outlives the task.
+    /// A folder whose data outlives the task. A relative path is in the sandbox.
     Persistent { container_path: String, persistent: Persistent, mode: VolumeMode },
     /// A volume of the container engine.
     External { container_path: String, external: External, mode: VolumeMode },
@@ -48,7 +48,7 @@ impl Volume {
             let secret = object.required("secret", problems)?;
             return Some(Self::Secret { container_path: container_path?, secret });
         }
-        if object.get("mode").is_none() {
+        if object.get("mode").is_none() && object.get("persistent").is_none() {
             problems.add(&object.path("mode"), MISSING_FIELD);
         }
         if object.get("external").is_some() {
@@ -72,7 +72,7 @@ impl Volume {
                 problems.add(&object.path("hostPath"), "must not be set for a persistent volume");
             }
             let persistent = Persistent::read(object, problems);
-            let mode = object.choice("mode", problems)?;
+            let mode = object.choice("mode", problems).unwrap_or(VolumeMode::Rw);
             return Some(Self::Persistent {
                 container_path: container_path?,
                 persistent: persistent?,

@@ -117,7 +117,7 @@ function destroy(kind, id, apps) {
   confirmChange({
     title: `Destroy ${id}?`,
     body: () => html`<p>This stops ${instancesOf(apps)}, and deletes ${lost}. It cannot be undone. Persistent volumes
-      can be recovered for some time, on the page Volumes.</p>`,
+      stay on the page Volumes until you wipe them, or for the time in the label MESOFORM_VOLUME_RETENTION_SECONDS.</p>`,
     verb: "Destroy",
     isDangerous: true,
     async run(force) {

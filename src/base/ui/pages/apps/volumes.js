@@ -26,6 +26,7 @@ const TONES = {
   deleting: "busy",
   retained: "warn",
   unknown: "warn",
+  unused: "warn",
   missing: "bad",
 };
 
@@ -94,8 +95,8 @@ function columns(all, usage, showsApp) {
 }
 
 /** @param {Volume} volume */
-function hasNoApp({ state }) {
-  return state === "retained" || state === "unknown";
+function hasNoApp({ state, appExists }) {
+  return !appExists && (state === "retained" || state === "unknown");
 }
 
 /**

@@ -8,7 +8,7 @@ const LAST_AGENT: &str =
     "a1.example.org:\n  services:\n    agent: {active: active, view: {service: agent,";
 
 fn diagnosis(spec: &ClusterSpec, reports: &Reports) -> String {
-    Health::of(spec, reports).with_diagnosis(spec, reports).messages().join("\n")
+    Health::of(spec, reports).with_diagnosis(spec, reports).with_apps(reports).messages().join("\n")
 }
 
 /// The diagnosis of problems that `up` and `restart` must not wait for.
@@ -90,15 +90,17 @@ fn standby_that_does_not_know_the_leader_is_reported() {
 #[test]
 fn apps_are_reported_with_cause_and_remedy() {
     let apps = format!(
-        r#"{SCHEDULER}, apps_with_problems: 4, app_problems: [
+        r#"{SCHEDULER}, apps_with_problems: 5, app_problems: [
         {{app: /a, kind: crashing, cause: "it failed:\nall is well"}},
         {{app: /b, kind: unhealthy, cause: the check fails, deployment: d1, is_update: true}},
-        {{app: /c, kind: of a newer version, cause: a cause, deployment: d2}}]"#
+        {{app: /c, kind: of a newer version, cause: a cause, deployment: d2}},
+        {{app: /db, kind: unreachable, cause: a cause, remedy: repair h5}}]"#
     );
     assert_snapshot!(diagnosis_only(&spec(), &reports_with(SCHEDULER, &apps)), @r"
-    the app /a does not run as defined: it failed: all is well; correct the app (its output is in `stderr` in the task's sandbox)
-    the update of the app /b is stuck: the check fails; correct the app or its health check, or raise `gracePeriodSeconds`; a change needs PUT /v2/apps/b?force=true, and DELETE /v2/deployments/d1 rolls the update back
-    the deployment of the app /c is stuck: a cause; check the app's tasks (GET /v2/tasks); a change needs PUT /v2/apps/c?force=true, and DELETE /v2/deployments/d2 rolls the deployment back
+    the app /a does not run as defined: it failed: all is well; correct the app (`mesoform app logs /a` shows its output)
+    the update of the app /b is stuck: the check fails; correct the app or its health check, or raise `gracePeriodSeconds`; a change needs `mesoform app deploy --force`, and `mesoform app rollback /b` undoes the update
+    the deployment of the app /c is stuck: a cause; `mesoform app show /c` shows its instances; a change needs `mesoform app deploy --force`, and `mesoform app rollback /c` undoes the deployment
+    the app /db does not run as defined: a cause; repair h5
     more apps have problems (1); `mesoform status --output json` lists up to 100, as `app_problems`
     ");
 }

@@ -1,8 +1,8 @@
 //! Instances with persistent volumes.
 
-use super::simulation::{Simulation, id};
-use crate::core::{Command, KillScope};
-use crate::model::Claim;
+use super::simulation::{Simulation, id, update};
+use crate::core::{Change, Command, KillScope};
+use crate::model::{Claim, RETENTION_LABEL, Timestamp};
 use mesoform_mesos::{Resources, TaskState};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -17,6 +17,15 @@ pub(super) fn database(instances: u32, size: u32) -> Value {
     })
 }
 
+/// A database with these volumes, which are deleted a day after its removal.
+fn with_paths(paths: &[&str]) -> Value {
+    let mut app = database(1, 100);
+    let volume = |path| json!({ "containerPath": path, "persistent": { "size": 100 } });
+    app["container"]["volumes"] = paths.iter().map(volume).collect();
+    app["labels"][RETENTION_LABEL] = DAY.to_string().into();
+    app
+}
+
 fn with_database(instances: u32) -> Simulation {
     let mut simulation = Simulation::with_agents(3);
     simulation.create(database(instances, 100)).settle().expect_deployed();
@@ -26,6 +35,15 @@ fn with_database(instances: u32) -> Simulation {
 impl Simulation {
     fn claims(&self) -> Vec<Claim> {
         self.state().with_reservation().iter().filter_map(|instance| instance.claim()).collect()
+    }
+
+    fn unused_paths(&self) -> Vec<String> {
+        self.state().unused_volumes().iter().map(|(_, it)| it.container_path.clone()).collect()
+    }
+
+    fn database_remedy(&self) -> String {
+        let view = self.core.view(self.now());
+        view.app_problem(&id("/db"), self.now().wall).unwrap().remedy.unwrap()
     }
 
     fn reason(&self) -> String {
@@ -100,6 +118,8 @@ fn an_instance_waits_for_its_agent_even_if_that_gets_a_new_id() {
     let mut simulation = with_database(1);
     let volumes = simulation.volumes();
     simulation.agent_lost(0).wait(3600.0).settle().expect_launches(1);
+    let remedy = simulation.database_remedy();
+    assert!(remedy.contains("the volume data") && remedy.contains("app wipe /db "), "{remedy}");
     simulation.agent_back_with_new_id(0).settle().expect_running("/db", 1);
     assert_eq!(simulation.mounted_volumes(), volumes);
 }
@@ -110,6 +130,7 @@ fn an_instance_on_a_drained_host_stops_and_waits() {
     simulation.command(Command::Drain { host: "h1".to_owned() }).unwrap();
     assert_eq!(simulation.settle().task_count("/db"), 0);
     assert_eq!(simulation.reason(), "waits for its volumes on h1: the host is drained");
+    assert!(simulation.wait(31.0).database_remedy().contains("`mesoform undrain h1`"));
     simulation.command(Command::Undrain { host: "h1".to_owned() }).unwrap();
     assert_eq!(simulation.settle().hosts("/db"), ["h1"]);
 }
@@ -138,14 +159,16 @@ fn a_wiped_instance_on_a_lost_agent_is_replaced_and_deleted_when_that_returns() 
 }
 
 #[test]
-fn a_destroyed_app_can_take_its_volumes_back_for_a_day() {
+fn a_destroyed_app_keeps_its_volumes_unless_its_label_sets_a_time() {
     let mut simulation = with_database(1);
     let volumes = simulation.volumes();
     simulation.delete("/db").expect_deployed().settle();
     assert_eq!(simulation.reserved().to_string(), "disk:100");
-    simulation.wait(DAY - 600.0).failover().settle().create(database(0, 100));
+    simulation.wait(2.0 * DAY).failover().settle().create(database(0, 100));
     assert_eq!(simulation.wait(DAY).settle().scale("/db", 1).settle().mounted_volumes(), volumes);
-    simulation.delete("/db").wait(DAY).settle();
+    simulation.put("/db", with_paths(&["data"])).unwrap();
+    assert_eq!(simulation.delete("/db").wait(DAY - 600.0).settle().volumes(), volumes);
+    simulation.failover().wait(600.0).settle();
     assert!(simulation.reserved().is_empty() && simulation.claims().is_empty());
     assert!(simulation.suppressed);
 }
@@ -163,10 +186,11 @@ fn volumes_that_a_backup_does_not_know_are_kept_until_their_app_returns() {
 #[test]
 fn a_retention_from_a_backup_deletes_nothing() {
     let mut simulation = with_database(1);
+    simulation.put("/db", with_paths(&["data"])).unwrap();
     let backup = simulation.delete("/db").records.clone();
     let volumes = simulation.create(database(1, 100)).settle().wait(2.0 * DAY).volumes();
     assert_eq!(simulation.restore(&backup).settle().volumes(), volumes);
-    assert_eq!(simulation.claims(), [Claim::Unknown]);
+    assert_eq!(simulation.unused_paths(), ["data"]);
 }
 
 #[test]
@@ -190,10 +214,8 @@ fn a_rollback_to_a_version_without_volumes_keeps_them() {
     let deployment = simulation.last_deployment_id.clone();
     simulation.command(Command::Cancel { deployment, force: false }).unwrap();
     simulation.settle().expect_deployed().expect_running("/db", 1);
-    assert_eq!(
-        (simulation.mounted_volumes().len(), simulation.claims()),
-        (0, vec![Claim::Unknown])
-    );
+    assert_eq!(simulation.unused_paths(), ["data"]);
+    assert_eq!(simulation.reserved().to_string(), "disk:100");
 }
 
 #[test]
@@ -212,4 +234,90 @@ fn a_stable_index_stays_with_its_volume() {
     assert_ne!(by_index(&mut simulation)[&0], before[&0]);
     let after = by_index(simulation.scale("/db", 3));
     assert_eq!((&after[&1], &after[&2]), (&before[&1], &before[&2]));
+}
+
+#[test]
+fn no_time_runs_while_an_app_has_the_id() {
+    let mut waiting = with_paths(&["data"]);
+    waiting["dependencies"] = json!(["/first"]);
+    for returning in [waiting, with_paths(&["renamed"]), with_paths(&[])] {
+        let mut simulation = Simulation::with_agents(1);
+        let volumes = simulation.create(with_paths(&["data"])).settle().volumes();
+        let apps = [("/db", returning), ("/first", json!({ "cmd": "run", "cpus": 99 }))];
+        let changes = apps.map(|(app, it)| Change { app: id(app), update: update(&it) }).into();
+        let command = Command::Update { changes, partial: false, may_create: true, force: false };
+        simulation.delete("/db").settle().command(command).unwrap();
+        simulation.wait(DAY).settle().delete("/db").settle();
+        assert!(simulation.volumes().is_superset(&volumes));
+    }
+}
+
+#[test]
+fn the_timer_of_an_earlier_release_is_cancelled() {
+    let mut simulation = with_database(1);
+    let volumes = simulation.delete("/db").settle().volumes();
+    let (never, now) = (Timestamp::NEVER.to_string(), simulation.now().wall.to_string());
+    simulation.records.values_mut().for_each(|record| *record = record.replace(&never, &now));
+    assert_eq!(simulation.failover().settle().volumes(), volumes);
+    assert!(simulation.records.values().any(|it| it.contains(r#""until":"9999-01-01T"#)));
+}
+
+#[test]
+fn an_app_gets_further_volumes_and_keeps_its_data_through_a_failover() {
+    for (is_removed, operations) in
+        [false, true].into_iter().flat_map(|it| [(it, 0), (it, 1), (it, 2)])
+    {
+        let mut simulation = with_database(1);
+        let volumes = simulation.volumes();
+        if is_removed {
+            simulation.delete("/db").settle();
+        }
+        simulation.put("/db", with_paths(&["data", "/var/log"])).unwrap();
+        simulation.crash_between_operations(operations).settle().expect_deployed();
+        let mounted = simulation.mounted_volumes();
+        assert!(mounted.len() == 2 && mounted.is_superset(&volumes), "{mounted:?}");
+        assert_eq!(simulation.reserved().scalar("disk"), 200.0);
+    }
+}
+
+#[test]
+fn a_rollback_keeps_a_further_volume_for_the_next_update() {
+    for has_deadline in [false, true] {
+        let mut simulation = with_database(1);
+        let (first, mut app) = (simulation.volumes(), with_paths(&["data", "logs"]));
+        app["labels"]["MESOFORM_DEADLINE_SECONDS"] = "60".into();
+        simulation.put("/db", app.clone()).unwrap();
+        if has_deadline {
+            simulation.send_offers().wait(61.0);
+        } else {
+            assert!(simulation.settle().put("/db", with_paths(&["logs"])).is_err());
+            simulation.put("/db", database(1, 100)).unwrap();
+        }
+        assert_eq!(simulation.settle().expect_deployed().mounted_volumes(), first);
+        assert_eq!(simulation.unused_paths(), ["logs"]);
+        let both = simulation.volumes();
+        simulation.put("/db", app).unwrap();
+        assert_eq!(simulation.settle().mounted_volumes(), both);
+    }
+}
+
+#[test]
+fn an_app_that_returns_with_other_volumes_keeps_the_common_ones() {
+    let mut simulation = Simulation::with_agents(3);
+    let volumes = simulation.create(with_paths(&["data", "logs"])).settle().volumes();
+    simulation.delete("/db").settle().create(with_paths(&["data", "wal"])).settle();
+    assert_eq!(simulation.mounted_volumes().intersection(&volumes).count(), 1);
+    assert_eq!(simulation.unused_paths(), ["logs"]);
+    assert!(simulation.scale("/db", 0).wipe_database().settle().reserved().is_empty());
+}
+
+#[test]
+fn a_suspended_instance_does_not_replace_a_wiped_one() {
+    let mut simulation = with_database(2);
+    let old = simulation.volumes();
+    let task = simulation.scale("/db", 1).settle().state().all_instances()[0].task_id();
+    simulation.command(Command::Wipe { scope: KillScope::Tasks(vec![task]) }).unwrap();
+    simulation.failover().settle().expect_running("/db", 1);
+    assert!(simulation.mounted_volumes().is_disjoint(&old));
+    assert_eq!(simulation.scale("/db", 2).settle().mounted_volumes().intersection(&old).count(), 1);
 }

@@ -2,10 +2,11 @@
 //! are restarted in place, and keep their volumes when the app is scaled down.
 
 use crate::core::converge::{Ready, excess, kill_order};
-use crate::core::{Core, Now, Output};
+use crate::core::{Core, Now, Output, State};
 use crate::model::{AppDefinition, Claim, Goal, Instance};
 use mesoform_mesos::TaskState;
 use std::cmp::Reverse;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 impl Core {
@@ -20,14 +21,16 @@ impl Core {
         for instance in self.surplus(app, wanted) {
             self.set_claim(&instance, Claim::Held, Goal::Decommissioned, output);
         }
-        let lacking = wanted.saturating_sub(self.members(app).len());
-        for instance in self.spare_instances(app, wanted).into_iter().take(lacking) {
+        for instance in self.state.instances_to_resume(app, wanted) {
             let goal = if instance.is_stopped() { Goal::Running } else { Goal::Replaced };
             self.set_claim(&instance, Claim::Held, goal, output);
         }
         self.restart_outdated(app, wanted, output);
 
         let members = self.members(app);
+        if members.iter().filter(|instance| instance.has_created_volumes()).count() >= wanted {
+            self.keep_suspended(&app.id, None, output);
+        }
         let stopped = members.iter().filter(|instance| instance.is_stopped()).count();
         // A wiped instance is replaced only after it has ended.
         let others = self.state.instances_of(&app.id).filter(|i| i.claim() != Some(Claim::Held));
@@ -68,20 +71,6 @@ impl Core {
         members
     }
 
-    /// The instances whose volumes `app` takes before it gets new ones: first those that ran last.
-    fn spare_instances(&self, app: &AppDefinition, wanted: usize) -> Vec<Arc<Instance>> {
-        let is_spare = |instance: &&Arc<Instance>| {
-            let reservation = instance.reservation.as_ref();
-            !instance.is_active()
-                && has_wanted_index(instance, app, wanted)
-                && reservation.is_some_and(|it| it.claim != Claim::Deleting && it.suits(app))
-        };
-        let mut spare: Vec<_> =
-            self.state.with_reservation_of(&app.id).filter(is_spare).cloned().collect();
-        spare.sort_by_key(|i| (i.claim() != Some(Claim::Held), i.stopped_at.map(Reverse)));
-        spare
-    }
-
     /// Stops instances that have an old configuration or are on a drained host, as far as the
     /// upgrade strategy allows.
     fn restart_outdated(&mut self, app: &AppDefinition, wanted: usize, output: &mut Output) {
@@ -108,6 +97,30 @@ impl Core {
 
     fn ready_ids<'a>(&self, instances: &'a [Arc<Instance>]) -> Ready<'a> {
         instances.iter().filter(|i| self.is_ready(i)).map(|i| &i.id).collect()
+    }
+}
+
+impl State {
+    /// The instances whose volumes `app` takes before it gets new ones: first those that ran last.
+    pub(super) fn instances_to_resume(
+        &self,
+        app: &AppDefinition,
+        wanted: usize,
+    ) -> Vec<Arc<Instance>> {
+        let (members, mut spare): (Vec<_>, Vec<_>) =
+            self.with_reservation_of(&app.id).partition(|instance| instance.is_active());
+        spare.retain(|instance| {
+            has_wanted_index(instance, app, wanted)
+                && instance.reservation.as_ref().is_some_and(|it| {
+                    let may_start = it.suspended_up_to.is_none_or(|limit| wanted > limit as usize);
+                    may_start && it.claim != Claim::Deleting && it.suits(app)
+                })
+        });
+        spare.sort_by_key(|i| (i.claim() == Some(Claim::Unknown), i.stopped_at.map(Reverse)));
+        // The volumes of several former apps with this id may have the same index.
+        let mut indexes: BTreeSet<u32> = members.iter().filter_map(|i| i.index).collect();
+        spare.retain(|i| !app.has_stable_index() || i.index.is_none_or(|it| indexes.insert(it)));
+        spare.into_iter().take(wanted.saturating_sub(members.len())).cloned().collect()
     }
 }
 

@@ -123,10 +123,12 @@ impl Core {
         for instance in &instances {
             let agent = agents.get(&instance.id).copied();
             let instance = self.follow_agent(instance, agent, now, output);
-            let instance = self.end_retention(instance, now, output);
+            self.check_retention(&instance, now, output);
+            let instance = self.latest(&instance);
             if list.hosts.contains(agent.map_or(&instance.host, |agent| &agent.host)) {
                 let reserved = agent.map(|agent| instance.reserved_part_of(&agent.reserved));
                 let reserved = reserved.unwrap_or_default();
+                let instance = self.record_further_volumes(&instance, &reserved, output);
                 let Some(instance) = self.compare(instance, &reserved, now, output) else {
                     continue;
                 };
@@ -198,8 +200,8 @@ impl Core {
         let reserved = instance.reserved_part_of(&agent.reserved);
         let volumes: Vec<LocalVolume> = reserved.volumes().map(LocalVolume::from).collect();
         tracing::warn!(instance = %instance.id, host = agent.host, %reserved, "found a reservation without a record");
-        let claim = if volumes.is_empty() { Claim::Deleting } else { Claim::Unknown };
-        let reservation = Reservation { volumes, is_created: true, claim };
+        let is_created = true;
+        let reservation = Reservation::new(volumes, is_created, Claim::Unknown);
         let instance = Instance { goal: Goal::Decommissioned, ..instance };
         self.store_instance(Arc::new(instance.before_first_launch(reservation)), output);
     }
@@ -225,21 +227,22 @@ impl Core {
         self.latest(instance)
     }
 
-    fn end_retention(
+    /// A record lacks the volumes that were added for a launch that did not follow, or after a backup.
+    fn record_further_volumes(
         &mut self,
-        instance: Arc<Instance>,
-        now: Now,
+        instance: &Arc<Instance>,
+        reserved: &Resources,
         output: &mut Output,
     ) -> Arc<Instance> {
-        let claim = match instance.claim() {
-            Some(Claim::Retained { quorum, .. }) if quorum != self.state.quorum_id => {
-                Claim::Unknown
+        if let Some(recorded) = &instance.reservation {
+            let mut found = recorded.with_volumes_in(reserved);
+            // Nobody has asked to delete the volumes of a reservation that seemed to have none.
+            if recorded.volumes.is_empty() && found != *recorded {
+                found = Reservation::new(found.unmounted, found.is_created, Claim::Unknown);
             }
-            Some(Claim::Retained { until, .. }) if until <= now.wall => Claim::Deleting,
-            _ => return instance,
-        };
-        self.set_claim(&instance, claim, Goal::Decommissioned, output);
-        self.latest(&instance)
+            self.set_reservation(instance, found, output);
+        }
+        self.latest(instance)
     }
 
     /// Compares `instance` with what is `reserved` for it on its host. Returns `None` if that was
@@ -266,9 +269,7 @@ impl Core {
             self.expunge(&instance.app, &instance.id, output);
             return None;
         }
-        if reservation.claim != Claim::Deleting {
-            self.set_claim(&instance, Claim::Deleting, Goal::Decommissioned, output);
-        }
+        self.release_if_empty(&instance, reserved, output);
         Some(self.latest(&instance))
     }
 

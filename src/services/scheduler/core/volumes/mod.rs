@@ -6,7 +6,9 @@
 
 mod claims;
 mod converge;
+mod deletion;
 mod listing;
 mod placing;
+mod report;
 
 pub use listing::{ReservationList, ReservationPolling};

@@ -23,13 +23,10 @@ impl Core {
     ) -> Option<Arc<Instance>> {
         let ports = offer_plan.reserve(app, &mut self.random)?;
         let id = InstanceId::new(&app.id, self.random.uuid());
-        let volume = |(path, size): (&str, u64)| LocalVolume {
-            persistence_id: format!("{}#{path}#{}", app.id.safe_path(), self.random.uuid()),
-            container_path: path.to_owned(),
-            size,
-        };
+        let volume = |(path, size)| LocalVolume::new(&app.id, &id, path, size);
         let volumes = app.volume_sizes().into_iter().map(volume).collect();
-        let reservation = Reservation { volumes, is_created: false, claim: Claim::Held };
+        let is_created = false;
+        let reservation = Reservation::new(volumes, is_created, Claim::Held);
         let instance = new_instance(id, app, &offer_plan.offer, ports, now.wall);
         let instance = Instance { index: self.free_indexes(app).next(), ..instance };
         let instance = Arc::new(instance.before_first_launch(reservation));
@@ -80,9 +77,14 @@ impl Core {
     ) -> Option<()> {
         // Plan as if the reservation were released, and then keep what is still needed.
         let reserved = stopped.reserved_part_of(&offer_plan.offer.reserved);
+        let reservation = next_reservation(stopped, app, &reserved)?;
+        let mut usable = reserved.clone();
+        for volume in reservation.unmounted.iter().filter_map(|it| it.find_in(&reserved)) {
+            usable.subtract(&volume.clone().into());
+        }
         let mut released = OfferPlan::new(offer_plan.offer.clone());
         released.offer.reserved.subtract(&reserved);
-        released.offer.resources.add(&reserved.flatten());
+        released.offer.resources.add(&usable.flatten());
         // The instance cannot move, so constraints on the distribution of instances do not apply.
         if let Some(mismatch) =
             released.mismatch(app, &PlacementRules::of(app), &Default::default())
@@ -95,9 +97,15 @@ impl Core {
         let ports = released.reserve_preferring(app, &stopped.ports, &mut self.random)?;
         let instance = next_incarnation(stopped, app, &released.offer, ports, now);
         let index = self.free_indexes(app).next().map(|free| stopped.index.unwrap_or(free));
-        let instance = Arc::new(Instance { index, ..instance });
+        let has_all_volumes = reservation.is_in(&reserved);
+        let instance = Arc::new(Instance { index, reservation: Some(reservation), ..instance });
         offer_plan.offer = released.offer;
         offer_plan.operations.extend(resize(&reserved, &instance, app));
+        if !has_all_volumes {
+            // As for a new instance, only a later offer proves that the agent has stored them.
+            self.reservation_polling.expect_change(now);
+            return None;
+        }
         self.store_instance(instance.clone(), output);
         offer_plan.add(Launch { instance, app: app.clone() }, max_task_size(app));
         Some(())
@@ -125,6 +133,25 @@ impl Core {
     }
 }
 
+/// The reservation with which `stopped` is launched from `app`. Volumes that are not `reserved` yet
+/// are new.
+fn next_reservation(
+    stopped: &Instance,
+    app: &AppDefinition,
+    reserved: &Resources,
+) -> Option<Reservation> {
+    let (present, sizes) =
+        (stopped.reservation.as_ref()?.with_volumes_in(reserved), app.volume_sizes());
+    let volumes = sizes.iter().map(|(path, &size)| match present.volume_at(path) {
+        Some(volume) => LocalVolume { size, ..volume.clone() },
+        None => LocalVolume::new(&app.id, &stopped.id, path, size),
+    });
+    let unmounted =
+        present.all_volumes().filter(|it| !sizes.contains_key(it.container_path.as_str()));
+    let (unmounted, is_created) = (unmounted.cloned().collect(), true);
+    Some(Reservation { unmounted, ..Reservation::new(volumes.collect(), is_created, Claim::Held) })
+}
+
 /// `stopped` as it is launched from `app` on the agent of `offer`.
 fn next_incarnation(
     stopped: &Instance,
@@ -133,15 +160,8 @@ fn next_incarnation(
     ports: Vec<u16>,
     now: Now,
 ) -> Instance {
-    let sizes = app.volume_sizes();
-    let resized = |volume: &LocalVolume| LocalVolume {
-        size: sizes.get(volume.container_path.as_str()).copied().unwrap_or(volume.size),
-        ..volume.clone()
-    };
-    let volumes = stopped.volumes().iter().map(resized).collect();
     Instance {
         incarnation: stopped.incarnation.saturating_add(1),
-        reservation: Some(Reservation { volumes, is_created: true, claim: Claim::Held }),
         ..new_instance(stopped.id.clone(), app, offer, ports, now.wall)
     }
 }
@@ -153,8 +173,12 @@ fn resize(reserved: &Resources, instance: &Instance, app: &AppDefinition) -> Vec
     let mut needed = instance.apply_reservation(app.task_resources(&instance.ports));
     let (mut operations, mut growths) = (Vec::new(), Vec::new());
     for volume in instance.volumes() {
-        let Some(old) = volume.find_in(reserved) else { continue };
         let size = volume.size.saturating_mul(1000);
+        let Some(old) = volume.find_in(reserved) else {
+            growths.push(Operation::create(&instance.resources_of([volume])));
+            needed.add(&disk(size));
+            continue;
+        };
         if size < old.milli {
             operations.push(Operation::shrink_volume(old, old.milli - size));
             present.add(&disk(old.milli - size));

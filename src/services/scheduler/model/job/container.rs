@@ -111,6 +111,13 @@ fn read_networks(container: &Object<'_>, problems: &mut Problems) -> Vec<Network
 
 fn read_volumes(container: &Object<'_>, problems: &mut Problems) -> Vec<Volume> {
     let volumes = container.objects("volumes", problems).unwrap_or_default();
+    for volume in volumes.iter().filter(|it| it.get("mode").is_some_and(|mode| mode == "RW")) {
+        let source = volume.get("hostPath").and_then(|path| path.as_str());
+        if source.is_some_and(|path| !path.starts_with('/')) {
+            let message = "is in the sandbox, so the next run lacks its data; use an absolute path";
+            problems.warn(&volume.path("hostPath"), message);
+        }
+    }
     if let Some(volume) = volumes.iter().find(|volume| volume.get("persistent").is_some()) {
         let message = "a job cannot have a persistent volume; use a 'hostPath' and a constraint";
         problems.add(&volume.path("persistent"), message);

@@ -78,6 +78,7 @@ impl Pod {
         let executor_resources = PodResources::of_executor(&object, &mut problems);
         let pod = Self { containers, volumes, executor_resources };
         pod.check(&common.id, &mut problems);
+        pod.warn_lost_mounts(&mut problems);
         let definition = pod.into_definition(common);
         problems.extend(Self::check_common(&definition));
         let warnings = if problems.is_empty() { problems.take_warnings() } else { Vec::new() };
@@ -159,6 +160,7 @@ fn path_in_pod(path: &str) -> String {
 
 fn warn_without_effect(object: &Object<'_>, problems: &mut Problems) {
     warn_unknown(object, &FIELDS, problems);
+    crate::model::labels::warn_unknown(object, problems);
     warn_linux_info(object, problems);
     if object.string("role", problems).is_some_and(|role| role != "*") {
         problems.warn("/role", ROLE_WARNING);

@@ -1,5 +1,5 @@
 use super::read_name;
-use crate::model::persistent::Persistent;
+use crate::model::persistent::{Persistent, warn_if_in_sandbox};
 use crate::model::read::Object;
 use crate::model::unknown_fields::warn_unknown;
 use crate::model::{AppDefinition, Problems, Volume, VolumeMode};
@@ -36,6 +36,32 @@ pub struct VolumeMount {
     /// A relative path is in the container's sandbox.
     pub mount_path: String,
     pub read_only: bool,
+}
+
+impl super::Pod {
+    /// Warns about writable volumes that end with the sandbox. A volume without a source that
+    /// several containers mount is meant to exchange files.
+    pub(super) fn warn_lost_mounts(&self, problems: &mut Problems) {
+        let persistent = self.volumes.iter().filter(|volume| volume.to_common().is_some());
+        let persistent: Vec<&str> = persistent.map(|volume| volume.name.as_str()).collect();
+        for (index, volume) in self.volumes.iter().enumerate() {
+            let mounts = self.containers.iter().flat_map(|container| &container.volume_mounts);
+            let mounts: Vec<_> = mounts.filter(|mount| mount.name == volume.name).collect();
+            let field = format!("/volumes({index})");
+            match &volume.source {
+                _ if mounts.iter().all(|mount| mount.read_only) => {}
+                Some(PodVolumeSource::Host(path)) => {
+                    warn_if_in_sandbox(&format!("{field}/host"), path, &persistent, problems);
+                }
+                None if mounts.len() == 1 => {
+                    let message = "its data is lost at the next start; to keep it, add \
+                                   'persistent' with a 'size' in MiB";
+                    problems.warn(&field, message);
+                }
+                _ => {}
+            }
+        }
+    }
 }
 
 impl PodVolume {

@@ -6,7 +6,7 @@ use crate::model::unknown_fields::{self, warn_unknown};
 use crate::model::{
     AppId, Artifact, Constraint, Container, EnvValue, HealthCheck, Network, PortDefinition,
     PortMapping, Problems, ReadinessCheck, ResourceLimits, SecretSource, UnreachableStrategy,
-    UpgradeStrategy, container_2014, ip_address, network, policy, unsupported,
+    UpgradeStrategy, container_2014, ip_address, labels, network, unsupported,
 };
 use serde_json::Value;
 
@@ -47,7 +47,7 @@ impl AppUpdate {
     fn read_object(object: &Object<'_>, group: &str, problems: &mut Problems) -> Self {
         warn_unknown(object, &unknown_fields::APP, problems);
         unsupported::check(object, problems);
-        policy::warn_misspelt(object, problems);
+        labels::warn_unknown(object, problems);
         let port_definitions = PortDefinition::read_all(object, problems);
         let (container, networks) = read_container(object, port_definitions.as_deref(), problems);
         let has_marathon_0_6_container = container.as_ref().is_some_and(is_from_marathon_0_6);
