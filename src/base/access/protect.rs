@@ -165,6 +165,19 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn neither_filters_nor_lengths_reveal_hidden_values() {
+        for path in ["/v2/apps?cmd=a", "/mesoform/apps/?id=db&%63md=a", "/v2/apps?cmd=&cmd=a"] {
+            assert_eq!(send(Access::Read, "GET", path).await.status(), StatusCode::FORBIDDEN);
+            assert_eq!(send(Access::Full, "GET", path).await.status(), StatusCode::OK);
+        }
+        let path = "/v2/apps?id=cmd&cmd=";
+        let filtered = text(send(Access::Read, "GET", path).await).await;
+        let head = send(Access::Read, "HEAD", path).await;
+        assert_eq!(head.status(), StatusCode::OK);
+        assert_eq!(head.headers()["content-length"], filtered.len().to_string());
+    }
+
+    #[tokio::test]
     async fn demand_tokens_only_push() {
         assert_eq!(
             send(Access::Demand, "PUT", "/mesoform/demand/db").await.status(),

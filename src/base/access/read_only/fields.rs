@@ -3,7 +3,8 @@
 
 use serde_json::{Map, Value};
 
-const HIDDEN: &str = "(hidden)";
+/// The text in place of a hidden value.
+pub const HIDDEN: &str = "(hidden)";
 
 /// The fields of an app whose texts are shown. All others are hidden, among them `env`, `secrets`,
 /// `cmd`, `args` and `fetch`.
@@ -67,6 +68,11 @@ const SECRET_FIELDS: &[&str] = &[
     "fetch",
     "uris",
 ];
+
+/// Whether a query parameter filters by a hidden field, so that its results would reveal the values.
+pub(super) fn is_secret_filter(parameter: &str, value: &str) -> bool {
+    SECRET_FIELDS.contains(&parameter) && !value.is_empty()
+}
 
 /// The filtered document. `None` if `json` is invalid.
 pub(super) fn filter(json: &[u8]) -> Option<Vec<u8>> {

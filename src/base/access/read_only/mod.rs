@@ -5,14 +5,14 @@ mod events;
 mod fields;
 mod routes;
 
-pub use fields::hide_secrets;
+pub use fields::{HIDDEN, hide_secrets};
 
 use crate::refusal::refuse;
 use axum::body::{Body, to_bytes};
-use axum::extract::Request;
+use axum::extract::{Query, Request};
 use axum::middleware::Next;
 use axum::response::Response;
-use http::{StatusCode, header};
+use http::{Method, StatusCode, header};
 use mesoform_http::error_response;
 use routes::Visibility;
 
@@ -33,11 +33,20 @@ pub(crate) async fn serve(token: &str, mut request: Request, next: Next) -> Resp
     if !request.method().is_safe() {
         return refuse(request, &may_not("change anything or run commands")).await;
     }
+    let query = Query::<Vec<(String, String)>>::try_from_uri(request.uri());
+    let query = query.map(|query| query.0).unwrap_or_default();
+    if let Some((name, _)) = query.iter().find(|it| fields::is_secret_filter(&it.0, &it.1)) {
+        return refuse(request, &may_not(&format!("filter by `{name}`"))).await;
+    }
     match routes::visibility(request.uri().path()) {
         None => refuse(request, &may_not("read this path")).await,
         Some(Visibility::Whole) => next.run(request).await,
         Some(Visibility::Filtered) => {
             request.headers_mut().remove(header::ACCEPT_ENCODING);
+            // The answer to HEAD would have the length of the hidden values. The HTTP server removes the body.
+            if request.method() == Method::HEAD {
+                *request.method_mut() = Method::GET;
+            }
             let response = next.run(request).await;
             filter(response).await.unwrap_or_else(|| {
                 error_response(StatusCode::FORBIDDEN, may_not("read this response"))
