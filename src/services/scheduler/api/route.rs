@@ -6,6 +6,7 @@ use super::role::LeaderHandle;
 use super::{
     apps, deployments, drained, events, groups, leader, overview, pods, queue, tasks, versions,
 };
+use crate::model::GroupId;
 use axum::response::{IntoResponse, Response};
 use http::Method;
 
@@ -66,6 +67,15 @@ pub async fn route(handle: &LeaderHandle, mut request: ApiRequest) -> HandlerRes
         _ => change(handle, request, resource, rest).await,
     };
     served.unwrap_or_else(|| Err(ErrorResponse::method_not_allowed(allowed)))
+}
+
+/// Whether an app, a pod or a group has this path. It then takes precedence over the task or the
+/// version that a path such as `celery/tasks/mail` could also name.
+fn exists(handle: &LeaderHandle, path: &[&str]) -> bool {
+    let state = &handle.view().state;
+    app_id(path).is_ok_and(|id| {
+        state.apps.contains_key(&id) || state.has_group(&GroupId::with_path_of(&id))
+    })
 }
 
 /// Whether the response may contain many apps or instances.
@@ -130,7 +140,7 @@ fn read(handle: &LeaderHandle, request: &ApiRequest) -> Option<HandlerResult> {
             tasks::list_of_app(handle, request, app)
         }
         ("apps", [app @ .., "versions"]) if !app.is_empty() => versions::list(handle, app),
-        ("apps", [app @ .., "versions", version]) if !app.is_empty() => {
+        ("apps", [app @ .., "versions", version]) if !app.is_empty() && !exists(handle, rest) => {
             versions::show(handle, app, version)
         }
         ("apps", app) => apps::show(handle, request, app),
@@ -157,7 +167,9 @@ async fn change(
         ("queue", &Method::DELETE, [app @ .., "delay"]) => {
             queue::reset_delay(handle, &request, app).await
         }
-        ("groups", _, [.., "versions"] | [.., "versions", _]) => return None,
+        ("groups", _, [.., "versions"] | [.., "versions", _]) if !exists(handle, rest) => {
+            return None;
+        }
         ("groups", &Method::POST | &Method::PUT, _) => {
             let create = method == Method::POST;
             groups::change(handle, request, rest, create).await
@@ -189,7 +201,9 @@ async fn change_apps(
             tasks::kill_all(handle, &request, app).await
         }
         (_, [_, .., "restart" | "tasks" | "versions"]) => return None,
-        (&Method::DELETE, [app @ .., "tasks", task]) if !app.is_empty() => {
+        (&Method::DELETE, [app @ .., "tasks", task])
+            if !app.is_empty() && !exists(handle, rest) =>
+        {
             tasks::kill_one(handle, &request, app, task).await
         }
         (&Method::PUT | &Method::PATCH, app) => {
