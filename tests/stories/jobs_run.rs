@@ -88,20 +88,24 @@ fn use_the_command_line(rig: &Rig, cluster: &Cluster<'_>) {
     let failed = rig.mesoform(&["job", "run", "backup", "--wait", "-i", inventory, "--", "7"]);
     assert_eq!(failed.expect_code(7).expect_output("oops").text(), "attempt 0\nattempt 1");
     assert_eq!(job(cluster, "report")["state"], "new");
+    cluster.run(&["status"]).expect_output("the job backup is failing: run 1 failed on h1");
     cluster.run(&["job", "run", "backup", "--wait"]).expect_success();
+    cluster.expect_healthy();
     expect_state(cluster, "report", "succeeded");
     assert_eq!(cluster.run(&["job", "logs", "report"]).expect_success().text(), "done");
     cluster.run(&["job", "show", "backup"]).expect_output("2 attempts; exited with status 7");
     cluster.run(&["job", "run", "slow", "--wait"]).expect_code(124);
     cluster.run(&["job", "list"]).expect_output("timed-out").expect_output("after backup");
 
-    deploy(&JOBS.replace("Time: 1s", "Time: 1h")).expect_output("slow was updated");
+    deploy(&JOBS.replace("Time: 1s", "Time: 1h")).expect_output("+ maxCompletionTime: 3600");
+    deploy("{name: once, command: 'true', cron: '@daily'}").expect_refused().expect_output("cron");
+    deploy("{name: once, command: 'true'}").expect_output("once was created; it runs at once");
     cluster.run(&["job", "run", "slow"]).expect_success();
     expect_state(cluster, "slow", "running");
     assert_eq!(cluster.call_api("GET", "/v2/tasks", None).json()["tasks"], json!([]));
     cluster.run(&["job", "kill", "slow"]).expect_success().expect_output("run 2 of slow: killed");
     cluster.run(&["job", "remove", "backup", "-y"]).expect_refused().expect_output("runs after");
-    cluster.run(&["job", "remove", "backup", "report", "slow", "-y"]).expect_success();
+    cluster.run(&["job", "remove", "backup", "report", "slow", "once", "-y"]).expect_success();
 }
 
 fn use_the_python_client(rig: &Rig, cluster: &Cluster<'_>, host: &Host) {

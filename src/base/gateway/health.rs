@@ -19,10 +19,19 @@ pub struct Health {
     served_by: Service,
     healthy: bool,
     problems: Vec<String>,
+    #[serde(flatten)]
+    jobs: Option<JobProblems>,
     external_etcd: bool,
     quorum: Vec<Member>,
     masters: Vec<Member>,
     schedulers: Vec<Member>,
+}
+
+/// A part of the leading scheduler's `/mesoform/status`. It does not count for `healthy`.
+#[derive(Debug, Serialize, Deserialize)]
+struct JobProblems {
+    jobs_with_problems: usize,
+    job_problems: Vec<serde_json::Value>,
 }
 
 #[derive(Debug, Serialize)]
@@ -53,10 +62,11 @@ struct Version {
 }
 
 pub async fn check(gateway: &Gateway) -> Health {
-    let (voters, mut masters, mut schedulers) = tokio::join!(
+    let (voters, mut masters, mut schedulers, jobs) = tokio::join!(
         gateway.coordination.voter_statuses(TIMEOUT),
         check_candidates(&gateway.masters, "/version"),
         check_candidates(&gateway.schedulers, "/v2/info"),
+        job_problems(&gateway.schedulers),
     );
     let external_etcd = gateway.coordination.is_external_etcd();
     let has_consensus =
@@ -92,11 +102,17 @@ pub async fn check(gateway: &Gateway) -> Health {
         },
         healthy: problems.is_empty(),
         problems,
+        jobs,
         external_etcd,
         quorum,
         masters,
         schedulers,
     }
+}
+
+async fn job_problems(schedulers: &LeaderClient) -> Option<JobProblems> {
+    let address = schedulers.election.borrow().leader.as_ref()?.address.clone();
+    get_json(schedulers.proxy.client(), &address, "/mesoform/status", TIMEOUT).await.ok()
 }
 
 /// Asks each candidate of an election for its version at `path`.

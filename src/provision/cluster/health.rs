@@ -11,6 +11,7 @@ mod crash_loops;
 mod discovery;
 mod disks;
 mod etcd;
+mod jobs;
 mod leaders;
 mod lost;
 mod masters;

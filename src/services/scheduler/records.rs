@@ -15,7 +15,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 /// The latest format of records that this version reads and writes.
-pub const FORMAT: u32 = 3;
+pub const FORMAT: u32 = 4;
 
 /// The prefix of all records.
 pub const PREFIX: &str = "/mesoform/scheduler/";
@@ -48,7 +48,7 @@ pub const ROLLBACKS: &str = "/mesoform/scheduler/rollbacks/";
 /// Pauses and decisions of the autoscaler. Earlier versions of mesoform ignore these records, and
 /// keep the number of instances.
 pub const SCALING: &str = "/mesoform/scheduler/scaling/";
-/// Below the name of each job: its definition, its ended runs, and its state.
+/// Below the name of each job: its definition, its runs, and its state.
 pub const JOBS: &str = "/mesoform/scheduler/jobs/";
 
 /// The journal, which holds a change that is too large for one transaction while the leader writes
@@ -119,6 +119,10 @@ pub fn job_run_key(job: &JobName, number: u64) -> String {
     format!("{JOBS}{job}/runs/{number}")
 }
 
+pub fn job_open_run_key(job: &JobName, number: u64) -> String {
+    format!("{JOBS}{job}/open/{number}")
+}
+
 pub fn job_state_key(job: &JobName) -> String {
     format!("{JOBS}{job}/state")
 }
@@ -126,6 +130,7 @@ pub fn job_state_key(job: &JobName) -> String {
 /// The kinds of records below [`JOBS`].
 pub enum JobRecord {
     Definition,
+    OpenRun,
     Run,
     State,
 }
@@ -136,6 +141,7 @@ impl JobRecord {
         match key.strip_prefix(JOBS)?.split_once('/')? {
             (job, "definition") => Some((job, Self::Definition)),
             (job, "state") => Some((job, Self::State)),
+            (job, rest) if rest.starts_with("open/") => Some((job, Self::OpenRun)),
             (job, rest) => rest.starts_with("runs/").then_some((job, Self::Run)),
         }
     }
@@ -205,7 +211,7 @@ impl Record for JobRun {
 
 impl Record for JobState {
     fn format(&self) -> u32 {
-        3
+        if self.separate_runs.is_empty() { 3 } else { 4 }
     }
 }
 

@@ -46,6 +46,10 @@ fn create(browser: &Browser, cluster: &Cluster<'_>) {
     browser.click("Create");
     browser.expect("schedule: '25' is not a valid hour");
     browser.check_screen();
+    browser.fill("Definition", &definition("R//P1D").to_string());
+    browser.click("Create");
+    browser.expect("It runs at once");
+    browser.check_screen();
     browser.fill("Definition", &definition("0 0 29 2 *").to_string());
     browser.click("Create");
     browser.expect_heading("Ledger #2");
@@ -76,6 +80,12 @@ fn run_and_kill(browser: &Browser) {
     browser.expect("It is not retried");
     browser.click("Kill");
     browser.expect("Killed");
+    for screen in ["/cluster", "/jobs"] {
+        browser.go(screen);
+        browser.expect("The job Ledger #2 is failing: run 2 failed on h1");
+        browser.check_screen();
+    }
+    browser.go(JOB);
     browser.click("Run 1");
     browser.expect(&format!("{MARKUP} hunter2"));
     browser.check_screen();
@@ -92,4 +102,10 @@ fn run_and_kill(browser: &Browser) {
     browser.click("Remove");
     browser.expect("Ledger #2 Disabled");
     browser.check_screen();
+    browser.click("Create job");
+    browser.fill("Definition", r#"{"name": "once", "command": "true"}"#);
+    browser.click("Create");
+    browser.expect("It runs at once");
+    browser.click("Create");
+    browser.expect("1 succeeded");
 }

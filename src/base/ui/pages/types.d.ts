@@ -239,10 +239,25 @@ interface Health {
   served_by: { service: string; host: string; version: string };
   healthy: boolean;
   problems: string[];
+  jobs_with_problems?: number;
+  job_problems?: JobProblem[];
   external_etcd: boolean;
   quorum: Member[];
   masters: Member[];
   schedulers: Member[];
+}
+
+interface JobProblem {
+  job: string;
+  kind: string;
+  cause: string;
+  remedy: string;
+}
+
+interface JobPlan {
+  change: string;
+  announcement?: string | null;
+  differences?: Difference[];
 }
 
 interface JobRun {

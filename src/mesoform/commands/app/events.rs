@@ -15,7 +15,7 @@ use std::time::Duration;
 const PATH: &str = "/v2/events?plan-format=light&event_type=status_update_event\
     &event_type=health_status_changed_event&event_type=api_post_event\
     &event_type=group_change_success&event_type=deployment_info&event_type=deployment_success\
-    &event_type=deployment_failed";
+    &event_type=deployment_failed&event_type=job_problem_event";
 const RECONNECT_DELAY: Duration = Duration::from_millis(500);
 
 /// The fields of Marathon's events that are shown. Definitions are left out, since they may contain secrets.
@@ -35,6 +35,10 @@ struct MarathonEvent {
     reason: String,
     alive: bool,
     plan: Option<Plan>,
+    job: Option<String>,
+    /// Of a job's problem; `None` when it has ended.
+    kind: Option<String>,
+    cause: String,
 }
 
 #[derive(Deserialize)]
@@ -69,6 +73,8 @@ struct Event {
     state: Option<String>,
     host: Option<String>,
     deployment: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    job: Option<String>,
 }
 
 pub async fn run(session: &Session, id: Option<String>) -> anyhow::Result<Exit> {
@@ -106,15 +112,17 @@ async fn print_all(
             continue;
         }
         let event = Event::of(received);
-        if !event.apps.iter().any(|app| is_at(app, path)) {
+        let job = event.job.as_ref().filter(|_| path == "/").map(|name| format!("job {name}"));
+        if job.is_none() && !event.apps.iter().any(|app| is_at(app, path)) {
             continue;
         }
         let line = match session.is_json() {
             true => event_line(&name, &event),
             false => {
                 let time = session.style.faint(&one_line(&event.timestamp));
-                let apps = session.style.strong(&one_line(&format!("{}:", event.apps.join(", "))));
-                format!("{time} {apps} {}", one_line(&event.message))
+                let subject = job.unwrap_or_else(|| event.apps.join(", "));
+                let subject = session.style.strong(&one_line(&format!("{subject}:")));
+                format!("{time} {subject} {}", one_line(&event.message))
             }
         };
         match writeln!(std::io::stdout(), "{line}") {
@@ -153,6 +161,10 @@ impl Event {
                 format!("the deployment is rolled back: {}", event.reason)
             }
             "deployment_failed" => "the deployment was cancelled".to_owned(),
+            "job_problem_event" => match &event.kind {
+                Some(kind) => format!("{kind}: {}", event.cause),
+                None => "its problem has ended".to_owned(),
+            },
             other => other.to_owned(),
         };
         let steps = event.plan.iter().flat_map(|plan| &plan.steps);
@@ -169,6 +181,7 @@ impl Event {
             state: event.task_status,
             host: event.host,
             deployment: event.plan.map(|plan| plan.id),
+            job: event.job,
         }
     }
 }

@@ -15,7 +15,7 @@ mod goal;
 mod list;
 pub mod logs;
 pub mod lookup;
-mod plan;
+pub mod plan;
 mod progress;
 mod remove;
 mod rollback;

@@ -43,7 +43,7 @@ pub enum Action {
 
 /// The scheduler has replaced values that may be secrets.
 #[derive(Deserialize, Serialize)]
-struct Difference {
+pub struct Difference {
     field: String,
     before: Option<Value>,
     after: Option<Value>,
@@ -129,7 +129,7 @@ impl Plan {
 }
 
 impl Difference {
-    fn lines(&self) -> String {
+    pub fn lines(&self) -> String {
         let line = |sign: char, value: &Value| {
             let value = match value {
                 Value::Number(number) => number.as_f64().unwrap_or_default().to_string(),

@@ -4,6 +4,7 @@ use super::status;
 use crate::cli::ApiOptions;
 use crate::commands::app::definitions::{Definition, Files, Mistake};
 use crate::commands::app::deploy::{body, mistakes_in, report, warn};
+use crate::commands::app::plan::Difference;
 use crate::commands::app::session::{Session, print_event, print_warning};
 use crate::exit::Exit;
 use crate::render::{self, count, one_line};
@@ -22,9 +23,16 @@ struct Deployed {
 }
 
 #[derive(Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
 struct Change {
     name: String,
     change: Action,
+    /// `None` from a scheduler of an earlier version.
+    runs_at_once: Option<bool>,
+    /// Describes the run that the change starts.
+    announcement: Option<String>,
+    #[serde(default)]
+    differences: Vec<Difference>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -52,13 +60,18 @@ pub async fn run(api: &ApiOptions, paths: &[PathBuf], check: bool) -> anyhow::Re
     let changes =
         send(&session, &definitions, check).await?.map_err(|it| report(api.output, it))?;
     let changed = changes.iter().filter(|job| job.change != Action::None).count();
+    if changes.iter().any(|job| job.change != Action::None && job.runs_at_once.is_none()) {
+        session.warn(
+            "this scheduler does not say whether a job runs at once; `mesoform up` upgrades it",
+        );
+    }
     if session.is_json() {
         changes.iter().for_each(|job| print_event("change", job));
         print_event("summary", json!({ "check": check, "changed": changed }));
         return Ok(Exit::Success);
     }
     let mut text = String::new();
-    for Change { name, change } in &changes {
+    for Change { name, change, announcement, differences, .. } in &changes {
         let verb = match (change, check) {
             (Action::Create, true) => "would be created",
             (Action::Create, false) => "was created",
@@ -70,7 +83,9 @@ pub async fn run(api: &ApiOptions, paths: &[PathBuf], check: bool) -> anyhow::Re
             true => None,
             false => next_run(&session, name).await,
         };
-        text += &(one_line(&format!("{name} {verb}{}", next.unwrap_or_default())) + "\n");
+        let run = announcement.as_ref().map(|text| format!("; {text}")).unwrap_or_default();
+        text += &(one_line(&format!("{name} {verb}{run}{}", next.unwrap_or_default())) + "\n");
+        text += &session.style.diff(&differences.iter().map(Difference::lines).collect::<String>());
     }
     if check {
         text += &format!("{} would be made; nothing was changed\n", count(changed, "change"));

@@ -19,6 +19,7 @@ impl Health {
             let remedy = "`mesoform status --output json` lists up to 100, as `app_problems`";
             self.problems.push(HealthProblem::new(message, remedy).made_permanent());
         }
+        self.check_jobs(view);
     }
 }
 

@@ -36,6 +36,17 @@ pub struct Obstacle {
     pub reason: String,
 }
 
+/// A job that fails or does not run in time, according to the leading scheduler.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct JobProblem {
+    pub job: String,
+    /// Completes "the job NAME is", such as `failing`.
+    pub kind: String,
+    pub cause: String,
+    pub remedy: String,
+}
+
 /// An app that does not run as it is defined, according to the leading scheduler.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(default)]

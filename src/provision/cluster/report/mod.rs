@@ -12,7 +12,7 @@ mod renewal;
 pub use certificate::{CA, CertificateView};
 pub use drained::{DrainedHost, ForeignTasks, drained_hosts, foreign_tasks};
 pub use etcd::{EtcdMember, EtcdView};
-pub use faults::{AppProblem, CrashLoop, FailedConnection, Obstacle};
+pub use faults::{AppProblem, CrashLoop, FailedConnection, JobProblem, Obstacle};
 pub use mesoform_endpoints::FeedStatus;
 pub use renewal::RenewalView;
 
@@ -286,6 +286,10 @@ pub struct SchedulerView {
     pub unused_volume_count: usize,
     /// The first of these volumes.
     pub unused_volumes: Vec<UnusedVolume>,
+    /// Set by the leading scheduler.
+    pub jobs_with_problems: usize,
+    /// The first of these problems.
+    pub job_problems: Vec<JobProblem>,
     /// Set by the leading scheduler.
     pub apps_with_problems: usize,
     /// The first of these problems.

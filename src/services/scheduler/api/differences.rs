@@ -1,11 +1,11 @@
-//! The fields in which two definitions of an app differ.
+//! The fields in which two definitions of an app or a job differ.
 
 use crate::model::AppDefinition;
+use crate::model::job::JobDefinition;
 use indexmap::IndexMap;
+use mesoform_access::HIDDEN;
 use serde::Serialize;
 use serde_json::Value;
-
-const HIDDEN: &str = "(hidden)";
 
 #[derive(Debug, PartialEq, Serialize)]
 pub struct Difference {
@@ -18,38 +18,54 @@ pub struct Difference {
 /// Values that may be secrets are compared, but replaced by [`HIDDEN`]. A new app is compared with
 /// the defaults.
 pub fn differences(before: Option<&AppDefinition>, after: &AppDefinition) -> Vec<Difference> {
-    let mut old = fields(before.unwrap_or(&AppDefinition::with_defaults(after.id.clone())));
+    let old = before.unwrap_or(&AppDefinition::with_defaults(after.id.clone())).to_json();
+    compare(old, after.to_json(), before.is_some())
+}
+
+/// Like [`differences`].
+pub fn job_differences(before: &JobDefinition, after: &JobDefinition) -> Vec<Difference> {
+    let to_json = |job: &JobDefinition| {
+        let mut json = job.to_json();
+        let variables = json["environmentVariables"].as_array().into_iter().flatten();
+        let by_name = variables.map(|it| (it["name"].as_str().unwrap_or_default(), it.to_string()));
+        json["environmentVariables"] = by_name.collect();
+        json
+    };
+    compare(to_json(before), to_json(after), true)
+}
+
+fn compare(before: Value, after: Value, exists: bool) -> Vec<Difference> {
+    let mut old = fields(before);
     let mut pairs = Vec::new();
     for (field, value) in fields(after) {
         pairs.push((old.get_mut(&field).map(Value::take), Some(value), field));
     }
-    let removed = old.into_iter().filter(|(_, value)| !value.is_null() && before.is_some());
+    let removed = old.into_iter().filter(|(_, value)| !value.is_null() && exists);
     pairs.extend(removed.map(|(field, value)| (Some(value), None, field)));
     let changed = pairs.into_iter().filter(|(old, new, _)| old != new);
     let difference = |(old, new, field): (Option<Value>, Option<Value>, String)| {
         let shown =
             |value: Value| if may_be_secret(&field, &value) { HIDDEN.into() } else { value };
-        Difference {
-            before: old.filter(|_| before.is_some()).map(shown),
-            after: new.map(shown),
-            field,
-        }
+        Difference { before: old.filter(|_| exists).map(shown), after: new.map(shown), field }
     };
     changed.map(difference).collect()
 }
 
 fn may_be_secret(field: &str, value: &Value) -> bool {
-    let has_credentials = || value.as_str().is_some_and(|uri| uri.contains(['@', '?']));
+    let has_credentials = || value.to_string().contains(['@', '?']);
     field.starts_with("env.")
         || field.contains("environment.")
-        || field.starts_with("container.docker.parameters") && field.ends_with(".value")
-        || (field.starts_with("fetch") || field.contains(".artifacts[")) && has_credentials()
+        || field.starts_with("environmentVariables.")
+        || field.starts_with("container.") && field.contains(".options")
+        || field.contains(".parameters[") && field.ends_with(".value")
+        || (field.starts_with("fetch") || field == "uris" || field.contains(".artifacts["))
+            && has_credentials()
 }
 
 /// All values that are set, by their paths.
-fn fields(app: &AppDefinition) -> IndexMap<String, Value> {
+fn fields(definition: Value) -> IndexMap<String, Value> {
     let mut fields = IndexMap::new();
-    if let Value::Object(top) = app.to_json() {
+    if let Value::Object(top) = definition {
         let is_configuration = |name: &str| !["id", "version", "versionInfo"].contains(&name);
         for (name, value) in top.into_iter().filter(|(name, _)| is_configuration(name)) {
             flatten(name, value, &mut fields);

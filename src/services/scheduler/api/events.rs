@@ -1,6 +1,7 @@
 //! `/v2/events`: server-sent events about apps, tasks and deployments.
 
 use super::event_json::Filter;
+use super::jobs::events::{self as job_events, ProblemEvents};
 use super::reply::{ErrorResponse, HandlerResult};
 use super::request::ApiRequest;
 use super::role::LeaderHandle;
@@ -27,6 +28,7 @@ struct Subscription {
     /// The sequence number of the next event to send.
     next: usize,
     filter: Arc<Filter>,
+    job_problems: Option<ProblemEvents>,
 }
 
 /// Sends events until this scheduler loses the leadership, or the client falls too far behind.
@@ -44,7 +46,8 @@ pub fn open(handle: &LeaderHandle, request: &ApiRequest) -> HandlerResult {
     let first = filter.includes(attached).then(|| event_text(attached, Timestamp::now(), fields));
     let mut view = handle.view.clone();
     let next = view.borrow_and_update().events.next_number();
-    let subscription = Subscription { view, next, filter: Arc::new(filter) };
+    let job_problems = ProblemEvents::if_requested(&filter.types);
+    let subscription = Subscription { view, next, filter: Arc::new(filter), job_problems };
     let events = stream::unfold(subscription, |mut subscription| async move {
         let text = subscription.receive().await?;
         Some((text, subscription))
@@ -55,12 +58,25 @@ pub fn open(handle: &LeaderHandle, request: &ApiRequest) -> HandlerResult {
 }
 
 impl Subscription {
+    fn due_job_events(&mut self) -> Option<String> {
+        let problems = self.job_problems.as_mut().filter(|it| it.next_check <= Instant::now())?;
+        let (view, now) = (self.view.borrow().clone(), Timestamp::now());
+        let events = problems.check(&view, now).into_iter();
+        Some(events.map(|fields| event_text(job_events::EVENT_TYPE, now, fields)).collect())
+    }
+
     /// Waits for the next events. `None`: the leadership has ended, or events are lost.
     async fn receive(&mut self) -> Option<String> {
         let deadline = Instant::now() + MAX_IDLE;
         loop {
-            match timeout_at(deadline, self.view.changed()).await {
+            if let Some(text) = self.due_job_events().filter(|text| !text.is_empty()) {
+                return Some(text);
+            }
+            let wake =
+                self.job_problems.as_ref().map_or(deadline, |it| it.next_check.min(deadline));
+            match timeout_at(wake, self.view.changed()).await {
                 Ok(changed) => changed.ok()?,
+                Err(_) if wake < deadline => continue,
                 // Clients ignore empty lines between events.
                 Err(_) => return Some("\n".to_owned()),
             }

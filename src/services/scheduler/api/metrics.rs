@@ -1,7 +1,7 @@
-use super::reply;
 use super::role::Role;
 use super::server::ApiServer;
 use super::task_counts::TaskCounts;
+use super::{jobs, reply};
 use crate::core::{State, View};
 use crate::model::GroupId;
 use axum::response::Response;
@@ -18,11 +18,15 @@ pub fn show(api: &ApiServer) -> Response {
         let metrics = metrics.into_iter();
         metrics.map(|(name, value)| (name.to_owned(), json!({ field: value }))).collect()
     };
+    let mut gauges = to_json(gauges, "value");
+    if let Role::Leading(handle) = api.role() {
+        gauges.extend(jobs::metrics::gauges(&handle.view()));
+    }
     let no_metrics = || Value::Object(Map::new());
     reply::ok(json!({
         // The version of the format, which comes from Dropwizard Metrics.
         "version": "4.0.0",
-        "gauges": to_json(gauges, "value"),
+        "gauges": gauges,
         "counters": to_json(counters, "count"),
         "histograms": no_metrics(),
         "meters": no_metrics(),
@@ -39,6 +43,9 @@ pub fn show_as_text(api: &ApiServer) -> Response {
             let name = name.replace(['.', '-'], "_");
             let _ = writeln!(text, "# TYPE {name} {kind}\n{name} {value}");
         }
+    }
+    if let Role::Leading(handle) = api.role() {
+        text += &jobs::metrics::as_text(&handle.view());
     }
     reply::text(text)
 }

@@ -7,7 +7,7 @@ use crate::model::Timestamp;
 use axum::response::Response;
 use serde_json::{Value, json};
 
-/// Maximum length of each list of apps.
+/// Maximum length of each list of apps or jobs.
 const MAX_APPS: usize = 100;
 
 /// `GET /mesoform/status`, for `mesoform status`.
@@ -27,6 +27,8 @@ pub fn show(api: &ApiServer) -> Response {
         "drained": [],
         "apps_with_problems": 0,
         "app_problems": [],
+        "jobs_with_problems": 0,
+        "job_problems": [],
     });
     if let Role::Leading(handle) = api.role() {
         let view = handle.view();
@@ -44,6 +46,9 @@ pub fn show(api: &ApiServer) -> Response {
         let problems: Vec<_> = view.app_problems(Timestamp::now()).collect();
         body["apps_with_problems"] = problems.len().into();
         body["app_problems"] = problems.iter().take(MAX_APPS).map(|found| json!(found)).collect();
+        let problems: Vec<_> = view.job_problems(Timestamp::now()).collect();
+        body["jobs_with_problems"] = problems.len().into();
+        body["job_problems"] = problems.iter().take(MAX_APPS).map(|found| json!(found)).collect();
     }
     reply::ok(body)
 }

@@ -77,7 +77,7 @@ pub use events::Event;
 pub use fit::{Fit, FitEstimate};
 pub use health::{Check, CheckResult, Probe, ProbeResult, Results};
 pub use input::{Input, StatusUpdate};
-pub use jobs::{DeployMode, Job, JobCommand, JobResult, Jobs};
+pub use jobs::{DeployMode, Job, JobCommand, JobPlan, JobProblem, JobProblemKind, JobResult, Jobs};
 pub use load::LoadError;
 pub use mesoform_coordination::Op;
 pub use mismatch::OfferMismatch;

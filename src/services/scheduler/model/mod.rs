@@ -13,6 +13,7 @@ mod external;
 mod failure;
 mod group;
 mod health_check;
+mod hidden;
 mod instance;
 mod instance_id;
 mod ip_address;

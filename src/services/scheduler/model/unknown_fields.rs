@@ -68,16 +68,19 @@ pub const APP: [&str; 53] = [
 /// `outputFile`.
 const REPLACED: [(&str, &str); 1] = [("outputFile", "destPath")];
 
-/// Warns about each field of `object` that is not in `known`. Names that start with an underscore
-/// count as comments.
+/// Warns about each field of `object` that is not in `known`.
 pub fn warn_unknown(object: &Object<'_>, known: &[&str], problems: &mut Problems) {
-    for name in object.names().filter(|name| !known.contains(name) && !name.starts_with('_')) {
-        let message = match nearest(name, known) {
-            Some(nearest) => format!("unknown field, ignored; did you mean '{nearest}'?"),
-            None => "unknown field, ignored".to_owned(),
-        };
-        problems.warn(&object.path(name), &message);
+    for (path, suggestion) in find_unknown(object, known) {
+        problems.warn(&path, &format!("unknown field, ignored{suggestion}"));
     }
+}
+
+/// The path of each field that is not in `known`, with a suggestion for the end of a message. Names
+/// that start with an underscore count as comments.
+pub fn find_unknown(object: &Object<'_>, known: &[&str]) -> Vec<(String, String)> {
+    let unknown = object.names().filter(|name| !known.contains(name) && !name.starts_with('_'));
+    let suggestion = |name| nearest(name, known).map(|it| format!("; did you mean '{it}'?"));
+    unknown.map(|name| (object.path(name), suggestion(name).unwrap_or_default())).collect()
 }
 
 fn nearest<'a>(name: &str, known: &[&'a str]) -> Option<&'a str> {

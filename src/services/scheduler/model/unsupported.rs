@@ -10,12 +10,13 @@ type IsDefault = fn(&Value) -> bool;
 
 /// The warning for fields that set a role other than `*`.
 pub const ROLE_WARNING: &str = "has no effect: the role of each app is '*'";
+pub const NO_GPUS: &str = "GPUs are not supported by mesoform; leave the field out";
 
 /// Fields that are rejected unless they have their default value. Each entry is the name, a test
 /// for the default, and the message.
 const REFUSED: [(&str, IsDefault, &str); 3] = [
     ("containers", is_empty, "only pods have containers; send this definition to /v2/pods"),
-    ("gpus", is_zero, "GPUs are not supported by mesoform; leave the field out"),
+    ("gpus", is_zero, NO_GPUS),
     (
         "executor",
         // `//cmd` is Marathon's name of the command executor.

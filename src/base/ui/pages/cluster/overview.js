@@ -4,7 +4,7 @@ import { address } from "../core/address.js";
 import { capitalize, count, mebibytes, number } from "../core/format.js";
 import { load } from "../core/resources.js";
 import { bar } from "../parts/graphics.js";
-import { badge, card, empty, lines, notice, stat, whenLoaded } from "../parts/layout.js";
+import { badge, card, empty, lines, link, notice, stat, whenLoaded } from "../parts/layout.js";
 import { html, nothing } from "../vendor/lit-html.js";
 import { AGENT_TOPICS, agentState, resourceStats } from "./agents.js";
 
@@ -13,10 +13,21 @@ import { AGENT_TOPICS, agentState, resourceStats } from "./agents.js";
 /** Up to this number, each agent has a tile with its name and figures. More agents get a small square each. */
 const MAX_TILES = 48;
 const MAX_SQUARES = 1000;
+const MAX_JOB_PROBLEMS = 10;
 
 /** @returns {Resource<Health>} */
 export function loadHealth() {
   return load("/mesoform/health", { on: ["health"], every: 5000 });
+}
+
+/** A line for each of the first jobs that need attention. */
+export function jobProblems() {
+  const { job_problems: problems = [], jobs_with_problems: total = 0 } = loadHealth().data ?? {};
+  /** @param {JobProblem} problem */
+  const line = ({ job, kind, cause, remedy }) =>
+    html`The job ${link(job, "jobs", job)} is ${kind}: ${cause}. ${capitalize(remedy)}.`;
+  const more = total > MAX_JOB_PROBLEMS ? [html`And ${number(total - MAX_JOB_PROBLEMS)} more`] : [];
+  return [...problems.slice(0, MAX_JOB_PROBLEMS).map(line), ...more];
 }
 
 /** @returns {Content} */
@@ -24,7 +35,7 @@ export function clusterScreen() {
   const health = loadHealth().data;
   /** @type {Resource<AgentPage>} */
   const agents = load(`/mesoform/agents?sort=host&limit=${MAX_SQUARES}`, { on: AGENT_TOPICS });
-  const problems = health?.problems.map(capitalize) ?? [];
+  const problems = [...(health?.problems.map(capitalize) ?? []), ...jobProblems()];
   const totals = agents.data?.totals;
   const missing = totals ? totals.agents - totals.active : 0;
   if (missing > 0) problems.push(`${count(missing, "agent")} ${missing === 1 ? "is" : "are"} not connected`);

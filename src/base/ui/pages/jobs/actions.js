@@ -2,28 +2,56 @@
 
 import { address, go } from "../core/address.js";
 import { ApiError, request, withQuery } from "../core/api.js";
+import { capitalize } from "../core/format.js";
 import { confirmChange } from "../parts/dialog.js";
-import { html } from "../vendor/lit-html.js";
+import { differenceList } from "../parts/differences.js";
+import { notice } from "../parts/layout.js";
+import { html, nothing } from "../vendor/lit-html.js";
 
 const EXAMPLE = { name: "hello", schedule: "*/5 * * * *", scheduleTimeZone: "UTC", command: "date", mem: 32 };
 
 /**
- * Returns the scheduler's warnings.
  * @param {unknown} job
- * @param {boolean} mustBeNew
+ * @param {boolean} dryRun
  */
-async function deploy(job, mustBeNew) {
-  /** @type {(dryRun: boolean) => Promise<{ jobs: { change: string }[], warnings: string[] }>} */
-  const send = (dryRun) => request("POST", withQuery("/mesoform/jobs", { dryRun }), [job]);
+async function send(job, dryRun) {
   try {
-    if (mustBeNew && (await send(true)).jobs[0]?.change !== "create") {
-      throw new ApiError(409, { message: "A job with this name exists." });
-    }
-    return (await send(false)).warnings.map((warning) => warning.replace("(0)/", ""));
+    /** @type {{ jobs: [JobPlan], warnings: string[] }} */
+    const { jobs, warnings } = await request("POST", withQuery("/mesoform/jobs", { dryRun }), [job]);
+    return { ...jobs[0], warnings: warnings.map((warning) => warning.replace("(0)/", "")) };
   } catch (cause) {
     const error = ApiError.from(cause);
     for (const mistake of error.mistakes) mistake.path = mistake.path.replace(/^\(0\)\/?/, "") || "job";
     throw error;
+  }
+}
+
+/** Stores the definition of a dialog. If that starts a run, the dialog says so, and needs a second confirmation. */
+class JobChange {
+  /** @type {View} */
+  question = nothing;
+  #announced = "";
+
+  /**
+   * Returns the remarks for the message of success, or nothing if the user must confirm `question`.
+   * @param {unknown} job
+   * @param {boolean} mustBeNew
+   */
+  async deploy(job, mustBeNew) {
+    const announced = this.#announced;
+    [this.question, this.#announced] = [nothing, ""];
+    const { change, announcement, differences = [] } = await send(job, true);
+    if (mustBeNew && change !== "create") throw new ApiError(409, { message: "A job with this name exists." });
+    if (announcement && announced !== JSON.stringify(job)) {
+      this.#announced = JSON.stringify(job);
+      this.question = [
+        notice("warn", capitalize(announcement), "Nothing is changed yet. Confirm again to continue."),
+        differences.length > 0 ? differenceList(differences) : nothing,
+      ];
+      return undefined;
+    }
+    const result = await send(job, false);
+    return [...(result.announcement ? [capitalize(result.announcement)] : []), ...result.warnings];
   }
 }
 
@@ -39,17 +67,20 @@ function parse(text) {
 /** @param {JobDefinition} [job] missing for a new job */
 export function editJob(job) {
   const text = JSON.stringify(job ?? EXAMPLE, null, 2);
+  const change = new JobChange();
   confirmChange({
     title: job ? `Edit ${job.name}` : "Create a job",
     body: () => html`<label class="field">Definition
       <textarea class="job-definition" name="job" rows="16" spellcheck="false" autofocus .value=${text}></textarea>
-    </label>`,
+    </label>
+    <div role="status">${change.question}</div>`,
     verb: job ? "Save" : "Create",
     async run(_, fields) {
       const changed = parse(String(fields.get("job")));
-      const warnings = await deploy(changed, changed?.name !== job?.name);
+      const remarks = await change.deploy(changed, changed?.name !== job?.name);
+      if (!remarks) return undefined;
       go(address(["jobs", changed.name]));
-      return [`Saved ${changed.name}`, ...warnings].join(". ");
+      return [`Saved ${changed.name}`, ...remarks].join(". ");
     },
   });
 }
@@ -93,16 +124,17 @@ export function toggleJob({ name, job }) {
   const [verb, text] = job.disabled
     ? ["Enable", "The job runs again from its next time on."]
     : ["Disable", "No further run starts. A current one continues."];
+  const change = new JobChange();
   confirmChange({
     title: `${verb} ${name}?`,
-    body: () => html`<p>${text}</p>`,
+    body: () => html`<p>${text}</p><div role="status">${change.question}</div>`,
     verb,
     async run() {
       // Someone may have changed or removed the job since the dialog was opened.
       /** @type {JobDetails} */
       const current = await request("GET", withQuery("/mesoform/job", { name }));
-      await deploy({ ...current.job, disabled: !job.disabled }, false);
-      return `${verb}d ${name}`;
+      const remarks = await change.deploy({ ...current.job, disabled: !job.disabled }, false);
+      return remarks && [`${verb}d ${name}`, ...remarks].join(". ");
     },
   });
 }

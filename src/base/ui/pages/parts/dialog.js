@@ -50,7 +50,8 @@ export function dialog() {
  * @property {() => View} body explains the change, and may have fields
  * @property {string} verb the text of the button
  * @property {boolean} [isDangerous]
- * @property {(force: boolean, fields: FormData) => Promise<string>} run returns the message for a success
+ * @property {(force: boolean, fields: FormData) => Promise<string | undefined>} run returns the message for a success,
+ *   or nothing if `body` has a further question
  */
 
 /**
@@ -69,8 +70,12 @@ export function confirmChange({ title, body, verb, isDangerous, run }) {
     isBusy = true;
     redraw();
     try {
-      announce(await run(error?.isLocked ?? false, new FormData(event.target)));
-      if (current?.body === form) closeDialog();
+      const message = await run(error?.isLocked ?? false, new FormData(event.target));
+      error = undefined;
+      if (message !== undefined) {
+        announce(message);
+        if (current?.body === form) closeDialog();
+      }
     } catch (cause) {
       error = ApiError.from(cause);
       if (current?.body !== form) announce(`${verb} failed: ${error.message}`, "bad");

@@ -99,7 +99,11 @@ function connectionNotice() {
 function sidebar(current) {
   const health = loadHealth().data;
   /** @type {Record<string, [Tone, number | undefined]>} */
-  const counts = { deployments: ["busy", loadDeployments().data?.length], cluster: ["warn", health?.problems.length] };
+  const counts = {
+    deployments: ["busy", loadDeployments().data?.length],
+    jobs: ["warn", health?.jobs_with_problems],
+    cluster: ["warn", health?.problems.length],
+  };
   const links = SECTIONS.map(({ name, title, icon: symbol }) => {
     const [tone, amount] = counts[name] ?? [];
     return html`<a href=${address([name])} aria-current=${name === current ? "page" : nothing}>

@@ -106,6 +106,18 @@ fn apps_are_reported_with_cause_and_remedy() {
 }
 
 #[test]
+fn jobs_are_reported_with_cause_and_remedy() {
+    let jobs = format!(
+        "{SCHEDULER}, jobs_with_problems: 3, job_problems: [
+        {{job: backup, kind: failing, cause: run 2 failed, remedy: correct it}}]"
+    );
+    assert_snapshot!(diagnosis_only(&spec(), &reports_with(SCHEDULER, &jobs)), @r"
+    the job backup is failing: run 2 failed; correct it
+    more jobs have problems (2); `mesoform status --output json` lists up to 100, as `job_problems`
+    ");
+}
+
+#[test]
 fn obstacles_of_agents_are_reported() {
     let agent = |fields: &str| reports_with(LAST_AGENT, &format!("{LAST_AGENT} {fields},"));
     let stopped = agent(

@@ -1,6 +1,8 @@
 //! The routes for jobs: those of Chronos, and our own below `/mesoform/`.
 
 mod chronos;
+pub mod events;
+pub mod metrics;
 mod own;
 mod statistics;
 mod views;

@@ -2,10 +2,11 @@
 //! characters that the relays of read-only tokens refuse in a path.
 
 use super::{execute, views};
+use crate::api::differences::job_differences;
 use crate::api::reply::{self, ErrorResponse, HandlerResult};
 use crate::api::request::ApiRequest;
 use crate::api::role::LeaderHandle;
-use crate::core::{DeployMode, JobCommand, JobResult, Jobs};
+use crate::core::{DeployMode, JobCommand, JobPlan, JobResult, Jobs};
 use crate::model::job::{Dialect, JobRequest, read_arguments};
 use crate::model::{Problems, Timestamp};
 use axum::Json;
@@ -81,15 +82,28 @@ async fn deploy(handle: &LeaderHandle, request: &ApiRequest) -> HandlerResult {
     let parsed = tokio::task::spawn_blocking(parse).await;
     let (requests, warnings) =
         parsed.map_err(|error| ErrorResponse::unavailable(error.to_string()))??;
-    let names: Vec<_> = requests.iter().map(|job| job.definition.name.clone()).collect();
     let mode =
         if request.flag_or("dryRun", false) { DeployMode::DryRun } else { DeployMode::Declare };
-    let changes = match execute(handle, request, JobCommand::Deploy { requests, mode }).await? {
-        JobResult::Deployed(changes) => changes,
+    let plans = match execute(handle, request, JobCommand::Deploy { requests, mode }).await? {
+        JobResult::Deployed(plans) => plans,
         _ => Vec::new(),
     };
-    let jobs = names.iter().zip(changes).map(|(name, it)| json!({ "name": name, "change": it }));
-    Ok(reply::ok(json!({ "jobs": jobs.collect::<Value>(), "warnings": warnings })))
+    let respond = move || {
+        let jobs: Value = plans.iter().map(plan_json).collect();
+        reply::ok(json!({ "jobs": jobs, "warnings": warnings }))
+    };
+    Ok(handle.responses.build(respond).await)
+}
+
+fn plan_json(plan: &JobPlan) -> Value {
+    let before = plan.before.as_ref().filter(|before| **before != plan.after);
+    json!({
+        "name": plan.after.name,
+        "change": plan.change,
+        "runsAtOnce": plan.runs_at_once,
+        "announcement": plan.announcement,
+        "differences": before.map(|it| job_differences(it, &plan.after)).unwrap_or_default(),
+    })
 }
 
 /// The jobs and the warnings, or all mistakes.

@@ -17,7 +17,7 @@ fn client() -> ConnectInfo<SocketAddr> {
     ConnectInfo(SocketAddr::from(([10, 0, 0, 9], 4000)))
 }
 
-async fn subscribe(scheduler: &TestScheduler, query: &str) -> BodyDataStream {
+pub async fn subscribe(scheduler: &TestScheduler, query: &str) -> BodyDataStream {
     let request = Request::get(format!("/v2/events{query}")).extension(client());
     let request = request.body(Body::empty()).unwrap();
     let response = scheduler.router.clone().oneshot(request).await.unwrap();
@@ -26,7 +26,7 @@ async fn subscribe(scheduler: &TestScheduler, query: &str) -> BodyDataStream {
 }
 
 /// Reads until an event of the type `last` has arrived.
-async fn read_until(stream: &mut BodyDataStream, last: &str) -> Vec<Value> {
+pub async fn read_until(stream: &mut BodyDataStream, last: &str) -> Vec<Value> {
     let mut events: Vec<Value> = Vec::new();
     while !events.iter().any(|event| event["eventType"] == last) {
         let chunk = timeout(TEST_TIMEOUT, stream.next()).await.unwrap().unwrap().unwrap();

@@ -98,3 +98,44 @@ async fn omitted_fields_of_a_change_cause_no_errors() {
         }
     }
 }
+
+#[tokio::test]
+async fn definitions_that_were_read_with_a_read_only_token_are_refused() {
+    let scheduler = scheduler_without_offers();
+    let app = json!({ "id": "/g/web", "cmd": "x" });
+    let container = json!({
+        "name": "a", "exec": { "command": { "shell": "x" } }, "resources": { "cpus": 0.1, "mem": 16 },
+    });
+    let job = json!({ "name": "a", "command": "x", "schedule": "@manual" });
+    for (path, mut body) in [
+        ("/v2/apps", app.clone()),
+        ("/v2/groups", json!({ "id": "/g", "apps": [app] })),
+        ("/mesoform/deploy", json!([app])),
+        ("/v2/pods", json!({ "id": "/pod", "containers": [container] })),
+        ("/mesoform/jobs", json!([job])),
+        ("/scheduler/iso8601", job),
+    ] {
+        mesoform_access::hide_secrets(&mut body);
+        let answer = scheduler.send("POST", path, body).await;
+        assert!(
+            answer.status.is_client_error() && answer.body.contains("read-only token"),
+            "{path}"
+        );
+    }
+}
+
+#[tokio::test]
+async fn an_existing_id_is_not_taken_for_a_task_or_a_version() {
+    let scheduler = scheduler_without_offers();
+    for (id, path) in [
+        ("/celery/tasks/mail", "/v2/apps/celery/tasks/mail"),
+        ("/api/versions/v1", "/mesoform/apps/api/versions/v1"),
+        ("/shop/versions/v1/web", "/v2/groups/shop/versions/v1?force=true"),
+    ] {
+        scheduler.send("POST", "/v2/apps", json!({ "id": id, "cmd": "x" })).await;
+        for method in ["GET", "DELETE"] {
+            assert_eq!(scheduler.send(method, path, "").await.status, 200, "{method} {path}");
+        }
+        assert!(!scheduler.get("/v2/apps").await.body.contains(id));
+    }
+}

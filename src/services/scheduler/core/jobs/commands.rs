@@ -1,14 +1,12 @@
 //! The requests that change jobs.
 
-use super::Job;
 use super::triggers::MAX_RUNS;
+use super::{DeployMode, Job, JobPlan};
 use crate::core::{Core, Now, Op, Output, Refusal};
 use crate::model::Timestamp;
-use crate::model::job::{JobDefinition, JobName, JobRequest, JobRun, Phase, Schedule, Trigger};
+use crate::model::job::{JobDefinition, JobName, JobRequest, JobRun, Phase, Trigger};
 use crate::records;
-use serde::Serialize;
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
 #[derive(Debug, Clone, PartialEq)]
 pub enum JobCommand {
@@ -43,31 +41,13 @@ pub enum JobCommand {
     },
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum DeployMode {
-    /// Repeating the command changes nothing. Only new jobs take the counters of the request.
-    Declare,
-    /// Only computes the result of `Declare`.
-    DryRun,
-    /// As in Chronos, the counters are replaced, and a schedule without a start begins again.
-    Replace,
-}
-
 #[derive(Debug, Clone, PartialEq)]
 pub enum JobResult {
     /// One for each request.
-    Deployed(Vec<JobChange>),
+    Deployed(Vec<JobPlan>),
     /// The numbers of the runs that were started or are being killed.
     Runs(Vec<u64>),
     Done,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "lowercase")]
-pub enum JobChange {
-    Create,
-    Update,
-    None,
 }
 
 impl Core {
@@ -127,7 +107,7 @@ impl Core {
             let message = format!("{MAX_RUNS} runs of '{name}' have not ended; try again later");
             return Err(Refusal::JobConflict(message));
         }
-        job.state.parent_completions = job.completions_of_parents(&self.state.jobs);
+        job.await_all_parents(&self.state.jobs);
         let number = job.add_run(Trigger::Manual, now.wall, arguments);
         Ok((job, JobResult::Runs(vec![number])))
     }
@@ -143,81 +123,6 @@ impl Core {
             .find_map(|job| Some((job.state.runs.iter().find(has_task)?.number, Job::clone(job))));
         let message = || format!("no run of an asynchronous job waits for the task '{task_id}'");
         found.map(|(number, job)| (job, number)).ok_or_else(|| Refusal::JobConflict(message()))
-    }
-
-    fn deploy_jobs(
-        &mut self,
-        requests: Vec<JobRequest>,
-        mode: DeployMode,
-        now: Now,
-        output: &mut Output,
-    ) -> Result<JobResult, Refusal> {
-        let problems = self.state.jobs.check_graph(requests.iter().enumerate());
-        problems.ok_if_empty(()).map_err(Refusal::Invalid)?;
-        let mut changes = Vec::new();
-        for JobRequest { definition, counters } in requests {
-            let old = self.state.jobs.get(definition.name.as_str()).cloned();
-            let mut job = self.redefine(old.as_deref(), definition, mode, now.wall);
-            if old.is_none() || mode == DeployMode::Replace {
-                job.state.counters = counters;
-            }
-            let change = match old {
-                None => JobChange::Create,
-                Some(old) if *old == job => JobChange::None,
-                Some(_) => JobChange::Update,
-            };
-            changes.push(change);
-            if mode != DeployMode::DryRun && change != JobChange::None {
-                self.store_job(job.clone(), output);
-                self.update_queued_attempts(&job, now, output);
-            }
-        }
-        output.atomic_ops = output.ops.len();
-        Ok(JobResult::Deployed(changes))
-    }
-
-    /// The job with a new definition. Its runs and its history stay.
-    fn redefine(
-        &self,
-        old: Option<&Job>,
-        mut definition: JobDefinition,
-        mode: DeployMode,
-        now: Timestamp,
-    ) -> Job {
-        let kept = old.and_then(|old| kept_schedule(old, definition.schedule.as_ref()?, mode));
-        definition.schedule = kept.cloned().or(definition.schedule);
-        let is_resumed = old.is_some_and(|old| old.definition.disabled && !definition.disabled);
-        let definition = Arc::new(definition);
-        let mut job = old.cloned().unwrap_or_else(|| Job::new(definition.clone()));
-        job.definition = definition.clone();
-        let state = &mut job.state;
-        state.next_due = match &definition.schedule {
-            // The times at which the job was disabled are not made up for.
-            Some(schedule) if kept.is_some() && is_resumed && state.last_due.is_some() => {
-                schedule.after(now)
-            }
-            Some(_) if kept.is_some() && !is_resumed => state.next_due,
-            // Of the times before the definition, only the latest counts.
-            Some(schedule) => schedule.first().map(|first| schedule.latest(first, now)),
-            None => None,
-        };
-        let before = std::mem::take(&mut state.parent_completions);
-        job.state.parent_completions = job.completions_of_parents(&self.state.jobs);
-        for (parent, count) in job.state.parent_completions.iter_mut().filter(|_| !is_resumed) {
-            *count = before.get(parent).copied().unwrap_or(*count);
-        }
-        job
-    }
-
-    /// An attempt that waits for an offer gets the new definition, which may be the one that fits.
-    fn update_queued_attempts(&mut self, job: &Job, now: Now, output: &mut Output) {
-        for run in &job.state.runs {
-            if let Some(id) = run.specification_id()
-                && !self.state.instances.contains_key(id)
-            {
-                self.start_run(job.definition.specification(id.clone(), run), now, output);
-            }
-        }
     }
 
     fn remove_jobs(
@@ -274,14 +179,4 @@ impl Core {
         (job.state.next_due, job.state.last_due) = (removed.state.next_due, removed.state.last_due);
         job
     }
-}
-
-/// The schedule of `job`, if `requested` is the same one. Clients of Chronos send back the text
-/// that they have read.
-fn kept_schedule<'a>(job: &'a Job, requested: &Schedule, mode: DeployMode) -> Option<&'a Schedule> {
-    let schedule = job.definition.schedule.as_ref()?;
-    let begins_again = mode == DeployMode::Replace && requested.starts_at_once();
-    let is_remainder = schedule.zone_name() == requested.zone_name()
-        && schedule.remainder(job.state.next_due) == requested.text();
-    (schedule == requested && !begins_again || is_remainder).then_some(schedule)
 }

@@ -1,12 +1,10 @@
 //! A job with its runs, and the phases of a run.
 
 use crate::core::runs::RunEnd;
-use crate::core::{Op, Output};
 use crate::model::job::{
     Attempt, JobDefinition, JobName, JobRun, JobState, Outcome, Overlap, Phase, Schedule,
 };
 use crate::model::{AppId, Goal, Instance, Timestamp};
-use crate::records;
 use mesoform_mesos::TaskState;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -180,27 +178,6 @@ impl Job {
             history.pop_first();
         }
         history.insert(number, Arc::new(ended));
-    }
-
-    /// Adds the records that differ from those of `old`, and returns whether there are any.
-    pub(super) fn write_changes(&self, old: Option<&Self>, output: &mut Output) -> bool {
-        let (name, count) = (self.name(), output.ops.len());
-        if old.is_none_or(|old| !Arc::ptr_eq(&old.definition, &self.definition)) {
-            output.put(records::job_definition_key(name), &*self.definition);
-        }
-        if let Some(old) = old.filter(|old| !Arc::ptr_eq(&old.history, &self.history)) {
-            for (number, run) in self.history.iter() {
-                if !old.history.get(number).is_some_and(|old| Arc::ptr_eq(old, run)) {
-                    output.put(records::job_run_key(name, *number), &**run);
-                }
-            }
-            let removed = old.history.keys().filter(|number| !self.history.contains_key(number));
-            output.ops.extend(removed.map(|n| Op::Delete { key: records::job_run_key(name, *n) }));
-        }
-        if old.is_none_or(|old| old.state != self.state) {
-            output.put(records::job_state_key(name), &self.state);
-        }
-        output.ops.len() > count
     }
 }
 

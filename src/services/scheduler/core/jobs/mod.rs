@@ -7,13 +7,19 @@
 //! started, and the leftover one is stopped.
 
 mod commands;
+mod deploy;
 mod graph;
 mod job;
+mod parents;
+mod problems;
+mod storage;
 mod table;
 mod triggers;
 
-pub use commands::{DeployMode, JobCommand, JobResult};
+pub use commands::{JobCommand, JobResult};
+pub use deploy::{DeployMode, JobPlan};
 pub use job::Job;
+pub use problems::{JobProblem, JobProblemKind};
 pub use table::Jobs;
 
 use super::deadlines::Deadlines;
@@ -100,6 +106,8 @@ impl Core {
         let Some(mut job) = self.state.jobs.get(name.as_str()).map(|job| Job::clone(job)) else {
             return self.job_timers.due.set(name, None);
         };
+        job.skip_times_since_backup(self.state.quorum_id, now.wall);
+        job.kill_superseded_runs(|id| self.state.instances.contains_key(id));
         job.end_stopped_runs(|id| self.state.runs.contains_key(id), now.wall);
         job.add_due_run(&self.state.jobs, self.leading_since, now.wall);
         job.start_waiting_runs(|| self.new_attempt_id(name, now));

@@ -62,14 +62,16 @@ impl Jobs {
         }
     }
 
-    /// Adds a record. They must come in the order of their keys, in which a job's definition is first.
+    /// Adds a record. They must come in the order of their keys, in which a job's definition is first,
+    /// and its state last.
     /// # Errors
     /// As for [`decode`].
     pub fn load(&mut self, key: &str, value: &[u8]) -> Result<(), String> {
         let Some((name, record)) = JobRecord::of_key(key) else { return Ok(()) };
         match (record, self.all.get_mut(name).map(Arc::make_mut)) {
             (JobRecord::Definition, _) => self.insert(Job::new(Arc::new(decode(value)?))),
-            (JobRecord::State, Some(job)) => job.state = decode(value)?,
+            (JobRecord::State, Some(job)) => job.load_state(decode(value)?)?,
+            (JobRecord::OpenRun, Some(job)) => job.state.runs.push(decode(value)?),
             (JobRecord::Run, Some(job)) => {
                 let run: JobRun = decode(value)?;
                 Arc::make_mut(&mut job.history).insert(run.number, Arc::new(run));

@@ -1,9 +1,8 @@
-//! Decides when a job gets a new run: the rules for missed times, for overlap, and for parents.
+//! Decides when a job gets a new run: the rules for missed times, for overlap, and for restores.
 
 use super::{Job, Jobs};
-use crate::model::Timestamp;
-use crate::model::job::{JobName, JobRun, Overlap, Schedule, Skip, Trigger};
-use std::collections::BTreeMap;
+use crate::model::job::{JobRun, Outcome, Overlap, Phase, Schedule, Skip, Trigger};
+use crate::model::{AppId, Timestamp};
 use std::time::Duration;
 
 /// Maximum number of runs of a job that have not ended.
@@ -29,23 +28,36 @@ impl Job {
             if let Some(due) = self.take_due_time(schedule, leading_since, now) {
                 self.add_run_unless_overlapping(Trigger::Schedule, due);
             }
-        } else if self.awaited_parents(jobs).next().is_none() && !definition.parents.is_empty() {
-            self.state.parent_completions = self.completions_of_parents(jobs);
+        } else if self.take_successes_of_parents(jobs) {
             self.add_run_unless_overlapping(Trigger::Parents, now);
         }
     }
 
-    /// The parents that have not succeeded since the latest run was started.
-    pub fn awaited_parents<'a>(&'a self, jobs: &'a Jobs) -> impl Iterator<Item = &'a JobName> {
-        self.definition.parents.iter().filter(move |parent| {
-            let before = self.state.parent_completions.get(*parent).copied().unwrap_or(0);
-            jobs.completions_of(parent) <= before
-        })
+    /// After a restore, the times since the backup may have run. Only the latest runs again.
+    pub(super) fn skip_times_since_backup(&mut self, quorum_id: u64, now: Timestamp) {
+        let is_restored = self.state.quorum_id.replace(quorum_id).is_some_and(|id| id != quorum_id);
+        let Some(schedule) = self.definition.schedule.as_ref().filter(|_| is_restored) else {
+            return;
+        };
+        let first = self.state.next_due.filter(|next| *next <= now);
+        let latest = first.map(|first| schedule.latest(first, now));
+        self.state.superseded_by = latest.or(self.state.last_due);
+        if let Some(first) = first.filter(|first| Some(*first) < latest) {
+            self.state.next_due = latest;
+            self.skip(first, "a backup was restored");
+        }
     }
 
-    pub(super) fn completions_of_parents(&self, jobs: &Jobs) -> BTreeMap<JobName, u64> {
-        let parents = self.definition.parents.iter();
-        parents.map(|parent| (parent.clone(), jobs.completions_of(parent))).collect()
+    /// The runs that were open in a backup may have ended since. Their tasks continue, but they get no new ones.
+    pub(super) fn kill_superseded_runs(&mut self, has_task: impl Fn(&AppId) -> bool) {
+        let Some(latest) = self.state.superseded_by.take() else { return };
+        let runs = self.state.runs.iter_mut();
+        for run in runs.filter(|run| run.trigger == Trigger::Schedule && run.due < latest) {
+            self.state.superseded_by = Some(latest);
+            if run.phase != Phase::Detached && !run.specification_id().is_some_and(&has_task) {
+                run.stopping_as.get_or_insert(Outcome::Killed);
+            }
+        }
     }
 
     /// Adds a run that waits for its turn, and returns its number.

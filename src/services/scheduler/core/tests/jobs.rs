@@ -1,12 +1,12 @@
 //! The rules for the runs of jobs.
 
 use super::simulation::Simulation;
-use crate::core::{DeployMode, JobCommand, Refusal};
+use crate::core::{DeployMode, Input, JobCommand, Op, Refusal};
 use crate::model::job::Outcome::{Failed, Killed, Lost, Succeeded, TimedOut};
 use serde_json::{Value, json};
 
 /// A cluster with the job `a`, at 12:00:00.
-fn with_job(mut job: Value) -> Simulation {
+pub fn with_job(mut job: Value) -> Simulation {
     let mut simulation = Simulation::with_agents(2);
     job["name"] = "a".into();
     simulation.set_wall_clock("2025-01-15T12:00:00Z".parse().unwrap()).define(job);
@@ -14,7 +14,7 @@ fn with_job(mut job: Value) -> Simulation {
 }
 
 /// Minute and second at which the runs of `a` were due, oldest first.
-fn due_times(simulation: &Simulation) -> Vec<String> {
+pub fn due_times(simulation: &Simulation) -> Vec<String> {
     let job = simulation.job("a");
     job.all_runs().iter().rev().map(|run| run.due.to_string()[14..19].to_owned()).collect()
 }
@@ -192,4 +192,74 @@ fn a_removed_job_leaves_nothing_and_its_children_can_inherit() {
     assert_eq!(simulation.failover().wait(601.0).exit_with(0).outcomes("c"), [Succeeded]);
     remove(&mut simulation, "c", false).unwrap();
     assert_eq!(simulation.records.len(), 1, "only the framework remains: {:?}", simulation.records);
+}
+
+/// Ends the tasks of one job.
+fn finish(simulation: &mut Simulation, name: &str, code: i32) {
+    let prefix = format!("/JOB/{name}/");
+    for task in simulation.launch().tasks_where(|task| task.app.starts_with(&prefix)) {
+        let update = simulation.exit_status(&task, code);
+        simulation.tasks.remove(&task);
+        simulation.input(update);
+    }
+}
+
+#[test]
+fn after_a_failure_a_child_still_waits_for_all_parents_of_a_round() {
+    let mut simulation = with_job(json!({ "schedule": "@manual" }));
+    for (name, parents) in
+        [("quick", &["a"][..]), ("step", &["a"]), ("slow", &["step"]), ("end", &["quick", "slow"])]
+    {
+        simulation.define(json!({ "name": name, "parents": parents, "retries": 0 }));
+    }
+    let mut runs = Vec::new();
+    for code in [1, 0, 0, 1, 1, 0, 1] {
+        finish(simulation.run_job("a"), "a", 0);
+        finish(&mut simulation, "quick", code);
+        assert_eq!(simulation.failover().job("end").state.runs, []);
+        runs.push(simulation.exit_with(0).exit_with(0).exit_with(0).outcomes("end").len());
+    }
+    assert_eq!(runs, [0, 1, 2, 2, 2, 3, 3]);
+    // A run by hand completes the round.
+    assert_eq!(simulation.run_job("quick").exit_with(0).exit_with(0).outcomes("end").len(), 4);
+}
+
+#[test]
+fn after_a_restore_only_the_latest_time_runs_again_with_a_new_task_id() {
+    for (overlap, is_launched) in [("wait", false), ("wait", true), ("allow", true)] {
+        let mut simulation = with_job(json!({ "schedule": "R5//PT10S", "overlap": overlap }));
+        if is_launched {
+            simulation.launch();
+        }
+        let (backup, mut tasks) = (simulation.records.clone(), Vec::new());
+        for _ in 0..5 {
+            tasks.extend(simulation.launch().tasks_where(|_| true));
+            simulation.exit_with(0).wait(10.0);
+        }
+        let again = simulation.restore(&backup).failover().wait(1.0).launch().tasks_where(|_| true);
+        assert!(again.len() == 1 && !tasks.contains(&again[0]), "{overlap}: {again:?}");
+        simulation.exit_with(0).wait(600.0).exit_with(0).expect_launches(6);
+        assert_eq!(due_times(&simulation), ["00:00", "00:40"]);
+    }
+}
+
+#[test]
+fn many_open_runs_have_their_own_records() {
+    let job = json!({ "schedule": "R60//PT1S", "concurrent": true, "retryDelay": 600 });
+    let mut simulation = with_job(job);
+    let needs_format_4 =
+        |it: &Simulation| it.records.values().any(|value| value.starts_with(r#"{"format":4"#));
+    for second in 0..50 {
+        assert_eq!(needs_format_4(&simulation), simulation.job("a").state.runs.len() > 10);
+        simulation.exit_with(1).advance(1.0);
+        simulation.crash_during_commit(Input::Wake, second % 4);
+    }
+    let (before, now) = (simulation.job("a"), simulation.advance(1.0));
+    assert!(before.state.runs.iter().map(|run| run.number).eq(1..=51));
+    let written: usize = simulation.core.handle(Input::Wake, now).ops.iter().map(Op::size).sum();
+    assert!((1..4000).contains(&written), "{written} bytes for one more run");
+    assert_eq!(simulation.failover().job("a").state.runs[..51], before.state.runs);
+    simulation.job_command(JobCommand::Kill { name: "a".to_owned(), number: None }).unwrap();
+    assert!(!needs_format_4(&simulation));
+    assert!(!simulation.records.keys().any(|key| key.contains("/open/")));
 }

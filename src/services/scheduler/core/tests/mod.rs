@@ -10,6 +10,8 @@ mod failing;
 mod fit;
 mod groups;
 mod health_effects;
+mod job_changes;
+mod job_problems;
 mod job_year;
 mod jobs;
 mod launching;

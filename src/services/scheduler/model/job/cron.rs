@@ -113,6 +113,13 @@ impl CronTimes {
     }
 }
 
+/// Names the fields of an expression that has six. In Nomad and Metronome, the sixth is the year.
+pub fn describe_six_fields(text: &str) -> Option<String> {
+    let fields = text.split_whitespace().zip(FIELDS);
+    let named: Vec<_> = fields.map(|(field, (name, _))| format!("{name} {field}")).collect();
+    (named.len() == FIELDS.len()).then(|| named.join(", "))
+}
+
 /// Describes the first field that is invalid on its own, since croner's errors name no field.
 fn invalid_field(parser: &CronParser, fields: &[&str]) -> Option<String> {
     fields.iter().zip(FIELDS).enumerate().find_map(|(index, (field, (name, values)))| {

@@ -108,6 +108,22 @@ impl IntervalTimes {
     }
 }
 
+/// Converts the forms that only Chronos' parser (Joda-Time) accepts: a start with single digits, and
+/// an empty period.
+pub fn to_iso_8601(text: &str) -> Option<String> {
+    let [repetitions, start, period] = text.split('/').collect::<Vec<_>>()[..] else { return None };
+    let mut padded = String::new();
+    for part in start.split_inclusive(|c: char| !c.is_ascii_digit()) {
+        let is_fraction = padded.ends_with(['.', ',']);
+        if part.bytes().filter(u8::is_ascii_digit).count() == 1 && !is_fraction {
+            padded.push('0');
+        }
+        padded += part;
+    }
+    let period = if matches!(period, "P" | "PT") { "PT0S" } else { period };
+    repetitions.starts_with('R').then(|| format!("{repetitions}/{padded}/{period}"))
+}
+
 /// The start, and the offset in its text. Without a date, it is on the day of `now`.
 fn parse_start(
     text: &str,

@@ -2,10 +2,10 @@
 
 use super::container::JobContainer;
 use super::definition::{Variable, parse_duration};
-use super::{Counters, JobDefinition, JobName, Overlap, Schedule, zone};
+use super::{Counters, JobDefinition, JobName, Overlap, Schedule, cron, zone};
 use crate::model::read::{MAX_SECONDS, Object};
-use crate::model::unknown_fields::warn_unknown;
-use crate::model::{Artifact, Constraint, Problems, SecretSource, Timestamp};
+use crate::model::unknown_fields::{find_unknown, warn_unknown};
+use crate::model::{Artifact, Constraint, Problems, SecretSource, Timestamp, hidden, unsupported};
 use serde_json::Value;
 
 const MAX_PARENTS: usize = 500;
@@ -18,7 +18,7 @@ const MAX_COUNT: u64 = 1 << 53;
 /// As in Chronos, a job with neither a schedule nor parents runs once, at once.
 const ONCE: &str = "R1//PT24H";
 
-const FIELDS: [&str; 42] = [
+const FIELDS: [&str; 43] = [
     "name",
     "schedule",
     "scheduleTimeZone",
@@ -31,6 +31,7 @@ const FIELDS: [&str; 42] = [
     "cpus",
     "mem",
     "disk",
+    "gpus",
     "container",
     "constraints",
     "fetch",
@@ -90,6 +91,8 @@ pub enum Dialect {
 pub struct JobRequest {
     pub definition: JobDefinition,
     pub counters: Counters,
+    /// The unknown fields of a job with neither a schedule nor parents, which may be meant as those.
+    pub suspect_fields: Problems,
 }
 
 impl JobRequest {
@@ -106,6 +109,7 @@ impl JobRequest {
         let object = Object::new(&value, "", problems)?;
         warn_unknown(&object, &FIELDS, problems);
         check_unsupported(&object, problems);
+        hidden::check(&object, problems);
         let name = object.text("name", problems).or_else(|| object.required("name", problems));
         let name = name.and_then(|name| {
             JobName::parse(&name).map_err(|cause| problems.add("/name", cause)).ok()
@@ -114,8 +118,24 @@ impl JobRequest {
         let definition = read_definition(&object, known_name, dialect, now, problems);
         definition.validate(problems);
         let counters = read_counters(&object, problems);
-        name.map(|_| Self { definition, counters })
+        let suspect_fields = suspect_fields(&object, &definition);
+        name.map(|_| Self { definition, counters, suspect_fields })
     }
+}
+
+fn suspect_fields(object: &Object<'_>, definition: &JobDefinition) -> Problems {
+    let mut problems = Problems::default();
+    let schedule = object.get("schedule").and_then(Value::as_str).unwrap_or_default();
+    if schedule.trim().is_empty() && definition.parents.is_empty() {
+        for (path, suggestion) in find_unknown(object, &FIELDS) {
+            let message = format!(
+                "unknown field, and without 'schedule' or 'parents' the job would run at once; \
+                 correct or remove it{suggestion}"
+            );
+            problems.add(&path, message);
+        }
+    }
+    problems
 }
 
 fn read_definition(
@@ -200,6 +220,10 @@ fn read_schedule(
         let message = format!("the offset of the start has no effect; its time is that in {zone}");
         problems.warn("/schedule", &message);
     }
+    if let Some(fields) = cron::describe_six_fields(schedule.text()) {
+        let message = format!("six fields begin with the second, and have no year: {fields}");
+        problems.warn("/schedule", &message);
+    }
     Some(schedule)
 }
 
@@ -281,6 +305,9 @@ fn check_unsupported(object: &Object<'_>, problems: &mut Problems) {
     let [executor, flags, data] = ["executor", "executorFlags", "taskInfoData"].map(&mut is_set);
     if executor {
         problems.add("/executor", "custom executors are not supported; call it in 'command'");
+    }
+    if object.number("gpus", problems).is_some_and(|gpus| gpus != 0.0) {
+        problems.add("/gpus", unsupported::NO_GPUS);
     }
     let has_progress = object.boolean("dataProcessingJobType", problems) == Some(true);
     for (is_set, path) in [

@@ -1,5 +1,5 @@
 use super::cron::CronTimes;
-use super::interval::IntervalTimes;
+use super::interval::{IntervalTimes, to_iso_8601};
 use super::zone;
 use crate::model::Timestamp;
 use jiff::tz::TimeZone;
@@ -42,8 +42,10 @@ impl Schedule {
         if text.len() > MAX_LENGTH {
             return Err(format!("must not be longer than {MAX_LENGTH} characters"));
         }
-        let source = Source { text: text.trim().to_owned(), zone: zone.to_owned(), since: now };
-        let schedule = Self::try_from(source)?;
+        let read = |text| Self::try_from(Source { text, zone: zone.to_owned(), since: now });
+        // The standard form is stored, since earlier versions of mesoform read no other.
+        let converted = || read(to_iso_8601(text.trim())?).ok();
+        let schedule = read(text.trim().to_owned()).or_else(|error| converted().ok_or(error))?;
         if matches!(*schedule.times, Times::Cron(_)) && schedule.first().is_none() {
             return Err(format!("'{text}' never occurs, since these months have no such day"));
         }
@@ -56,6 +58,10 @@ impl Schedule {
 
     pub fn zone_name(&self) -> &str {
         &self.source.zone
+    }
+
+    pub fn defined_at(&self) -> Timestamp {
+        self.source.since
     }
 
     /// The first time. That of an interval may be in the past.

@@ -22,6 +22,18 @@ pub struct JobState {
     pub parent_completions: BTreeMap<JobName, u64>,
     pub counters: Counters,
     pub last_skip: Option<Skip>,
+    /// Whether successes of parents were discarded since the latest run was started.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_discarded_round: bool,
+    /// The quorum in which the state was written. A different one shows that it is from a backup.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub quorum_id: Option<u64>,
+    /// After a restore, the runs for earlier times than this get no further attempt.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub superseded_by: Option<Timestamp>,
+    /// Only in the record, in place of `runs`: their numbers, if each has a record of its own.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub separate_runs: Vec<u64>,
 }
 
 /// The counters of Chronos. Clients can set them.

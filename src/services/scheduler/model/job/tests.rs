@@ -46,6 +46,26 @@ fn intervals_follow_the_calendar_of_their_zone() {
 }
 
 #[test]
+fn the_forms_of_joda_time_are_stored_as_iso_8601() {
+    let text = |text| Schedule::parse(text, "", now()).map(|it| it.text().to_owned());
+    assert_eq!(text("R0//P").unwrap(), "R0//PT0S");
+    assert_eq!(text("R/2027-3-1T2:0:0.5Z/P1D").unwrap(), "R/2027-03-01T02:00:00.5Z/P1D");
+    assert!(text("R//P").is_err() && text("R/2027-2-30/P1D").is_err());
+}
+
+#[test]
+fn gpus_are_refused_and_six_fields_are_explained() {
+    let job =
+        |gpus| json!({ "name": "a", "command": "x", "schedule": "30 2 * * * *", "gpus": gpus });
+    assert!(read(job(1)).1.has_field("gpus") && read(job(0)).1.is_empty());
+    let warnings = read(job(0)).1.take_warnings();
+    assert!(
+        warnings.len() == 1 && warnings[0].contains("second 30, minute 2, hour *"),
+        "{warnings:?}"
+    );
+}
+
+#[test]
 fn the_remainder_of_an_interval_is_what_chronos_shows() {
     let schedule = Schedule::parse("R3/2025-01-31T22:00Z/P1M", "Europe/Madrid", now()).unwrap();
     let second = schedule.after(schedule.first().unwrap());

@@ -238,8 +238,7 @@ impl PodResources {
     fn read(object: &Object<'_>, default: Self, problems: &mut Problems) -> Self {
         warn_unknown(object, &["cpus", "mem", "disk", "gpus"], problems);
         if object.number("gpus", problems).is_some_and(|gpus| gpus != 0.0) {
-            let message = "GPUs are not supported by mesoform; leave the field out";
-            problems.add(&object.path("gpus"), message);
+            problems.add(&object.path("gpus"), crate::model::unsupported::NO_GPUS);
         }
         let mut amount = |name: &str, default: f64| match object.number(name, problems) {
             Some(amount) if (0.0..=1e9).contains(&amount) => amount,

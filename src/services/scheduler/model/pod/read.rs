@@ -68,6 +68,7 @@ impl Pod {
     pub fn read(value: &Value, group: &str) -> Result<(AppDefinition, Vec<String>), Problems> {
         let mut problems = Problems::default();
         let Some(object) = Object::new(value, "", &mut problems) else { return Err(problems) };
+        crate::model::hidden::check(&object, &mut problems);
         warn_without_effect(&object, &mut problems);
         let common = read_common(&object, group, &mut problems);
         let volumes =

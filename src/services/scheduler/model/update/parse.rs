@@ -45,6 +45,7 @@ impl AppUpdate {
     }
 
     fn read_object(object: &Object<'_>, group: &str, problems: &mut Problems) -> Self {
+        crate::model::hidden::check(object, problems);
         warn_unknown(object, &unknown_fields::APP, problems);
         unsupported::check(object, problems);
         labels::warn_unknown(object, problems);

@@ -59,6 +59,10 @@ impl Simulation {
     /// Launches all queued attempts, and ends all tasks with this exit code.
     pub fn exit_with(&mut self, code: i32) -> &mut Self {
         for task in self.launch().tasks_where(|_| true) {
+            // The success of a parent may have replaced this run.
+            if !self.tasks.contains_key(&task) {
+                continue;
+            }
             let update = self.exit_status(&task, code);
             self.tasks.remove(&task);
             self.input(update);
