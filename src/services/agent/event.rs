@@ -21,6 +21,8 @@ pub enum Event {
     VolumeUsage(Vec<VolumeUsage>),
     /// Asks for the `Subscribe` request with which the agent registers with a master.
     BuildSubscribeRequest(oneshot::Sender<Subscribe>),
+    /// Asks for the latest [`TaskKey::run`] of each task; 0 for an unknown one.
+    LatestRuns(Vec<TaskKey>, oneshot::Sender<Vec<u32>>),
     /// Asks for a snapshot of the agent's state, for the HTTP API.
     View(oneshot::Sender<View>),
 }

@@ -185,6 +185,11 @@ impl AgentLoop {
                 let _ = reply.send(self.subscribe_request());
                 Ok(())
             }
+            Event::LatestRuns(keys, reply) => {
+                let runs = keys.iter().map(|key| self.core.latest_run(key).map_or(0, |it| it.run));
+                let _ = reply.send(runs.collect());
+                Ok(())
+            }
             Event::View(reply) => {
                 let _ = reply.send(View::of(&self.core, &self.store.paths));
                 Ok(())

@@ -27,7 +27,7 @@ pub async fn open(
     Extension(caller): Extension<Caller>,
     connection: Option<Extension<OnUpgrade>>,
     headers: HeaderMap,
-    Json(exec): Json<Exec>,
+    Json(mut exec): Json<Exec>,
 ) -> Result<Response, Response> {
     let upgrade = Upgrade::of(PROTOCOL, &headers, connection.map(|connection| connection.0))
         .map_err(|message| error_response(StatusCode::BAD_REQUEST, message))?;
@@ -35,6 +35,7 @@ pub async fn open(
         let message = format!("{MAX_SESSIONS} commands run on this agent already; end one of them");
         error_response(StatusCode::TOO_MANY_REQUESTS, message)
     })?;
+    api.select_latest_runs(vec![&mut exec.task]).await?;
     let key = super::task_key(&exec.task);
     let dir = api.paths.task(&key);
     let started = timeout(SILENCE_TIMEOUT, start(&dir, exec.command)).await;

@@ -143,13 +143,26 @@ impl Api {
 
     /// Asks the main loop for the agent's state.
     async fn view(&self) -> Result<View, Response> {
+        self.ask(Event::View).await
+    }
+
+    /// Replaces the run 0 by the latest one. Schedulers do not know the runs of their tasks, and show one for each id.
+    async fn select_latest_runs(&self, mut tasks: Vec<&mut TaskRef>) -> Result<(), Response> {
+        tasks.retain(|task| task.run == 0);
+        let keys = tasks.iter().map(|task| task_key(task)).collect();
+        let runs = self.ask(|reply| Event::LatestRuns(keys, reply)).await?;
+        tasks.into_iter().zip(runs).for_each(|(task, run)| task.run = run);
+        Ok(())
+    }
+
+    async fn ask<T>(&self, event: impl FnOnce(oneshot::Sender<T>) -> Event) -> Result<T, Response> {
         let request = async {
-            let (reply, view) = oneshot::channel();
-            self.events.send(Event::View(reply)).await.ok()?;
-            view.await.ok()
+            let (reply, answer) = oneshot::channel();
+            self.events.send(event(reply)).await.ok()?;
+            answer.await.ok()
         };
-        let view = tokio::time::timeout(STATE_TIMEOUT, request).await.ok().flatten();
-        view.ok_or_else(|| {
+        let answer = tokio::time::timeout(STATE_TIMEOUT, request).await.ok().flatten();
+        answer.ok_or_else(|| {
             let message = "the agent is writing to its disk or stopping; try again";
             error_response(StatusCode::SERVICE_UNAVAILABLE, message)
         })

@@ -114,7 +114,7 @@ impl Core {
     }
 
     /// The latest task with the same ids as `key`. Earlier tasks with these ids have ended.
-    fn latest_run(&self, key: &TaskKey) -> Option<TaskKey> {
+    pub fn latest_run(&self, key: &TaskKey) -> Option<TaskKey> {
         let first = TaskKey { run: 0, ..key.clone() };
         let last = TaskKey { run: u32::MAX, ..key.clone() };
         self.tasks.range(first..=last).next_back().map(|(key, _)| key.clone())

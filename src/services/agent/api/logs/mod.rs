@@ -51,6 +51,8 @@ pub async fn read(
     State(api): State<Arc<Api>>,
     Json(mut request): Json<Read>,
 ) -> Result<Json<Vec<TaskOutput>>, Response> {
+    let tasks = request.tasks.iter_mut().map(|read| &mut read.task).collect();
+    api.select_latest_runs(tasks).await?;
     // Otherwise the first tasks could fill every response.
     let first = rand::random_range(0..=request.tasks.len());
     request.tasks.rotate_left(first);

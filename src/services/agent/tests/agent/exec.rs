@@ -5,6 +5,7 @@ use crate::support::cluster::{AgentProcess, Cluster, client};
 use crate::support::{eventually, is_alive};
 use http::StatusCode;
 use mesoform_identity::Role;
+use mesoform_mesos::TaskState;
 use mesoform_streams::agent::{EXEC_PATH, Exec, TaskRef};
 use mesoform_streams::exec::{
     CHUNK_SIZE, Command, Frame, FrameReader, INPUT_WINDOW, Message, PROTOCOL, Terminal, WindowSize,
@@ -135,4 +136,14 @@ async fn only_certificates_of_the_control_plane_may_run_commands() {
         let url = format!("{scheme}://{}{EXEC_PATH}", agent.api);
         assert_eq!(request(&client, url, shell("true")).await.status(), status);
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_command_runs_in_the_latest_task_with_an_id() {
+    let (cluster, mut master, agent) = start_agent().await;
+    master.launch("web.1", "true");
+    master.expect("web.1", TaskState::Finished).await;
+    master.run("web.1", "exec sleep 1000").await;
+    let mut session = Session::open(&cluster, &agent, shell("exit 7")).await;
+    assert_eq!(session.exit().await, (7, None));
 }

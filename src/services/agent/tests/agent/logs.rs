@@ -5,6 +5,7 @@ use mesoform_identity::Role;
 use mesoform_mesos::TaskState;
 use mesoform_streams::agent::{
     FoundTask, IdPattern, READ_PATH, Read, ReadFrom, SEARCH_PATH, Search, TaskOutput, TaskRead,
+    TaskRef,
 };
 use mesoform_streams::logs::LogStream;
 
@@ -37,4 +38,21 @@ async fn an_ended_task_is_found_and_read_through_its_rotated_files() {
     }
     assert_eq!(lines.pop().unwrap(), "no line end");
     assert!(lines.into_iter().eq((1..=200_000).map(|number| number.to_string())));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_latest_task_with_an_id_is_read() {
+    let (cluster, mut master, agent) = start_agent().await;
+    for command in ["echo first", "echo second"] {
+        master.launch("web.1", command);
+        master.expect("web.1", TaskState::Finished).await;
+    }
+    let task = TaskRef { framework: "f".into(), task: "web.1".into(), run: 0 };
+    let streams = vec![(LogStream::Stdout, ReadFrom::Start)];
+    let tasks = vec![TaskRead { task, streams, stop_at_end: true }];
+    let post =
+        cluster.client(Role::Scheduler, "s1").post(format!("https://{}{READ_PATH}", agent.api));
+    let read = post.json(&Read { tasks, max_bytes: 100, wait: false });
+    let [output]: [TaskOutput; 1] = read.send().await.unwrap().json().await.unwrap();
+    assert_eq!(output.chunks[0].lines, ["second"]);
 }

@@ -165,6 +165,7 @@ pub fn display_name(task_id: &str) -> String {
     }
 }
 
+/// For the run 0, the agent selects its latest task with this id.
 pub fn task_of(task: String, state: &State) -> TaskRef {
     let framework = state.framework_id.clone().unwrap_or_default();
     TaskRef { framework, task, run: 0 }
