@@ -176,7 +176,9 @@ fn lock_error(path: PathBuf, errno: Errno) -> AgentError {
 fn core(settings: &AgentSettings, store: &Store, stored: &AgentState) -> Result<Core, AgentError> {
     let host = Host { address: settings.address.clone(), boot_id: host::boot_id()? };
     let id = stored.agent_id.clone();
-    let core = Core::new(host, id, stored.newest_leader(), store.load_tasks()?, Binary::new_uuid);
+    let tasks = store.load_tasks()?;
+    store.erase_leftover_secrets(&tasks);
+    let core = Core::new(host, id, stored.newest_leader(), tasks, Binary::new_uuid);
     Ok(core.with_reservations(volumes::load(&store.paths)?))
 }
 

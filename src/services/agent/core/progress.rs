@@ -1,10 +1,10 @@
 use super::{GroupRole, TaskKey};
 use crate::disk::Stored;
 use mesoform_mesos::agent_protocol::StatusUpdate;
-use mesoform_mesos::{FrameworkInfo, TaskInfo, TaskState, TaskStatus};
+use mesoform_mesos::{CommandInfo, ContainerInfo, FrameworkInfo, TaskInfo, TaskState, TaskStatus};
 use serde::{Deserialize, Serialize};
 
-/// `launch.json`: the request to launch a task. It never changes.
+/// `launch.json`: the request to launch a task. See `store::secrets` for the parts that the file lacks.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Launch {
     pub format: u32,
@@ -70,6 +70,30 @@ impl Launch {
 
     pub fn key(&self) -> TaskKey {
         TaskKey { run: self.run, ..TaskKey::of(&self.framework, &self.task) }
+    }
+
+    /// A copy without the commands, variables and secrets, which only the start of the task needs.
+    pub fn without_secrets(&self) -> Self {
+        let redact = |command: &mut Option<CommandInfo>, container: &mut Option<ContainerInfo>| {
+            *command = command.take().map(|it| CommandInfo { user: it.user, ..Default::default() });
+            *container = container.as_ref().map(ContainerInfo::without_secrets);
+        };
+        let mut launch = self.clone();
+        let task = &mut launch.task;
+        redact(&mut task.command, &mut task.container);
+        task.data = None;
+        if let Some(executor) = &mut task.executor {
+            redact(&mut executor.command, &mut executor.container);
+        }
+        // The rest of the checks stays: `/state` shows one, and statuses need the type of the other.
+        if let Some(command) = task.health_check.as_mut().and_then(|it| it.command.as_mut()) {
+            command.environment = None;
+        }
+        let check = task.extra.get_mut("check").and_then(|it| it.pointer_mut("/command/command"));
+        if let Some(command) = check.and_then(|it| it.as_object_mut()) {
+            command.remove("environment");
+        }
+        launch
     }
 }
 

@@ -2,7 +2,7 @@ use super::launch_timer::LaunchTimer;
 use super::{GroupRole, Launch, Now, Progress, Running};
 use crate::executor::Exit;
 use mesoform_mesos::agent_protocol::{StatusUpdate, TaskReport};
-use mesoform_mesos::{Binary, CommandInfo, ContainerInfo, TaskInfo, TaskState, capability};
+use mesoform_mesos::{Binary, TaskInfo, TaskState, capability};
 use std::time::Duration;
 
 /// Time after which an unacknowledged update is sent again. The delay doubles with each resend.
@@ -78,21 +78,11 @@ impl Task {
 
     /// The task as the agent reports it when it subscribes to a master. The report leaves out the task's command,
     /// variables and secrets: masters do not need these fields, and with many tasks they could
-    /// exceed the maximum size of a request. The health check stays, since `/state` shows it.
+    /// exceed the maximum size of a request.
     pub(super) fn report(&self) -> TaskReport {
-        let launched = &self.launch.task;
-        let only_user = |command: &CommandInfo| CommandInfo {
-            user: command.user.clone(),
-            ..Default::default()
-        };
-        let task = TaskInfo {
-            command: launched.command.as_ref().map(only_user),
-            container: launched.container.as_ref().map(ContainerInfo::without_secrets),
-            data: None,
-            ..launched.clone()
-        };
+        let Launch { framework, task, .. } = self.launch.without_secrets();
         TaskReport {
-            framework: self.launch.framework.clone(),
+            framework,
             task,
             state: self.progress.state,
             pending: self.progress.pending.clone(),

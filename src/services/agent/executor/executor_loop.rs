@@ -410,8 +410,10 @@ impl ExecutorLoop {
     /// Records the exit after all output was written.
     fn record(&mut self, exit: &Exit) {
         self.outputs.drain(..).for_each(|mut output| output.copy_rest());
-        // Secrets are only needed while the task runs.
-        let _ = std::fs::remove_dir_all(self.dir.join("secrets"));
+        // A lost container may still run. The agent needs the task file to remove it, and then erases the secrets.
+        if exit.outcome != Outcome::Lost {
+            super::remove_secrets(&self.dir);
+        }
         let written = disk::write_durably(&Exit::path(&self.dir), exit);
         match written {
             // If the folder was removed, the exit is not needed.

@@ -65,6 +65,16 @@ pub fn run(dir: &Path) -> Result<(), ExecutorError> {
     executor_loop::ExecutorLoop::new(dir, task)?.run()
 }
 
+/// Removes the files with the variables, secrets and registry credentials of an ended task from its folder.
+pub(crate) fn remove_secrets(dir: &Path) {
+    let results =
+        [std::fs::remove_file(TaskFile::path(dir)), std::fs::remove_dir_all(dir.join("secrets"))];
+    let errors = results.into_iter().filter_map(Result::err);
+    for error in errors.filter(|error| error.kind() != std::io::ErrorKind::NotFound) {
+        tracing::warn!(dir = %dir.display(), %error, "cannot remove the secrets of an ended task");
+    }
+}
+
 /// Checks that there are no other threads: they would receive the executor's signals, which would
 /// end the process. Threads that block signals are allowed, since emulators start such threads.
 fn check_single_thread() -> Result<(), ExecutorError> {

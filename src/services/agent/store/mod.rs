@@ -8,9 +8,9 @@
 //! work_dir/images.json                 the images that executors have pulled
 //! work_dir/fetch-cache/                files that tasks have fetched
 //! work_dir/volumes/                    reservations and persistent volumes, see `crate::volumes`
-//! work_dir/tasks/<name>/launch.json    the task as the master has sent it
+//! work_dir/tasks/<name>/launch.json    the task as the master has sent it, without its secrets
 //! work_dir/tasks/<name>/progress.json  its state and its unacknowledged updates
-//! work_dir/tasks/<name>/task.json      settings for the executor
+//! work_dir/tasks/<name>/task.json      settings for the executor, until the task ends
 //! work_dir/tasks/<name>/exit.json      the exit of the task (written by the executor)
 //! work_dir/tasks/<name>/pulled.json    the image that the executor has pulled
 //! work_dir/tasks/<name>/secrets/       files with secrets, which are mounted for the task
@@ -22,10 +22,11 @@
 
 mod accept;
 mod agent_state;
+mod secrets;
 
 pub use agent_state::AgentState;
 
-use crate::core::{Launch, Progress, TaskKey};
+use crate::core::{GroupRole, Launch, Progress, TaskKey};
 use crate::disk::{self, DiskError};
 use crate::paths::AgentPaths;
 use mesoform_mesos::{StoredError, TaskState};
@@ -84,7 +85,11 @@ impl Store {
         let dir = self.paths.task(key);
         disk::create_directory(&dir, 0o711)?;
         disk::create_directory(&self.paths.sandbox(key), 0o750)?;
-        disk::write(&dir.join("launch.json"), launch)
+        let path = dir.join("launch.json");
+        match launch.group {
+            Some(GroupRole::Member { .. }) => disk::write(&path, launch),
+            _ => disk::write(&path, &launch.without_secrets()),
+        }
     }
 
     /// Writes the state of a task. If its folder was deleted, creates it again, so that a restarted agent still knows
@@ -99,7 +104,8 @@ impl Store {
         if !dir.join("launch.json").exists() {
             self.save_launch(key, launch)?;
         }
-        disk::write(&dir.join("progress.json"), progress)
+        disk::write(&dir.join("progress.json"), progress)?;
+        secrets::erase(&dir, progress.state)
     }
 
     /// Loads all tasks. The folder of a task that was never started is removed. Folders that cannot
@@ -156,13 +162,14 @@ mod tests {
     use crate::disk::Stored;
     use crate::engine::images::{Images, PulledImage};
     use crate::executor::{Exit, Outcome, TaskFile};
+    use crate::volumes::ReservationsFile;
     use mesoform_mesos::{AgentId, CommandInfo, FrameworkInfo, TaskInfo};
     use std::path::Path;
 
     fn test_store() -> (tempfile::TempDir, Store, TaskKey, Launch) {
         let dir = tempfile::tempdir().unwrap();
         let store = Store::open(dir.path().join("work"), dir.path().join("run")).unwrap();
-        let command = CommandInfo::shell("true");
+        let command = CommandInfo::default();
         let task = TaskInfo::command("../t", AgentId::new("a"), command, vec![]);
         let launch = Launch::new(FrameworkInfo::new("m", ""), task, "boot".into(), 1.0);
         let key = TaskKey::of(&launch.framework, &launch.task);
@@ -253,6 +260,62 @@ mod tests {
         assert_eq!(read_whole::<TaskFile>(&TaskFile::path(&job)).unwrap().format, 2);
         assert_eq!(read_whole::<PulledImage>(&PulledImage::path(&job)).unwrap().name, "debian:12");
         read_whole::<Images>(&fixture.join("images.json")).unwrap();
+    }
+
+    /// Two runs of jobs, two instances with volumes, a pod with its owner, and three apps, two of them removed.
+    #[test]
+    fn state_of_release_90fa4a5d_is_read_whole() {
+        let running = (TaskState::Running, 0, None);
+        let finished = (TaskState::Finished, 0, Some(Outcome::Code(0)));
+        let [killed, stopped] =
+            [Outcome::Signal(15), Outcome::Code(143)].map(|it| (TaskState::Killed, 0, Some(it)));
+        let expected = [
+            finished, running, killed, running, running, finished, running, stopped, running,
+            killed,
+        ];
+        assert_eq!(read_release("90fa4a5d"), expected);
+        let fixture = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/90fa4a5d");
+        let removed = fixture.join("tasks/d81930b03fb7fc3d");
+        assert_eq!(read_whole::<TaskFile>(&TaskFile::path(&removed)).unwrap().format, 3);
+        read_whole::<ReservationsFile>(&fixture.join("volumes/reservations.json")).unwrap();
+    }
+
+    /// The secret is in variables, in a volume, and in the credentials of a registry.
+    #[test]
+    fn secrets_that_release_90fa4a5d_has_left_are_erased() {
+        let (_dir, store, ..) = test_store();
+        let fixture = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/90fa4a5d");
+        copy_folder(&fixture, &store.paths.work_dir);
+        let files_with_secret = || -> Vec<&str> {
+            let mut files = crate::formats::files_with_format(&store.paths.work_dir);
+            files.retain(|(_, path)| {
+                let text = fs::read_to_string(path).unwrap();
+                text.contains("correct-horse") || text.contains(r#""value":{"data":"#)
+            });
+            files.into_iter().map(|(name, _)| name).collect()
+        };
+        assert_eq!(files_with_secret().len(), 12);
+        store.erase_leftover_secrets(&store.load_tasks().unwrap());
+        assert_eq!(files_with_secret(), ["task.json"; 2], "two running tasks use the secret");
+        assert_eq!(store.load_tasks().unwrap().len(), 10);
+    }
+
+    #[test]
+    fn only_a_waiting_member_of_a_group_is_stored_with_its_command() {
+        let (_dir, store, key, mut launch) = test_store();
+        launch.task.command = Some(CommandInfo::shell("login hunter2"));
+        let member = Some(GroupRole::Member { owner: "o".into(), run: 0 });
+        for (group, state, is_whole) in [
+            (None, TaskState::Staging, false),
+            (member.clone(), TaskState::Staging, true),
+            (member.clone(), TaskState::Starting, false),
+            (member, TaskState::Killed, false),
+        ] {
+            launch.group = group;
+            store.save_launch(&key, &launch).unwrap();
+            store.save_progress(&key, &launch, &Progress { state, ..Progress::default() }).unwrap();
+            assert_eq!(store.load_tasks().unwrap()[0].0 == launch, is_whole, "{state:?}");
+        }
     }
 
     #[test]

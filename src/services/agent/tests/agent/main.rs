@@ -13,6 +13,7 @@ mod groups;
 mod logs;
 mod masters;
 mod recovery;
+mod secrets;
 #[path = "../support/mod.rs"]
 mod support;
 mod tasks;
