@@ -113,14 +113,17 @@ fn attributes(settings: &AgentSettings) -> Vec<Attribute> {
 }
 
 /// As in Mesos, a value is a number, ranges such as `[1-5,8-9]`, or text. Numbers that would lose
-/// digits, such as serial numbers and `01`, stay text.
+/// digits, such as serial numbers and `01`, stay text. Fractions and ranges also keep their text, since
+/// constraints may expect `22.10`.
 fn attribute(name: &str, value: &str) -> Attribute {
     const MAX_DIGITS: usize = 15;
     let is_decimal =
         value.len() <= MAX_DIGITS && value.bytes().all(|b| b.is_ascii_digit() || b == b'.');
     let is_padded = matches!(value.as_bytes(), [b'0', b'0'..=b'9', ..]);
+    let text = Attribute::text(name, value);
     if let Some(number) = value.parse().ok().filter(|_| is_decimal && !is_padded) {
-        return Attribute::scalar(name, number);
+        let text = text.text.filter(|_| value.contains('.'));
+        return Attribute { text, ..Attribute::scalar(name, number) };
     }
     let range = |text: &str| {
         let (begin, end) = text.split_once('-')?;
@@ -128,14 +131,10 @@ fn attribute(name: &str, value: &str) -> Attribute {
         (begin <= end).then_some(Range { begin, end })
     };
     let list = value.strip_prefix('[').and_then(|rest| rest.strip_suffix(']'));
-    let text = Attribute::text(name, value);
     match list.and_then(|list| list.split(',').map(range).collect()) {
-        Some(range) => Attribute {
-            kind: ValueType::Ranges,
-            ranges: Some(Ranges { range }),
-            text: None,
-            ..text
-        },
+        Some(range) => {
+            Attribute { kind: ValueType::Ranges, ranges: Some(Ranges { range }), ..text }
+        }
         None => text,
     }
 }
@@ -157,6 +156,9 @@ mod tests {
             ("12345678901234567", ValueType::Text, "12345678901234567"),
         ] {
             let found = attribute("level", value);
+            assert_eq!(found.value_text(), value);
+            let text = found.text.clone().filter(|_| kind == ValueType::Text);
+            let found = Attribute { text, ..found };
             assert_eq!((found.kind, found.value_text().as_str()), (kind, shown));
         }
     }

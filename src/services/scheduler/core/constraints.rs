@@ -48,17 +48,22 @@ impl<'a> PlacementRules<'a> {
             let Some(value) = offer.field(&constraint.field) else {
                 return constraint.operator == Operator::Unlike;
             };
-            // The agent reports the attribute `22.10` as the number 22.1.
-            let is_like = |p: &Regex| p.is_match(value) || is_same_number(constraint, value);
+            // The attribute `22.10` is the number 22.1, and matches in both forms.
+            let written = offer.written_attributes.get(&constraint.field);
+            let forms = || std::iter::once(value).chain(written.map(String::as_str));
+            let is_like =
+                |p: &Regex| forms().any(|it| p.is_match(it)) || is_same_number(constraint, value);
+            let is_equal = || {
+                forms().any(|it| constraint.value.as_deref() == Some(it))
+                    || value == normalized_value(constraint)
+            };
             match constraint.operator {
                 Operator::Like => pattern.as_ref().is_some_and(is_like),
                 Operator::Unlike => pattern.as_ref().is_some_and(|p| !is_like(p)),
-                Operator::Is => {
-                    constraint.value.as_deref() == Some(value)
-                        || value == normalized_value(constraint)
-                }
+                Operator::Is => is_equal(),
                 Operator::Unique => placed.size(value) == 0,
-                Operator::Cluster => cluster(constraint, value, placed),
+                Operator::Cluster if constraint.value.is_some() => is_equal(),
+                Operator::Cluster => placed.count() == 0 || placed.is_first(value),
                 Operator::MaxPer => max_per(constraint, value, placed),
                 Operator::GroupBy => group_by(constraint, value, placed, self.instances),
             }
@@ -77,19 +82,10 @@ fn normalized_value(constraint: &Constraint) -> String {
     }
 }
 
-/// CLUSTER: all instances have the given value, or, without a given value, the same value as the
-/// first instance.
 /// Whether the constraint's value is the number `value` with further zeros after the point.
 fn is_same_number(constraint: &Constraint, value: &str) -> bool {
     let is_padded = |text: &str| text.contains('.') && text.ends_with('0') && text != value;
     constraint.value.as_deref().is_some_and(is_padded) && normalized_value(constraint) == value
-}
-
-fn cluster(constraint: &Constraint, value: &str, placed: &Groups) -> bool {
-    match &constraint.value {
-        Some(wanted) => wanted == value || normalized_value(constraint) == value,
-        None => placed.count() == 0 || placed.first.as_deref() == Some(value),
-    }
 }
 
 fn max_per(constraint: &Constraint, value: &str, placed: &Groups) -> bool {
@@ -123,7 +119,7 @@ fn group_count(constraint: &Constraint) -> Option<usize> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::AppId;
+    use crate::model::{AppId, Instance};
     use std::collections::BTreeMap;
 
     #[test]
@@ -160,6 +156,35 @@ mod tests {
                 ..AppDefinition::with_defaults(AppId::parse("/web").unwrap())
             };
             assert_eq!(PlacementRules::of(&app).allow(&offer, &Placed::default()), is_allowed);
+        }
+    }
+
+    /// Whether an agent with `os:22.10` is allowed. `placed`: the attribute in the record of another instance.
+    fn allows_22_10(operator: Operator, value: Option<&str>, placed: &str) -> bool {
+        let os = |text: &str| BTreeMap::from([("os".to_owned(), text.to_owned())]);
+        let offer =
+            Offer { attributes: os("22.1"), written_attributes: os("22.10"), ..Offer::default() };
+        let (field, value) = ("os".to_owned(), value.map(str::to_owned));
+        let app = AppDefinition {
+            constraints: vec![Constraint { field, operator, value }],
+            ..AppDefinition::with_defaults(AppId::parse("/web").unwrap())
+        };
+        let mut others = Placed::default();
+        others.add(&app, &Instance { attributes: os(placed), ..Instance::for_test(&app.id) });
+        PlacementRules::of(&app).allow(&offer, &others)
+    }
+
+    #[test]
+    fn an_attribute_matches_as_a_number_and_as_written() {
+        for (pattern, matches) in
+            [(r"22\.10", true), (r"2\d\.(04|10)", true), (r"22\.1", true), (r"22\.04", false)]
+        {
+            assert_eq!(allows_22_10(Operator::Like, Some(pattern), ""), matches, "{pattern}");
+            assert_eq!(allows_22_10(Operator::Unlike, Some(pattern), ""), !matches, "{pattern}");
+        }
+        for (placed, is_same) in [("22.10", true), ("22.1", true), ("22.04", false)] {
+            assert_eq!(allows_22_10(Operator::Cluster, None, placed), is_same, "{placed}");
+            assert_eq!(allows_22_10(Operator::Unique, None, placed), !is_same, "{placed}");
         }
     }
 }

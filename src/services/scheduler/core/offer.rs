@@ -13,6 +13,8 @@ pub struct Offer {
     /// The agent's attributes as text (numbers are formatted by [`decimal`]), including `@region`
     /// and `@zone` if the agent has a fault domain.
     pub attributes: BTreeMap<String, String>,
+    /// Numbers and ranges among the attributes as the operator has written them, such as `22.10`.
+    pub written_attributes: BTreeMap<String, String>,
     /// What every task may use.
     pub resources: Resources,
     /// What is reserved, including volumes.
@@ -69,7 +71,9 @@ impl Offer {
         if !self.can_reserve && (app.pod().is_some() || app.has_external_volumes()) {
             return Some("this agent is too old for pods and external volumes; run `mesoform up`");
         }
-        let for_containers = || self.field(obstacle::CONTAINERS).filter(|_| app.needs_image());
+        // An agent that runs images despite an obstacle has only lost the engine's networks.
+        let is_affected = || app.needs_image() && !(self.runs_images() && app.has_host_network());
+        let for_containers = || self.field(obstacle::CONTAINERS).filter(|_| is_affected());
         self.field(obstacle::ALL_TASKS).or_else(for_containers)
     }
 

@@ -1,5 +1,6 @@
 //! The counts that constraints need, so that a check does not visit the instances of an app.
 
+use super::offer::decimal;
 use crate::model::{AppDefinition, Constraint, Instance};
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -19,7 +20,7 @@ pub struct Groups {
     /// The number of groups of each size.
     by_size: BTreeMap<usize, usize>,
     /// The value of the first instance.
-    pub first: Option<String>,
+    first: Option<String>,
 }
 
 impl Placed {
@@ -37,7 +38,7 @@ impl Placed {
         *self.per_host.entry(instance.host.clone()).or_default() += 1;
         self.groups.resize_with(app.constraints.len(), Groups::default);
         for (groups, Constraint { field, .. }) in self.groups.iter_mut().zip(&app.constraints) {
-            groups.add(instance.field(field).map(str::to_owned));
+            groups.add(instance.field(field).map(group_name));
         }
     }
 
@@ -64,7 +65,11 @@ impl Groups {
     }
 
     pub fn size(&self, value: &str) -> usize {
-        self.sizes.get(&Some(value.to_owned())).copied().unwrap_or(0)
+        self.sizes.get(&Some(group_name(value))).copied().unwrap_or(0)
+    }
+
+    pub fn is_first(&self, value: &str) -> bool {
+        self.first == Some(group_name(value))
     }
 
     pub fn smallest(&self) -> usize {
@@ -75,4 +80,10 @@ impl Groups {
     pub fn beyond(&self, share: usize) -> usize {
         self.by_size.range(share..).map(|(size, groups)| (size - share) * groups).sum()
     }
+}
+
+/// Instances that 0.2.0 has placed have the attribute `22.10` where their agent offers `22.1`.
+fn group_name(value: &str) -> String {
+    let is_fraction = value.contains('.') && value.bytes().all(|b| b.is_ascii_digit() || b == b'.');
+    value.parse().ok().filter(|_| is_fraction).map_or_else(|| value.to_owned(), decimal)
 }

@@ -24,6 +24,7 @@ pub fn offer(offer: mesoform_mesos::Offer) -> Offer {
         address: offer.url.and_then(|url| url.address.ip.or(url.address.hostname)),
         host: offer.hostname,
         attributes,
+        written_attributes: written_attributes(&offer.attributes),
         resources: resources.unreserved(),
         reserved: resources.reserved(),
         can_reserve: offer.agent_capabilities.iter().any(|it| it == agent_capability::RESERVATIONS),
@@ -36,6 +37,7 @@ pub fn reservations(list: mesoform_mesos::ReservationList) -> ReservationList {
         agent_id: agent.agent_id.value,
         host: agent.hostname,
         attributes: attributes(&agent.attributes),
+        written_attributes: written_attributes(&agent.attributes),
         reserved: agent.reserved,
         ..Offer::default()
     });
@@ -48,6 +50,11 @@ pub fn reservations(list: mesoform_mesos::ReservationList) -> ReservationList {
 
 fn attributes(all: &[Attribute]) -> BTreeMap<String, String> {
     all.iter().filter_map(|it| Some((it.name.clone(), attribute_text(it)?))).collect()
+}
+
+fn written_attributes(all: &[Attribute]) -> BTreeMap<String, String> {
+    let parsed = all.iter().filter(|it| it.kind != ValueType::Text);
+    parsed.filter_map(|it| Some((it.name.clone(), it.text.clone()?.value))).collect()
 }
 
 /// An attribute as text for constraints, in Marathon's format.

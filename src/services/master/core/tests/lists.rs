@@ -149,4 +149,12 @@ fn the_pages_of_ten_thousand_tasks_do_not_overlap() {
     let ids = pages.flat_map(|list| list.page.items).map(|task| task.id);
     assert_eq!(ids.collect::<std::collections::BTreeSet<_>>().len(), 10_000);
     assert_eq!(tasks(&simulation, "").page.items.len(), 100);
+
+    // Mesos' `/tasks` hides running tasks only from clients that page.
+    for (query, count) in
+        [(json!({}), 10_000), (json!({ "offset": "0" }), 100), (json!({ "limit": "7" }), 7)]
+    {
+        let page = simulation.core.tasks_json(&serde_json::from_value(query).unwrap()).parse();
+        assert_eq!(page["tasks"].as_array().unwrap().len(), count);
+    }
 }

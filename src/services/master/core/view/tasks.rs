@@ -17,7 +17,8 @@ impl Core {
         }
     }
 
-    /// Mesos' `/tasks`: one page, by default of the newest tasks.
+    /// Mesos' `/tasks`: one page, by default of the newest tasks. A client that does not page also gets all older
+    /// tasks that have not ended.
     pub fn tasks_json(&self, selection: &Selection) -> JsonText {
         let Selection { framework_id, task_id, limit, offset, order, .. } = selection;
         let frameworks = self
@@ -37,10 +38,13 @@ impl Core {
         // As in Mesos, a negative limit stands for all tasks.
         let number =
             |text: &Option<String>| Some(text.as_ref()?.parse::<isize>().ok()?.cast_unsigned());
-        let page = tasks
-            .into_iter()
-            .skip(number(offset).unwrap_or(0))
-            .take(number(limit).unwrap_or(DEFAULT_LIMIT));
+        let (limit, offset) = (number(limit), number(offset));
+        let mut tasks = tasks.into_iter().skip(offset.unwrap_or(0));
+        let mut page: Vec<_> = tasks.by_ref().take(limit.unwrap_or(DEFAULT_LIMIT)).collect();
+        if limit.or(offset).is_none() {
+            page.extend(tasks.filter(|(_, task)| !task.state.is_terminal()));
+        }
+        let page = page.into_iter();
         JsonText::object().with("tasks", JsonText::list(page.map(|(id, task)| render(id, task))))
     }
 }

@@ -43,6 +43,7 @@ impl Simulation {
             resources: free.unreserved(),
             reserved: free.reserved(),
             can_reserve: true,
+            ..Offer::default()
         }
     }
 
