@@ -78,6 +78,38 @@ fn disks_of_agents_fail_long() {
     }
 }
 
+#[test]
+fn firewall_reload_removes_the_rules_of_docker_long() {
+    let Some(rig) = Rig::with_binary("firewall_reload") else { return };
+    let _registry = rig.start_registry();
+    let [h1, h2] = &rig.docker_hosts(["h1", "h2"]);
+    let flush = "for table in filter nat; do iptables -t $table -F; iptables -t $table -X; done";
+    for (host, setting) in [(h1, r#""iptables": false"#), (h2, r#""live-restore": true"#)] {
+        let configure = format!("sed -i '1s/{{/{{{setting},/' /etc/docker/daemon.json");
+        host.run(&format!("{configure} && {flush} && systemctl restart docker")).expect_success();
+    }
+    let cluster = &rig.cluster(INVENTORY);
+    cluster.up().expect_success();
+    let web = create_on_h2(cluster, "/web", App::web_in_container("/web", 1));
+    let tasks = web.expect_responding(1);
+
+    h2.run(flush).expect_success();
+    expect_obstacles(cluster, h2, &["containers network"]);
+    for command in ["status", "doctor"] {
+        let found = cluster.run(&[command]).expect_problem();
+        found.expect_output("firewall rules are gone").expect_output("systemctl restart docker");
+    }
+    let waiting = create_on_h2(cluster, "/waiting", App::web_in_container("/waiting", 1));
+    expect_reason(&waiting, cluster, "h2: Docker's firewall rules are gone");
+    create_on_h2(cluster, "/in-host-network", server_in_container()).expect_running(1);
+    expect_obstacles(cluster, h1, &[]);
+
+    h2.run("systemctl restart docker").expect_success();
+    waiting.expect_responding(1);
+    assert_eq!(web.expect_responding(1), tasks);
+    cluster.expect_healthy();
+}
+
 /// Docker hangs during a pull.
 #[test]
 fn stalled_launch_moves_long() {

@@ -199,6 +199,11 @@ fn check_engine(diagnosis: &mut Diagnosis, host: &ExaminedHost) {
     let is_set_up = host.observed.units.get(&Service::Agent.unit()).is_some_and(|unit| unit.loaded);
     let severity = if is_wanted { Problem } else { Warning };
     let finding = match &host.system.engine {
+        Engine::Running(_) if host.system.has_lost_engine_rules => {
+            let message = "Docker's firewall rules are gone, so only containers in the host's network \
+                work; without `live-restore`, a restart of Docker also restarts the containers";
+            host.finding(Check::Engine, Problem, message, "systemctl restart docker")
+        }
         Engine::Running(name) => return diagnosis.observe(Check::Engine, name, 1),
         Engine::Missing | Engine::Stopped(_) if is_wanted && !is_set_up => {
             return diagnosis.observe(Check::Engine, "`up` sets one up", 1);

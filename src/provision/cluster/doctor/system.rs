@@ -29,6 +29,8 @@ pub(crate) struct SystemState {
     /// By the folder of mesoform that is on them.
     pub disks: BTreeMap<String, Disk>,
     pub engine: Engine,
+    /// Whether the host's agent misses Docker's firewall rules.
+    pub has_lost_engine_rules: bool,
 }
 
 #[derive(Debug, Clone, PartialEq)]
@@ -81,6 +83,7 @@ impl SystemState {
                     state.disks.extend(Disk::parse(words).map(|disk| (folder.to_owned(), disk)))
                 }
                 ["@engine", "stopped", unit] => state.engine = Engine::Stopped(unit.to_owned()),
+                ["@engine-rules-lost"] => state.has_lost_engine_rules = true,
                 ["@engine", "silent"] => state.engine = Engine::Silent,
                 ["@engine", "running", ref words @ ..] => {
                     state.engine = Engine::Running(words.join(" "))

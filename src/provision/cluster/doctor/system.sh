@@ -63,6 +63,8 @@ disk() {
 }
 
 engine() {
+  is_active mesoform-agent && systemctl show -p StatusText mesoform-agent | grep -q "Docker's firewall rules are gone" &&
+    echo @engine-rules-lost
   if is_active docker.service snap.docker.dockerd.service; then
     version=$(timeout 10 docker version --format '{{.Server.Version}}')
     case $? in

@@ -6,6 +6,8 @@ use crate::{ClusterSpec, HostSpec, Service};
 
 const START_ENGINE: &str = "start the engine there (`systemctl start docker`, or `podman.socket`); \
     the agent then continues automatically";
+const RESTART_DOCKER: &str = "`systemctl restart docker` there writes them again; without Docker's \
+    `live-restore`, that restarts the host's containers";
 
 impl Health {
     pub(super) fn check_obstacles(&mut self, spec: &ClusterSpec, views: &Views) {
@@ -34,6 +36,7 @@ impl Health {
         let message = format!("its agent cannot start {tasks}: {}", excerpt(&obstacle.reason));
         let remedy = match obstacle.kind.as_str() {
             "engine" => START_ENGINE,
+            "network" => RESTART_DOCKER,
             "disk" => "free some space there; the agent then continues automatically",
             _ => "see the agent's log there",
         };

@@ -31,7 +31,7 @@ pub struct FailedConnection {
 pub struct Obstacle {
     /// `all` or `containers`.
     pub tasks: String,
-    /// `disk` or `engine`. Newer agents may know more kinds.
+    /// `disk`, `engine` or `network`. Newer agents may know more kinds.
     pub kind: String,
     pub reason: String,
 }

@@ -6,6 +6,7 @@
 //! [`HostCondition::obstacles`].
 
 mod disk_space;
+mod firewall;
 mod monitor;
 
 pub use monitor::Monitor;
@@ -27,6 +28,8 @@ pub struct HostCondition {
     pub engine_error: Option<String>,
     /// A disk of the engine is full or read-only.
     pub engine_disk_error: Option<String>,
+    /// The engine's networks do not work.
+    pub network_error: Option<String>,
     /// The agent's disk is full or read-only.
     pub disk_error: Option<String>,
     /// The agent cannot store its state.
@@ -53,6 +56,7 @@ enum Tasks {
 enum Kind {
     Disk,
     Engine,
+    Network,
 }
 
 impl HostCondition {
@@ -67,6 +71,7 @@ impl HostCondition {
             (Tasks::All, Kind::Disk, self.disk_error.as_ref().or(self.write_error.as_ref())),
             (Tasks::Containers, Kind::Disk, self.engine_disk_error.as_ref()),
             (Tasks::Containers, Kind::Engine, self.engine_error.as_ref()),
+            (Tasks::Containers, Kind::Network, self.network_error.as_ref()),
         ];
         let obstacle = |(tasks, kind, reason): (_, _, Option<&String>)| {
             Some(Obstacle { tasks, kind, reason: reason?.clone() })
@@ -74,15 +79,16 @@ impl HostCondition {
         candidates.into_iter().filter_map(obstacle).collect()
     }
 
-    /// Why a task cannot start. `has_image`: the task runs in a container.
+    /// Why a task cannot start. `has_image`: the task runs in a container. Not all containers need the engine's
+    /// networks, so the scheduler decides about that obstacle.
     pub fn obstacle_for(&self, has_image: bool) -> Option<String> {
-        let mut obstacles = self.obstacles().into_iter();
+        let mut obstacles = self.obstacles().into_iter().filter(|o| o.kind != Kind::Network);
         obstacles.find(|o| o.tasks == Tasks::All || has_image).map(|o| o.reason)
     }
 
     /// The supported containerizers, with Mesos' names.
     pub fn containerizers(&self) -> &'static str {
-        let runs_images = self.last_engine.is_some() && self.obstacles().is_empty();
+        let runs_images = self.last_engine.is_some() && self.obstacle_for(true).is_none();
         if runs_images { "docker,mesos" } else { "mesos" }
     }
 
@@ -119,6 +125,12 @@ mod tests {
             HostCondition { last_engine: Some(EngineInfo::default()), ..Default::default() };
         let attributes = |c: &HostCondition| json!(attributes_json(&c.attributes()));
         assert_eq!(attributes(&condition), json!({"containerizers": "docker,mesos"}));
+
+        let flushed = HostCondition { network_error: Some("no rules".into()), ..condition.clone() };
+        assert_eq!(
+            attributes(&flushed),
+            json!({"containerizers": "docker,mesos", "mesoform_obstacle_containers": "no rules"})
+        );
 
         condition.engine_disk_error = Some("full".into());
         assert_eq!(condition.obstacle_for(false), None);

@@ -1,6 +1,6 @@
 //! Keeps the [`HostCondition`] up to date.
 
-use super::{HostCondition, disk_space};
+use super::{HostCondition, disk_space, firewall};
 use crate::engine::{self, EngineInfo, SearchResult, SocketState};
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -16,6 +16,8 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 const SEARCH_INTERVAL: Duration = Duration::from_secs(2);
 /// Interval between two queries of an engine that answers.
 const QUERY_INTERVAL: Duration = Duration::from_secs(10);
+/// Interval between two checks of the engine's firewall rules.
+const FIREWALL_INTERVAL: Duration = Duration::from_secs(5);
 
 pub struct Monitor {
     pub work_dir: PathBuf,
@@ -37,6 +39,7 @@ impl Monitor {
         tokio::select! {
             () = disks => {}
             () = self.watch_engine() => {}
+            () = self.watch_firewall() => {}
             () = self.log_changes() => {}
             () = shutdown.cancelled() => {}
         }
@@ -75,6 +78,24 @@ impl Monitor {
                 last_query = Instant::now();
             }
         }
+    }
+
+    async fn watch_firewall(&self) {
+        loop {
+            let mut is_lost = self.has_lost_rules().await;
+            if is_lost && self.condition.borrow().network_error.is_none() {
+                // The rules are also missing for a moment while Docker restarts or firewalld reloads.
+                tokio::time::sleep(SEARCH_INTERVAL).await;
+                is_lost = self.has_lost_rules().await;
+            }
+            self.update(|it| it.network_error = is_lost.then(|| firewall::RULES_LOST.to_owned()));
+            tokio::time::sleep(FIREWALL_INTERVAL).await;
+        }
+    }
+
+    async fn has_lost_rules(&self) -> bool {
+        let Some(engine) = self.condition.borrow().engine().cloned() else { return false };
+        firewall::has_lost_rules(&engine).await
     }
 
     async fn log_changes(&self) {

@@ -39,6 +39,22 @@ fn an_obstacle_for_containers_does_not_affect_commands() {
 }
 
 #[test]
+fn lost_firewall_rules_affect_only_new_containers_outside_the_hosts_network() {
+    let mut simulation = Simulation::with_agents(1);
+    let app = |id: &str, mode: &str| {
+        let container = json!({ "docker": { "image": "nginx" } });
+        json!({ "id": id, "cpus": 0.1, "container": container, "networks": [{ "mode": mode }] })
+    };
+    set_attribute(&mut simulation, 0, "containerizers", "docker,mesos");
+    simulation.create(app("/old", "container/bridge")).send_offers().run_all_tasks();
+    set_attribute(&mut simulation, 0, obstacle::CONTAINERS, "no rules");
+    simulation.create(app("/new", "container/bridge")).create(app("/host", "host"));
+    simulation.send_offers().run_all_tasks().expect_running("/host", 1);
+    simulation.expect_running("/old", 1);
+    assert_eq!(reason(&simulation), "1 agent cannot start the app (h1: no rules)");
+}
+
+#[test]
 fn a_failed_launch_is_repeated_on_each_other_agent_first() {
     let mut simulation = Simulation::with_agents(3);
     simulation.create_app("/web", 1);
