@@ -370,6 +370,9 @@ pub struct DownArgs {
     /// Keep the data of the quorum, persistent volumes, sandboxes and certificates
     #[arg(long)]
     pub keep_data: bool,
+    /// With --keep-data: delete the certificates, to replace the cluster's CA
+    #[arg(long, requires = "keep_data")]
+    pub delete_certs: bool,
     /// Also remove hosts that have persistent volumes, and delete their data
     #[arg(long, conflicts_with = "keep_data")]
     pub delete_volumes: bool,

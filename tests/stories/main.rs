@@ -56,6 +56,7 @@ mod local_cluster;
 mod local_machines;
 mod logs_are_merged;
 mod look_into_instances;
+mod lost_ca_is_replaced;
 mod lost_connection;
 mod majority_is_kept;
 mod many_readers;

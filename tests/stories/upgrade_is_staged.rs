@@ -58,7 +58,7 @@ fn upgrade_stops_and_the_host_goes_back() {
     assert_ne!(after[0], before[0]);
     assert_eq!(after[1..], before[1..]);
     assert_eq!(hosts[2].service("quorum").pid(), untouched);
-    cluster.expect_healthy();
+    cluster.expect_healthy().expect_output("unfinished: h1 and h2 have different binaries");
 
     repair(&hosts[1]);
     cluster
@@ -67,6 +67,7 @@ fn upgrade_stops_and_the_host_goes_back() {
         .expect_output("batch 1 of 1: h2, h3");
     rig.log(&format!("all {} requests were answered", prober.expect_all_answered()));
     assert_eq!(web.expect_responding(3), tasks);
+    cluster.status().expect_no_output("unfinished");
 }
 
 #[test]
@@ -82,7 +83,7 @@ fn upgrade_without_batches_leaves_no_host_half_changed_long() {
         let stopped = cluster.upgrade_with(&["-e", "mesoform_overlay=yes"]).expect_problem();
         println!("{}", stopped.expect_output(&format!("h2: failed; {RESTORED}")));
         assert_eq!(hosts.each_ref().map(state), before);
-        cluster.expect_healthy();
+        cluster.expect_healthy().expect_no_output("unfinished");
         cluster.check().expect_output("0 changes");
         repair(&hosts[1]);
     }
@@ -94,6 +95,7 @@ fn upgrade_without_batches_leaves_no_host_half_changed_long() {
             for link in bin/*; do ln -sf $new $link; done";
         host.run(script).expect_success();
     }
+    cluster.status().expect_output("`up` has not restarted all services on h1, h2, h3");
     cluster.upgrade().expect_problem().expect_output("not rolled back: an earlier run");
     assert_eq!(hosts.iter().filter(|host| host.service("quorum").state() == "active").count(), 2);
 }

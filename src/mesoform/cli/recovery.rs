@@ -1,4 +1,4 @@
-use super::{ColorChoice, InventoryOptions, OutputFormat, OutputOptions};
+use super::{BinaryOptions, ColorChoice, InventoryOptions, OutputFormat, OutputOptions};
 use clap::Args;
 use std::path::PathBuf;
 
@@ -32,6 +32,8 @@ pub struct RestoreArgs {
     pub hosts: InventoryOptions,
     #[command(flatten)]
     pub output: OutputOptions,
+    #[command(flatten)]
+    pub binary: BinaryOptions,
     /// Replace existing data; voters keep it in a folder beside the new data
     #[arg(long)]
     pub overwrite: bool,

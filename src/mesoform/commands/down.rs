@@ -126,6 +126,7 @@ async fn remove(args: &DownArgs, yes: bool) -> anyhow::Result<Exit> {
     let mut drain_run = None;
     let settings = RunSettings::new(OperatorDirUse::MustExist);
     let run = scope.run(&args.hosts, observer.clone(), settings)?;
+    let run = run.with_certificate_deletion(args.delete_certs);
     let run = run.with_majority_loss(args.majority.allow_majority_loss);
     let mut run = run.with_volume_deletion(args.delete_volumes);
     let confirm_removal = async |removals: Removals| {

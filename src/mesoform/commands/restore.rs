@@ -17,12 +17,13 @@ use std::path::Path;
 /// `mesoform restore`: starts a new quorum (key-value store) with the data of a backup.
 pub async fn run(args: RestoreArgs) -> anyhow::Result<Exit> {
     let (info, stored) = read_backup_info(&args.file)?;
+    let binaries = args.binary.load().await?;
     let observer = render::observer(args.output);
     let scope = Scope::of(&args.hosts, &*observer).await?;
     let cluster = scope.spec.name.clone();
     check_cluster_name(&args, &info, &cluster)?;
     let settings = RunSettings::new(OperatorDirUse::Create).with_timeout(args.timeout);
-    let mut run = scope.run(&args.hosts, observer.clone(), settings)?;
+    let mut run = scope.run(&args.hosts, observer.clone(), settings)?.with_binaries(binaries);
     let confirm_restore = async |preview: &RestorePreview| {
         args.yes || confirm(confirmation(&cluster, &info, preview)).await
     };

@@ -18,11 +18,13 @@ mod masters;
 mod members;
 mod obstacles;
 mod partitions;
+mod unfinished;
 
 pub(crate) use baseline::HealthBaseline;
 pub(crate) use competing_quorums::{CompetingQuorums, competing_quorums};
 pub use etcd::etcd_members;
 pub use lost::AllVoterDataLost;
+pub(crate) use unfinished::InspectedHost;
 
 use crate::report::{
     AgentView, HostReport, MasterView, QuorumView, RESTART_PENDING, Reports, SchedulerView,

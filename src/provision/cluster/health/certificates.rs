@@ -23,10 +23,10 @@ const SEE_RENEWAL_LOGS: &str = "see `journalctl -u mesoform-certificates` there;
 
 const RUN_UP: &str = "`mesoform up` renews it without downtime";
 const RUN_UP_WITH_KEY: &str = "run `mesoform up` on the machine that has the key of the cluster's CA \
-    (ca.key); if the key is lost, replace the CA: `mesoform backup -o FILE`, `mesoform down`, \
-    move the cluster's folder away, `mesoform restore FILE`";
-const REPLACE_CA: &str = "plan to replace it: `mesoform backup -o FILE`, `mesoform down`, move the cluster's folder away, \
-                      `mesoform restore FILE`";
+    (ca.key); if the key is lost, replace the CA: `mesoform down --keep-data --delete-certs`, \
+    move the cluster's folder away, `mesoform up`";
+const REPLACE_CA: &str = "plan to replace it: `mesoform down --keep-data --delete-certs`, move the \
+    cluster's folder away, `mesoform up`";
 
 /// Replaces [`RESTART_QUORUM`], since voters without valid certificates do not start.
 const RENEW_CERTIFICATES_FIRST: &str = "`mesoform up` renews the certificates that have expired";

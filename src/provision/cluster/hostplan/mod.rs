@@ -19,6 +19,7 @@ mod services;
 mod settings;
 
 pub use acceptance::trusted_quorum_plan;
+pub(crate) use removal::certificate_removal;
 pub use removal::removal_plan;
 pub(crate) use service_removal::{
     installation_files, retained_quorum_data, service_removal_plan, stop_plan,

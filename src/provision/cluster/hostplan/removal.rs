@@ -1,4 +1,5 @@
 use crate::{ClusterSpec, HostPaths, HostSpec, Service};
+use mesoform_plan::paths::CLUSTER_FILE;
 use mesoform_plan::{Plan, Step};
 
 /// The plan that removes the cluster from a host. With `keep_data`, data, settings and users stay.
@@ -31,4 +32,10 @@ pub fn removal_plan(spec: &ClusterSpec, host: &HostSpec, keep_data: bool) -> Pla
     }
     steps.push(absent(paths.opt));
     Plan::new(&spec.name, &host.name, steps)
+}
+
+/// Removes the certificates and the CA's fingerprint, so that the host accepts another CA.
+pub(crate) fn certificate_removal() -> [Step; 2] {
+    [HostPaths::system().pki, CLUSTER_FILE.into()]
+        .map(|path| Step::Absent { path, recursive: true })
 }

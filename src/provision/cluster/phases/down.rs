@@ -1,7 +1,7 @@
 //! Removes a cluster from its hosts.
 
 use super::{apply, connect, preflight, volumes, voter, voter_states, voter_stops};
-use crate::hostplan::removal_plan;
+use crate::hostplan::{certificate_removal, removal_plan};
 use crate::membership::{Stop, check_stop};
 use crate::run::{Run, RunError, RunSummary};
 use crate::{RunEvent, Service};
@@ -37,7 +37,10 @@ async fn remove(
     move_instances: impl AsyncFnOnce() -> Vec<String>,
 ) -> Result<RunSummary, RunError> {
     for index in 0..run.hosts.len() {
-        let plan = removal_plan(&run.spec, &run.hosts[index].spec, keep_data);
+        let mut plan = removal_plan(&run.spec, &run.hosts[index].spec, keep_data);
+        if keep_data && run.deletes_certificates {
+            plan.steps.extend(certificate_removal());
+        }
         run.hosts[index].plan = Some(plan);
     }
     run.phase("connect", "Connect and inspect", connect::inspect_all_planned).await?;

@@ -1,6 +1,7 @@
 //! Collects the state of a cluster.
 
-use super::{connect, host_reports};
+use super::{connect, host_plans, host_reports};
+use crate::health::InspectedHost;
 use crate::preflight::clock_skew;
 use crate::run::{Run, RunError};
 use crate::{Health, Reports, RunEvent, RunObserver};
@@ -17,6 +18,8 @@ pub async fn status(run: &mut Run) -> Result<(Health, Reports), RunError> {
         // Do not report unreachable hosts as failures, since the result contains them.
         let observer = Arc::clone(&run.observer);
         run.observer = Arc::new(WithoutFailures(Arc::clone(&observer)));
+        // Without plans, only the warning of an unfinished change is missing. `up` reports the cause.
+        let _ = host_plans::create_unit_plans(run);
         connect::inspect(run).await;
         run.observer = observer;
         let reports = host_reports::diagnose_all(run).await;
@@ -24,10 +27,19 @@ pub async fn status(run: &mut Run) -> Result<(Health, Reports), RunError> {
         let operator_certs = run.operator_dir.certificates();
         let health = health.with_certificates(&reports, &operator_certs, Timestamp::now());
         let health = health.with_clocks(&clock_skews(run));
+        let health = health.with_unfinished_change(&inspected_hosts(run));
         let has_key = run.operator_dir.authority.has_key();
         Ok((if has_key { health } else { health.without_ca_key() }, reports))
     })
     .await
+}
+
+fn inspected_hosts(run: &Run) -> Vec<InspectedHost<'_>> {
+    let hosts = run.hosts.iter().filter_map(|host| {
+        let plan = host.plan.as_ref()?;
+        Some(InspectedHost { arch: &host.facts.arch, plan, observed: &host.observed })
+    });
+    hosts.collect()
 }
 
 /// Maps each host with a wrong clock to its skew in seconds (positive if ahead).

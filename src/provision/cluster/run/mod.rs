@@ -65,6 +65,8 @@ pub struct Run {
     pub(crate) staging: Staging,
     /// Remove agents even if they have persistent volumes.
     pub(crate) deletes_volumes: bool,
+    /// `down` deletes the certificates even if it keeps the data.
+    pub(crate) deletes_certificates: bool,
     /// Stop voters even if the quorum loses its majority.
     pub(crate) allows_majority_loss: bool,
     /// The inventory's voters that are not among `hosts`, once they were asked for their state.
@@ -112,6 +114,7 @@ impl Run {
             prune: false,
             staging: Staging::default(),
             deletes_volumes: false,
+            deletes_certificates: false,
             allows_majority_loss: false,
             excluded_voters: None,
             role_moves: Vec::new(),
@@ -146,6 +149,11 @@ impl Run {
     #[must_use]
     pub fn with_volume_deletion(self, deletes_volumes: bool) -> Self {
         Self { deletes_volumes, ..self }
+    }
+
+    #[must_use]
+    pub fn with_certificate_deletion(self, deletes_certificates: bool) -> Self {
+        Self { deletes_certificates, ..self }
     }
 
     /// Sets whether voters may be stopped even if the quorum loses its majority.
