@@ -3,10 +3,11 @@
 # built, this only prints the path. It needs the commit in the repository, and Rust's musl target.
 set -eu
 
-commit=${1:?which release? c2e32be or 6e12f08e}
+commit=${1:?which release? c2e32be, 6e12f08e or 90fa4a5d}
 # The version that the binary prints.
 case $commit in
 c2e32be | 6e12f08e) version=0.1.0 ;;
+90fa4a5d) version=0.3.0 ;;
 *) echo "$commit is not a release: add it to $0" >&2; exit 1 ;;
 esac
 triple=$(uname -m)-unknown-linux-musl

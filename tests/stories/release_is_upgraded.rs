@@ -1,6 +1,9 @@
 //! A cluster of each released version is upgraded, and the scripts of its operator keep working.
 //! `tests/run --upgrade` runs only these stories.
 
+mod from_0_2;
+mod from_0_3;
+
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
@@ -63,32 +66,64 @@ const TRANSIENT_FIELDS: &[&str] = &[
 /// Runs a version of mesoform with these arguments.
 type Mesoform<'a> = &'a dyn Fn(&[&str]) -> Run;
 
+/// What a story stores and checks in addition to the apps and keys that all releases have.
+trait Workload {
+    /// Lines of `[all:vars]`.
+    fn variables(&self) -> String {
+        String::new()
+    }
+
+    /// Runs before the upgrade.
+    fn create(&self, _: &Cluster<'_>, _release: Mesoform<'_>) {}
+
+    /// Runs after the upgrade, and before the apps are restarted.
+    fn check(&self, _: &Cluster<'_>, _up: Run) {}
+
+    /// Runs after each app was restarted and changed.
+    fn check_after_changes(&self, _: &Cluster<'_>) {}
+}
+
+impl Workload for () {}
+
 #[test]
 fn release_c2e32be_is_upgraded_long() {
     let Some(rig) = Rig::new("release_c2e32be_is_upgraded") else { return };
     let hosts = rig.hosts(["h1", "h2", "h3"]);
     let processes = || hosts.iter().flat_map(Host::web_server_tasks).count();
-    upgrade(&rig, "c2e32be", &hosts, App::web("/shop/web", 3), processes);
+    upgrade(&rig, "c2e32be", &hosts, App::web("/shop/web", 3), processes, &());
 }
 
 #[test]
 fn release_6e12f08e_is_upgraded_with_containers_long() {
     let Some(rig) = Rig::new("release_6e12f08e_is_upgraded") else { return };
+    let hosts = &rig.docker_hosts(["h1", "h2", "h3"]);
+    upgrade_with_containers(&rig, "6e12f08e", hosts, &from_0_2::LenientApps { hosts });
+}
+
+#[test]
+fn release_90fa4a5d_is_upgraded_with_volumes_pods_and_jobs_long() {
+    let Some(rig) = Rig::new("release_90fa4a5d_is_upgraded") else { return };
+    let hosts = &rig.docker_hosts(["h1", "h2", "h3"]);
+    upgrade_with_containers(&rig, "90fa4a5d", hosts, &from_0_3::AllKinds::new(&rig, hosts));
+}
+
+fn upgrade_with_containers(rig: &Rig, commit: &str, hosts: &[Host; 3], workload: &dyn Workload) {
     let _registry = rig.start_registry();
-    let hosts = rig.docker_hosts(["h1", "h2", "h3"]);
     let mut web = App::web_in_container("/shop/web", 3);
     web["healthChecks"] = App::web_with_check("/shop/web", 3)["healthChecks"].take();
-    let count = |host: &Host| host.run("docker ps -q").expect_success().text().lines().count();
-    let containers = || hosts.iter().map(count).sum();
-    upgrade(&rig, "6e12f08e", &hosts, web, containers);
-    assert_eq!(containers(), 0);
+    let containers = |command: &str| -> usize {
+        let lists = hosts.iter().map(|host| host.run("docker ps --no-trunc --format {{.Command}}"));
+        lists.map(|list| list.expect_success().stdout.matches(command).count()).sum()
+    };
+    upgrade(rig, commit, hosts, web, || containers("serve 80"), workload);
+    assert_eq!(containers("\n"), 0);
 }
 
 #[test]
 fn commands_and_flags_of_the_releases_exist_long() {
     let Some(rig) = Rig::new("commands_and_flags_of_the_releases_exist") else { return };
     let current = commands_and_flags(&|args: &[&str]| rig.mesoform(args), &[]);
-    for commit in ["c2e32be", "6e12f08e"] {
+    for commit in ["c2e32be", "6e12f08e", "90fa4a5d"] {
         let binary = released_binary(commit);
         let release = commands_and_flags(&|args: &[&str]| rig.run(&binary, args), &[]);
         for known in ["--version", "up", "up -i", "up --inventory", "render --limit-bytes"] {
@@ -107,10 +142,11 @@ fn upgrade(
     hosts: &[Host; 3],
     web: Value,
     count_on_hosts: impl Fn() -> usize,
+    workload: &dyn Workload,
 ) {
     let binary = released_binary(commit);
     let bare = hosts.each_ref().map(list_bare_host);
-    let cluster = rig.cluster(INVENTORY);
+    let cluster = rig.cluster(&format!("{INVENTORY}\n[all:vars]\n{}", workload.variables()));
     let inventory = cluster.inventory().display().to_string();
     let release = |args: &[&str]| rig.run(&binary, &[args, &["-i", &inventory]].concat());
     let current = |args: &[&str]| cluster.run(args);
@@ -118,6 +154,7 @@ fn upgrade(
     release(&["up"]).expect_success();
     let web = create_apps(&cluster, web);
     let tasks = web.expect_responding(3);
+    workload.create(&cluster, &release);
     eventually("only the deployment of /waiting is left", TIMEOUT, || {
         get(&cluster, "/v2/deployments").as_array().is_some_and(|all| all.len() == 1)
     });
@@ -132,7 +169,7 @@ fn upgrade(
     rig.log(&format!("the release runs, and returns {} fields", fields.len()));
 
     let prober = web.probe(&tasks);
-    cluster.up().expect_success().expect_output("restart unit mesoform-agent.service");
+    let up = cluster.up().expect_success().expect_output("restart unit mesoform-agent.service");
     eventually("`status` has no problem but the app that fits nowhere", TIMEOUT, || {
         let status = cluster.status();
         let mut problems = status.stdout.lines().filter(|line| line.starts_with("wrong:"));
@@ -170,7 +207,12 @@ fn upgrade(
     web.expect_responding(1);
     eventually("the other tasks have ended", TIMEOUT, || count_on_hosts() == 1);
 
-    cluster.down().expect_success();
+    workload.check(&cluster, up);
+    restart_and_change_apps(&cluster);
+    web.expect_responding(1);
+    workload.check_after_changes(&cluster);
+
+    cluster.run(&["down", "--yes", "--delete-volumes"]).expect_success();
     for (host, bare) in hosts.iter().zip(&bare) {
         expect_bare(host, bare);
     }
@@ -185,6 +227,25 @@ fn create_apps<'a>(cluster: &'a Cluster<'_>, mut web: Value) -> App<'a> {
     web["labels"] = json!({ "team": "shop" });
     web["constraints"] = json!([["hostname", "GROUP_BY"]]);
     cluster.create_app("/shop/web", &web)
+}
+
+/// Each app that ran before the upgrade must be able to start again, and its definition must still be valid.
+fn restart_and_change_apps(cluster: &Cluster<'_>) {
+    let stored = get(cluster, "/v2/apps")["apps"].take();
+    for stored in stored.as_array().unwrap().iter().filter(|app| app["id"] != "/waiting") {
+        let app = cluster.app(stored["id"].as_str().unwrap());
+        let instances = stored["instances"].as_u64().unwrap() as usize;
+        let mut change = json!({ "env": stored["env"] });
+        change["env"]["CHANGED"] = json!("yes");
+        for (method, suffix, body) in [("POST", "/restart", json!({})), ("PUT", "", change)] {
+            app.expect_unlocked();
+            let (before, path) = (app.tasks(), format!("/v2/apps{}{suffix}", app.id()));
+            cluster.call_api(method, &path, Some(&body.to_string())).expect_status(200);
+            app.expect_unlocked();
+            let after = app.expect_running(instances);
+            assert!(after.iter().all(|task| !before.contains(task)), "{method} {path}: {after:?}");
+        }
+    }
 }
 
 /// Reads a route of the schedulers.

@@ -235,4 +235,11 @@ mod tests {
         assert_eq!(TokenList::parse(json.as_bytes()).unwrap().to_json(), json);
         assert!(TokenList::parse(br#"{"format":2,"tokens":[]}"#).is_err());
     }
+
+    /// Never change the fixture, which that commit has written.
+    #[test]
+    fn tokens_of_release_90fa4a5d_are_read_whole() {
+        let json = include_str!("fixtures/tokens-90fa4a5d.json");
+        assert_eq!(TokenList::parse(json.as_bytes()).unwrap().to_json(), json);
+    }
 }

@@ -127,3 +127,16 @@ impl LeaseServer {
 fn unavailable(cause: impl Display) -> Failure {
     (StatusCode::SERVICE_UNAVAILABLE, format!("the leases cannot be read or written: {cause}"))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Never change the fixture, which that commit has written.
+    #[test]
+    fn leases_of_release_90fa4a5d_are_read_whole() {
+        let json = include_str!("core/tests/fixtures/overlay-90fa4a5d.json");
+        let leases: Leases = serde_json::from_str(json).unwrap();
+        assert_eq!(serde_json::to_string(&leases).unwrap(), json);
+    }
+}

@@ -105,6 +105,7 @@ async fn quorum_is_restored_from_a_backup() {
 async fn backups_of_the_releases_are_restored() {
     restore_fixture("c2e32be", (19, "local"), "exec sleep 600").await;
     restore_fixture("6e12f08e", (26, "test"), "example/webapp:v1").await;
+    restore_fixture("90fa4a5d", (56, "hosts"), "readinessChecks").await;
 }
 
 /// `origin` is the revision and the cluster of the backup; `in_app` is a part of an app's record.

@@ -4,7 +4,7 @@
 use crate::core::State;
 use crate::records::{
     FRAMEWORK, app_key, deployment_key, drained_key, encode, group_key, group_version_key,
-    instance_key, run_key, version_key,
+    instance_key, job_definition_key, job_run_key, job_state_key, run_key, version_key,
 };
 use std::collections::BTreeMap;
 
@@ -38,6 +38,14 @@ fn records_of_format_3_are_read_whole() {
     assert_eq!(read_and_write(&stored), stored);
 }
 
+/// Apps, a pod, and jobs with an ended and an open run. The volumes are in use, suspended, and of
+/// removed apps: `/removed` has the default timer, and `/timed` that of its label.
+#[test]
+fn records_of_release_90fa4a5d_are_read_whole() {
+    let stored = parse(include_str!("fixtures/90fa4a5d.txt"));
+    assert_eq!(read_and_write(&stored), stored);
+}
+
 fn parse(fixture: &str) -> Records {
     let pairs = fixture.lines().map(|line| line.split_once(' ').unwrap());
     pairs.map(|(key, value)| (key.to_owned(), value.to_owned())).collect()
@@ -60,6 +68,13 @@ fn read_and_write(stored: &Records) -> Records {
     }
     for run in state.runs.values() {
         written.insert(run_key(&run.id), encode(&**run));
+    }
+    for job in state.jobs.all() {
+        written.insert(job_definition_key(job.name()), encode(&*job.definition));
+        written.insert(job_state_key(job.name()), encode(&job.state));
+        for (number, run) in job.history.iter() {
+            written.insert(job_run_key(job.name(), *number), encode(&**run));
+        }
     }
     for deployment in state.deployments().values() {
         written.insert(deployment_key(&deployment.id), encode(&**deployment));
