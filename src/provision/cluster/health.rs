@@ -11,17 +11,20 @@ mod crash_loops;
 mod discovery;
 mod disks;
 mod etcd;
+mod jobs;
 mod leaders;
 mod lost;
 mod masters;
 mod members;
 mod obstacles;
 mod partitions;
+mod unfinished;
 
 pub(crate) use baseline::HealthBaseline;
 pub(crate) use competing_quorums::{CompetingQuorums, competing_quorums};
 pub use etcd::etcd_members;
 pub use lost::AllVoterDataLost;
+pub(crate) use unfinished::InspectedHost;
 
 use crate::report::{
     AgentView, HostReport, MasterView, QuorumView, RESTART_PENDING, Reports, SchedulerView,
@@ -206,7 +209,13 @@ impl Health {
         self.check_connections(spec, reports);
         self.check_standbys(spec, &views);
         self.check_obstacles(spec, &views);
-        self.check_apps(&views);
+        self
+    }
+
+    /// Adds the problems of apps, pods and jobs, which `status --services` leaves out.
+    #[must_use]
+    pub fn with_apps(mut self, reports: &Reports) -> Self {
+        self.check_apps(&Views::of(reports));
         self
     }
 

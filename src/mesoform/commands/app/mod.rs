@@ -15,7 +15,7 @@ mod goal;
 mod list;
 pub mod logs;
 pub mod lookup;
-mod plan;
+pub mod plan;
 mod progress;
 mod remove;
 mod rollback;
@@ -23,7 +23,7 @@ mod scale;
 pub mod session;
 mod show;
 pub mod status;
-mod volumes;
+pub mod volumes;
 mod wait;
 mod wipe;
 

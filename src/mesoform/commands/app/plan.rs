@@ -26,6 +26,9 @@ pub struct AppChange {
     version: Option<String>,
     differences: Vec<Difference>,
     pub fit: Option<Fit>,
+    /// A sentence for each volume that this change leaves without an app.
+    #[serde(default, rename = "unusedVolumes", skip_serializing_if = "Vec::is_empty")]
+    pub unused_volumes: Vec<String>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Deserialize, Serialize)]
@@ -40,7 +43,7 @@ pub enum Action {
 
 /// The scheduler has replaced values that may be secrets.
 #[derive(Deserialize, Serialize)]
-struct Difference {
+pub struct Difference {
     field: String,
     before: Option<Value>,
     after: Option<Value>,
@@ -58,6 +61,10 @@ impl Plan {
     pub fn changes(&self) -> usize {
         self.apps.iter().filter(|app| app.action != Action::None).count()
             + self.changed_groups.len()
+    }
+
+    pub fn unused_volumes(&self) -> impl Iterator<Item = &String> {
+        self.apps.iter().flat_map(|app| &app.unused_volumes)
     }
 
     pub fn fits(&self) -> bool {
@@ -100,6 +107,9 @@ impl Plan {
                 text +=
                     &style.diff(&app.differences.iter().map(Difference::lines).collect::<String>());
             }
+            for volume in &app.unused_volumes {
+                text += &format!("  {} {}\n", style.bad("warning:"), one_line(volume));
+            }
             match &app.fit {
                 Some(fit) if !fit.fits => {
                     let reason = one_line(fit.reason.as_deref().unwrap_or_default());
@@ -119,7 +129,7 @@ impl Plan {
 }
 
 impl Difference {
-    fn lines(&self) -> String {
+    pub fn lines(&self) -> String {
         let line = |sign: char, value: &Value| {
             let value = match value {
                 Value::Number(number) => number.as_f64().unwrap_or_default().to_string(),

@@ -31,9 +31,20 @@ pub struct FailedConnection {
 pub struct Obstacle {
     /// `all` or `containers`.
     pub tasks: String,
-    /// `disk` or `engine`. Newer agents may know more kinds.
+    /// `disk`, `engine` or `network`. Newer agents may know more kinds.
     pub kind: String,
     pub reason: String,
+}
+
+/// A job that fails or does not run in time, according to the leading scheduler.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct JobProblem {
+    pub job: String,
+    /// Completes "the job NAME is", such as `failing`.
+    pub kind: String,
+    pub cause: String,
+    pub remedy: String,
 }
 
 /// An app that does not run as it is defined, according to the leading scheduler.
@@ -49,4 +60,7 @@ pub struct AppProblem {
     pub deployment: Option<String>,
     /// Whether that deployment replaces an older configuration.
     pub is_update: bool,
+    /// Replaces the usual remedy for this kind.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub remedy: Option<String>,
 }

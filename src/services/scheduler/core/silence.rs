@@ -32,7 +32,7 @@ struct SilentAgent {
 
 impl Silence {
     pub fn needs_survey(&self) -> bool {
-        self.agents.len() > 1 || self.is_majority
+        self.agents.len() > 1 || self.is_majority || self.wait_until.is_some()
     }
 
     /// Also true until a survey has counted the other agents, and while agents return.
@@ -79,7 +79,7 @@ impl Silence {
             self.wait_until = Some(now.monotonic + FIRST_WAIT);
         } else if self.is_majority && (answering == 0 || has_returned) {
             self.wait_until = self.wait_until.max(soon);
-        } else if was_majority && has_returned {
+        } else if (was_majority || self.wait_until.is_some()) && has_returned {
             self.wait_until = soon;
         }
     }

@@ -224,11 +224,8 @@ impl Core {
         instance.incarnation = id.incarnation;
         let recorded = self.state.any_instance(&id.app, &id.instance);
         instance.index = first.index.or(recorded.and_then(|it| it.index));
-        instance.reservation = (!first.volumes.is_empty()).then(|| Reservation {
-            volumes: first.volumes.clone(),
-            is_created: true,
-            claim: Claim::Held,
-        });
+        instance.reservation = (!first.volumes.is_empty())
+            .then(|| Reservation::new(first.volumes.clone(), true, Claim::Held));
         instance.tasks.iter_mut().for_each(|container| container.state = TaskState::Finished);
         for (id, task) in tasks.iter().filter(|(id, _)| id.is_of_pod()) {
             let listed = Task { state: task.state, ..Task::staging(id.container.to_owned()) };

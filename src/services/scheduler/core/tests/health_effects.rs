@@ -180,7 +180,7 @@ fn probes_are_spread_and_their_number_is_bounded() {
     simulation.run_all_tasks();
     // The results of the running checks.
     let mut in_flight: Vec<ProbeResult> = Vec::new();
-    let mut max_effects = 0;
+    let (mut max_effects, mut written) = (0, std::collections::BTreeSet::new());
     // Every 0.1 s, a tenth of the running checks ends, so that a check takes about a second.
     for _ in 0..100 {
         let now = simulation.advance(0.1);
@@ -196,8 +196,9 @@ fn probes_are_spread_and_their_number_is_bounded() {
         let done = in_flight.len() / 10;
         for probed in in_flight.drain(..done) {
             let output = simulation.core.handle(Input::Probed(probed), now);
-            let recorded = output.ops.iter().any(|op| !op.key().contains("/deployments/"));
-            assert!(!recorded, "health check results are not written to the store");
+            for op in output.ops {
+                assert!(written.insert(op.key().to_owned()), "only the first success is stored");
+            }
         }
     }
     assert!(max_effects < 150, "{max_effects} at once");

@@ -4,7 +4,7 @@ use super::apps::{App, Feature, Quality, Release};
 use super::rules::Rules;
 use super::steps::{AGENTS, Step};
 use crate::core::tests::simulation::{Backup, Simulation, update};
-use crate::core::{Change, Command, DeployMode, GroupOptions, Input, KillScope};
+use crate::core::{Change, Command, DeployMode, GroupOptions, Input, JobResult, KillScope};
 use crate::model::{GroupChange, GroupId, Pod};
 use mesoform_mesos::{TaskState, obstacle};
 use serde_json::{Value, json};
@@ -246,8 +246,9 @@ impl<'a> Scenario<'a> {
         let schedule = format!("R/2020-01-01T00:00:00Z/PT{period}S");
         let job =
             json!([{ "name": "report", "cpus": 1, "schedule": schedule, "disabled": disabled }]);
-        let _result = self.cluster.deploy_jobs(job, DeployMode::Declare).unwrap();
-        if runs(&self.cluster) > before {
+        let result = self.cluster.deploy_jobs(job, DeployMode::Declare).unwrap();
+        let is_announced = matches!(result, JobResult::Deployed(plans) if plans[0].runs_at_once);
+        if runs(&self.cluster) > before && !is_announced {
             self.rules.report("a job runs unannounced", schedule);
         }
     }
