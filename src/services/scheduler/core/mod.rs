@@ -27,6 +27,7 @@ mod even_groups;
 mod events;
 mod failure_streaks;
 mod fit;
+mod forced;
 mod group_versions;
 mod groups;
 mod health;
@@ -36,12 +37,14 @@ mod jobs;
 mod kills;
 mod launch_queue;
 mod load;
+mod misfits;
 mod mismatch;
 mod now;
 mod offer;
 mod offer_plan;
 mod offer_queue;
 mod offer_stats;
+mod outcomes;
 mod output;
 mod placed;
 mod placing;
@@ -153,6 +156,9 @@ pub struct Core {
     health: Health,
     readiness: readiness::Readiness,
     deployment_deadlines: rollbacks::DeploymentDeadlines,
+    fit_checks: misfits::FitChecks,
+    /// The apps that broke a rule of the validation when they were loaded.
+    invalid_at_load: SharedSet<AppId>,
     agents: slots::Agents,
     /// Apps whose last failure is not stored yet.
     new_failures: BTreeSet<AppId>,
@@ -188,6 +194,7 @@ impl Core {
             latest_version: latest_version.unwrap_or_default(),
             ports,
             job_timers: JobTimers::new(&state.jobs, now),
+            invalid_at_load: state.invalid_apps(),
             unfinished: SharedSet::default(),
             unfinished_by_deployment: BTreeMap::new(),
             takeover: takeover::Takeover::new(&state),
@@ -208,6 +215,7 @@ impl Core {
             health: Health::default(),
             readiness: Default::default(),
             deployment_deadlines: Default::default(),
+            fit_checks: Default::default(),
             agents: None,
             new_failures: BTreeSet::new(),
             unreachable_instances: UnreachableInstances::default(),

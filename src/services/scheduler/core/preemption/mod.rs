@@ -119,6 +119,7 @@ impl Core {
         if self.claimants().is_empty()
             && !self.handovers.needs_survey()
             && !self.silence.needs_survey()
+            && !self.has_open_fit_checks()
         {
             self.preemption.without_room.clear();
             return self.set_claims(BTreeMap::new());
@@ -132,6 +133,7 @@ impl Core {
         let Some(surveyed) = self.preemption.surveyed.take() else { return };
         self.preemption.due.get_or_insert(now.monotonic + RETRY_INTERVAL);
         let Some(unused) = unused else { return };
+        self.check_fits(&unused);
         self.count_answering_agents(&unused, now);
         if self.handovers.needs_survey() {
             let state = self.state.clone();

@@ -4,7 +4,7 @@ use crate::core::constraints::PlacementRules;
 use crate::core::launch_queue::PendingLaunches;
 use crate::core::offer_plan::{OfferPlan, max_task_size};
 use crate::core::placing::new_instance;
-use crate::core::{Core, Launch, Now, Offer, Output};
+use crate::core::{Core, Launch, Now, Output};
 use crate::model::{
     AppDefinition, Claim, Instance, InstanceId, LocalVolume, Reservation, owner_of,
 };

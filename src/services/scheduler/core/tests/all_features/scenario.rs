@@ -84,12 +84,11 @@ impl<'a> Scenario<'a> {
             }
             Step::Kill { task, scale } => {
                 let Some(task) = self.nth_task(task) else { return };
-                self.rules.allow_end(&self.cluster.tasks[&task].instance);
-                self.request(Command::Kill {
-                    scope: KillScope::Tasks(vec![task]),
-                    scale,
-                    force: false,
-                });
+                let instance = self.cluster.tasks[&task].instance.clone();
+                let scope = KillScope::Tasks(vec![task]);
+                if self.cluster.command(Command::Kill { scope, scale, force: false }).is_ok() {
+                    self.rules.allow_end(&instance);
+                }
             }
             Step::Wipe(number) => {
                 let all = cluster.state().with_reservation();
