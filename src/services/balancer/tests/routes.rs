@@ -1,6 +1,8 @@
 use super::instance::TestInstance;
 use super::test_balancer::{TestBalancer, app, assert_contains};
-use mesoform_endpoints::Health;
+use crate::routing::Routing;
+use mesoform_endpoints::{Health, Table};
+use mesoform_settings::RouteSettings;
 use std::sync::Arc;
 
 #[tokio::test]
@@ -133,4 +135,24 @@ async fn only_trusted_proxies_can_name_the_client() {
     );
     assert_contains(&request(&behind, "10.0.0.1", "http").await, "https://www.example.com:");
     assert_contains(&request(&behind, "10.0.0.1, 192.0.2.1", "https").await, "403 Forbidden");
+}
+
+#[tokio::test]
+async fn the_previous_router_serves_until_that_with_moved_ports_is_in_use() {
+    let web = TestInstance::web("web").await;
+    let old = app("/www", &[("HAPROXY_0_VHOST", "a.example")], &[&web]);
+    let mut new = app("/www", &[("HAPROXY_1_VHOST", "a.example")], &[&web]);
+    Arc::make_mut(&mut new.app).ports.push(Default::default());
+    Arc::make_mut(new.instances.get_mut("web").unwrap()).ports.insert(0, Default::default());
+    let mut routing = Routing::new(RouteSettings {
+        domain: None,
+        groups: Vec::new(),
+        http_port: 80,
+        https_port: None,
+    });
+    let routers = [old, new].map(|entry| routing.apply(&Table::from_iter([entry])).unwrap());
+    let sizes = || routers.each_ref().map(|router| router.backends()[0].pool.size());
+    assert_eq!(sizes(), [1, 1]);
+    assert!(routing.busy_tasks().is_empty());
+    assert_eq!(sizes(), [0, 1]);
 }
