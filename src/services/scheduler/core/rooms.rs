@@ -71,7 +71,15 @@ impl Core {
             .keys()
             .filter(|id| !self.is_above_minimum(id) || *highest <= Some(self.priority(id)));
         let mut apps: Vec<_> = ids.filter_map(|id| self.state.effective_definition(id)).collect();
-        apps.sort_by_key(|app| self.launch_queue.get(&app.id).is_none());
+        // A version that has grown would also take the room of a neighbour.
+        let has_grown = |app: &AppDefinition| {
+            !self.state.has_worked(app)
+                && self
+                    .state
+                    .last_ready_before(app)
+                    .is_some_and(|old| old.cpus < app.cpus || old.mem < app.mem)
+        };
+        apps.sort_by_cached_key(|app| (self.launch_queue.get(&app.id).is_none(), has_grown(app)));
         apps
     }
 

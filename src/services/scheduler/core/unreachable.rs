@@ -152,9 +152,14 @@ impl Core {
         self.unreachable_instances.due.set(app, due);
     }
 
-    /// The number of ready instances whose agents answer.
-    pub(super) fn count_serving(&self, app: &AppId) -> usize {
-        self.state.instances_of(app).filter(|it| self.is_ready(it) && !self.is_silent(it)).count()
+    /// The number of ready instances that will stay, and whose agents answer.
+    pub(super) fn count_serving(&self, id: &AppId) -> usize {
+        let Some(app) = self.state.effective_definition(id) else { return 0 };
+        let stays = |it: &Instance| !self.is_outdated(&app, it) && it.index < Some(app.instances);
+        self.state
+            .instances_of(id)
+            .filter(|it| self.is_ready(it) && !self.is_silent(it) && stays(it))
+            .count()
     }
 
     /// Whether the app would miss an unreachable instance, if that still runs.

@@ -59,8 +59,10 @@ impl Scenario<'_> {
             && self.apps.iter().all(|app| {
                 let mut tasks = self.cluster.first_tasks(&app.id);
                 let Some(current) = state.apps.get(&app.id) else { return tasks.count() == 0 };
-                let hosts = if app.kind == Kind::EveryAgent { AGENTS } else { 1 };
-                let wanted = hosts * current.instances as usize;
+                let wanted = match current.instances as usize {
+                    1.. if app.kind == Kind::EveryAgent => AGENTS,
+                    instances => instances,
+                };
                 tasks.clone().count() == wanted
                     && self.rules.routed(&app.id).eq(tasks.clone().map(|(id, _)| id.as_str()))
                     && tasks.all(|(_, task)| {

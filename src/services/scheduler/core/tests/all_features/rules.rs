@@ -355,7 +355,9 @@ fn is_recorded(cluster: &Simulation, view: &View, task: &str) -> bool {
 /// replacement has a chance.
 fn minimum(app: &App, current: &AppDefinition, view: &View, can_start: bool) -> usize {
     let wanted = match app.kind {
-        Kind::EveryAgent => view.state.wanted_instances(current).max(current.instances as usize),
+        Kind::EveryAgent => {
+            view.state.wanted_instances(current).max(current.instances.min(1) as usize)
+        }
         _ => view.state.wanted_instances(current),
     };
     let by_strategy = current.upgrade_strategy.min_healthy(wanted);

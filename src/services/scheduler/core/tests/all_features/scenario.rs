@@ -144,7 +144,8 @@ impl<'a> Scenario<'a> {
 
     pub fn run(&mut self, seconds: usize) {
         for _ in 0..seconds {
-            self.cluster.list_agents().answer_survey().send_offers();
+            self.rules.check(self.cluster.list_agents().answer_survey());
+            self.cluster.send_offers();
             self.rules.check(&self.cluster);
             for task in self.cluster.tasks_where(|_| true) {
                 self.advance_task(&task);
