@@ -178,9 +178,12 @@ fn parse_demand(text: &str) -> Result<f64, &'static str> {
 pub struct RollbackArgs {
     /// Id of the app
     pub id: String,
-    /// One of the versions that `app show` lists, or its start [default: the previous one]
+    /// One of the versions that `app show` lists, or its start [default: the previous ready one]
     #[arg(id = "app_version", value_name = "VERSION")]
     pub version: Option<String>,
+    /// Keep the number of instances, and skip versions that differ only in it
+    #[arg(long)]
+    pub keep_instances: bool,
     /// Do not ask before removing apps that the running deployment has created
     #[arg(short, long)]
     pub yes: bool,

@@ -28,9 +28,10 @@ pub fn of(spec: &ClusterSpec) -> Vec<&'static str> {
         .collect()
 }
 
-/// Warnings about the cluster's health at the end of a run, one per line.
+/// Warnings and notes about the cluster's health at the end of a run, one per line.
 pub fn of_health(summary: &RunSummary, style: Style) -> String {
     let warnings = summary.health.iter().flat_map(|health| &health.warnings);
     let line = |message: String| format!("{}\n", style.bad(&format!("warning: {message}")));
-    warnings.map(|warning| line(printable(&warning.to_string()))).collect()
+    let notes = summary.health.iter().flat_map(|health| &health.notes).map(|it| format!("{it}\n"));
+    warnings.map(|warning| line(printable(&warning.to_string()))).chain(notes).collect()
 }

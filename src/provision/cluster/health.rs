@@ -28,7 +28,7 @@ pub(crate) use unfinished::InspectedHost;
 
 use crate::report::{
     AgentView, HostReport, MasterView, QuorumView, RESTART_PENDING, Reports, SchedulerView,
-    ServiceReport, View,
+    ServiceReport, View, invalid_app_notes,
 };
 use crate::{ClusterSpec, HostSpec, RunError, Service};
 use serde::Serialize;
@@ -135,6 +135,9 @@ pub struct Health {
     pub problems: Vec<HealthProblem>,
     /// Problems that will occur if nothing is done.
     pub warnings: Vec<HealthProblem>,
+    /// Remarks that need no action yet.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub notes: Vec<String>,
 }
 
 impl Health {
@@ -165,7 +168,7 @@ impl Health {
 
     /// The state of the services, which `up` and `restart` wait for.
     pub fn of(spec: &ClusterSpec, reports: &Reports) -> Self {
-        let mut health = Self::default();
+        let mut health = Self { notes: invalid_app_notes(reports), ..Self::default() };
         if !reports.is_empty() && reports.values().all(is_not_installed) {
             let message = "mesoform is not installed on any of these hosts";
             health.problems.push(HealthProblem::new(message, "`mesoform up` creates the cluster"));

@@ -8,7 +8,7 @@
 use crate::model::job::{JobDefinition, JobName, JobRun, JobState};
 use crate::model::{
     AppDefinition, AppId, Deployment, DrainedHost, Group, GroupId, GroupVersion, Instance,
-    InstanceId, Rollback, TaskFailure, Timestamp,
+    InstanceId, Outcomes, Rollback, TaskFailure, Timestamp,
 };
 use mesoform_mesos::parse_stored;
 use serde::de::DeserializeOwned;
@@ -45,6 +45,8 @@ pub const DRAINED: &str = "/mesoform/scheduler/drained/";
 pub const FAILURES: &str = "/mesoform/scheduler/failures/";
 /// The latest deployments that have missed their deadline.
 pub const ROLLBACKS: &str = "/mesoform/scheduler/rollbacks/";
+/// Which versions of each app became ready. Earlier versions of mesoform ignore these records.
+pub const OUTCOMES: &str = "/mesoform/scheduler/outcomes/";
 /// Pauses and decisions of the autoscaler. Earlier versions of mesoform ignore these records, and
 /// keep the number of instances.
 pub const SCALING: &str = "/mesoform/scheduler/scaling/";
@@ -93,6 +95,10 @@ pub fn failure_key(app: &AppId) -> String {
 
 pub fn rollback_key(version: Timestamp) -> String {
     format!("{ROLLBACKS}{version}")
+}
+
+pub fn outcomes_key(app: &AppId) -> String {
+    format!("{OUTCOMES}{}", app.as_str().trim_start_matches('/'))
 }
 
 pub fn scaling_key(app: &AppId) -> String {
@@ -160,6 +166,7 @@ impl Record for &str {}
 impl Record for Group {}
 impl Record for DrainedHost {}
 impl Record for Rollback {}
+impl Record for Outcomes {}
 impl Record for TaskFailure {}
 impl Record for crate::model::ScalingRecord {}
 impl Record for GroupVersion {}

@@ -2,17 +2,18 @@
 
 use super::definitions::{self, Definition, Files, Mistake};
 use super::plan::{Action, Plan};
-use super::session::{LOCKED, Session, print_event, print_warning};
+use super::session::{Session, print_event, print_warning};
 use super::wait;
 use crate::cli::{ChangeOptions, DeployArgs, OutputFormat, OutputOptions};
 use crate::commands::api::ErrorResponse;
-use crate::commands::confirm::confirm_on_terminal;
+use crate::commands::confirm::{Confirmation, confirm, confirm_on_terminal};
 use crate::exit::Exit;
 use crate::render::{self, count, one_line};
 use anyhow::{anyhow, bail};
 use axum::http::Method;
 use serde::Deserialize;
 use serde_json::{Value, json};
+use std::io::IsTerminal as _;
 
 #[derive(Clone, Copy)]
 pub struct Mode {
@@ -72,7 +73,7 @@ pub async fn apply(
         return finish_check(session, &plan);
     }
     if is_locked {
-        bail!(LOCKED);
+        confirm_correction(session, &plan).await?;
     }
     let removed = plan.apps.iter().filter(|app| app.action == Action::Remove);
     let removed: Vec<String> =
@@ -86,12 +87,34 @@ pub async fn apply(
     {
         bail!("not confirmed; nothing was changed");
     }
-    let path = format!("/mesoform/deploy?force={}", mode.change.force);
+    let path = format!("/mesoform/deploy?force={}", mode.change.force || is_locked);
     let plan = match plan.changes() {
-        0 => plan,
+        0 if plan.retried.is_empty() => plan,
         _ => session.change(Method::POST, &path, Some(&body(definitions))).await?,
     };
+    for app in plan.retried.iter().filter(|_| !session.is_json()) {
+        render::print_result(&format!("{}: its tasks have failed; trying again\n", one_line(app)))?;
+    }
     wait::finish(session, plan.deployment_id.as_deref(), &plan.goals(), mode.change).await
+}
+
+/// Refuses a change of locked apps, unless it corrects a failing one and the user confirms that.
+async fn confirm_correction(session: &Session, plan: &Plan) -> anyhow::Result<()> {
+    let blockers = session.blockers(&plan.locked_by).await;
+    let is_changed =
+        |id: &str| plan.apps.iter().any(|app| app.id == id && app.action != Action::None);
+    let corrected = blockers.iter().filter(|app| is_changed(&app.id));
+    let lines: Vec<String> = corrected
+        .filter_map(|app| {
+            Some(format!("The deployment of {} fails: {}", app.id, app.problem.as_ref()?.cause))
+        })
+        .collect();
+    let may_ask = !lines.is_empty() && !session.is_json() && std::io::stdin().is_terminal();
+    let (question, answer) = ("Enter yes to replace it".to_owned(), "yes".to_owned());
+    if !may_ask || !confirm(Confirmation { lines, question, answer }).await {
+        bail!(session.locked_message(&blockers));
+    }
+    Ok(())
 }
 
 fn finish_check(session: &Session, plan: &Plan) -> anyhow::Result<Exit> {

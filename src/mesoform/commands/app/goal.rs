@@ -65,7 +65,7 @@ impl Goal {
             "crashing" => true,
             "unhealthy" => !is_ready,
             // Instances that are stopping will free their resources.
-            "waiting" => app.stopping == 0 && !is_ready,
+            "waiting" => app.stopping == 0 && (!is_ready || app.ready == 0),
             _ => false,
         };
         match problem.filter(|problem| is_final(&problem.kind)) {

@@ -12,6 +12,7 @@ pub mod deploy;
 mod events;
 mod exec;
 mod goal;
+mod history;
 mod list;
 pub mod logs;
 pub mod lookup;

@@ -14,6 +14,9 @@ pub struct Plan {
     pub apps: Vec<AppChange>,
     pub changed_groups: BTreeMap<String, Action>,
     pub locked_by: Vec<String>,
+    /// The failing apps that a deployment launches again, even if nothing changes.
+    #[serde(default)]
+    pub retried: Vec<String>,
     pub warnings: Vec<String>,
 }
 

@@ -3,22 +3,20 @@
 use super::definitions::Definition;
 use super::deploy::{self, Mode};
 use super::goal::Goal;
+use super::history::{History, Outcome, definition};
 use super::lookup::find_app;
 use super::session::{Session, Started};
+use super::status::AppStatus;
 use super::wait;
 use crate::cli::RollbackArgs;
-use crate::commands::api::{ApiClient, query_value};
+use crate::commands::api::query_value;
 use crate::exit::Exit;
 use crate::render::{self, one_line};
 use anyhow::{Context as _, bail};
 use axum::http::Method;
 use serde::Deserialize;
 use serde_json::Value;
-
-#[derive(Deserialize)]
-struct Versions {
-    versions: Vec<String>,
-}
+use std::collections::BTreeMap;
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -44,29 +42,36 @@ struct Action {
 pub async fn run(session: &Session, args: &RollbackArgs) -> anyhow::Result<Exit> {
     let client = &session.client;
     let app = find_app(client, &args.id).await?;
+    let history = History::read(client, &app.id).await?;
     if let (Some(deployment), None) = (&app.deployment, &args.version) {
-        return undo_deployment(session, deployment, args).await;
+        return undo_deployment(session, deployment, &history, args).await;
     }
-    let all = versions(client, &app.id).await?;
+    let current = definition(client, &app.id, app.version.as_deref().unwrap_or_default()).await?;
     let version = match &args.version {
-        Some(start) => named(&app.id, &all, start)?,
-        None => previous(session, &app.id, &all).await?,
+        Some(start) => named(&app.id, &history.versions, start)?,
+        None => previous(session, &app, &current, &history, args.keep_instances).await?,
     };
+    let mut earlier = definition(client, &app.id, version).await?;
+    if history.outcome(version) == Outcome::NeverReady {
+        session.warn(&format!("the version {version} never became ready"));
+    }
+    if args.version.is_none() && settings(&earlier, false) == settings(&current, false) {
+        let command = session.command(&format!("rollback {} --keep-instances", app.id));
+        session.warn(&format!(
+            "this only undoes a scaling; {command} returns to the previous release"
+        ));
+    }
+    for path in ["/instances", "/scaling/instances"].into_iter().filter(|_| args.keep_instances) {
+        if let (Some(count), Some(kept)) = (earlier.pointer_mut(path), current.pointer(path)) {
+            // The history does not follow an automatic number.
+            *count = if app.is_autoscaled() { app.wanted.into() } else { kept.clone() };
+        }
+    }
     if !session.is_json() {
         render::print_result(&format!("returning to the version {}\n", one_line(version)))?;
     }
-    let definition = Definition::new(version, definition(client, &app.id, version).await?);
     let mode = Mode { check: false, is_confirmed: args.yes, change: args.change };
-    deploy::apply(session, &[definition], mode).await
-}
-
-/// The stored versions of an app, beginning with the current one.
-pub async fn versions(client: &ApiClient, app: &str) -> anyhow::Result<Vec<String>> {
-    Ok(client.get::<Versions>(&format!("/mesoform/apps{app}/versions")).await?.versions)
-}
-
-pub async fn definition(client: &ApiClient, app: &str, version: &str) -> anyhow::Result<Value> {
-    client.get(&format!("/mesoform/apps{app}/versions/{}", query_value(version))).await
+    deploy::apply(session, &[Definition::new(version, earlier)], mode).await
 }
 
 fn named<'a>(app: &str, versions: &'a [String], start: &str) -> anyhow::Result<&'a str> {
@@ -78,27 +83,49 @@ fn named<'a>(app: &str, versions: &'a [String], start: &str) -> anyhow::Result<&
     }
 }
 
-/// The latest version with another definition. A restart creates a version with the same one.
+/// The latest ready version with another definition. A restart creates a version with the same one.
 async fn previous<'a>(
     session: &Session,
-    app: &str,
-    versions: &'a [String],
+    app: &AppStatus,
+    current: &Value,
+    history: &'a History,
+    keep_instances: bool,
 ) -> anyhow::Result<&'a str> {
-    let mut current = None;
-    for version in versions {
-        let mut fields = definition(&session.client, app, version).await?;
-        if let Some(fields) = fields.as_object_mut() {
-            fields.retain(|name, _| !["version", "versionInfo"].contains(&name.as_str()));
-        }
-        if *current.get_or_insert_with(|| fields.clone()) != fields {
+    let with_count = !keep_instances && !app.is_autoscaled();
+    for version in history.rollback_candidates() {
+        let earlier = definition(&session.client, &app.id, version).await?;
+        if settings(&earlier, with_count) != settings(current, with_count) {
             return Ok(version);
         }
     }
-    let remove = session.command(&format!("remove {app}"));
-    bail!("{app} has no earlier version that differs; {remove} removes the app")
+    bail!(no_version(session, &app.id))
 }
 
-async fn undo_deployment(session: &Session, id: &str, args: &RollbackArgs) -> anyhow::Result<Exit> {
+fn no_version(session: &Session, app: &str) -> String {
+    let [show, remove] = ["show", "remove"].map(|verb| session.command(&format!("{verb} {app}")));
+    format!(
+        "{app} has no earlier version that differs and became ready; {show} lists its versions, and \
+         {remove} removes the app"
+    )
+}
+
+/// The fields in which two versions of an app or a pod are compared.
+fn settings(definition: &Value, with_count: bool) -> BTreeMap<&String, &Value> {
+    let fields = definition.as_object().into_iter().flatten();
+    let compared = fields.filter(|(name, _)| match name.as_str() {
+        "version" | "versionInfo" => false,
+        "instances" | "scaling" => with_count,
+        _ => true,
+    });
+    compared.collect()
+}
+
+async fn undo_deployment(
+    session: &Session,
+    id: &str,
+    history: &History,
+    args: &RollbackArgs,
+) -> anyhow::Result<Exit> {
     let running: Vec<Deployment> = session.client.get("/v2/deployments").await?;
     let deployment = running.into_iter().find(|deployment| deployment.id == id);
     let deployment = deployment.context("the deployment has just ended; nothing was changed")?;
@@ -106,6 +133,15 @@ async fn undo_deployment(session: &Session, id: &str, args: &RollbackArgs) -> an
     let actions = deployment.steps.iter().flat_map(|step| &step.actions);
     let created: Vec<&String> =
         actions.filter(|it| it.action.starts_with("Start")).map(|it| &it.app).collect();
+    if let [app] = &affected[..]
+        && created.is_empty()
+        && history.rollback_candidates().is_empty()
+    {
+        bail!(no_version(session, app));
+    }
+    if args.keep_instances {
+        session.warn("--keep-instances has no effect on the rollback of a running deployment");
+    }
     if !created.is_empty() && !args.yes {
         let line = |app: &&String| format!("{app}, which the running deployment has created");
         let removed: Vec<Goal> = created.iter().map(|app| Goal::removed(app)).collect();

@@ -16,8 +16,10 @@ pub async fn run(
     options: ChangeOptions,
 ) -> anyhow::Result<Exit> {
     let app = find_app(&session.client, id).await?;
-    let is_autoscaled = app.scaling.as_ref().is_some_and(|scaling| scaling.metric.is_some());
-    if app.wanted == instances as usize && !is_autoscaled {
+    let is_autoscaled = app.is_autoscaled();
+    // An app for every agent that matches none wants no instance, but is not suspended.
+    let awaits_agent = app.wanted == 0 && app.waiting.is_some();
+    if app.wanted == instances as usize && !is_autoscaled && !awaits_agent {
         let goal = Goal::running(&app.id, &app.version.unwrap_or_default());
         return wait::finish(session, None, &[goal], options).await;
     }

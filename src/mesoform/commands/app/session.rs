@@ -1,11 +1,12 @@
 //! The client and the output of one command.
 
+use super::status::{self, AppStatus, Detail};
 use crate::cli::{ApiOptions, OutputFormat, OutputOptions};
 use crate::commands::api::{ApiClient, ErrorResponse};
 use crate::commands::confirm::{Confirmation, confirm};
 use crate::exit::CommandError;
 use crate::render::{self, Style, one_line};
-use anyhow::{anyhow, bail};
+use anyhow::bail;
 use axum::http::Method;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -14,8 +15,8 @@ use std::collections::BTreeSet;
 use std::io::Write as _;
 use std::sync::{Mutex, PoisonError};
 
-pub const LOCKED: &str = "a deployment of the same apps is still running; nothing was changed; add \
-                          --force to replace it, or undo it with `mesoform app rollback ID`";
+/// The number of apps that the message about a running deployment names.
+const MAX_BLOCKERS: usize = 5;
 
 pub struct Session {
     pub client: ApiClient,
@@ -97,17 +98,49 @@ impl Session {
         path: &str,
         body: Option<&Value>,
     ) -> anyhow::Result<T> {
-        let result = tokio::select! {
-            result = self.client.call(method, path, body) => result,
+        let error = tokio::select! {
+            result = self.client.call(method, path, body) => match result {
+                Ok(answer) => return Ok(answer),
+                Err(error) => error,
+            },
             _ = tokio::signal::ctrl_c() => bail!(CommandError::Interrupted(format!(
                 "interrupted; {} shows whether the change was made",
                 self.command("list")
             ))),
         };
-        result.map_err(|error| match error.downcast_ref::<ErrorResponse>() {
-            Some(response) if response.body["deployments"].is_array() => anyhow!(LOCKED),
-            _ => error,
-        })
+        let response = error.downcast_ref::<ErrorResponse>();
+        let Some(locks) = response.and_then(|it| it.body["deployments"].as_array()) else {
+            return Err(error);
+        };
+        let ids: Vec<String> =
+            locks.iter().filter_map(|it| Some(it["id"].as_str()?.to_owned())).collect();
+        bail!(self.locked_message(&self.blockers(&ids).await))
+    }
+
+    /// The apps that these deployments wait for, those with problems first.
+    pub async fn blockers(&self, deployments: &[String]) -> Vec<AppStatus> {
+        let mut apps = status::read(&self.client, &[], Detail::Counts).await.unwrap_or_default();
+        apps.retain(|app| {
+            app.blocked_by.is_empty()
+                && app.deployment.as_ref().is_some_and(|id| deployments.contains(id))
+        });
+        apps.sort_by_key(|app| (app.problem.is_none(), app.trouble().is_none()));
+        apps
+    }
+
+    pub fn locked_message(&self, blockers: &[AppStatus]) -> String {
+        let mut text =
+            "a deployment of the same apps is still running; nothing was changed".to_owned();
+        for app in blockers.iter().take(MAX_BLOCKERS) {
+            let cause = app.trouble().map_or_else(|| app.readiness(), str::to_owned);
+            text += &format!("\n  it waits for {}", one_line(&format!("{}: {cause}", app.id)));
+        }
+        text += "\nadd --force to make this change anyway";
+        if let Some(app) = blockers.iter().find(|app| app.version.is_some()) {
+            let undo = self.command(&format!("rollback {}", one_line(&app.id)));
+            text += &format!(", or undo that deployment with {undo}");
+        }
+        text
     }
 
     /// Asks whether the apps or groups that `lines` describe may be removed.

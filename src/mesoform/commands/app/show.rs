@@ -1,7 +1,7 @@
 //! `mesoform app show`.
 
+use super::history::{self, History};
 use super::lookup::find_app;
-use super::rollback;
 use super::session::{Session, print_event};
 use super::status::{self, Addresses, AppStatus, field, short_name};
 use super::volumes::{self, Volume};
@@ -20,8 +20,8 @@ struct Details {
     status: AppStatus,
     #[serde(flatten)]
     addresses: Addresses,
-    /// The newest one is first.
-    versions: Vec<String>,
+    #[serde(flatten)]
+    history: History,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     volumes: Vec<Volume>,
     /// The definition, under the same name as in Marathon's API, so that `deploy` accepts this object.
@@ -47,8 +47,8 @@ pub async fn run(session: &Session, id: &str) -> anyhow::Result<Exit> {
     let status = find_app(client, id).await?;
     let version = status.version.as_deref().unwrap_or_default();
     let details = Details {
-        app: rollback::definition(client, &status.id, version).await?,
-        versions: rollback::versions(client, &status.id).await?,
+        app: history::definition(client, &status.id, version).await?,
+        history: History::read(client, &status.id).await?,
         volumes: volumes::with_usage(client, volumes::read_if_supported(client, &status.id).await?)
             .await,
         addresses: status::addresses(client).await?.remove(&status.id).unwrap_or_default(),
@@ -62,7 +62,7 @@ pub async fn run(session: &Session, id: &str) -> anyhow::Result<Exit> {
 }
 
 fn text(session: &Session, details: &Details) -> String {
-    let Details { status: app, addresses, versions, .. } = details;
+    let Details { status: app, addresses, history, .. } = details;
     let definition = Definition::deserialize(&details.app).unwrap_or_default();
     let style = session.style;
     let title = one_line(&format!("{} is {}", app.id, app.state));
@@ -90,10 +90,11 @@ fn text(session: &Session, details: &Details) -> String {
     }
     text.extend(fields.iter().map(|(name, value)| field(name, value)));
     text.extend(app.scaling.iter().map(|scaling| scaling.fields()));
-    for (index, version) in versions.iter().skip(1).take(MAX_VERSIONS).enumerate() {
-        text += &field(if index == 0 { "earlier" } else { "" }, version);
+    for (index, version) in history.versions.iter().skip(1).take(MAX_VERSIONS).enumerate() {
+        text += &field(if index == 0 { "earlier" } else { "" }, &history.describe(version));
     }
     text += &field("deployment", app.deployment.as_deref().unwrap_or_default());
+    text += &field("blocked by", &app.blocked_by.join("  "));
     text += &field("deadline", app.deadline.as_deref().unwrap_or_default());
     text.extend(
         app.rollback

@@ -32,6 +32,9 @@ pub struct AppStatus {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub containers: Vec<String>,
     pub deployment: Option<String>,
+    /// If only other apps keep the deployment from ending: the first of them.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub blocked_by: Vec<String>,
     pub waiting: Option<String>,
     pub problem: Option<Problem>,
     pub last_failure: Option<Failure>,
@@ -182,6 +185,10 @@ pub async fn addresses(client: &ApiClient) -> anyhow::Result<BTreeMap<String, Ad
 impl AppStatus {
     pub fn instances(&self) -> &[Instance] {
         self.instances.as_deref().unwrap_or_default()
+    }
+
+    pub fn is_autoscaled(&self) -> bool {
+        self.scaling.as_ref().is_some_and(|scaling| scaling.metric.is_some())
     }
 
     /// For example `2 of 3 instances healthy`.

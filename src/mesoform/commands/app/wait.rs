@@ -205,6 +205,9 @@ fn result_lines(session: &Session, id: &str, app: Option<&AppStatus>, known: &Ad
     if app.wanted == 0 {
         return match app.state.as_str() {
             "idle" => title("idle") + "\n" + &known.fields(),
+            "waiting" => {
+                format!("{}: {}\n", title("waiting"), one_line(app.trouble().unwrap_or_default()))
+            }
             _ => title("suspended") + "\n",
         };
     }

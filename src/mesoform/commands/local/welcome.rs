@@ -13,7 +13,13 @@ pub fn warnings(health: &Health, is_root: bool) -> Vec<String> {
     let line = |warning: &HealthProblem| {
         printable(&format!("warning: {}; {}", warning.message, warning.remedy))
     };
-    health.warnings.iter().map(line).chain(is_root.then(|| ROOT_WARNING.to_owned())).collect()
+    health
+        .warnings
+        .iter()
+        .map(line)
+        .chain(health.notes.clone())
+        .chain(is_root.then(|| ROOT_WARNING.to_owned()))
+        .collect()
 }
 
 /// The JSON event with the addresses of the cluster.

@@ -2,7 +2,7 @@
 
 use crate::render::{count, one_line};
 use mesoform_cluster::Reports;
-use mesoform_cluster::report::{SchedulerView, UnusedVolume, View};
+use mesoform_cluster::report::{SchedulerView, UnusedVolume, View, invalid_app_notes};
 
 /// With more hosts than this, a note has their number instead of their names.
 const MAX_NAMES: usize = 5;
@@ -13,7 +13,7 @@ pub fn of(reports: &Reports) -> Vec<String> {
         Some(View::Scheduler(view)) => unused_volumes(view),
         _ => Vec::new(),
     });
-    unoptimised(reports).into_iter().chain(volumes).collect()
+    unoptimised(reports).into_iter().chain(volumes).chain(invalid_app_notes(reports)).collect()
 }
 
 fn unused_volumes(view: &SchedulerView) -> Vec<String> {

@@ -115,9 +115,36 @@ fn mistakes_failures_and_shortages_are_explained() {
     assert!(rest.contains("the deployment continues"), "{rest}");
     assert_eq!(deploy.wait().unwrap().code(), Some(130));
     folder.call("app deploy big.yml --timeout 1").expect_code(HOST_FAILED);
-    assert!(folder.call("app scale big 2").expect_code(REFUSED).stderr.contains("--force"));
+    assert_snapshot!(folder.call("app scale big 2").expect_code(REFUSED).stderr, @r"
+    mesoform: a deployment of the same apps is still running; nothing was changed
+      it waits for /big: 1 agent lacks memory: 2048 MB asked, 1024 MB free
+    add --force to make this change anyway, or undo that deployment with `mesoform app rollback /big`
+    ");
     folder.call("app rollback big --yes").expect_code(0);
     assert!(folder.call("app list -o json").events().is_empty());
+}
+
+#[test]
+fn a_rollback_returns_to_the_release_that_worked() {
+    let cluster = start();
+    let app = |line: &str| cluster.folder.call(&format!("app {line}"));
+    let deploy = |mem: u32, options: &str| {
+        let check = "{protocol: COMMAND, command: {value: 'true'}, delaySeconds: 0}";
+        let web = format!(
+            "{{id: web, cmd: exec sleep 1000, cpus: 0.1, mem: {mem}, healthChecks: [{check}], \
+             labels: {{MESOFORM_PREEMPTIBLE: true}}}}"
+        );
+        with_stdin(&cluster.folder, &format!("app deploy - {options}"), &web)
+    };
+    deploy(31, "--yes").expect_code(0);
+    assert!(deploy(2048, "--check").expect_code(HOST_FAILED).stdout.contains("fits on no agent"));
+    deploy(2048, "--no-wait").expect_code(0);
+    deploy(33, "--force").expect_code(0);
+    app("scale web 2").expect_code(0);
+    assert!(app("show web").stdout.contains("never ready    changed mem"));
+    app("rollback web --keep-instances").expect_code(0);
+    let web = &app("show web -o json").events()[0];
+    assert_eq!((web["mem"].as_f64(), web["wanted"].as_u64()), (Some(31.0), Some(2)));
 }
 
 #[test]

@@ -7,12 +7,14 @@ mod certificate;
 mod drained;
 mod etcd;
 mod faults;
+mod invalid_apps;
 mod renewal;
 
 pub use certificate::{CA, CertificateView};
 pub use drained::{DrainedHost, ForeignTasks, drained_hosts, foreign_tasks};
 pub use etcd::{EtcdMember, EtcdView};
 pub use faults::{AppProblem, CrashLoop, FailedConnection, JobProblem, Obstacle};
+pub use invalid_apps::{InvalidApp, invalid_app_notes};
 pub use mesoform_endpoints::FeedStatus;
 pub use renewal::RenewalView;
 
@@ -278,6 +280,8 @@ pub struct SchedulerView {
     pub serves_endpoints: bool,
     /// Number of apps; set by the leading scheduler.
     pub apps: Option<usize>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub invalid_apps: Vec<InvalidApp>,
     /// Apps without enough instances; set by the leading scheduler.
     pub waiting: Vec<WaitingApp>,
     /// Set by the leading scheduler.

@@ -159,6 +159,15 @@ fn warnings(handle: &LeaderHandle, changes: &[Change], partial: bool) -> Vec<Str
     let view = handle.view();
     let warnings = |Change { app, update }: &Change| {
         let current = view.state.apps.get(app).filter(|_| partial);
+        if view.was_invalid(app) {
+            let base = current
+                .map_or_else(|| AppDefinition::with_defaults(app.clone()), |it| (**it).clone());
+            return update
+                .clone()
+                .apply_with(base, &view.state.apps)
+                .map(|it| it.1)
+                .unwrap_or_default();
+        }
         update.warnings_for(current.map(|current| &**current))
     };
     changes.iter().flat_map(warnings).collect()

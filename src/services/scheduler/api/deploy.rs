@@ -12,7 +12,7 @@ use crate::core::{
 };
 use crate::model::{
     Action, AppDefinition, AppId, AppUpdate, Extent, GroupChange, GroupId, GroupUpdate, Pod,
-    Problems, Timestamp,
+    Problems, StoredApps, Timestamp,
 };
 use axum::Json;
 use axum::response::IntoResponse;
@@ -36,6 +36,8 @@ struct Answer {
     apps: Vec<AppAnswer>,
     changed_groups: BTreeMap<GroupId, &'static str>,
     locked_by: BTreeSet<String>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    retried: Vec<AppId>,
     warnings: Vec<String>,
 }
 
@@ -62,9 +64,9 @@ pub async fn serve(
         return Err(ErrorResponse::method_not_allowed("POST"));
     }
     let (force, dry_run) = (request.flag_or("force", false), request.flag_or("dryRun", false));
-    let copy = request.clone();
+    let (copy, stored) = (request.clone(), handle.view().state.apps.clone());
     // Thousands of apps take long: do not block a thread that serves connections.
-    let reading = spawn_blocking(move || Ok::<_, ErrorResponse>(read(&copy.json()?)?));
+    let reading = spawn_blocking(move || Ok::<_, ErrorResponse>(read(&copy.json()?, stored)?));
     let (definitions, mut warnings) = reading.await.map_err(|_| internal_error())??;
     let command = Command::Deploy { definitions, force, dry_run };
     let CommandResult::Deployed(result) = handle.execute(&request, command).await? else {
@@ -82,6 +84,10 @@ pub async fn serve(
     });
     let discovery = discovery.clone();
     let respond = move || {
+        warnings.extend(result.warnings.iter().cloned());
+        warnings.extend(
+            unused.iter().flat_map(|all| FitEstimate::warnings(&view.state, &result.apps, all)),
+        );
         warnings.extend(label_warnings(&view.state, &result.apps, &discovery));
         let answer = answer(&view.state, result, unused, warnings);
         let response = Json(&answer).into_response();
@@ -141,6 +147,7 @@ fn answer(
         apps: result.apps.into_iter().map(app).collect(),
         changed_groups: result.groups.into_iter().map(|(id, it)| (id, name_of(it))).collect(),
         locked_by: result.locked_by,
+        retried: result.retried,
         warnings,
     }
 }
@@ -155,8 +162,8 @@ fn name_of(action: Action) -> &'static str {
 }
 
 /// Reads an app, a pod, a group, or a list of them. Also returns the warnings.
-fn read(body: &Value) -> Result<(Definitions, Vec<String>), Problems> {
-    let mut reader = Reader::default();
+fn read(body: &Value, stored: StoredApps) -> Result<(Definitions, Vec<String>), Problems> {
+    let mut reader = Reader { stored, ..Reader::default() };
     let mut problems = Problems::default();
     match body.as_array() {
         None => problems = reader.add(body),
@@ -170,14 +177,14 @@ fn read(body: &Value) -> Result<(Definitions, Vec<String>), Problems> {
     problems.ok_if_empty((reader.definitions, warnings))
 }
 
-fn read_app(item: &Value) -> Result<(AppDefinition, Vec<String>), Problems> {
+fn read_app(item: &Value, stored: &StoredApps) -> Result<(AppDefinition, Vec<String>), Problems> {
     let (id, update) = AppUpdate::read_with_id(item, "/", Extent::Complete)?;
-    let warnings = update.warnings_for(None);
-    Ok((update.apply_to(AppDefinition::with_defaults(id))?, warnings))
+    update.apply_with(AppDefinition::with_defaults(id), stored)
 }
 
 #[derive(Default)]
 struct Reader {
+    stored: StoredApps,
     definitions: Definitions,
     /// Also the apps in groups.
     app_ids: BTreeSet<AppId>,
@@ -195,8 +202,11 @@ impl Reader {
     }
 
     fn add_app(&mut self, item: &Value) -> Result<Vec<String>, Problems> {
-        let (app, warnings) =
-            if Pod::is_pod(item) { Pod::read(item, "/")? } else { read_app(item)? };
+        let (app, warnings) = if Pod::is_pod(item) {
+            Pod::read_with(item, "/", &self.stored)?
+        } else {
+            read_app(item, &self.stored)?
+        };
         self.register(&app.id)?;
         self.definitions.apps.push(app);
         Ok(warnings)
@@ -207,7 +217,9 @@ impl Reader {
         if item.get("id").is_none_or(Value::is_null) {
             return Err(Problems::single("/id", "is missing; a group needs an id"));
         }
-        let GroupChange::Update(mut group) = GroupChange::read(item, &GroupId::root())? else {
+        let GroupChange::Update(mut group) =
+            GroupChange::read_with(item, &GroupId::root(), &self.stored)?
+        else {
             return Err(Problems::single("/", "a group needs apps or groups"));
         };
         let mut others = self.definitions.groups.iter().map(|other| &other.id);

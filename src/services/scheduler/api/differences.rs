@@ -6,6 +6,7 @@ use indexmap::IndexMap;
 use mesoform_access::HIDDEN;
 use serde::Serialize;
 use serde_json::Value;
+use std::collections::BTreeSet;
 
 #[derive(Debug, PartialEq, Serialize)]
 pub struct Difference {
@@ -49,6 +50,12 @@ fn compare(before: Value, after: Value, exists: bool) -> Vec<Difference> {
         Difference { before: old.filter(|_| exists).map(shown), after: new.map(shown), field }
     };
     changed.map(difference).collect()
+}
+
+/// The names of the top-level fields that differ.
+pub fn changed_fields(before: &AppDefinition, after: &AppDefinition) -> BTreeSet<String> {
+    let name = |it: Difference| it.field.split(['.', '[']).next().map(str::to_owned);
+    differences(Some(before), after).into_iter().filter_map(name).collect()
 }
 
 fn may_be_secret(field: &str, value: &Value) -> bool {

@@ -155,7 +155,8 @@ pub async fn change(
     let path = format!("/{}", path.join("/"));
     let base =
         GroupId::parse_in(&path, &GroupId::root()).map_err(|e| Problems::single("/id", e))?;
-    let mut change = Box::new(GroupChange::read(&request.json()?, &base)?);
+    let mut change =
+        Box::new(GroupChange::read_with(&request.json()?, &base, &handle.view().state.apps)?);
     if let GroupChange::Update(update) = &mut *change {
         update.ignore_empty_pod_lists();
     }
@@ -192,6 +193,6 @@ pub fn patch(handle: &LeaderHandle, request: &ApiRequest, path: &[&str]) -> Hand
     if !handle.view().state.has_group(&id) {
         return Err(no_such_group(&id));
     }
-    let change = GroupChange::read(&request.json()?, &id)?;
+    let change = GroupChange::read_with(&request.json()?, &id, &handle.view().state.apps)?;
     Ok(reply::with_warnings(Response::default(), change.warnings()))
 }

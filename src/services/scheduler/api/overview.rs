@@ -15,6 +15,8 @@ use mesoform_mesos::TaskState;
 use serde::Serialize;
 use std::collections::BTreeMap;
 
+const MAX_BLOCKERS: usize = 5;
+
 #[derive(Serialize)]
 struct Overview<'a> {
     apps: Vec<AppStatus<'a>>,
@@ -46,6 +48,9 @@ struct AppStatus<'a> {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     containers: Vec<String>,
     deployment: Option<&'a str>,
+    /// If only other apps keep the deployment from ending: the first of them.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    blocked_by: Vec<&'a AppId>,
     /// Why instances are not launched.
     waiting: Option<String>,
     problem: Option<AppProblem>,
@@ -118,10 +123,19 @@ pub async fn serve(handle: &LeaderHandle, request: ApiRequest) -> HandlerResult 
         };
         let mut waiting: BTreeMap<AppId, String> =
             view.waiting(now).map(|waiting| (waiting.app, waiting.reason)).collect();
+        let mut blockers = BTreeMap::new();
         let ids = view.state.all_apps();
         let apps = ids.iter().filter(is_selected).map(|id| {
             let mut status = app_status(&view, id, waiting.remove(id), now);
             status.instances.take_if(|_| !request.flag_or("instances", false));
+            if let Some(deployment) =
+                status.deployment.filter(|_| !view.unfinished.contains_key(id))
+            {
+                let apps = blockers
+                    .entry(deployment)
+                    .or_insert_with(|| unfinished_apps(&view, deployment));
+                status.blocked_by.clone_from(apps);
+            }
             status
         });
         Json(Overview { apps: apps.collect() }).into_response()
@@ -182,6 +196,7 @@ fn app_status<'a>(
         image: docker.map(|docker| docker.image.as_str()),
         containers: app.map(AppDefinition::container_names).unwrap_or_default(),
         deployment,
+        blocked_by: Vec::new(),
         waiting,
         problem,
         last_failure,
@@ -191,10 +206,16 @@ fn app_status<'a>(
     }
 }
 
+fn unfinished_apps<'a>(view: &'a View, deployment: &str) -> Vec<&'a AppId> {
+    let targets = view.state.deployments().get(deployment).into_iter().flat_map(|it| &it.targets);
+    let apps = targets.map(|target| &target.app);
+    apps.filter(|app| view.unfinished.contains_key(*app)).take(MAX_BLOCKERS).collect()
+}
+
 fn deadline(view: &View, app: &AppDefinition) -> Option<Timestamp> {
-    let deployment =
-        view.state.locks(&app.id).next().filter(|it| !it.deployment.is_rollback)?.deployment;
-    Some(deployment.version.plus_millis(app.deadline_seconds()? as i64 * 1000))
+    let lock = view.state.locks(&app.id).next().filter(|it| !it.deployment.is_rollback)?;
+    let since = lock.target.since.unwrap_or(lock.deployment.version);
+    Some(since.plus_millis(app.deadline_seconds()? as i64 * 1000))
 }
 
 fn rollback<'a>(view: &'a View, app: &AppDefinition) -> Option<&'a Rollback> {

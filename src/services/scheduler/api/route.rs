@@ -139,7 +139,7 @@ fn read(handle: &LeaderHandle, request: &ApiRequest) -> Option<HandlerResult> {
         ("apps", [app @ .., "tasks"]) if !app.is_empty() => {
             tasks::list_of_app(handle, request, app)
         }
-        ("apps", [app @ .., "versions"]) if !app.is_empty() => versions::list(handle, app),
+        ("apps", [app @ .., "versions"]) if !app.is_empty() => versions::list(handle, request, app),
         ("apps", [app @ .., "versions", version]) if !app.is_empty() && !exists(handle, rest) => {
             versions::show(handle, app, version)
         }

@@ -43,6 +43,12 @@ pub fn show(api: &ApiServer) -> Response {
         body["waiting"] = waiting(&view);
         body["drained"] = drained(&view);
         super::volumes::add_to_status(&view, &mut body);
+        let invalid = view.violations().take(MAX_APPS);
+        let invalid: Vec<_> =
+            invalid.map(|(app, cause)| json!({ "app": app, "cause": cause })).collect();
+        if !invalid.is_empty() {
+            body["invalid_apps"] = invalid.into();
+        }
         let problems: Vec<_> = view.app_problems(Timestamp::now()).collect();
         body["apps_with_problems"] = problems.len().into();
         body["app_problems"] = problems.iter().take(MAX_APPS).map(|found| json!(found)).collect();

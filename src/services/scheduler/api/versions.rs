@@ -1,5 +1,6 @@
+use super::differences::changed_fields;
 use super::reply::{self, ErrorResponse, HandlerResult};
-use super::request::app_id;
+use super::request::{ApiRequest, app_id};
 use super::role::LeaderHandle;
 use crate::core::{Refusal, View};
 use crate::model::{AppDefinition, AppId, Timestamp};
@@ -7,11 +8,20 @@ use serde_json::json;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// `GET /v2/apps/<app>/versions`.
-pub fn list(handle: &LeaderHandle, app: &[&str]) -> HandlerResult {
+/// `GET /v2/apps/<app>/versions`. Below `/mesoform`, it adds the change and the outcome of each.
+pub fn list(handle: &LeaderHandle, request: &ApiRequest, app: &[&str]) -> HandlerResult {
     let view = handle.view();
-    let newest_first: Vec<&Timestamp> = versions_of(&view, &app_id(app)?)?.keys().rev().collect();
-    Ok(reply::ok(json!({ "versions": newest_first })))
+    let versions = versions_of(&view, &app_id(app)?)?;
+    let mut body = json!({ "versions": versions.keys().rev().collect::<Vec<_>>() });
+    if request.parts().first() == Some(&"mesoform") {
+        let entry = |app: &Arc<AppDefinition>| {
+            let before = versions.range(..app.version).next_back();
+            let changed = before.map(|(_, before)| changed_fields(before, app));
+            json!({ "version": app.version, "outcome": view.state.outcome(app), "changed": changed })
+        };
+        body["history"] = versions.values().rev().map(entry).collect();
+    }
+    Ok(reply::ok(body))
 }
 
 /// `GET /v2/apps/<app>/versions/<version>`.

@@ -91,6 +91,9 @@ impl Check<'_> {
         let blocking = as_kind(Kind::Crashing, self.crash_loop())
             .or_else(|| as_kind(Kind::Unhealthy, self.failing_checks(self.current())))
             .or_else(|| as_kind(Kind::Unhealthy, self.killed_as_unhealthy()))
+            .or_else(|| {
+                as_kind(Kind::Waiting, self.view.misfit(&self.app.id, MAX_WAIT_SECONDS, self.now))
+            })
             .or_else(|| as_kind(Kind::Waiting, self.long_wait()))
             .or_else(|| as_kind(Kind::Staging, self.long_staging()))
             .or_else(|| as_kind(Kind::Unreachable, self.unreachable()))
@@ -135,6 +138,7 @@ impl Check<'_> {
         };
         let cause =
             self.failing_checks(self.current()).or_else(failed).or_else(|| self.not_ready(0.0));
+        let cause = cause.or_else(|| self.view.misfit(&self.app.id, 0.0, self.now));
         let cause = cause.or_else(waiting).or_else(starting);
         cause.unwrap_or_else(|| "old instances have not stopped yet".to_owned())
     }

@@ -40,6 +40,7 @@ pub struct Draft {
     /// Whether the request changes a group. If so, the versions of the root group before and after
     /// the change are stored, so that clients can revert the group.
     pub changes_groups: bool,
+    pub is_rollback: bool,
 }
 
 impl Draft {
@@ -125,7 +126,7 @@ impl Core {
             self.assign_service_ports(&mut definition, &mut ports).map_err(Refusal::Invalid)?;
             apps.extend(self.plan_app_change(app, definition, version));
         }
-        let draft = Draft { apps, groups, changes_groups: false };
+        let draft = Draft { apps, groups, ..Draft::default() };
         self.check_paths(&draft)?;
         check_size(&draft)?;
         Ok(draft)
@@ -150,10 +151,10 @@ impl Core {
             return self.older_definition(app, version, &update);
         }
         if !current.is_app() {
-            return super::pods::scaled(current, update);
+            return super::pods::scaled(current, update, &self.state.apps);
         }
         let base = if partial { (**current).clone() } else { defaults };
-        update.apply_to(base).map_err(Refusal::Invalid)
+        update.apply_with(base, &self.state.apps).map(|(app, _)| app).map_err(Refusal::Invalid)
     }
 
     /// The definition of an older version.

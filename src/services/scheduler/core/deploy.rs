@@ -24,6 +24,9 @@ pub struct DeployResult {
     pub groups: BTreeMap<GroupId, Action>,
     /// The running deployments that change some of the same apps.
     pub locked_by: BTreeSet<String>,
+    /// The failing apps that keep their configuration, and are launched again without a delay.
+    pub retried: Vec<AppId>,
+    pub warnings: Vec<String>,
 }
 
 #[derive(Debug, Clone, PartialEq)]
@@ -62,6 +65,8 @@ impl Core {
             )
         };
         let mut apps: BTreeMap<AppId, AppChange> = edits.apps.keys().map(unchanged).collect();
+        let warnings =
+            edits.apps.values().flatten().filter_map(|app| self.state.ignored_count(app)).collect();
         let mut draft = self.group_draft(edits, now)?;
         draft.changes_groups = !named_groups.is_empty();
         for planned in &draft.apps {
@@ -80,6 +85,8 @@ impl Core {
         });
         let mut result = DeployResult {
             deployment: None,
+            retried: self.failing(apps.values(), now),
+            warnings,
             apps: apps.into_values().collect(),
             groups: groups.collect(),
             locked_by: self.conflicting_deployments(&draft.apps),
@@ -94,6 +101,23 @@ impl Core {
             }
             result.deployment = Some(deployment);
         }
+        for app in result.retried.iter().filter(|_| !dry_run) {
+            self.backoffs.reset(app);
+            self.failure_streaks.remove(app);
+            self.launch_queue.remove(app);
+            self.dirty.insert(app.clone());
+        }
         Ok(CommandResult::Deployed(result))
+    }
+
+    /// The apps that suffer from failures of the configuration that they have after the change.
+    fn failing<'a>(&self, changes: impl Iterator<Item = &'a AppChange>, now: Now) -> Vec<AppId> {
+        let view = self.view(now);
+        let failing = changes.filter_map(|change| change.after.as_ref()).filter(|app| {
+            self.failure_streak(app).is_some()
+                && (self.backoffs.delayed_until(app, now).is_some()
+                    || view.app_problem(&app.id, now.wall).is_some())
+        });
+        failing.map(|app| app.id.clone()).collect()
     }
 }

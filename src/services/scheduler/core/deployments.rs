@@ -1,8 +1,8 @@
 use super::changes::{Draft, PlannedChange, invalid};
 use super::{CommandResult, Core, Event, Now, Output, Refusal};
 use crate::model::{
-    Action, AppDefinition, AppId, Deployment, Goal, Group, GroupId, Instance, OriginalApp,
-    OriginalGroup, Target, Timestamp, VersionInfo,
+    AppDefinition, AppId, Deployment, Goal, Group, GroupId, Instance, OriginalApp, OriginalGroup,
+    Target, Timestamp,
 };
 use crate::records;
 use std::collections::{BTreeMap, BTreeSet};
@@ -19,7 +19,7 @@ const MAX_UNCHECKED_APPS: usize = 1000;
 
 /// How a deployment has ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Outcome {
+pub(super) enum End {
     Succeeded,
     Canceled,
 }
@@ -39,6 +39,7 @@ impl Core {
         if !force && !conflicting.is_empty() {
             return Err(Refusal::Locked(conflicting.into_iter().collect()));
         }
+        draft.apps.iter().for_each(|planned| self.record_last_outcome(&planned.app, now, output));
         let (started_id, version) = (deployment.id.clone(), deployment.version);
         self.totals.deployments += 1;
         let stores_group_version =
@@ -87,7 +88,7 @@ impl Core {
         // Cancel the conflicting deployments last: ending a deployment deletes the app versions
         // that nothing else refers to.
         for id in conflicting {
-            self.end_deployment(&id, Outcome::Canceled, now, output);
+            self.give_way(&id, &deployment, now, output);
         }
         output.atomic_ops = output.ops.len();
         Ok((started_id, version))
@@ -98,9 +99,7 @@ impl Core {
         let step_numbers = self.step_numbers(draft)?;
         let version = draft.apps.iter().find_map(|p| p.definition.as_ref().map(|d| d.version));
         let version = version.unwrap_or_else(|| self.next_version(now));
-        let current = |planned: &PlannedChange| {
-            self.rollback_target(&planned.app, planned.definition.as_deref())
-        };
+        let current = |planned: &PlannedChange| self.definition_before(&planned.app);
         let bytes: usize = draft.apps.iter().filter_map(current).map(|app| app.size()).sum();
         let original = |planned: &PlannedChange| {
             let (app, before) = (planned.app.clone(), current(planned));
@@ -125,18 +124,23 @@ impl Core {
                 .or_else(|| current(planned))
                 .is_some_and(|it| !it.is_app()),
             step_number: *order,
+            since: None,
         };
-        let deployment = Deployment {
+        let mut deployment = Deployment {
             targets: targets.map(target).collect(),
             originals: draft.apps.iter().map(original).collect(),
             groups: draft.groups.keys().map(group).collect(),
             // Step 1 starts immediately, as do deletions, which are in step 0.
             last_started_step: u32::from(step_numbers.iter().any(|order| *order > 0)),
-            is_rollback: false,
+            is_rollback: draft.is_rollback,
+            inherited: Vec::new(),
             id: self.random.uuid().to_string(),
             version,
         };
-        if deployment.targets.len() > MAX_UNCHECKED_APPS
+        if !draft.is_rollback {
+            self.inherit_rollback(&mut deployment, draft);
+        }
+        if (deployment.targets.len() > MAX_UNCHECKED_APPS || !deployment.inherited.is_empty())
             && records::encode(&deployment).len() > MAX_RECORD_BYTES
         {
             let message = "the change has too many apps; split it";
@@ -145,9 +149,19 @@ impl Core {
         Ok(deployment)
     }
 
+    /// The definition that an app keeps while it waits for its dependencies. If it waits already,
+    /// that is not its current one.
+    fn definition_before(&self, app: &AppId) -> Option<Arc<AppDefinition>> {
+        let effective = self.state.effective_definition(app).filter(|it| self.is_in_history(it));
+        effective.or_else(|| self.state.apps.get(app).cloned())
+    }
+
     /// The ids of the current deployments that change any of these apps.
-    pub(super) fn conflicting_deployments(&self, planned: &[PlannedChange]) -> BTreeSet<String> {
-        let locks = planned.iter().flat_map(|p| self.state.locks(&p.app));
+    pub(super) fn conflicting_deployments<'a>(
+        &self,
+        planned: impl IntoIterator<Item = &'a PlannedChange>,
+    ) -> BTreeSet<String> {
+        let locks = planned.into_iter().flat_map(|p| self.state.locks(&p.app));
         locks.map(|lock| lock.deployment.id.clone()).collect()
     }
 
@@ -180,7 +194,7 @@ impl Core {
         }
     }
 
-    fn end_deployment(&mut self, id: &str, outcome: Outcome, now: Now, output: &mut Output) {
+    pub(super) fn end_deployment(&mut self, id: &str, end: End, now: Now, output: &mut Output) {
         let Some(deployment) = self.state.remove_deployment(id) else { return };
         output.delete_deployment(id);
         self.unfinished_by_deployment.remove(id);
@@ -199,7 +213,7 @@ impl Core {
         for original in deployment.originals.iter().filter(|o| o.version.is_some()) {
             self.prune_versions(&original.app, output);
         }
-        let succeeded = outcome == Outcome::Succeeded;
+        let succeeded = end == End::Succeeded;
         self.events.add(now, Event::DeploymentEnded { deployment, succeeded });
     }
 
@@ -215,49 +229,12 @@ impl Core {
         let deployment = self.state.deployments().get(id).cloned();
         let deployment = deployment.ok_or_else(|| Refusal::NoSuchDeployment(id.to_owned()))?;
         if force {
-            self.end_deployment(id, Outcome::Canceled, now, output);
+            self.end_deployment(id, End::Canceled, now, output);
             return Ok(CommandResult::Done);
         }
-        let version = self.next_version(now);
-        let originals = deployment.originals.iter();
-        let apps = originals.filter_map(|o| self.plan_rollback(o, version)).collect();
-        let groups = deployment.groups.iter().map(|o| (o.id.clone(), o.group.clone())).collect();
-        // The rollback changes the same apps, so it must replace this deployment by force.
-        let force = true;
-        let (deployment, version) =
-            self.deploy(Draft { apps, groups, changes_groups: false }, force, now, output)?;
-        if let Some(rollback) = self.state.deployments().get(deployment.as_str()) {
-            let rollback = Deployment { is_rollback: true, ..(**rollback).clone() };
-            self.stop_deadlines(&rollback);
-            output.put_deployment(&rollback);
-            output.atomic_ops = output.ops.len();
-            self.state.put_deployment(Arc::new(rollback));
-        }
-        // `deploy` ends the old deployment only if the rollback changes an app.
-        self.end_deployment(id, Outcome::Canceled, now, output);
-        Ok(CommandResult::Deploying { deployment, version, created: false })
-    }
-
-    /// Plans to restore the app's definition from before the deployment, as a new version. The
-    /// restored definition keeps its old configuration version, so that instances with that
-    /// configuration may continue to run.
-    fn plan_rollback(&self, original: &OriginalApp, version: Timestamp) -> Option<PlannedChange> {
-        let app = original.app.clone();
-        let current = self.state.apps.get(&app);
-        let Some(before) = self.state.definition_of(original) else {
-            return current.map(|_| PlannedChange { app, definition: None, action: Action::Stop });
-        };
-        let action = match current {
-            None => Action::Start,
-            Some(current) if current.config_version() == before.config_version() => Action::Scale,
-            Some(_) => Action::Restart,
-        };
-        let version_info = VersionInfo { last_scaling_at: version, ..before.version_info };
-        let mut definition = AppDefinition { version, version_info, ..(*before).clone() };
-        if !self.state.is_scaling_paused(&app) {
-            definition = self.state.with_automatic_count(definition);
-        }
-        Some(PlannedChange { app, definition: Some(Arc::new(definition)), action })
+        // Clients ask before a rollback removes apps, but they know only those of this deployment.
+        let may_remove_inherited = false;
+        self.roll_back(&deployment, may_remove_inherited, now, output)
     }
 
     /// Checks the deployments of the `touched` apps. Ends a deployment if all its apps have reached
@@ -270,12 +247,14 @@ impl Core {
     ) {
         let mut deployments = BTreeSet::new();
         for app in touched {
+            self.update_fit_check(app, now);
+            self.record_outcome(app, now, output);
             deployments.extend(self.record_progress(app));
         }
         for id in deployments {
             let Some(deployment) = self.state.deployments().get(&id).cloned() else { continue };
             let Some(unfinished) = self.unfinished_by_deployment.get(&id) else {
-                self.end_deployment(&id, Outcome::Succeeded, now, output);
+                self.end_deployment(&id, End::Succeeded, now, output);
                 continue;
             };
             // The steps that have begun, except for deletions (step 0), which do not block later steps.
@@ -328,19 +307,24 @@ impl Core {
 
     /// Whether the app has exactly the wanted instances, all with its current configuration, and
     /// those that its latest version has launched are healthy. As in Marathon, scaling does not
-    /// depend on the health of the instances that it keeps. Neither does a rollback.
+    /// depend on the health of the instances that it keeps, and neither does a rollback, unless
+    /// their configuration has never worked.
     pub(super) fn has_reached_goal(&self, app: &AppId) -> bool {
         let reachable =
             || self.state.instances_of(app).filter(|i| !self.is_unreachable_too_long(i));
         let Some(wanted) = self.state.apps.get(app) else { return reachable().next().is_none() };
-        if wanted.runs_on_every_agent() && self.agents.is_none() {
+        if wanted.runs_on_every_agent() && self.agents.is_none() || self.may_fit_nowhere(wanted) {
             return false;
         }
         if let Some(required) = self.state.required_instances(wanted) {
             return self.has_required_instances(wanted, required);
         }
+        let has_worked = self.state.has_worked(wanted);
         let is_kept = |i: &Instance| {
-            i.version != wanted.version && i.goal == Goal::Running && i.started_at.is_some()
+            has_worked
+                && i.version != wanted.version
+                && i.goal == Goal::Running
+                && i.started_at.is_some()
         };
         let is_done = |i: &Instance| {
             i.config_version == wanted.config_version() && (is_kept(i) || self.is_ready(i))

@@ -1,7 +1,7 @@
 //! Counts how often the tasks of an app have failed in a row. The counts are only kept in memory.
 
 use super::{Core, Now};
-use crate::model::{Instance, TaskFailure, Timestamp, delays_next_launch};
+use crate::model::{AppDefinition, Instance, TaskFailure, Timestamp, delays_next_launch};
 use mesoform_mesos::TaskState;
 use std::sync::Arc;
 
@@ -22,6 +22,10 @@ pub struct FailureStreak {
 }
 
 impl Core {
+    pub(super) fn failure_streak(&self, app: &AppDefinition) -> Option<&FailureStreak> {
+        self.failure_streaks.get(&app.id).filter(|it| it.config_version == app.config_version())
+    }
+
     /// Adds the failure of `instance` to the streak of its app.
     pub(super) fn count_failure(&mut self, instance: &Instance, last: Arc<TaskFailure>, now: Now) {
         let Some(app) = self.state.effective_definition(&instance.app) else { return };

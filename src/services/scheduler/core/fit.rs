@@ -1,13 +1,14 @@
 //! Estimates whether changed apps fit on the agents, with the rules that place instances on offers.
 
 use super::constraints::PlacementRules;
+use super::misfits::Misfit;
 use super::offer_plan::OfferPlan;
 use super::placed::Placed;
 use super::placing::new_instance;
 use super::random::Random;
 use super::rejections::Rejections;
 use super::{AppChange, Offer, State};
-use crate::model::{AppDefinition, AppId, Instance, InstanceId, ScalingPolicy};
+use crate::model::{Action, AppDefinition, AppId, Instance, InstanceId, ScalingPolicy};
 use serde::Serialize;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -38,7 +39,8 @@ impl<'a> FitEstimate<'a> {
     /// The fit of each app that launches instances, unless the change is too large. `unused` has the
     /// resources that no task uses. The apps share them, and get those of the instances that end.
     pub fn of(state: &'a State, changes: &[AppChange], unused: Vec<Offer>) -> BTreeMap<AppId, Fit> {
-        let usable = unused.into_iter().filter(|it| !state.drained.contains_key(it.host.as_str()));
+        let usable =
+            unused.iter().filter(|it| !state.drained.contains_key(it.host.as_str())).cloned();
         let agents = usable.map(|offer| (offer.agent_id.clone(), OfferPlan::new(offer))).collect();
         let mut estimate =
             Self { state, agents, random: Random::new(0), placements_left: MAX_PLACEMENTS };
@@ -52,13 +54,26 @@ impl<'a> FitEstimate<'a> {
         };
         let instances: Vec<_> = changes.iter().map(|change| estimate.shrink(change)).collect();
         let fits = changes.iter().zip(instances).filter_map(|(change, (kept, outdated))| {
-            let app = change
-                .after
-                .as_deref()
-                .filter(|app| !app.runs_on_every_agent() && !is_flexible(app))?;
+            let app = change.after.as_deref()?;
+            if app.runs_on_every_agent() || is_flexible(app) || app.instances == 0 {
+                let misfit = misfit(state, app, &unused)
+                    .filter(|it| it.has_match || !may_await_agent(state, change))?;
+                let (needed, reason) = (state.expected_instances(app).max(1), Some(misfit.reason));
+                return Some((change.app.clone(), Fit { fits: false, needed, placed: 0, reason }));
+            }
             Some((change.app.clone(), estimate.grow(app, Placed::of(app, &kept), &outdated)?))
         });
         fits.collect()
+    }
+
+    /// Names the apps for every agent that are deployed although they match none.
+    pub fn warnings(state: &State, changes: &[AppChange], agents: &[Offer]) -> Vec<String> {
+        let warning = |change: &AppChange| {
+            let misfit =
+                misfit(state, change.after.as_ref()?, agents).filter(|it| !it.has_match)?;
+            Some(format!("{}: {}", change.app, misfit.reason))
+        };
+        changes.iter().filter(|it| may_await_agent(state, it)).filter_map(warning).collect()
     }
 
     /// Releases the instances that end without a replacement. Returns the instances that stay, and
@@ -169,6 +184,16 @@ impl<'a> FitEstimate<'a> {
             add_resources(self.state, instance, &mut agent.offer);
         }
     }
+}
+
+fn misfit(state: &State, app: &AppDefinition, agents: &[Offer]) -> Option<Misfit> {
+    state.lacks_first_instance(app).then(|| Misfit::of(state, app, agents.iter()))?
+}
+
+/// Whether the app is for every agent, and the change succeeds even if it matches none.
+fn may_await_agent(state: &State, change: &AppChange) -> bool {
+    let app = change.after.as_ref().filter(|app| app.runs_on_every_agent());
+    app.is_some_and(|app| change.action.map_or(!state.needs_match(app), |it| it == Action::Start))
 }
 
 pub(super) fn add_resources(state: &State, instance: &Instance, offer: &mut Offer) {

@@ -1,11 +1,12 @@
 use super::State;
 use super::state::Versions;
 use crate::model::{
-    AppDefinition, Deployment, DrainedHost, Group, GroupVersion, Instance, Rollback, TaskFailure,
+    AppDefinition, Deployment, DrainedHost, Group, GroupVersion, Instance, Outcomes, Rollback,
+    TaskFailure,
 };
 use crate::records::{
     APPS, DEPLOYMENTS, DRAINED, FAILURES, FRAMEWORK, GROUP_VERSIONS, GROUPS, INSTANCES, JOBS,
-    ROLLBACKS, RUNS, VERSIONS, decode,
+    OUTCOMES, ROLLBACKS, RUNS, VERSIONS, decode,
 };
 use serde::de::DeserializeOwned;
 use std::sync::Arc;
@@ -61,6 +62,9 @@ impl State {
         } else if key.starts_with(ROLLBACKS) {
             let rollback: Rollback = read(key, value)?;
             Arc::make_mut(&mut self.rollbacks).insert(rollback.version, rollback);
+        } else if key.starts_with(OUTCOMES) {
+            let outcomes: Outcomes = read(key, value)?;
+            self.outcomes.insert(outcomes.app.clone(), Arc::new(outcomes));
         } else if key.starts_with(GROUPS) {
             let group: Group = read(key, value)?;
             self.groups.insert(group.id.clone(), Arc::new(group));

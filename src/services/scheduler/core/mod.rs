@@ -36,12 +36,14 @@ mod jobs;
 mod kills;
 mod launch_queue;
 mod load;
+mod misfits;
 mod mismatch;
 mod now;
 mod offer;
 mod offer_plan;
 mod offer_queue;
 mod offer_stats;
+mod outcomes;
 mod output;
 mod placed;
 mod placing;
@@ -60,6 +62,7 @@ mod start_check;
 mod state;
 mod status;
 mod subscription;
+mod takeover;
 mod totals;
 mod unreachable;
 mod versions;
@@ -145,6 +148,9 @@ pub struct Core {
     health: Health,
     readiness: readiness::Readiness,
     deployment_deadlines: rollbacks::DeploymentDeadlines,
+    fit_checks: misfits::FitChecks,
+    /// The apps that broke a rule of the validation when they were loaded.
+    invalid_at_load: SharedSet<AppId>,
     agents: slots::Agents,
     /// Apps whose last failure is not stored yet.
     new_failures: BTreeSet<AppId>,
@@ -180,6 +186,7 @@ impl Core {
             latest_version: latest_version.unwrap_or_default(),
             ports,
             job_timers: JobTimers::new(&state.jobs, now),
+            invalid_at_load: state.invalid_apps(),
             unfinished: SharedSet::default(),
             unfinished_by_deployment: BTreeMap::new(),
             state,
@@ -196,6 +203,7 @@ impl Core {
             health: Health::default(),
             readiness: Default::default(),
             deployment_deadlines: Default::default(),
+            fit_checks: Default::default(),
             agents: None,
             new_failures: BTreeSet::new(),
             unreachable_instances: UnreachableInstances::default(),

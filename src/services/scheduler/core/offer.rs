@@ -19,6 +19,8 @@ pub struct Offer {
     pub resources: Resources,
     /// What is reserved, including volumes.
     pub reserved: Resources,
+    /// All resources of the agent. Only lists of agents have them, unless the master is older.
+    pub total: Option<Resources>,
     /// False for agents of earlier versions.
     pub can_reserve: bool,
 }

@@ -2,7 +2,7 @@
 
 use super::changes::invalid;
 use super::{CommandResult, Core, Event, Now, Output, Refusal};
-use crate::model::{AppDefinition, AppUpdate, Instance};
+use crate::model::{AppDefinition, AppUpdate, Instance, StoredApps};
 use mesoform_mesos::TaskState;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -60,11 +60,15 @@ impl Core {
 }
 
 /// Of the fields of an app, a pod takes only `instances`.
-pub(super) fn scaled(pod: &AppDefinition, update: AppUpdate) -> Result<AppDefinition, Refusal> {
+pub(super) fn scaled(
+    pod: &AppDefinition,
+    update: AppUpdate,
+    stored: &StoredApps,
+) -> Result<AppDefinition, Refusal> {
     let instances = update.instances.unwrap_or(pod.instances);
     if !(AppUpdate { instances: None, ..update }).has_only_version() {
         return Err(invalid("/id", &format!("{0} is a pod; change it at /v2/pods{0}", pod.id)));
     }
     let scaled = AppDefinition { instances, ..pod.clone() };
-    crate::model::Pod::check_common(&scaled).ok_if_empty(scaled).map_err(Refusal::Invalid)
+    scaled.new_violations(stored).ok_if_empty(scaled).map_err(Refusal::Invalid)
 }

@@ -1,10 +1,16 @@
-//! Rolls a deployment back if one of its apps is not ready at its deadline.
+//! Rolls a deployment back, on request or if one of its apps is not ready at its deadline.
 
+use super::changes::{Draft, PlannedChange};
 use super::deadlines::Deadlines;
-use super::{Core, Now, Output};
-use crate::model::{AppDefinition, AppId, Deployment, Rollback};
+use super::deployments::End;
+use super::{CommandResult, Core, Now, Output, Refusal};
+use crate::model::{
+    Action, AppDefinition, AppId, Deployment, InheritedApp, OriginalApp, Outcome, Rollback,
+    Timestamp, VersionInfo,
+};
 use crate::records;
 use mesoform_coordination::Op;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -23,8 +29,11 @@ impl Core {
         for target in deployment.targets.iter().filter(|_| !deployment.is_rollback) {
             let app = self.state.apps.get(&target.app);
             let Some(limit) = app.and_then(|app| app.deadline_seconds()) else { continue };
-            let elapsed = deployment.version.seconds_until(now.wall).max(0.0) as u64;
-            let left = limit.saturating_sub(elapsed).max(limit.min(LEARNING_SECONDS));
+            let rest = |limit: u64, since: Timestamp| {
+                limit.saturating_sub(since.seconds_until(now.wall) as u64)
+            };
+            let left = rest(limit, target.since.unwrap_or(deployment.version))
+                .max(rest(limit.min(LEARNING_SECONDS), self.leading_since));
             let key = (deployment.id.clone(), target.app.clone());
             self.deployment_deadlines.set(&key, Some(now.monotonic + Duration::from_secs(left)));
         }
@@ -41,8 +50,7 @@ impl Core {
         while self.subscription.is_connected()
             && let Some((_, (id, app))) = self.deployment_deadlines.take_due(now.monotonic)
         {
-            let Some(version) = self.state.deployments().get(id.as_str()).map(|it| it.version)
-            else {
+            let Some(deployment) = self.state.deployments().get(id.as_str()).cloned() else {
                 continue;
             };
             if self.has_reached_goal(&app) {
@@ -54,7 +62,8 @@ impl Core {
             for created in self.created_apps(&id) {
                 self.disown_volumes(&created, output);
             }
-            match self.cancel(&id, false, now, output) {
+            let (version, may_remove_inherited) = (deployment.version, true);
+            match self.roll_back(&deployment, may_remove_inherited, now, output) {
                 Ok(_) => {
                     tracing::warn!(deployment = id, reason, "rolling a deployment back");
                     let rollback =
@@ -73,8 +82,12 @@ impl Core {
 
     /// The apps that did not exist before a deployment.
     fn created_apps(&self, deployment: &str) -> Vec<Arc<AppDefinition>> {
-        let originals =
-            self.state.deployments().get(deployment).into_iter().flat_map(|it| &it.originals);
+        let originals = self
+            .state
+            .deployments()
+            .get(deployment)
+            .into_iter()
+            .flat_map(|it| self.rollback_originals(it, true));
         let created = originals.filter(|original| self.state.definition_of(original).is_none());
         created.filter_map(|original| self.state.apps.get(&original.app).cloned()).collect()
     }
@@ -93,20 +106,71 @@ impl Core {
         }
     }
 
-    /// The definition that a rollback of the change to `new` restores. That is the current one, but
-    /// an app with a deadline skips a version whose own deployment is unfinished and is replaced.
-    pub(super) fn rollback_target(
+    /// Starts a deployment that undoes `undone`.
+    pub(super) fn roll_back(
+        &mut self,
+        undone: &Deployment,
+        may_remove_inherited: bool,
+        now: Now,
+        output: &mut Output,
+    ) -> Result<CommandResult, Refusal> {
+        let version = self.next_version(now);
+        let originals = self.rollback_originals(undone, may_remove_inherited).into_iter();
+        let apps = originals.filter_map(|it| self.plan_rollback(it, version)).collect();
+        let groups = undone.groups.iter().map(|it| (it.id.clone(), it.group.clone())).collect();
+        let draft = Draft { apps, groups, changes_groups: false, is_rollback: true };
+        // The rollback changes the same apps, so it must replace this deployment by force.
+        let force = true;
+        let (deployment, version) = self.deploy(draft, force, now, output)?;
+        // `deploy` ends the old deployment only if the rollback changes an app.
+        self.end_deployment(&undone.id, End::Canceled, now, output);
+        Ok(CommandResult::Deploying { deployment, version, created: false })
+    }
+
+    /// The states before `deployment`, and before those that it has replaced.
+    pub(super) fn rollback_originals<'a>(
         &self,
-        app: &AppId,
-        new: Option<&AppDefinition>,
-    ) -> Option<Arc<AppDefinition>> {
-        let has_deadline = new.is_some_and(|new| new.deadline_seconds().is_some());
-        let is_stored = |before: &Arc<AppDefinition>| {
-            self.state.versions.get(app).is_some_and(|all| all.contains_key(&before.version))
+        deployment: &'a Deployment,
+        may_remove_inherited: bool,
+    ) -> Vec<&'a OriginalApp> {
+        let targets: BTreeSet<&AppId> = deployment.targets.iter().map(|it| &it.app).collect();
+        let applies = |InheritedApp { original, config_version }: &&InheritedApp| {
+            let current = self.state.apps.get(&original.app).map(|app| app.config_version());
+            let is_removable = may_remove_inherited && original.version.is_none();
+            (targets.contains(&original.app) || current == *config_version)
+                && (is_removable || self.state.definition_of(original).is_some())
         };
-        let unfinished =
-            self.state.locks(app).filter(|lock| has_deadline && !lock.deployment.is_rollback);
-        let mut before = unfinished.filter_map(|lock| self.state.definition_of(lock.original?));
-        before.find(is_stored).or_else(|| self.state.apps.get(app).cloned())
+        let inherited = deployment.inherited.iter().filter(applies).map(|it| &it.original);
+        let all = deployment.originals.iter().chain(inherited).map(|it| (&it.app, it));
+        BTreeMap::from_iter(all).into_values().collect()
+    }
+
+    /// Plans to restore the app's definition from before the deployment, or the last ready one if
+    /// that never became ready, as a new version. The restored definition keeps its old
+    /// configuration version, so that instances with that configuration may continue to run.
+    fn plan_rollback(&self, original: &OriginalApp, version: Timestamp) -> Option<PlannedChange> {
+        let app = original.app.clone();
+        let current = self.state.apps.get(&app);
+        let Some(before) = self.state.definition_of(original) else {
+            return current.map(|_| PlannedChange { app, definition: None, action: Action::Stop });
+        };
+        let is_skipped = match self.state.outcome(&before) {
+            Outcome::NeverReady => true,
+            Outcome::Untested => current.is_some_and(|app| app.deadline_seconds().is_some()),
+            Outcome::Ready | Outcome::Unknown => false,
+        };
+        let before =
+            self.state.last_ready_before(&before).filter(|_| is_skipped).unwrap_or(&before);
+        let action = match current {
+            None => Action::Start,
+            Some(current) if current.config_version() == before.config_version() => Action::Scale,
+            Some(_) => Action::Restart,
+        };
+        let version_info = VersionInfo { last_scaling_at: version, ..before.version_info };
+        let mut definition = AppDefinition { version, version_info, ..(**before).clone() };
+        if !self.state.is_scaling_paused(&app) {
+            definition = self.state.with_automatic_count(definition);
+        }
+        Some(PlannedChange { app, definition: Some(Arc::new(definition)), action })
     }
 }

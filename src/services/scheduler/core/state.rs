@@ -1,7 +1,7 @@
 use super::Jobs;
 use crate::model::{
     AppDefinition, AppId, Deployment, DrainedHost, Goal, Group, GroupId, GroupVersion, Instance,
-    InstanceId, OriginalApp, Rollback, Target, TaskFailure, TaskId, Timestamp,
+    InstanceId, OriginalApp, Outcomes, Rollback, Target, TaskFailure, TaskId, Timestamp,
 };
 use mesoform_sharedmap::SharedMap;
 use std::collections::{BTreeMap, BTreeSet};
@@ -23,6 +23,7 @@ pub struct State {
     /// Apps and pods.
     pub apps: SharedMap<AppId, Arc<AppDefinition>>,
     pub versions: SharedMap<AppId, Arc<Versions>>,
+    pub outcomes: SharedMap<AppId, Arc<Outcomes>>,
     pub jobs: Jobs,
     /// Runs of jobs that have not ended.
     pub runs: SharedMap<AppId, Arc<AppDefinition>>,
@@ -188,7 +189,7 @@ impl State {
     pub fn put_deployment(&mut self, deployment: Arc<Deployment>) {
         let id: Arc<str> = deployment.id.as_str().into();
         if self.deployments.insert(id.clone(), deployment.clone()).is_some() {
-            // The targets of a deployment never change, so its locks stay the same.
+            // The locks stay the same. A deployment whose targets change is removed first.
             return;
         }
         for (index, target) in deployment.targets.iter().enumerate() {

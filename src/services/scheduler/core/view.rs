@@ -27,6 +27,8 @@ pub struct View {
     launch_queue: SharedMap<AppId, PendingLaunches>,
     /// Apps in deployments that have not reached their goal yet.
     pub unfinished: SharedSet<AppId>,
+    pub(super) fit_checks: super::misfits::FitChecks,
+    pub(super) invalid_at_load: SharedSet<AppId>,
     pub(super) failure_streaks: SharedMap<AppId, FailureStreak>,
     pub(super) leading_since: Timestamp,
     /// Results of health checks.
@@ -57,6 +59,8 @@ impl View {
             state: core.state.clone(),
             launch_queue: core.launch_queue.all().clone(),
             unfinished: core.unfinished.clone(),
+            fit_checks: core.fit_checks.clone(),
+            invalid_at_load: core.invalid_at_load.clone(),
             failure_streaks: core.failure_streaks.clone(),
             leading_since: core.leading_since,
             health: core.health.results().clone(),

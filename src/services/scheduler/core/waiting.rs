@@ -16,9 +16,14 @@ pub struct Waiting {
 impl View {
     /// Apps whose instances cannot be launched yet, and apps that wait for other apps.
     pub fn waiting(&self, now: Timestamp) -> impl Iterator<Item = Waiting> {
-        let is_needed = |item: &QueueItem| !self.state.lacks_only_optional_instances(&item.app);
+        let is_needed = |item: &QueueItem| {
+            !self.state.lacks_only_optional_instances(&item.app)
+                && self.waiting_for_agent(&item.app.id).is_none()
+        };
         let queued =
             self.queue().filter(is_needed).map(move |item| self.waiting_for_launch(&item, now));
+        let queued =
+            queued.chain(self.fit_checks.keys().filter_map(|id| self.waiting_for_agent(id)));
         let deployments = self.state.deployments().values();
         queued.chain(deployments.flat_map(move |d| self.waiting_for_dependencies(d)))
     }

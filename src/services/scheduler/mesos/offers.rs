@@ -27,6 +27,10 @@ pub fn offer(offer: mesoform_mesos::Offer) -> Offer {
         written_attributes: written_attributes(&offer.attributes),
         resources: resources.unreserved(),
         reserved: resources.reserved(),
+        total: offer
+            .extra
+            .get("mesoform_total")
+            .and_then(|it| serde_json::from_value(it.clone()).ok()),
         can_reserve: offer.agent_capabilities.iter().any(|it| it == agent_capability::RESERVATIONS),
     }
 }

@@ -29,6 +29,9 @@ pub struct Target {
     pub step_number: u32,
     #[serde(default, rename = "pod", skip_serializing_if = "std::ops::Not::not")]
     pub is_pod: bool,
+    /// When the time for the app's deadline began, if that was in a replaced deployment.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub since: Option<Timestamp>,
 }
 
 impl Target {
@@ -57,6 +60,16 @@ pub struct OriginalApp {
     pub version: Option<Timestamp>,
 }
 
+/// The state of an app before a deployment that a forced change has replaced, wholly or for this app.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct InheritedApp {
+    pub original: OriginalApp,
+    /// What that deployment has left; `None`: it has removed the app. An app that is no target is
+    /// not locked, and is only restored while it still has this configuration.
+    pub config_version: Option<Timestamp>,
+}
+
 /// The record of a group before the deployment; `None` if it had none.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OriginalGroup {
@@ -73,6 +86,9 @@ pub struct Deployment {
     pub targets: Vec<Target>,
     /// One for each target, in the same order.
     pub originals: Vec<OriginalApp>,
+    /// A rollback prefers these to `originals`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub inherited: Vec<InheritedApp>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub groups: Vec<OriginalGroup>,
     /// The latest step ([`Target::step_number`]) that has started. It never decreases: if an app

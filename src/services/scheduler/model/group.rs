@@ -4,7 +4,7 @@ use super::read::{MISSING_FIELD, Object};
 use super::unknown_fields::warn_unknown;
 use super::unsupported::ROLE_WARNING;
 use super::update::read_dependencies;
-use super::{AppDefinition, AppId, AppUpdate, Extent, Pod, Problems, Timestamp};
+use super::{AppDefinition, AppId, AppUpdate, Extent, Pod, Problems, StoredApps, Timestamp};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::borrow::Borrow;
@@ -184,7 +184,7 @@ impl GroupChange {
     /// Parses a request for the group `base`.
     /// # Errors
     /// All problems with their paths.
-    pub fn read(value: &Value, base: &GroupId) -> Result<Self, Problems> {
+    pub fn read_with(value: &Value, base: &GroupId, stored: &StoredApps) -> Result<Self, Problems> {
         let mut problems = Problems::default();
         let Some(object) = Object::new(value, "", &mut problems) else { return Err(problems) };
         // A `GET` response with the whole group also contains the group's version. A client that
@@ -194,7 +194,7 @@ impl GroupChange {
             object.parsed("version", &mut problems).filter(|_| !is_response);
         let factor = object.number("scaleBy", &mut problems);
         if version.is_none() && factor.is_none() {
-            return match read_update(value, "", base, None, &mut problems) {
+            return match read_update(value, "", base, None, stored, &mut problems) {
                 Some(update) if problems.is_empty() => {
                     let warnings = problems.take_warnings();
                     Ok(Self::Update(GroupUpdate { warnings, ..update }))
@@ -218,6 +218,11 @@ impl GroupChange {
             (Some(version), _) => Self::Version { group, version },
             (None, factor) => Self::Scale { group, factor: factor.unwrap_or(1.0) },
         })
+    }
+
+    #[cfg(test)]
+    pub fn read(value: &Value, base: &GroupId) -> Result<Self, Problems> {
+        Self::read_with(value, base, &StoredApps::default())
     }
 
     /// Warnings about parts of the request that have no effect.
@@ -248,6 +253,7 @@ fn read_update(
     path: &str,
     base: &GroupId,
     parent: Option<&GroupId>,
+    stored: &StoredApps,
     problems: &mut Problems,
 ) -> Option<GroupUpdate> {
     let object = Object::new(value, path, problems)?;
@@ -268,18 +274,22 @@ fn read_update(
     }
     let apps: Option<Vec<AppDefinition>> = object.list("apps", problems).map(|list| {
         let apps = list.iter().enumerate();
-        apps.filter_map(|(n, app)| read_app(app, &format!("{path}/apps({n})"), &id, problems))
-            .collect()
+        apps.filter_map(|(n, app)| {
+            read_app(app, &format!("{path}/apps({n})"), &id, stored, problems)
+        })
+        .collect()
     });
     let pods: Option<Vec<AppDefinition>> = object.list("pods", problems).map(|list| {
         let pods = list.iter().enumerate();
-        pods.filter_map(|(n, pod)| read_pod(pod, &format!("{path}/pods({n})"), &id, problems))
-            .collect()
+        pods.filter_map(|(n, pod)| {
+            read_pod(pod, &format!("{path}/pods({n})"), &id, stored, problems)
+        })
+        .collect()
     });
     let groups: Option<Vec<GroupUpdate>> = object.list("groups", problems).map(|list| {
         let groups = list.iter().enumerate();
         let read = |(n, group)| {
-            read_update(group, &format!("{path}/groups({n})"), &id, Some(&id), problems)
+            read_update(group, &format!("{path}/groups({n})"), &id, Some(&id), stored, problems)
         };
         groups.filter_map(read).collect()
     });
@@ -311,16 +321,17 @@ fn read_app(
     value: &Value,
     path: &str,
     group: &GroupId,
+    stored: &StoredApps,
     problems: &mut Problems,
 ) -> Option<AppDefinition> {
     let read = AppUpdate::read_with_id(value, group.as_str(), Extent::Complete);
     let result = read.and_then(|(id, update)| {
-        let warnings = update.warnings_for(None);
         if GroupId::parent_of_app(&id) != *group {
+            let warnings = update.warnings_for(None);
             let problems = Problems::single("/id", not_child(group)).with_warnings(warnings);
             return Err(update.with_rule_violations(problems, Extent::Complete));
         }
-        Ok((update.apply_to(AppDefinition::with_defaults(id))?, warnings))
+        update.apply_with(AppDefinition::with_defaults(id), stored)
     });
     match result {
         Ok((app, warnings)) => {
@@ -338,9 +349,10 @@ fn read_pod(
     value: &Value,
     path: &str,
     group: &GroupId,
+    stored: &StoredApps,
     problems: &mut Problems,
 ) -> Option<AppDefinition> {
-    let read = Pod::read(value, group.as_str());
+    let read = Pod::read_with(value, group.as_str(), stored);
     let (pod, warnings) = read.map_err(|found| problems.add_at(path, found)).ok()?;
     problems.add_at(path, Problems::default().with_warnings(warnings));
     if GroupId::parent_of_app(&pod.id) != *group {

@@ -21,6 +21,7 @@ pub mod job;
 mod labels;
 mod network;
 mod normalize;
+mod outcome;
 mod persistent;
 mod pod;
 mod policy;
@@ -54,7 +55,7 @@ pub use artifact::Artifact;
 pub(crate) use constraint::compile_full_match;
 pub use constraint::{Constraint, Operator};
 pub use container::{Container, ContainerKind, DockerImage, Parameter};
-pub use deployment::{Action, Deployment, OriginalApp, OriginalGroup, Target};
+pub use deployment::{Action, Deployment, InheritedApp, OriginalApp, OriginalGroup, Target};
 pub use drained_host::DrainedHost;
 pub use env_value::{EnvValue, SecretSource};
 pub use failure::TaskFailure;
@@ -63,6 +64,7 @@ pub use health_check::{HealthCheck, HealthProtocol, IpProtocol};
 pub use instance::{Goal, Instance, delays_next_launch, is_active_state};
 pub use instance_id::{InstanceId, TaskId};
 pub use network::{MESOS_BRIDGE, NO_NETWORK, Network, NetworkMode};
+pub use outcome::{Outcome, Outcomes};
 pub use persistent::RETENTION_LABEL;
 pub use pod::{
     Pod, PodCommand, PodContainer, PodImage, PodProbe, PodResources, PodVolumeSource, VolumeMount,
@@ -85,6 +87,7 @@ pub use strategy::{KillSelection, UnreachableStrategy, UpgradeStrategy};
 pub use task::Task;
 pub use timestamp::Timestamp;
 pub use update::{AppUpdate, Extent};
+pub use validate::StoredApps;
 pub use volume::{Volume, VolumeMode};
 
 #[cfg(test)]

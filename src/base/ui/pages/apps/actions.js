@@ -238,8 +238,8 @@ export function rollBackDeployment(deployment) {
   const [id, affected] = [deployment.id, affectedBy(deployment)];
   confirmChange({
     title: "Roll back the deployment?",
-    body: () => html`<p>This returns ${namesOf(affected)} to the state before the deployment. Apps that it has
-      created are destroyed.</p>`,
+    body: () => html`<p>This returns ${namesOf(affected)} to the last ready version before the deployment. Apps that
+      it has created are destroyed.</p>`,
     verb: "Roll back",
     async run() {
       await request("DELETE", `/v2/deployments/${encodeURIComponent(id)}`);

@@ -18,11 +18,14 @@ const VERSIONS_PER_PAGE = 10;
 
 /** @param {AppOverview} app */
 export function versions(app) {
-  /** @type {import("../core/resources.js").Resource<{ versions: string[] }>} */
+  /** @type {import("../core/resources.js").Resource<{ versions: string[], history?: { outcome: string }[] }>} */
   const list = load(`${pathOf("/mesoform/apps", app.id)}/versions`, { on: ["apps"] });
-  return whenLoaded(list, ({ versions: newestFirst }) => {
+  return whenLoaded(list, ({ versions: newestFirst, history }) => {
     const page = pageOf(newestFirst, VERSIONS_PER_PAGE);
-    const cards = page.items.map((version, index) => versionCard(app, version, newestFirst[page.offset + index + 1]));
+    const cards = page.items.map((version, index) => {
+      const position = page.offset + index;
+      return versionCard(app, version, newestFirst[position + 1], history?.[position]?.outcome);
+    });
     return [cards, pager(page, VERSIONS_PER_PAGE)];
   });
 }
@@ -31,8 +34,9 @@ export function versions(app) {
  * @param {AppOverview} app
  * @param {string} version
  * @param {string | undefined} previous
+ * @param {string | undefined} outcome
  */
-function versionCard(app, version, previous) {
+function versionCard(app, version, previous, outcome) {
   const [current, shown] = [loadDefinition(app.id).data, loadVersion(app.id, version)];
   const before = previous ? loadVersion(app.id, previous) : undefined;
   const remark = (/** @type {string} */ text) => html`<p class="remark">${text}</p>`;
@@ -49,6 +53,14 @@ function versionCard(app, version, previous) {
     ${button("Roll back to this", () => current && shown.data && rollBackTo(current, shown.data), "small")}
     <a class="button small" href=${address(["apps", app.id, "edit"], { version })}>Edit from this</a>
   </div>`;
-  const aside = version === app.version ? badge("good", "Current") : isReadOnly() ? nothing : buttons;
+  const earlier = [outcomeBadge(outcome), isReadOnly() ? nothing : buttons];
+  const aside = version === app.version ? badge("good", "Current") : earlier;
   return card(fullTime(version), whenLoaded(shown, changes), html`<span class="muted">${ago(version)}</span>${aside}`);
+}
+
+/** @param {string | undefined} outcome */
+function outcomeBadge(outcome) {
+  if (outcome === "neverReady") return badge("bad", "Never ready");
+  if (outcome === "untested") return badge("idle", "Never started");
+  return outcome === "ready" ? badge("idle", "Was ready") : nothing;
 }

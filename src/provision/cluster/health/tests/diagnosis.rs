@@ -88,6 +88,15 @@ fn standby_that_does_not_know_the_leader_is_reported() {
 }
 
 #[test]
+fn invalid_stored_apps_are_only_noted() {
+    let apps = format!("{SCHEDULER}, invalid_apps: [{{app: /a, cause: why}}]");
+    let health = crate::Health::of(&spec(), &reports_with(SCHEDULER, &apps));
+    assert!(
+        health.is_healthy() && health.notes[0].contains("/a breaks a rule of this version (why)")
+    );
+}
+
+#[test]
 fn apps_are_reported_with_cause_and_remedy() {
     let apps = format!(
         r#"{SCHEDULER}, apps_with_problems: 5, app_problems: [

@@ -170,7 +170,11 @@ impl Core {
         let offers = active.map(|(id, agent)| {
             let mut unused = agent.total.clone();
             unused.subtract(&agent.used);
-            anonymous_offer(id, agent, &unused, "*")
+            let mut offer = anonymous_offer(id, agent, &unused, "*");
+            offer
+                .extra
+                .insert("mesoform_total".to_owned(), serde_json::json!(agent.total.flatten()));
+            offer
         });
         JsonText::list(offers.map(|offer| JsonText::of(&offer)))
     }

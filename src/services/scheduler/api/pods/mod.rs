@@ -135,7 +135,7 @@ fn read(view: &View, resource: &Resource) -> HandlerResult {
 
 /// `PUT` with the `id` in its path, or else `POST`. As in Marathon, both take a complete pod.
 async fn put(handle: &LeaderHandle, request: &ApiRequest, id: Option<&str>) -> HandlerResult {
-    let (pod, warnings) = Pod::read(&request.json()?, "/")?;
+    let (pod, warnings) = Pod::read_with(&request.json()?, "/", &handle.view().state.apps)?;
     if let Some(id) = id.filter(|id| AppId::parse(id).as_ref() != Ok(&pod.id)) {
         let message = format!("'/{id}' does not match definition's id ('{}')", pod.id);
         return Err(ErrorResponse::new(StatusCode::BAD_REQUEST, message));

@@ -60,6 +60,25 @@ impl State {
         AppDefinition { instances: self.automatic_count(&app).unwrap_or(app.instances), ..app }
     }
 
+    /// Says why the number of instances in a new definition of an existing app has no effect.
+    pub(in crate::core) fn ignored_count(&self, app: &AppDefinition) -> Option<String> {
+        let (id, asked) = (&self.apps.get(&app.id)?.id, app.instances);
+        let count = self.automatic_count(app).filter(|count| *count != asked)?;
+        let (state, resume) = match self.is_scaling_paused(id) {
+            true => (
+                "is paused at",
+                format!(", and `mesoform app autoscale {id} --resume` ends the pause"),
+            ),
+            // The default, which files of autoscaled apps usually omit.
+            false if asked == 1 => return None,
+            false => ("has set", " and pauses autoscaling".to_owned()),
+        };
+        Some(format!(
+            "{id}: `instances` has no effect, since autoscaling {state} {count}; \
+             `mesoform app scale {id} {asked}` sets the number{resume}"
+        ))
+    }
+
     fn automatic_count(&self, app: &AppDefinition) -> Option<u32> {
         let policy = ScalingPolicy::of(app);
         policy.autoscaling.as_ref()?;
@@ -93,7 +112,9 @@ impl Core {
     ) -> bool {
         let instances =
             || self.state.instances_of(&app.id).filter(|it| !self.is_unreachable_too_long(it));
-        let is_idle = self.state.wanted_instances(app) == 0 || self.preemption.lacks_room(&app.id);
+        let has_failed = self.failure_streak(app).is_some() && !self.state.has_worked(app);
+        let is_idle = self.state.wanted_instances(app) == 0
+            || self.preemption.lacks_room(&app.id) && !has_failed;
         let required =
             if is_idle && instances().next().is_none() { required } else { required.max(1) };
         instances().all(|instance| instance.config_version == app.config_version())

@@ -102,7 +102,7 @@ impl Core {
         }
         self.preemption.due = None;
         self.preemption.earliest = now.monotonic + MIN_SURVEY_INTERVAL;
-        if self.claimants().is_empty() {
+        if self.claimants().is_empty() && !self.has_open_fit_checks() {
             self.preemption.without_room.clear();
             return self.set_claims(BTreeMap::new());
         }
@@ -115,6 +115,7 @@ impl Core {
         let Some(surveyed) = self.preemption.surveyed.take() else { return };
         self.preemption.due.get_or_insert(now.monotonic + RETRY_INTERVAL);
         let Some(unused) = unused else { return };
+        self.check_fits(&unused);
         let state = self.state.clone();
         let mut plan = self.start_plan(&state, &surveyed, unused);
         let (mut claims, mut without_room) = (BTreeMap::new(), BTreeSet::new());

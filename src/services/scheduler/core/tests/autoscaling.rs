@@ -153,7 +153,7 @@ fn a_request_starts_the_first_instance_and_its_health_check_at_once() {
     let (mut simulation, mut app) = (Simulation::with_agents(1), web(0, 4));
     app["instances"] = json!(0);
     app["healthChecks"] = json!([{ "protocol": "HTTP" }]);
-    simulation.create(app).expect_deployed().all_unhealthy = true;
+    simulation.create(app).answer_survey().expect_deployed().all_unhealthy = true;
     simulation.input(Input::Demand(vec![(id("/web"), Demand::Requested)]));
     simulation.send_offers().run_all_tasks().wait(3.01).all_unhealthy = false;
     let now = simulation.wait(0.06).now();

@@ -1,6 +1,8 @@
-//! Deployments with a deadline.
+//! Deadlines, rollbacks, and the record of ready versions.
 
-use super::simulation::{Simulation, id};
+use super::simulation::{Simulation, id, update};
+use crate::core::{Command, CommandResult, Definitions, DeployResult};
+use crate::model::{AppDefinition, Outcome};
 use mesoform_mesos::TaskState;
 use serde_json::{Value, json};
 
@@ -81,4 +83,134 @@ fn a_new_app_that_is_late_is_removed() {
     let mut simulation = Simulation::with_agents(0);
     simulation.create(version("bad")).wait(101.0).expect_deployed();
     assert_eq!((command(&simulation), reasons(&simulation).len()), (None, 1));
+}
+
+/// Like `app deploy --force`.
+pub(super) fn deploy(simulation: &mut Simulation, apps: &[Value], dry_run: bool) -> DeployResult {
+    let definition = |app: &Value| {
+        update(app).apply_to(AppDefinition::with_defaults(id(app["id"].as_str().unwrap()))).unwrap()
+    };
+    let definitions =
+        Definitions { apps: apps.iter().map(definition).collect(), groups: Vec::new() };
+    match simulation.command(Command::Deploy { definitions, force: true, dry_run }) {
+        Ok(CommandResult::Deployed(result)) => result,
+        other => panic!("{other:?}"),
+    }
+}
+
+fn too_large(command: &str) -> Value {
+    let mut app = version(command);
+    app["cpus"] = json!(9);
+    app
+}
+
+fn mail(command: &str) -> Value {
+    json!({ "id": "/mail", "cmd": command })
+}
+
+fn outcomes(simulation: &Simulation) -> Vec<Outcome> {
+    let state = simulation.state();
+    state.versions["/web"].values().map(|app| state.outcome(app)).collect()
+}
+
+#[test]
+fn a_deadline_outlasts_each_forced_change_and_a_failover() {
+    type Force = fn(&mut Simulation);
+    let cases: [(Force, Option<&str>); 7] = [
+        (|it| _ = it.scale("/mail", 2), Some("1")),
+        (|it| _ = it.scale("/web", 1), Some("1")),
+        (|it| _ = deploy(it, &[too_large("worse"), mail("3")], false), Some("1")),
+        (|it| _ = deploy(it, &[too_large("worse"), mail("2")], false), Some("1")),
+        (|it| _ = deploy(it, &[mail("hotfix")], false), Some("hotfix")),
+        (|it| _ = deploy(it.scale("/web", 1), &[mail("hotfix")], false), Some("hotfix")),
+        (|it| _ = it.delete("/mail"), None),
+    ];
+    for (number, (force, expected)) in cases.into_iter().enumerate() {
+        let mut simulation = with_good_version();
+        simulation.create(mail("1")).run_for(1);
+        deploy(&mut simulation, &[too_large("bad"), mail("2")], false);
+        force(simulation.run_for(10));
+        simulation
+            .run_for(10)
+            .failover()
+            .expect_deploying()
+            .wait(100.0)
+            .run_for(10)
+            .expect_deployed();
+        let mail = simulation.state().apps.get("/mail").and_then(|app| app.cmd.clone());
+        assert_eq!(
+            (command(&simulation).as_deref(), mail.as_deref()),
+            (Some("good"), expected),
+            "{number}"
+        );
+    }
+}
+
+#[test]
+fn scaling_a_broken_release_gains_neither_success_nor_time() {
+    let mut simulation = with_good_version();
+    let checks = json!([{ "protocol": "HTTP", "maxConsecutiveFailures": 0 }]);
+    let strategy = json!({ "minimumHealthCapacity": 0 });
+    simulation.all_unhealthy = true;
+    simulation
+        .put("/web", json!({ "cmd": "bad", "healthChecks": checks, "upgradeStrategy": strategy }))
+        .unwrap();
+    simulation.run_for(2).wait(80.0).scale("/web", 1).wait(1.0).expect_deploying().wait(20.0);
+    assert_eq!(command(&simulation).unwrap(), "good");
+}
+
+#[test]
+fn a_new_app_whose_correction_is_late_is_removed() {
+    let mut simulation = Simulation::with_agents(1);
+    simulation.create(too_large("bad")).force_put("/web", too_large("worse")).unwrap();
+    assert_eq!(command(simulation.wait(101.0).expect_deployed()), None);
+}
+
+#[test]
+fn a_rollback_finds_the_last_ready_version_after_any_number_of_corrections() {
+    let mut simulation = with_good_version();
+    for number in 0..60 {
+        simulation
+            .force_put("/web", json!({ "cmd": format!("bad {number}"), "labels": {} }))
+            .unwrap();
+    }
+    let deployment = simulation.last_deployment_id.clone();
+    simulation.failover().command(Command::Cancel { deployment, force: false }).unwrap();
+    assert_eq!(command(simulation.expect_deployed().expect_launches(2)).unwrap(), "good");
+}
+
+#[test]
+fn without_the_record_only_late_and_unfinished_versions_count_as_never_ready() {
+    use Outcome::{NeverReady, Ready, Unknown};
+    let mut simulation = with_good_version();
+    simulation.put("/web", version("bad")).unwrap();
+    simulation.wait(101.0).put("/web", version("worse")).unwrap();
+    assert_eq!(outcomes(&simulation), [Ready, NeverReady, Ready, NeverReady]);
+    simulation.records.retain(|key, _| !key.starts_with(crate::records::OUTCOMES));
+    assert_eq!(outcomes(simulation.failover()), [Unknown, NeverReady, Unknown, NeverReady]);
+}
+
+#[test]
+fn an_app_that_fails_at_its_start_is_not_ready_until_a_retry_works() {
+    let mut simulation = Simulation::with_agents(1);
+    let app = json!({ "id": "/web", "cmd": "run", "backoffFactor": 3 });
+    simulation.create(app.clone());
+    for _ in 0..3 {
+        let task = simulation.wait(4.0).send_offers().run_all_tasks().tasks_where(|_| true);
+        simulation.set_task_state(&task[0], TaskState::Failed);
+    }
+    let problems = |it: &Simulation| it.core.view(it.now()).app_problems(it.now().wall).count();
+    assert_eq!((outcomes(&simulation), problems(&simulation)), (vec![Outcome::NeverReady], 1));
+    assert_eq!(deploy(&mut simulation, &[app], false).retried, [id("/web")]);
+    simulation.send_offers().run_all_tasks().expect_running("/web", 1);
+    assert_eq!((outcomes(&simulation), problems(&simulation)), (vec![Outcome::Ready], 0));
+}
+
+#[test]
+fn a_number_that_autoscaling_overrides_gets_a_warning() {
+    let (mut simulation, app) = (Simulation::with_agents(1), [super::autoscaling::web(1, 4)]);
+    simulation.create(app[0].clone()).push(30.0);
+    assert_eq!(deploy(&mut simulation, &app, true).warnings, [""; 0]);
+    let warnings = deploy(simulation.scale("/web", 2), &app, true).warnings;
+    assert!(warnings[0].contains("autoscaling is paused at 2"), "{warnings:?}");
 }

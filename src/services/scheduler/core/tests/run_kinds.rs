@@ -31,7 +31,10 @@ fn a_pod_runs_when_all_unfinished_containers_run() {
     simulation.set_container_state("web", TaskState::Running).expect_running("/pod", 0);
     simulation.failover().set_container_state("log", TaskState::Running);
     simulation.expect_running("/pod", 1).expect_deployed();
-    let mut records = simulation.records.iter().filter(|(key, _)| key.contains("pod"));
+    let mut records = simulation
+        .records
+        .iter()
+        .filter(|(key, _)| key.contains("pod") && !key.contains("outcomes"));
     assert!(records.all(|(_, record)| record.starts_with(r#"{"format":3,"#)));
     simulation.delete("/pod").expect_deployed();
     assert_eq!(simulation.task_count("/pod"), 0);

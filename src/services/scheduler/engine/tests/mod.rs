@@ -84,8 +84,8 @@ async fn a_command_is_answered_once_the_view_shows_its_effect() {
     assert_eq!(harness.view.borrow().state.apps.len(), 1);
     assert_eq!(
         harness.store.records().len(),
-        3,
-        "one record each for the app, its version and the deployment"
+        4,
+        "one record each for the app, its version, its outcomes and the deployment"
     );
 }
 
@@ -165,7 +165,7 @@ async fn hundreds_of_launches_are_recorded_before_the_offer_is_accepted() {
             break;
         }
     }
-    let others = ["framework", "app", "version", "deployment"];
+    let others = ["framework", "app", "version", "outcomes", "deployment"];
     assert_eq!(harness.store.records().len(), 500 + others.len());
     assert!(harness.store.writes() < 12, "{} writes", harness.store.writes());
     harness.stop.cancel();

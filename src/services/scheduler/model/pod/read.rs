@@ -7,7 +7,7 @@ use crate::model::unknown_fields::warn_unknown;
 use crate::model::unsupported::ROLE_WARNING;
 use crate::model::{
     AppDefinition, AppId, Constraint, Container, ContainerKind, EnvValue, Network, NetworkMode,
-    Problems, RunKind, SecretSource, UnreachableStrategy, UpgradeStrategy, validate,
+    Problems, RunKind, SecretSource, StoredApps, UnreachableStrategy, UpgradeStrategy, validate,
 };
 use serde_json::Value;
 use std::sync::Arc;
@@ -65,7 +65,11 @@ impl Pod {
     /// Reads a complete pod, whose id may be relative to `group`. Also returns the warnings.
     /// # Errors
     /// All problems with their paths.
-    pub fn read(value: &Value, group: &str) -> Result<(AppDefinition, Vec<String>), Problems> {
+    pub fn read_with(
+        value: &Value,
+        group: &str,
+        stored: &StoredApps,
+    ) -> Result<(AppDefinition, Vec<String>), Problems> {
         let mut problems = Problems::default();
         let Some(object) = Object::new(value, "", &mut problems) else { return Err(problems) };
         crate::model::hidden::check(&object, &mut problems);
@@ -81,9 +85,14 @@ impl Pod {
         pod.check(&common.id, &mut problems);
         pod.warn_lost_mounts(&mut problems);
         let definition = pod.into_definition(common);
-        problems.extend(Self::check_common(&definition));
+        problems.extend(definition.new_violations(stored));
         let warnings = if problems.is_empty() { problems.take_warnings() } else { Vec::new() };
         problems.ok_if_empty((definition, warnings))
+    }
+
+    #[cfg(test)]
+    pub fn read(value: &Value, group: &str) -> Result<(AppDefinition, Vec<String>), Problems> {
+        Self::read_with(value, group, &StoredApps::default())
     }
 
     /// Applies the rules for apps to the definition of a pod.

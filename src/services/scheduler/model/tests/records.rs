@@ -52,8 +52,10 @@ fn apps_with_fields_that_older_versions_would_drop_have_a_newer_format() {
                 action: Action::Stop,
                 step_number: 0,
                 is_pod: false,
+                since: None,
             }],
             originals: vec![original],
+            inherited: Vec::new(),
             groups: Vec::new(),
             last_started_step: 0,
         };

@@ -8,7 +8,7 @@ use super::normalize::normalize;
 use super::{
     AppDefinition, AppId, Artifact, Constraint, Container, EnvValue, HealthCheck, KillSelection,
     Network, NetworkMode, PortDefinition, Problems, ReadinessCheck, ResourceLimits, SecretSource,
-    Timestamp, UnreachableStrategy, UpgradeStrategy, validate,
+    StoredApps, Timestamp, UnreachableStrategy, UpgradeStrategy, validate,
 };
 use std::collections::BTreeMap;
 
@@ -105,9 +105,21 @@ impl AppUpdate {
     /// # Errors
     /// The problems of the resulting app.
     pub fn apply_to(self, base: AppDefinition) -> Result<AppDefinition, Problems> {
+        self.apply_with(base, &StoredApps::default()).map(|(app, _)| app)
+    }
+
+    /// Like [`Self::apply_to`], for an app that may be among the `stored` ones. Also returns the warnings.
+    /// # Errors
+    /// The problems that the stored app does not have.
+    pub fn apply_with(
+        self,
+        base: AppDefinition,
+        stored: &StoredApps,
+    ) -> Result<(AppDefinition, Vec<String>), Problems> {
         let warnings = self.warnings_for(Some(&base));
         let app = self.merge_into(base);
-        validate::definition(&app).with_warnings(warnings).ok_if_empty(app)
+        let mut problems = app.new_violations(stored).with_warnings(warnings);
+        if problems.is_empty() { Ok((app, problems.take_warnings())) } else { Err(problems) }
     }
 
     /// Validates the update of a request that is already refused for `problems`, and adds what it

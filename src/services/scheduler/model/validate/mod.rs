@@ -2,6 +2,9 @@
 
 mod health;
 mod network;
+mod stored;
+
+pub use stored::StoredApps;
 
 use super::{
     AppDefinition, ContainerKind, EnvValue, Problems, ReadinessCheck, ResourceLimit,

@@ -33,6 +33,11 @@ impl Simulation {
         let id = format!("o{}", self.offered.len());
         self.offered.insert(id.clone(), agent);
         let free = self.free_resources(agent);
+        let mut total = free.flatten();
+        self.tasks
+            .values()
+            .filter(|t| t.agent == agent)
+            .for_each(|t| total.add(&t.resources.flatten()));
         let Agent { id: agent_id, host, attributes, .. } = &self.agents[agent];
         Offer {
             id,
@@ -42,6 +47,7 @@ impl Simulation {
             attributes: attributes.clone(),
             resources: free.unreserved(),
             reserved: free.reserved(),
+            total: Some(total),
             can_reserve: true,
             ..Offer::default()
         }

@@ -1,0 +1,107 @@
+//! Records which versions of an app became ready. All rollbacks choose their version from this record.
+
+use super::{Core, Now, Output, State};
+use crate::model::{AppDefinition, AppId, Outcome, Outcomes, Timestamp};
+use crate::records;
+use mesoform_coordination::Op;
+use std::sync::Arc;
+
+/// Without checks, a task may be ready and end a moment later. Repeated failures within this time
+/// take the outcome back.
+const PROBATION_SECONDS: f64 = 30.0;
+
+impl State {
+    pub fn outcome(&self, app: &AppDefinition) -> Outcome {
+        let stored = self.outcomes.get(&app.id).and_then(|all| all.versions.get(&app.version));
+        let is_rolled_back = self.rollbacks.get(&app.version).is_some_and(|it| it.app == app.id);
+        let is_deploying = || self.locks(&app.id).any(|it| it.deployment.version == app.version);
+        match stored {
+            Some(outcome) => *outcome,
+            None if is_rolled_back || is_deploying() => Outcome::NeverReady,
+            None => Outcome::Unknown,
+        }
+    }
+
+    /// Whether any version with the configuration of `app` became ready.
+    pub(super) fn has_worked(&self, app: &AppDefinition) -> bool {
+        let config = app.config_version();
+        let mut since = self.versions.get(&app.id).into_iter().flat_map(|all| all.range(config..));
+        since.any(|(_, it)| it.config_version() == config && self.outcome(it).counts_as_ready())
+    }
+
+    /// The latest version before `app` that became ready.
+    pub(super) fn last_ready_before(&self, app: &AppDefinition) -> Option<&Arc<AppDefinition>> {
+        let mut earlier = self.versions.get(&app.id)?.range(..app.version).map(|(_, it)| it);
+        earlier.rfind(|it| it.is_app() == app.is_app() && self.outcome(it).counts_as_ready())
+    }
+}
+
+impl Core {
+    /// Updates the outcome of the current version. The app must be converged, since a new leader
+    /// takes instances for healthy until then.
+    pub(super) fn record_outcome(&mut self, id: &AppId, now: Now, output: &mut Output) {
+        let Some(app) = self.state.apps.get(id).cloned() else { return };
+        let record = self.state.outcomes.get(id);
+        let stored = record.and_then(|all| all.versions.get(&app.version)).copied();
+        let is_recent =
+            record.is_some_and(|all| all.changed_at.seconds_until(now.wall) < PROBATION_SECONDS);
+        let known = self.state.outcome(&app);
+        let instances = || self.state.instances_of(id);
+        let outcome = match known {
+            Outcome::Ready if !is_recent => return,
+            _ if self.fails_at_start(&app, now) => Outcome::NeverReady,
+            Outcome::Ready => return,
+            _ if self.has_reached_goal(id) => {
+                let has_worked =
+                    self.state.has_worked(&app) || instances().any(|it| self.is_ready(it));
+                if has_worked { Outcome::Ready } else { Outcome::Untested }
+            }
+            Outcome::Untested if instances().next().is_some() => Outcome::NeverReady,
+            Outcome::Unknown => return,
+            _ => known,
+        };
+        if stored != Some(outcome) {
+            self.store_outcome(&app, outcome, now.wall, output);
+        }
+    }
+
+    /// Updates the outcome of a version that is about to be replaced. No event shows that the tasks
+    /// of an app without checks have stopped failing.
+    pub(super) fn record_last_outcome(&mut self, id: &AppId, now: Now, output: &mut Output) {
+        if self.state.apps.get(id).is_some_and(|app| app.health_checks.is_empty()) {
+            self.record_outcome(id, now, output);
+        }
+    }
+
+    fn fails_at_start(&self, app: &AppDefinition, now: Now) -> bool {
+        let Some(streak) = self.failure_streak(app) else { return false };
+        let mut starts = self.state.instances_of(&app.id).filter_map(|it| it.started_at);
+        app.health_checks.is_empty()
+            && app.readiness_checks.is_empty()
+            && streak.count > 1
+            && !starts.any(|at| at.seconds_until(now.wall) > 2.0 * streak.run_seconds + 1.0)
+    }
+
+    pub(super) fn store_outcome(
+        &mut self,
+        app: &AppDefinition,
+        outcome: Outcome,
+        changed_at: Timestamp,
+        output: &mut Output,
+    ) {
+        let (earlier, history) =
+            (self.state.outcomes.get(&app.id), self.state.versions.get(&app.id));
+        let mut versions = earlier.map(|all| all.versions.clone()).unwrap_or_default();
+        versions.retain(|version, _| history.is_some_and(|all| all.contains_key(version)));
+        versions.insert(app.version, outcome);
+        let record = Outcomes { app: app.id.clone(), versions, changed_at };
+        output.put(records::outcomes_key(&app.id), &record);
+        self.state.outcomes.insert(app.id.clone(), Arc::new(record));
+    }
+
+    pub(super) fn delete_outcomes(&mut self, app: &AppId, output: &mut Output) {
+        if self.state.outcomes.remove(app).is_some() {
+            output.ops.push(Op::delete(records::outcomes_key(app)));
+        }
+    }
+}

@@ -1,0 +1,99 @@
+//! What a forced change does to the deployments that lock its apps. As in Marathon, it ends them,
+//! but it never ends a deadline without replacing it.
+
+use super::changes::{Draft, PlannedChange};
+use super::deployments::End;
+use super::{Core, Now, Output};
+use crate::model::{Action, AppId, Deployment, InheritedApp, OriginalApp, Target};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+impl Core {
+    /// Makes the rollback of a correction with a deadline also undo the deployments that it corrects.
+    pub(super) fn inherit_rollback(&self, new: &mut Deployment, draft: &Draft) {
+        let mut definitions = draft.apps.iter().filter_map(|it| it.definition.as_ref());
+        if !definitions.any(|app| app.deadline_seconds().is_some()) {
+            return;
+        }
+        let changed: BTreeSet<&AppId> = draft.apps.iter().map(|it| &it.app).collect();
+        let is_unfinished = |it: &&PlannedChange| self.unfinished.contains_key(&it.app);
+        for id in self.conflicting_deployments(draft.apps.iter().filter(is_unfinished)) {
+            let old = self.state.deployments().get(id.as_str());
+            let Some(old) = old.filter(|old| !old.is_rollback) else { continue };
+            // Without a deadline, the old deployment may have been serving in part for a long time.
+            let has_deadline = self.late_candidates(old).next().is_some();
+            let is_whole = has_deadline && self.late_candidates(old).all(|it| changed.contains(it));
+            for original in self.rollback_originals(old, has_deadline) {
+                let existed = self.state.definition_of(original).is_some();
+                if is_whole || changed.contains(&original.app) && (existed || has_deadline) {
+                    new.inherited.push(self.inherited_app(original));
+                }
+            }
+            if is_whole {
+                new.groups.retain(|own| old.groups.iter().all(|it| it.id != own.id));
+                new.groups.extend(old.groups.iter().cloned());
+            }
+        }
+        // Another number of instances corrects nothing, so it gains no time.
+        let is_scaled = |it: &&mut Target| it.action == Action::Scale;
+        for target in new.targets.iter_mut().filter(is_scaled) {
+            let app = self.state.apps.get(&target.app).filter(|app| !self.state.has_worked(app));
+            let lock = app.and_then(|app| self.state.locks(&app.id).next());
+            target.since = lock.map(|lock| lock.target.since.unwrap_or(lock.deployment.version));
+        }
+    }
+
+    /// Ends the deployment `id`, which conflicts with `new`. If it has a deadline for another app, it
+    /// goes on without the apps of `new`.
+    pub(super) fn give_way(&mut self, id: &str, new: &Deployment, now: Now, output: &mut Output) {
+        let Some(old) = self.state.deployments().get(id).cloned() else { return };
+        let changed: BTreeSet<&AppId> = new.targets.iter().map(|it| &it.app).collect();
+        if self.late_candidates(&old).all(|app| changed.contains(app)) {
+            return self.end_deployment(id, End::Canceled, now, output);
+        }
+        // An app that is only scaled still runs the old deployment's release.
+        let scaled = new.targets.iter().filter(|it| it.action == Action::Scale);
+        let scaled: BTreeSet<&AppId> = scaled.map(|it| &it.app).collect();
+        let mut rest = Deployment { targets: Vec::new(), originals: Vec::new(), ..(*old).clone() };
+        rest.inherited.retain(|it| !changed.contains(&it.original.app));
+        let originals = self.rollback_originals(&old, true).into_iter();
+        let originals = originals.filter(|it| scaled.contains(&it.app));
+        rest.inherited.extend(originals.map(|it| self.inherited_app(it)));
+        for (target, original) in old.targets.iter().zip(&old.originals) {
+            if changed.contains(&target.app) {
+                self.deployment_deadlines.set(&(old.id.clone(), target.app.clone()), None);
+            } else {
+                rest.targets.push(target.clone());
+                rest.originals.push(original.clone());
+            }
+        }
+        // Converging them records their progress again.
+        self.dirty.extend(rest.targets.iter().map(|it| it.app.clone()));
+        self.unfinished_by_deployment.remove(id);
+        self.state.remove_deployment(id);
+        output.put_deployment(&rest);
+        self.state.put_deployment(Arc::new(rest));
+    }
+
+    /// The apps that can still miss their deadline in this deployment.
+    fn late_candidates<'a>(
+        &'a self,
+        deployment: &'a Deployment,
+    ) -> impl Iterator<Item = &'a AppId> {
+        deployment.targets.iter().map(|target| &target.app).filter(|app| {
+            self.unfinished.contains_key(*app)
+                && self.deployment_deadlines.contains(&(deployment.id.clone(), (*app).clone()))
+        })
+    }
+
+    /// Refers to the app's history if possible, so that repeated corrections keep the record small.
+    fn inherited_app(&self, original: &OriginalApp) -> InheritedApp {
+        let app = original.app.clone();
+        let config_version = self.state.apps.get(&app).map(|current| current.config_version());
+        let original = match original.definition.as_ref().filter(|it| self.is_in_history(it)) {
+            Some(before) => OriginalApp { app, definition: None, version: Some(before.version) },
+            None => original.clone(),
+        };
+        InheritedApp { original, config_version }
+    }
+}
