@@ -140,8 +140,10 @@ impl Core {
 
     /// The indexes that no instance of `app` has, ascending; none if the app has no indexes.
     pub(super) fn free_indexes(&self, app: &AppDefinition) -> impl Iterator<Item = u32> + use<> {
-        let running =
-            self.state.instances_of(&app.id).filter(|it| !self.is_unreachable_too_long(it));
+        let running = self
+            .state
+            .instances_of(&app.id)
+            .filter(|it| !self.is_unreachable_too_long(it) || self.silence.delays_replacements());
         let stopped = self.state.stopped_of(&app.id).filter(|it| it.claim() == Some(Claim::Held));
         let taken = app
             .has_stable_index()

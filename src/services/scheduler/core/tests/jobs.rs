@@ -236,7 +236,7 @@ fn after_a_restore_only_the_latest_time_runs_again_with_a_new_task_id() {
             tasks.extend(simulation.launch().tasks_where(|_| true));
             simulation.exit_with(0).wait(10.0);
         }
-        let again = simulation.restore(&backup).failover().wait(1.0).launch().tasks_where(|_| true);
+        let again = simulation.restore(&backup).failover().wait(4.0).launch().tasks_where(|_| true);
         assert!(again.len() == 1 && !tasks.contains(&again[0]), "{overlap}: {again:?}");
         simulation.exit_with(0).wait(600.0).exit_with(0).expect_launches(6);
         assert_eq!(due_times(&simulation), ["00:00", "00:40"]);

@@ -48,7 +48,7 @@ struct History {
     /// Since when a bad release must be rolled back.
     bad_since: Option<Timestamp>,
     was_good: bool,
-    /// Whether a user has changed the app since the last check.
+    /// Of the definition at the last check.
     version: Timestamp,
     instances: u32,
 }
@@ -198,7 +198,8 @@ impl<'a> Rules<'a> {
         });
         let serving = serving.map(|(id, task)| (id.clone(), task.agent)).collect();
         let before = std::mem::replace(&mut history.serving, serving);
-        let Some(current) = view.state.effective_definition(&app.id) else { return };
+        let current = view.state.effective_definition(&app.id).filter(|it| it.instances > 0);
+        let Some(current) = current else { return history.serving.clear() };
         let is_restored = self.restored_at.seconds_until(cluster.now().wall) < 10.0;
         let is_reachable = |agent: &usize| cluster.agents[*agent].reachable;
         for (task, agent) in before.iter().filter(|(id, _)| !history.serving.contains_key(*id)) {
@@ -208,7 +209,11 @@ impl<'a> Rules<'a> {
             let is_bound = matches!(app.kind, Kind::Volume | Kind::EveryAgent);
             let can_start = !(Quality::of(&current).fits_nowhere() || is_bound && is_full);
             let minimum = minimum(app, &current, view, can_start);
+            let index = cluster.indexes.get(task);
+            let is_replaced = index.is_some()
+                && history.serving.keys().any(|it| cluster.indexes.get(it) == index);
             if history.serving.len() < minimum
+                && !is_replaced
                 && !self.may_end.contains(task)
                 && !(is_bound && is_drained)
             {
@@ -245,7 +250,7 @@ impl<'a> Rules<'a> {
                 || history.routed.contains(id)
                 || is_recorded(cluster, view, id)
         });
-        if current.instances > 0 && !history.serving.is_empty() && history.routed.is_empty() {
+        if !history.serving.is_empty() && history.routed.is_empty() {
             let rule = match history.serving.values().any(is_reachable) {
                 true => "the last instances are hidden",
                 false => "the last instances are hidden with their silent agents",

@@ -65,6 +65,7 @@ impl Simulation {
                     definition,
                     instance: launched,
                 };
+                self.indexes.extend(instance.index.map(|index| (id.clone(), index)));
                 if !self.task_ids.insert(id.clone()) {
                     self.reused_task_id = Some(id.clone());
                 }

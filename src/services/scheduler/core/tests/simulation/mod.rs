@@ -66,6 +66,7 @@ pub struct Simulation {
     pub launched: usize,
     /// The ids of all tasks since the beginning.
     task_ids: BTreeSet<String>,
+    pub indexes: BTreeMap<String, u32>,
     pub reused_task_id: Option<String>,
     /// The tasks that the master was asked to kill.
     pub killed: BTreeSet<String>,
@@ -130,6 +131,7 @@ impl Simulation {
             offered: BTreeMap::new(),
             launched: 0,
             task_ids: BTreeSet::new(),
+            indexes: BTreeMap::new(),
             reused_task_id: None,
             killed: BTreeSet::new(),
             fails_once: BTreeSet::new(),
