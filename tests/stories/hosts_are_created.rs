@@ -123,16 +123,28 @@ fn quorum_restarts(cluster: &Cluster<'_>, hosts: &[Host], web: &App<'_>, tasks: 
     assert_eq!(web.expect_responding(3), tasks);
 }
 
+/// The host names a volume, or the scheduler does if the host cannot be reached.
+fn volumes_prevent_the_erasure(cluster: &Cluster<'_>, host: &Host) {
+    let definition = serde_json::json!({
+        "cmd": "sleep 10000", "constraints": [["hostname", "IS", host.name()]],
+        "container": { "type": "MESOS", "volumes": [{ "containerPath": "data", "persistent": { "size": 8 } }] },
+    });
+    let database = cluster.create_app(&format!("/db-{}", host.name()), &definition);
+    database.expect_running(1);
+    database.remove();
+    let refused =
+        |action: &str| cluster.run(&["hosts", action, host.name(), "--yes"]).expect_refused();
+    refused("reinstall").expect_output("the persistent volume data of /db");
+    host.run("systemctl stop 'ssh.*'").expect_success();
+    refused("delete").expect_output("the volume data of /db");
+}
+
 /// The host loses all its data, and the next `up` sets it up.
 fn host_is_reinstalled(cluster: &Cluster<'_>, host: &Host) {
     let name = host.name();
     host.run("touch /var/lib/old-installation").expect_success();
     cluster.run(&["hosts", "reinstall", name]).expect_refused().expect_output("lose all data");
-    host.run("mkdir -p /var/lib/mesoform/agent/volumes/db").expect_success();
-    for action in ["reinstall", "delete"] {
-        let refused = cluster.run(&["hosts", action, name, "--yes"]).expect_refused();
-        refused.expect_output("the persistent volume in the folder db");
-    }
+    volumes_prevent_the_erasure(cluster, host);
     let reinstalled =
         cluster.run(&["hosts", "reinstall", name, "--yes", "--delete-volumes"]).expect_success();
     reinstalled.expect_output(&format!("{name} is being installed"));

@@ -88,7 +88,7 @@ pub async fn read_if_supported(client: &ApiClient, path: &str) -> anyhow::Result
 
 async fn of_goals(client: &ApiClient, goals: &[Goal]) -> anyhow::Result<Vec<Volume>> {
     let mut volumes = read_if_supported(client, "/").await?;
-    volumes.retain(|it| it.state != "deleting" && goals.iter().any(|goal| goal.app == it.app));
+    volumes.retain(|it| goals.iter().any(|goal| goal.app == it.app));
     Ok(volumes)
 }
 
@@ -106,7 +106,12 @@ pub(super) async fn after_removal(
         };
         format!("{} loses its app, and is {fate}", volume.describe())
     };
-    Ok(of_goals(client, goals).await?.iter().map(line).collect())
+    Ok(of_goals(client, goals)
+        .await?
+        .iter()
+        .filter(|it| it.state != "deleting")
+        .map(line)
+        .collect())
 }
 
 /// Names the volumes that a change has left without an app. The change is made, even if they cannot
@@ -114,7 +119,8 @@ pub(super) async fn after_removal(
 pub(super) async fn report_unused(session: &Session, goals: &[Goal]) -> anyhow::Result<()> {
     let request = tokio::time::timeout(DETAILS_TIMEOUT, of_goals(&session.client, goals));
     let Ok(Ok(mut volumes)) = request.await else { return Ok(()) };
-    volumes.retain(|volume| ["retained", "unknown", "unused"].contains(&volume.state.as_str()));
+    let states = ["retained", "unknown", "unused", "deleting"];
+    volumes.retain(|volume| states.contains(&volume.state.as_str()));
     match session.is_json() {
         true => volumes.iter().for_each(|volume| print_event("volume", volume)),
         false => render::print_result(&remarks(session, &volumes))?,
@@ -171,13 +177,16 @@ pub fn remarks(session: &Session, volumes: &[Volume]) -> String {
         };
         let text = match (volume.state.as_str(), &volume.delete_at) {
             ("retained", Some(time)) => {
-                format!("is kept until {time}; {recover}; {wipe} deletes it")
+                format!("is kept until {time}; {recover}; {wipe} deletes its instance's volumes")
             }
             ("retained" | "unknown", _) => {
-                format!("is kept, but not used by any app; {recover}; {wipe} deletes it")
+                format!(
+                    "is kept, but not used by any app; {recover}; {wipe} deletes its instance's volumes"
+                )
             }
             // A wipe would also delete the volumes that the instance uses.
             ("unused", _) => format!("is kept, but not mounted; to use it, add it to {app} again"),
+            ("deleting", _) => "is being deleted".to_owned(),
             ("missing", _) => format!("is missing; restore its folder, or start empty with {wipe}"),
             _ if volume.used_bytes? > volume.size_mib.saturating_mul(MIB) => {
                 "uses more than its size; raise persistent.size".to_owned()
