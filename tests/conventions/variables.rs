@@ -4,11 +4,15 @@ use super::markdown::{Document, code};
 use super::repository;
 use std::collections::BTreeSet;
 
-/// Words that only look like variables: the bare prefix, quorum metrics, log targets, names in an agent's state,
+/// Words that only look like variables: the bare prefix, metrics, log targets, names in an agent's state,
 /// and an `ansible.cfg` setting.
-const EXCEPTIONS: [&str; 6] = [
+const EXCEPTIONS: [&str; 10] = [
     "mesoform_",
     "mesoform_dialect",
+    "mesoform_job_errors_total",
+    "mesoform_job_last_success_timestamp_seconds",
+    "mesoform_job_problem",
+    "mesoform_job_successes_total",
     "mesoform_master",
     "mesoform_obstacles",
     "mesoform_quorum_level",
