@@ -109,6 +109,8 @@ impl Core {
         let mut changed = Instance { state: update.state, started_at, ..(**instance).clone() };
         if changed.unreachable_since.take().is_some() {
             self.unreachable_instances.remove(&changed.id);
+            // Only the answer has the health that the executor has reported.
+            self.reconciliation.add(changed.id.clone(), now);
         }
         changed.needs_start_check |= running && self.starts_as_replacement(instance);
         if !same_addresses {

@@ -82,6 +82,7 @@ impl Core {
             changed.state = TaskState::Unreachable;
             changed.unreachable_since = Some(now.wall);
             self.store_instance(Arc::new(changed), output);
+            self.health.forget(&instance.app, &instance.id);
         }
         true
     }

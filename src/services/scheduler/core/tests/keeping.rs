@@ -31,7 +31,9 @@ fn agents_that_return_one_by_one_keep_their_instances() {
     for silence in [10, 900] {
         let mut simulation = running(4, checked(4));
         let before = task_ids(&simulation);
-        simulation.agents_silent(&[0, 1, 2, 3]).wait(silence.into()).failover();
+        // The scheduler's checks fail before the master notices anything.
+        simulation.agents.iter_mut().for_each(|agent| agent.reachable = false);
+        simulation.wait(7.0).agents_silent(&[0, 1, 2, 3]).wait(silence.into()).failover();
         (0..4).for_each(|agent| _ = simulation.agent_back(agent).run_for(8));
         assert_eq!(task_ids(simulation.run_for(30).expect_launches(4)), before);
     }
