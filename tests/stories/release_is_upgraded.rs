@@ -55,6 +55,8 @@ const REMOVED_FIELDS: &[&str] = &[
 
 /// Fields that exist only at times: during an offer, after an election, or on a busy machine.
 const TRANSIENT_FIELDS: &[&str] = &[
+    // A new leading master does not know the tasks that have ended.
+    ".frameworks[].completed_tasks[]",
     ".offers[]",
     ".offered_resources.ports",
     ".reregistered_time",
