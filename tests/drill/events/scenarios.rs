@@ -168,9 +168,11 @@ fn reboot(site: &Site<'_>) {
         "-e",
         &variables,
     ]);
-    while_running(&mut play, "the host shuts down", || !host.has_power());
+    while_running(&mut play, "the host shuts down", || !host.ssh("root", "true").success());
     // After this time, `status` reports the instance that waits for the host.
     sleep(Duration::from_secs(30));
+    // systemd's shutdown can hang at its very end on this host, which has two mounts on Docker's folder.
+    host.kill();
     host.boot();
     play.wait(TIMEOUT).expect_success();
 }
