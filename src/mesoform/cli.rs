@@ -274,6 +274,7 @@ pub enum ColorChoice {
 }
 
 #[derive(Debug, Args)]
+#[command(group = clap::ArgGroup::new("removal").args(["prune", "replace_failed"]).multiple(true))]
 pub struct UpArgs {
     #[command(flatten)]
     pub hosts: InventoryOptions,
@@ -285,8 +286,8 @@ pub struct UpArgs {
     /// Remove what is not in the inventory: voters from the quorum, and services with their data from hosts
     #[arg(long)]
     pub prune: bool,
-    /// With --prune, also remove agents that have persistent volumes, and delete their data
-    #[arg(long, requires = "prune")]
+    /// With --prune or --replace-failed, also delete the persistent volumes of these hosts
+    #[arg(long, requires = "removal")]
     pub delete_volumes: bool,
     /// Do not ask before voters or schedulers move to other hosts because of their groups
     #[arg(short, long)]

@@ -36,6 +36,14 @@ async fn set_up(
     builder: SpecBuilder,
     observer: Arc<dyn RunObserver>,
 ) -> anyhow::Result<Exit> {
+    if let Some(machines) =
+        builder.machines.as_ref().filter(|_| args.replace_failed && !args.delete_volumes)
+    {
+        let failed = machines.fleet.failed(&machines.found).await;
+        if !failed.is_empty() {
+            super::volume_guard::check(&builder, &args.hosts, args.output, &failed).await?;
+        }
+    }
     let creation = CreationOptions { check: args.check, replace_failed: args.replace_failed };
     let CreatedScope { cluster, scope, to_create } =
         builder.create_machines(&args.hosts, creation, &binaries, &*observer).await?;

@@ -32,7 +32,7 @@ impl Core {
             }
             Command::Restart { app, force } => self.restart(&app, force, now, output),
             Command::Kill { scope, scale, force } => self.kill(&scope, scale, force, now, output),
-            Command::Wipe { scope } => self.wipe(&scope, output),
+            Command::Wipe { scope } => self.wipe(&scope, now, output),
             Command::DeleteVolumes { instance, force } => {
                 self.delete_volumes(&instance, force, output)
             }

@@ -49,7 +49,7 @@ impl Core {
         self.update_scaling_policy(app, output);
         self.cancel_deletion_times(app, output);
         let definition = self.state.effective_definition(app);
-        if let Some(definition) = &definition {
+        if let Some(definition) = definition.as_ref().filter(|_| !self.takeover.is_restoring) {
             self.disown_unsuitable(definition, output);
         }
         let instances: Vec<Arc<Instance>> = self.state.instances_of(app).cloned().collect();

@@ -55,6 +55,10 @@ impl<'a> FitEstimate<'a> {
         let instances: Vec<_> = changes.iter().map(|change| estimate.shrink(change)).collect();
         let fits = changes.iter().zip(instances).filter_map(|(change, (kept, outdated))| {
             let app = change.after.as_deref()?;
+            if let Some(reason) = change.action.and_then(|_| misfit_at_home(state, app, &unused)) {
+                let (needed, reason) = (app.instances as usize, Some(reason));
+                return Some((change.app.clone(), Fit { fits: false, needed, placed: 0, reason }));
+            }
             if app.runs_on_every_agent() || is_flexible(app) || app.instances == 0 {
                 let misfit = misfit(state, app, &unused)
                     .filter(|it| it.has_match || !may_await_agent(state, change))?;
@@ -66,14 +70,27 @@ impl<'a> FitEstimate<'a> {
         fits.collect()
     }
 
-    /// Names the apps for every agent that are deployed although they match none.
+    /// Names the apps that are deployed without running: idle ones, and those for every agent that match none.
     pub fn warnings(state: &State, changes: &[AppChange], agents: &[Offer]) -> Vec<String> {
         let warning = |change: &AppChange| {
             let misfit =
                 misfit(state, change.after.as_ref()?, agents).filter(|it| !it.has_match)?;
             Some(format!("{}: {}", change.app, misfit.reason))
         };
-        changes.iter().filter(|it| may_await_agent(state, it)).filter_map(warning).collect()
+        let is_idle =
+            |app: &Arc<AppDefinition>| app.instances == 0 && state.lacks_first_instance(app);
+        let idle = changes.iter().filter(|it| {
+            it.action == Some(Action::Restart) && it.after.as_ref().is_some_and(is_idle)
+        });
+        let untested = idle.map(|it| {
+            format!("{}: it is idle, so this version is not tried until the demand returns", it.app)
+        });
+        changes
+            .iter()
+            .filter(|it| may_await_agent(state, it))
+            .filter_map(warning)
+            .chain(untested)
+            .collect()
     }
 
     /// Releases the instances that end without a replacement. Returns the instances that stay, and
@@ -188,6 +205,26 @@ impl<'a> FitEstimate<'a> {
 
 fn misfit(state: &State, app: &AppDefinition, agents: &[Offer]) -> Option<Misfit> {
     state.lacks_first_instance(app).then(|| Misfit::of(state, app, agents.iter()))?
+}
+
+/// Why an instance of `app` cannot start on the agent that has its volumes.
+fn misfit_at_home(state: &State, app: &AppDefinition, agents: &[Offer]) -> Option<String> {
+    let wanted = app.instances as usize;
+    let members = state
+        .with_reservation_of(&app.id)
+        .filter(|it| it.is_active() && app.is_resident())
+        .cloned();
+    let must_start = |it: &Arc<Instance>| {
+        (it.is_stopped() || it.config_version != app.config_version())
+            && !state.drained.contains_key(it.host.as_str())
+    };
+    members.take(wanted).chain(state.instances_to_resume(app, wanted)).filter(must_start).find_map(
+        |instance| {
+            let home = agents.iter().find(|it| it.agent_id == instance.agent_id)?;
+            let Misfit { reason, .. } = Misfit::of(state, app, [home].into_iter())?;
+            Some(format!("its volumes are on {}, so {reason}", instance.host))
+        },
+    )
 }
 
 /// Whether the app is for every agent, and the change succeeds even if it matches none.

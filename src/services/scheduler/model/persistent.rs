@@ -125,7 +125,8 @@ impl AppDefinition {
         let paths: Vec<&str> = sizes.into_keys().collect();
         let message = format!(
             "{} must keep its persistent volumes ({}); it can get further ones, and their sizes \
-             may change",
+             may change. To give one up, roll the update back that added it, or remove the app and \
+             deploy it again",
             self.id,
             paths.join(", ")
         );

@@ -55,3 +55,13 @@ fn an_update_needs_room_beside_the_old_instances() {
     let other = json!({ "id": "/api", "cmd": "x", "instances": 2 });
     assert_snapshot!(estimate(&mut simulation, &[other, smaller]), @"/api: 2 of 2");
 }
+
+#[test]
+fn an_instance_with_volumes_must_fit_on_their_agent() {
+    let (mut simulation, mut app) = (Simulation::with_agents(2), super::volumes::database(1, 10));
+    simulation.create(app.clone()).settle().agents[1].cpus = 64_000;
+    app["cpus"] = json!(5);
+    let apps = [app];
+    assert!(estimate(&mut simulation, &apps).starts_with("/db: 0 of 1 its volumes are on h1"));
+    assert!(estimate(simulation.delete("/db").settle(), &apps).contains("1 agent lacks CPUs"));
+}

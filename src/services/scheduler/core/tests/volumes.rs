@@ -2,7 +2,7 @@
 
 use super::simulation::{Simulation, id, update};
 use crate::core::{Change, Command, KillScope};
-use crate::model::{Claim, RETENTION_LABEL, Timestamp};
+use crate::model::{Claim, GroupChange, GroupId, RETENTION_LABEL, Timestamp};
 use mesoform_mesos::{Resources, TaskState};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -320,4 +320,36 @@ fn a_suspended_instance_does_not_replace_a_wiped_one() {
     simulation.failover().settle().expect_running("/db", 1);
     assert!(simulation.mounted_volumes().is_disjoint(&old));
     assert_eq!(simulation.scale("/db", 2).settle().mounted_volumes().intersection(&old).count(), 1);
+}
+
+#[test]
+fn of_several_former_apps_the_one_with_the_same_volumes_returns() {
+    let mut simulation = Simulation::with_agents(1);
+    let data = simulation.create(with_paths(&["data"])).settle().mounted_volumes();
+    simulation.delete("/db").create(with_paths(&["dta"])).settle();
+    simulation.put("/db", with_paths(&["dta", "data"])).unwrap();
+    simulation.settle().delete("/db").create(with_paths(&["data"])).settle();
+    assert_eq!(simulation.mounted_volumes(), data);
+}
+
+#[test]
+fn no_volume_is_deleted_while_a_rollback_can_bring_its_app_back() {
+    let (mut simulation, mut app) = (Simulation::with_agents(1), database(1, 10));
+    app["labels"][RETENTION_LABEL] = json!("1");
+    let data = simulation.create(app).settle().mounted_volumes();
+    let broken = json!({ "id": "/web", "cmd": "run", "cpus": 99, "labels": { "MESOFORM_DEADLINE_SECONDS": "40" } });
+    let change = GroupChange::read(&json!({ "apps": [broken] }), &GroupId::root()).unwrap();
+    simulation
+        .command(Command::ChangeGroup { change: Box::new(change), options: Default::default() })
+        .unwrap();
+    assert_eq!(simulation.settle().settle().settle().mounted_volumes(), data);
+}
+
+#[test]
+fn after_a_restore_an_instance_with_newer_volumes_serves_until_it_is_replaced() {
+    let mut simulation = Simulation::with_agents(1);
+    let backup = simulation.create_app("/db", 1).settle().records.clone();
+    let data = simulation.delete("/db").create(database(1, 10)).settle().mounted_volumes();
+    assert_eq!(simulation.restore(&backup).wait(20.0).mounted_volumes(), data);
+    assert_eq!(simulation.settle().expect_running("/db", 1).unused_paths(), ["data"]);
 }

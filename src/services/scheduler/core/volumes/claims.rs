@@ -88,7 +88,10 @@ impl Core {
     pub(in crate::core) fn disown_unsuitable(&mut self, app: &AppDefinition, output: &mut Output) {
         for instance in self.instances_with(&app.id, |it| it.claim == Claim::Held && !it.suits(app))
         {
-            self.retain(&instance, None, output);
+            // An app without volumes replaces a running instance like any outdated one.
+            if app.is_resident() || !instance.is_running() || self.is_silent(&instance) {
+                self.retain(&instance, None, output);
+            }
         }
     }
 

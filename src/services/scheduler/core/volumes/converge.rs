@@ -117,8 +117,9 @@ impl Core {
 }
 
 impl State {
-    /// The instances whose volumes `app` takes before it gets new ones: first those that ran last.
-    pub(super) fn instances_to_resume(
+    /// The instances whose volumes `app` takes before it gets new ones: first those that ran without
+    /// other volumes, and of these the ones that ran last.
+    pub(in crate::core) fn instances_to_resume(
         &self,
         app: &AppDefinition,
         wanted: usize,
@@ -132,7 +133,13 @@ impl State {
                     may_start && it.claim != Claim::Deleting && it.suits(app)
                 })
         });
-        spare.sort_by_key(|i| (i.claim() == Some(Claim::Unknown), i.stopped_at.map(Reverse)));
+        let sizes = app.volume_sizes();
+        let had_others = |i: &Instance| {
+            i.volumes().iter().any(|it| !sizes.contains_key(it.container_path.as_str()))
+        };
+        spare.sort_by_key(|i| {
+            (i.claim() == Some(Claim::Unknown), had_others(i), i.stopped_at.map(Reverse))
+        });
         // The volumes of several former apps with this id may have the same index.
         let mut indexes: BTreeSet<u32> = members.iter().filter_map(|i| i.index).collect();
         spare.retain(|i| !app.has_stable_index() || i.index.is_none_or(|it| indexes.insert(it)));

@@ -23,8 +23,16 @@ impl Core {
         let Some(Claim::Retained { quorum, delete_at, .. }) = instance.claim() else { return };
         let applies =
             quorum == self.state.quorum_id && !self.state.apps.contains_key(&instance.app);
+        // A rollback would bring the app back without its data.
+        let may_return = self.state.locks(&instance.app).next().is_some()
+            || self
+                .state
+                .deployments()
+                .values()
+                .flat_map(|it| &it.inherited)
+                .any(|it| it.original.app == instance.app);
         match delete_at.filter(|_| applies) {
-            Some(time) if time <= now.wall => {
+            Some(time) if time <= now.wall && !may_return => {
                 self.begin_deletion(instance, RETENTION_LABEL, output)
             }
             delete_at => self.retain(instance, delete_at, output),
@@ -49,6 +57,7 @@ impl Core {
     pub(in crate::core) fn wipe(
         &mut self,
         scope: &KillScope,
+        now: Now,
         output: &mut Output,
     ) -> Result<CommandResult, Refusal> {
         let mut found = self.all_instances_in(scope)?;
@@ -59,7 +68,7 @@ impl Core {
         for instance in &found {
             match instance.reservation {
                 Some(_) => self.begin_deletion(instance, "a request", output),
-                None => self.stop_instance(instance, Goal::Replaced, output),
+                None => self.kill_on_request(instance, Goal::Replaced, now, output),
             }
         }
         Ok(CommandResult::Killing(found))

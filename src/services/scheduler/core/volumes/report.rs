@@ -57,7 +57,21 @@ impl State {
             let Instance { app, host, .. } = instance;
             format!("the volume {path} of {app} (instance {name} on {host}) {fate}")
         };
-        self.volumes_unused_by(&change.app, after).into_iter().map(describe).collect()
+        let mut left = self.volumes_unused_by(&change.app, after);
+        // A new app may find more instances than it starts.
+        if let Some(app) = after.filter(|app| before.is_none() && app.instances > 0) {
+            let resumed = self.instances_to_resume(app, app.instances as usize);
+            let stays = |it: &Instance| {
+                !it.is_active()
+                    && it.claim() != Some(Claim::Deleting)
+                    && resumed.iter().all(|other| other.id != it.id)
+            };
+            left.retain(|(instance, _)| !stays(instance));
+            for instance in self.with_reservation_of(&app.id).filter(|it| stays(it)) {
+                left.extend(instance.all_volumes().map(|volume| (&**instance, volume)));
+            }
+        }
+        left.into_iter().map(describe).collect()
     }
 }
 
