@@ -10,6 +10,6 @@ mod redirect;
 mod tls;
 mod tracker;
 
-pub use probe::{NO_CONNECTION, Probe};
+pub use probe::Probe;
 pub use tls::unverified_tls;
 pub use tracker::{Change, Timing, Tracker};

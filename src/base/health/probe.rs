@@ -5,8 +5,6 @@ use std::time::Duration;
 use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout_at};
 
-/// The beginning of the cause if the host does not answer at all.
-pub const NO_CONNECTION: &str = "no connection";
 /// Longer timeouts are reduced to this one, so that computing the deadline cannot overflow.
 const MAX_TIMEOUT: Duration = Duration::from_secs(24 * 60 * 60);
 /// curl's default limit of redirects. Mesos runs curl for its HTTP checks.
@@ -107,7 +105,7 @@ async fn connect(
     match timeout_at(deadline, TcpStream::connect(addresses)).await {
         Ok(Ok(stream)) => Ok(stream),
         Ok(Err(error)) => Err(cause(&error)),
-        Err(_) => Err(format!("{NO_CONNECTION} within {timeout:?}")),
+        Err(_) => Err(format!("no connection within {timeout:?}")),
     }
 }
 

@@ -171,7 +171,8 @@ pub fn remarks(session: &Session, volumes: &[Volume]) -> String {
         let wipe = session.command(&format!("wipe {app} {}", short_name(&volume.instance)));
         let recover = match volume.app_exists {
             true => format!(
-                "to recover it, remove {app} and deploy it with the volumes of this instance"
+                "to recover it, remove {app} and deploy it with the volumes of this instance, and \
+                 with a constraint for its host or one more instance"
             ),
             false => format!("to recover it, deploy {app} with the volume {container_path}"),
         };

@@ -3,12 +3,8 @@
 use super::health::ProbeResult;
 use super::{Core, Effect, Event, Now, Output};
 use crate::model::{AppId, Goal, Instance, InstanceId};
-use mesoform_health::NO_CONNECTION;
 use mesoform_mesos::TaskState;
 use std::sync::Arc;
-
-/// A master marks a silent agent within 6 s.
-const NOTICE_SECONDS: f64 = 10.0;
 
 impl Core {
     /// Schedules the health checks of `instance` if it runs.
@@ -76,20 +72,9 @@ impl Core {
         // `must_kill` is set when `maxConsecutiveFailures` checks in a row have failed.
         if let Some(instance) = instance.filter(|i| change.must_kill && i.goal == Goal::Running) {
             let cause = probed.result.as_ref().and_then(|result| result.as_ref().err());
-            if cause.is_some_and(|cause| self.may_be_cut_off(&instance, probed.index, cause, now)) {
-                return;
-            }
             self.record_unhealthy(&instance, cause.map_or("", String::as_str), now);
             self.stop_instance(&instance, Goal::Replaced, output);
         }
-    }
-
-    /// Whether a check gets no connection, and the master has not had the time to notice a silent agent.
-    fn may_be_cut_off(&self, instance: &Instance, index: usize, cause: &str, now: Now) -> bool {
-        let passed_at =
-            self.health.results_of(instance).and_then(|all| all.get(index)?.last_success);
-        cause.starts_with(NO_CONNECTION)
-            && passed_at.is_some_and(|at| at.seconds_until(now.wall) < NOTICE_SECONDS)
     }
 
     /// Handles the health that the executor reports for a running task.

@@ -17,9 +17,27 @@ impl State {
         let is_deploying = || self.locks(&app.id).any(|it| it.deployment.version == app.version);
         match stored {
             Some(outcome) => *outcome,
-            None if is_rolled_back || is_deploying() => Outcome::NeverReady,
+            None if is_rolled_back || is_deploying() || self.failed_on_return(app) => {
+                Outcome::NeverReady
+            }
             None => Outcome::Unknown,
         }
+    }
+
+    /// Whether the latest rollback to `app` has not become ready.
+    fn failed_on_return(&self, app: &AppDefinition) -> bool {
+        let (Some(versions), Some(outcomes)) =
+            (self.versions.get(&app.id), self.outcomes.get(&app.id))
+        else {
+            return false;
+        };
+        let later = versions
+            .range(app.version..)
+            .skip_while(|(_, it)| it.config_version() == app.config_version());
+        let returns = later.filter_map(|(version, it)| {
+            outcomes.versions.get(version).filter(|_| it.same_configuration(app))
+        });
+        returns.last() == Some(&Outcome::NeverReady)
     }
 
     /// Whether any version with the configuration of `app` became ready.

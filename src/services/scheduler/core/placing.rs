@@ -45,7 +45,9 @@ impl Core {
                 self.unclaimed(&id, &mut offer_plans)
             };
             self.place_app(&id, usable, now, output);
-            if let Some(app) = self.state.effective_definition(&id).filter(|_| has_rooms) {
+            if let Some(app) =
+                self.state.effective_definition(&id).filter(|app| has_rooms || app.is_resident())
+            {
                 self.set_rooms_aside(&app, &mut offer_plans, &mut aside);
             }
         }

@@ -4,7 +4,7 @@
 use super::constraints::PlacementRules;
 use super::offer_plan::{OfferPlan, fixed_ports};
 use super::{Core, State};
-use crate::model::{AppDefinition, AppId, Instance, InstanceId};
+use crate::model::{Action, AppDefinition, AppId, Instance, InstanceId, milli};
 use mesoform_mesos::Resources;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -65,10 +65,18 @@ impl Core {
         let highest = std::cell::LazyCell::new(|| {
             self.launch_queue.all().keys().map(|it| self.priority(it)).max()
         });
+        let changing = self.unfinished.keys().filter(|id| {
+            !self.rooms.0.contains_key(*id)
+                && self
+                    .state
+                    .effective_definition(id)
+                    .is_some_and(|app| !self.rollback_room(&app).is_empty())
+        });
         let ids = self
             .rooms
             .0
             .keys()
+            .chain(changing)
             .filter(|id| !self.is_above_minimum(id) || *highest <= Some(self.priority(id)));
         let mut apps: Vec<_> = ids.filter_map(|id| self.state.effective_definition(id)).collect();
         // A version that has grown would also take the room of a neighbour.
@@ -101,19 +109,65 @@ impl Core {
     ) {
         let (counts, rules) = (self.rooms_of(&app.id), PlacementRules::of(app));
         let room = app.total_resources(&Vec::from_iter(fixed_ports(app)));
+        let for_rollback = self.rollback_room(app);
         for plan in offers {
-            for _ in 0..counts.get(plan.offer.agent_id.as_str()).copied().unwrap_or(0) {
+            let (agent, mut taken) = (plan.offer.agent_id.clone(), Resources::new());
+            for _ in 0..counts.get(agent.as_str()).copied().unwrap_or(0) {
                 if plan.mismatch(app, &rules, &Default::default()).is_none() {
                     plan.offer.resources.subtract(&room);
-                    aside
-                        .entry(app.id.clone())
-                        .or_default()
-                        .entry(plan.offer.id.clone())
-                        .or_default()
-                        .add(&room);
+                    taken.add(&room);
                 }
             }
+            let rest = for_rollback.get(agent.as_str());
+            if let Some(rest) = rest.filter(|it| plan.offer.resources.contains(it)) {
+                plan.offer.resources.subtract(rest);
+                taken.add(rest);
+            }
+            if !taken.is_empty() {
+                aside.entry(app.id.clone()).or_default().insert(plan.offer.id.clone(), taken);
+            }
         }
+    }
+
+    /// What the last ready version needs on each agent beyond the smaller instances that have taken
+    /// its place. It is kept until their release is ready, or is rolled back.
+    fn rollback_room(&self, app: &AppDefinition) -> BTreeMap<&str, Resources> {
+        let (state, mut by_agent) = (&self.state, BTreeMap::<_, Resources>::new());
+        let is_update = state.locks(&app.id).any(|lock| lock.target.action == Action::Restart);
+        let ready = match is_update {
+            true if state.has_worked(app) => Some(app),
+            true => state.last_ready_before(app).map(|it| &**it),
+            false => None,
+        };
+        let Some(ready) = ready else { return by_agent };
+        let all = state
+            .instances_of(&app.id)
+            .chain(state.stopped_of(&app.id).filter(|it| it.is_active()));
+        let (kept, others): (Vec<_>, Vec<_>) =
+            all.partition(|it| it.config_version == ready.config_version());
+        let launched = others
+            .into_iter()
+            .filter_map(|it| Some((it.agent_id.as_str(), state.launched_from(it)?)));
+        let rooms = self
+            .rooms
+            .0
+            .get(&app.id)
+            .into_iter()
+            .flatten()
+            .filter(|(id, _)| state.instance(&app.id, id).is_none());
+        let sizes = launched.map(|(agent, it)| (agent, it.cpus, it.mem));
+        let sizes = sizes.chain(rooms.map(|(_, agent)| (agent.as_str(), app.cpus, app.mem)));
+        let smaller = sizes.filter(|(_, cpus, mem)| *cpus < ready.cpus || *mem < ready.mem);
+        let lack = |needed: f64, has: f64| (milli(needed) - milli(has)).try_into().unwrap_or(0);
+        for (agent, cpus, mem) in
+            smaller.take(state.wanted_instances(app).saturating_sub(kept.len()))
+        {
+            let rest = Resources::new()
+                .with_milli("cpus", lack(ready.cpus, cpus))
+                .with_milli("mem", lack(ready.mem, mem));
+            by_agent.entry(agent).or_default().add(&rest);
+        }
+        by_agent
     }
 }
 

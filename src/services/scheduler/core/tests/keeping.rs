@@ -31,9 +31,7 @@ fn agents_that_return_one_by_one_keep_their_instances() {
     for silence in [10, 900] {
         let mut simulation = running(4, checked(4));
         let before = task_ids(&simulation);
-        // The scheduler's checks fail before the master notices anything.
-        simulation.agents.iter_mut().for_each(|agent| agent.reachable = false);
-        simulation.wait(7.0).agents_silent(&[0, 1, 2, 3]).wait(silence.into()).failover();
+        simulation.agents_silent(&[0, 1, 2, 3]).wait(silence.into()).failover();
         (0..4).for_each(|agent| _ = simulation.agent_back(agent).run_for(8));
         assert_eq!(task_ids(simulation.run_for(30).expect_launches(4)), before);
     }
@@ -151,4 +149,22 @@ fn preemption_takes_the_highest_indexes() {
     let mut indexes = Vec::from_iter(state.instances_of(&id("/shard")).filter_map(|it| it.index));
     indexes.sort();
     assert_eq!(indexes, [0, 1, 2, 3, 4]);
+}
+
+#[test]
+fn a_smaller_release_leaves_the_room_for_its_rollback() {
+    let indexed =
+        json!({ "id": "/db", "cmd": "run", "labels": { "MESOFORM_STABLE_INDEX": "true" } });
+    for mut app in [database(1, 10), indexed] {
+        (app["cpus"], app["healthChecks"]) = (json!(3), json!([{}]));
+        app["labels"]["MESOFORM_DEADLINE_SECONDS"] = json!("30");
+        let mut simulation = running(1, app);
+        simulation.create(json!({ "id": "/wait", "cmd": "run", "cpus": 2 })).slow_kills = true;
+        simulation.put("/db", json!({ "cpus": 1 })).unwrap();
+        simulation.all_unhealthy = true;
+        simulation.settle().settle().all_unhealthy = false;
+        simulation.settle().expect_running("/db", 1).expect_running("/wait", 0);
+        simulation.put("/db", json!({ "cpus": 1 })).unwrap();
+        simulation.settle().expect_running("/wait", 1);
+    }
 }

@@ -214,3 +214,18 @@ fn a_number_that_autoscaling_overrides_gets_a_warning() {
     let warnings = deploy(simulation.scale("/web", 2), &app, true).warnings;
     assert!(warnings[0].contains("autoscaling is paused at 2"), "{warnings:?}");
 }
+
+#[test]
+fn a_version_without_a_record_is_tried_only_once() {
+    let mut simulation = with_good_version();
+    let good = simulation.state().apps["/web"].cmd.clone();
+    for cmd in ["bad", "worse"] {
+        simulation.force_put("/web", json!({ "cmd": cmd, "labels": {} })).unwrap();
+    }
+    simulation.records.retain(|key, _| !key.starts_with(crate::records::OUTCOMES));
+    for expected in [Some("bad".to_owned()), good] {
+        let deployment = simulation.failover().last_deployment_id.clone();
+        simulation.command(Command::Cancel { deployment, force: false }).unwrap();
+        assert_eq!(simulation.state().apps["/web"].cmd, expected);
+    }
+}

@@ -353,3 +353,12 @@ fn after_a_restore_an_instance_with_newer_volumes_serves_until_it_is_replaced() 
     assert_eq!(simulation.restore(&backup).wait(20.0).mounted_volumes(), data);
     assert_eq!(simulation.settle().expect_running("/db", 1).unused_paths(), ["data"]);
 }
+
+#[test]
+fn a_constraint_chooses_among_retained_volumes() {
+    for host in ["h1", "h2"] {
+        let (mut simulation, mut app) = (with_database(2), database(1, 100));
+        app["constraints"] = json!([["hostname", "IS", host]]);
+        assert_eq!(simulation.delete("/db").settle().create(app).settle().hosts("/db"), [host]);
+    }
+}

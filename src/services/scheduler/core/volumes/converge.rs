@@ -1,8 +1,9 @@
 //! Brings the instances of a resident app in line with its definition. Unlike other instances, they
 //! are restarted in place, and keep their volumes when the app is scaled down.
 
+use crate::core::constraints::PlacementRules;
 use crate::core::converge::{InstanceDiff, Ready, excess, kill_order};
-use crate::core::{Core, Now, Output, State};
+use crate::core::{Core, Now, Offer, Output, State};
 use crate::model::{AppDefinition, Claim, Goal, Instance, InstanceId};
 use mesoform_mesos::TaskState;
 use std::cmp::Reverse;
@@ -117,8 +118,8 @@ impl Core {
 }
 
 impl State {
-    /// The instances whose volumes `app` takes before it gets new ones: first those that ran without
-    /// other volumes, and of these the ones that ran last.
+    /// The instances whose volumes `app` takes before it gets new ones: preferably those that meet
+    /// its constraints, then those that ran without other volumes, then those that ran last.
     pub(in crate::core) fn instances_to_resume(
         &self,
         app: &AppDefinition,
@@ -137,8 +138,22 @@ impl State {
         let had_others = |i: &Instance| {
             i.volumes().iter().any(|it| !sizes.contains_key(it.container_path.as_str()))
         };
-        spare.sort_by_key(|i| {
-            (i.claim() == Some(Claim::Unknown), had_others(i), i.stopped_at.map(Reverse))
+        let rules = std::cell::LazyCell::new(|| PlacementRules::of(app));
+        let is_excluded = |i: &Instance| {
+            let agent = Offer {
+                host: i.host.clone(),
+                attributes: i.attributes.clone(),
+                ..Offer::default()
+            };
+            !rules.allow(&agent, &Default::default())
+        };
+        spare.sort_by_cached_key(|i| {
+            (
+                is_excluded(i),
+                i.claim() == Some(Claim::Unknown),
+                had_others(i),
+                i.stopped_at.map(Reverse),
+            )
         });
         // The volumes of several former apps with this id may have the same index.
         let mut indexes: BTreeSet<u32> = members.iter().filter_map(|i| i.index).collect();

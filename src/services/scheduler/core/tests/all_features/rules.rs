@@ -212,11 +212,8 @@ impl<'a> Rules<'a> {
             let index = cluster.indexes.get(task);
             let is_replaced = index.is_some()
                 && history.serving.keys().any(|it| cluster.indexes.get(it) == index);
-            if history.serving.len() < minimum
-                && !is_replaced
-                && !self.may_end.contains(task)
-                && !(is_bound && is_drained)
-            {
+            let is_allowed = is_replaced || self.may_end.contains(task) || is_bound && is_drained;
+            if history.serving.len() < minimum && !is_allowed {
                 let rule = match () {
                     () if is_restored => "a restore stops an instance",
                     () if !can_start && is_full => {

@@ -96,8 +96,7 @@ impl Simulation {
                 });
                 Input::ReadinessProbed(ReadinessProbeResult { instance, response })
             } else {
-                let cause = if reachable { "status 503" } else { mesoform_health::NO_CONNECTION };
-                let result = Some(if passes { Ok(()) } else { Err(cause.to_owned()) });
+                let result = Some(if passes { Ok(()) } else { Err("status 503".to_owned()) });
                 Input::Probed(ProbeResult { instance, index, result })
             };
             let output = self.core.handle(input, self.now);
