@@ -53,7 +53,7 @@ fn problem(found: &AppProblem, drained: &[DrainedHost]) -> HealthProblem {
     }
     let change = if found.is_update { "update" } else { "deployment" };
     let remedy = format!(
-        "{fix}; a change needs `mesoform app deploy --force`, and `mesoform app rollback {app}` \
+        "{fix}; a change needs `mesoform app deploy FILE --force`, and `mesoform app rollback {app}` \
          undoes the {change}"
     );
     HealthProblem::new(format!("the {change} of the app {app} is stuck: {cause}"), &remedy)

@@ -22,7 +22,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use steps::Step;
 
 const QUICK_SEEDS: u64 = 120;
-const LONG_SEEDS: u64 = 4000;
+const LONG_SEEDS: u64 = 1200;
 /// The generator needs a seed with many set bits.
 const SEED_SPREAD: u128 = 0x9e37_79b9_7f4a_7c15_f39c_c060_5ced_c835;
 

@@ -201,18 +201,26 @@ impl<'a> Rules<'a> {
         let current = view.state.effective_definition(&app.id).filter(|it| it.instances > 0);
         let Some(current) = current else { return history.serving.clear() };
         let is_restored = self.restored_at.seconds_until(cluster.now().wall) < 10.0;
+        let is_bound = matches!(app.kind, Kind::Volume | Kind::EveryAgent);
+        let is_drained =
+            |agent: usize| view.state.drained.contains_key(cluster.agents[agent].host.as_str());
+        // The user has drained its host, or has scaled its index away.
+        let must_go = |task: &String, agent: usize| {
+            is_bound && is_drained(agent) || cluster.indexes.get(task) >= Some(&current.instances)
+        };
         let is_reachable = |agent: &usize| cluster.agents[*agent].reachable;
         for (task, agent) in before.iter().filter(|(id, _)| !history.serving.contains_key(*id)) {
             let host = &cluster.agents[*agent];
-            let is_drained = view.state.drained.contains_key(host.host.as_str());
-            let is_full = host.attributes.contains_key(obstacle::ALL_TASKS);
-            let is_bound = matches!(app.kind, Kind::Volume | Kind::EveryAgent);
+            // A scale-down may stop an instance on any host.
+            let is_full = before.len() <= view.state.wanted_instances(&current)
+                && host.reachable
+                && host.attributes.contains_key(obstacle::ALL_TASKS);
             let can_start = !(Quality::of(&current).fits_nowhere() || is_bound && is_full);
             let minimum = minimum(app, &current, view, can_start);
             let index = cluster.indexes.get(task);
             let is_replaced = index.is_some()
                 && history.serving.keys().any(|it| cluster.indexes.get(it) == index);
-            let is_allowed = is_replaced || self.may_end.contains(task) || is_bound && is_drained;
+            let is_allowed = is_replaced || self.may_end.contains(task) || must_go(task, *agent);
             if history.serving.len() < minimum && !is_allowed {
                 let rule = match () {
                     () if is_restored => "a restore stops an instance",
@@ -231,8 +239,8 @@ impl<'a> Rules<'a> {
                 );
             }
             if app.kind != Kind::Preemptible
-                && !is_drained
-                && !is_full
+                && !is_drained(*agent)
+                && !host.attributes.contains_key(obstacle::ALL_TASKS)
                 && current.cpus <= 1.0
                 && !is_restored
             {
@@ -243,7 +251,7 @@ impl<'a> Rules<'a> {
         // A replaced instance on a silent agent is not brought back when its replacement ends.
         history.serving.retain(|id, agent| {
             is_reachable(agent)
-                || history.routed.is_empty()
+                || history.routed.is_empty() && !is_drained(*agent) && !must_go(id, *agent)
                 || history.routed.contains(id)
                 || is_recorded(cluster, view, id)
         });

@@ -48,6 +48,12 @@ impl<'a> Scenario<'a> {
     }
 
     pub fn perform(&mut self, step: &Step) {
+        // Agents must be up during a restore.
+        if matches!(step, Step::AgentSilent(_) | Step::AllAgentsSilent | Step::HostDies(_)) {
+            while self.cluster.core.view(self.cluster.now()).is_restoring {
+                self.run(2);
+            }
+        }
         self.rules.expect(step, &self.cluster);
         let (apps, cluster) = (self.apps, &mut self.cluster);
         let id = |app: usize| apps[app].id.clone();
