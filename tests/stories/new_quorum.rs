@@ -68,18 +68,17 @@ fn backup_and_restore() {
     web.expect_responding(3);
     rig.log(&format!("the app answered all {} probe requests", prober.expect_all_answered()));
 
-    // Restore the backup on empty hosts, with a new CA. `status` suggests these steps before the CA
-    // expires.
+    // These steps keep the data; `lost_ca_is_replaced_and_volumes_stay_long` runs them.
     let commands = commands_before_ca_expires(&rig, &cluster);
-    let [backup, down, restore] = &commands[..] else { panic!("{commands:?}") };
-    let last = rig.dir().join("last.backup").display().to_string();
-    run_mesoform(&cluster, &backup.replace("FILE", &last)).expect_success();
-    run_mesoform(&cluster, down).expect_success();
+    assert_eq!(commands, ["mesoform down --keep-data --delete-certs", "mesoform up"]);
+
+    // Restore the backup on empty hosts, with a new CA.
+    run_mesoform(&cluster, "mesoform down").expect_success();
     rig.log("`mesoform down` has finished");
     let ca = || std::fs::read(cluster.operator_dir().join("ca.crt")).unwrap();
     let old_ca = ca();
     std::fs::rename(cluster.operator_dir(), rig.dir().join("old-folder")).unwrap();
-    run_mesoform(&cluster, &restore.replace("FILE", &other)).expect_success();
+    run_mesoform(&cluster, &format!("mesoform restore {other}")).expect_success();
     let saved = cluster.etcdctl(&[&hosts[1]], &["get", "saved", "--print-value-only"]);
     assert_eq!(saved.expect_success().text(), "yes");
     web.expect_responding(2);

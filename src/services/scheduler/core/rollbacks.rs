@@ -56,6 +56,17 @@ impl Core {
             if self.has_reached_goal(&app) {
                 continue;
             }
+            // Removing an app gives its instances up, so a later deployment could start a second one.
+            let may_still_run = |app: &Arc<AppDefinition>| {
+                self.state
+                    .instances_of(&app.id)
+                    .any(|it| it.reservation.is_none() && self.waits_for_agent(it))
+            };
+            if self.created_apps(&id).iter().any(may_still_run) {
+                self.deployment_deadlines
+                    .set(&(id, app), Some(now.monotonic + Duration::from_secs(1)));
+                continue;
+            }
             let seconds = self.state.apps.get(&app).and_then(|app| app.deadline_seconds());
             let cause = self.view(now).why_unfinished(&app, now.wall);
             let reason = format!("{app} was not ready within {} s: {cause}", seconds.unwrap_or(0));

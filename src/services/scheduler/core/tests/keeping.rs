@@ -168,3 +168,13 @@ fn a_smaller_release_leaves_the_room_for_its_rollback() {
         simulation.settle().expect_running("/wait", 1);
     }
 }
+
+#[test]
+fn a_deadline_does_not_give_up_an_instance_with_a_disabled_strategy() {
+    let (mut simulation, mut app) = (Simulation::with_agents(2), checked(1));
+    app["unreachableStrategy"] = json!("disabled");
+    app["labels"]["MESOFORM_DEADLINE_SECONDS"] = json!("5");
+    simulation.all_unhealthy = true;
+    simulation.create(app).launch().agents_silent(&[0]).settle().expect_deploying();
+    assert_eq!(simulation.agent_back(0).settle().expect_deployed().task_count("/web"), 0);
+}

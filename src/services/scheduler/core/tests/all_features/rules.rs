@@ -75,10 +75,14 @@ impl<'a> Rules<'a> {
         self.wiped.extend(instance.volumes().iter().map(|it| it.persistence_id.clone()));
     }
 
+    pub fn forget_rooms(&mut self) {
+        self.histories.values_mut().for_each(|history| history.vacated = None);
+    }
+
     /// Gives up the expectations that `step` cancels.
     pub fn expect(&mut self, step: &Step, cluster: &Simulation) {
         if !matches!(step, Step::Run { .. } | Step::Demand { .. }) {
-            self.histories.values_mut().for_each(|history| history.vacated = None);
+            self.forget_rooms();
         }
         match step {
             Step::Restore | Step::CancelDeployment { .. } | Step::RevertRootGroup => {

@@ -203,6 +203,7 @@ impl<'a> Scenario<'a> {
             for task in self.cluster.tasks_where(|task| task.agent == agent) {
                 self.end_task(&task, TaskState::Gone);
             }
+            self.rules.forget_rooms();
             if has_new_id {
                 self.cluster.agent_back_with_new_id(agent);
             }
