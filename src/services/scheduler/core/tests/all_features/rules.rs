@@ -245,6 +245,7 @@ impl<'a> Rules<'a> {
             if app.kind != Kind::Preemptible
                 && !is_drained(*agent)
                 && !host.attributes.contains_key(obstacle::ALL_TASKS)
+                && history.serving.len() < view.state.wanted_instances(&current)
                 && current.cpus <= 1.0
                 && !is_restored
             {
