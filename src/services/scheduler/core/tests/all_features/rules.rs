@@ -75,10 +75,14 @@ impl<'a> Rules<'a> {
         self.wiped.extend(instance.volumes().iter().map(|it| it.persistence_id.clone()));
     }
 
+    pub fn forget_rooms(&mut self) {
+        self.histories.values_mut().for_each(|history| history.vacated = None);
+    }
+
     /// Gives up the expectations that `step` cancels.
     pub fn expect(&mut self, step: &Step, cluster: &Simulation) {
         if !matches!(step, Step::Run { .. } | Step::Demand { .. }) {
-            self.histories.values_mut().for_each(|history| history.vacated = None);
+            self.forget_rooms();
         }
         match step {
             Step::Restore | Step::CancelDeployment { .. } | Step::RevertRootGroup => {
@@ -201,18 +205,26 @@ impl<'a> Rules<'a> {
         let current = view.state.effective_definition(&app.id).filter(|it| it.instances > 0);
         let Some(current) = current else { return history.serving.clear() };
         let is_restored = self.restored_at.seconds_until(cluster.now().wall) < 10.0;
+        let is_bound = matches!(app.kind, Kind::Volume | Kind::EveryAgent);
+        let is_drained =
+            |agent: usize| view.state.drained.contains_key(cluster.agents[agent].host.as_str());
+        // The user has drained its host, or has scaled its index away.
+        let must_go = |task: &String, agent: usize| {
+            is_bound && is_drained(agent) || cluster.indexes.get(task) >= Some(&current.instances)
+        };
         let is_reachable = |agent: &usize| cluster.agents[*agent].reachable;
         for (task, agent) in before.iter().filter(|(id, _)| !history.serving.contains_key(*id)) {
             let host = &cluster.agents[*agent];
-            let is_drained = view.state.drained.contains_key(host.host.as_str());
-            let is_full = host.attributes.contains_key(obstacle::ALL_TASKS);
-            let is_bound = matches!(app.kind, Kind::Volume | Kind::EveryAgent);
+            // A scale-down may stop an instance on any host.
+            let is_full = before.len() <= view.state.wanted_instances(&current)
+                && host.reachable
+                && host.attributes.contains_key(obstacle::ALL_TASKS);
             let can_start = !(Quality::of(&current).fits_nowhere() || is_bound && is_full);
             let minimum = minimum(app, &current, view, can_start);
             let index = cluster.indexes.get(task);
             let is_replaced = index.is_some()
                 && history.serving.keys().any(|it| cluster.indexes.get(it) == index);
-            let is_allowed = is_replaced || self.may_end.contains(task) || is_bound && is_drained;
+            let is_allowed = is_replaced || self.may_end.contains(task) || must_go(task, *agent);
             if history.serving.len() < minimum && !is_allowed {
                 let rule = match () {
                     () if is_restored => "a restore stops an instance",
@@ -231,8 +243,9 @@ impl<'a> Rules<'a> {
                 );
             }
             if app.kind != Kind::Preemptible
-                && !is_drained
-                && !is_full
+                && !is_drained(*agent)
+                && !host.attributes.contains_key(obstacle::ALL_TASKS)
+                && history.serving.len() < view.state.wanted_instances(&current)
                 && current.cpus <= 1.0
                 && !is_restored
             {
@@ -243,7 +256,7 @@ impl<'a> Rules<'a> {
         // A replaced instance on a silent agent is not brought back when its replacement ends.
         history.serving.retain(|id, agent| {
             is_reachable(agent)
-                || history.routed.is_empty()
+                || history.routed.is_empty() && !is_drained(*agent) && !must_go(id, *agent)
                 || history.routed.contains(id)
                 || is_recorded(cluster, view, id)
         });
