@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 /// The order within `src/provision`: each crate may import those after it.
 const PROVISION: &[&str] = &[
     "playbook",
+    "jinja",
     "modules",
     "provider",
     "machines",
@@ -22,6 +23,7 @@ const PROVISION: &[&str] = &[
     "template",
     "inventory",
     "yaml",
+    "value",
 ];
 /// The order within `src/base`.
 const BASE: &[&str] = &[
