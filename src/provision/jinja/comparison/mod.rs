@@ -1,0 +1,1 @@
+//! Compares generated expressions with Ansible.
