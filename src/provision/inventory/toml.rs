@@ -82,6 +82,6 @@ impl<'a> Converter<'a> {
         };
         let is_quoted = matches!(value, Toml::String(_));
         let source_text = value.span().filter(|_| !is_quoted).and_then(|span| self.text.get(span));
-        Node { data, source_text: source_text.map(Into::into), at }
+        Node { data, source_text: source_text.map(Into::into), stored: None, at }
     }
 }

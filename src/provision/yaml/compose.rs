@@ -1,9 +1,11 @@
 //! Builds nodes from the events of a YAML parser.
 
 use crate::pyyaml::{parser, standardized};
-use crate::tag::tagged;
+use crate::scalar::beyond_json;
+use crate::tag::{tagged, tagged_beyond_json};
 use crate::{Data, Entry, Node, Position, ReadTag, plain_scalar};
 use indexmap::IndexMap;
+use mesoform_value::Value as Typed;
 use serde_json::Value;
 use serde_saphyr::granit_parser::{
     Event, Marker, Parser, ScalarStyle, ScanError, Span, StrInput, Tag,
@@ -136,7 +138,14 @@ impl<'a> Composer<'a> {
                 let is_typed = is_plain && tag.is_none();
                 let value = if is_typed { plain_scalar(text) } else { text.into() };
                 let data = self.with_tag(Data::Plain(value), tag.as_deref(), span)?;
-                (Node { data, source_text: is_plain.then(|| Box::from(text)), at }, anchor)
+                let typed = match (&data, tag.as_deref()) {
+                    (Data::Plain(Value::Number(_)), _) => None,
+                    (_, Some(tag)) => tagged_beyond_json(tag, text),
+                    (_, None) if is_plain => beyond_json(text),
+                    (_, None) => None,
+                };
+                let stored = typed.as_ref().and_then(stored_key);
+                (Node { data, source_text: is_plain.then(|| Box::from(text)), stored, at }, anchor)
             }
             Event::SequenceStart(_, anchor, tag) => {
                 let data = Data::List(self.sequence()?);
@@ -222,35 +231,36 @@ impl<'a> Composer<'a> {
             }
             let is_merge =
                 matches!(&event, Event::Scalar(text, ScalarStyle::Plain, ..) if text == "<<");
-            let (key, non_text_source) = self.key(event, &span)?;
+            let entry = self.key(event, &span)?;
             let (event, value_span) = self.next_or_error()?;
             let node = self.node(event, &value_span)?;
             if is_merge {
                 merged.extend(merged_entries(node, &value_span)?);
             } else {
-                explicit.push(Entry { key, non_text_source, at: position(&span.start), node });
+                explicit.push(Entry { node, ..entry });
             }
         }
     }
 
-    /// Returns a key, and its source text if it is not a string.
-    fn key(
-        &mut self,
-        event: Event<'a>,
-        span: &Span,
-    ) -> Result<(String, Option<Box<str>>), YamlError> {
+    /// Reads a key. The value of the entry is null.
+    fn key(&mut self, event: Event<'a>, span: &Span) -> Result<Entry, YamlError> {
+        let at = position(&span.start);
+        let node = Node::new(Data::Plain(Value::Null), at);
         // Fast path that avoids a copy: nearly all keys are plain strings without an anchor (0) or a tag.
         if let Event::Scalar(text, ScalarStyle::Plain, 0, None) = &event
             && let Value::String(key) = plain_scalar(text)
+            && beyond_json(text).is_none()
         {
-            return Ok((key, None));
+            return Ok(Entry::new(key, at, node));
         }
         let key = self.node(event, span)?;
-        let non_text_source = match &key.data {
-            Data::Plain(Value::String(_)) => None,
-            _ => key.source_text.clone(),
+        let (non_text_source, typed_key) = match &key.data {
+            Data::Plain(value) if !value.is_string() => {
+                (key.source_text.clone(), stored_key(&Typed::from_stored(value)))
+            }
+            _ => (None, key.stored.clone()),
         };
-        Ok((key_text(key, span)?, non_text_source))
+        Ok(Entry { key: key_text(key, span)?, non_text_source, typed_key, at, node })
     }
 
     /// Keeps the last entry of each key, in the place of the first, as in Python. The first
@@ -258,12 +268,13 @@ impl<'a> Composer<'a> {
     /// duplicate.
     fn distinct(&mut self, entries: Vec<Entry>, merged_count: usize) -> Vec<Entry> {
         let is_distinct = if entries.len() <= MAX_COMPARED_KEYS {
-            let is_new =
-                |at: usize| entries[..at].iter().all(|earlier| earlier.key != entries[at].key);
+            let is_new = |at: usize| {
+                entries[..at].iter().all(|earlier| earlier.stored_key() != entries[at].stored_key())
+            };
             (1..entries.len()).all(is_new)
         } else {
             let mut keys = HashSet::with_capacity(entries.len());
-            entries.iter().all(|entry| keys.insert(entry.key.as_str()))
+            entries.iter().all(|entry| keys.insert(entry.stored_key()))
         };
         if is_distinct {
             return entries;
@@ -272,7 +283,7 @@ impl<'a> Composer<'a> {
             IndexMap::with_capacity(entries.len());
         for (number, entry) in entries.into_iter().enumerate() {
             let second = entry.at;
-            let earlier = last_entries.insert(entry.key.clone(), (number, entry));
+            let earlier = last_entries.insert(entry.stored_key().to_owned(), (number, entry));
             if let Some((_, Entry { key, at: first, .. })) =
                 earlier.filter(|(number, _)| *number >= merged_count)
             {
@@ -305,6 +316,10 @@ fn merged_entries(node: Node, span: &Span) -> Result<Vec<Entry>, YamlError> {
         }
     }
     Ok(entries)
+}
+
+fn stored_key(scalar: &Typed) -> Option<Box<str>> {
+    scalar.to_stored_key().ok().map(String::into_boxed_str)
 }
 
 fn key_text(key: Node, span: &Span) -> Result<String, YamlError> {

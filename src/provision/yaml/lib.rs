@@ -10,8 +10,10 @@ mod scalar;
 mod tag;
 #[cfg(test)]
 mod tests;
+mod timestamp;
 
 pub use compose::{Document, Duplicate, YamlError, document};
 pub use node::{Data, Entry, Node, Position};
 pub use scalar::plain_scalar;
-pub use tag::ReadTag;
+pub use tag::{ReadTag, read_binary};
+pub use timestamp::timestamp;

@@ -1,4 +1,4 @@
-use crate::{Data, document};
+use crate::{Data, document, read_binary};
 use serde_json::{Value, json};
 
 /// Reads a document in which strings can have the tag `!marked`.
@@ -38,6 +38,42 @@ fn tags_determine_the_types_of_values() {
         "s": ["a", 2], "t": [["a", 1], [2, ["b"]]], "u": [["a", 1], ["a", 2]],
     });
     assert_eq!(read(text), Ok(expected));
+}
+
+#[test]
+fn only_the_stored_form_has_the_types_that_json_lacks() {
+    for (text, plain, stored) in [
+        ("0x10000000000000000", r#""0x10000000000000000""#, r#""~i18446744073709551616""#),
+        (
+            "[-.inf, !!float nan, '.inf']",
+            r#"["-.inf","nan",".inf"]"#,
+            r#"["~f-inf","~fnan",".inf"]"#,
+        ),
+        (
+            "[2001-12-14, 2001-1-4]",
+            r#"["2001-12-14","2001-1-4"]"#,
+            r#"["~d2001-12-14","2001-1-4"]"#,
+        ),
+        ("!!str 2001-12-14", r#""2001-12-14""#, r#""2001-12-14""#),
+        (
+            "2001-1-4 2:59:43.1 -5",
+            r#""2001-1-4 2:59:43.1 -5""#,
+            r#""~m2001-01-04T02:59:43.100000-05:00""#,
+        ),
+        ("!!binary YWI=", r#""ab""#, r#""~bab""#),
+        ("{80: a, '80': b, 0x50: c}", r#"{"80":"b"}"#, r#"{"~i80":"c","80":"b"}"#),
+        (
+            "{on: 1, ~: 2, <<: {1.5: 3}}",
+            r#"{"1.5":3,"true":1,"null":2}"#,
+            r#"{"~f1.5":3,"~ttrue":1,"~nnull":2}"#,
+        ),
+        ("{2001-12-14: 1}", r#"{"2001-12-14":1}"#, r#"{"~d2001-12-14":1}"#),
+    ] {
+        let top = document(text, read_binary).unwrap().unwrap().top;
+        assert_eq!(top.has_more_types(), plain != stored, "{text}");
+        assert_eq!(top.clone().into_value().to_string(), plain);
+        assert_eq!(top.into_stored().to_string().replace('\u{10ff00}', "~"), stored);
+    }
 }
 
 #[test]
