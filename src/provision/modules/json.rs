@@ -1,6 +1,8 @@
 //! JSON as Python's `json.dumps` writes it, with its spaces, line breaks and escapes.
 
+use mesoform_value::{MixedTypes, Value as Typed, float_text, stored, text};
 use serde_json::{Map, Value};
+use std::cmp::Ordering;
 use std::fmt::Write as _;
 
 /// Maximum number of spaces per nesting level. Playbooks can set any number, and huge ones would overflow.
@@ -18,6 +20,7 @@ pub struct JsonStyle {
 }
 
 impl JsonStyle {
+    /// Writes a value in the stored form. As in Ansible, dates and bytes become strings.
     pub fn write(self, value: &Value) -> String {
         let mut out = String::new();
         self.write_value(value, 0, &mut out);
@@ -26,7 +29,11 @@ impl JsonStyle {
 
     fn write_value(self, value: &Value, depth: usize, out: &mut String) {
         match value {
-            Value::String(text) => self.write_text(text, out),
+            Value::String(text) => match literal(text) {
+                Some(literal) => out.push_str(literal),
+                None => self.write_text(stored::plain_text(text), out),
+            },
+            Value::Number(number) if number.is_f64() => out.extend(number.as_f64().map(float_text)),
             Value::Array(items) => {
                 self.write_items('[', items.iter(), ']', depth, out, |style, item, out| {
                     style.write_value(item, depth + 1, out);
@@ -40,7 +47,10 @@ impl JsonStyle {
                     depth,
                     out,
                     |style, entry, out| {
-                        style.write_text(entry.0, out);
+                        style.write_text(
+                            literal(entry.0).unwrap_or(stored::plain_text(entry.0)),
+                            out,
+                        );
                         out.push_str(": ");
                         style.write_value(entry.1, depth + 1, out);
                     },
@@ -53,7 +63,7 @@ impl JsonStyle {
     fn entries(self, map: &Map<String, Value>) -> Vec<(&String, &Value)> {
         let mut entries: Vec<_> = map.iter().collect();
         if self.is_sorted {
-            entries.sort_by_key(|(key, _)| *key);
+            entries.sort_by(|(a, _), (b, _)| key_order(a, b));
         }
         entries
     }
@@ -105,7 +115,11 @@ impl JsonStyle {
                 '\t' => out.push_str("\\t"),
                 '\u{8}' => out.push_str("\\b"),
                 '\u{c}' => out.push_str("\\f"),
-                c if c < ' ' || (!c.is_ascii() && !self.keeps_unicode) => {
+                c if c < ' ' || (c > '~' && !self.keeps_unicode) => {
+                    if let Some(byte) = text::escaped_byte(c) {
+                        out.push_str(&format!("\\udc{byte:02x}"));
+                        continue;
+                    }
                     let mut units = [0; 2];
                     for unit in c.encode_utf16(&mut units) {
                         out.push_str(&format!("\\u{unit:04x}"));
@@ -115,6 +129,34 @@ impl JsonStyle {
             }
         }
         out.push('"');
+    }
+}
+
+/// The JSON of a tagged string, unless that is a string, too.
+fn literal(stored: &str) -> Option<&str> {
+    match (
+        stored::is_tagged(stored).then(|| Typed::from_stored_key(stored))?,
+        stored::plain_text(stored),
+    ) {
+        (Typed::Float(_), "nan") => Some("NaN"),
+        (Typed::Float(_), "inf") => Some("Infinity"),
+        (Typed::Float(_), "-inf") => Some("-Infinity"),
+        (Typed::None | Typed::Bool(_) | Typed::Int(_) | Typed::Float(_), text) => Some(text),
+        _ => None,
+    }
+}
+
+/// Numbers by their values, then all other keys by their texts.
+fn key_order(a: &str, b: &str) -> Ordering {
+    let number = |key: &str| {
+        let is_ordered = stored::is_tagged(key) && stored::plain_text(key) != "nan";
+        is_ordered.then(|| Typed::from_stored_key(key)).filter(Typed::is_number)
+    };
+    match (number(a), number(b)) {
+        (Some(a), Some(b)) => {
+            a.compare(&b, MixedTypes::Refused).ok().flatten().unwrap_or(Ordering::Equal)
+        }
+        (x, y) => (x.is_none(), stored::plain_text(a)).cmp(&(y.is_none(), stored::plain_text(b))),
     }
 }
 
@@ -131,6 +173,13 @@ pub(crate) fn first_object(text: &str) -> Option<Map<String, Value>> {
 mod tests {
     use super::JsonStyle;
     use serde_json::json;
+
+    #[test]
+    fn typed_keys_are_sorted_by_their_values() {
+        let value = json!({"a": "\u{10ff00}d2024-01-02", "\u{10ff00}i10": 1, "\u{10ff00}f5.5": 2});
+        let text = JsonStyle { is_sorted: true, ..JsonStyle::default() }.write(&value);
+        assert_eq!(text, r#"{"5.5": 2, "10": 1, "a": "2024-01-02"}"#);
+    }
 
     #[test]
     fn json_is_written_as_python_writes_it() {
