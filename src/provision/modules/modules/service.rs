@@ -1,4 +1,4 @@
-use super::systemd::{Systemd, WantedState};
+use super::systemd::{Systemd, WantedState, link_kinds};
 use crate::error::Result;
 use crate::{Argument, Arguments, Command, Module, ModuleError, Outcome, System};
 use std::path::Path;
@@ -150,15 +150,6 @@ fn set_enabled(
         system.run_change(&Command::new("update-rc.d").args([name, *verb]))?;
     }
     Ok(true)
-}
-
-/// The first letters of the service's symlinks in the `rc?.d` folders below `etc`: `S` starts the service, and `K`
-/// stops it.
-fn link_kinds(etc: &Path, name: &str, system: &System) -> Vec<char> {
-    let folders = "0123456S".chars().map(|level| etc.join(format!("rc{level}.d")));
-    let links = folders.flat_map(|folder| system.names(&folder).unwrap_or_default());
-    let links = links.filter(|link| link.get(3..) == Some(name));
-    links.filter_map(|link| link.chars().next()).collect()
 }
 
 /// The subcommands of `update-rc.d` that enable or disable a service. `defaults` creates missing

@@ -1,6 +1,7 @@
 use crate::error::Result;
-use crate::{Argument, Arguments, Command, Module, ModuleError, Outcome, Output, Rule, System};
+use crate::{Argument, Arguments, Command, Module, ModuleError, Outcome, Rule, System};
 use serde_json::{Map, Value};
+use std::path::Path;
 
 /// Manages a systemd unit.
 pub struct Systemd;
@@ -89,9 +90,24 @@ impl Systemctl {
         command.args([format!("--{}", self.scope)]).args(args)
     }
 
-    /// Asks whether a unit starts at boot. The output is a word such as `enabled` or `masked`.
-    fn query_enabled(&self, unit: &str, system: &System) -> Result<Output> {
-        system.query(&self.command(&["is-enabled", "--", unit]))
+    fn is_masked(&self, unit: &str, system: &System) -> Result<bool> {
+        Ok(system.query(&self.command(&["is-enabled", "--", unit]))?.text().trim() == "masked")
+    }
+
+    /// Whether a unit starts at boot, by Ansible's rules. With `-l`, the unit's symlinks follow its state. So an alias
+    /// of a unit with such links counts as enabled; systemd would refuse to enable it.
+    fn is_enabled(&self, unit: &str, system: &System) -> Result<bool> {
+        let output = system.query(&self.command(&["is-enabled", "-l", "--", unit]))?;
+        let text = output.text();
+        Ok(match output.code {
+            0 => !matches!(text.trim(), "enabled-runtime" | "indirect" | "alias"),
+            1 if self.scope == "system" && !text.trim().ends_with("disabled") => {
+                let name = unit.trim_end_matches(".service");
+                has_init_script(unit, system)
+                    && link_kinds(Path::new("/etc"), name, system).contains(&'S')
+            }
+            _ => false,
+        })
     }
 
     /// Compares the unit with the wanted state, and changes what differs.
@@ -110,16 +126,12 @@ impl Systemctl {
         }
         let property = |name: &str| status.get(name).and_then(Value::as_str).unwrap_or_default();
         let mut changed = false;
-        if let Some(masked) = wanted.is_masked {
-            let is_masked = match is_offline {
-                true => self.query_enabled(&unit, system)?.text().trim() == "masked",
-                false => property("LoadState") == "masked",
-            };
-            if masked != is_masked {
-                let verb = if masked { "mask" } else { "unmask" };
-                system.run_change(&self.command(&[verb, "--", &unit]))?;
-                changed = true;
-            }
+        if let Some(masked) = wanted.is_masked
+            && masked != self.is_masked(&unit, system)?
+        {
+            let verb = if masked { "mask" } else { "unmask" };
+            system.run_change(&self.command(&[verb, "--", &unit]))?;
+            changed = true;
         }
         let is_found = !matches!(property("LoadState"), "not-found" | "error" | "bad-setting")
             || has_init_script(&unit, system);
@@ -137,11 +149,7 @@ impl Systemctl {
         }
         let mut outcome = Outcome::new(false).with("name", name);
         if let Some(enabled) = wanted.is_enabled {
-            let output = self.query_enabled(&unit, system)?;
-            let word = output.text().trim().to_owned();
-            let is_enabled = output.is_success()
-                && !matches!(word.as_str(), "enabled-runtime" | "indirect" | "alias");
-            if is_enabled != enabled {
+            if self.is_enabled(&unit, system)? != enabled {
                 let verb = if enabled { "enable" } else { "disable" };
                 let mut args = vec![verb];
                 args.extend(wanted.force.then_some("--force"));
@@ -186,8 +194,17 @@ impl Systemctl {
 /// Whether a SysV script exists. Until its next `daemon-reload`, systemd may have no unit for it.
 fn has_init_script(unit: &str, system: &System) -> bool {
     let name = unit.trim_end_matches(".service");
-    let script = std::path::Path::new("/etc/init.d").join(name);
+    let script = Path::new("/etc/init.d").join(name);
     system.lstat(&script).is_ok_and(|file| file.is_some())
+}
+
+/// The first letters of the service's symlinks in the `rc?.d` folders below `etc`: `S` starts the service, and `K`
+/// stops it.
+pub fn link_kinds(etc: &Path, name: &str, system: &System) -> Vec<char> {
+    let folders = "0123456S".chars().map(|level| etc.join(format!("rc{level}.d")));
+    let links = folders.flat_map(|folder| system.names(&folder).unwrap_or_default());
+    let links = links.filter(|link| link.get(3..) == Some(name));
+    links.filter_map(|link| link.chars().next()).collect()
 }
 
 fn properties(text: &str) -> Map<String, Value> {

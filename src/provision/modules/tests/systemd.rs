@@ -9,7 +9,9 @@ use std::os::unix::fs::PermissionsExt as _;
 const SYSTEMCTL: &str = "#!/bin/sh
 case $1 in
 show) cat \"$HOME/shown\" ;;
-is-enabled) echo disabled && exit 1 ;;
+is-enabled)
+    grep -q Id=other \"$HOME/shown\" || { echo disabled; exit 1; }
+    echo alias; [ $2 != -l ] || echo '  /etc/systemd/system/web.service' ;;
 *) echo \"$*\" >>\"$HOME/log\" ;;
 esac
 ";
@@ -58,4 +60,12 @@ fn invalid_and_missing_units_are_reported() {
     assert!(message.contains("has a bad setting"), "{message}");
     let missing = run("LoadState=not-found\n", json!({ "state": "started" })).0;
     assert_eq!(missing["msg"], "Could not find the requested service web: host");
+}
+
+#[test]
+fn an_alias_counts_as_enabled() {
+    let (result, commands) =
+        run("LoadState=loaded\nId=other.service\n", json!({ "enabled": true }));
+    assert_eq!((&result["changed"], &result["enabled"]), (&json!(false), &json!(true)));
+    assert_eq!(commands, "");
 }
