@@ -17,6 +17,9 @@ const USERS: &str = "\
   tasks:
     - {whoami: {}, register: login}
     - {whoami: {}, register: homeless, become: true, become_user: nobody}
+    - {user: {name: guest}, become: true}
+    - {whoami: {}, become: true, become_user: guest}
+    - {command: userdel guest, become: true}
     - {whoami: {}, register: job, become: true, async: 60, poll: 0}
     - {async_status: {jid: '{{ job.ansible_job_id }}'}, become: true, register: job, until: job.finished, retries: 300, delay: 0.2}
     - debug: {msg: '{{ login.user }} {{ homeless.user }} {{ job.user }}'}

@@ -2,7 +2,8 @@
 
 use crate::error::Result;
 use crate::system::{Attributes, Context};
-use crate::{Argument, ArgumentKind, ModuleError};
+use crate::{Argument, ArgumentKind, JsonStyle, ModuleError, read_json};
+use mesoform_value::{float_text, stored};
 use serde_json::{Map, Value};
 use std::path::PathBuf;
 
@@ -10,7 +11,10 @@ use std::path::PathBuf;
 #[derive(Debug, Clone)]
 pub struct Arguments {
     declared: &'static [&'static [Argument]],
+    /// Without the tags of the stored form: large integers and dates are strings.
     values: Map<String, Value>,
+    /// The lists and mappings with their tags.
+    typed: Map<String, Value>,
     home: String,
 }
 
@@ -22,7 +26,7 @@ impl Arguments {
         task_arguments: Map<String, Value>,
         home: &str,
     ) -> Result<Self> {
-        let mut values = Map::new();
+        let (mut values, mut typed) = (Map::new(), Map::new());
         for (name, value) in task_arguments {
             let argument = find_argument(declared, &name)
                 .ok_or_else(|| unknown_argument(module_name, declared, &name))?;
@@ -30,7 +34,10 @@ impl Arguments {
                 continue;
             }
             let name = if argument.is_prefix { name } else { argument.name.to_owned() };
-            values.insert(name, validate_choice(argument, value)?);
+            values.insert(name.clone(), validate_choice(argument, stored::plain(&value))?);
+            if value.is_array() || value.is_object() {
+                typed.insert(name, value);
+            }
         }
         let missing: Vec<&str> = all_arguments(declared)
             .filter(|argument| argument.is_required && !values.contains_key(argument.name))
@@ -39,7 +46,7 @@ impl Arguments {
         if !missing.is_empty() {
             return Err(ModuleError::Missing { names: missing.join(", ") });
         }
-        let arguments = Self { declared, values, home: home.to_owned() };
+        let arguments = Self { declared, values, typed, home: home.to_owned() };
         arguments.check_types()?;
         Ok(arguments)
     }
@@ -83,6 +90,11 @@ impl Arguments {
     /// The unconverted value from the task. Ignores the default.
     pub fn any(&self, name: &str) -> Option<&Value> {
         self.values.get(name)
+    }
+
+    /// A list or mapping as JSON. `None` for other values.
+    pub fn json(&self, name: &str) -> Option<String> {
+        self.typed.get(name).map(|value| JsonStyle::default().write(value))
     }
 
     /// The value as a string, falling back to the default.
@@ -292,11 +304,14 @@ fn validate_choice(argument: &Argument, value: Value) -> Result<Value> {
 /// Formats a string, number or boolean like Python's `str`. Null becomes an empty string; lists and maps become JSON.
 pub fn text_of(value: &Value) -> String {
     match value {
-        Value::String(text) => text.clone(),
+        Value::String(text) => stored::plain_text(text).to_owned(),
+        Value::Number(number) if number.is_f64() => {
+            number.as_f64().map(float_text).unwrap_or_default()
+        }
         Value::Bool(true) => "True".to_owned(),
         Value::Bool(false) => "False".to_owned(),
         Value::Null => String::new(),
-        other => other.to_string(),
+        other => stored::plain(other).to_string(),
     }
 }
 
@@ -349,7 +364,7 @@ fn map_of(value: &Value) -> Option<Map<String, Value>> {
     match value {
         Value::Object(map) => Some(map.clone()),
         Value::String(text) if text.trim_start().starts_with('{') => {
-            serde_json::from_str(text).ok()
+            stored::plain(&read_json(text).ok()?).as_object().cloned()
         }
         Value::String(text) => {
             let pairs = text.split([',', ' ']).filter(|pair| !pair.is_empty());

@@ -2,9 +2,9 @@
 //! prints a JSON object.
 
 use crate::error::Result;
-use crate::json::first_object;
 use crate::system::private_folder;
-use crate::{Command, JsonStyle, ModuleError, Outcome, System, text_of};
+use crate::{Command, JsonStyle, ModuleError, Outcome, System, printed_result};
+use mesoform_value::text::{from_bytes, to_bytes};
 use serde_json::{Map, Value, json};
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
@@ -31,7 +31,7 @@ pub fn run(name: &str, arguments: Map<String, Value>, system: &mut System) -> Re
     let content = system.attachments.first().and_then(|file| file.content.clone());
     let mut content =
         content.ok_or_else(|| ModuleError::new(format!("the module {name} was not found")))?;
-    let text = std::str::from_utf8(&content).ok().map(str::to_owned);
+    let text = (!content.contains(&0)).then(|| from_bytes(&content).into_owned());
     let folder = private_folder()?;
     let mut all_arguments = arguments;
     for (name, value) in [
@@ -53,13 +53,14 @@ pub fn run(name: &str, arguments: Map<String, Value>, system: &mut System) -> Re
     let is_embedded = text.as_ref().is_some_and(|text| text.contains(ARGUMENTS_PLACEHOLDER));
     let arguments_text = match &text {
         Some(text) if is_embedded => {
-            content = text.replace(ARGUMENTS_PLACEHOLDER, &json_arguments).into_bytes();
+            content = to_bytes(&text.replace(ARGUMENTS_PLACEHOLDER, &json_arguments)).into_owned();
             None
         }
         // Without the `WANT_JSON` marker, a module expects `name='value'` pairs.
         Some(text) if !text.contains("WANT_JSON") => {
             let word = |(name, value): (&String, &Value)| {
-                let value = text_of(value).replace('\'', "'\"'\"'");
+                let value = mesoform_value::Value::from_stored(value).to_text().unwrap_or_default();
+                let value = value.replace('\'', "'\"'\"'");
                 format!("{name}='{value}'")
             };
             Some(all_arguments.iter().map(word).collect::<Vec<_>>().join(" "))
@@ -69,19 +70,7 @@ pub fn run(name: &str, arguments: Map<String, Value>, system: &mut System) -> Re
     write_files(&program, &content, &arguments_file, arguments_text.as_deref())?;
     let file = arguments_text.is_some().then(|| arguments_file.display().to_string());
     let output = system.run(&command(&program, text.as_deref(), system)?.args(file))?;
-    let stdout = output.text();
-    match first_object(&stdout) {
-        Some(mut fields) => {
-            let changed = fields.remove("changed").is_some_and(|changed| changed == json!(true));
-            Ok(Outcome::new(changed).with_all(fields))
-        }
-        None => Err(ModuleError::new(
-            "MODULE FAILURE: No start of json char found\nSee stdout/stderr for the exact error",
-        )
-        .with("module_stdout", stdout)
-        .with("module_stderr", output.error_text())
-        .with("rc", output.code)),
-    }
+    printed_result::parse(&output)
 }
 
 /// The command that runs a module. As in Ansible, `#!/usr/bin/python` stands for the Python that the host has.
@@ -104,6 +93,8 @@ fn write_files(
 ) -> Result<()> {
     fs::write(program, content)
         .and_then(|()| fs::set_permissions(program, fs::Permissions::from_mode(0o700)))
-        .and_then(|()| arguments_text.map_or(Ok(()), |text| fs::write(arguments_file, text)))
+        .and_then(|()| {
+            arguments_text.map_or(Ok(()), |text| fs::write(arguments_file, to_bytes(text)))
+        })
         .map_err(ModuleError::io("cannot write", program))
 }

@@ -3,6 +3,7 @@
 use crate::error::Result;
 use crate::{Argument, Arguments, ModuleError, System, text_of};
 use mesoform_download::{ClientSettings, Proxies, Trust};
+use mesoform_value::text::from_bytes;
 use percent_encoding::percent_decode_str;
 use reqwest::{Method, RequestBuilder, Response};
 use std::ffi::OsString;
@@ -260,7 +261,7 @@ fn read_file(
 fn without_body(response: &Response) -> HttpResponse {
     let status = response.status();
     let header = |(name, value): (&reqwest::header::HeaderName, &reqwest::header::HeaderValue)| {
-        (name.as_str().to_owned(), String::from_utf8_lossy(value.as_bytes()).into_owned())
+        (name.as_str().to_owned(), from_bytes(value.as_bytes()).into_owned())
     };
     HttpResponse {
         status: status.as_u16(),

@@ -160,15 +160,6 @@ fn key_order(a: &str, b: &str) -> Ordering {
     }
 }
 
-/// The first JSON object in an output that may have other lines around it.
-pub(crate) fn first_object(text: &str) -> Option<Map<String, Value>> {
-    text.match_indices('{').find_map(|(at, _)| {
-        let mut values =
-            serde_json::Deserializer::from_str(&text[at..]).into_iter::<Map<String, Value>>();
-        values.next()?.ok()
-    })
-}
-
 #[cfg(test)]
 mod tests {
     use super::JsonStyle;

@@ -31,6 +31,7 @@ mod outcome;
 mod package_changes;
 mod password_hash;
 mod pattern;
+mod printed_result;
 mod python;
 mod registry;
 mod rule;
@@ -58,7 +59,10 @@ pub use outcome::{Diff, Outcome};
 pub use package_changes::{CHANGED_PACKAGES, PACKAGE_ARGUMENTS};
 pub use password_hash::{password_hash, salt_length};
 pub use pattern::{Pattern, expand_replacement};
-pub use python::{MISSING_PACKAGES, PythonArchive, PythonCall, PythonModule, PythonPackage};
+pub use printed_result::SECRETS;
+pub use python::{
+    MISSING_PACKAGES, PythonArchive, PythonCall, PythonModule, PythonPackage, PythonServers,
+};
 pub use registry::{ALL, find, names};
 pub use rule::Rule;
 pub use shell_words::split_words;

@@ -3,6 +3,7 @@
 use base64::Engine as _;
 use base64::engine::{GeneralPurpose, general_purpose::NO_PAD};
 use blowfish::Blowfish;
+use mesoform_value::text::to_bytes;
 use ring::digest::{Algorithm, Context, SHA256, SHA512};
 
 /// The base64 alphabet of `crypt`.
@@ -38,7 +39,7 @@ pub fn password_hash(
         return Err(format!("a salt has at most {SALT_LENGTH} characters of ./0-9A-Za-z"));
     }
     let rounds = rounds.unwrap_or(default_rounds).clamp(1_000, 999_999_999);
-    let hash = encode(&digest(algorithm, password.as_bytes(), salt.as_bytes(), rounds));
+    let hash = encode(&digest(algorithm, &to_bytes(password), salt.as_bytes(), rounds));
     let rounds_field =
         if rounds == IMPLICIT_ROUNDS { String::new() } else { format!("rounds={rounds}$") };
     Ok(format!("${id}${rounds_field}{salt}${hash}"))
@@ -50,7 +51,7 @@ fn bcrypt(password: &str, salt: &str, cost: u64) -> Result<String, String> {
     let base64 = GeneralPurpose::new(&base64::alphabet::BCRYPT, config);
     let salt = base64.decode(salt).ok().filter(|salt| salt.len() == 16);
     let salt = salt.ok_or("a salt for bcrypt has 22 characters of ./0-9A-Za-z")?;
-    let key: Vec<u8> = password.bytes().chain([0]).take(72).collect();
+    let key: Vec<u8> = to_bytes(password).iter().copied().chain([0]).take(72).collect();
     let mut cipher = Blowfish::bc_init_state();
     cipher.salted_expand_key(&salt, &key);
     for _ in 0..1u64 << cost {
@@ -69,7 +70,7 @@ fn bcrypt(password: &str, salt: &str, cost: u64) -> Result<String, String> {
 
 /// The encoded digest of a SHA-256 crypt hash, without the salt and number of rounds.
 pub(crate) fn sha256_crypt_digest(password: &str, salt: &[u8], rounds: u64) -> String {
-    encode(&digest(&SHA256, password.as_bytes(), salt, rounds))
+    encode(&digest(&SHA256, &to_bytes(password), salt, rounds))
 }
 
 fn digest(algorithm: &'static Algorithm, password: &[u8], salt: &[u8], rounds: u64) -> Vec<u8> {

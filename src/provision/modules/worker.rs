@@ -1,12 +1,12 @@
 //! Runs a module call in this process, or in a process of another user.
 
 use crate::package_changes::PackageChanges;
-use crate::system::{PredictedFiles, absolute, current_user};
+use crate::system::{PredictedFiles, absolute, current_user, path_of};
 use crate::user_process::{CallResult, Request};
 use crate::{
     Arguments, Become, Call, ForwardedFiles, Messages, ModuleError, OfferedFiles, OperatorFiles,
-    Outcome, System, UnflushedFiles, UserProcesses, background, custom_module, fetch, find,
-    substitute,
+    Outcome, PythonServers, System, UnflushedFiles, UserProcesses, background, custom_module,
+    fetch, find, substitute,
 };
 use nix::unistd::{AccessFlags, access};
 use serde_json::{Map, Value};
@@ -71,6 +71,7 @@ pub struct Worker {
     pub processes: Option<UserProcesses>,
     /// `None`: this is the operator's machine.
     pub operator: Option<Arc<dyn OperatorFiles>>,
+    pub python: PythonServers,
 }
 
 impl Worker {
@@ -81,6 +82,7 @@ impl Worker {
             unflushed: Some(UnflushedFiles::default()),
             processes: Some(UserProcesses::default()),
             operator: Some(operator),
+            python: PythonServers::default(),
         }
     }
 
@@ -89,6 +91,9 @@ impl Worker {
         if !FILE_MODULES.contains(&call.module.as_str()) {
             if let Err(error) = self.flush() {
                 return (error.result(), call.predicted);
+            }
+            if call.python.is_none() {
+                self.python.release_programs();
             }
             if let Some(processes) = &self.processes {
                 processes.end_others(target);
@@ -100,7 +105,7 @@ impl Worker {
         let is_other = |target: &&Become| current_user().is_none_or(|own| own.name != target.user);
         let Some(target) = target.filter(is_other) else {
             let (program, unflushed) = (self.program.as_deref(), self.unflushed.as_ref());
-            return run_as_current_user(call, program, unflushed, operator);
+            return run_as_current_user(call, program, unflushed, operator, &self.python);
         };
         let predicted = call.predicted.clone();
         let result = self.run_as_other_user(call, target, &*operator);
@@ -140,6 +145,7 @@ fn run_as_current_user(
     program: Option<&Path>,
     unflushed: Option<&UnflushedFiles>,
     operator: Arc<dyn OperatorFiles>,
+    servers: &PythonServers,
 ) -> (Map<String, Value>, PredictedFiles) {
     let predicted_before = call.predicted.clone();
     let mut system = match System::new() {
@@ -174,12 +180,7 @@ fn run_as_current_user(
     let packages = call.lists_packages.then(|| PackageChanges::new(&call.arguments, &mut system));
     let outcome = match &call.python {
         None => run(&call.module, call.arguments, &mut system, unflushed),
-        Some(python) if python.is_replaced(&system) => {
-            let warning =
-                "this host has no Python, so the built-in module ran instead of library/'s";
-            run(&call.module, call.arguments, &mut system, None).map(|it| it.with_warning(warning))
-        }
-        Some(python) => python.run(&call.module, call.arguments, &system),
+        Some(python) => python.run(&call.module, call.arguments, &system, servers),
     };
     let mut result = match outcome {
         Ok(outcome) => outcome.result(),
@@ -276,7 +277,7 @@ fn run(
 
 /// Owner, mode and similar fields of the file that a result is about. As in Ansible, all results with a path have them.
 fn file_fields(path: &Value, system: &System) -> Option<Map<String, Value>> {
-    let path = Path::new(path.as_str()?);
+    let path = &path_of(path.as_str()?);
     let exists = path.is_absolute() && system.lstat(&absolute(path)).ok()?.is_some();
     exists.then(|| system.result_fields(&absolute(path)))
 }

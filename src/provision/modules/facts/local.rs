@@ -1,4 +1,5 @@
 use crate::{Command, System};
+use mesoform_value::text::from_bytes;
 use serde_json::{Map, Value};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
@@ -14,14 +15,15 @@ pub fn facts(folder: &Path, system: &System) -> Value {
         let is_executable = found.is_ok_and(|found| found.permissions().mode() & 0o111 != 0);
         let output = match is_executable {
             true => program_output(&path.display().to_string(), system),
-            false => std::fs::read_to_string(&path)
+            false => std::fs::read(&path)
+                .map(|bytes| from_bytes(&bytes).into_owned())
                 .map_err(|error| format!("error loading facts of {}: {error}", path.display())),
         };
         let value = match output {
             Ok(output) => {
-                serde_json::from_str(&output).ok().or_else(|| parse_ini(&output)).unwrap_or_else(
-                    || format!("error loading facts as ini or json: {}", path.display()).into(),
-                )
+                crate::read_json(&output).ok().or_else(|| parse_ini(&output)).unwrap_or_else(|| {
+                    format!("error loading facts as ini or json: {}", path.display()).into()
+                })
             }
             Err(cause) => Value::String(cause),
         };

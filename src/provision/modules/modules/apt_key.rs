@@ -3,6 +3,7 @@ use crate::http::Request;
 use crate::system::{Attributes, Mode};
 use crate::{Argument, Arguments, Module, ModuleError, Outcome, System};
 use mesoform_openpgp::{dearmored, fingerprints, is_armored, lookup_url, public_keys};
+use mesoform_value::text::to_bytes;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -133,7 +134,7 @@ fn files_with_key(id: &str, keyring: Option<&Path>, system: &System) -> Result<V
 /// The key from the task, a file, a URL or a key server.
 fn load_key(arguments: &Arguments, id: Option<&str>, system: &System) -> Result<Vec<u8>> {
     if let Some(data) = arguments.text("data") {
-        return Ok(data.into_bytes());
+        return Ok(to_bytes(&data).into_owned());
     }
     if let Some(file) = arguments.path("file") {
         let missing = || ModuleError::new(format!("{} does not exist", file.display()));

@@ -5,6 +5,7 @@ use crate::http::Request;
 use crate::system::{Attributes, Mode};
 use crate::{Argument, Arguments, Module, ModuleError, Outcome, Pattern, System};
 use mesoform_hostfiles::OsRelease;
+use mesoform_value::text::{from_bytes, to_bytes};
 use serde_json::Value;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -122,7 +123,7 @@ fn source_files(
 }
 
 fn has_source(content: &[u8], wanted: &str) -> bool {
-    let text = String::from_utf8_lossy(content);
+    let text = from_bytes(content);
     text.lines().any(|line| normalized(line).as_deref() == Some(wanted))
 }
 
@@ -138,13 +139,11 @@ fn removals(
         if !has_source(&old, wanted) {
             continue;
         }
-        // Fails if the file is not UTF-8. A lossy conversion of `old` would damage such a file.
-        let text = system.read_text(&path)?.unwrap_or_default();
-        let rest = text
+        let rest = from_bytes(&old)
             .split_inclusive('\n')
             .filter(|line| normalized(line).as_deref() != Some(wanted))
             .collect::<String>();
-        changes.push(Change { path, old: Some(old), new: rest.into_bytes() });
+        changes.push(Change { path, old: Some(old), new: to_bytes(&rest).into_owned() });
     }
     Ok(changes)
 }
@@ -234,7 +233,7 @@ fn normalized(line: &str) -> Option<String> {
 fn with_line(content: &[u8], line: &str) -> Vec<u8> {
     let is_complete = content.is_empty() || content.ends_with(b"\n");
     let separator = if is_complete { "" } else { "\n" };
-    [content, separator.as_bytes(), line.as_bytes(), b"\n"].concat()
+    [content, separator.as_bytes(), &to_bytes(line), b"\n"].concat()
 }
 
 /// The name of the file for a new source. As in Ansible, it is made from the URL: `repos_mesosphere_io_debian.list`.

@@ -2,6 +2,7 @@ use crate::argument::FILE_ATTRIBUTES;
 use crate::error::Result;
 use crate::system::{FileKind, System};
 use crate::{Argument, Arguments, Module, ModuleError, Outcome, Pattern, md5_hex, sha1_hex};
+use mesoform_value::text::to_bytes;
 use std::path::Path;
 
 /// Concatenates the files in a folder into one file.
@@ -57,7 +58,7 @@ impl Module for Assemble {
                 content.push(b'\n');
             }
             if let Some(delimiter) = delimiter.as_ref().filter(|_| previous.is_some()) {
-                content.extend_from_slice(delimiter.as_bytes());
+                content.extend_from_slice(&to_bytes(delimiter));
                 if !delimiter.ends_with('\n') {
                     content.push(b'\n');
                 }

@@ -3,6 +3,7 @@ use crate::http::Request;
 use crate::system::{Attributes, Mode};
 use crate::{Argument, Arguments, Module, ModuleError, Outcome, System};
 use mesoform_hostfiles::AuthorizedKey as Key;
+use mesoform_value::text::{from_bytes, to_bytes};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -56,7 +57,7 @@ impl Module for AuthorizedKey {
             if response.status != 200 {
                 return Err(ModuleError::new(format!("Error getting key from: {text}")));
             }
-            text = String::from_utf8_lossy(&response.body).into_owned();
+            text = from_bytes(&response.body).into_owned();
         } else if let Some(file) = text.strip_prefix("file://") {
             let missing = || ModuleError::new(format!("Path to a key file not found: {file}"));
             text = system.read_text(Path::new(file))?.ok_or_else(missing)?;
@@ -88,7 +89,7 @@ impl Module for AuthorizedKey {
                 changed |= system.make_folders(folder, &attributes(0o700))?;
                 changed |= system.set_attributes(folder, &attributes(0o700))?;
             }
-            let write_result = system.write(&path, new.as_bytes(), &attributes(0o600))?;
+            let write_result = system.write(&path, &to_bytes(&new), &attributes(0o600))?;
             changed |= write_result.changed;
             diff = write_result.diff;
         }

@@ -235,7 +235,7 @@ fn execute(
         working_folder(arguments).map_err(|error| error.with_all(no_outputs(&outcome)))?;
     if let Some(input) = arguments.text("stdin") {
         let end = if arguments.flag("stdin_add_newline") { "\n" } else { "" };
-        command = command.stdin(format!("{input}{end}"));
+        command = command.stdin_text(&format!("{input}{end}"));
     }
     let begin = jiff::ZonedDateTime::now();
     let output = system.run(&command).map_err(|error| match error {

@@ -6,7 +6,8 @@ use crate::system::{
     Attachment, Attributes, FileKind, FileState, MAX_INLINE, Mode, StreamedFile, System,
     WriteResult, expand_path, validate, validate_file,
 };
-use crate::{Argument, Arguments, Module, ModuleError, Outcome, Rule, md5_hex, sha1_hex, text_of};
+use crate::{Argument, Arguments, Module, ModuleError, Outcome, Rule, md5_hex, sha1_hex};
+use mesoform_value::text::to_bytes;
 use serde_json::Value;
 use std::path::{Path, PathBuf};
 
@@ -63,7 +64,7 @@ impl Module for Copy {
         let dest = arguments.required_path("dest")?;
         let source = arguments.text("src");
         let files = match (arguments.any("content"), arguments.flag("remote_src")) {
-            (Some(content), _) => vec![inline_content(content)],
+            (Some(_), _) => vec![inline_content(arguments)],
             (None, true) => vec![remote_file(source.as_deref(), system)?],
             (None, false) => std::mem::take(&mut system.attachments),
         };
@@ -143,12 +144,9 @@ impl Module for Copy {
     }
 }
 
-fn inline_content(content: &Value) -> Attachment {
-    let text = match content {
-        Value::Array(_) | Value::Object(_) => crate::JsonStyle::default().write(content),
-        other => text_of(other),
-    };
-    let content = Some(text.into_bytes());
+fn inline_content(arguments: &Arguments) -> Attachment {
+    let text = arguments.json("content").unwrap_or_else(|| arguments.value("content"));
+    let content = Some(to_bytes(&text).into_owned());
     Attachment { content, mode: 0o644, ..Attachment::default() }
 }
 

@@ -1,6 +1,7 @@
 use crate::error::Result;
 use crate::system::{Attributes, Mode};
 use crate::{Argument, Arguments, Command, Diff, Module, ModuleError, Outcome, System};
+use mesoform_value::text::to_bytes;
 use serde_json::json;
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
@@ -100,7 +101,7 @@ impl Module for Cron {
 fn back_up(text: &str) -> Result<PathBuf> {
     let fail = || ModuleError::io("cannot write", std::env::temp_dir());
     let mut file = tempfile::Builder::new().prefix("crontab").tempfile().map_err(fail())?;
-    file.write_all(text.as_bytes()).map_err(fail())?;
+    file.write_all(&to_bytes(text)).map_err(fail())?;
     let (_, path) = file.keep().map_err(|error| fail()(error.error))?;
     Ok(path)
 }
@@ -132,8 +133,7 @@ impl Crontab {
         if output.code > 1 {
             return Err(ModuleError::new("Unable to read crontab"));
         }
-        String::from_utf8(output.stdout)
-            .map_err(|_| ModuleError::new("the crontab is not UTF-8 text"))
+        Ok(output.text())
     }
 
     fn write(&self, text: &str, system: &mut System) -> Result<()> {
@@ -142,9 +142,9 @@ impl Crontab {
             Some(file) => {
                 let mode = Some(Mode::Exact(0o644));
                 let attributes = Attributes { mode, ..Attributes::default() };
-                system.write(file, text.as_bytes(), &attributes).map(drop)
+                system.write(file, &to_bytes(text), &attributes).map(drop)
             }
-            None => system.run_change(&self.command(&["-"]).stdin(text)).map(drop),
+            None => system.run_change(&self.command(&["-"]).stdin_text(text)).map(drop),
         }
     }
 

@@ -3,6 +3,7 @@ use crate::http::Request;
 use crate::system::{Attributes, Mode};
 use crate::{Argument, ArgumentKind, Arguments, Module, ModuleError, Outcome, System};
 use mesoform_openpgp::is_armored;
+use mesoform_value::text::to_bytes;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -101,7 +102,7 @@ impl Module for Deb822Repository {
             changed = is_changed;
         }
         let text = stanza(arguments, key.as_deref());
-        let write_result = system.write(&path, text.as_bytes(), &attributes)?;
+        let write_result = system.write(&path, &to_bytes(&text), &attributes)?;
         changed |= write_result.changed;
         let outcome = Outcome::new(changed).with("repo", text).with("dest", dest);
         Ok(outcome.with("key_filename", key).with_diff(write_result.diff))

@@ -73,7 +73,8 @@ impl Module for Debconf {
         }
         let unseen = arguments.flag("unseen").then_some("-u");
         let line = format!("{package} {question} {kind} {value}");
-        system.run_change(&Command::new("debconf-set-selections").args(unseen).stdin(line))?;
+        system
+            .run_change(&Command::new("debconf-set-selections").args(unseen).stdin_text(&line))?;
         let mut previous = Map::new();
         previous.insert(question.clone(), existing.unwrap_or_default().into());
         current.clear();
@@ -133,7 +134,8 @@ impl Module for DpkgSelections {
         let changed = existing != wanted;
         if changed {
             let line = format!("{name} {wanted}\n");
-            system.run_change(&Command::new("dpkg").args(["--set-selections"]).stdin(line))?;
+            system
+                .run_change(&Command::new("dpkg").args(["--set-selections"]).stdin_text(&line))?;
         }
         Ok(Outcome::new(changed).with("before", existing).with("after", wanted))
     }

@@ -6,6 +6,7 @@ use crate::system::{MAX_OUTPUT, Output, System, TerminalEvent, TerminalProcess};
 use crate::{
     Argument, Arguments, Command, Module, ModuleError, Outcome, Pattern, split_words, text_of,
 };
+use mesoform_value::text::{from_bytes, to_bytes};
 use serde_json::Value;
 use std::time::{Duration, Instant};
 
@@ -58,7 +59,7 @@ impl Module for Expect {
         let (text, has_ended) = answer(&mut process, &mut prompts, &deadline)?;
         let code = if has_ended { process.finish(deadline()) } else { None };
         let outcome = Outcome { changed: true, ..outcome }.with_all(times_since(&begin));
-        let stdout = text.into_bytes();
+        let stdout = to_bytes(&text).into_owned();
         let output = Output { code: code.unwrap_or(-1), stdout, stderr: Vec::new() };
         let outcome = with_output(without_empty_ends(output), outcome);
         Ok(match code {
@@ -154,6 +155,6 @@ fn drain_utf8(bytes: &mut Vec<u8>, text: &mut String) {
         Err(error) if error.error_len().is_none() => error.valid_up_to(),
         _ => bytes.len(),
     };
-    text.push_str(&String::from_utf8_lossy(&bytes[..length]));
+    text.push_str(&from_bytes(&bytes[..length]));
     bytes.drain(..length);
 }

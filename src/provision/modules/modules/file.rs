@@ -1,8 +1,8 @@
 use crate::argument::FILE_ATTRIBUTES;
 use crate::error::Result;
 use crate::system::{
-    Attributes, FileKind, FileState, Mode, System, absolute, file_id, mode_limit, set_file_times,
-    time_spec,
+    Attributes, FileKind, FileState, Mode, System, absolute, file_id, mode_limit, path_of,
+    set_file_times, time_spec,
 };
 use crate::{Argument, Arguments, Module, ModuleError, Outcome};
 use nix::sys::time::TimeSpec;
@@ -272,7 +272,7 @@ fn create_link(
         (Some(source), _) if source.starts_with('~') => {
             crate::system::expand_path(&source, &system.home)
         }
-        (Some(source), _) => PathBuf::from(source),
+        (Some(source), _) => path_of(&source),
         (None, Some(FileState { kind: FileKind::Link(target), .. })) if !is_hard => target.clone(),
         (None, _) => {
             let kind = if is_hard { "hardlinks" } else { "symlinks" };

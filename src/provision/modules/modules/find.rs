@@ -1,7 +1,8 @@
 use super::stat::file_fields;
 use crate::error::Result;
-use crate::system::{FileKind, FileState, Mode, System, file_id};
+use crate::system::{FileKind, FileState, Mode, System, file_id, path_of, text_of_path};
 use crate::{Argument, Arguments, Module, ModuleError, Outcome, Pattern, checksum, text_of};
+use mesoform_value::text::from_bytes;
 use serde_json::{Map, Value};
 use std::fs;
 use std::os::unix::fs::MetadataExt as _;
@@ -64,19 +65,19 @@ impl Module for Find {
             }
             let mut pending = vec![(path, 1)];
             while let Some((folder, depth)) = pending.pop() {
-                let names = match system.names(&folder) {
-                    Ok(names) => names,
+                let paths = match system.paths(&folder) {
+                    Ok(paths) => paths,
                     Err(error) => {
                         skipped.insert(folder.display().to_string(), error.to_string().into());
                         continue;
                     }
                 };
-                for name in names {
+                for path in paths {
                     if limit.is_some_and(|limit| files.len() >= limit) {
                         break 'search;
                     }
                     examined += 1;
-                    let path = folder.join(&name);
+                    let name = text_of_path(path.file_name().unwrap_or_default());
                     let Ok(Some(file)) = system.lstat(&path) else { continue };
                     let is_folder = match file.kind {
                         FileKind::Folder => true,
@@ -199,7 +200,7 @@ impl Conditions {
         };
         let contains_text = |pattern: &Pattern| {
             let bytes = system.read(path).ok().flatten().unwrap_or_default();
-            let text = String::from_utf8_lossy(&bytes);
+            let text = from_bytes(&bytes);
             match self.reads_whole_files {
                 true => pattern.is_match(&text),
                 false => text.lines().any(|line| pattern.is_match(line)),
@@ -260,11 +261,11 @@ fn result_entry(path: &Path, file: &FileState, arguments: &Arguments) -> Option<
 pub fn matching_paths(pattern: &Path, system: &System) -> Vec<PathBuf> {
     let mut found = vec![PathBuf::from("/")];
     for part in pattern.components().skip(1) {
-        let part = part.as_os_str().to_string_lossy().into_owned();
+        let part = text_of_path(part);
         let mut next = Vec::new();
         for folder in found {
             if !part.contains(['*', '?', '[']) {
-                let path = folder.join(&part);
+                let path = folder.join(path_of(&part));
                 let exists = system.lstat(&path).is_ok_and(|file| file.is_some());
                 next.extend(exists.then_some(path));
                 continue;

@@ -5,6 +5,7 @@ use crate::system::Attributes;
 use crate::{Argument, Arguments, Module, ModuleError, Outcome, Rule, System, password_hash};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use mesoform_value::text::to_bytes;
 use ring::rand::{SecureRandom as _, SystemRandom};
 use std::path::Path;
 
@@ -84,7 +85,7 @@ impl Module for Htpasswd {
         };
         system.make_folders(path.parent().unwrap_or(Path::new("/")), &Attributes::default())?;
         // The outcome has no diff, which would show hashes of passwords.
-        let write_result = system.write(&path, new.as_bytes(), &arguments.attributes()?)?;
+        let write_result = system.write(&path, &to_bytes(&new), &arguments.attributes()?)?;
         let message = match write_result.has_new_attributes {
             true => format!("{message} and ownership, perms or SE linux context changed"),
             false => message,
@@ -100,14 +101,14 @@ fn new_hash(password: &str, scheme: &str) -> Result<String> {
         "sha256_crypt" | "sha512_crypt" => {
             password_hash(password, scheme, &random_salt(16)?, None).map_err(ModuleError::new)?
         }
-        _ => apr1_hash(password.as_bytes(), random_salt(8)?.as_bytes()),
+        _ => apr1_hash(&to_bytes(password), random_salt(8)?.as_bytes()),
     })
 }
 
 fn is_hash_of(hash: &str, password: &str) -> bool {
     let fields: Vec<&str> = hash.split('$').collect();
     match fields[..] {
-        ["", "apr1", salt, _] => apr1_hash(password.as_bytes(), salt.as_bytes()) == hash,
+        ["", "apr1", salt, _] => apr1_hash(&to_bytes(password), salt.as_bytes()) == hash,
         ["", kind @ ("5" | "6"), ref rest @ ..] => {
             let scheme = if kind == "5" { "sha256_crypt" } else { "sha512_crypt" };
             let (rounds, salt) = match rest {
@@ -124,7 +125,7 @@ fn is_hash_of(hash: &str, password: &str) -> bool {
 }
 
 fn sha1_hash(password: &str) -> String {
-    let digest = ring::digest::digest(&ring::digest::SHA1_FOR_LEGACY_USE_ONLY, password.as_bytes());
+    let digest = ring::digest::digest(&ring::digest::SHA1_FOR_LEGACY_USE_ONLY, &to_bytes(password));
     format!("{{SHA}}{}", STANDARD.encode(digest))
 }
 

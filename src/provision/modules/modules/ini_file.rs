@@ -2,6 +2,7 @@ use crate::argument::FILE_ATTRIBUTES;
 use crate::error::Result;
 use crate::system::Attributes;
 use crate::{Argument, Arguments, Module, ModuleError, Outcome, Rule, System, text_of};
+use mesoform_value::text::to_bytes;
 use serde_json::Value;
 use std::ops::Range;
 use std::path::Path;
@@ -64,7 +65,7 @@ impl Module for IniFile {
         system.make_folders(path.parent().unwrap_or(Path::new("/")), &Attributes::default())?;
         let attributes = arguments.attributes()?;
         let backup = arguments.flag("backup");
-        let write_result = system.write_with_backup(&path, new.as_bytes(), &attributes, backup)?;
+        let write_result = system.write_with_backup(&path, &to_bytes(&new), &attributes, backup)?;
         let outcome = match write_result.backup {
             Some(backup) => outcome.with("backup_file", backup.display().to_string()),
             None => outcome,

@@ -4,6 +4,7 @@ use super::openssl_keys::PrivateKey;
 use crate::error::Result;
 use crate::system::{Attributes, FileKind, WriteResult};
 use crate::{Argument, Arguments, ModuleError, Outcome, System};
+use mesoform_value::text::{from_bytes, to_bytes};
 use std::path::Path;
 
 /// Arguments of all modules for keys and certificates.
@@ -99,7 +100,7 @@ pub fn update_key_file(
     }
     if arguments.flag("return_content") {
         let content = system.read(&path)?.unwrap_or_default();
-        outcome = outcome.with(name, String::from_utf8_lossy(&content).into_owned());
+        outcome = outcome.with(name, from_bytes(&content).into_owned());
     }
     Ok(outcome)
 }
@@ -140,7 +141,7 @@ pub fn input(
     system: &System,
 ) -> Result<Option<Vec<u8>>> {
     if let Some(content) = arguments.text(&format!("{name}_content")) {
-        return Ok(Some(content.into_bytes()));
+        return Ok(Some(to_bytes(&content).into_owned()));
     }
     let Some(path) = arguments.path(&format!("{name}_path")) else { return Ok(None) };
     let content = system.read(&path)?;

@@ -4,6 +4,7 @@ use crate::system::Attributes;
 use crate::{Argument, Arguments, Diff, Module, ModuleError, Outcome, System};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use mesoform_value::text::to_bytes;
 use ring::hmac;
 use ring::rand::{SecureRandom as _, SystemRandom};
 
@@ -73,7 +74,7 @@ impl Module for KnownHosts {
         }
         let changed = new != old;
         if changed {
-            system.write(&path, new.as_bytes(), &Attributes::default())?;
+            system.write(&path, &to_bytes(&new), &Attributes::default())?;
         }
         let header = path.display().to_string();
         let diff =

@@ -1,6 +1,7 @@
 use crate::error::Result;
 use crate::system::Attributes;
 use crate::{Argument, Arguments, Command, Module, ModuleError, Outcome, System};
+use mesoform_value::text::to_bytes;
 use std::path::Path;
 
 /// Generates or removes locales on Debian and its derivatives.
@@ -52,7 +53,7 @@ impl Module for LocaleGen {
         }
         let new = names.iter().fold(old, |text, name| edited(&text, &supported, name, is_wanted));
         let write_result =
-            system.write(Path::new(LOCALE_LIST), new.as_bytes(), &Attributes::default())?;
+            system.write(Path::new(LOCALE_LIST), &to_bytes(&new), &Attributes::default())?;
         system.run_change(&Command::new("locale-gen"))?;
         Ok(Outcome { changed: true, ..outcome }.with_diff(write_result.diff))
     }

@@ -1,6 +1,7 @@
 use crate::error::Result;
 use crate::system::{Attributes, FileKind};
 use crate::{Argument, Arguments, Command, Module, Outcome, System};
+use mesoform_value::text::to_bytes;
 use std::collections::BTreeSet;
 use std::path::Path;
 
@@ -95,7 +96,7 @@ fn set_line(
             None => line.to_owned(),
         };
         let new: String = text.split_inclusive('\n').map(line).collect();
-        system.write(path, new.as_bytes(), &Attributes::default())?;
+        system.write(path, &to_bytes(&new), &Attributes::default())?;
     }
     if let Some(wanted) = wanted {
         let path = folder.join(format!("{name}.conf"));
@@ -105,7 +106,7 @@ fn set_line(
         }
         text += format!("{key} {wanted}").trim_end();
         text.push('\n');
-        system.write(&path, text.as_bytes(), &Attributes::default())?;
+        system.write(&path, &to_bytes(&text), &Attributes::default())?;
     }
     Ok(true)
 }

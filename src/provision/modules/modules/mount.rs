@@ -2,6 +2,7 @@ use crate::error::Result;
 use crate::system::Attributes;
 use crate::{Argument, Arguments, Command, Module, ModuleError, Outcome, Rule, System, text_of};
 use mesoform_hostfiles::{self as hostfiles, escape_mount_field};
+use mesoform_value::text::to_bytes;
 use serde_json::{Map, Value};
 use std::path::Path;
 
@@ -221,7 +222,7 @@ impl Fstab {
         }
         let plain = Attributes::default();
         let write_result =
-            system.write_with_backup(&self.path, text.as_bytes(), &plain, self.keeps_backup)?;
+            system.write_with_backup(&self.path, &to_bytes(&text), &plain, self.keeps_backup)?;
         Ok((write_result.changed, write_result.backup.map(|path| path.display().to_string())))
     }
 }

@@ -136,7 +136,7 @@ impl Client {
             .args(["--batch", "--skip-column-names", "--default-character-set=utf8mb4"])
             .args([format!("--connect-timeout={}", self.timeout)])
             .env("LC_ALL", "C")
-            .stdin(format!("{}{statements};\n", self.setup));
+            .stdin_text(&format!("{}{statements};\n", self.setup));
         let output = system
             .run(&command)
             .map_err(|error| error.with_package("mariadb-client or mysql-client"))?;

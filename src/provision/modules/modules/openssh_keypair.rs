@@ -5,6 +5,7 @@ use crate::argument::FILE_ATTRIBUTES;
 use crate::error::Result;
 use crate::system::{Attributes, Mode, WriteResult, private_folder};
 use crate::{Argument, Arguments, Command, Module, ModuleError, Outcome, Output, System};
+use mesoform_value::text::{from_bytes, to_bytes};
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -118,7 +119,7 @@ fn save_public_key(
 ) -> Result<Outcome> {
     let (key, _) = split_comment(public_key);
     let found = system.read(path)?.unwrap_or_default();
-    let found = String::from_utf8_lossy(&found).into_owned();
+    let found = from_bytes(&found).into_owned();
     let (found_key, found_comment) = split_comment(&found);
     let wanted = arguments.text("comment");
     let attributes = arguments.attributes()?;
@@ -129,7 +130,7 @@ fn save_public_key(
     } else {
         let comment = wanted.unwrap_or_default();
         let line = format!("{}\n", format!("{key} {comment}").trim_end());
-        (comment, system.write(path, line.as_bytes(), &attributes)?)
+        (comment, system.write(path, &to_bytes(&line), &attributes)?)
     };
     let outcome = Outcome::new(write_result.changed).with_diff(write_result.diff);
     Ok(outcome.with("public_key", key).with("comment", comment))
@@ -210,7 +211,7 @@ fn generate(
     run_successfully(&command, system)?;
     let read = |path: String| fs::read(&path).map_err(ModuleError::io("cannot read", &path));
     let public_key = read(format!("{file}.pub"))?;
-    Ok((read(file)?, String::from_utf8_lossy(&public_key).trim().to_owned()))
+    Ok((read(file)?, from_bytes(&public_key).trim().to_owned()))
 }
 
 fn query(command: &Command, system: &System) -> Result<Output> {

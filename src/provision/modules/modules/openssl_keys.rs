@@ -4,6 +4,7 @@ use super::der;
 use crate::error::Result;
 use crate::system::private_folder;
 use crate::{Command, ModuleError, Output, System};
+use mesoform_value::BigInt;
 use serde_json::{Map, Value, json};
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;
@@ -289,13 +290,10 @@ fn numbers<const COUNT: usize>(sequence: &[u8]) -> Option<[&[u8]; COUNT]> {
     found.try_into().ok()
 }
 
-/// Converts a big-endian integer to JSON. Values that exceed 64 bits become decimal strings.
+/// Converts a big-endian integer of any size to the stored form.
 pub fn number_value(bytes: &[u8]) -> Value {
-    let digits = BigUint::from_bytes_be(bytes).to_string();
-    match digits.parse::<u64>() {
-        Ok(number) => number.into(),
-        Err(_) => digits.into(),
-    }
+    let number = bytes.iter().fold(BigInt::ZERO, |number, byte| (number << 8_u8) + *byte);
+    mesoform_value::Value::Int(number).to_stored().unwrap_or_default()
 }
 
 fn count_bits(number: &[u8]) -> u64 {

@@ -1,6 +1,7 @@
 use crate::error::Result;
 use crate::system::Attributes;
 use crate::{Argument, Arguments, Module, ModuleError, Outcome, Rule, System};
+use mesoform_value::text::to_bytes;
 use std::cmp::Ordering;
 use std::path::Path;
 
@@ -98,7 +99,7 @@ impl Module for PamLimits {
         system.make_folders(path.parent().unwrap_or(Path::new("/")), &Attributes::default())?;
         let backup = arguments.flag("backup");
         let write_result =
-            system.write_with_backup(&path, new.as_bytes(), &Attributes::default(), backup)?;
+            system.write_with_backup(&path, &to_bytes(&new), &Attributes::default(), backup)?;
         let outcome = match write_result.backup {
             Some(backup) => outcome.with("backup_file", backup.display().to_string()),
             None => outcome,

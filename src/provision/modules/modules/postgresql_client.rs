@@ -100,7 +100,7 @@ impl Client {
             .args(["--record-separator-zero", "--set=ON_ERROR_STOP=1"])
             .env("PGCLIENTENCODING", "UTF8")
             .env("LC_ALL", "C")
-            .stdin(format!("{}{statements};\n", self.setup));
+            .stdin_text(&format!("{}{statements};\n", self.setup));
         let output = system
             .run(&command)
             .map_err(|error| error.with_package("postgresql-client or postgresql"))?;

@@ -3,6 +3,7 @@
 use crate::error::Result;
 use crate::system::Attributes;
 use crate::{Argument, Arguments, Command, Module, ModuleError, Outcome, Rule, System};
+use mesoform_value::text::to_bytes;
 use std::fs;
 
 /// Sets the mode and policy of SELinux.
@@ -78,7 +79,7 @@ impl Module for Selinux {
         }
         let new = with_setting(&old, "SELINUX", &state);
         let new = if policy.is_empty() { new } else { with_setting(&new, "SELINUXTYPE", &policy) };
-        let write_result = system.write(&path, new.as_bytes(), &Attributes::default())?;
+        let write_result = system.write(&path, &to_bytes(&new), &Attributes::default())?;
         let mut changed = write_result.changed || !messages.is_empty();
         if arguments.flag("update_kernel_param") {
             changed |= set_kernel_parameter(state != "disabled", system)?;

@@ -1,5 +1,5 @@
 use crate::error::Result;
-use crate::system::{FileKind, FileState, group_name, user_name};
+use crate::system::{FileKind, FileState, group_name, text_of_path, user_name};
 use crate::{Argument, Arguments, Command, Module, ModuleError, Outcome, System, checksum, digest};
 use nix::unistd::{AccessFlags, access};
 use serde_json::{Map, Value, json};
@@ -53,8 +53,8 @@ impl Module for Stat {
         if let FileKind::Link(target) = &file.kind {
             // As in Ansible, `lnk_source` of a symlink loop is the symlink itself.
             let source = system.real_path(&resolved_path).unwrap_or_else(|_| resolved_path.clone());
-            stat.insert("lnk_target".into(), target.display().to_string().into());
-            stat.insert("lnk_source".into(), source.display().to_string().into());
+            stat.insert("lnk_target".into(), text_of_path(target).into());
+            stat.insert("lnk_source".into(), text_of_path(source).into());
         }
         if arguments.flag("get_checksum") && file.kind == FileKind::File {
             let sum = file_checksum(
@@ -116,7 +116,7 @@ fn fields(path: &Path, file: &FileState) -> Map<String, Value> {
     let mut fields = Map::new();
     for (name, value) in [
         ("exists", json!(true)),
-        ("path", json!(path.display().to_string())),
+        ("path", json!(text_of_path(path))),
         ("mode", json!(format!("{:04o}", file.mode))),
         ("isdir", json!(file.kind == FileKind::Folder)),
         ("isreg", json!(file.kind == FileKind::File)),
@@ -180,9 +180,9 @@ fn inode_fields(path: &Path) -> Result<Map<String, Value>> {
 /// The type and charset that the program `file` prints. As in Ansible, they are `unknown` if `file` is not installed.
 fn content_type(path: &Path, system: &System) -> Result<Map<String, Value>> {
     let text = match system.which("file") {
-        Some(_) => system
-            .query(&Command::new("file").args(["-b", "--mime", &path.display().to_string()]))?
-            .text(),
+        Some(_) => {
+            system.query(&Command::new("file").args(["-b", "--mime", &text_of_path(path)]))?.text()
+        }
         None => String::new(),
     };
     let (kind, charset) = text.trim().split_once("; charset=").unwrap_or(("unknown", "unknown"));
@@ -222,7 +222,7 @@ fn file_flags(path: &Path, system: &System) -> Result<Map<String, Value>> {
     if system.which("lsattr").is_none() {
         return Ok(fields);
     }
-    let path_text = path.display().to_string();
+    let path_text = text_of_path(path);
     let output = system.query(&Command::new("lsattr").args(["-vd", &path_text]))?;
     let text = output.text();
     let mut words = text.split_whitespace();

@@ -3,6 +3,7 @@ use crate::system::Attributes;
 use crate::{
     Argument, Arguments, Command, Module, ModuleError, Outcome, Rule, System, text_of, to_bool,
 };
+use mesoform_value::text::to_bytes;
 use std::path::PathBuf;
 
 /// Sets a kernel parameter in a configuration file and in the running kernel.
@@ -47,7 +48,7 @@ impl Module for Sysctl {
         let new = edited(&old, &name, value.as_deref().filter(|_| is_present));
         let mut changed = false;
         if new != old {
-            changed = system.write(&path, new.as_bytes(), &Attributes::default())?.changed;
+            changed = system.write(&path, &to_bytes(&new), &Attributes::default())?.changed;
         }
         // The running kernel may have another value than the file.
         let current = std::fs::read_to_string(proc_path(&name)).ok();

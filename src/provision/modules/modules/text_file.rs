@@ -3,6 +3,7 @@
 use crate::error::Result;
 use crate::system::{FileKind, System, WriteResult, validate};
 use crate::{Argument, Arguments, ModuleError, Outcome};
+use mesoform_value::text::to_bytes;
 use std::path::{Path, PathBuf};
 
 /// The arguments that all line-editing modules share, in addition to the file attributes.
@@ -37,10 +38,10 @@ pub fn save(
     if old != Some(new)
         && let Some(command) = arguments.text("validate")
     {
-        validate(system, path, new.as_bytes(), &command)?;
+        validate(system, path, &to_bytes(new), &command)?;
     }
     let attributes = arguments.attributes()?;
-    system.write_with_backup(path, new.as_bytes(), &attributes, arguments.flag("backup"))
+    system.write_with_backup(path, &to_bytes(new), &attributes, arguments.flag("backup"))
 }
 
 /// The result of an edit. Its `msg` also mentions changed attributes.

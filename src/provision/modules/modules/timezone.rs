@@ -1,6 +1,7 @@
 use crate::error::Result;
 use crate::system::{Attributes, FileKind};
 use crate::{Argument, Arguments, Command, Module, ModuleError, Outcome, System};
+use mesoform_value::text::to_bytes;
 use std::path::{Path, PathBuf};
 
 /// Sets the time zone of the machine, and whether its hardware clock uses local time.
@@ -42,7 +43,7 @@ impl Module for Timezone {
             let file = Path::new("/etc/timezone");
             if system.lstat(file)?.is_some() {
                 let text = format!("{name}\n");
-                changed |= system.write(file, text.as_bytes(), &Attributes::default())?.changed;
+                changed |= system.write(file, &to_bytes(&text), &Attributes::default())?.changed;
             }
         }
         if let Some(clock) = arguments.text("hwclock") {

@@ -6,7 +6,7 @@ use crate::error::Result;
 use crate::http::Request;
 use crate::system::{
     Attributes, FileKind, FileState, Mode, System, expand_path, file_id, large_temporary_file,
-    set_file_times, time_spec,
+    set_file_times, text_of_path, time_spec,
 };
 use crate::{Argument, Arguments, Module, ModuleError, Outcome, Rule};
 use mesoform_archives::Owner;
@@ -79,8 +79,7 @@ impl Module for Unarchive {
         let Some(mut archive) = open_archive(&source, arguments, system)? else {
             return Ok(outcome);
         };
-        // Verify the whole archive first. After a partial extraction, `creates` would skip the next attempt.
-        read_entries(&mut *archive, &mut |_| Ok(()))?;
+        verify(&mut *archive, &arguments.list("include"))?;
         let mut unpacker = Unpacker::new(dest, arguments, system)?;
         let handler = read_entries(&mut *archive, &mut |entry| unpacker.unpack(entry))?;
         unpacker.set_folder_attributes()?;
@@ -199,15 +198,24 @@ impl<'a> Unpacker<'a> {
         if entry.path == Path::new(".") && self.options.strip == 0 && self.include.is_empty() {
             return self.apply_to_dest(&entry);
         }
+        if !self.is_wanted(&entry.path) {
+            return Ok(());
+        }
         let Some(relative_path) = path_below(&entry.path, self.options.strip) else {
             return Ok(());
         };
-        if !self.is_wanted(&relative_path) {
+        if relative_path.as_os_str().is_empty() {
+            // As in Ansible, the target folder stands for each entry that is stripped, and gets the task's attributes.
+            self.files.push(String::new());
+            self.folders.insert(self.system.real_path(&self.dest)?, self.attributes.clone());
             return Ok(());
         }
         self.refuse_below_links(&relative_path)?;
         if let Content::HardLink(target) = &entry.content {
-            let Some(target) = path_below(target, self.options.strip) else { return Ok(()) };
+            let target = path_below(target, self.options.strip);
+            let Some(target) = target.filter(|it| !it.as_os_str().is_empty()) else {
+                return Ok(());
+            };
             entry.content = self.hard_link(&target)?;
         }
         if matches!(entry.content, Content::Link(_)) {
@@ -292,9 +300,7 @@ impl<'a> Unpacker<'a> {
     }
 
     fn is_wanted(&self, path: &Path) -> bool {
-        // A pattern that matches a folder also matches its contents.
-        let names = path.ancestors().map(|path| path.display().to_string());
-        let names: Vec<String> = names.filter(|name| !name.is_empty()).collect();
+        let names = names_of(path);
         let is_included = |glob: &Glob| names.iter().any(|name| glob.is_match(name));
         // As in tar, an exclude pattern can also match the part of the path after any slash.
         let is_excluded = |glob: &Glob| {
@@ -344,6 +350,29 @@ impl<'a> Unpacker<'a> {
         let id = found.map_or_else(|| owner.id.to_string(), |id| id.to_string());
         self.ids.insert((kind, name.clone()), id.clone());
         id
+    }
+}
+
+/// The names by which patterns select an entry: its path before folders are stripped, and those of its folders.
+fn names_of(path: &Path) -> Vec<String> {
+    let paths = [path.components().collect(), path_below(path, 0).unwrap_or_default()];
+    let names = paths.iter().flat_map(|path| path.ancestors()).map(text_of_path);
+    names.filter(|name| !name.is_empty()).collect()
+}
+
+/// Reads the whole archive. After a partial extraction, `creates` would skip the next attempt.
+fn verify(archive: &mut dyn Archive, include: &[String]) -> Result<()> {
+    let mut missing: Vec<_> =
+        include.iter().map(|name| (name, Glob::new(name.trim_end_matches('/')))).collect();
+    let handler = read_entries(archive, &mut |entry| {
+        missing.retain(|(_, glob)| !names_of(&entry.path).iter().any(|name| glob.is_match(name)));
+        Ok(())
+    })?;
+    match missing.first().filter(|_| handler != "ZipArchive") {
+        Some((name, _)) => Err(ModuleError::new(format!(
+            "include: the archive has no entry '{name}'; use its whole path in the archive"
+        ))),
+        None => Ok(()),
     }
 }
 
@@ -404,7 +433,7 @@ impl TarOptions {
 }
 
 /// The path below the target folder, without the first `strip` folders. `None` for paths outside
-/// the target folder, and for the target folder itself.
+/// the target folder.
 fn path_below(path: &Path, strip: usize) -> Option<PathBuf> {
     let mut clean = PathBuf::new();
     // As in tar, a leading `./` counts as a folder, and a leading `/` does not.
@@ -415,7 +444,7 @@ fn path_below(path: &Path, strip: usize) -> Option<PathBuf> {
             _ => return None,
         }
     }
-    (!clean.as_os_str().is_empty()).then_some(clean)
+    Some(clean)
 }
 
 /// Creates a file or link. Returns whether something has changed.

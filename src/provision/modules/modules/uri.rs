@@ -4,7 +4,8 @@ use crate::error::Result;
 use crate::http::{HttpResponse, REQUEST_ARGUMENTS, Request};
 use crate::system::{FileKind, expand_path};
 use crate::{Argument, Arguments, JsonStyle, Module, ModuleError, Outcome, Rule, System, text_of};
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use mesoform_value::text::{from_bytes, to_bytes};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_encode};
 use reqwest::Url;
 use serde_json::{Map, Value};
 use std::path::{Path, PathBuf};
@@ -134,7 +135,7 @@ fn content_type(response: &HttpResponse) -> String {
 fn body_text(response: &HttpResponse) -> String {
     match content_type(response).contains("charset=iso-8859-1") {
         true => response.body.iter().map(|byte| char::from(*byte)).collect(),
-        false => String::from_utf8_lossy(&response.body).into_owned(),
+        false => from_bytes(&response.body).into_owned(),
     }
 }
 
@@ -174,7 +175,7 @@ fn json_field(response: &HttpResponse, text: &str) -> Map<String, Value> {
     let mut fields = Map::new();
     let kind = content_type(response);
     let is_json = kind.contains("json") || kind.contains("javascript");
-    let value = serde_json::from_str::<Value>(text).ok().filter(|_| is_json);
+    let value = is_json.then_some(text).and_then(|text| crate::read_json(text).ok());
     fields.extend(value.map(|value| ("json".to_owned(), value)));
     fields
 }
@@ -223,9 +224,10 @@ fn body(arguments: &Arguments, system: &mut System) -> Result<(Option<String>, O
         None if format == "json" => Value::Null,
         None => return Ok((None, None)),
     };
+    let json = || arguments.json("body").unwrap_or_else(|| JsonStyle::default().write(&body));
     let (kind, text) = match (format.as_str(), &body) {
         ("json", Value::String(text)) => ("application/json", text.clone()),
-        ("json", body) => ("application/json", JsonStyle::default().write(body)),
+        ("json", _) => ("application/json", json()),
         ("form-urlencoded", Value::Object(_) | Value::Array(_)) => (FORM_TYPE, form(&body)),
         ("form-multipart", Value::Object(fields)) => {
             // A hash of the fields is a safe boundary, since it cannot occur in them.
@@ -234,10 +236,10 @@ fn body(arguments: &Arguments, system: &mut System) -> Result<(Option<String>, O
             let content = multipart(fields, &boundary, arguments.flag("remote_src"), system)?;
             return Ok((Some(kind), Some(content)));
         }
-        (_, Value::Array(_) | Value::Object(_)) => (FORM_TYPE, JsonStyle::default().write(&body)),
+        (_, Value::Array(_) | Value::Object(_)) => (FORM_TYPE, json()),
         (_, body) => (FORM_TYPE, text_of(body)),
     };
-    Ok((Some(kind.to_owned()), Some(text.into_bytes())))
+    Ok((Some(kind.to_owned()), Some(to_bytes(&text).into_owned())))
 }
 
 /// The characters that are percent-encoded in a form, as in Python. A space becomes `+`.
@@ -246,7 +248,8 @@ const ESCAPED: &AsciiSet =
 
 /// Encodes a mapping, whose values can be lists, or a list of pairs.
 fn form(fields: &Value) -> String {
-    let escape = |text: &str| utf8_percent_encode(text, ESCAPED).to_string().replace(' ', "+");
+    let escape =
+        |text: &str| percent_encode(&to_bytes(text), ESCAPED).to_string().replace(' ', "+");
     let mut pairs = Vec::new();
     let mut add = |name: &str, value: &Value| {
         let values = match value {
@@ -281,7 +284,7 @@ fn multipart(
         let text = |key: &str| value.get(key).map(text_of).filter(|text| !text.is_empty());
         let file = text("filename");
         let content = match (value, text("content"), &file) {
-            (Value::Object(_), Some(content), _) => content.into_bytes(),
+            (Value::Object(_), Some(content), _) => to_bytes(&content).into_owned(),
             (Value::Object(_), None, Some(file)) => {
                 let content = match is_remote {
                     true => system.read(&expand_path(file, &system.home))?,
@@ -295,7 +298,7 @@ fn multipart(
                     "the field {name} of a form-multipart body needs 'content' or 'filename'"
                 )));
             }
-            (text, ..) => text_of(text).into_bytes(),
+            (text, ..) => to_bytes(&text_of(text)).into_owned(),
         };
         let file = file.as_deref().map(Path::new).and_then(Path::file_name);
         let file = file.map(|file| format!("; filename=\"{}\"", file.to_string_lossy()));
@@ -320,7 +323,7 @@ mod tests {
 
     #[test]
     fn body_is_decoded_with_the_charset_in_content_type() {
-        for (kind, text) in [("text/html; charset=ISO-8859-1", "é"), ("text/html", "\u{fffd}")] {
+        for (kind, text) in [("text/html; charset=ISO-8859-1", "é"), ("text/html", "\u{10ffe9}")] {
             let headers = vec![("Content-Type".to_owned(), kind.to_owned())];
             let response = HttpResponse { headers, body: vec![0xe9], ..HttpResponse::default() };
             assert_eq!(body_text(&response), text, "{kind}");

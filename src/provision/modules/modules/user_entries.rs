@@ -3,6 +3,7 @@
 use crate::error::Result;
 use crate::system::{Account, Attributes};
 use crate::{Arguments, Command, ModuleError, System};
+use mesoform_value::text::to_bytes;
 use std::path::Path;
 
 /// Whether `/etc/shadow` can contain this text as a password: a hash of `crypt`, or a no-password marker.
@@ -29,12 +30,12 @@ pub fn change_account(name: &str, options: &[String], system: &mut System) -> Re
         && let Some(fields) = passwd_fields(options)
     {
         let path = Path::new("/etc/passwd");
-        let text = String::from_utf8(system.read(path)?.unwrap_or_default());
-        let edited = text.ok().and_then(|text| with_fields(&text, name, &fields));
+        let text = system.read_text(path)?;
+        let edited = text.and_then(|text| with_fields(&text, name, &fields));
         let failed =
             || ModuleError::new(format!("the line of {name} in /etc/passwd cannot be changed"));
         let edited = edited.ok_or_else(failed)?;
-        return system.write(path, edited.as_bytes(), &Attributes::default()).map(drop);
+        return system.write(path, &to_bytes(&edited), &Attributes::default()).map(drop);
     }
     let command = Command::new("usermod").args(options).args([name]);
     system.run_change(&command).map(drop).map_err(|error| error.with_package("shadow"))
@@ -99,7 +100,7 @@ pub fn set_password_age(name: &str, arguments: &Arguments, system: &System) -> R
 /// users can read the arguments of a process.
 pub fn set_password(name: &str, hash: &str, system: &System) -> Result<()> {
     let line = format!("{name}:{hash}\n");
-    system.run_change(&Command::new("chpasswd").args(["-e"]).stdin(line)).map(drop)
+    system.run_change(&Command::new("chpasswd").args(["-e"]).stdin_text(&line)).map(drop)
 }
 
 /// The index of the password hash in a line of `/etc/shadow`.

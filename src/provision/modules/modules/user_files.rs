@@ -3,6 +3,7 @@
 use crate::error::Result;
 use crate::system::{Account, Attributes, Mode, private_folder};
 use crate::{Arguments, Command, ModuleError, System};
+use mesoform_value::text::from_bytes;
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
@@ -22,7 +23,7 @@ pub fn make_home(account: &Account, arguments: &Arguments, system: &mut System) 
     let owner = format!("{}:{}", account.uid, account.gid);
     system.run_change(&Command::new("chown").args(["-Rh", &owner, &home]))?;
     let defaults = system.read(Path::new("/etc/login.defs"))?.unwrap_or_default();
-    let mode = home_mode(&String::from_utf8_lossy(&defaults));
+    let mode = home_mode(&from_bytes(&defaults));
     system.set_attributes(
         path,
         &Attributes { mode: Some(Mode::Exact(mode)), ..Attributes::default() },
@@ -108,7 +109,7 @@ pub fn make_ssh_key(
         system.set_attributes(&public, &owner_attributes)?;
     }
     let text = system.read(&public)?.unwrap_or_default();
-    Ok((!exists, path_text, String::from_utf8_lossy(&text).trim().to_owned()))
+    Ok((!exists, path_text, from_bytes(&text).trim().to_owned()))
 }
 
 #[cfg(test)]

@@ -1,6 +1,7 @@
 use super::connections::ConnectionFilter;
 use crate::error::Result;
 use crate::{Argument, Arguments, Module, ModuleError, Outcome, Pattern, System};
+use mesoform_value::text::from_bytes;
 use serde_json::{Map, Value, json};
 use std::io::Read as _;
 use std::net::{TcpStream, ToSocketAddrs as _};
@@ -149,7 +150,7 @@ impl Target<'_> {
             let is_end = (&file).take(MAX_READ as u64).read_to_end(&mut chunk).ok()? < MAX_READ;
             let last_line = chunk.iter().rposition(|byte| *byte == b'\n').filter(|_| !is_end);
             let end = last_line.map_or(chunk.len(), |at| at + 1);
-            let found = self.groups_in(&String::from_utf8_lossy(&chunk[..end]));
+            let found = self.groups_in(&from_bytes(&chunk[..end]));
             if found.is_some() || is_end {
                 return found;
             }
@@ -184,7 +185,7 @@ impl Target<'_> {
         {
             let Ok(read @ 1..) = stream.read(&mut buffer) else { break };
             received.extend_from_slice(&buffer[..read]);
-            text = String::from_utf8_lossy(&received).into_owned();
+            text = from_bytes(&received).into_owned();
         }
         Some(text)
     }

@@ -1,6 +1,7 @@
 use crate::argument::FILE_ATTRIBUTES;
 use crate::error::Result;
 use crate::{Argument, Arguments, Module, ModuleError, Outcome, Rule, System, text_of};
+use mesoform_value::text::to_bytes;
 use serde_json::Value;
 
 /// Adds or removes a package repository for yum and dnf.
@@ -129,7 +130,7 @@ impl Module for YumRepository {
             }
             exists
         } else {
-            let write_result = system.write(&path, new.as_bytes(), &arguments.attributes()?)?;
+            let write_result = system.write(&path, &to_bytes(&new), &arguments.attributes()?)?;
             diff = write_result.diff;
             write_result.changed
         };

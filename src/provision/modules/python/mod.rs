@@ -4,14 +4,15 @@
 //! the result lists them, and the caller repeats the call with their archives.
 
 mod packages;
-mod result;
+mod server;
 mod unarchive;
 
 pub use packages::{PythonArchive, PythonPackage};
+pub use server::PythonServers;
 
 use crate::error::Result;
 use crate::system::private_folder;
-use crate::{Command, ModuleError, Outcome, System, split_words};
+use crate::{Command, JsonStyle, ModuleError, Outcome, System, printed_result, split_words};
 use packages::Cache;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
@@ -22,8 +23,8 @@ use std::ops::RangeInclusive;
 /// The field of a result that lists the digests of missing packages. The module has not run.
 pub const MISSING_PACKAGES: &str = "mesoform_missing_packages";
 
-/// Starts a module. Its arguments come on standard input, so that no process list shows them.
-const START: &str = include_str!("start.py");
+/// Runs `start.py` in the folder of the packages. On the command line, its text would match many patterns of `pkill -f`.
+const START: &str = "import sys;exec(open(sys.argv[1]+'/.start').read())";
 
 /// The minor versions of Python 3 that are searched for. As in Ansible, the newest one has priority, since the default of
 /// some systems is too old for ansible-core.
@@ -49,8 +50,6 @@ pub struct PythonCall {
     pub archives: BTreeMap<String, String>,
     /// Why the call needs Python, as the start of a sentence.
     pub reason: String,
-    /// Without Python, the built-in module of the same name runs.
-    pub is_optional: bool,
     /// Keeps the module from writing its arguments to the system's log.
     pub no_log: bool,
     pub verbosity: u8,
@@ -68,17 +67,13 @@ impl PythonCall {
         (!missing.is_empty()).then(|| error.with(MISSING_PACKAGES, missing).result())
     }
 
-    /// Whether the built-in module must run instead.
-    pub(crate) fn is_replaced(&self, system: &System) -> bool {
-        self.is_optional && self.command(system).is_err()
-    }
-
     /// Runs the module. `name` is its name in messages.
     pub(crate) fn run(
         &self,
         name: &str,
         mut arguments: Map<String, Value>,
         system: &System,
+        servers: &PythonServers,
     ) -> Result<Outcome> {
         if name == "unarchive"
             && let Some(outcome) = unarchive::skipped(&arguments, system)
@@ -90,10 +85,6 @@ impl PythonCall {
         let folder = private_folder()?;
         let (root, temporary) = (folder.path().join("packages"), folder.path().join("tmp"));
         fs::create_dir(&temporary).map_err(ModuleError::io("cannot create", &temporary))?;
-        // Users such as `nobody` have no home folder. Their packages last for one call.
-        let cache = Cache::of_home(&system.home);
-        let cache = if cache.create() { cache } else { Cache::new(folder.path().join("cache")) };
-        cache.link(&self.module, &self.archives, &root)?;
         let settings = [
             ("check_mode", json!(system.check)),
             ("diff", json!(system.diff)),
@@ -107,10 +98,18 @@ impl PythonCall {
             ("version", json!(self.module.version)),
         ];
         arguments.extend(settings.map(|(name, value)| (format!("_ansible_{name}"), value)));
-        let command = command
-            .args(["-c", START, &root.display().to_string(), &self.module.import_name])
-            .stdin(json!({ "ANSIBLE_MODULE_ARGS": arguments }).to_string());
-        result::parse(&system.run(&command)?)
+        let arguments = JsonStyle::default().write(&json!({ "ANSIBLE_MODULE_ARGS": arguments }));
+        let mut cache = Cache::of_home(&system.home);
+        if !cache.create() {
+            // Users such as `nobody` have no home folder. Their packages last for one call.
+            cache = Cache::new(folder.path().join("cache"));
+        } else if let Some(output) = servers.run(self, &command, &arguments, system) {
+            return printed_result::parse(&output?);
+        }
+        cache.link(&self.module, &self.archives, &root)?;
+        let command =
+            command.args(["-c", START, &root.display().to_string(), &self.module.import_name]);
+        printed_result::parse(&system.run(&command.stdin(arguments))?)
     }
 
     /// The command that starts Python.

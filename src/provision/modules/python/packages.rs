@@ -15,6 +15,7 @@ use std::io;
 use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, symlink};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
+use tempfile::TempDir;
 
 /// A package that no module has used for this time is removed when another one is added.
 const MAX_IDLE_TIME: Duration = Duration::from_secs(7 * 24 * 3600);
@@ -95,7 +96,15 @@ impl Cache {
         self.0.join(format!("{digest}-{}", boot.trim()))
     }
 
-    /// Creates the folder `root` for Python's search path, with a link to each package of `module`.
+    /// Creates a folder with this name, or with a random one.
+    pub fn temporary_folder(&self, name: Option<&str>) -> io::Result<TempDir> {
+        match name {
+            Some(name) => tempfile::Builder::new().prefix(name).rand_bytes(0).tempdir_in(&self.0),
+            None => tempfile::tempdir_in(&self.0),
+        }
+    }
+
+    /// Creates the folder `root` for Python's search path, with `start.py` and a link to each package of `module`.
     pub fn link(
         &self,
         module: &PythonModule,
@@ -116,6 +125,9 @@ impl Cache {
         if !archives.is_empty() {
             self.remove_idle_packages();
         }
+        let file = root.join(".start");
+        fs::write(&file, include_str!("start.py"))
+            .map_err(ModuleError::io("cannot write", &file))?;
         // With this file, the folder has priority over an installation of Ansible on the host.
         let file = root.join("ansible/__init__.py");
         let text = format!("__version__ = {:?}\n__author__ = \"Ansible, Inc.\"\n", module.version);

@@ -3,6 +3,7 @@ use crate::ModuleError;
 use crate::error::Result;
 use mesoform_apply::ChildProcess;
 use mesoform_hostfiles::{User as Account, groups, users};
+use mesoform_value::text::from_bytes;
 use nix::unistd::{Gid, Group, Uid, User};
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -27,7 +28,7 @@ fn directory_entry(database: &str, id: u32) -> Option<String> {
     getent.args([database, &id.to_string()]);
     getent.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null());
     let output = ChildProcess::spawn(&mut getent).ok()?.output(Some(GETENT_TIMEOUT), MAX_OUTPUT)?;
-    output.status.success().then(|| String::from_utf8_lossy(&output.stdout).into_owned())
+    output.status.success().then(|| from_bytes(&output.stdout).into_owned())
 }
 
 /// Resolves an id to a name with `getent`. Caches the result, since a module may need the owners of many files.
@@ -79,16 +80,14 @@ impl System {
     /// through the cache of `nscd`.
     pub fn local_account(&self, name: &str) -> Option<Account> {
         let passwd = self.read(Path::new("/etc/passwd")).ok()??;
-        users(&String::from_utf8_lossy(&passwd)).find(|account| account.name == name)
+        users(&from_bytes(&passwd)).find(|account| account.name == name)
     }
 
     /// The id of the group with this name in `/etc/group`. Like [`Self::local_account`], this
     /// function never queries a directory service.
     pub fn local_group_id(&self, name: &str) -> Option<u32> {
         let file = self.read(Path::new("/etc/group")).ok()??;
-        groups(&String::from_utf8_lossy(&file))
-            .find(|group| group.name == name)
-            .map(|group| group.gid)
+        groups(&from_bytes(&file)).find(|group| group.name == name).map(|group| group.gid)
     }
 
     /// The ids of all groups of a user, including those in a directory service. `None` if they are unknown.

@@ -1,7 +1,8 @@
-use super::System;
+use super::{System, path_of};
 use crate::ModuleError;
 use crate::error::{Result, without_passwords};
 use mesoform_apply::ChildProcess;
+use mesoform_value::text::{from_bytes, to_bytes};
 use std::io;
 use std::os::unix::process::ExitStatusExt as _;
 use std::path::PathBuf;
@@ -68,6 +69,11 @@ impl Command {
         Self { input: Some(input.into()), ..self }
     }
 
+    #[must_use]
+    pub fn stdin_text(self, text: &str) -> Self {
+        self.stdin(to_bytes(text))
+    }
+
     /// Runs the program with another umask, such as `0022`. `None` keeps this process's umask.
     #[must_use]
     pub fn umask(self, umask: Option<&str>) -> Self {
@@ -132,11 +138,11 @@ impl Output {
     }
 
     pub fn text(&self) -> String {
-        String::from_utf8_lossy(&self.stdout).into_owned()
+        from_bytes(&self.stdout).into_owned()
     }
 
     pub fn error_text(&self) -> String {
-        String::from_utf8_lossy(&self.stderr).into_owned()
+        from_bytes(&self.stderr).into_owned()
     }
 }
 
@@ -221,16 +227,16 @@ impl System {
     }
 
     /// The program with its arguments, folder and environment.
-    pub(super) fn process(&self, command: &Command) -> std::process::Command {
-        let mut process = std::process::Command::new(&command.program);
+    pub(crate) fn process(&self, command: &Command) -> std::process::Command {
+        let mut process = std::process::Command::new(path_of(&command.program));
         if let Some(folder) = &command.folder {
             process.current_dir(folder);
         }
         process
-            .args(&command.args)
+            .args(command.args.iter().map(|word| path_of(word)))
             .env("HOME", &self.home)
-            .envs(self.environment.iter().map(|(name, value)| (name, value)))
-            .envs(command.environment.iter().map(|(name, value)| (name, value)));
+            .envs(self.environment.iter().map(|(name, value)| (name, path_of(value))))
+            .envs(command.environment.iter().map(|(name, value)| (name, path_of(value))));
         process
     }
 

@@ -3,6 +3,7 @@
 use super::{System, accounts};
 use crate::ModuleError;
 use crate::error::Result;
+use mesoform_value::text::from_bytes;
 use nix::errno::Errno;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
@@ -125,13 +126,12 @@ impl System {
         }
     }
 
-    /// The text of a file that a module edits. `None` if it does not exist.
+    /// The text of a file that a module edits, and writes with `to_bytes`. `None` if it does not exist.
     ///
     /// # Errors
-    /// As [`Self::read`], or the file is not UTF-8, so that writing its text would damage it.
+    /// As [`Self::read`].
     pub fn read_text(&self, path: &Path) -> Result<Option<String>> {
-        let text = self.read(path)?.map(String::from_utf8).transpose();
-        text.map_err(|_| ModuleError::new(format!("{} is not UTF-8 text", path.display())))
+        Ok(self.read(path)?.map(|bytes| from_bytes(&bytes).into_owned()))
     }
 
     /// The names in a folder, sorted. Those that are not UTF-8 are omitted.

@@ -31,8 +31,11 @@ pub use terminal::{TerminalEvent, TerminalProcess};
 use crate::error::Result;
 use crate::{OfferedFiles, OperatorFiles};
 use mesoform_apply::RootFs;
+use mesoform_value::text::{from_bytes, to_bytes};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
+use std::ffi::OsStr;
+use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Component, Path, PathBuf};
 use std::sync::Arc;
@@ -152,7 +155,17 @@ impl System {
 
 /// The absolute path without `..`, with a leading `~` and the variables of this process expanded.
 pub fn expand_path(text: &str, home: &str) -> PathBuf {
-    absolute(Path::new(&expand_text(text, home, &[])))
+    absolute(&path_of(&expand_text(text, home, &[])))
+}
+
+/// A text as the system takes it, with its escaped bytes restored.
+pub fn path_of(text: &str) -> PathBuf {
+    OsStr::from_bytes(&to_bytes(text)).into()
+}
+
+/// A path for a result, which later tasks can use even if it is not UTF-8.
+pub fn text_of_path(path: impl AsRef<OsStr>) -> String {
+    from_bytes(path.as_ref().as_bytes()).into_owned()
 }
 
 /// The text with variables and a leading `~` expanded. `environment` has priority over the variables of this process.

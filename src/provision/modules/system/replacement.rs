@@ -95,10 +95,10 @@ pub fn validate_file(system: &System, file: Option<&Path>, command: &str) -> Res
 /// The old and the new text of a file, or notices for binary and large files.
 pub(super) fn diff(path: &Path, before: Option<&[u8]>, after: &[u8]) -> Diff {
     let header = |phase: &str| format!("{phase}: {}", path.display());
-    let text = |bytes: &[u8]| match std::str::from_utf8(bytes) {
-        _ if bytes.len() > MAX_DIFF => "(larger than 104448 bytes, not shown)\n".to_owned(),
-        Ok(text) if !text.contains('\0') => text.to_owned(),
-        _ => "(binary, not shown)\n".to_owned(),
+    let text = |bytes: &[u8]| match bytes.len() {
+        0..=MAX_DIFF if bytes.contains(&0) => "(binary, not shown)\n".to_owned(),
+        0..=MAX_DIFF => String::from_utf8_lossy(bytes).into_owned(),
+        _ => "(larger than 104448 bytes, not shown)\n".to_owned(),
     };
     Diff {
         before: before.map(text).unwrap_or_default(),

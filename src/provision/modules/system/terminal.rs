@@ -4,6 +4,7 @@ use super::command::exit_code;
 use super::{Command, System};
 use crate::error::Result;
 use mesoform_apply::ChildProcess;
+use mesoform_value::text::to_bytes;
 use nix::errno::Errno;
 use nix::fcntl::OFlag;
 use nix::libc;
@@ -58,7 +59,7 @@ impl System {
 impl TerminalProcess {
     /// Queues input. The next calls of [`Self::next_event`] write it to the terminal.
     pub fn send(&mut self, input: &str) {
-        self.input.extend_from_slice(input.as_bytes());
+        self.input.extend_from_slice(&to_bytes(input));
     }
 
     /// Waits for output of the program.

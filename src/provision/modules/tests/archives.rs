@@ -184,6 +184,21 @@ fn the_number_of_folders_to_strip_is_checked() {
 }
 
 #[test]
+fn the_target_folder_stands_for_a_stripped_folder() {
+    let folder = folder();
+    let entries = [(Directory, "top/", "-"), (Regular, "top/a", ""), (Regular, "top/b", "")];
+    let strip = |name: &str, pattern: &str| {
+        let options = json!({ "extra_opts": ["--strip=1"], "mode": "0710", "list_files": true, name: [pattern] });
+        unpack(folder.path(), &entries, options)
+    };
+    assert_eq!(strip("exclude", "top/b")["files"], json!(["", "a"]));
+    assert_eq!(fs::metadata(folder.path().join("out")).unwrap().mode() & 0o777, 0o710);
+    assert_eq!(strip("exclude", "top/b")["changed"], false);
+    assert_eq!(strip("include", "top/b")["files"], json!(["b"]));
+    assert_eq!(strip("include", "b")["failed"], true);
+}
+
+#[test]
 fn archives_of_all_formats_can_be_unpacked() {
     for format in ["bz2", "gz", "tar", "xz", "zip"] {
         let folder = tempfile::tempdir().unwrap();

@@ -147,7 +147,7 @@ fn certificates_are_shown_as_ansible_shows_them() {
         "valid_at": { "old": "20200101000000Z", "late": "21000101000000Z" },
     });
     let result = Value::Object(run("x509_certificate_info", arguments));
-    let expected: Value = serde_json::from_str(include_str!("certificates/web.json")).unwrap();
+    let expected = crate::read_json(include_str!("certificates/web.json")).unwrap();
     assert_eq!(result, expected);
 }
 

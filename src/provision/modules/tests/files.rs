@@ -215,9 +215,31 @@ fn files_with_blanks_and_quotes_in_their_names_are_validated() {
     assert_eq!((copy("test ! -s %s"), copy("test -s '%s'")), (json!(false), json!(true)));
 }
 
-/// If a module edited a non-UTF-8 file as text, it would corrupt the invalid bytes.
 #[test]
-fn files_that_are_not_utf8_stay_as_they_are() {
+fn bytes_pass_through_commands_contents_and_paths() {
+    let folder = tempfile::tempdir().unwrap();
+    let word = run("shell", json!({ "cmd": r"printf 'caf\351'" }))["stdout"].clone();
+    let dest = folder.path().join(word.as_str().unwrap());
+    run("copy", json!({ "dest": dest, "content": word }));
+    let found = run("find", json!({ "paths": folder.path() }))["files"][0]["path"].clone();
+    run("command", json!({ "argv": ["tee", "-a", found], "stdin": word }));
+    assert_eq!(
+        fs::read(folder.path().join(OsStr::from_bytes(b"caf\xe9"))).unwrap(),
+        b"caf\xe9caf\xe9\n"
+    );
+}
+
+#[test]
+fn typed_values_are_written_without_tags() {
+    let folder = tempfile::tempdir().unwrap();
+    let (dest, json) = (folder.path().join("file"), r#"{"a": 123456789012345678901234567890}"#);
+    run("copy", json!({ "dest": dest, "content": crate::read_json(json).unwrap() }));
+    run("lineinfile", json!({ "path": dest, "line": "\u{10ff00}d2024-01-02" }));
+    assert_eq!(fs::read_to_string(dest).unwrap(), format!("{json}\n2024-01-02\n"));
+}
+
+#[test]
+fn edits_keep_bytes_that_are_not_utf8() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("text.repo");
     let content = b"# caf\xe9\n";
@@ -231,6 +253,8 @@ fn files_that_are_not_utf8_stay_as_they_are() {
         ("ini_file", json!({ "path": path, "section": "a", "option": "b", "value": "c" })),
         ("known_hosts", json!({ "path": path, "name": "h", "key": "h ssh-rsa A" })),
         ("lineinfile", json!({ "path": path, "line": "x" })),
+        ("blockinfile", json!({ "path": path, "block": "x" })),
+        ("replace", json!({ "path": path, "regexp": "^#", "replace": "##" })),
         (
             "mount",
             json!({ "fstab": path, "path": "/x", "src": "x", "fstype": "ext4", "state": "present" }),
@@ -251,8 +275,11 @@ fn files_that_are_not_utf8_stay_as_they_are() {
     ] {
         fs::write(&path, content).unwrap();
         let result = run(module, arguments);
-        assert!(result["msg"].to_string().contains("is not UTF-8 text"), "{module}: {result:?}");
-        assert_eq!(fs::read(&path).unwrap(), content, "{module}");
+        assert_eq!(result["changed"], true, "{module}: {result:?}");
+        assert!(
+            fs::read(&path).unwrap().windows(content.len()).any(|it| it == content),
+            "{module}"
+        );
     }
 }
 

@@ -82,6 +82,7 @@ pub fn load(files: &[PathBuf], options: &LoadOptions) -> Result<Playbook, Playbo
     let Loader { old_syntax, mut warnings, python_uses, .. } = loader;
     warnings.extend(mistakes::warnings_about_handlers(&plays));
     warnings.extend(mistakes::warnings_about_variables(options));
+    warnings.extend(options.python.version_warning());
     warnings.extend(warnings_about_tags(&plays, &options.tags));
     Ok(Playbook { plays, dialect, old_syntax, warnings, python_uses: python_uses.notes() })
 }

@@ -82,7 +82,7 @@ def shared_templar():
 
 
 def describe():
-    return {"has_ansible": bool(HAS_ANSIBLE)}
+    return {"has_ansible": bool(HAS_ANSIBLE), "version": VERSION if HAS_ANSIBLE else None}
 
 
 def add_folders(folders, module_folders):

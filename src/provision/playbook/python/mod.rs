@@ -8,6 +8,7 @@
 mod modules;
 mod plugins;
 mod process;
+mod version;
 
 pub use modules::{FoundModule, MissingModule, ModuleQuery, PackedModule};
 pub use plugins::{PluginCall, PluginKind, PluginReply};

@@ -30,6 +30,7 @@ mod report;
 mod report_queue;
 mod result;
 mod runner;
+mod secrets;
 mod segment;
 mod segment_update;
 mod state;

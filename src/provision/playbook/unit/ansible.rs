@@ -31,7 +31,12 @@ fn install(script: &str, args: &[&str]) -> Result<PathBuf, String> {
 /// The folder with the programs of ansible-core. If ansible-core cannot be installed, panics in CI
 /// and returns `None` elsewhere.
 pub fn programs() -> Option<PathBuf> {
-    install("ansible.sh", &[]).inspect_err(|error| mesoform_skip::skip_outside_ci(error)).ok()
+    programs_of(&[])
+}
+
+/// Like [`programs`], with arguments for `ansible.sh`, such as `oldest`.
+pub fn programs_of(version: &[&str]) -> Option<PathBuf> {
+    install("ansible.sh", version).inspect_err(|error| mesoform_skip::skip_outside_ci(error)).ok()
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

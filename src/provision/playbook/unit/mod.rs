@@ -17,6 +17,7 @@ mod oracle;
 mod order;
 mod plays;
 mod python;
+mod python_modules;
 mod remote;
 mod results;
 mod roles;

@@ -54,8 +54,6 @@ impl Interpreter<'_> {
             module: packed.module,
             archives: archives.map_err(EvalError::Failed)?.unwrap_or_default(),
             reason,
-            // `library/` has a module with the name of a built-in one.
-            is_optional: is_python && built_in.is_some() && !name.contains('.'),
             no_log: has_no_log(task, scope),
             verbosity: self.segment.common.verbosity,
         }))
@@ -63,7 +61,8 @@ impl Interpreter<'_> {
 
     /// Passes on the result of a module, unless the host has asked for Python packages. The task is then evaluated again,
     /// and its call gets their archives.
-    pub(super) fn unless_packages_are_missing(&self, result: Fields) -> Result<Fields> {
+    pub(super) fn unless_packages_are_missing(&self, mut result: Fields) -> Result<Fields> {
+        crate::run::secrets::take(&mut result);
         let Some(Value::Array(digests)) = result.get(MISSING_PACKAGES) else { return Ok(result) };
         self.answer(ControllerRequest::PythonArchives(digests.iter().map(text_of).collect()))?;
         // The call already had the archives.

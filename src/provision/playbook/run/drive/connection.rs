@@ -46,6 +46,7 @@ pub fn call_on(hosts: &dyn Hosts, target: &Target, call: &Call, user: Option<Bec
 
 /// Hosts may not set internal fields, or name other files of the operator's machine.
 fn without_reserved_fields(mut result: Fields, call: &Call) -> Fields {
+    crate::run::secrets::take(&mut result);
     result.retain(|name, _| !name.starts_with("_ansible_"));
     if call.module == FETCH_MODULE && result.contains_key("dest") {
         result.insert("dest".to_owned(), call.arguments.get("dest").cloned().unwrap_or_default());

@@ -18,6 +18,7 @@ mod batch_run;
 mod connection;
 mod includes;
 mod interface;
+mod masking;
 mod play_keywords;
 mod selection;
 mod steps;
@@ -57,7 +58,7 @@ pub fn run(
         inventory: RunInventory::new(inventory),
         options,
         hosts,
-        observer,
+        observer: &masking::Masking(observer),
         states: BTreeMap::new(),
         failed: BTreeSet::new(),
         cleared: BTreeSet::new(),
@@ -115,6 +116,7 @@ struct Run<'a> {
 
 impl Run<'_> {
     fn outcome(self, error: Option<String>) -> Outcome {
+        let error = error.as_deref().map(super::secrets::masked);
         Outcome { recap: self.recap, cleared: &self.cleared - &self.failed, error }
     }
 
