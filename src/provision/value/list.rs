@@ -14,6 +14,8 @@ struct Items {
     slots: Vec<Slot>,
     /// Stands for the slots until all are needed, so that reading one item of a long list takes constant time.
     unread: Option<Unread>,
+    /// The names of the items of a named tuple.
+    fields: &'static [&'static str],
 }
 
 struct Unread {
@@ -32,11 +34,11 @@ impl List {
     /// A list that computes each item when it is first read.
     pub fn lazy(length: usize, compute: impl Fn(usize) -> Result<Value> + 'static) -> Self {
         let unread = Some(Unread { length, compute: Rc::new(compute), computed: BTreeMap::new() });
-        Self(Rc::new(RefCell::new(Items { slots: Vec::new(), unread })))
+        Self(Rc::new(RefCell::new(Items { unread, ..Items::default() })))
     }
 
     fn of_slots(slots: Vec<Slot>) -> Self {
-        Self(Rc::new(RefCell::new(Items { slots, unread: None })))
+        Self(Rc::new(RefCell::new(Items { slots, ..Items::default() })))
     }
 
     /// No item may be computed while the result exists.
@@ -48,6 +50,17 @@ impl List {
             items.slots = (0..length).map(slot).collect();
         }
         RefMut::map(items, |items| &mut items.slots)
+    }
+
+    /// Names the items, as in a named tuple.
+    #[must_use]
+    pub fn with_fields(self, fields: &'static [&'static str]) -> Self {
+        self.0.borrow_mut().fields = fields;
+        self
+    }
+
+    pub fn fields(&self) -> &'static [&'static str] {
+        self.0.borrow().fields
     }
 
     /// Python's `id`.
