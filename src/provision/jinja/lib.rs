@@ -21,6 +21,7 @@ mod evaluate;
 mod function;
 mod globals;
 mod python;
+mod regex;
 mod render;
 mod syntax;
 #[cfg(test)]

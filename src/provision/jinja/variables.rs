@@ -13,6 +13,10 @@ use serde_json::{Map, Value as Json};
 use std::rc::Rc;
 use std::sync::Arc;
 
+/// The error of a variable that is still encrypted.
+pub const STILL_ENCRYPTED: &str = "the value is encrypted, and no vault password decrypts it; name a file with the \
+    password in ANSIBLE_VAULT_PASSWORD_FILE";
+
 type Vars = Arc<Map<String, Json>>;
 
 /// The variable `name` of `vars`. Its templates are rendered in `env`; pass `None` for variables from hosts.
@@ -47,10 +51,7 @@ impl Place {
         let value = match (stored, &self.env) {
             (Json::String(text), Some(env)) if is_template(text) => render_string(env, text),
             (_, Some(_)) if only(UNSAFE).is_some() => Ok(Value::from_stored(&stored[UNSAFE])),
-            (_, Some(_)) if only(VAULT).is_some() => Err(Error::failed(
-                "the value is encrypted, and no vault password decrypts it; name a file with the \
-                 password in ANSIBLE_VAULT_PASSWORD_FILE",
-            )),
+            (_, Some(_)) if only(VAULT).is_some() => Err(Error::failed(STILL_ENCRYPTED)),
             (Json::Object(_), _) => Ok(Dict::lazy(Entries(Rc::new(self))).into()),
             (Json::Array(items), _) => {
                 let (length, list) = (items.len(), Rc::new(self));

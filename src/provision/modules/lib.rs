@@ -57,7 +57,7 @@ pub use operator_files::{OfferedFiles, OperatorFiles};
 pub use outcome::{Diff, Outcome};
 pub use package_changes::{CHANGED_PACKAGES, PACKAGE_ARGUMENTS};
 pub use password_hash::{password_hash, salt_length};
-pub use pattern::{Pattern, expand_replacement};
+pub use pattern::{Captures, Pattern, expand_replacement};
 pub use python::{MISSING_PACKAGES, PythonArchive, PythonCall, PythonModule, PythonPackage};
 pub use registry::{ALL, find, names};
 pub use rule::Rule;

@@ -46,6 +46,14 @@ impl Pattern {
         self.0.captures(text).ok().flatten()
     }
 
+    /// The groups of the first match from a byte position on.
+    ///
+    /// # Errors
+    /// The search has reached the limit for backtracking.
+    pub fn try_captures_from<'t>(&self, text: &'t str, at: usize) -> Result<Option<Captures<'t>>> {
+        self.0.captures_from_pos(text, at).map_err(|error| ModuleError::new(error.to_string()))
+    }
+
     /// All matches. As in Python, an empty match can directly follow a non-empty one.
     pub fn captures_iter<'t>(&self, text: &'t str) -> impl Iterator<Item = Captures<'t>> {
         let mut position = Some(0);

@@ -48,7 +48,10 @@ fn equals(left: &Value, right: &Value, depth: usize) -> Result<bool> {
             }
             true
         }
-        (Object(a), Object(b)) => Rc::ptr_eq(a, b),
+        // Objects such as a time of day are equal if their texts are.
+        (Object(a), Object(b)) => {
+            Rc::ptr_eq(a, b) || matches!((a.to_text(), b.to_text()), (Ok(a), Ok(b)) if a == b)
+        }
         _ => scalar_order(left, right) == Some(Ordering::Equal),
     })
 }

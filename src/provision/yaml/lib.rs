@@ -14,6 +14,6 @@ mod timestamp;
 
 pub use compose::{Document, Duplicate, YamlError, document};
 pub use node::{Data, Entry, Node, Position};
-pub use scalar::plain_scalar;
+pub use scalar::{is_plain_string, plain_scalar};
 pub use tag::{ReadTag, read_binary};
 pub use timestamp::timestamp;

@@ -40,6 +40,11 @@ pub(crate) fn beyond_json(text: &str) -> Option<Typed> {
     }
 }
 
+/// Whether a scalar without quotes is a string in Python.
+pub fn is_plain_string(text: &str) -> bool {
+    plain_scalar(text).is_string() && beyond_json(text).is_none()
+}
+
 fn split_sign(text: &str) -> (bool, &str) {
     match text.strip_prefix('-') {
         Some(rest) => (true, rest),

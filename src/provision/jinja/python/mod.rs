@@ -6,7 +6,7 @@ mod methods;
 mod operators;
 mod percent;
 
-pub use access::{attribute, item, slice};
+pub use access::{attribute, item, own_item, slice};
 pub use operators::{Comparison, Operator, compare, contains, escaped, negate, operate};
 
 use crate::environment::Env;
