@@ -82,6 +82,8 @@ fn su_and_doas_work(
     refused(Su, "guarded", Some("wrong"), "su: Authentication failure");
     refused(Doas, "guarded", None, "permit nopass");
     host.run("echo 'Defaults:guarded requiretty' >/etc/sudoers.d/tty").expect_success();
+    assert_eq!(&run_as_root_by(Sudo, "guarded", Some("correct horse")).unwrap(), expected);
+    host.run("rm /usr/bin/script").expect_success();
     refused(Sudo, "guarded", Some("correct horse"), "Defaults:guarded !requiretty");
     host.run("rm /etc/sudoers.d/tty; chage -d 0 root").expect_success();
     refused(Su, "guarded", Some("battery staple"), "run `su`, and change the password of root");

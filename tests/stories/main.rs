@@ -69,6 +69,7 @@ mod old_clients;
 mod one_port_serves_the_cluster;
 mod packages_as_cloud_init_does;
 mod plays_connect;
+mod plays_on_hardened_hosts;
 mod plays_run;
 mod podman_runs;
 mod pods_run;

@@ -2,6 +2,7 @@
 //! home folder, which `async_status` reads.
 
 use crate::error::Result;
+use crate::own_program::with_executable;
 use crate::{Call, ModuleError, Outcome};
 use serde_json::{Map, Value, json};
 use std::fs;
@@ -58,7 +59,7 @@ pub fn start(mut call: Call, home: &str, program: Option<&Path>) -> Result<Outco
     call.is_detached = false;
     call.results_file = Some(file.clone());
     let request = serde_json::to_vec(&call).map_err(|error| ModuleError::new(error.to_string()))?;
-    if let Err(error) = launch(program, &request) {
+    if let Err(error) = with_executable(program, |program| launch(program, &request)) {
         // Otherwise, the job would seem to run forever.
         let _ = fs::remove_file(&file);
         return Err(ModuleError::io("cannot run a task in the background with", program)(error));

@@ -27,6 +27,7 @@ mod module;
 mod modules;
 mod operator_files;
 mod outcome;
+mod own_program;
 mod package_changes;
 mod password_hash;
 mod pattern;

@@ -3,12 +3,15 @@
 
 use crate::become_user::SUDO_PROMPT;
 use crate::error::Result;
+use crate::own_program::Launcher;
+use crate::system::attach_terminal;
 use crate::{Become, Call, Messages, ModuleError, OfferedFiles, OperatorFiles, PredictedFiles};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
-use std::io::{self, Read, Write as _};
+use std::io::{self, BufReader, Read, Write as _};
 use std::path::Path;
 use std::process::{Command, Stdio};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Receiver, Sender, TryRecvError, channel};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant, SystemTime};
@@ -55,6 +58,8 @@ pub struct UserProcesses {
     idle: Mutex<Vec<UserProcess>>,
     /// Wrong passwords are not tried again, since hosts lock accounts after several attempts.
     wrong_passwords: Mutex<Vec<String>>,
+    /// Set once sudo has asked for a terminal (`requiretty`). Otherwise tasks get none, so that prompts fail at once.
+    uses_terminal: AtomicBool,
 }
 
 impl UserProcesses {
@@ -123,25 +128,48 @@ impl UserProcesses {
         if password.is_some_and(|password| lock(&self.wrong_passwords).contains(password)) {
             return Err(fail(WRONG_PASSWORD));
         }
-        let program = program.display().to_string();
-        let line = format!("exec '{}' module --calls", program.replace('\'', r"'\''"));
-        let started = user.command(&line).map_err(|error| error.to_string());
-        let cause = match started.and_then(|command| UserProcess::start(&command, user)) {
+        let launcher = Launcher::new(program);
+        let start = || {
+            let command = user.command(&launcher.line).map_err(|error| error.to_string())?;
+            UserProcess::start(
+                &command,
+                user,
+                &launcher,
+                self.uses_terminal.load(Ordering::Relaxed),
+            )
+        };
+        let started = start().or_else(|cause: String| {
+            match asks_for_terminal(&cause) && !self.uses_terminal.swap(true, Ordering::Relaxed) {
+                true => start(),
+                false => Err(cause),
+            }
+        });
+        let cause = match started {
             Ok(process) => return Ok(process),
             Err(cause) => cause,
         };
         // Root can change the user without a program, and many hosts lack sudo.
         if nix::unistd::geteuid().is_root() && user.exe.is_none() && user.flags.is_none() {
             let (name, logname) = (format!("USER={}", user.user), format!("LOGNAME={}", user.user));
-            let command = ["env", &name, &logname, "/bin/sh", "-c", &line].map(str::to_owned);
-            let process = UserProcess::start(&command, user).map_err(|cause| fail(&cause))?;
+            let command =
+                ["env", &name, &logname, "/bin/sh", "-c", &launcher.line].map(str::to_owned);
+            let process = UserProcess::start(&command, user, &launcher, false)
+                .map_err(|cause| fail(&cause))?;
             return Ok(UserProcess { is_root: true, ..process });
         }
         if cause == WRONG_PASSWORD {
             lock(&self.wrong_passwords).extend(password.cloned());
         }
-        Err(fail(&cause))
+        // sudo quotes a command that it refuses.
+        Err(fail(&cause.replace(&launcher.line, "mesoform")))
     }
+}
+
+/// sudo's message is in the language of the login. Most translations have one of these words.
+fn asks_for_terminal(message: &str) -> bool {
+    let message = message.to_lowercase();
+    let mut words = message.split(|c: char| !c.is_ascii_alphabetic());
+    words.any(|word| word == "tty" || word.starts_with("termin")) || message.contains("终端")
 }
 
 fn lock<T>(shared: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -172,11 +200,22 @@ enum StartEvent {
 }
 
 impl UserProcess {
-    fn start(command: &[String], user: &Become) -> std::result::Result<Self, String> {
+    fn start(
+        command: &[String],
+        user: &Become,
+        launcher: &Launcher,
+        with_terminal: bool,
+    ) -> std::result::Result<Self, String> {
         let settings_times = settings_times();
         let (program, arguments) = command.split_first().ok_or("become_exe is empty")?;
         let mut process = Command::new(program);
         process.args(arguments).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+        if let Some(folder) = &launcher.folder {
+            process.current_dir(folder);
+        }
+        let terminal = with_terminal.then(|| attach_terminal(&mut process)).transpose();
+        let terminal =
+            terminal.map_err(|error| format!("cannot open a terminal for {program}: {error}"))?;
         let mut child = process.spawn().map_err(|error| match error.kind() {
             io::ErrorKind::NotFound => format!("{program} is not installed on this host"),
             _ => format!("cannot run {program}: {error}"),
@@ -188,9 +227,11 @@ impl UserProcess {
         let (sender, events) = channel();
         let error_sender = sender.clone();
         std::thread::spawn(move || forward_errors(errors, &error_sender));
+        let (launcher, mut output) = (launcher.clone(), BufReader::new(output));
         std::thread::spawn(move || {
+            let served = launcher.serve(&mut output, &mut input);
             let mut messages = Messages::new(output, input);
-            if messages.connect().is_ok() {
+            if served.is_ok() && messages.connect().is_ok() {
                 let _ = sender.send(StartEvent::Ready(messages));
             }
         });
@@ -212,7 +253,7 @@ impl UserProcess {
         let (running, exit) = channel::<()>();
         std::thread::spawn(move || {
             let _ = child.wait();
-            drop(running);
+            drop((running, terminal));
         });
         let (user, messages) = (user.clone(), started?);
         Ok(Self {

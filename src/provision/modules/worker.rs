@@ -86,6 +86,10 @@ impl Worker {
 
     /// Runs one call. Returns its result, and the files that check mode predicts.
     pub fn run(&self, call: Call, target: Option<&Become>) -> (Map<String, Value>, PredictedFiles) {
+        if self.processes.is_some() {
+            // An earlier task may have mounted a disk over the working folder.
+            drop(std::env::current_dir().and_then(std::env::set_current_dir));
+        }
         if !FILE_MODULES.contains(&call.module.as_str()) {
             if let Err(error) = self.flush() {
                 return (error.result(), call.predicted);

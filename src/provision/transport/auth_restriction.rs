@@ -76,7 +76,7 @@ impl AuthRestriction {
                 format!("extend the account on the host (`chage -E -1 {owner}`)")
             }
             Self::TerminalRequired => format!(
-                "remove `requiretty` from the host's sudoers, or add `Defaults:{user} !requiretty`"
+                "install util-linux's `script` on the host, or add `Defaults:{user} !requiretty` to its sudoers"
             ),
             Self::SecondFactor if program == "ssh" => {
                 format!("exempt {user} from the second factor in /etc/pam.d/sshd on the host")

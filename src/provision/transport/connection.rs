@@ -1,4 +1,5 @@
 use std::fmt;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -6,11 +7,12 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::sync::Mutex;
 
 use crate::auth::Auth;
+use crate::auth_restriction::AuthRestriction;
 use crate::channel::Channel;
 use crate::exit::Output;
 use crate::local::Local;
 use crate::root_shell::{self, OUTPUT_LIMIT, RootShell, encode_newlines};
-use crate::shell::with_sh;
+use crate::shell::{with_sh, with_terminal};
 use crate::sudo::{self, BecomeMethod, SudoUser};
 use crate::target::{ConnectionKind, Target};
 use crate::transport::{ByteStream, Transport};
@@ -29,6 +31,8 @@ pub struct Connection {
     /// The error of sudo, su or doas after it refused the user or the password. Further commands get the same error,
     /// since hosts lock accounts after several wrong passwords.
     become_error: OnceLock<TransportError>,
+    /// Set once sudo has asked for a terminal (`requiretty`), if the host can provide one.
+    uses_terminal: AtomicBool,
     slow_sudo: Option<SlowSudoCallback>,
     /// The password that sudo has refused in [`Self::keep_root_if_allowed`].
     pub wrong_password: Option<Secret>,
@@ -52,6 +56,7 @@ impl Connection {
             transport,
             root_shell,
             become_error,
+            uses_terminal: AtomicBool::new(false),
             slow_sudo: None,
             wrong_password: None,
         })
@@ -127,6 +132,18 @@ impl Connection {
         self.transport.start(&with_sh(command)).await
     }
 
+    /// Same as [`Self::stream`] for a command that may call sudo: it gets a terminal if sudo is known to require one.
+    pub async fn stream_for_sudo(&self, command: &str) -> Result<Channel> {
+        self.start_for_sudo(&with_sh(command)).await
+    }
+
+    async fn start_for_sudo(&self, line: &str) -> Result<Channel> {
+        match self.uses_terminal.load(Ordering::Relaxed) {
+            true => self.transport.start(&with_terminal(line)).await,
+            false => self.transport.start(line).await,
+        }
+    }
+
     /// Opens a TCP connection from the host to `address`, like `ssh -W`. Returns `None` if the host
     /// forbids this (`AllowTcpForwarding`), or if this kind of connection cannot do it.
     pub async fn forward(&self, address: &str, port: u16) -> Result<Option<Box<dyn ByteStream>>> {
@@ -149,9 +166,28 @@ impl Connection {
     }
 
     async fn start_root_shell(&self) -> Result<RootShell> {
+        use TransportError::{BecomeRefused, SudoWrongPassword};
         if let Some(error) = self.become_error.get() {
             return Err(error.clone());
         }
+        let mut shell = self.try_root_shell().await;
+        let restriction = match &shell {
+            Err(BecomeRefused { cause, .. }) => AuthRestriction::find(cause),
+            _ => None,
+        };
+        if restriction == Some(AuthRestriction::TerminalRequired)
+            && self.exec(&with_terminal("true"), &[]).await?.exit.success()
+        {
+            self.uses_terminal.store(true, Ordering::Relaxed);
+            shell = self.try_root_shell().await;
+        }
+        if let Err(error @ (SudoWrongPassword { .. } | BecomeRefused { .. })) = &shell {
+            let _ = self.become_error.set(error.clone());
+        }
+        shell
+    }
+
+    async fn try_root_shell(&self) -> Result<RootShell> {
         let marker = marker();
         let shell = root_shell::command(&marker);
         let Target { name, user, .. } = &self.target;
@@ -160,7 +196,7 @@ impl Connection {
             return RootShell::wait_until_ready(name, user, marker, channel, |_| ()).await;
         };
         let command = sudo::wrap(&shell, sudo, &sudo::prompt(&marker));
-        let mut channel = self.transport.start(&command).await?;
+        let mut channel = self.start_for_sudo(&command).await?;
         let method = sudo.method();
         let password_source =
             sudo.password_from.clone().unwrap_or_else(|| sudo::PASSWORD_VARIABLE.to_owned());
@@ -178,12 +214,7 @@ impl Connection {
             let _ = channel.stdin.write_all(line.expose().as_bytes()).await;
         }
         let slow = |waited| self.slow_sudo.iter().for_each(|on_slow| on_slow(waited));
-        let shell = RootShell::wait_until_ready(name, user, marker, channel, slow).await;
-        use TransportError::{BecomeRefused, SudoWrongPassword};
-        if let Err(error @ (SudoWrongPassword { .. } | BecomeRefused { .. })) = &shell {
-            let _ = self.become_error.set(error.clone());
-        }
-        shell
+        RootShell::wait_until_ready(name, user, marker, channel, slow).await
     }
 
     pub async fn close(&self) {

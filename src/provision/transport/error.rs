@@ -139,6 +139,11 @@ pub enum TransportError {
          free some space (see `df -h` and `df -i`) and run the command again"
     )]
     DiskFull { host: String, path: String, needed: u64, free: String },
+    #[error(
+        "{host}: no folder can hold the binary: {reasons}; make one of them writable, with \
+         {needed_mib} MiB free and without noexec"
+    )]
+    NoFolderForBinary { host: String, reasons: String, needed_mib: u64 },
     #[error("{host}: cannot install the binary in {path}: {cause}")]
     BinaryNotInstalled { host: String, path: String, cause: String },
     #[error("{host}: {path} does not start as a server for other hosts: {cause}")]

@@ -34,8 +34,8 @@ mod transport;
 
 pub use auth::{Auth, Prompt};
 pub use binary::{
-    Artifact, BinaryServer, BinaryStatus, BinaryUrl, FetchResult, UploadMode, UploadProgress,
-    VERSIONS_DIR, WaitingHost, serving_message,
+    Artifact, BinaryServer, BinaryStatus, BinaryUrl, FetchResult, SESSION_ARGUMENTS, UploadMode,
+    UploadProgress, VERSIONS_DIR, WaitingHost, serving_message,
 };
 pub use channel::{Channel, ChannelEnd, ChannelReader, ChannelWriter};
 pub use connection::Connection;

@@ -37,6 +37,18 @@ pub(crate) fn with_sh(command: &str) -> String {
     format!("exec sh -c {} sh {}", quote(program), quote(&command))
 }
 
+/// The command line that runs the one-line `command` with a controlling terminal from util-linux's `script`. Input and
+/// output bypass the terminal, unlike with `ssh -t`, so binary data, standard error and the end of the input are kept.
+pub(crate) fn with_terminal(command: &str) -> String {
+    let restore = "exec <&3 >&4 2>&5 3<&- 4>&- 5>&-; SHELL=$login_shell; unset login_shell";
+    let inner = quote(&format!("{restore}; {command}"));
+    // Old versions of `script` exit at the end of their input. /dev/ptmx has neither data nor an end.
+    with_sh(&format!(
+        "exec env login_shell=\"$SHELL\" SHELL=/bin/sh script -qec {inner} /dev/null \
+         3<&0 4>&1 5>&2 </dev/ptmx >&2"
+    ))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -1,17 +1,17 @@
 //! Connections for playbooks. They stay open, and run the binary as the user who logs in.
 //!
 //! If this user can become root, the binary is installed for all users, and a session locks the host. Otherwise the
-//! binary is installed in the user's home folder, and the host is not locked.
+//! binary is installed in a folder of this user, and the host is not locked.
 
 use super::{apply, connect, push};
 use crate::RunEvent;
 use crate::run::{HostRun, Run, RunError};
 use crate::session::Session;
-use mesoform_transport::{Channel, Connection, Secret, TransportError, UploadMode, VERSIONS_DIR};
+use mesoform_transport::{
+    Channel, Connection, SESSION_ARGUMENTS, Secret, TransportError, UploadMode, VERSIONS_DIR,
+    shell_word,
+};
 use std::sync::Arc;
-
-/// The folder for the binaries of a user who cannot become root, relative to the home folder.
-const USER_VERSIONS_DIR: &str = ".cache/mesoform/versions";
 
 /// A connected host that has the binary.
 pub struct HostConnection {
@@ -32,6 +32,7 @@ pub async fn connect_hosts(run: &mut Run) -> Vec<Result<HostConnection, RunError
     run.hosts = others;
     let mut run_error = push::inspect_despite_errors(run, binary).await.err();
     if run_error.is_none() {
+        open_sessions_in_other_folders(run).await;
         // Errors are recorded in each host's `failure`, and returned per host below.
         drop(push::open_sessions(run).await);
     }
@@ -62,6 +63,33 @@ pub async fn connect_hosts(run: &mut Run) -> Vec<Result<HostConnection, RunError
     is_unprivileged.into_iter().filter_map(next_host).map(connection).collect()
 }
 
+/// Installs the binary and opens a session on the hosts that cannot use [`VERSIONS_DIR`].
+async fn open_sessions_in_other_folders(run: &mut Run) {
+    run.for_each_host(|host| {
+        Box::pin(async move {
+            let artifact = host.artifact.clone().filter(|_| host.session.is_none());
+            let Some(artifact) = artifact else { return Ok(()) };
+            let (connection, binary) = (host.connection()?, &artifact.binary);
+            let folder = connection.find_versions_dir(binary).await?;
+            if folder != VERSIONS_DIR {
+                let channel = connection
+                    .session_in(
+                        &folder,
+                        SESSION_ARGUMENTS,
+                        binary,
+                        UploadMode::IfMissing,
+                        &|_, _| (),
+                    )
+                    .await?;
+                host.session = Some(Session::open(channel).await?);
+                host.versions_dir = folder;
+            }
+            Ok(())
+        })
+    })
+    .await;
+}
+
 /// Uploads the binary to the hosts that lack it.
 async fn install_without_root(run: &mut Run) {
     run.for_each_host(|host| {
@@ -86,18 +114,23 @@ async fn install_without_root(run: &mut Run) {
             let progress = |sent, total| {
                 observer.on_event(RunEvent::Bytes { host: name.clone(), sent, total })
             };
-            let install = |folder, mode| {
-                connection.session_in(folder, "--version", &artifact.binary, mode, &progress)
-            };
-            let folder = match install(VERSIONS_DIR, UploadMode::Never).await {
-                Err(TransportError::BinaryMissing { .. }) => {
-                    install(USER_VERSIONS_DIR, UploadMode::IfMissing)
-                        .await
-                        .map(|_| USER_VERSIONS_DIR)
-                }
-                installed => installed.map(|_| VERSIONS_DIR),
-            };
-            host.versions_dir = folder?;
+            let binary = &artifact.binary;
+            let shared = connection.session_in(
+                VERSIONS_DIR,
+                "--version",
+                binary,
+                UploadMode::Never,
+                &progress,
+            );
+            match shared.await.map(drop) {
+                Err(TransportError::BinaryMissing { .. }) => {}
+                result => return result.map_err(RunError::from),
+            }
+            let folder = connection.find_versions_dir(binary).await?;
+            connection
+                .session_in(&folder, "--version", binary, UploadMode::IfMissing, &progress)
+                .await?;
+            host.versions_dir = folder;
             Ok(())
         })
     })
@@ -110,7 +143,8 @@ impl HostConnection {
     /// # Errors
     /// The connection is lost.
     pub async fn start(&self, arguments: &str) -> Result<Channel, RunError> {
-        Ok(self.connection.stream(&format!("exec {} {arguments}", self.program)).await?)
+        let command = format!("exec {} {arguments}", shell_word(&self.program));
+        Ok(self.connection.stream_for_sudo(&command).await?)
     }
 
     /// The password that sudo has refused, if any.

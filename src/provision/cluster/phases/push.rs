@@ -6,6 +6,7 @@ use crate::run::{HostRun, Run, RunError, RunSummary, event_reporter};
 use crate::session::Session;
 use mesoform_artifact::Artifact;
 use mesoform_plan::{ChangeKind, DocumentRequest, changes};
+use mesoform_transport::VERSIONS_DIR;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -112,7 +113,9 @@ pub(super) async fn open_sessions(run: &mut Run) -> Result<(), RunError> {
     run.for_each_host(move |host| {
         let distribution = Arc::clone(&distribution);
         Box::pin(async move {
-            distribution.start_server_if_needed(host).await;
+            if host.versions_dir == VERSIONS_DIR {
+                distribution.start_server_if_needed(host).await;
+            }
             let artifact = host.artifact.clone().filter(|_| host.session.is_none());
             let Some(artifact) = artifact else { return Ok(()) };
             host.session = Some(Session::open(distribution.session(host, &artifact).await?).await?);

@@ -36,7 +36,7 @@ pub(crate) struct HostRun {
     /// For playbooks: the user who logs in cannot become root.
     pub is_unprivileged: bool,
     /// The folder on the host that has the binary's version.
-    pub versions_dir: &'static str,
+    pub versions_dir: String,
 }
 
 impl HostRun {
@@ -58,7 +58,7 @@ impl HostRun {
             attempted_units: BTreeSet::new(),
             started_units: BTreeSet::new(),
             is_unprivileged: false,
-            versions_dir: VERSIONS_DIR,
+            versions_dir: VERSIONS_DIR.to_owned(),
         }
     }
 

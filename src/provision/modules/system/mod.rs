@@ -26,6 +26,7 @@ pub use predicted::PredictedFiles;
 pub use private::private_folder;
 pub use replacement::{MAX_DIFF, validate, validate_file};
 pub use streamed::{MAX_INLINE, StreamedFile, large_temporary_file};
+pub(crate) use terminal::attach_terminal;
 pub use terminal::{TerminalEvent, TerminalProcess};
 
 use crate::error::Result;

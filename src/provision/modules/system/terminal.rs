@@ -5,14 +5,14 @@ use super::{Command, System};
 use crate::error::Result;
 use mesoform_apply::ChildProcess;
 use nix::errno::Errno;
-use nix::fcntl::OFlag;
+use nix::fcntl::{FcntlArg, OFlag, fcntl};
 use nix::libc;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::pty::{PtyMaster, grantpt, posix_openpt, unlockpt};
 use nix::sys::termios::{LocalFlags, SetArg, tcgetattr, tcsetattr};
 use std::fs::File;
 use std::io;
-use std::os::fd::AsFd as _;
+use std::os::fd::{AsFd as _, AsRawFd as _, RawFd};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::os::unix::process::CommandExt as _;
 use std::time::{Duration, Instant};
@@ -46,7 +46,7 @@ impl System {
             let mut process = self.process(command);
             process.stdin(slave.try_clone()?).stdout(slave.try_clone()?).stderr(slave);
             // SAFETY: the closure only makes system calls that are allowed between fork and exec.
-            unsafe { process.pre_exec(set_controlling_terminal) };
+            unsafe { process.pre_exec(|| set_controlling_terminal(libc::STDIN_FILENO)) };
             // `set_controlling_terminal` has made the program the leader of its process group.
             let child = ChildProcess::from_leader(process.spawn()?);
             Ok(TerminalProcess { child, terminal, input: Vec::new() })
@@ -124,6 +124,18 @@ impl Drop for TerminalProcess {
     }
 }
 
+/// Gives a process a controlling terminal whose output is discarded, and leaves its standard streams as they are. Keep the
+/// returned file until the process has exited.
+pub(crate) fn attach_terminal(process: &mut std::process::Command) -> io::Result<File> {
+    let (mut terminal, slave) = open_terminal(false)?;
+    fcntl(&terminal, FcntlArg::F_SETFL(OFlag::empty()))?;
+    std::thread::spawn(move || io::copy(&mut terminal, &mut io::sink()));
+    let inherited = slave.try_clone()?;
+    // SAFETY: the closure only makes system calls that are allowed between fork and exec.
+    unsafe { process.pre_exec(move || set_controlling_terminal(inherited.as_raw_fd())) };
+    Ok(slave)
+}
+
 /// Opens a pseudo-terminal. Returns the master for this process, and the slave for the program.
 fn open_terminal(echo: bool) -> io::Result<(PtyMaster, File)> {
     let flags = OFlag::O_RDWR | OFlag::O_NOCTTY | OFlag::O_NONBLOCK | OFlag::O_CLOEXEC;
@@ -140,11 +152,11 @@ fn open_terminal(echo: bool) -> io::Result<(PtyMaster, File)> {
     Ok((terminal, slave))
 }
 
-/// Runs between fork and exec. Starts a new session, and makes stdin the controlling terminal, since programs read
+/// Runs between fork and exec. Starts a new session, and makes `slave` the controlling terminal, since programs read
 /// passwords from `/dev/tty`.
-fn set_controlling_terminal() -> io::Result<()> {
+fn set_controlling_terminal(slave: RawFd) -> io::Result<()> {
     nix::unistd::setsid()?;
     // SAFETY: the call uses no memory of this process.
-    let result = unsafe { libc::ioctl(libc::STDIN_FILENO, libc::TIOCSCTTY as _, 0) };
+    let result = unsafe { libc::ioctl(slave, libc::TIOCSCTTY as _, 0) };
     Errno::result(result).map(drop).map_err(io::Error::from)
 }

@@ -11,6 +11,7 @@ mod bootstrap_reply;
 mod cache;
 mod cksum;
 mod context;
+mod folder;
 mod server;
 #[cfg(test)]
 mod tests;
@@ -29,7 +30,7 @@ pub use server::{BinaryServer, serving_message};
 pub use waiting_host::{BinaryStatus, BinaryUrl, FetchResult, WaitingHost};
 
 /// Arguments of the binary for a session.
-const SESSION: &str = "apply --session";
+pub const SESSION_ARGUMENTS: &str = "apply --session";
 
 /// When to upload the binary before a session.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -55,7 +56,7 @@ impl Connection {
         upload_mode: UploadMode,
         progress: &UploadProgress<'_>,
     ) -> Result<Channel> {
-        self.session_in(VERSIONS_DIR, SESSION, artifact, upload_mode, progress).await
+        self.session_in(VERSIONS_DIR, SESSION_ARGUMENTS, artifact, upload_mode, progress).await
     }
 
     /// Same as [`Connection::session`], with another folder on the host and other arguments.
@@ -73,7 +74,7 @@ impl Connection {
     /// Starts `mesoform apply --session` if the host has this binary. Otherwise the host waits for
     /// an upload, or for an instruction to download the binary.
     pub async fn try_session<'a>(&'a self, artifact: &'a Artifact) -> Result<BinaryStatus<'a>> {
-        start_or_wait(self, artifact, SESSION, VERSIONS_DIR).await
+        start_or_wait(self, artifact, SESSION_ARGUMENTS, VERSIONS_DIR).await
     }
 
     /// Same as [`Connection::try_session`], with another folder on the host and other arguments.
@@ -135,7 +136,7 @@ const INSTALLED: &str = "/opt/mesoform/bin/mesoform";
 async fn start_installed(connection: &Connection) -> Result<Option<Channel>> {
     let print_reply = format!("printf '{PREFIX}%s\\n'");
     let command = format!(
-        "if [ -x {INSTALLED} ]; then {print_reply} ready; exec {INSTALLED} {SESSION}; fi; {print_reply} missing"
+        "if [ -x {INSTALLED} ]; then {print_reply} ready; exec {INSTALLED} {SESSION_ARGUMENTS}; fi; {print_reply} missing"
     );
     let mut channel = connection.stream_as_root(&command).await?;
     let host = connection.target().name.as_str();

@@ -255,7 +255,7 @@ async fn questions_that_need_a_terminal_end_the_attempt() {
         (
             Sudo,
             "echo 'sudo: sorry, you must have a tty to run sudo' >&2; exit 1".to_owned(),
-            "remove `requiretty`",
+            "Defaults:ann !requiretty",
         ),
     ] {
         let dir = tempfile::tempdir().unwrap();
