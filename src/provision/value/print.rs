@@ -43,6 +43,10 @@ impl Value {
                 format!("b{}", quoted(&text, |c| matches!(c, ' '..='~')))
             }
             Self::List(_) => format!("[{}]", items()?),
+            // Of the named tuples, only the pairs of `groupby` are printed without their names.
+            Self::Tuple(list) if list.fields().len() > 2 => {
+                return Err(Error::unsupported("a named tuple has no text; apply '| list' first"));
+            }
             Self::Tuple(list) if list.len() == 1 => format!("({},)", items()?),
             Self::Tuple(_) => format!("({})", items()?),
             Self::Dict(dict) => {

@@ -1,19 +1,10 @@
 //! Conversions that many of Ansible's filters apply to their inputs and arguments.
 
+pub use crate::python::{flag, given};
 use mesoform_value::{Args, Error, Result, Value, text};
-
-/// An argument whose default is false.
-pub fn flag(argument: Option<Value>) -> Result<bool> {
-    flag_or(argument, false)
-}
 
 pub fn flag_or(argument: Option<Value>, default: bool) -> Result<bool> {
     argument.map_or(Ok(default), |value| value.is_true())
-}
-
-/// An argument whose default is none.
-pub fn given(argument: Option<Value>) -> Option<Value> {
-    argument.filter(|value| !value.is_none())
 }
 
 /// An argument that counts only if it is true.

@@ -1,13 +1,13 @@
 //! Attributes and methods. Templates cannot name the classes, so they call class methods on values: `now().fromtimestamp(0)`.
 
 use super::arithmetic::duration;
-use super::objects::{FIELDS, TimeOfDay, TimeTuple, Zone, unsupported};
+use super::objects::{FIELDS, TimeOfDay, Zone, unsupported};
 use super::{DAY, Moment, SECOND, format, local_offset, offset_micros, strptime};
 use crate::environment::Env;
 use crate::function::function;
 use crate::python::{self, Operator};
 use jiff::tz::Offset;
-use mesoform_value::{Args, Error, Result, Value};
+use mesoform_value::{Args, Error, List, Result, Value};
 use std::rc::Rc;
 
 type Method = fn(&Env, Moment, Args) -> Result<Value>;
@@ -87,14 +87,10 @@ fn date_method(name: &str) -> Option<Method> {
         }
         "isocalendar" => |_, moment, args| {
             let iso = moment.time.iso_week_date();
-            plain(
-                args,
-                Value::tuple([
-                    iso.year().into(),
-                    iso.week().into(),
-                    iso.weekday().to_monday_one_offset().into(),
-                ]),
-            )
+            let items =
+                [iso.year(), iso.week().into(), iso.weekday().to_monday_one_offset().into()];
+            let items = List::from_iter(items.map(Value::from));
+            plain(args, Value::Tuple(items.with_fields(&["year", "week", "weekday"])))
         },
         "isoformat" => |_, moment, args| plain(args, moment.time.date().to_string()),
         "isoweekday" => |_, moment, args| plain(args, moment.time.weekday().to_monday_one_offset()),
@@ -102,7 +98,7 @@ fn date_method(name: &str) -> Option<Method> {
         "strftime" => {
             |env, moment, args| moment.strftime(env, args.bind(["format"], [])?.0[0].require_str()?)
         }
-        "timetuple" => |_, moment, args| plain(args, Value::object(TimeTuple(moment))),
+        "timetuple" => |_, moment, args| plain(args, time_tuple(moment)),
         "today" => |env, _, args| plain(args, in_zone(env, None, None)?),
         "toordinal" => {
             |_, moment, args| plain(args, moment.naive().micros().div_euclid(DAY) + EPOCH_ORDINAL)
@@ -158,6 +154,20 @@ fn time_method(name: &str) -> Option<Method> {
 fn in_zone(env: &Env, second: Option<f64>, zone: Option<Value>) -> Result<Value> {
     let offset = Zone::offset(zone)?;
     Ok(Value::DateTime(Moment::at(env, second, offset)?.time, offset))
+}
+
+fn time_tuple(moment: Moment) -> Value {
+    const NAMES: &[&str] = &[
+        "tm_year", "tm_mon", "tm_mday", "tm_hour", "tm_min", "tm_sec", "tm_wday", "tm_yday",
+        "tm_isdst",
+    ];
+    let days = [
+        moment.time.weekday().to_monday_zero_offset().into(),
+        moment.time.day_of_year().into(),
+        -1,
+    ];
+    let items: List = moment.fields().into_iter().take(6).chain(days).map(Value::from).collect();
+    Value::Tuple(items.with_fields(NAMES))
 }
 
 fn replace(moment: Moment, new: &[Option<Value>]) -> Result<Value> {

@@ -79,22 +79,3 @@ impl Object for TimeOfDay {
         format::iso_time(self.0, "auto")
     }
 }
-
-/// The result of `timetuple`, whose items have only their names.
-pub struct TimeTuple(pub(super) Moment);
-
-impl Object for TimeTuple {
-    fn type_name(&self) -> &'static str {
-        "struct_time"
-    }
-
-    fn attribute(self: Rc<Self>, name: &str) -> Result<Option<Value>> {
-        let fields = ["tm_year", "tm_mon", "tm_mday", "tm_hour", "tm_min", "tm_sec"];
-        Ok(Some(match (name, fields.iter().position(|field| *field == name)) {
-            (_, Some(at)) => self.0.fields()[at].into(),
-            ("tm_wday", _) => self.0.time.weekday().to_monday_zero_offset().into(),
-            ("tm_yday", _) => self.0.time.day_of_year().into(),
-            _ => return unsupported(self.type_name(), name),
-        }))
-    }
-}
