@@ -28,6 +28,7 @@ mod module;
 mod modules;
 mod operator_files;
 mod outcome;
+mod own_program;
 mod package_changes;
 mod password_hash;
 mod pattern;
@@ -58,7 +59,7 @@ pub use operator_files::{OfferedFiles, OperatorFiles};
 pub use outcome::{Diff, Outcome};
 pub use package_changes::{CHANGED_PACKAGES, PACKAGE_ARGUMENTS};
 pub use password_hash::{password_hash, salt_length};
-pub use pattern::{Pattern, expand_replacement};
+pub use pattern::{Captures, Pattern, expand_replacement};
 pub use printed_result::SECRETS;
 pub use python::{
     MISSING_PACKAGES, PythonArchive, PythonCall, PythonModule, PythonPackage, PythonServers,
