@@ -7,7 +7,7 @@
 use super::packages::Cache;
 use super::{PythonCall, START};
 use crate::error::Result;
-use crate::system::MAX_OUTPUT;
+use crate::system::{MAX_OUTPUT, file_id};
 use crate::{Command, ModuleError, Output, System};
 use mesoform_apply::ChildProcess;
 use serde_json::json;
@@ -101,7 +101,8 @@ struct Key {
     options: Vec<String>,
     environment: Vec<(String, String)>,
     home: String,
-    folder: Option<PathBuf>,
+    /// The device and inode of the working folder, over which a task may mount a disk.
+    folder: Option<(u64, u64)>,
     /// The digest of `module_utils`.
     library: String,
 }
@@ -121,7 +122,7 @@ impl Key {
             options: python.args.clone(),
             environment: system.environment.clone(),
             home: system.home.clone(),
-            folder: std::env::current_dir().ok(),
+            folder: std::fs::metadata(".").ok().map(|folder| file_id(&folder)),
             library: library.digest.clone(),
         })
     }
