@@ -167,8 +167,10 @@ pub enum Command {
     /// Apply a #cloud-config to running hosts
     Push(PushArgs),
     /// Run Ansible playbooks; the hosts need no Python
+    #[command(version = crate::version::DESCRIPTION, infer_long_args = true, args_override_self = true)]
     Play(Box<PlayCommandArgs>),
     /// Run one command or module on hosts, and group equal outputs
+    #[command(version = crate::version::DESCRIPTION, infer_long_args = true, args_override_self = true)]
     Run(Box<AdHocArgs>),
     /// Apply a #cloud-config to this host, as cloud-init does
     Apply(ApplyArgs),

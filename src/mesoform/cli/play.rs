@@ -53,7 +53,7 @@ pub struct PlaybookArgs {
 pub struct PlayArgs {
     /// Ansible inventory (file, folder or script), or a list of hosts: 'h1,h2,'. Default: the one in
     /// ansible.cfg, or only localhost
-    #[arg(short, long, value_name = "INV", env = "MESOFORM_INVENTORY")]
+    #[arg(short, long, alias = "inventory-file", value_name = "INV", env = "MESOFORM_INVENTORY")]
     pub inventory: Vec<String>,
     /// Only work on these hosts (Ansible patterns; @FILE: one pattern per line)
     #[arg(short, long, value_name = "PATTERN")]
@@ -65,7 +65,8 @@ pub struct PlayArgs {
     #[arg(short = 'C', long)]
     pub check: bool,
     /// Show the changes in files
-    #[arg(short = 'D', long)]
+    // Ansible has no `--dialect`, so this prefix is not ambiguous there.
+    #[arg(short = 'D', long, alias = "di")]
     pub diff: bool,
     /// Maximum number of hosts at the same time. Default: all hosts of a play
     #[arg(short, long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=1024))]
@@ -141,9 +142,9 @@ pub struct PlayArgs {
     pub ask_vault_password: bool,
     /// Folders with your own modules, besides library/: DIR:DIR [env: ANSIBLE_LIBRARY=]
     #[arg(short = 'M', long, value_name = "DIRS")]
-    pub module_path: Option<String>,
-    /// Has no effect
-    #[arg(long, hide = true)]
+    pub module_path: Vec<String>,
+    /// Remove the cached facts of the hosts before the run
+    #[arg(long)]
     pub flush_cache: bool,
     /// List the hosts, and run no task
     #[arg(long)]

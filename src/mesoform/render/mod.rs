@@ -4,12 +4,14 @@ mod json;
 mod live;
 mod plain;
 mod run_log;
+mod stored;
 mod table;
 mod text;
 
 pub use json::{print as json_line, text as json_text};
 pub use live::without_progress;
 pub use run_log::RunLog;
+pub use stored::readable_json;
 pub use table::Table;
 pub use text::{Style, count, one_line, print_result, printable, seconds, width};
 

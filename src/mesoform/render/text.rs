@@ -147,7 +147,7 @@ pub fn width() -> Option<usize> {
 /// Removes control sequences and directional formatting from text that a host sent, so that it cannot
 /// manipulate the terminal. Keeps tabs, which may be the only difference in a diff.
 pub fn printable(text: &str) -> String {
-    text.chars()
+    super::stored::readable(text)
         .filter(|c| matches!(c, '\n' | '\t') || !(c.is_control() || is_directional_formatting(*c)))
         .collect()
 }

@@ -55,10 +55,10 @@ impl Inventory {
         let mut inventory_vars = self.hosts[host].vars.inventory_vars().clone();
         for (name, value) in vars {
             let name: Arc<str> = name.as_str().into();
-            let var = Arc::new(Var::new(value.clone(), Origin::option("add_host")));
+            let var = Arc::new(Var::from_stored(value.clone(), Origin::option("add_host")));
             let before = inventory_vars.get(&name).cloned();
             self.sources.hash_behaviour.set(&mut inventory_vars, &name, &var);
-            is_new |= before.is_none_or(|before| before.value != inventory_vars[&name].value);
+            is_new |= before.is_none_or(|before| before.stored() != inventory_vars[&name].stored());
         }
         self.apply_group_rules(host, first_new_group);
         self.merge_vars(host, inventory_vars);
@@ -122,7 +122,7 @@ impl Inventory {
             &mut Vars::new(),
             &self.vault,
         );
-        let vars = self.hosts[id].vars().map(|(name, var)| (name.to_owned(), var.value.clone()));
+        let vars = self.hosts[id].vars().map(|(name, var)| (name.to_owned(), var.stored().clone()));
         self.localhost = vars.collect();
         self.hosts.pop();
         Ok(())
@@ -142,7 +142,7 @@ impl Inventory {
         let groups: Vec<&str> = groups.filter(|name| !self.groups.contains_key(*name)).collect();
         let is_known_host = self.hosts.contains_key(host);
         let (behaviour, vault) = (self.sources.hash_behaviour, &self.vault);
-        let mut diagnostics = Diagnostics::default();
+        let mut diagnostics = Diagnostics::for_playbooks();
         for files in &mut self.sources.files {
             if !groups.is_empty() {
                 files.add_groups(&groups, behaviour, vault, &mut diagnostics);
@@ -151,7 +151,7 @@ impl Inventory {
                 files.add_host(host, behaviour, vault, &mut diagnostics);
             }
         }
-        diagnostics.into_result()
+        diagnostics.into_result().inspect(|notices| self.notices.extend_from_slice(notices))
     }
 
     /// Rejects parents that would create a cycle.

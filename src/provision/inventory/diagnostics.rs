@@ -6,9 +6,15 @@ use crate::{InventoryError, InventoryErrorKind, InventoryErrors, Notice, Origin}
 pub(crate) struct Diagnostics {
     errors: Vec<InventoryError>,
     notices: Vec<Notice>,
+    /// Whether `!!binary` may have bytes that are not UTF-8. Only playbooks can use them.
+    pub accepts_bytes: bool,
 }
 
 impl Diagnostics {
+    pub fn for_playbooks() -> Self {
+        Self { accepts_bytes: true, ..Self::default() }
+    }
+
     pub fn error(&mut self, origin: Origin, error_kind: InventoryErrorKind) {
         self.errors.push(InventoryError { origin, kind: error_kind });
     }

@@ -1,6 +1,7 @@
 use crate::diagnostics::Diagnostics;
 use crate::hash_behaviour::HashBehaviour;
 use crate::key_value::{find_equals_sign, unescape, unquote};
+use crate::templates::decrypt_vars;
 use crate::vault::VaultPasswords;
 use crate::{InventoryErrorKind, InventoryErrors, Origin, Value, Var, Vars, var_files, yaml};
 use std::path::Path;
@@ -32,7 +33,27 @@ impl ExtraVars {
         options: &[S],
         vault: &VaultPasswords,
     ) -> Result<Self, InventoryErrors> {
-        let mut diagnostics = Diagnostics::default();
+        Self::parse_with(options, vault, Diagnostics::default())
+    }
+
+    /// Same as [`Self::parse_encrypted`]; also accepts any bytes, and decrypts the values for which there is a password.
+    ///
+    /// # Errors
+    /// Same as [`Self::parse`].
+    pub fn parse_for_playbooks(
+        options: &[String],
+        vault: &VaultPasswords,
+    ) -> Result<Self, InventoryErrors> {
+        let mut extra = Self::parse_with(options, vault, Diagnostics::for_playbooks())?;
+        decrypt_vars(&mut extra.vars, vault);
+        Ok(extra)
+    }
+
+    fn parse_with<S: AsRef<str>>(
+        options: &[S],
+        vault: &VaultPasswords,
+        mut diagnostics: Diagnostics,
+    ) -> Result<Self, InventoryErrors> {
         let read = |option: &S| read(option.as_ref().trim(), vault, &mut diagnostics);
         let options: Vec<Vars> = options.iter().map(read).collect();
         diagnostics.into_result()?;

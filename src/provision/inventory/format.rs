@@ -176,7 +176,7 @@ impl InventoryReader<'_> {
             script::add_saved_output(groups, origin, self.draft, self.diagnostics);
             return None;
         }
-        let (position, error_kind) = match yaml::document(text) {
+        let (position, error_kind) = match yaml::document(text, self.diagnostics.accepts_bytes) {
             // INI files cannot begin with `---`.
             Ok(None) if has_extension || text.lines().any(|line| line.starts_with("---")) => {
                 return None;
@@ -267,7 +267,7 @@ fn may_be_dictionary(text: &str) -> bool {
 fn parse_list_output(text: &str) -> Option<Map<String, Value>> {
     let is_candidate = text.trim_start().starts_with('{') && text.contains("\"_meta\"");
     let groups: Map<String, Value> =
-        is_candidate.then(|| serde_json::from_str(text).ok()).flatten()?;
+        is_candidate.then(|| script::json::read(text.as_bytes()).ok()).flatten()?;
     groups.contains_key("_meta").then_some(groups)
 }
 

@@ -70,7 +70,8 @@ pub(crate) fn merged(lower: &Arc<Var>, upper: &Arc<Var>) -> Arc<Var> {
     if !is_dictionary(&lower.value) || !is_dictionary(&upper.value) {
         return Arc::clone(upper);
     }
-    Arc::new(Var::new(merged_value(&lower.value, &upper.value), upper.origin.clone()))
+    let var = Var::new(merged_value(&lower.value, &upper.value), upper.origin.clone());
+    Arc::new(var.with_stored(merged_value(lower.stored(), upper.stored())))
 }
 
 /// Merges `upper` into `lower` recursively if both are dictionaries. Otherwise returns `upper`.

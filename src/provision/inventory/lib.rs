@@ -59,7 +59,7 @@ mod yaml;
 
 pub use additions::Addition;
 pub use address::name_and_port;
-pub use ansible_settings::{AnsibleSettings, PasswordSource, PlaybookSettings};
+pub use ansible_settings::{AnsibleSettings, FactCaching, PasswordSource, PlaybookSettings};
 pub use closest_name::closest_name;
 pub use connection::{
     Become, BecomeVariables, Connection, ConnectionVars, login_variables, strip_collection_prefix,
@@ -71,7 +71,7 @@ pub use group::Group;
 pub use hash_behaviour::merged_value;
 pub use host::{Host, short_name};
 pub use inventory::Inventory;
-pub use literal::value as python_literal;
+pub use literal::stored as python_literal;
 pub use load::{LoadOptions, LoadResult};
 pub use notice::{Notice, NoticeKind};
 pub use origin::{Origin, OriginSource};
@@ -81,6 +81,6 @@ pub use templates::TemplateEngine;
 pub use user_path::expand_env_vars;
 pub use var::{UNSAFE, Var, Vars};
 pub use vault::VaultPasswords;
-pub use yaml::read_tag;
+pub use yaml::{document as yaml_document, read_tag};
 
 pub use serde_json::Value;

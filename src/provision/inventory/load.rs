@@ -29,6 +29,8 @@ pub struct LoadOptions {
     pub sources: Vec<String>,
     /// Whether `sources` come from Ansible's configuration. A missing source is then a notice instead of an error.
     pub has_configured_sources: bool,
+    /// Accepts values that only [`crate::Var::stored`] can hold.
+    pub is_for_playbooks: bool,
     pub extra: ExtraVars,
     /// The folder of the playbook. Its `group_vars` and `host_vars` have priority over those beside
     /// the inventory.
@@ -46,7 +48,10 @@ impl LoadOptions {
     /// # Errors
     /// All errors in the inventories, their variable files and `additional_lines`.
     pub fn load(&self, additional_lines: &str) -> LoadResult {
-        let mut diagnostics = Diagnostics::default();
+        let mut diagnostics = match self.is_for_playbooks {
+            true => Diagnostics::for_playbooks(),
+            false => Diagnostics::default(),
+        };
         let hash_behaviour =
             HashBehaviour::of(self.settings.default_of(HASH_BEHAVIOUR), &mut diagnostics);
         let mut draft = Draft { hash_behaviour, ..Draft::new() };

@@ -31,10 +31,14 @@ pub(crate) fn is_falsy(node: &Node) -> bool {
 pub(crate) fn variable(entry: Entry, file: &Origin) -> (Arc<str>, Var) {
     let origin = file.at_position(entry.at);
     let source_text = entry.node.source_text.clone();
+    let stored = entry.node.has_more_types().then(|| entry.node.clone().into_stored());
     let value = entry.node.into_value();
     let var = match source_text {
         Some(source_text) => Var::unquoted(value, &source_text, origin),
         None => Var::new(value, origin),
     };
-    (entry.key.into(), var)
+    match stored {
+        Some(stored) => (entry.key.into(), var.with_stored(stored)),
+        None => (entry.key.into(), var),
+    }
 }

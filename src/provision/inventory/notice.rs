@@ -44,6 +44,8 @@ pub enum NoticeKind {
     },
     /// A file with variables that no vault password decrypts.
     UndecryptableFile {
+        /// The group or host that has the file, such as `group_vars/web`.
+        owner: String,
         cause: String,
     },
     /// A `constructed` inventory has an unknown option.
@@ -112,7 +114,7 @@ impl fmt::Display for Notice {
                 "the key '{key}' is in the same dictionary at {first}, and only the last one counts; \
                  merge the two, or remove one"
             ),
-            NoticeKind::UndecryptableFile { cause } => write!(
+            NoticeKind::UndecryptableFile { cause, .. } => write!(
                 f,
                 "the variables in this file are missing, since it is encrypted with Ansible Vault: \
                  {cause}"

@@ -6,6 +6,7 @@ use crate::host::Unrendered;
 use crate::var::{UNSAFE, is_template};
 use crate::vault::{VAULT, VaultPasswords};
 use crate::{Host, Inventory, Value, Var, Vars};
+use mesoform_value::text::from_bytes;
 use std::collections::HashMap;
 use std::sync::Arc;
 
@@ -79,10 +80,9 @@ pub(crate) fn decrypt<'h>(
         if !has_encrypted_text(&var.value) {
             return;
         }
-        let [_, plaintext] = decrypted_vars.entry(Arc::as_ptr(var)).or_insert_with(|| {
-            let value = decrypted(&var.value, &|text| vault.decrypt_value(text));
-            [Arc::clone(var), Arc::new(Var::new(value, var.origin.clone()))]
-        });
+        let [_, plaintext] = decrypted_vars
+            .entry(Arc::as_ptr(var))
+            .or_insert_with(|| [Arc::clone(var), decrypted_var(var, vault)]);
         *var = Arc::clone(plaintext);
     };
     let mut decrypted_shared_vars: HashMap<*const Vars, [Arc<Vars>; 2]> = HashMap::new();
@@ -105,9 +105,16 @@ pub(crate) fn decrypt<'h>(
 /// Decrypts the values for which there is a password.
 pub(crate) fn decrypt_vars(vars: &mut Vars, vault: &VaultPasswords) {
     for var in vars.values_mut().filter(|var| has_encrypted_text(&var.value)) {
-        let value = decrypted(&var.value, &|text| vault.decrypt_value(text));
-        *var = Arc::new(Var::new(value, var.origin.clone()));
+        *var = decrypted_var(var, vault);
     }
+}
+
+/// Bytes that are not UTF-8 are decrypted only in the stored form.
+fn decrypted_var(var: &Var, vault: &VaultPasswords) -> Arc<Var> {
+    let value = decrypted(&var.value, &|text| String::from_utf8(vault.decrypt_value(text)?).ok());
+    let stored =
+        decrypted(var.stored(), &|text| Some(from_bytes(&vault.decrypt_value(text)?).into_owned()));
+    Arc::new(Var::new(value, var.origin.clone()).with_stored(stored))
 }
 
 /// Sets the rendered value of a variable, or records why there is none.

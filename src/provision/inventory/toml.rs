@@ -82,6 +82,12 @@ impl<'a> Converter<'a> {
         };
         let is_quoted = matches!(value, Toml::String(_));
         let source_text = value.span().filter(|_| !is_quoted).and_then(|span| self.text.get(span));
-        Node { data, source_text: source_text.map(Into::into), stored: None, at }
+        let typed = match value {
+            Toml::Float(number) if !number.value().is_finite() => Some((*number.value()).into()),
+            Toml::Datetime(time) => mesoform_yaml::timestamp(&time.value().to_string()),
+            _ => None,
+        };
+        let stored = typed.and_then(|typed| typed.to_stored_key().ok()).map(Into::into);
+        Node { data, source_text: source_text.map(Into::into), stored, at }
     }
 }

@@ -1,5 +1,6 @@
 use crate::Origin;
 use indexmap::IndexMap;
+use mesoform_value::stored;
 use serde_json::Value;
 use std::fmt;
 use std::sync::Arc;
@@ -10,7 +11,10 @@ pub type Vars = IndexMap<Arc<str>, Arc<Var>>;
 /// A value with Ansible's type, and its position.
 #[derive(Clone, PartialEq)]
 pub struct Var {
+    /// Ordinary JSON. Playbooks use [`Self::stored`].
     pub value: Value,
+    /// Set only if it differs from `value`.
+    stored: Option<Box<Value>>,
     pub origin: Origin,
     /// The text as written in the file, if it was parsed as a number, a boolean or a list.
     source_text: Option<Box<str>>,
@@ -20,7 +24,21 @@ pub struct Var {
 
 impl Var {
     pub fn new(value: Value, origin: Origin) -> Self {
-        Self { value, origin, source_text: None, is_rendered: false }
+        Self { value, stored: None, origin, source_text: None, is_rendered: false }
+    }
+
+    /// A variable with a value in the [`stored`] form.
+    pub fn from_stored(stored: Value, origin: Origin) -> Self {
+        Self::new(stored::plain(&stored), origin).with_stored(stored)
+    }
+
+    pub(crate) fn with_stored(self, stored: Value) -> Self {
+        Self { stored: (stored != self.value).then(|| Box::new(stored)), ..self }
+    }
+
+    /// The value in the [`stored`] form, in which dates, large integers and keys keep their types.
+    pub fn stored(&self) -> &Value {
+        self.stored.as_deref().unwrap_or(&self.value)
     }
 
     /// The result of a template, or a string that is not a template.

@@ -8,6 +8,7 @@ use crate::{LoadOptions, Python, SourceLocation};
 use mesoform_inventory::{
     Expression, ExpressionEngine, ExpressionError, Host, Inventory, TemplateEngine, short_name,
 };
+use mesoform_value::{stored, text::escaped_byte};
 use serde_json::{Map, Value, json};
 use std::cell::RefCell;
 use std::collections::HashMap;
@@ -83,7 +84,16 @@ impl TemplateEngine for Templates {
         let (layers, context) = (self.layers(inventory, host), TaskContext::default());
         let value = |name: &str| host.var(name).map(|var| var.value.clone()).unwrap_or_default();
         let render = |name| resolve(&layers, &context, &answer, |scope| scope.render(&value(name)));
-        names.iter().copied().map(render).collect()
+        names.iter().copied().map(render).map(|value| as_json(&value?)).collect()
+    }
+}
+
+/// A rendered value for the commands that do not know the stored form.
+fn as_json(value: &Value) -> Result<Value, String> {
+    match value.to_string().chars().find_map(escaped_byte) {
+        Some(_) => Err("the value is not UTF-8 text; encode it with b64encode".to_owned()),
+        None if value == OMIT => Ok(Value::Null),
+        None => Ok(stored::plain(value)),
     }
 }
 
@@ -187,7 +197,7 @@ impl Templates {
 }
 
 fn values(vars: &mesoform_inventory::Vars) -> Vars {
-    Arc::new(vars.iter().map(|(name, var)| (name.to_string(), var.value.clone())).collect())
+    Arc::new(vars.iter().map(|(name, var)| (name.to_string(), var.stored().clone())).collect())
 }
 
 #[cfg(test)]

@@ -72,6 +72,8 @@ pub struct Program {
     pub tasks: Vec<Arc<Task>>,
     pub blocks: Vec<Arc<Block>>,
     pub roles: Vec<Arc<Role>>,
+    /// The roles of the keyword `roles`, as indices into `roles`.
+    pub listed_roles: Vec<usize>,
     /// The index of the outermost block.
     pub root: usize,
     /// Tasks that run when they are notified, in the order of their definition.
@@ -126,6 +128,17 @@ pub struct Role {
 }
 
 impl Role {
+    /// The collection of the role. As in Ansible, a role that is named by its path has none.
+    pub fn collection(&self) -> Option<String> {
+        crate::paths::collection_of(&self.path, "roles").filter(|_| !self.name.contains('/'))
+    }
+
+    /// The name with its collection.
+    pub fn full_name(&self) -> String {
+        let with_collection = |collection| format!("{collection}.{}", self.short_name());
+        self.collection().map_or_else(|| self.name.clone(), with_collection)
+    }
+
     /// The name without its collection. Roles from Galaxy, such as `author.role`, have none.
     pub fn short_name(&self) -> &str {
         let is_of_collection = self.path.iter().any(|part| part == "ansible_collections");
@@ -345,6 +358,11 @@ impl Task {
             is_implicit: true,
             outer: None,
         }
+    }
+
+    /// Whether the task gathers the facts of a play. As in Ansible, a task with the module `setup` does not count.
+    pub(crate) fn gathers_facts(&self) -> bool {
+        self.action.name() == if self.is_implicit { "setup" } else { "gather_facts" }
     }
 
     /// Whether the task includes a file or role during the run.

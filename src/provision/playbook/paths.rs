@@ -21,3 +21,11 @@ pub fn module_name(file: &Path) -> Option<&str> {
         !extension.ends_with('~') && !NON_MODULE_EXTENSIONS.contains(&extension) && file.is_file();
     file.file_stem()?.to_str().filter(|name| is_module && !name.starts_with(['_', '.']))
 }
+
+/// The name of the collection that has this absolute path in its folder `kind`, such as `roles`.
+pub fn collection_of(path: &Path, kind: &str) -> Option<String> {
+    let (_, below) = path.to_str()?.rsplit_once("/ansible_collections/")?;
+    let mut parts = below.split('/');
+    let name = format!("{}.{}", parts.next()?, parts.next()?);
+    (parts.next()? == kind).then_some(name)
+}

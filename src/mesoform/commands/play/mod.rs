@@ -42,7 +42,9 @@ use text_output::TextOutput;
 
 pub async fn run(args: PlayCommandArgs) -> anyhow::Result<Exit> {
     let PlayCommandArgs { playbook: files, play: args } = args;
-    let folder = files.playbooks.first().and_then(|file| file.parent());
+    // The name of a playbook in a collection is no file.
+    let folder =
+        files.playbooks.first().filter(|file| file.exists()).and_then(|file| file.parent());
     let setup = Setup::new(&args, &files, folder)?;
     let Setup { inventory, options, .. } = &setup;
     let playbook = load(&files.playbooks, &options.load)?;
@@ -93,13 +95,14 @@ impl Setup {
         playbook: Playbook,
         printer: Printer,
     ) -> anyhow::Result<Exit> {
-        let Self { load_options, mut inventory, options } = self;
+        let Self { load_options, mut inventory, mut options } = self;
         let (machines, additional_lines) = find_machines(&inventory, &load_options).await?;
         if machines.is_some() {
             inventory = load_options.load(&additional_lines).map_err(|(errors, _)| errors)?;
             inventory.decrypt_values();
             inventory.read_localhost_vars()?;
         }
+        options.inventory = Some((load_options, additional_lines));
         playbook_run::check_patterns(&playbook, &inventory, &options)
             .map_err(anyhow::Error::msg)?;
         let host_keys = machines.map(|machines| machines.host_keys()).unwrap_or_default();
@@ -141,6 +144,9 @@ async fn find_machines(
 /// playbook.
 fn inventory_options(args: &PlayArgs, folder: Option<&Path>) -> anyhow::Result<LoadOptions> {
     let mut settings = AnsibleSettings::from_environment();
+    if !settings.playbook.errors.is_empty() {
+        bail!("{}", settings.playbook.errors.join("\n"));
+    }
     let mut typed_passwords = Vec::new();
     if args.ask_vault_password {
         typed_passwords.push(ask_password("--ask-vault-password", "Vault password: ")?);
@@ -170,10 +176,11 @@ fn inventory_options(args: &PlayArgs, folder: Option<&Path>) -> anyhow::Result<L
         false => args.inventory.clone(),
     };
     let playbook_dir = folder.map(|folder| Path::new(".").join(folder));
-    let extra = ExtraVars::parse_encrypted(&args.extra_vars, &vault)?;
+    let extra = ExtraVars::parse_for_playbooks(&args.extra_vars, &vault)?;
     Ok(LoadOptions {
         sources,
         has_configured_sources,
+        is_for_playbooks: true,
         extra,
         playbook_dir,
         settings,
@@ -189,8 +196,11 @@ fn options(
     load_options: &LoadOptions,
 ) -> anyhow::Result<RunOptions> {
     args.connection.as_deref().map_or(Ok(()), check_connection)?;
-    let extra_vars: Map<String, Value> =
-        load_options.extra.iter().map(|(name, var)| (name.to_owned(), var.value.clone())).collect();
+    let extra_vars: Map<String, Value> = load_options
+        .extra
+        .iter()
+        .map(|(name, var)| (name.to_owned(), var.stored().clone()))
+        .collect();
     let limit = args.limit.as_deref().map(inline_pattern_files).transpose()?;
     if let Some(pattern) = &limit {
         // Check before the run that the pattern matches a host.
@@ -206,7 +216,9 @@ fn options(
     // As in Ansible, the tags of the options are added to the configured ones.
     let with_configured = |name, tags: &[String]| {
         let list = for_playbooks.explicit(name).and_then(Value::as_array).into_iter().flatten();
-        list.map(mesoform_modules::text_of).chain(tags.iter().cloned()).collect()
+        list.map(mesoform_modules::text_of)
+            .chain(tags.iter().map(|tag| tag.trim().to_owned()))
+            .collect()
     };
     let mut tags = Tags {
         only: with_configured("TAGS_RUN", &files.tags),
@@ -233,10 +245,8 @@ fn options(
             configured.transpose().map_err(anyhow::Error::msg)?
         }
     };
-    let module_path = match &args.module_path {
-        Some(path) => split_paths(path),
-        None => settings.library.clone(),
-    };
+    let module_path = args.module_path.iter().rev().flat_map(|path| split_paths(path));
+    let module_path: Vec<PathBuf> = module_path.chain(settings.library.clone()).collect();
     Ok(RunOptions {
         load: mesoform_playbook::LoadOptions {
             dialect,
@@ -278,6 +288,8 @@ fn options(
         asks_before_tasks: files.step,
         connection: args.connection.clone(),
         inventory_sources: load_options.sources.clone(),
+        inventory: None,
+        flushes_cache: args.flush_cache,
         config_file: settings.config_file.clone(),
         managed_text: settings.managed_text.clone(),
         allows_any_condition: for_playbooks.is_on("ALLOW_BROKEN_CONDITIONALS"),
@@ -319,7 +331,6 @@ fn split_paths(path: &str) -> Vec<PathBuf> {
 fn warnings_about_options(args: &PlayArgs) -> Vec<String> {
     let file_transfer_reason = "files are sent over the same connection as commands";
     let options = [
-        (args.flush_cache, "--flush-cache", "facts are not stored after a run"),
         (args.scp_extra_args.is_some(), "--scp-extra-args", file_transfer_reason),
         (args.sftp_extra_args.is_some(), "--sftp-extra-args", file_transfer_reason),
     ];
@@ -437,7 +448,7 @@ impl Observer for Printer {
                 object
             }
         };
-        render::json_line(&object);
+        render::json_line(&render::readable_json(&object));
     }
 
     fn ask(&self, prompt: &VarsPrompt) -> Option<String> {

@@ -317,10 +317,7 @@ fn host_label(host: &str, result: &Map<String, Value>) -> String {
 
 /// The label of a loop item. Removes control characters, since the label can come from a host.
 fn label_text(label: &Value) -> String {
-    match label {
-        Value::String(text) => printable(text),
-        other => printable(&python_text(other)),
-    }
+    printable(&python_text(label))
 }
 
 /// Like `printable`, but keeps ESC. Task results are printed as JSON, which escapes control

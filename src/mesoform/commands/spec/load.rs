@@ -25,6 +25,7 @@ pub fn load_options(sources: &[String], extra_vars: &[String]) -> anyhow::Result
     let vault = VAULT.get_or_init(passwords).clone();
     let extra = ExtraVars::parse_encrypted(extra_vars, &vault)?;
     Ok(LoadOptions {
+        is_for_playbooks: false,
         sources: sources.to_vec(),
         has_configured_sources: false,
         extra,

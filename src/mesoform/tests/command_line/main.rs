@@ -15,6 +15,7 @@ mod kit;
 mod local_cluster;
 mod messages;
 mod passing_on;
+mod play_variables;
 mod playing;
 #[path = "../../../../tests/port.rs"]
 mod port;

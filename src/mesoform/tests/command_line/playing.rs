@@ -359,9 +359,9 @@ fn passwords_come_from_the_files_that_options_name() {
 fn options_without_effect_are_accepted() {
     let folder = Folder::with_inventory("");
     folder.write("site.yml", b"- hosts: localhost\n  gather_facts: false\n  tasks: [ping: ]\n");
-    let options = "--flush-cache --scp-extra-args -l --sftp-extra-args -l";
+    let options = "--scp-extra-args -l --sftp-extra-args -l";
     let output = folder.call(&format!("play site.yml {options}")).expect_code(0);
-    for option in ["--flush-cache", "--scp-extra-args", "--sftp-extra-args"] {
+    for option in ["--scp-extra-args", "--sftp-extra-args"] {
         let warning = format!("[WARNING]: {option} has no effect: ");
         assert!(output.stderr.contains(&warning), "{output:?}");
     }

@@ -2,6 +2,7 @@
 
 mod config_file;
 mod defaults;
+mod fact_caching;
 mod lookup;
 mod notices;
 mod playbook;
@@ -12,6 +13,7 @@ use crate::user_path::resolved;
 use crate::vault::{ASK_VAULT_PASS, is_prompt};
 use crate::{Origin, Value, Var, Vars};
 use config_file::Config;
+pub use fact_caching::FactCaching;
 use lookup::Lookup;
 pub use playbook::PlaybookSettings;
 use std::path::{Path, PathBuf};

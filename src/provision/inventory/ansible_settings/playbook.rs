@@ -1,7 +1,9 @@
 //! Settings for playbooks, by the names that the lookup `config` uses.
 
+use super::FactCaching;
 use super::lookup::Lookup;
 use crate::Value;
+use crate::key_value::unquote;
 use crate::var::parse_bool;
 use std::collections::BTreeMap;
 
@@ -25,6 +27,7 @@ const SETTINGS: &[Setting] = &[
         r#""sudo""#,
     ),
     ("DEFAULT_BECOME_USER", "BECOME_USER", ("privilege_escalation", "become_user"), r#""root""#),
+    ("DEFAULT_EXECUTABLE", "EXECUTABLE", ("defaults", "executable"), r#""/bin/sh""#),
     ("DEFAULT_FORCE_HANDLERS", "FORCE_HANDLERS", ("defaults", "force_handlers"), "false"),
     ("DEFAULT_FORKS", "FORKS", ("defaults", "forks"), "5"),
     ("DEFAULT_GATHERING", "GATHERING", ("defaults", "gathering"), r#""implicit""#),
@@ -55,6 +58,25 @@ const SETTINGS: &[Setting] = &[
     ("TAGS_RUN", "RUN_TAGS", ("tags", "run"), "[]"),
     ("TAGS_SKIP", "SKIP_TAGS", ("tags", "skip"), "[]"),
     ("TASK_TIMEOUT", "TASK_TIMEOUT", ("defaults", "task_timeout"), "0"),
+    (
+        "TRANSFORM_INVALID_GROUP_CHARS",
+        "TRANSFORM_INVALID_GROUP_CHARS",
+        ("defaults", "force_valid_group_names"),
+        r#""never""#,
+    ),
+];
+
+/// Settings that change the values of variables, and of which only the default is supported: the environment variable, the
+/// key in `[defaults]`, and the default.
+const FIXED_SETTINGS: &[(&str, &str, &str)] = &[
+    ("ANSIBLE_FACTS_MODULES", "facts_modules", "smart"),
+    ("ANSIBLE_PLAYBOOK_VARS_ROOT", "playbook_vars_root", "top"),
+    (
+        "ANSIBLE_PRECEDENCE",
+        "precedence",
+        "all_inventory,groups_inventory,all_plugins_inventory,all_plugins_play,groups_plugins_inventory,groups_plugins_play",
+    ),
+    ("ANSIBLE_YAML_FILENAME_EXT", "yaml_valid_extensions", ".yml,.yaml,.json"),
 ];
 
 /// Keys of the section `[defaults]` that Ansible's own code reads when it finds modules and plugins for mesoform.
@@ -66,14 +88,10 @@ const UNSUPPORTED_VARIABLES: &[&str] = &[
     "ANSIBLE_ACTION_PLUGINS",
     "ANSIBLE_ASYNC_DIR",
     "ANSIBLE_BECOME_ALLOW_SAME_USER",
-    "ANSIBLE_CACHE_PLUGIN",
     "ANSIBLE_CALLBACKS_ENABLED",
     "ANSIBLE_DUPLICATE_YAML_DICT_KEY",
-    "ANSIBLE_EXECUTABLE",
-    "ANSIBLE_FACTS_MODULES",
     "ANSIBLE_JINJA2_EXTENSIONS",
     "ANSIBLE_LOG_PATH",
-    "ANSIBLE_PRECEDENCE",
     "ANSIBLE_STDOUT_CALLBACK",
     "ANSIBLE_UNSAFE_WRITES",
     "ANSIBLE_VARS_PLUGINS",
@@ -85,6 +103,9 @@ pub struct PlaybookSettings {
     values: BTreeMap<&'static str, Value>,
     /// Warnings about settings that have no effect.
     pub warnings: Vec<String>,
+    /// Settings with which a playbook cannot run.
+    pub errors: Vec<String>,
+    pub fact_caching: FactCaching,
 }
 
 impl PlaybookSettings {
@@ -101,6 +122,23 @@ impl PlaybookSettings {
                     "{}: '{}' is no value for {}, so its default {default} applies",
                     found.origin, found.text, key.1
                 )),
+            }
+        }
+        match FactCaching::read(lookup) {
+            Ok(caching) => settings.fact_caching = caching,
+            Err(error) => settings.errors.push(error),
+        }
+        if let FactCaching::Unsupported(plugin) = &settings.fact_caching {
+            settings.warnings.push(format!("the fact cache {plugin} is neither read nor changed"));
+        }
+        for (variable, key, default) in FIXED_SETTINGS {
+            if let Some(found) = lookup.find(&[variable], &[("defaults", key)])
+                && found.text.replace(' ', "") != *default
+            {
+                let origin = found.origin;
+                settings
+                    .errors
+                    .push(format!("{origin}: {key} can only be '{default}'; remove this setting"));
             }
         }
         if lookup.config.text("defaults", "ansible_managed").is_some_and(|text| text.contains("{{"))
@@ -142,7 +180,7 @@ fn parse(text: &str, default: &str) -> Option<Value> {
     Some(match default.parse().ok()? {
         Value::Bool(_) => parse_bool(text)?.into(),
         Value::Number(_) => text.parse::<u32>().ok()?.into(),
-        Value::Array(_) => text.split(',').map(str::trim).collect(),
+        Value::Array(_) => text.split(',').map(str::trim).map(unquote).collect(),
         _ => text.into(),
     })
 }

@@ -226,7 +226,7 @@ fn incomplete_files_set_nothing() {
 
 #[test]
 fn settings_take_effect_or_are_named() {
-    let config = "[defaults]\nforks = 7\ntask_timeout = soon\nremote_user = ann\nfact_caching = redis\n\
+    let config = "[defaults]\nforks = 7\ntask_timeout = soon\nremote_user = ann\nnocows = 1\n\
         [tags]\nskip = slow, old\n";
     let environment = [("ANSIBLE_FORCE_HANDLERS", "1"), ("ANSIBLE_LOG_PATH", "log")];
     let settings = read(config, &environment).0.playbook;
@@ -235,6 +235,6 @@ fn settings_take_effect_or_are_named() {
     assert!(settings.is_on("DEFAULT_FORCE_HANDLERS"));
     let [invalid, unused, variable] = settings.warnings.as_slice() else { panic!("{settings:?}") };
     assert!(invalid.contains("'soon' is no value for task_timeout"), "{invalid}");
-    assert!(unused.ends_with("these settings have no effect: fact_caching"), "{unused}");
+    assert!(unused.ends_with("these settings have no effect: nocows"), "{unused}");
     assert_eq!(variable, "ANSIBLE_LOG_PATH has no effect");
 }

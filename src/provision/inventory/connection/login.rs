@@ -3,6 +3,7 @@
 use super::NAMES;
 use crate::host_vars::HostVars;
 use crate::{Host, Inventory, Origin, Value, Var, Vars};
+use mesoform_value::stored::plain;
 use serde_json::Map;
 use std::sync::Arc;
 
@@ -26,7 +27,7 @@ impl Inventory {
         let mut vars = Vars::new();
         for (name, value) in login {
             // The inventory's variable has a position, and its text as it was written.
-            let same = own(name).filter(|var| var.value == *value && !var.is_template());
+            let same = own(name).filter(|var| plain(var.stored()) == *value && !var.is_template());
             let var = same.cloned().unwrap_or_else(|| Var::rendered(value.clone(), origin.clone()));
             vars.insert(name.as_str().into(), Arc::new(var));
         }

@@ -20,6 +20,7 @@ use crate::vault::VaultPasswords;
 use crate::{ExtraVars, Host, InventoryErrorKind, Origin, OriginSource, Value, Var, Vars, merge};
 use indexmap::IndexMap;
 use keyed_group::{KeyedGroup, safe_name};
+use mesoform_value::stored::plain;
 use options::{NamedExpression, Options};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -88,7 +89,7 @@ impl Constructed<'_> {
         let folders = if options.uses_vars_plugins { self.folders } else { &[] };
         // Ignore errors in the variable files here. They are reported when the files are read again
         // for the whole inventory.
-        let mut unreported = Diagnostics::default();
+        let mut unreported = Diagnostics::for_playbooks();
         let read =
             |folder: &PathBuf| VarFiles::read(folder, self.draft, self.vault, &mut unreported);
         let files: Vec<VarFiles> = folders.iter().map(read).collect();
@@ -173,7 +174,7 @@ impl Evaluation<'_> {
         for (NamedExpression { name, origin, .. }, value) in compose.iter().zip(values) {
             if let Some(value) = self.value_or_record_failure(host, origin, value) {
                 let (name, var) =
-                    (Arc::from(name.as_str()), Arc::new(Var::new(value, origin.clone())));
+                    (Arc::from(name.as_str()), Arc::new(Var::from_stored(value, origin.clone())));
                 self.hash_behaviour.set(&mut host.vars.own, &name, &var);
                 derived.vars.push((name, var));
             }
@@ -209,7 +210,7 @@ impl Evaluation<'_> {
         key: Result<Value, ExpressionError>,
         parent: Result<Value, ExpressionError>,
     ) -> Result<Vec<DerivedGroup>, ExpressionError> {
-        let key = key?;
+        let key = plain(&key?);
         let names = group.names(&key, self.options.has_leading_separator);
         let names = names.map_err(ExpressionError::Failed)?;
         if names.is_empty() {
@@ -222,7 +223,7 @@ impl Evaluation<'_> {
         if names.contains(&String::new()) {
             return Err(ExpressionError::Failed("the name of the group is empty".to_owned()));
         }
-        let parent = parent?.as_str().map(safe_name).filter(|name| !name.is_empty());
+        let parent = plain(&parent?).as_str().map(safe_name).filter(|name| !name.is_empty());
         let derived = |name: String| {
             let (parent, origin) = (parent.clone(), group.origin.clone());
             DerivedGroup { name, parent, priority: group.priority, origin }

@@ -58,7 +58,7 @@ fn variable(
                 let notice = NoticeKind::CutByComment { name: name.to_owned() };
                 diagnostics.notice(origin.clone(), notice);
             }
-            let var = Var::unquoted(literal::value(value), value, origin);
+            let var = literal::variable(value, value, origin);
             return Some((name.into(), Arc::new(var)));
         }
         None => InventoryErrorKind::NoAssignment { word: word.text.to_string() },

@@ -155,5 +155,5 @@ fn parse_variable<'a>(
     // The value as written, without a trailing comment. `Var::unquoted` keeps this text only if the
     // value is a number, a boolean, or a tuple without parentheses.
     let source_text = value.split('#').next().unwrap_or(value).trim_end();
-    Ok((name, Var::unquoted(literal::value(value), source_text, origin)))
+    Ok((name, literal::variable(value, source_text, origin)))
 }

@@ -1,4 +1,8 @@
-use serde_json::{Number, Value};
+use mesoform_value::{BigInt, Value as Typed};
+use serde_json::Value;
+
+/// Python refuses longer integers.
+const MAX_DIGITS: usize = 4300;
 
 /// Parses a number at the start of `rest`.
 pub(super) fn parse(rest: &mut &str, is_negative: bool) -> Option<Value> {
@@ -68,8 +72,9 @@ fn integer(digits: &str, radix: u32, is_negative: bool) -> Option<Value> {
         10 => digits,
         _ => digits.strip_prefix('_').unwrap_or(digits),
     };
-    let magnitude = i128::from_str_radix(&without_underscores(digits)?, radix).ok()?;
-    Number::from_i128(if is_negative { -magnitude } else { magnitude }).map(Value::Number)
+    let digits = without_underscores(digits).filter(|digits| digits.len() <= MAX_DIGITS)?;
+    let magnitude = BigInt::parse_bytes(digits.as_bytes(), radix)?;
+    Typed::Int(if is_negative { -magnitude } else { magnitude }).to_stored().ok()
 }
 
 fn float(token: &str, is_negative: bool) -> Option<Value> {
@@ -87,5 +92,5 @@ fn float(token: &str, is_negative: bool) -> Option<Value> {
     }
     // Rust accepts the same forms as Python: `1.`, `.5`, `1e3`, `007.5`.
     let magnitude: f64 = token.replace('_', "").parse().ok()?;
-    Number::from_f64(if is_negative { -magnitude } else { magnitude }).map(Value::Number)
+    Typed::Float(if is_negative { -magnitude } else { magnitude }).to_stored().ok()
 }

@@ -152,7 +152,7 @@ impl Parser<'_> {
         let mut key = first_key;
         loop {
             let value = self.item()?;
-            let text = key_text(&key)?;
+            let text = mesoform_value::Value::from_stored(&key).to_stored_key().ok()?;
             let text = texts.entry(equality_key(&key)).or_insert(text);
             map.insert(text.clone(), value);
             if self.consume('}') {
@@ -199,16 +199,5 @@ fn equality_key(value: &Value) -> Value {
         }
         Value::Array(items) => items.iter().map(equality_key).collect(),
         other => other.clone(),
-    }
-}
-
-/// Converts the key of a dictionary to text, as Python's `json` does. Fails for tuples.
-fn key_text(key: &Value) -> Option<String> {
-    match key {
-        Value::String(text) => Some(text.clone()),
-        Value::Number(number) => Some(number.to_string()),
-        Value::Bool(truth) => Some(truth.to_string()),
-        Value::Null => Some("null".to_owned()),
-        Value::Array(_) | Value::Object(_) => None,
     }
 }

@@ -1,5 +1,9 @@
-use super::value;
+use crate::Origin;
 use serde_json::{Value, json};
+
+fn value(text: &str) -> Value {
+    super::variable(text, text, Origin::option("-i")).value
+}
 
 /// The expected values come from Python's `ast.literal_eval`.
 #[test]

@@ -1,12 +1,14 @@
 //! Inventory scripts: programs that print hosts and groups as JSON.
 
+pub(crate) mod json;
 mod process;
 
 use crate::diagnostics::Diagnostics;
 use crate::draft::{Draft, GroupId};
 use crate::var::kind;
-use crate::{InventoryErrorKind, Origin, Value, Var};
+use crate::{InventoryErrorKind, Origin, Value};
 use indexmap::IndexSet;
+use mesoform_value::stored::plain_text;
 use serde_json::Map;
 use std::path::Path;
 use std::sync::Arc;
@@ -120,7 +122,7 @@ impl Reader<'_> {
         let names = match sections.get(key) {
             None | Some(Value::Null) => Some(Vec::new()),
             Some(Value::Array(names)) => {
-                names.iter().map(|name| name.as_str().map(str::to_owned)).collect()
+                names.iter().map(|name| Some(plain_text(name.as_str()?).to_owned())).collect()
             }
             Some(_) => None,
         };
@@ -132,7 +134,7 @@ impl Reader<'_> {
 
     fn set_group_vars(&mut self, group: GroupId, vars: Map<String, Value>) {
         for (name, value) in vars {
-            let var = Var::new(value, self.origin.clone());
+            let var = json::variable(value, self.origin);
             self.draft.set_group_var(group, &name, var, self.diagnostics);
         }
     }
@@ -140,7 +142,7 @@ impl Reader<'_> {
     fn set_host_vars(&mut self, host: &str, vars: Map<String, Value>) {
         let Some(id) = self.draft.hosts.get_index_of(host) else { return };
         for (name, value) in vars {
-            let var = Arc::new(Var::new(value, self.origin.clone()));
+            let var = Arc::new(json::variable(value, self.origin));
             self.draft.set_host_var(id, &name.into(), &var, self.diagnostics);
         }
     }
@@ -152,6 +154,5 @@ fn run(script: &Path, arguments: &[&str]) -> Result<Map<String, Value>, String> 
     if output.iter().all(u8::is_ascii_whitespace) {
         return Ok(Map::new());
     }
-    serde_json::from_slice(&output)
-        .map_err(|error| format!("the script's output is not JSON: {error}"))
+    json::read(&output).map_err(|error| format!("the script's output is not JSON: {error}"))
 }

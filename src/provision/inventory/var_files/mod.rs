@@ -8,7 +8,7 @@ use crate::hash_behaviour::HashBehaviour;
 use crate::notice::NoticeKind;
 use crate::source::read_text;
 use crate::vault::{VaultPasswords, is_encrypted};
-use crate::{InventoryErrorKind, Origin, Vars, yaml};
+use crate::{Inventory, InventoryErrorKind, Origin, Vars, yaml};
 use find::Listing;
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};
@@ -76,6 +76,27 @@ impl VarFiles {
     }
 }
 
+impl Inventory {
+    /// Checks that a host has the variables of all its files. A host that is in no inventory has the files of `all`.
+    ///
+    /// # Errors
+    /// No password decrypts one of the files.
+    pub fn check_var_files(&self, host: &str) -> Result<(), String> {
+        let applies = |owner: &str| match owner.split_once('/') {
+            Some((GROUP_VARS, group)) => {
+                group == "all" || self.host(host).is_some_and(|host| host.in_group(group))
+            }
+            other => other == Some((HOST_VARS, host)),
+        };
+        self.notices.iter().try_for_each(|notice| match &notice.kind {
+            NoticeKind::UndecryptableFile { owner, cause } if applies(owner) => {
+                Err(format!("{}: cannot decrypt these variables of {host}: {cause}", notice.origin))
+            }
+            _ => Ok(()),
+        })
+    }
+}
+
 /// Reads the files in `folder` for the groups or hosts `names`. Returns the variables by these names.
 fn read_all<'a>(
     folder: &Path,
@@ -101,7 +122,8 @@ fn read_all<'a>(
                 continue;
             }
         };
-        let read = |file: &PathBuf| read_optional(file, vault, diagnostics);
+        let owner = || format!("{}/{name}", folder.file_name().unwrap_or_default().display());
+        let read = |file: &PathBuf| read_optional(file, owner(), vault, diagnostics);
         let files: Vec<Vars> = files.iter().map(read).collect();
         let vars = hash_behaviour.combined(&files);
         if !vars.is_empty() {
@@ -113,7 +135,12 @@ fn read_all<'a>(
 
 /// Reads a file. If no password decrypts it, its variables are missing, which is only an error if
 /// one of them is needed.
-fn read_optional(path: &Path, vault: &VaultPasswords, diagnostics: &mut Diagnostics) -> Vars {
+fn read_optional(
+    path: &Path,
+    owner: String,
+    vault: &VaultPasswords,
+    diagnostics: &mut Diagnostics,
+) -> Vars {
     let origin = Origin::file(&path.into());
     let Some(text) = read_or_report(path, &origin, diagnostics) else { return Vars::new() };
     if !is_encrypted(&text) {
@@ -122,7 +149,7 @@ fn read_optional(path: &Path, vault: &VaultPasswords, diagnostics: &mut Diagnost
     match vault.decrypt(&text) {
         Ok(plaintext) => yaml::variables(&plaintext, &origin, diagnostics),
         Err(cause) => {
-            diagnostics.notice(origin, NoticeKind::UndecryptableFile { cause });
+            diagnostics.notice(origin, NoticeKind::UndecryptableFile { owner, cause });
             Vars::new()
         }
     }

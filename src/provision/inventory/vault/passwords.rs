@@ -10,13 +10,15 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 /// Asks the operator for a password. Returns `None` without a terminal.
 pub type Ask = fn(&str) -> Option<String>;
 
+type Plaintext = Vec<u8>;
+
 /// The passwords of Ansible Vault. Each one is read, or asked for, when an encrypted text first needs it.
 #[derive(Clone, Default)]
 pub struct VaultPasswords {
     passwords: Vec<Arc<Password>>,
     ask: Option<Ask>,
     /// Cache of decrypted values, keyed by ciphertext. `None` means that no password decrypts the value.
-    values: Arc<Mutex<HashMap<String, Option<String>>>>,
+    values: Arc<Mutex<HashMap<String, Option<Plaintext>>>>,
 }
 
 struct Password {
@@ -64,16 +66,24 @@ impl VaultPasswords {
     /// # Errors
     /// No password decrypts it.
     pub fn decrypt(&self, text: &str) -> Result<String, String> {
+        self.decrypt_bytes(text).and_then(utf8)
+    }
+
+    /// Same as [`Self::decrypt`] for content that need not be text.
+    ///
+    /// # Errors
+    /// No password decrypts it.
+    pub fn decrypt_bytes(&self, text: &str) -> Result<Plaintext, String> {
         self.decrypt_with(self.passwords.len(), text)
     }
 
     /// Same as [`Self::decrypt`] for the value of a variable. An inventory is read and merged several times, and each
     /// decryption takes milliseconds, so the result is cached.
-    pub(crate) fn decrypt_value(&self, text: &str) -> Option<String> {
+    pub fn decrypt_value(&self, text: &str) -> Option<Plaintext> {
         let values = || self.values.lock().unwrap_or_else(PoisonError::into_inner);
         let cached = values().get(text).cloned();
         cached.unwrap_or_else(|| {
-            let plaintext = self.decrypt(text).ok();
+            let plaintext = self.decrypt_bytes(text).ok();
             values().insert(text.to_owned(), plaintext.clone());
             plaintext
         })
@@ -81,7 +91,7 @@ impl VaultPasswords {
 
     /// Tries the first `count` passwords. Like Ansible, starts with the passwords whose label
     /// matches the vault's label. Of the others, passwords that need a prompt come last.
-    fn decrypt_with(&self, count: usize, text: &str) -> Result<String, String> {
+    fn decrypt_with(&self, count: usize, text: &str) -> Result<Plaintext, String> {
         let vault = Vault::parse(text)?;
         let rank = |password: &Password| match &password.source {
             source if vault.label.is_some() && source.label() == vault.label => 0,
@@ -96,8 +106,7 @@ impl VaultPasswords {
             match password.value.get_or_init(|| self.read(number, &password.source)) {
                 Ok(password) => {
                     if let Some(plaintext) = vault.decrypt(password) {
-                        let text = String::from_utf8(plaintext);
-                        return text.map_err(|_| "the decrypted text is not UTF-8".to_owned());
+                        return Ok(plaintext);
                     }
                 }
                 Err(cause) => failures.push(cause),
@@ -150,9 +159,13 @@ impl VaultPasswords {
         if !is_encrypted(&text) {
             return Ok(text);
         }
-        let plaintext = self.decrypt_with(number, &text).map_err(failed)?;
+        let plaintext = self.decrypt_with(number, &text).and_then(utf8).map_err(failed)?;
         Ok(without_line_breaks(&plaintext))
     }
+}
+
+fn utf8(plaintext: Plaintext) -> Result<String, String> {
+    String::from_utf8(plaintext).map_err(|_| "the decrypted text is not UTF-8".to_owned())
 }
 
 impl Source {

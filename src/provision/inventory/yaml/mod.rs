@@ -15,15 +15,21 @@ use crate::vault::VAULT;
 use crate::{InventoryErrorKind, Origin, Value, Vars};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use mesoform_yaml::{Document, Duplicate};
+use mesoform_yaml::{Document, Duplicate, ReadTag, read_binary};
 use serde_json::json;
 use std::sync::Arc;
 
 /// Reads a YAML or JSON text. Returns `None` if it is empty.
-pub(crate) fn document(text: &str) -> Result<Option<Document>, YamlError> {
+///
+/// # Errors
+/// The text is invalid. Without `accepts_bytes`, so is a `!!binary` that is not UTF-8.
+pub fn document(text: &str, accepts_bytes: bool) -> Result<Option<Document>, YamlError> {
+    let read_tag: ReadTag = if accepts_bytes { read_tag } else { read_tag_as_text };
     let mut document = mesoform_yaml::document(text, read_tag)?;
-    let is_json = text.trim_start().starts_with('{')
-        && serde_json::from_str::<serde::de::IgnoredAny>(text).is_ok();
+    // Python's JSON has these two constants.
+    let standard = || text.replace("Infinity", "0").replace("NaN", "0");
+    let is_json = text.trim_start().starts_with(['{', '['])
+        && serde_json::from_str::<serde::de::IgnoredAny>(&standard()).is_ok();
     if is_json {
         document.iter_mut().for_each(|document| use_json_types(&mut document.top));
     }
@@ -41,13 +47,19 @@ pub fn read_tag(tag: &str, data: Data) -> Option<Result<Data, String>> {
         ("!vault" | "!vault-encrypted", Data::Plain(text)) => {
             Ok(Data::Plain(json!({ VAULT: text })))
         }
-        ("!!binary", Data::Plain(Value::String(text))) => binary(&text).map(Data::Plain),
-        ("!vault" | "!vault-encrypted" | "!!binary", _) => Err(format!("{tag} needs a text")),
+        ("!vault" | "!vault-encrypted", _) => Err(format!("{tag} needs a text")),
         ("!!python/unicode", data @ Data::Plain(_)) | ("!!python/dict", data @ Data::Map(_)) => {
             Ok(data)
         }
-        _ => return None,
+        (tag, data) => return read_binary(tag, data),
     })
+}
+
+fn read_tag_as_text(tag: &str, data: Data) -> Option<Result<Data, String>> {
+    match (tag, data) {
+        ("!!binary", Data::Plain(Value::String(text))) => Some(binary(&text).map(Data::Plain)),
+        (tag, data) => read_tag(tag, data),
+    }
 }
 
 /// Marks all strings as unsafe, so that they are not rendered.
@@ -81,6 +93,11 @@ fn use_json_types(node: &mut Node) {
             let source_text = node.source_text.as_deref();
             if let Some(parsed) = source_text.and_then(|text| serde_json::from_str(text).ok()) {
                 *value = parsed;
+            } else if node.stored.is_none()
+                && let Some(Ok(number)) = source_text.map(str::parse)
+            {
+                node.stored =
+                    mesoform_value::Value::Float(number).to_stored_key().ok().map(Into::into);
             }
         }
         Data::List(items) => items.iter_mut().for_each(use_json_types),
@@ -104,7 +121,7 @@ pub(crate) fn report_duplicates(
 
 /// Returns the variables in a YAML or JSON text. `origin` is the file.
 pub(crate) fn variables(text: &str, origin: &Origin, diagnostics: &mut Diagnostics) -> Vars {
-    match document(text) {
+    match document(text, diagnostics.accepts_bytes) {
         Ok(None) => {}
         Ok(Some(Document { top: Node { data: Data::Map(entries), .. }, duplicates })) => {
             report_duplicates(duplicates, origin, diagnostics);

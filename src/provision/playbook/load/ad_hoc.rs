@@ -27,9 +27,9 @@ pub fn load_ad_hoc(task: &AdHocTask, options: &LoadOptions) -> Result<Playbook, 
         loader.find_extensions(folder);
     }
     loader.playbook_dir = task.playbook_dir.clone().unwrap_or_else(|| ".".into());
-    let arguments = serde_json::from_str(&task.arguments).map(Value::Object);
+    let arguments = mesoform_modules::read_json(&task.arguments).ok().filter(Value::is_object);
     let mut keywords = task.keywords.clone();
-    keywords.insert(task.module.clone(), arguments.unwrap_or_else(|_| json!(task.arguments)));
+    keywords.insert(task.module.clone(), arguments.unwrap_or_else(|| json!(task.arguments)));
     let play = json!({ "hosts": task.pattern, "gather_facts": false, "tasks": [keywords] });
     let play = Node::of_value(play, &SourceLocation::new(&Path::new("command line").into(), 1, 1));
     let is_code = false;

@@ -6,6 +6,7 @@ use crate::yaml::{Document, Node, Yaml, document};
 use crate::{PlaybookError, SourceLocation};
 use mesoform_inventory::decode_text;
 use mesoform_inventory::vault::is_encrypted;
+use mesoform_value::text::from_bytes;
 use serde_json::{Map, Value};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -27,7 +28,7 @@ impl Loader<'_> {
         let not_text = || "it is not UTF-8 or UTF-16 text; save it as UTF-8".to_owned();
         let text = bytes.and_then(|bytes| decode_text(&bytes).ok_or_else(not_text));
         let text = text.and_then(|text| match is_encrypted(&text) {
-            true => self.decrypt(&text),
+            true => self.options.secrets.decrypt(&text),
             false => Ok(text),
         });
         let file: Arc<Path> = path.into();
@@ -35,7 +36,9 @@ impl Loader<'_> {
             Ok(found) => {
                 let Document { top: mut node, warnings } = found?;
                 // Values that no Vault password decrypts cause an error only when they are used.
-                let decrypt = |text: &str| self.decrypt(text).ok();
+                let decrypt = |text: &str| {
+                    Some(from_bytes(&self.options.secrets.decrypt_value(text)?).into_owned())
+                };
                 node.decrypt(&decrypt);
                 // At the top level of a file, strings are not bare Jinja2 expressions.
                 let is_code = false;
@@ -68,10 +71,6 @@ impl Loader<'_> {
         }
     }
 
-    fn decrypt(&self, text: &str) -> Result<String, String> {
-        self.options.secrets.decrypt(text)
-    }
-
     /// The path of the file in the first of these folders that contains it. Reports an error if there is none.
     pub(super) fn find(
         &mut self,
@@ -95,7 +94,13 @@ impl Loader<'_> {
         folders.extend(self.options.collections_path.iter().cloned());
         folders
             .extend([expanded("~/.ansible/collections"), "/usr/share/ansible/collections".into()]);
-        folders.iter().map(|folder| folder.join("ansible_collections")).collect()
+        // A playbook of a collection also finds the collections beside its own.
+        let own = playbook_dir.ancestors().find(|folder| folder.ends_with("ansible_collections"));
+        folders
+            .iter()
+            .map(|folder| folder.join("ansible_collections"))
+            .chain(own.map(Path::to_owned))
+            .collect()
     }
 }
 

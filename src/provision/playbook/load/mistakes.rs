@@ -30,13 +30,8 @@ const UNRESERVED: &[&str] =
     &["first_available_file", "gather_subset", "listen", "user", "validate_argspec", "vars"];
 
 /// Variables that change what Ansible does on a host, and that mesoform does not read.
-const IGNORED_VARIABLES: &[&str] = &[
-    "ansible_async_dir",
-    "ansible_facts_modules",
-    "ansible_network_os",
-    "ansible_remote_tmp",
-    "ansible_shell_executable",
-];
+const IGNORED_VARIABLES: &[&str] =
+    &["ansible_async_dir", "ansible_facts_modules", "ansible_network_os", "ansible_remote_tmp"];
 
 /// Names the variables of the inventory and of `-e` that have no effect.
 pub(super) fn warnings_about_variables(options: &LoadOptions) -> impl Iterator<Item = String> {
@@ -83,7 +78,7 @@ impl Loader<'_> {
     /// Reports modes such as `755`, which YAML reads as decimal numbers, in the arguments of modules and in variables.
     pub(super) fn find_decimal_modes(&mut self, node: &Node) {
         node.items().into_iter().flatten().for_each(|item| self.find_decimal_modes(item));
-        for Entry { key, location, node } in node.entries().into_iter().flatten() {
+        for Entry { key, location, node, .. } in node.entries().into_iter().flatten() {
             self.find_decimal_modes(node);
             let Yaml::Scalar(Value::Number(number)) = &node.yaml else { continue };
             let is_mode = key == "mode" || key.ends_with("_mode");

@@ -54,6 +54,9 @@ pub fn load(files: &[PathBuf], options: &LoadOptions) -> Result<Playbook, Playbo
     loader.checked_includes = Some(BTreeSet::new());
     let mut plays = Vec::new();
     for file in files {
+        let name = file.to_str().filter(|_| !file.exists());
+        let of_collection = name.and_then(|name| loader.playbook_of_collection(name));
+        let file = of_collection.as_ref().unwrap_or(file);
         loader.playbook_dir = mesoform_files::folder_of(file).to_owned();
         loader.find_extensions(&loader.playbook_dir.clone());
         let location = SourceLocation::new(&Path::new("command line").into(), 1, 1);

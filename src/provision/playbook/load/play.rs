@@ -3,6 +3,7 @@ use super::keywords::{self, items_of, tags_of};
 use super::task::add_module_defaults;
 use super::{Builder, Gathering, Loader, MAX_DEPTH};
 use crate::model::{Context, Vars};
+use crate::paths::collection_of;
 use crate::template::random_salt;
 use crate::words;
 use crate::yaml::{Entry, Node, Yaml};
@@ -114,18 +115,22 @@ impl Loader<'_> {
         location: &SourceLocation,
     ) -> Option<PathBuf> {
         let folders = [folder];
+        let found = search(name, &folders).ok().or_else(|| self.playbook_of_collection(name));
+        found.or_else(|| self.find(name, &folders, location))
+    }
+
+    /// The file of `namespace.collection.playbook`.
+    pub(super) fn playbook_of_collection(&self, name: &str) -> Option<PathBuf> {
         let stem = name.strip_suffix(".yml").or_else(|| name.strip_suffix(".yaml")).unwrap_or(name);
-        let parts: Vec<&str> = stem.splitn(3, '.').collect();
-        let [namespace, collection, playbook] = parts[..] else {
-            return self.find(name, &folders, location);
+        let (end, _) = stem.match_indices('.').nth(1).filter(|_| !name.contains('/'))?;
+        let (collection, playbook) = (&stem[..end], stem[end + 1..].replace('.', "/"));
+        let find = |folder: PathBuf| {
+            let file = |extension| folder.join(format!("playbooks/{playbook}{extension}"));
+            [&name[stem.len()..], ".yml", ".yaml"].into_iter().map(file).find(|path| path.is_file())
         };
-        if name.contains('/') || search(name, &folders).is_ok() {
-            return self.find(name, &folders, location);
-        }
-        let path = format!("{namespace}/{collection}/playbooks/{}", playbook.replace('.', "/"));
         let folders = self.collection_folders(&self.playbook_dir);
-        let found = search(&format!("{path}.yaml"), &folders).ok();
-        found.or_else(|| self.find(&format!("{path}.yml"), &folders, location))
+        let found = folders.iter().find_map(|it| find(it.join(collection.replace('.', "/"))));
+        found.or_else(|| find(self.options.python.find_collection(collection)?))
     }
 
     /// Applies the tags and conditions of an import to all tasks of the playbook.
@@ -185,12 +190,14 @@ impl Loader<'_> {
         let items = |key: &str| items_of(node.get(key).map(Node::value));
         let (file_vars, vars_files) =
             self.read_vars_files(items("vars_files"), &early_vars, &node.location);
+        let folder = std::path::absolute(&self.playbook_dir).unwrap_or_default();
+        let own_collection = collection_of(&folder, "playbooks").into_iter();
         let program = Program {
             playbook_dir: self.playbook_dir.clone(),
             name: name.clone().unwrap_or_else(|| hosts_text.clone()),
             vars,
             file_vars: Arc::new(file_vars),
-            collections: items("collections").iter().map(text_of).collect(),
+            collections: own_collection.chain(items("collections").iter().map(text_of)).collect(),
             ..Program::default()
         };
         let early_vars = [&program.vars, &program.file_vars];
@@ -234,6 +241,7 @@ impl Loader<'_> {
     fn configured_keywords(&self) -> Settings {
         let names = [
             ("any_errors_fatal", "ANY_ERRORS_FATAL"),
+            ("executable", "DEFAULT_EXECUTABLE"),
             ("no_log", "DEFAULT_NO_LOG"),
             ("timeout", "TASK_TIMEOUT"),
         ];
@@ -348,7 +356,8 @@ impl Builder<'_, '_> {
         let pre = self.read_steps(node.get("pre_tasks"), context);
         body.extend(pre);
         body.push(flush(self));
-        let (_, roles) = self.read_roles(node.get("roles"), context, &[]);
+        let (listed_roles, roles) = self.read_roles(node.get("roles"), context, &[]);
+        self.program.listed_roles = listed_roles;
         body.extend(roles);
         let tasks = self.read_steps(node.get("tasks"), context);
         body.extend(tasks);

@@ -22,11 +22,9 @@ const META: &[&str] = &[
     "end_role",
     "flush_handlers",
     "noop",
+    "refresh_inventory",
     "reset_connection",
 ];
-
-/// Actions of `meta` that mesoform ignores with a warning.
-const META_IGNORED: &[&str] = &["refresh_inventory"];
 
 /// The valid arguments of each action that rejects unknown arguments.
 const ACTION_ARGUMENTS: &[(&str, &[&str])] = &[
@@ -244,13 +242,9 @@ impl Builder<'_, '_> {
             return;
         }
         let WrittenCall { location, name_as_written, .. } = call;
-        if META_IGNORED.contains(&name) {
-            self.loader.warn_once(format!("{location}: '{name_as_written}: {name}' has no effect"));
-        } else {
-            // This is an error even if the task has a condition, since the interpreter would
-            // silently ignore an unknown action.
-            self.loader.report(location, format!("{name_as_written}: there is no action '{name}'"));
-        }
+        // This is an error even if the task has a condition, since the interpreter would
+        // silently ignore an unknown action.
+        self.loader.report(location, format!("{name_as_written}: there is no action '{name}'"));
     }
 
     /// Creates the task with its own and its inherited keywords.

@@ -43,8 +43,8 @@ impl LocalMachine<'_> {
         let split_list = |value: Option<&Value>, separators: &[char]| -> Vec<String> {
             match value {
                 Some(Value::Array(items)) => items.iter().map(text_of).collect(),
-                Some(Value::String(text)) => {
-                    text.split(separators).map(|name| name.trim().to_owned()).collect()
+                Some(text @ Value::String(_)) => {
+                    text_of(text).split(separators).map(|name| name.trim().to_owned()).collect()
                 }
                 _ => Vec::new(),
             }

@@ -6,6 +6,7 @@ use crate::template::is_truthy;
 use mesoform_hostfiles::Mount;
 use mesoform_inventory::expand_env_vars;
 use mesoform_modules::{Call, Command, System, Worker, text_of, user_name};
+use mesoform_value::text::{from_bytes, is_space};
 use serde_json::{Map, Value, json};
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
@@ -28,24 +29,22 @@ impl LocalMachine<'_> {
         match plugin {
             "env" => each(&|name| {
                 let default = options.get("default").cloned().unwrap_or_else(|| json!(""));
-                Ok(std::env::var(name).map_or(default, Value::String))
+                Ok(std::env::var_os(name)
+                    .map_or(default, |it| from_bytes(it.as_encoded_bytes()).into()))
             }),
             "file" | "unvault" => each(&|name| {
                 let decrypts = true;
                 let (content, _) = self.read(&self.find_path(task, "files", name)?, decrypts)?;
-                // Lossy decoding would corrupt the files that tasks write from this text.
-                let text = String::from_utf8(content);
-                let text =
-                    text.map_err(|_| format!("{name} is not UTF-8 text; use copy with src"))?;
+                let text = from_bytes(&content);
                 if plugin == "unvault" {
                     return Ok(text.into());
                 }
                 let is_stripped = options.get("rstrip").is_none_or(is_truthy);
-                let text = if is_stripped { text.trim_end() } else { text.as_str() };
+                let text = if is_stripped { text.trim_end_matches(is_space) } else { &text };
                 let is_stripped = options.get("lstrip").is_some_and(is_truthy);
-                Ok(if is_stripped { text.trim_start().into() } else { text.into() })
+                Ok(if is_stripped { text.trim_start_matches(is_space).into() } else { text.into() })
             }),
-            "pipe" => each(&|line| Ok(self.command(line)?.trim_end().into())),
+            "pipe" => each(&|line| Ok(self.command(line)?.trim_end_matches(is_space).into())),
             "lines" => {
                 let mut lines = Vec::new();
                 for line in &terms_text {
@@ -125,8 +124,7 @@ impl LocalMachine<'_> {
         command.folder = Some(self.program.playbook_dir.clone()).filter(|folder| folder.is_dir());
         let output = system.run(&command).map_err(|error| error.to_string())?;
         match output.is_success() {
-            true => String::from_utf8(output.stdout)
-                .map_err(|_| format!("the output of {line} is not UTF-8 text")),
+            true => Ok(from_bytes(&output.stdout).into_owned()),
             false => Err(format!("lookup_plugin.pipe({line}) returned {}", output.code)),
         }
     }

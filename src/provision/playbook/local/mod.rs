@@ -208,8 +208,8 @@ impl LocalMachine<'_> {
         if !decrypts || !is_encrypted(&content) {
             return Ok((content, false));
         }
-        let text = self.options.secrets.decrypt(&String::from_utf8_lossy(&content))?;
-        Ok((text.into_bytes(), true))
+        let plaintext = self.options.secrets.decrypt_bytes(&String::from_utf8_lossy(&content));
+        Ok((plaintext.map_err(|cause| format!("{}: {cause}", path.display()))?, true))
     }
 }
 

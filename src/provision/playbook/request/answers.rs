@@ -30,6 +30,12 @@ struct StoredAnswers {
     /// The current task may have changed files on the controller, so later tasks must read them
     /// again.
     is_outdated: bool,
+    /// Files on the controller may have changed since the last [`Answers::expire_reads`].
+    has_changed_files: bool,
+    /// Answers from before such a change. Keywords such as `notify` use them after an item, when no request is possible.
+    expired: Vec<(ControllerRequest, Answer)>,
+    #[serde(skip)]
+    is_in_item: bool,
     /// Set only on the operator's machine.
     #[serde(skip)]
     python: Option<Python>,
@@ -59,7 +65,14 @@ impl Answers {
             cache.hosts.insert(host.clone(), Some(vars.clone()));
             return Some(Answer::HostVars(Some(vars)));
         }
-        let index = cache.answers.iter().position(|(cached, _)| request.is_answered_by(cached))?;
+        let index = cache.answers.iter().position(|(cached, _)| request.is_answered_by(cached));
+        let Some(index) = index else {
+            let expired = if cache.is_in_item { &[] } else { &cache.expired[..] };
+            return expired
+                .iter()
+                .find(|(cached, _)| cached == request)
+                .map(|(_, answer)| answer.clone());
+        };
         match request.is_action() {
             true => Some(cache.answers.swap_remove(index).1),
             false => cache.answers.get(index).map(|(_, answer)| answer.clone()),
@@ -92,11 +105,40 @@ impl Answers {
         self.lock().all_hosts = Arc::clone(hosts);
     }
 
+    /// Begins a loop item or an attempt, or resumes it after a request.
+    pub fn begin_item(&self) {
+        self.lock().is_in_item = true;
+    }
+
+    /// Records that files on the controller may have changed, for [`Self::expire_reads`].
+    pub fn mark_changed_files(&self) {
+        self.lock().has_changed_files = true;
+    }
+
+    /// If files on the controller may have changed, lets conditions and later items read them again. The result of the
+    /// module must be stored before, so that a request does not repeat the module.
+    pub fn expire_reads(&self) {
+        let StoredAnswers { answers, expired, has_changed_files, .. } = &mut *self.lock();
+        if !std::mem::take(has_changed_files) {
+            return;
+        }
+        for (request, answer) in answers.extract_if(.., |(request, _)| request.reads_files()) {
+            // Keywords do not use the files of modules such as `copy`, which can be large.
+            if !matches!(request, ControllerRequest::File { kind: FileKind::File, .. }) {
+                expired.retain(|(older, _)| *older != request);
+                expired.push((request, answer));
+            }
+        }
+    }
+
     /// Removes answers that are valid for only one loop item or attempt.
     pub fn end_item(&self) {
         let is_lasting =
             |request: &ControllerRequest| !request.is_volatile() && !request.is_action();
-        self.lock().answers.retain(|(request, _)| is_lasting(request));
+        self.expire_reads();
+        let mut cache = self.lock();
+        cache.is_in_item = false;
+        cache.answers.retain(|(request, _)| is_lasting(request));
     }
 
     /// Removes the answers that are valid for only one task, such as the variables of other hosts,
@@ -104,6 +146,7 @@ impl Answers {
     pub fn end_task(&self) {
         self.end_item();
         let mut cache = self.lock();
+        cache.expired.clear();
         cache.hosts.clear();
         cache.all_hosts = Arc::default();
         if std::mem::take(&mut cache.is_outdated) {
@@ -113,6 +156,7 @@ impl Answers {
 
     /// Invalidates the cache at the end of the current task, so that later tasks read files again.
     pub fn mark_outdated(&self) {
+        self.mark_changed_files();
         self.lock().is_outdated = true;
     }
 

@@ -163,6 +163,15 @@ impl ControllerRequest {
             || matches!(self, Self::Plugin(_) | Self::PythonArchives(_) | Self::Repeated { .. })
     }
 
+    /// Whether a task that changes files of the controller can change the answer.
+    fn reads_files(&self) -> bool {
+        match self {
+            Self::File { kind, .. } => *kind != FileKind::Module,
+            Self::Lookup { .. } | Self::Vars { .. } => !self.is_volatile(),
+            _ => false,
+        }
+    }
+
     /// Whether the cached answer to `other` also answers `self`. The arguments of actions are not compared, since
     /// rendering them again may give other values, such as a later timestamp.
     fn is_answered_by(&self, other: &Self) -> bool {

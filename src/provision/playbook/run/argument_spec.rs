@@ -2,6 +2,7 @@
 
 use crate::template::{EvalError, Scope, type_name};
 use mesoform_modules::{text_of, to_bool};
+use mesoform_value::stored::plain_text;
 use serde_json::{Map, Value, json};
 use std::sync::Arc;
 
@@ -63,21 +64,21 @@ fn validate_options(spec: &Fields, values: &Fields, path: &str) -> Vec<String> {
     let mut missing: Vec<&str> = spec
         .iter()
         .filter(|(name, option)| is_required(option) && !values.contains_key(*name))
-        .map(|(name, _)| name.as_str())
+        .map(|(name, _)| plain_text(name))
         .collect();
     missing.sort_unstable();
     if !missing.is_empty() {
         errors.push(format!("missing required arguments: {}{at}", missing.join(", ")));
     }
     for (name, value) in values {
-        let option = spec.get(name);
+        let (option, name) = (spec.get(name), plain_text(name));
         // Null stands for the default.
         if value.is_null() && !option.is_some_and(is_required) {
             continue;
         }
         let Some(option) = option else {
-            let known: Vec<&str> = spec.keys().map(String::as_str).collect();
-            let name = if path.is_empty() { name.clone() } else { format!("{path}.{name}") };
+            let known: Vec<&str> = spec.keys().map(|name| plain_text(name)).collect();
+            let name = if path.is_empty() { name.to_owned() } else { format!("{path}.{name}") };
             // As in Ansible, the message begins with the unsupported name.
             errors.push(format!("{name}. Supported parameters include: {}.", known.join(", ")));
             continue;
@@ -101,7 +102,7 @@ fn validate_option(name: &str, option: &Value, value: &Value, path: &str) -> Vec
     let mut errors = Vec::new();
     let items = match value {
         Value::Array(items) if !is_text(&kind) => items.clone(),
-        Value::String(text) if kind == "list" => text.split(',').map(Value::from).collect(),
+        Value::String(_) if kind == "list" => text_of(value).split(',').map(Value::from).collect(),
         one => vec![one.clone()],
     };
     if let Some(choices) = option.get("choices").and_then(Value::as_array) {

@@ -7,6 +7,9 @@ use serde_json::{Map, Value};
 /// The variable that holds all facts. Its keys have no `ansible_` prefix.
 const ALL_FACTS: &str = "ansible_facts";
 
+/// The fact that tells `gathering = smart` that a play has gathered the facts of a host.
+pub const GATHERED: &str = "_ansible_facts_gathered";
+
 /// Variables for connections and privileges, which facts cannot set.
 const RESTRICTED: &[&str] = &[
     "ansible_connection",
@@ -55,6 +58,17 @@ pub fn fact_vars(facts: &Map<String, Value>) -> Map<String, Value> {
     all.extend(facts.get("ansible_local").map(|local| ("ansible_local".to_owned(), local.clone())));
     vars.insert(ALL_FACTS.to_owned(), all.into());
     vars
+}
+
+/// The inverse of [`fact_vars`], without the restricted facts.
+pub fn facts_of(vars: &Map<String, Value>) -> Map<String, Value> {
+    let facts = vars.iter().filter(|(name, _)| *name != ALL_FACTS);
+    let gathered = are_gathered(vars).then(|| (GATHERED.to_owned(), true.into()));
+    facts.map(|(name, value)| (name.clone(), value.clone())).chain(gathered).collect()
+}
+
+pub fn are_gathered(vars: &Map<String, Value>) -> bool {
+    vars.get(ALL_FACTS).is_some_and(|facts| facts[GATHERED] == true)
 }
 
 /// Adds facts to those that a host has.

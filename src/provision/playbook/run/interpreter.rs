@@ -2,6 +2,7 @@
 
 use super::actions::INCLUDE_ERROR;
 use super::cursor::{AfterFailure, TaskPosition};
+use super::facts::are_gathered;
 use super::report::take_warnings;
 use super::runner::{CallId, ModuleRunner, Unreachable};
 use super::state::FatalError;
@@ -119,14 +120,13 @@ impl Interpreter<'_> {
         !state.cursor.is_in_handlers() && state.roles.iter().any(is_equal)
     }
 
-    /// Whether the task gathers facts that the host has from an earlier play.
+    /// Whether the task gathers facts that the host has from an earlier play or from the cache.
     fn has_gathered_facts(&self, task: &Task) -> bool {
         let Segment { program, state, .. } = &self.segment;
-        // Only the facts of `setup` contain `module_setup`.
         program.gathers_facts_once
             && task.is_implicit
-            && task.action.name() == "setup"
-            && state.facts.contains_key("module_setup")
+            && task.gathers_facts()
+            && are_gathered(&state.facts)
     }
 
     fn run_task(&mut self, task: &Task, at: &TaskPosition) -> Result<(), Stop> {
@@ -305,7 +305,7 @@ impl Interpreter<'_> {
         } else {
             state.cursor.advance();
         }
-        if task.is_visible() || is_unreachable {
+        if task.is_visible() || is_failed || is_unreachable {
             let position = at.position.clone();
             let is_ignored_failure = is_ignored && status == Status::Failed;
             let warning = self.warning_about_failure(task, &result).filter(|_| is_ignored_failure);

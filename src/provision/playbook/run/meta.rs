@@ -11,7 +11,10 @@ use std::sync::Arc;
 
 /// Whether the action affects all hosts. As in Ansible, only one host evaluates its condition.
 pub(super) fn applies_to_all_hosts(task: &Task) -> bool {
-    matches!(meta_action(task).as_str(), "clear_host_errors" | "end_batch" | "end_play")
+    matches!(
+        meta_action(task).as_str(),
+        "clear_host_errors" | "end_batch" | "end_play" | "refresh_inventory"
+    )
 }
 
 impl Interpreter<'_> {
@@ -26,7 +29,10 @@ impl Interpreter<'_> {
         let action = meta_action(task);
         // Make this request before reporting the title: the task is evaluated again when the answer
         // arrives, and its title must be reported only once.
-        if action == "clear_host_errors" && matches!(condition_holds, Ok(true)) {
+        // As in Ansible, `refresh_inventory` ignores `when`.
+        if action == "refresh_inventory"
+            || (action == "clear_host_errors" && matches!(condition_holds, Ok(true)))
+        {
             drop(stop_if_unanswered(self.request_global_action(&action, Map::new()))?);
         }
         if action == "reset_connection" && matches!(condition_holds, Ok(true)) {

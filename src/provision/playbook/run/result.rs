@@ -1,7 +1,7 @@
 //! Evaluates the result of a module: `changed_when`, `failed_when`, and the facts in it.
 
 use super::TaskChanges;
-use super::facts::fact_vars;
+use super::facts::{GATHERED, fact_vars};
 use super::interpreter::Interpreter;
 use crate::Task;
 use crate::template::{EvalError, Layer, Scope, is_truthy};
@@ -123,6 +123,12 @@ fn changes_in(task: &Task, result: &Fields) -> TaskChanges {
         "debug" => TaskChanges::default(),
         "include_vars" => TaskChanges { included: facts.clone(), ..TaskChanges::default() },
         "set_fact" => TaskChanges { set: facts.clone(), ..TaskChanges::default() },
-        _ => TaskChanges { facts: fact_vars(facts), ..TaskChanges::default() },
+        _ => {
+            let mut facts = fact_vars(facts);
+            if task.gathers_facts() {
+                facts["ansible_facts"][GATHERED] = true.into();
+            }
+            TaskChanges { facts, ..TaskChanges::default() }
+        }
     }
 }

@@ -5,6 +5,7 @@ use crate::Task;
 use crate::template::{EvalError, OMIT, Scope};
 use mesoform_inventory::{login_variables, strip_collection_prefix};
 use mesoform_modules::text_of;
+use mesoform_value::stored::plain;
 use serde_json::{Map, Value};
 use std::sync::Arc;
 
@@ -43,7 +44,7 @@ impl ConnectionKeywords {
                 .map(|name| ("ansible_connection".to_owned(), name.into())),
         );
         for name in login_variables() {
-            vars.extend(variable(name)?.map(|value| (name.to_owned(), value)));
+            vars.extend(variable(name)?.map(|value| (name.to_owned(), plain(&value))));
         }
         // `ansible_ssh_user` and `ansible_ssh_port` have priority over these names.
         for (name, keyword) in [("ansible_user", &self.remote_user), ("ansible_port", &self.port)] {

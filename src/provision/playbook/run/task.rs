@@ -3,6 +3,7 @@
 use super::cursor::TaskPosition;
 use super::interpreter::{Interpreter, Stop, TaskResult, stop_if_unanswered};
 use super::{Report, Status};
+use crate::model::ACTIONS;
 use crate::template::{EvalError, Scope, is_truthy};
 use crate::{Dialect, Task};
 use mesoform_modules::text_of;
@@ -51,6 +52,7 @@ impl Interpreter<'_> {
         at: &TaskPosition,
         scope: &Arc<Scope>,
     ) -> std::result::Result<Map<String, Value>, Stop> {
+        self.segment.answers.begin_item();
         // Render these keywords first. After the module has run, a request to the operator's machine would restart
         // the task and run the module again.
         let pause = task.loop_spec.iter().flat_map(|it| &it.control.pause);
@@ -87,7 +89,8 @@ impl Interpreter<'_> {
         scope: &Arc<Scope>,
     ) -> Result<Map<String, Value>> {
         self.restart_random(scope);
-        let is_resumed = self.segment.state.progress.raw.is_some();
+        let progress = &self.segment.state.progress;
+        let is_resumed = progress.raw.is_some() || progress.attempts > 0;
         if !is_resumed
             && let Some(condition) =
                 scope.first_false_condition(&Value::Array(task.when.clone()))?
@@ -116,6 +119,7 @@ impl Interpreter<'_> {
                 None => {
                     let raw = self.run_action(task, at, scope)?;
                     self.segment.state.progress.raw = Some(raw.clone());
+                    self.segment.answers.expire_reads();
                     raw
                 }
             };
@@ -150,7 +154,12 @@ impl Interpreter<'_> {
             (self.report)(Report::Retry { position, title, left });
             self.segment.state.progress.attempts = attempts;
             self.segment.state.progress.raw = None;
+            // The task may wait for a file that another process writes.
+            if self.segment.common.is_local || ACTIONS.contains(&task.action.name()) {
+                self.segment.answers.mark_changed_files();
+            }
             self.segment.answers.end_item();
+            self.segment.answers.begin_item();
             self.restart_random(scope);
             self.pause(Some(&json!(delay)));
         }

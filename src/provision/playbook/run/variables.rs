@@ -127,17 +127,25 @@ fn role_magic_vars(task: &Task, program: &Program) -> Vars {
     };
     let parents = role.parents.iter().filter_map(|parent| program.roles.get(*parent));
     let (parents, paths): (Vec<_>, Vec<_>) =
-        parents.map(|role| (&role.name, role.path.display().to_string())).unzip();
+        parents.map(|role| (role.full_name(), role.path.display().to_string())).unzip();
     let mut magic = json!({
         "role_name": role.short_name(),
         "role_path": role.path.display().to_string(),
-        "ansible_role_name": role.name,
+        "role_uuid": role_uuid(role),
+        "ansible_role_name": role.full_name(),
+        "ansible_collection_name": role.collection(),
     });
     if !parents.is_empty() {
         magic["ansible_parent_role_names"] = json!(parents);
         magic["ansible_parent_role_paths"] = json!(paths);
     }
     Arc::new(magic.as_object().cloned().unwrap_or_default())
+}
+
+/// Has the form of a UUID, and is the same on the operator's machine and on hosts.
+fn role_uuid(role: &Role) -> String {
+    let hash = mesoform_modules::sha1_hex(role.identity.as_bytes());
+    [0..8, 8..12, 12..16, 16..20, 20..32].map(|digits| &hash[digits]).join("-")
 }
 
 #[cfg(test)]

@@ -11,15 +11,13 @@ fn keywords_without_effect_are_reported() {
 - hosts: all
   debugger: always
   tasks:
-  - meta: refresh_inventory
   - {ping: {}, ignore_unreachable: no}
 ",
     )]);
     let playbook = load(&[site.path("site.yml")], &LoadOptions::default()).unwrap();
     let warnings = playbook.warnings.join("\n");
-    assert_eq!(playbook.warnings.len(), 2, "{warnings}");
+    assert_eq!(playbook.warnings.len(), 1, "{warnings}");
     assert!(warnings.contains("'debugger' has no effect"), "{warnings}");
-    assert!(warnings.contains("'meta: refresh_inventory' has no effect"), "{warnings}");
 }
 
 #[test]

@@ -8,8 +8,8 @@ pub use node::{Entry, Node, Yaml};
 pub use write::YamlStyle;
 
 use crate::{PlaybookError, SourceLocation};
-use mesoform_inventory::read_tag;
-use mesoform_yaml::{Data, Duplicate, Position};
+use mesoform_inventory::yaml_document;
+use mesoform_yaml::{Duplicate, Position};
 use std::path::Path;
 use std::sync::Arc;
 
@@ -38,34 +38,12 @@ pub fn document(text: &str, file: &Arc<Path>) -> Result<Option<Document>, Playbo
             location(first)
         )
     };
-    let about_number = |mesoform_yaml::Entry { key, at, .. }: &mesoform_yaml::Entry| {
-        format!(
-            "{}: keys such as {key} are read as text: [{key}] finds the value, but loops, sort and to_yaml see '{key}'",
-            location(*at)
-        )
-    };
-    match mesoform_yaml::document(text, read_tag) {
+    let accepts_bytes = true;
+    match yaml_document(text, accepts_bytes) {
         Ok(found) => Ok(found.map(|found| Document {
-            warnings: found
-                .duplicates
-                .into_iter()
-                .map(warning)
-                .chain(first_number_key(&found.top).map(about_number))
-                .collect(),
+            warnings: found.duplicates.into_iter().map(warning).collect(),
             top: Node::of_file(found.top, file),
         })),
         Err(error) => Err(PlaybookError::Yaml { location: location(error.at), cause: error.cause }),
-    }
-}
-
-/// Variables are held as JSON, whose keys are strings.
-fn first_number_key(node: &mesoform_yaml::Node) -> Option<&mesoform_yaml::Entry> {
-    match &node.data {
-        Data::Plain(_) => None,
-        Data::List(items) => items.iter().find_map(first_number_key),
-        Data::Map(entries) => entries.iter().find_map(|entry| {
-            let is_number = entry.non_text_source.is_some() && entry.key.parse::<f64>().is_ok();
-            if is_number { Some(entry) } else { first_number_key(&entry.node) }
-        }),
     }
 }

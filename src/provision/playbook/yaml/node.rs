@@ -1,5 +1,6 @@
 use super::VAULT;
 use crate::SourceLocation;
+use mesoform_value::stored::plain_text;
 use mesoform_yaml::Data;
 use serde_json::Value;
 use std::path::Path;
@@ -14,7 +15,7 @@ pub struct Node {
 
 #[derive(Debug, Clone, PartialEq)]
 pub enum Yaml {
-    /// A string, number, boolean or null; also a string with a tag such as `!unsafe`.
+    /// A scalar in the stored form; also a string with a tag such as `!unsafe`.
     Scalar(Value),
     List(Vec<Node>),
     Map(Vec<Entry>),
@@ -24,6 +25,8 @@ pub enum Yaml {
 #[derive(Debug, Clone, PartialEq)]
 pub struct Entry {
     pub key: String,
+    /// The stored form of a key that is no string.
+    pub typed_key: Option<Box<str>>,
     pub location: SourceLocation,
     pub node: Node,
 }
@@ -33,23 +36,30 @@ impl Node {
     pub(super) fn of_file(node: mesoform_yaml::Node, file: &Arc<Path>) -> Self {
         let entry = |entry: mesoform_yaml::Entry| Entry {
             key: entry.key,
+            typed_key: entry.typed_key,
             location: SourceLocation::new(file, entry.at.line, entry.at.column),
             node: Self::of_file(entry.node, file),
         };
+        let location = SourceLocation::new(file, node.at.line, node.at.column);
         let yaml = match node.data {
-            Data::Plain(value) => Yaml::Scalar(value),
+            Data::Plain(_) => Yaml::Scalar(node.into_stored()),
             Data::List(items) => {
                 Yaml::List(items.into_iter().map(|item| Self::of_file(item, file)).collect())
             }
             Data::Map(entries) => Yaml::Map(entries.into_iter().map(entry).collect()),
         };
-        Self { location: SourceLocation::new(file, node.at.line, node.at.column), yaml }
+        Self { location, yaml }
     }
 
     /// Converts a value that no file contains. All its parts get the same location.
     pub fn of_value(value: Value, location: &SourceLocation) -> Self {
         let node = |value| Self::of_value(value, location);
-        let entry = |(key, value)| Entry { key, location: location.clone(), node: node(value) };
+        let entry = |(key, value)| Entry {
+            key,
+            typed_key: None,
+            location: location.clone(),
+            node: node(value),
+        };
         let yaml = match value {
             Value::Array(items) => Yaml::List(items.into_iter().map(node).collect()),
             Value::Object(map) => Yaml::Map(map.into_iter().map(entry).collect()),
@@ -82,13 +92,15 @@ impl Node {
         }
     }
 
-    /// The node as JSON. The last duplicate key wins.
+    /// The node in the stored form. The last duplicate key wins.
     pub fn value(&self) -> Value {
         match &self.yaml {
             Yaml::Scalar(value) => value.clone(),
             Yaml::List(items) => items.iter().map(Self::value).collect(),
             Yaml::Map(entries) => {
-                let entries = entries.iter().map(|entry| (entry.key.clone(), entry.node.value()));
+                let key =
+                    |entry: &Entry| entry.typed_key.as_deref().unwrap_or(&entry.key).to_owned();
+                let entries = entries.iter().map(|entry| (key(entry), entry.node.value()));
                 Value::Object(entries.collect())
             }
         }
@@ -100,7 +112,7 @@ impl Node {
 
     pub fn text(&self) -> Option<&str> {
         match &self.yaml {
-            Yaml::Scalar(Value::String(text)) => Some(text),
+            Yaml::Scalar(Value::String(text)) => Some(plain_text(text)),
             _ => None,
         }
     }

@@ -118,16 +118,13 @@ impl Interpreter<'_> {
         };
         let mut rendered = Vec::new();
         for file in files {
-            // Only the first existing file of a list is read, so skip the names that cannot be
-            // rendered, for example because of an undefined variable.
+            // Only the first existing file of a list is read, so skip the names with undefined variables.
             let names = match file {
                 Value::Array(names) => names.clone(),
                 one => vec![one.clone()],
             };
             let names = names.iter().map(|name| scope.render(name));
-            let names = names.filter(|name| {
-                !matches!(name, Err(EvalError::Undefined(_) | EvalError::Failed(_)))
-            });
+            let names = names.filter(|name| !matches!(name, Err(EvalError::Undefined(_))));
             rendered.push(names.collect::<Result<Value>>()?);
         }
         match self.answer(ControllerRequest::VarsFiles { files: rendered.clone() })? {

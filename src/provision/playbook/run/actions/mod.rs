@@ -34,6 +34,7 @@ use crate::template::{
 use crate::words::{RAW, unquote};
 use crate::{Action, Dialect, Task};
 use mesoform_modules::{Call, to_integer};
+use mesoform_value::stored::is_tagged;
 use serde_json::{Map, Value, json};
 use std::sync::Arc;
 
@@ -197,7 +198,7 @@ fn variable(var: &Value, scope: &Arc<Scope>) -> Result<(String, Value)> {
                 let value = or_undefined(scope.expression(&name))?;
                 Ok((name, value))
             }
-            Value::String(text) => Ok((text.clone(), text.into())),
+            Value::String(text) if !is_tagged(&text) => Ok((text.clone(), text.into())),
             other => Ok((format!("<class '{}'>", type_name(&other)), other)),
         },
     }

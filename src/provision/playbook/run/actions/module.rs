@@ -36,7 +36,10 @@ impl Interpreter<'_> {
         {
             return self.unless_packages_are_missing(result);
         }
-        let args = arguments(task, scope)?;
+        let mut args = arguments(task, scope)?;
+        if module == "shell" && args.get("executable").is_none_or(Value::is_null) {
+            args.extend(default_shell(task, scope)?.map(|shell| ("executable".to_owned(), shell)));
+        }
         let lists_packages = false;
         self.run_module_with(task, at, scope, args, lists_packages)
     }
@@ -194,6 +197,13 @@ fn with_mappings_as_text(action: &Action, mut args: Fields) -> Fields {
     args
 }
 
+/// The shell that a variable or `ansible.cfg` names.
+fn default_shell(task: &Task, scope: &Arc<Scope>) -> Result<Option<Value>> {
+    const VARIABLE: &str = "ansible_shell_executable";
+    let shell = scope.raw(VARIABLE).map(|_| scope.value(VARIABLE)).transpose()?;
+    Ok(shell.or_else(|| task.settings.get("executable").cloned()))
+}
+
 fn environment(task: &Task, scope: &Arc<Scope>) -> Result<Vec<(String, String)>> {
     let mut all = Map::new();
     for environment in &task.environment {
@@ -210,7 +220,10 @@ fn environment(task: &Task, scope: &Arc<Scope>) -> Result<Vec<(String, String)>>
             _ => {}
         }
     }
-    Ok(all.into_iter().map(|(name, value)| (name, python_text(&value))).collect())
+    Ok(all
+        .into_iter()
+        .map(|(name, value)| (python_text(&name.into()), python_text(&value)))
+        .collect())
 }
 
 /// Whether the archive is on the operator's machine, and not on the host or at a URL.

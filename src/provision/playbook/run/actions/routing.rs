@@ -22,6 +22,9 @@ impl Interpreter<'_> {
         };
         let user = self.user(task, scope)?;
         let id = self.call_id(at, &call.module);
+        if target.is_local {
+            self.segment.answers.mark_changed_files();
+        }
         Ok(self.runner.run(&self.segment, &target, &id, call, user.as_ref())?)
     }
 

@@ -4,11 +4,14 @@ use crate::run::HostState;
 use crate::run::facts::add_facts;
 use crate::template::unsafe_value;
 use crate::words::RAW;
-use mesoform_inventory::{Addition, Group, Inventory, InventoryErrors, name_and_port};
+use mesoform_inventory::{
+    Addition, Group, Inventory, InventoryErrors, LOCALHOST, LoadOptions, name_and_port,
+};
 use mesoform_modules::text_of;
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::path::Path;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// The arguments of `add_host` that are not host variables.
 const HOST_NAME: &[&str] = &["name", "hostname", "host", RAW];
@@ -37,18 +40,60 @@ impl DelegatedFacts {
     }
 }
 
+/// A change that a task makes to the inventory.
+type Change = Box<dyn Fn(&mut Inventory) -> Result<Addition, InventoryErrors> + Send>;
+
 /// The inventory of a run. Tasks add hosts and groups to it.
-#[derive(Debug)]
-pub struct RunInventory(Mutex<Arc<Inventory>>);
+pub struct RunInventory(Mutex<State>);
+
+struct State {
+    inventory: Arc<Inventory>,
+    /// See [`super::RunOptions::inventory`].
+    source: Option<(LoadOptions, String)>,
+    changes: Vec<Change>,
+}
 
 impl RunInventory {
-    pub fn new(inventory: Inventory) -> Self {
-        Self(Mutex::new(Arc::new(inventory)))
+    pub fn new(inventory: Inventory, source: Option<(LoadOptions, String)>) -> Self {
+        Self(Mutex::new(State { inventory: Arc::new(inventory), source, changes: Vec::new() }))
     }
 
     /// A snapshot of the inventory. Later additions do not change it.
     pub fn current(&self) -> Arc<Inventory> {
-        Arc::clone(&self.0.lock().unwrap_or_else(PoisonError::into_inner))
+        Arc::clone(&self.lock().inventory)
+    }
+
+    /// Reads the inventory again, and keeps what tasks have added.
+    pub fn refresh(&self) -> Result<(), InventoryErrors> {
+        let mut state = self.lock();
+        let Some((options, lines)) = &state.source else { return Ok(()) };
+        let mut inventory = options.load(lines).map_err(|(errors, _)| errors)?;
+        inventory.decrypt_values();
+        inventory.read_localhost_vars()?;
+        state.changes.iter().try_for_each(|change| change(&mut inventory).map(drop))?;
+        state.inventory = Arc::new(inventory);
+        Ok(())
+    }
+
+    /// As in Ansible, each play has the `group_vars` and `host_vars` beside its own playbook.
+    pub fn set_playbook_dir(&self, folder: &Path) -> Result<(), InventoryErrors> {
+        let with_vars = |folder: &Path| {
+            let has_vars = ["group_vars", "host_vars"].iter().any(|it| folder.join(it).is_dir());
+            folder.canonicalize().ok().filter(|_| has_vars)
+        };
+        match &mut self.lock().source {
+            Some((options, _))
+                if options.playbook_dir.as_deref().and_then(with_vars) != with_vars(folder) =>
+            {
+                options.playbook_dir = Some(folder.to_owned());
+            }
+            _ => return Ok(()),
+        }
+        self.refresh()
+    }
+
+    fn lock(&self) -> MutexGuard<'_, State> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// `add_host`: adds a host with its variables and groups. As in Ansible, the task has changed something if the host,
@@ -77,8 +122,9 @@ impl RunInventory {
         let values = vars.iter().map(|(name, value)| (name.clone(), unsafe_value(value.clone())));
         let values: Map<String, Value> = values.collect();
         let host = json!({ "host_name": name, "groups": groups, "host_vars": vars });
-        self.add(json!({ "changed": false, "add_host": host }), |inventory| {
-            inventory.add_host(name, &values, &groups)
+        let name = name.to_owned();
+        self.add(json!({ "changed": false, "add_host": host }), move |inventory| {
+            inventory.add_host(&name, &values, &groups)
         })
     }
 
@@ -96,17 +142,26 @@ impl RunInventory {
             None => vec!["all".to_owned()],
         };
         let result = json!({ "changed": false, "add_group": key, "parent_groups": parents });
-        self.add(result, |inventory| inventory.add_to_group(host, &key, &parents))
+        let host = host.to_owned();
+        self.add(result, move |inventory| {
+            // A refreshed inventory can lack the host.
+            match inventory.host(&host).is_some() || LOCALHOST.contains(&host.as_str()) {
+                true => inventory.add_to_group(&host, &key, &parents),
+                false => Ok(Addition { is_new: false, notices: Vec::new() }),
+            }
+        })
     }
 
     /// Applies `add` to the inventory, and sets `changed` and `warnings` in the task's result.
     fn add(
         &self,
         mut result: Value,
-        add: impl FnOnce(&mut Inventory) -> Result<Addition, InventoryErrors>,
+        add: impl Fn(&mut Inventory) -> Result<Addition, InventoryErrors> + Send + 'static,
     ) -> Result<Value, String> {
-        let mut inventory = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let added = add(Arc::make_mut(&mut inventory)).map_err(|errors| errors.to_string())?;
+        let mut state = self.lock();
+        let added =
+            add(Arc::make_mut(&mut state.inventory)).map_err(|errors| errors.to_string())?;
+        state.changes.push(Box::new(add));
         result["changed"] = added.is_new.into();
         if !added.notices.is_empty() {
             result["warnings"] = added.notices.iter().map(ToString::to_string).collect();

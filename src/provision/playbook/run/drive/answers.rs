@@ -5,7 +5,7 @@ use super::additions::{FactsByHost, groups_of};
 use super::batch::BatchHost;
 use super::connection::call_on;
 use super::selection::is_local;
-use super::variables::{HOSTS_OF_PLAY, group_names, inventory_vars, magic};
+use super::variables::{HOSTS_OF_PLAY, VARS_OF_RUN, inventory_vars, magic};
 use super::{Event, Run};
 use crate::VarsPrompt;
 use crate::model::Vars;
@@ -16,7 +16,6 @@ use crate::run::{
     RemoteUser, Target, resolve,
 };
 use crate::template::{PLAY_HOSTS, TaskContext};
-use mesoform_inventory::short_name;
 use mesoform_modules::{Become, text_of, to_bool};
 use serde_json::{Map, Value, json};
 use std::borrow::Cow;
@@ -24,32 +23,31 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 impl Run<'_> {
-    /// The variables of all hosts, for `hostvars`.
+    /// The variables of all hosts, for `hostvars`. Leaves out the hosts whose variables are incomplete.
     pub(super) fn host_vars(&self, hosts: &[BatchHost], facts: &FactsByHost) -> AllHostVars {
         let inventory = self.inventory.current();
         let groups = ("groups".to_owned(), json!(groups_of(&inventory)));
-        let shared_magic = Arc::new(Map::from_iter([groups]));
+        let of_run = |name: &&str| {
+            Some(((*name).to_owned(), hosts.first()?.common.shared_magic.get(*name)?.clone()))
+        };
+        let shared_magic: Vars =
+            Arc::new(VARS_OF_RUN.iter().filter_map(of_run).chain([groups]).collect());
         let states: HashMap<&str, &HostState> =
             hosts.iter().map(|host| (host.name.as_str(), &host.state)).collect();
-        let empty = HostState::default();
         // These variables are sent to remote hosts, which must not learn the passwords of other
         // hosts.
         let includes_passwords = hosts.iter().all(|host| host.common.is_local);
         let names = inventory.hosts().map(|host| host.name()).chain(["localhost"]);
-        let entry = |host: &str| -> (String, HostVars) {
+        let entry = |host: &str| -> Option<(String, HostVars)> {
             let state = states.get(host).copied().or_else(|| self.states.get(host));
-            let mut state = Cow::Borrowed(state.unwrap_or(&empty));
+            let mut state = state.map_or_else(|| Cow::Owned(self.first_state(host)), Cow::Borrowed);
             if let Some(facts) = facts.get(host) {
                 facts.clone().add_to(state.to_mut());
             }
-            let magic = json!({
-                "inventory_hostname": host,
-                "inventory_hostname_short": short_name(host),
-                "group_names": group_names(&inventory, host),
-            });
+            self.check_host_vars(host, &state).ok()?;
             let common = PlayContext {
                 extra: Arc::clone(&self.options.load.extra_vars),
-                magic: Arc::new(magic.as_object().cloned().unwrap_or_default()),
+                magic: Arc::new(magic(&inventory, host)),
                 shared_magic: Arc::clone(&shared_magic),
                 merges_dictionaries: inventory.merges_dictionaries(),
                 ..PlayContext::default()
@@ -60,13 +58,21 @@ impl Run<'_> {
             }
             let variables = HostVariables { state: &state, common: &common, inventory: &vars };
             let layers = variables.of_host().into_iter();
-            (host.to_owned(), layers.map(|layer| (layer.vars, layer.is_template)).collect())
+            Some((host.to_owned(), layers.map(|layer| (layer.vars, layer.is_template)).collect()))
         };
         // `ansible_play_hosts` and similar lists have their own entry, since they are the same for all hosts.
         let lists = hosts.first().and_then(|host| host.common.shared_magic.get(HOSTS_OF_PLAY));
         let lists = lists.and_then(Value::as_object).cloned().unwrap_or_default();
         let play = (PLAY_HOSTS.to_owned(), vec![(Arc::new(lists), false)]);
-        names.map(entry).chain([play]).collect()
+        names.filter_map(entry).chain([play]).collect()
+    }
+
+    /// The answer for a host that [`Self::host_vars`] lacks, or the reason why it was left out.
+    pub(super) fn missing_host_vars(&self, host: &str) -> Result<Answer, String> {
+        if host == "localhost" || self.inventory.current().host(host).is_some() {
+            self.check_host_vars(host, &HostState::default())?;
+        }
+        Ok(Answer::HostVars(None))
     }
 
     fn state_of<'a>(&'a self, host: &str, hosts: &'a [BatchHost]) -> Option<&'a HostState> {
@@ -143,12 +149,13 @@ impl Run<'_> {
         let task_definition =
             program.tasks.get(task).ok_or("the task is unknown; this is a bug")?;
         let inventory = self.inventory.current();
+        inventory.check_var_files(other)?;
         let magic = Arc::new(magic(&inventory, other));
         let connection = Vars::default();
         let common = PlayContext { magic, connection, ..(*requesting_host.common).clone() };
-        let empty = HostState::default();
         let vars = inventory_vars(&inventory, other);
-        let mut state = Cow::Borrowed(self.state_of(other, hosts).unwrap_or(&empty));
+        let state = self.state_of(other, hosts);
+        let mut state = state.map_or_else(|| Cow::Owned(self.first_state(other)), Cow::Borrowed);
         if let Some(facts) = facts.get(other) {
             facts.clone().add_to(state.to_mut());
         }
@@ -157,7 +164,10 @@ impl Run<'_> {
         let context = TaskContext { dialect: program.dialect, task, ..TaskContext::default() };
         let answer = |request: &ControllerRequest| match request {
             ControllerRequest::HostVars { host } => {
-                Answer::HostVars(self.host_vars(hosts, facts).remove(host))
+                match self.host_vars(hosts, facts).remove(host) {
+                    None => self.missing_host_vars(host).unwrap_or_else(Answer::Failed),
+                    vars => Answer::HostVars(vars),
+                }
             }
             request => controller.answer(request),
         };
@@ -191,7 +201,7 @@ impl Run<'_> {
                 Ok(json!({ "changed": false, "_ansible_delegated_vars": delegated }))
             }
             "pause" => self.pause(args),
-            // The only other action is `clear_host_errors`, which `BatchRun::answer` carries out.
+            // `BatchRun::answer` carries out `clear_host_errors` and `refresh_inventory`.
             _ => Ok(json!({})),
         };
         result.map_or_else(Answer::Failed, Answer::Value)

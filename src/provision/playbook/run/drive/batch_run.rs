@@ -11,6 +11,7 @@ use crate::run::{
     AllHostVars, Answer, BatchScheduler, Controller, ControllerRequest, FatalError, HostAction,
     Permit,
 };
+use mesoform_inventory::LOCALHOST;
 use mesoform_modules::FETCH_MODULE;
 use serde_json::{Map, Value, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -51,7 +52,6 @@ impl<'a> BatchRun<'a> {
         run: &'a Run<'a>,
         controller: &'a Controller<'a>,
         hosts: Vec<BatchHost>,
-        facts: FactsByHost,
         batch_scheduler: BatchScheduler,
     ) -> Self {
         let confirmed_tasks = ConfirmedTasks::default();
@@ -60,7 +60,7 @@ impl<'a> BatchRun<'a> {
             run,
             controller,
             hosts,
-            facts,
+            facts: FactsByHost::new(),
             batch_scheduler,
             cleared,
             has_new_groups,
@@ -68,14 +68,17 @@ impl<'a> BatchRun<'a> {
         }
     }
 
-    /// Runs the hosts until all have ended.
-    pub fn run(&mut self, runner: &HostRunner<'_>) {
+    /// Runs the hosts until all have ended. An error ends the whole run.
+    pub fn run(&mut self, runner: &HostRunner<'_>) -> Result<(), String> {
         loop {
+            self.hosts
+                .iter()
+                .try_for_each(|host| self.run.cache.save(&host.name, &host.state.facts))?;
             let actions = self.batch_scheduler.next_actions();
             if actions.is_empty() {
-                return;
+                return Ok(());
             }
-            let runs = self.apply_actions(actions, &runner.slots);
+            let runs = self.apply_actions(actions, &runner.slots)?;
             let ended = runner.run(&mut self.hosts, runs);
             for (host, reason) in &ended {
                 if let Some(error) = &self.hosts[*host].state.fatal_error {
@@ -96,7 +99,11 @@ impl<'a> BatchRun<'a> {
 
     /// Carries out all actions except `Run`. Returns the hosts of the `Run` actions with their
     /// permits, for the caller to run.
-    fn apply_actions(&mut self, actions: Vec<HostAction>, slots: &Slots) -> Vec<(usize, Permit)> {
+    fn apply_actions(
+        &mut self,
+        actions: Vec<HostAction>,
+        slots: &Slots,
+    ) -> Result<Vec<(usize, Permit)>, String> {
         let mut delegated = self.run_slow_modules(&actions, slots);
         let running = actions.iter().filter_map(|next| match next {
             HostAction::Run { host, .. } => Some(*host),
@@ -145,9 +152,9 @@ impl<'a> BatchRun<'a> {
                             let all = host_vars.get_or_insert_with(|| {
                                 Arc::new(self.run.host_vars(&self.hosts, &self.facts))
                             });
-                            self.answer_host_vars(host, other, all);
+                            self.answer_host_vars(host, other, all)?;
                         }
-                        Some(request) => self.answer(host, request, delegated.remove(&host)),
+                        Some(request) => self.answer(host, request, delegated.remove(&host))?,
                         None => {}
                     }
                     self.batch_scheduler.answered(host);
@@ -159,9 +166,10 @@ impl<'a> BatchRun<'a> {
             self.publish_facts();
         }
         if std::mem::take(&mut self.has_new_groups) {
+            self.run.accept_inventory(self.hosts.iter().map(|host| &host.name))?;
             self.publish_inventory();
         }
-        runs
+        Ok(runs)
     }
 
     /// Fails a task with `any_errors_fatal` on all hosts, after it has failed on one of them. As in
@@ -233,16 +241,28 @@ impl<'a> BatchRun<'a> {
         })
     }
 
-    fn answer_host_vars(&self, host: usize, other: String, all: &Arc<AllHostVars>) {
+    fn answer_host_vars(
+        &self,
+        host: usize,
+        other: String,
+        all: &Arc<AllHostVars>,
+    ) -> Result<(), String> {
         let answers = &self.hosts[host].answers;
         answers.set_vars_of_all_hosts(all);
         if !all.contains_key(&other) {
-            answers.add(ControllerRequest::HostVars { host: other }, Answer::HostVars(None));
+            let answer = self.run.missing_host_vars(&other)?;
+            answers.add(ControllerRequest::HostVars { host: other }, answer);
         }
+        Ok(())
     }
 
     /// Answers the request of a host. `precomputed`: the answer, if the module has run in [`Self::run_slow_modules`].
-    fn answer(&mut self, host: usize, request: ControllerRequest, precomputed: Option<Answer>) {
+    fn answer(
+        &mut self,
+        host: usize,
+        request: ControllerRequest,
+        precomputed: Option<Answer>,
+    ) -> Result<(), String> {
         let mut answer = match precomputed {
             Some(answer) => answer,
             None => {
@@ -263,6 +283,9 @@ impl<'a> BatchRun<'a> {
                 self.has_new_groups |=
                     matches!(&answer, Answer::Value(result) if result["changed"] == true);
             }
+            ControllerRequest::GlobalAction { action, .. } if action == "refresh_inventory" => {
+                self.refresh_inventory().map_err(|cause| format!("refresh_inventory: {cause}"))?;
+            }
             ControllerRequest::RunModule { host: other, delegate_facts, .. } => {
                 if *delegate_facts {
                     let facts = self.facts.entry(other.clone()).or_default();
@@ -274,6 +297,17 @@ impl<'a> BatchRun<'a> {
             _ => {}
         }
         self.hosts[host].answers.add(request, answer);
+        Ok(())
+    }
+
+    fn refresh_inventory(&mut self) -> Result<(), String> {
+        self.run.inventory.refresh().map_err(|errors| errors.to_string())?;
+        self.has_new_groups = true;
+        let inventory = self.run.inventory.current();
+        let is_gone = |name: &&str| inventory.host(name).is_none() && !LOCALHOST.contains(name);
+        self.hosts.iter().map(|host| host.name.as_str()).find(is_gone).map_or(Ok(()), |name| {
+            Err(format!("{name} has left the inventory; refresh it in a play without this host"))
+        })
     }
 
     /// Makes delegated facts visible to the next tasks of their target hosts.

@@ -88,6 +88,10 @@ pub struct RunOptions {
     pub connection: Option<String>,
     /// The values of `-i`.
     pub inventory_sources: Vec<String>,
+    /// The options and the additional lines with which the inventory was loaded, to load it again.
+    pub inventory: Option<(mesoform_inventory::LoadOptions, String)>,
+    /// `--flush-cache`
+    pub flushes_cache: bool,
     /// The `ansible.cfg` whose settings apply.
     pub config_file: Option<PathBuf>,
     /// The setting `ansible_managed`, a string for the first lines of files that templates create.

@@ -5,6 +5,8 @@
 //! - `selection`: the hosts and tasks of a play.
 //! - `variables`: the variables of a host that are known before its tasks run.
 //! - `additions`: hosts, groups and facts that tasks add.
+//! - `fact_cache`: the facts of earlier runs.
+//! - `checks`: stops a run whose variables are incomplete.
 //! - `batch`, `batch_run`: run the hosts of a batch in parallel, as `BatchScheduler` decides.
 //! - `steps`: asks the operator before each task.
 //! - `answers`: answers the requests of tasks that depend on several hosts.
@@ -15,7 +17,9 @@ mod additions;
 mod answers;
 mod batch;
 mod batch_run;
+mod checks;
 mod connection;
+mod fact_cache;
 mod includes;
 mod interface;
 mod play_keywords;
@@ -32,13 +36,14 @@ use super::batch_scheduler::Limits;
 use super::{BatchScheduler, Controller, HostState, Lookups, PlayContext, Recap};
 use crate::model::Vars;
 use crate::template::{CONNECTION, OMIT, random_salt};
-use crate::{Play, Playbook, Program, Task, VarsPrompt};
-use additions::{FactsByHost, RunInventory};
+use crate::{Dialect, Play, Playbook, Program, Task, VarsPrompt};
+use additions::RunInventory;
 use batch::{BatchHost, HostRunner, ReportSink, Slots};
 use batch_run::BatchRun;
+use fact_cache::FactCache;
 use mesoform_inventory::{Inventory, LOCALHOST, closest_name};
 use mesoform_modules::{password_hash, text_of};
-use selection::{is_local, select, sort_hosts, start_at};
+use selection::{is_local, select, select_within_limit, sort_hosts, start_at};
 use serde_json::{Map, Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -54,7 +59,7 @@ pub fn run(
     observer: &dyn Observer,
 ) -> Outcome {
     let mut run = Run {
-        inventory: RunInventory::new(inventory),
+        inventory: RunInventory::new(inventory, options.inventory.clone()),
         options,
         hosts,
         observer,
@@ -62,12 +67,17 @@ pub fn run(
         failed: BTreeSet::new(),
         cleared: BTreeSet::new(),
         recap: Recap::default(),
-        facts: FactsByHost::new(),
+        cache: FactCache::new(&options.load.settings.fact_caching),
         prompted: Map::new(),
         warnings: Mutex::new(playbook.warnings.iter().cloned().collect()),
         last_hosts: Vec::new(),
         asks_before_tasks: AtomicBool::new(options.asks_before_tasks),
     };
+    if options.flushes_cache
+        && let Err(error) = run.flush_cache()
+    {
+        return run.outcome(Some(error));
+    }
     let mut has_started = options.start_at_task.is_none();
     for play in &playbook.plays {
         // As in Ansible, no further playbook runs after one that has failed.
@@ -101,8 +111,7 @@ struct Run<'a> {
     /// The hosts of the plays that ran `meta: clear_host_errors`.
     cleared: BTreeSet<String>,
     recap: Recap,
-    /// Facts that tasks have set for other hosts (`delegate_facts`).
-    facts: FactsByHost,
+    cache: FactCache<'a>,
     /// Answers to the `vars_prompt` of the current play.
     prompted: Map<String, Value>,
     /// The warnings that were already reported, also before the run.
@@ -118,8 +127,28 @@ impl Run<'_> {
         Outcome { recap: self.recap, cleared: &self.cleared - &self.failed, error }
     }
 
+    fn flush_cache(&self) -> Result<(), String> {
+        let hosts = select_within_limit(&self.inventory.current(), "all", self.options)?;
+        let mut hosts = hosts.iter().map(String::as_str).chain(["localhost"]);
+        hosts.try_for_each(|host| self.cache.save(host, &Vars::default()))
+    }
+
+    /// The state of a host before its first task.
+    fn first_state(&self, host: &str) -> HostState {
+        HostState { facts: self.cache.get(host), ..HostState::default() }
+    }
+
+    fn take_state(&mut self, host: &str) -> HostState {
+        self.states.remove(host).unwrap_or_else(|| self.first_state(host))
+    }
+
     /// Runs a play. Returns whether the run goes on. `has_started`: whether the run has reached `--start-at-task`.
     fn run_play(&mut self, play: &Play, has_started: &mut bool) -> Result<bool, String> {
+        if play.program.dialect == Dialect::Modern {
+            self.inventory
+                .set_playbook_dir(&play.program.playbook_dir)
+                .map_err(|errors| errors.to_string())?;
+        }
         self.ask_for_vars(play)?;
         let selected = self.hosts_of(play)?;
         self.name_unmatched_patterns(play)?;
@@ -287,11 +316,8 @@ impl Run<'_> {
         selected: &[String],
     ) -> Result<bool, String> {
         let limits = self.limits(play, program, batch.len())?;
-        for host in batch {
-            if let Some(facts) = self.facts.remove(host) {
-                facts.add_to(self.states.entry(host.clone()).or_default());
-            }
-        }
+        self.accept_inventory(batch.iter())?;
+        self.cache.load(batch.iter().map(String::as_str))?;
         let mut batch_hosts =
             self.prepare_hosts(play, program, batch, selected, limits.is_stepwise);
         let run_inventory = &self.inventory;
@@ -313,9 +339,8 @@ impl Run<'_> {
             slots: Slots::new(self.options.forks.unwrap_or(usize::MAX)),
         };
         let batch_scheduler = BatchScheduler::new(batch_hosts.len(), limits);
-        let facts = self.facts.clone();
-        let mut batch_run = BatchRun::new(self, &controller, batch_hosts, facts, batch_scheduler);
-        batch_run.run(&runner);
+        let mut batch_run = BatchRun::new(self, &controller, batch_hosts, batch_scheduler);
+        batch_run.run(&runner)?;
         let BatchRun { hosts, facts, batch_scheduler, cleared, .. } = batch_run;
         if cleared.is_some() {
             // After `meta: clear_host_errors`, hosts that had failed before this play take part again, too.
@@ -337,7 +362,13 @@ impl Run<'_> {
         for host in batch {
             self.recap.0.entry(host.clone()).or_default();
         }
-        self.facts = facts;
+        self.cache.load(facts.keys().map(String::as_str))?;
+        for (host, facts) in facts {
+            let mut state = self.take_state(&host);
+            facts.add_to(&mut state);
+            self.cache.save(&host, &state.facts)?;
+            self.states.insert(host, state);
+        }
         Ok(!ends_run)
     }
 
@@ -359,7 +390,7 @@ impl Run<'_> {
         let prompted = Arc::new(self.prompted.clone());
         let mut batch_hosts: Vec<BatchHost> = Vec::new();
         for (host, vars) in batch.iter().zip(vars) {
-            let mut state = self.states.remove(host).unwrap_or_default();
+            let mut state = self.take_state(host);
             state.reset_for_play(program);
             let is_local = is_local(host, &vars, play.connection.as_deref(), self.options);
             let login = match is_local {

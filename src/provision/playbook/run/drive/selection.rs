@@ -1,6 +1,7 @@
 //! The hosts and tasks of a play.
 
 use super::RunOptions;
+use super::checks::check_use_of_cache;
 use super::play_keywords::PlayKeywords;
 use crate::run::Lookups;
 use crate::{Playbook, Program, Step};
@@ -41,14 +42,19 @@ pub fn is_local(
 /// Evaluates the patterns of all plays before the first one runs.
 ///
 /// # Errors
-/// A pattern cannot be used.
+/// A pattern cannot be used, or some variables of its hosts cannot be read.
 pub fn check_patterns(
     playbook: &Playbook,
     inventory: &Inventory,
     options: &RunOptions,
 ) -> Result<(), String> {
     let keywords = |play| PlayKeywords::before_run(play, inventory, options, Lookups::All);
-    playbook.plays.iter().try_for_each(|play| hosts_of(&keywords(play)).map(drop))
+    let mut gathered = BTreeSet::new();
+    playbook.plays.iter().try_for_each(|play| {
+        let hosts = hosts_of(&keywords(play))?;
+        hosts.iter().try_for_each(|host| inventory.check_var_files(host))?;
+        check_use_of_cache(play, hosts, &mut gathered, options)
+    })
 }
 
 /// The hosts that `hosts` of a play and `--limit` select.
@@ -82,7 +88,7 @@ pub fn sort_hosts(hosts: &mut [String], order: Option<&str>) {
 }
 
 /// The hosts of a pattern that `--limit` selects, too.
-fn select_within_limit(
+pub fn select_within_limit(
     inventory: &Inventory,
     pattern: &str,
     options: &RunOptions,

@@ -5,6 +5,7 @@ use crate::Play;
 use crate::model::Vars;
 use crate::run::variables::VARS_FILES;
 use crate::template::{MANAGED, OMIT};
+use mesoform_files::{folder_of, normalize};
 use mesoform_inventory::{Host, Inventory, LOCALHOST, short_name};
 use serde_json::{Map, Value, json};
 use std::collections::BTreeSet;
@@ -14,6 +15,21 @@ use std::sync::Arc;
 /// The internal variable that holds `ansible_play_hosts` and similar lists, from which failed hosts
 /// are removed.
 pub(super) const HOSTS_OF_PLAY: &str = "__mesoform_hosts_of_play";
+
+/// The special variables that do not depend on a play or host. `hostvars` has them, too.
+pub(super) const VARS_OF_RUN: &[&str] = &[
+    "ansible_check_mode",
+    "ansible_config_file",
+    "ansible_diff_mode",
+    "ansible_forks",
+    "ansible_inventory_sources",
+    "ansible_limit",
+    "ansible_run_tags",
+    "ansible_skip_tags",
+    "ansible_verbosity",
+    "ansible_version",
+    "playbook_dir",
+];
 
 /// `group_names`: the groups of a host without `all`, sorted.
 pub(super) fn group_names(inventory: &Inventory, host: &str) -> Value {
@@ -32,12 +48,12 @@ pub(super) fn inventory_vars(inventory: &Inventory, host: &str) -> Vars {
     let mut vars = Map::new();
     match found {
         Some(host) => {
-            vars.extend(host.vars().map(|(name, var)| (name.to_owned(), var.value.clone())));
+            vars.extend(host.vars().map(|(name, var)| (name.to_owned(), var.stored().clone())));
         }
         // `localhost`, or a host that only `delegate_to` names: as in Ansible, the variables of `all` apply.
         None => {
             let common = inventory.common_vars();
-            vars.extend(common.map(|(name, var)| (name.to_owned(), var.value.clone())));
+            vars.extend(common.map(|(name, var)| (name.to_owned(), var.stored().clone())));
             vars.extend(inventory.localhost_vars().iter().filter(|_| host == "localhost").cloned());
         }
     }
@@ -49,16 +65,15 @@ pub(super) fn inventory_vars(inventory: &Inventory, host: &str) -> Vars {
 
 /// `inventory_hostname` and other names that Ansible defines for each host.
 pub(super) fn magic(inventory: &Inventory, host: &str) -> Map<String, Value> {
-    let source = inventory.host(host).and_then(|host| host.inventory_file());
-    let source = source.and_then(|path| path.canonicalize().ok());
-    let path = |path: Option<&Path>| path.map(|path| path.display().to_string());
     let mut magic = json!({
         "inventory_hostname": host,
         "inventory_hostname_short": short_name(host),
-        "inventory_dir": path(source.as_deref().and_then(|path| path.parent())),
-        "inventory_file": path(source.as_deref()),
         "group_names": group_names(inventory, host),
     });
+    if let Some(host) = inventory.host(host).filter(|host| !host.is_implicit()) {
+        magic["inventory_dir"] = host.inventory_file().map(folder_of).map(absolute).into();
+        magic["inventory_file"] = host.inventory_file().map(absolute).into();
+    }
     magic.as_object_mut().map(std::mem::take).unwrap_or_default()
 }
 
@@ -76,11 +91,12 @@ impl Run<'_> {
         let roles = &play.program.roles;
         let dependencies = roles.iter().flat_map(|role| role.dependencies.iter().copied());
         let dependencies: BTreeSet<usize> = dependencies.collect();
-        let names = |are_dependencies: bool| -> Vec<&String> {
-            let wanted = |role: &usize| dependencies.contains(role) == are_dependencies;
-            (0..roles.len()).filter(wanted).map(|role| &roles[role].name).collect()
-        };
-        let (own_roles, dependencies) = (names(false), names(true));
+        let listed = &play.program.listed_roles;
+        let imported =
+            (0..roles.len()).filter(|role| !listed.contains(role) && !dependencies.contains(role));
+        let name = |role: usize| roles[role].full_name();
+        let own_roles: Vec<String> = listed.iter().copied().chain(imported).map(name).collect();
+        let dependencies: BTreeSet<String> = dependencies.into_iter().map(name).collect();
         let all_roles: BTreeSet<_> = own_roles.iter().chain(&dependencies).collect();
         let tags = &self.options.load.tags;
         let playbook_dir = &play.program.playbook_dir;
@@ -125,6 +141,6 @@ impl Run<'_> {
 
 /// Returns the absolute path. The file need not exist.
 fn absolute(path: &Path) -> String {
-    let path = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
+    let path = std::path::absolute(path).map_or_else(|_| path.to_owned(), |it| normalize(&it));
     path.display().to_string()
 }
