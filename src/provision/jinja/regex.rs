@@ -115,8 +115,20 @@ pub fn check_syntax(source: &str) -> Result<()> {
     // For each open group, whether it is in a look-behind.
     let mut groups = Vec::new();
     let (mut rest, mut is_in_class) = (source.as_bytes(), false);
+    let mut can_repeat = false;
     loop {
         let looks_behind = groups.last() == Some(&true);
+        if !is_in_class && let Some((is_fixed, after)) = quantifier(rest) {
+            if !can_repeat || (looks_behind && !is_fixed) {
+                break;
+            }
+            (rest, can_repeat) = (after, false);
+            continue;
+        }
+        can_repeat = !matches!(
+            rest,
+            [b'^' | b'$' | b'|' | b'(', ..] | [b'\\', b'A' | b'b' | b'B' | b'Z', ..]
+        );
         rest = match (rest, is_in_class) {
             ([], _) => return Ok(()),
             (
@@ -142,7 +154,7 @@ pub fn check_syntax(source: &str) -> Result<()> {
             ([b'(', b'?', after @ ..], false) => {
                 let flags = after.iter().take_while(|c| b"imsux-".contains(c)).count();
                 groups.push(match &after[flags..] {
-                    [b'<', b'=' | b'!', ..] => true,
+                    [b'<', b'=' | b'!', body @ ..] if has_equal_alternatives(body) => true,
                     [b':' | b'=' | b'!' | b'>' | b'#' | b'(', ..] | [b'P', b'<' | b'=', ..] => {
                         looks_behind
                     }
@@ -163,7 +175,6 @@ pub fn check_syntax(source: &str) -> Result<()> {
                 Some(_) => after,
                 None => break,
             },
-            ([b'*' | b'+' | b'?', ..], false) if looks_behind => break,
             ([_, after @ ..], _) => after,
         };
     }
@@ -171,6 +182,32 @@ pub fn check_syntax(source: &str) -> Result<()> {
     Err(unsupported(format!(
         "the regular expression '{source}' is not valid or not supported at position {at}"
     )))
+}
+
+/// Reads a quantifier such as `*?` or `{1,2}`. Returns whether its count is fixed, and the rest of the pattern.
+fn quantifier(pattern: &[u8]) -> Option<(bool, &[u8])> {
+    let (is_fixed, rest) = match pattern {
+        [b'*' | b'+' | b'?', rest @ ..] => (false, rest),
+        [b'{', rest @ ..] => {
+            let end = rest
+                .iter()
+                .position(|c| !matches!(c, b'0'..=b'9' | b','))
+                .filter(|end| *end > 0)?;
+            (!rest[..end].contains(&b','), rest[end..].strip_prefix(b"}")?)
+        }
+        _ => return None,
+    };
+    Some((is_fixed, rest.strip_prefix(b"?").or(rest.strip_prefix(b"+")).unwrap_or(rest)))
+}
+
+/// Estimates whether the alternatives up to the next `)` match equally many characters.
+fn has_equal_alternatives(body: &[u8]) -> bool {
+    let body = body.split(|c| *c == b')').next().unwrap_or_default();
+    let length = |part: &[u8]| part.iter().filter(|c| !b"\\^$".contains(c)).count();
+    let lengths = body.split(|c| *c == b'|').map(length);
+    body.contains(&b'[')
+        || body.windows(2).any(|pair| pair == b"\\|")
+        || lengths.clone().min() == lengths.max()
 }
 
 /// Whether the start of a pattern has only groups such as `(?i)`.

@@ -64,6 +64,8 @@ fn only_unknown_results_are_left_to_python() {
     for (code, kind) in [
         ("'10.0.0.1' | ipaddr('6to4')", ErrorKind::Unsupported),
         (r"'a' is search('\h')", ErrorKind::Unsupported),
+        ("'a' is search('^*a')", ErrorKind::Unsupported),
+        ("'a' is search('(?<=^|,)a')", ErrorKind::Unsupported),
         ("1 | to_yaml(canonical=true)", ErrorKind::Unsupported),
         ("{'a': omit} | to_json", ErrorKind::Failed),
         ("[omit] | to_yaml", ErrorKind::Failed),

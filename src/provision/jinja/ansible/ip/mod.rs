@@ -154,10 +154,9 @@ fn ipsubnet(env: &Env, value: Value, args: Args) -> Result<Value> {
             supernet(subnet, &index.unwrap_or_default()).ok_or_else(invalid)
         }
         _ if length < own.prefix() => {
-            if env.is_legacy() {
-                Ok(false.into())
-            } else {
-                Err(invalid())
+            match env.is_legacy() || index.is_some_and(|index| index != BigInt::ZERO) {
+                true => Ok(false.into()),
+                false => Err(invalid()),
             }
         }
         None => Ok((own.size() / subnet.size()).to_string().into()),
