@@ -5,11 +5,12 @@
 #   tests/oracles/ansible.sh [oldest|newest]    # the oldest or newest supported version, instead of the usual one
 set -eu
 
-# `pythons` are the versions of Python that this version of ansible-core supports.
+# `pythons` are the versions of Python that this version of ansible-core supports. `libraries` are needed by filters.
+libraries=
 case ${1:-} in
 '') version=2.19.3 pythons='3.11 3.12 3.13 3' ;;
 oldest) version=2.14.18 pythons='3.11 3.10 3.9' ;;
-newest) version=2.22.0 pythons='3.13 3.14' ;;
+newest) version=2.22.0 pythons='3.13 3.14' libraries='jmespath==1.1.0 netaddr==1.3.0 passlib==1.9.6' ;;
 *)
     echo "usage: $0 [oldest|newest]" >&2
     exit 2
@@ -28,7 +29,7 @@ create_environment() {
         return 1
     fi
     rm -rf "$home"
-    micromamba create --quiet --yes --no-pyc --prefix "$home" --override-channels --channel conda-forge \
+    micromamba create --quiet --yes --prefix "$home" --override-channels --channel conda-forge \
         "python=${pythons%% *}" pip >&2
 }
 
@@ -39,7 +40,9 @@ if [ ! -e "$bin/.complete" ]; then
     flock 9
     if [ ! -e "$bin/.complete" ]; then
         create_environment
-        "$bin/pip" install --quiet --disable-pip-version-check --no-compile "ansible-core==$version" >&2
+        # $libraries is split into words.
+        # shellcheck disable=SC2086
+        "$bin/pip" install --quiet --disable-pip-version-check "ansible-core==$version" $libraries >&2
         "$bin/ansible-inventory" --version >/dev/null
         : >"$bin/.complete"
     fi

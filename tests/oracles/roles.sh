@@ -4,8 +4,9 @@
 set -eu
 
 packages="debops==3.3.2 ansible==12.1.0"
+collections="debops/debops|community/general|ansible/posix|ansible/utils"
 here=$(cd "$(dirname "$0")/../.." && pwd)
-home=$here/target/oracles/roles-$(echo "$packages" | sha256sum | cut -c1-16)
+home=$here/target/oracles/roles-$(echo "$packages $collections" | sha256sum | cut -c1-16)
 python=$("$here/tests/oracles/ansible.sh")/python
 
 if [ ! -e "$home/.complete" ]; then
@@ -18,12 +19,12 @@ if [ ! -e "$home/.complete" ]; then
         # shellcheck disable=SC2086
         "$python" -m pip download --quiet --disable-pip-version-check --no-deps --dest "$home/wheels" $packages >&2
         # All collections of the package `ansible` would need 500 MB.
-        "$python" - "$home" "$home"/wheels/*.whl <<'PYTHON'
+        "$python" - "$home" "$collections" "$home"/wheels/*.whl <<'PYTHON'
 import re, sys, zipfile
 
-for wheel in map(zipfile.ZipFile, sys.argv[2:]):
+for wheel in map(zipfile.ZipFile, sys.argv[3:]):
     for file in wheel.infolist():
-        wanted = re.search("ansible_collections/(debops/debops|community/general|ansible/posix)/.*", file.filename)
+        wanted = re.search(f"ansible_collections/({sys.argv[2]})/.*", file.filename)
         if wanted:
             file.filename = wanted.group()
             wheel.extract(file, sys.argv[1])

@@ -59,10 +59,12 @@ pub fn python_with_clients() -> Option<PathBuf> {
 }
 
 /// Runs a script of `tests/oracles`, and returns the path that it prints. If it fails, this calls [`skip_outside_ci`].
+/// Arguments may follow the name.
 #[track_caller]
 pub fn installed_by(name: &str) -> Option<PathBuf> {
-    let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../oracles").join(name);
-    let output = Command::new(script).output().unwrap();
+    let (script, args) = name.split_once(' ').unwrap_or((name, ""));
+    let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../oracles").join(script);
+    let output = Command::new(script).args(args.split_whitespace()).output().unwrap();
     if !output.status.success() {
         let cause = String::from_utf8_lossy(&output.stderr);
         skip_outside_ci(format_args!("tests/oracles/{name} has failed: {cause}"));
