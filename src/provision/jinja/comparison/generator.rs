@@ -7,9 +7,9 @@
 //! A header such as `filter lower upper -> text` names what is compared. In its forms, `@` is each of these names, and the
 //! first value is the input. With `-> text`, the forms are also nested into others, in the place of `$text`.
 
+use rand::SeedableRng;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
-use rand::SeedableRng;
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
 
@@ -56,7 +56,11 @@ impl Grammar {
         let forms = forms.split(" ; ");
         let (header, result) = header.split_once(" -> ").unwrap_or((header, ""));
         let Some((kind, names)) = header.split_once(' ') else {
-            return self.rules.entry(header.to_owned()).or_default().extend(forms.map(str::to_owned));
+            return self
+                .rules
+                .entry(header.to_owned())
+                .or_default()
+                .extend(forms.map(str::to_owned));
         };
         for name in names.split(' ') {
             let forms = forms.clone().map(|form| form.replace('@', name));
@@ -88,7 +92,9 @@ impl Grammar {
             forms.extend(values(form).first().map(|input| (replaced(form, *input, kind), 0)));
         }
         for form in typical.iter().cycle().take(typical.len().max(3)) {
-            forms.extend([0, 0, *[1, 1, 2, 3].choose(random).unwrap()].map(|depth| (form.clone(), depth)));
+            forms.extend(
+                [0, 0, *[1, 1, 2, 3].choose(random).unwrap()].map(|depth| (form.clone(), depth)),
+            );
             let values = values(form);
             let argument = values.get(1..).and_then(|arguments| arguments.choose(random));
             forms.extend(argument.map(|argument| (replaced(form, *argument, "$any"), 0)));
@@ -111,9 +117,12 @@ impl Grammar {
             let nests = depth > 0 && (end == 0 || *[true, false].choose(random).unwrap());
             text += &form[end..at];
             text += &match self.calls.get(rule).filter(|_| nests) {
-                Some(calls) => format!("({})", self.expand(calls.choose(random).unwrap(), depth - 1, random)),
+                Some(calls) => {
+                    format!("({})", self.expand(calls.choose(random).unwrap(), depth - 1, random))
+                }
                 None => {
-                    let forms = self.rules.get(rule).unwrap_or_else(|| panic!("no rule ${rule}: {form}"));
+                    let forms =
+                        self.rules.get(rule).unwrap_or_else(|| panic!("no rule ${rule}: {form}"));
                     self.expand(forms.choose(random).unwrap(), depth, random)
                 }
             };

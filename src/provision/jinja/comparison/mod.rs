@@ -64,11 +64,19 @@ impl Outcome {
         let render = || -> Result<String> {
             let value = render_string(env, &case.template)?;
             let stored = value.to_stored()?;
-            texts.extend([value.to_text(), printed(&Value::from_stored(&stored))].into_iter().flatten());
+            texts.extend(
+                [value.to_text(), printed(&Value::from_stored(&stored))].into_iter().flatten(),
+            );
             Ok(shown(&stored))
         };
         let ours = catch_unwind(AssertUnwindSafe(render)).unwrap_or_else(|_| Ok(PANIC.to_owned()));
-        Some(Self { case, ours: ours.map_err(|error| error.message), newest, texts, is_as_older: false })
+        Some(Self {
+            case,
+            ours: ours.map_err(|error| error.message),
+            newest,
+            texts,
+            is_as_older: false,
+        })
     }
 
     fn verdict(&self) -> Verdict {
@@ -89,7 +97,8 @@ impl Outcome {
 
     /// The line that the report shows, and that `differences.txt` matches.
     fn line(&self) -> String {
-        let [newest, ours] = [&self.newest, &self.ours].map(|result| result.clone().unwrap_or_else(|error| format!("error: {error}")));
+        let [newest, ours] = [&self.newest, &self.ours]
+            .map(|result| result.clone().unwrap_or_else(|error| format!("error: {error}")));
         let sorted = |text: &str| {
             let mut bytes = text.as_bytes().to_vec();
             bytes.sort_unstable();
@@ -105,9 +114,11 @@ const PANIC: &str = "panic";
 
 /// Asks an older version about the values that all newer ones have refused.
 fn ask_older(version: &str, outcomes: &mut [Outcome]) -> Option<()> {
-    let is_open = |outcome: &&mut Outcome| outcome.newest.is_err() && outcome.verdict() == Verdict::Different;
+    let is_open =
+        |outcome: &&mut Outcome| outcome.newest.is_err() && outcome.verdict() == Verdict::Different;
     let open: Vec<_> = outcomes.iter_mut().filter(is_open).collect();
-    let answers = Oracle::install(version)?.ask(open.iter().map(|outcome| outcome.case.template.as_str()));
+    let answers =
+        Oracle::install(version)?.ask(open.iter().map(|outcome| outcome.case.template.as_str()));
     for (outcome, answer) in open.into_iter().zip(answers) {
         let Some(value) = answer.get("value") else { continue };
         let is_text = version == "oldest" && outcome.texts.iter().any(|text| value == text);
@@ -123,11 +134,14 @@ fn ask_older(version: &str, outcomes: &mut [Outcome]) -> Option<()> {
 fn compare(rounds: usize, has_collections: bool) -> Option<()> {
     let mut newest = Oracle::install("newest")?;
     let (grammar, env) = describe(&newest);
-    let (seed, names) = (setting("MESOFORM_SEED").unwrap_or(1), setting::<String>("MESOFORM_NAMES"));
+    let (seed, names) =
+        (setting("MESOFORM_SEED").unwrap_or(1), setting::<String>("MESOFORM_NAMES"));
     let mut cases = grammar.cases(seed, setting("MESOFORM_ROUNDS").unwrap_or(rounds));
     let is_of_collection = |case: &Case| case.subject.contains('.');
     cases.retain(|case| match &names {
-        Some(names) => names.split(',').any(|name| case.subject.split([' ', '.']).any(|word| word == name)),
+        Some(names) => {
+            names.split(',').any(|name| case.subject.split([' ', '.']).any(|word| word == name))
+        }
         None => has_collections || !is_of_collection(case),
     });
     if cases.iter().any(is_of_collection) {
@@ -141,7 +155,9 @@ fn compare(rounds: usize, has_collections: bool) -> Option<()> {
     ask_older("oldest", &mut outcomes)?;
 
     let listed = read("differences.txt");
-    let listed = RegexSet::new(listed.lines().filter(|line| !line.is_empty() && !line.starts_with('#'))).unwrap();
+    let listed =
+        RegexSet::new(listed.lines().filter(|line| !line.is_empty() && !line.starts_with('#')))
+            .unwrap();
     let mut report = Report::default();
     for outcome in &outcomes {
         let verdict = outcome.verdict();
@@ -168,7 +184,13 @@ fn templates_have_ansibles_value_or_an_error_long() {
 #[test]
 fn each_built_in_name_is_generated() {
     fn subjects<F>(kind: &str, groups: [&[Table<F>]; 2]) -> Vec<String> {
-        groups.into_iter().flatten().copied().flatten().map(|(name, _)| format!("{kind} {name}")).collect()
+        groups
+            .into_iter()
+            .flatten()
+            .copied()
+            .flatten()
+            .map(|(name, _)| format!("{kind} {name}"))
+            .collect()
     }
     let Some(newest) = Oracle::install("newest") else { return };
     let (grammar, _) = describe(&newest);

@@ -24,7 +24,8 @@ impl Oracle {
 
     /// The answer to each template. `oracle.py` describes the format.
     pub fn ask<'a>(&self, templates: impl IntoIterator<Item = &'a str>) -> Vec<Json> {
-        let requests: Vec<_> = templates.into_iter().map(|text| Json::from(text).to_string()).collect();
+        let requests: Vec<_> =
+            templates.into_iter().map(|text| Json::from(text).to_string()).collect();
         self.cached(&requests).unwrap_or_else(|missing| {
             self.run(&missing);
             self.cached(&requests).unwrap()
@@ -40,9 +41,11 @@ impl Oracle {
     fn cached(&self, requests: &[String]) -> Result<Vec<Json>, String> {
         let text = fs::read_to_string(self.cache()).unwrap_or_default();
         let known: HashMap<_, _> = text.lines().filter_map(|line| line.split_once('\t')).collect();
-        let answer = |request: &String| serde_json::from_str::<Json>(known.get(request.as_str())?).ok();
+        let answer =
+            |request: &String| serde_json::from_str::<Json>(known.get(request.as_str())?).ok();
         requests.iter().map(answer).collect::<Option<_>>().ok_or_else(|| {
-            let missing: BTreeSet<_> = requests.iter().filter(|request| answer(request).is_none()).collect();
+            let missing: BTreeSet<_> =
+                requests.iter().filter(|request| answer(request).is_none()).collect();
             missing.into_iter().flat_map(|request| [request.as_str(), "\n"]).collect()
         })
     }
@@ -63,6 +66,10 @@ impl Oracle {
             .unwrap();
         let sent = python.stdin.take().unwrap().write_all(requests.as_bytes());
         let output = python.wait_with_output().unwrap();
-        assert!(output.status.success() && sent.is_ok(), "{}", String::from_utf8_lossy(&output.stderr));
+        assert!(
+            output.status.success() && sent.is_ok(),
+            "{}",
+            String::from_utf8_lossy(&output.stderr)
+        );
     }
 }

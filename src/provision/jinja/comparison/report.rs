@@ -31,7 +31,10 @@ impl Report {
     pub fn add(&mut self, verdict: Verdict, case: &Case, line: String) {
         *self.counts.entry(verdict).or_default() += 1;
         if verdict >= Verdict::Refused {
-            self.examples.entry((verdict, case.subject.clone())).or_default().push((case.is_nested, line));
+            self.examples
+                .entry((verdict, case.subject.clone()))
+                .or_default()
+                .push((case.is_nested, line));
         }
     }
 
@@ -41,7 +44,8 @@ impl Report {
 
     /// How many of Ansible's values we give, in percent.
     pub fn share(&self) -> f64 {
-        let all = [Verdict::Same, Verdict::Refused, Verdict::Different].map(|verdict| self.count(verdict));
+        let all = [Verdict::Same, Verdict::Refused, Verdict::Different]
+            .map(|verdict| self.count(verdict));
         100.0 * all[0] as f64 / all.iter().sum::<usize>() as f64
     }
 
