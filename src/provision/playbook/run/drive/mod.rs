@@ -22,6 +22,7 @@ mod connection;
 mod fact_cache;
 mod includes;
 mod interface;
+mod masking;
 mod play_keywords;
 mod selection;
 mod steps;
@@ -62,7 +63,7 @@ pub fn run(
         inventory: RunInventory::new(inventory, options.inventory.clone()),
         options,
         hosts,
-        observer,
+        observer: &masking::Masking(observer),
         states: BTreeMap::new(),
         failed: BTreeSet::new(),
         cleared: BTreeSet::new(),
@@ -124,6 +125,7 @@ struct Run<'a> {
 
 impl Run<'_> {
     fn outcome(self, error: Option<String>) -> Outcome {
+        let error = error.as_deref().map(super::secrets::masked);
         Outcome { recap: self.recap, cleared: &self.cleared - &self.failed, error }
     }
 
