@@ -82,7 +82,15 @@ pub fn is_built_in(kind: Kind, name: &str) -> bool {
 
 /// Applies a filter or test. As in Ansible, an error is deferred: the result is an undefined value.
 pub fn apply(env: &Env, kind: Kind, name: &str, value: Value, args: &Args) -> Result<Value> {
-    Value::deferred(call(env, kind, name, value, args))
+    returned(call(env, kind, name, value, args))
+}
+
+/// The value of a call. Ansible defers its error, and turns a range into a list.
+pub fn returned(result: Result<Value>) -> Result<Value> {
+    match result {
+        Ok(range @ Value::Range(_)) => range.items().map(Value::from),
+        result => Value::deferred(result),
+    }
 }
 
 /// Like [`apply`] for each value, but with a single request to Python.
@@ -108,6 +116,10 @@ fn call(env: &Env, kind: Kind, name: &str, value: Value, args: &Args) -> Result<
         if !(kind == Kind::Test && env.is_legacy() && !value.is_defined()?) {
             checked?;
         }
+    }
+    // Our errors are not always Ansible's, so they must not become the name of a type.
+    if listed == "type_debug" {
+        value.is_defined()?;
     }
     let result = match kind {
         _ if env.is_replaced(kind, name) => None,

@@ -38,7 +38,7 @@ pub fn render_file(env: &Env, name: &str, text: &str, options: &TemplateOptions)
 /// Jinja2 drops the last line break. Ansible lets a text end with at least as many as its template.
 fn with_last_newlines(value: Value, template: &str, newline: &str) -> Value {
     let count = |text: &str| text.len() - text.trim_end_matches('\n').len();
-    match value.as_str() {
+    match value.as_str().or(matches!(value, Value::Empty).then_some("")) {
         Some(text) if count(text) < count(template) => {
             format!("{text}{}", newline.repeat(count(template) - count(text))).into()
         }

@@ -44,6 +44,14 @@ fn shown(value: &Json) -> String {
     }
 }
 
+/// `type_debug` returns these names for errors.
+fn unless_marker(shown: String) -> Result<String, String> {
+    match shown.as_str() {
+        "'UndefinedMarker'" | "'CapturedExceptionMarker'" => Err(shown),
+        _ => Ok(shown),
+    }
+}
+
 struct Outcome {
     case: Case,
     ours: Result<String, String>,
@@ -57,7 +65,7 @@ impl Outcome {
     /// `None` if Ansible has reached a limit.
     fn new(env: &Env, case: Case, answer: &Json) -> Option<Self> {
         let newest = match answer.get("value") {
-            Some(value) => Ok(shown(value)),
+            Some(value) => unless_marker(shown(value)),
             None => Err(answer["error"].as_str()?.to_owned()),
         };
         let mut texts = Vec::new();
@@ -72,7 +80,7 @@ impl Outcome {
         let ours = catch_unwind(AssertUnwindSafe(render)).unwrap_or_else(|_| Ok(PANIC.to_owned()));
         Some(Self {
             case,
-            ours: ours.map_err(|error| error.message),
+            ours: ours.map_err(|error| error.message).and_then(unless_marker),
             newest,
             texts,
             is_as_older: false,

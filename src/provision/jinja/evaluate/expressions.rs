@@ -6,10 +6,6 @@ use crate::{dispatch, python};
 use mesoform_value::{Args, Dict, Error, Result, Value};
 use std::rc::Rc;
 
-/// Templates discard the results of these methods, as in `{% set _ = names.append(a) %}`. A deferred error would be lost.
-const CHANGING_METHODS: &[&str] =
-    &["append", "extend", "insert", "pop", "remove", "setdefault", "sort", "update"];
-
 impl Frame {
     /// The value may be undefined.
     pub fn value(self: &Rc<Self>, expr: &Expr) -> Result<Value> {
@@ -91,8 +87,8 @@ impl Frame {
             (other, args) => args.check().and(Err(other.wrong_type("a function or macro"))),
         };
         match callee {
-            Expr::Attribute(_, name) if CHANGING_METHODS.contains(&name.as_str()) => result,
-            _ => Value::deferred(result),
+            Expr::Variable(name) if name == "range" => Value::deferred(result),
+            _ => dispatch::returned(result),
         }
     }
 

@@ -6,12 +6,20 @@ use crate::syntax::{Expr, Statement, Stmt};
 use mesoform_value::{Error, Result, Value};
 use std::rc::Rc;
 
+/// Templates discard the results of these methods, as in `{% set _ = names.append(a) %}`. A deferred error would be lost.
+const CHANGING_METHODS: &[&str] =
+    &["append", "extend", "insert", "pop", "remove", "setdefault", "sort", "update"];
+
 /// How statements have ended.
 #[derive(PartialEq, Eq)]
 pub enum Flow {
     Next,
     Break,
     Continue,
+}
+
+fn is_changing(callee: &Expr) -> bool {
+    matches!(callee, Expr::Attribute(_, name) if CHANGING_METHODS.contains(&name.as_str()))
 }
 
 impl Frame {
@@ -60,6 +68,15 @@ impl Frame {
             }
             Stmt::Print(expr) => out.print(self.value(expr)?),
             Stmt::Do(expr) => self.value(expr)?.check(),
+            Stmt::Hide(scope) => {
+                for name in self.template.hidden.get(*scope).into_iter().flatten() {
+                    self.set(name, Value::undefined(format!("'{name}' is undefined before its 'set'")));
+                }
+                Ok(())
+            }
+            Stmt::Set { target, value: value @ Expr::Call(callee, _) } if is_changing(callee) => {
+                self.assign(target, self.value(value)?.checked()?)
+            }
             Stmt::Set { target, value } => self.assign(target, self.value(value)?),
             Stmt::If { branches, otherwise } => {
                 for (condition, body) in branches {
@@ -80,6 +97,9 @@ impl Frame {
                     .iter()
                     .try_for_each(|(target, value)| inner.assign(target, self.value(value)?))?;
                 return inner.run(body, out);
+            }
+            Stmt::Autoescape { is_on, .. } if !self.env().is_legacy() && self.holds(is_on)? => {
+                Err(Error::unsupported("current Ansible prints values unescaped in spite of 'autoescape'; use '| escape'"))
             }
             Stmt::Autoescape { is_on, body } => {
                 return Rc::new(Self { escapes: self.holds(is_on)?, ..self.inner() })

@@ -1,8 +1,9 @@
 //! Converts minijinja's syntax tree. This is the only file that knows its nodes.
 
+use super::scopes::Scopes;
 use super::source::Source;
 use super::tree::{Argument, Block, Expr, ForLoop, Import, Macro, Statement, Stmt, Template};
-use super::{Form, TemplateOptions, UsedNames, literals, parse_string};
+use super::{Form, TemplateOptions, literals, parse_string};
 use crate::environment::Kind;
 use crate::python::{Comparison, Operator};
 use mesoform_value::{Error, Result, Value};
@@ -25,20 +26,35 @@ pub struct Lowering<'a> {
     special: Vec<&'static str>,
     /// The body of a block that a chain of filters applies to.
     filtered: Option<Expr>,
+    scopes: Scopes,
+    /// Whether an `if` of the current scope contains the statement.
+    is_conditional: bool,
 }
 
 impl<'a> Lowering<'a> {
     pub fn new(source: &'a Source, form: Form<'a>, options: &TemplateOptions) -> Self {
         let name = if let Form::File(name) = form { name.to_owned() } else { String::new() };
-        let (body, blocks, used) = (Vec::new(), Vec::new(), UsedNames::default());
-        let template = Template { name, options: options.clone(), body, blocks, used };
+        let (body, blocks, used, hidden) = Default::default();
+        let template = Template { name, options: options.clone(), body, blocks, used, hidden };
         let (depth, keeps_backslashes, is_lookup_term, special, filtered) = Default::default();
-        Self { source, form, template, depth, keeps_backslashes, is_lookup_term, special, filtered }
+        Self {
+            source,
+            form,
+            template,
+            depth,
+            keeps_backslashes,
+            is_lookup_term,
+            special,
+            filtered,
+            scopes: Scopes::default(),
+            is_conditional: false,
+        }
     }
 
     pub fn template(mut self, tree: &ast::Stmt<'_>) -> Result<Template> {
         if let ast::Stmt::Template(top) = tree {
-            self.template.body = self.body(&top.children)?;
+            self.template.body = self.scope(|this| this.body(&top.children))?;
+            self.template.hidden = self.scopes.hidden();
         }
         Ok(self.template)
     }
@@ -54,6 +70,26 @@ impl<'a> Lowering<'a> {
         body.iter().filter(|node| !is_empty(node)).map(|node| self.statement(node)).collect()
     }
 
+    /// Statements with variables of their own.
+    fn scope(
+        &mut self,
+        lower: impl FnOnce(&mut Self) -> Result<Vec<Statement>>,
+    ) -> Result<Vec<Statement>> {
+        self.scopes.enter();
+        let outer = mem::take(&mut self.is_conditional);
+        let body = lower(self)?;
+        self.is_conditional = outer;
+        let hide = self.scopes.leave().map(|index| Statement { line: 1, kind: Stmt::Hide(index) });
+        Ok(hide.into_iter().chain(body).collect())
+    }
+
+    fn target(&mut self, node: &ast::Expr<'_>) -> Result<Expr> {
+        if let ast::Expr::Var(variable) = node {
+            self.scopes.add(variable.id, !self.is_conditional);
+        }
+        self.expr(node)
+    }
+
     fn statement(&mut self, node: &ast::Stmt<'_>) -> Result<Statement> {
         use ast::Stmt as Node;
         let (span, kind) = match node {
@@ -61,7 +97,9 @@ impl<'a> Lowering<'a> {
                 (node.span(), Stmt::Print(Expr::Capture(self.body(&node.children)?)))
             }
             Node::EmitRaw(node) => {
-                let text = self.with_newlines(&self.source.original(node.raw));
+                let (before, _) = self.source.around(node.raw).unwrap_or_default();
+                let kept = if self.template.options.ends_with_raw_line(before) { "\n" } else { "" };
+                let text = self.with_newlines(&(kept.to_owned() + &self.source.original(node.raw)));
                 (node.span(), Stmt::Text(text.into()))
             }
             Node::EmitExpr(node) => {
@@ -72,23 +110,35 @@ impl<'a> Lowering<'a> {
             }
             Node::Do(node) => (node.span(), Stmt::Do(self.call(&node.call, None)?)),
             Node::Set(node) => {
-                let (target, value) = (self.expr(&node.target)?, self.expr(&node.expr)?);
+                let (value, target) = (self.expr(&node.expr)?, self.target(&node.target)?);
                 (node.span(), Stmt::Set { target, value })
             }
             Node::SetBlock(node) => {
                 let value = self.capture(&node.body, node.filter.as_ref())?;
-                (node.span(), Stmt::Set { target: self.expr(&node.target)?, value })
+                (node.span(), Stmt::Set { target: self.target(&node.target)?, value })
             }
             Node::FilterBlock(node) => {
                 (node.span(), Stmt::Print(self.capture(&node.body, Some(&node.filter))?))
             }
-            Node::IfCond(node) => (node.span(), self.branches(node)?),
+            Node::IfCond(node) => {
+                let outer = mem::replace(&mut self.is_conditional, true);
+                let branches = self.branches(node)?;
+                self.is_conditional = outer;
+                (node.span(), branches)
+            }
             Node::ForLoop(node) => (node.span(), Stmt::For(Rc::new(self.for_loop(node)?))),
             Node::Break(node) => (node.span(), Stmt::Break),
             Node::Continue(node) => (node.span(), Stmt::Continue),
             Node::WithBlock(node) => {
-                let assignments = self.pairs(node.assignments.iter().map(|(a, b)| (a, b)))?;
-                (node.span(), Stmt::With { assignments, body: self.body(&node.body)? })
+                let values = node.assignments.iter().map(|(_, value)| self.expr(value));
+                let (values, mut assignments) = (values.collect::<Result<Vec<_>>>()?, Vec::new());
+                let body = self.scope(|this| {
+                    for ((target, _), value) in node.assignments.iter().zip(values) {
+                        assignments.push((this.expr(target)?, value));
+                    }
+                    this.body(&node.body)
+                })?;
+                (node.span(), Stmt::With { assignments, body })
             }
             Node::AutoEscape(node) => {
                 let (is_on, body) = (self.expr(&node.enabled)?, self.body(&node.body)?);
@@ -109,7 +159,9 @@ impl<'a> Lowering<'a> {
                     .split_whitespace()
                     .nth(2)
                     .is_some_and(|word| word.starts_with("scoped"));
-                let (name, body) = (self.source.original(node.name), self.body(&node.body)?);
+                let (name, outer) = (self.source.original(node.name), self.scopes.current.take());
+                let body = self.scope(|this| this.body(&node.body))?;
+                self.scopes.current = outer;
                 let block = Rc::new(Block { name, is_scoped, is_required: node.required, body });
                 self.template.blocks.push(Rc::clone(&block));
                 (node.span(), Stmt::Block(block))
@@ -145,7 +197,7 @@ impl<'a> Lowering<'a> {
     }
 
     fn capture(&mut self, body: &[ast::Stmt<'_>], filters: Option<&ast::Expr<'_>>) -> Result<Expr> {
-        let text = Expr::Capture(self.body(body)?);
+        let text = Expr::Capture(self.scope(|this| this.body(body))?);
         let Some(filters) = filters else { return Ok(text) };
         self.filtered = Some(text);
         self.expr(filters)
@@ -163,13 +215,19 @@ impl<'a> Lowering<'a> {
     }
 
     fn for_loop(&mut self, node: &ast::ForLoop<'_>) -> Result<ForLoop> {
+        let (mut target, mut condition) = (Expr::Constant(Value::None), None);
+        let body = self.scope(|this| {
+            target = this.expr(&node.target)?;
+            condition = node.filter_expr.as_ref().map(|node| this.expr(node)).transpose()?;
+            this.body(&node.body)
+        })?;
         Ok(ForLoop {
-            target: self.expr(&node.target)?,
+            target,
             items: self.expr(&node.iter)?,
-            condition: node.filter_expr.as_ref().map(|node| self.expr(node)).transpose()?,
+            condition,
             is_recursive: node.recursive,
-            body: self.body(&node.body)?,
-            otherwise: self.body(&node.else_body)?,
+            body,
+            otherwise: self.scope(|this| this.body(&node.else_body))?,
         })
     }
 
@@ -190,7 +248,10 @@ impl<'a> Lowering<'a> {
         let mut parameters: Vec<_> = names.map(|name| (name, defaults.pop())).collect();
         parameters.reverse();
         let before = self.special.len();
-        let body = self.body(&node.body)?;
+        let body = self.scope(|this| {
+            parameters.iter().for_each(|(name, _)| this.scopes.add(name, false));
+            this.body(&node.body)
+        })?;
         let mut special = self.special[before..].to_vec();
         special.retain(|name| parameters.iter().all(|(parameter, _)| parameter != name));
         Ok(Expr::Macro(Rc::new(Macro {
@@ -230,6 +291,7 @@ impl<'a> Lowering<'a> {
                 _ => error,
             })?,
             Node::Var(node) => {
+                self.scopes.add(node.id, false);
                 self.special.extend(
                     ["caller", "kwargs", "varargs"].into_iter().find(|name| *name == node.id),
                 );
@@ -304,6 +366,10 @@ impl<'a> Lowering<'a> {
             Some(body) => body,
             None => self.optional(value, Value::None)?,
         };
+        let is_chained = |(_, after): (&str, &str)| after.trim_start().starts_with("is ");
+        if kind == Kind::Test && self.source.around(name).is_some_and(is_chained) {
+            return Err(Error::failed("syntax error: put the first of two tests in parentheses"));
+        }
         let name: String = self.source.original(name).split_whitespace().collect();
         match kind {
             Kind::Filter => self.template.used.filters.push(name.clone()),

@@ -3,6 +3,7 @@
 mod literals;
 mod lower;
 mod options;
+mod scopes;
 mod source;
 mod tree;
 

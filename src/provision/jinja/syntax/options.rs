@@ -40,6 +40,15 @@ impl Default for TemplateOptions {
 }
 
 impl TemplateOptions {
+    /// Whether `text` ends with `{% raw %}` and a line break. Jinja2 keeps that line break, also with `trim_blocks`.
+    pub(super) fn ends_with_raw_line(&self, text: &str) -> bool {
+        let [start, end, ..] = &self.delimiters;
+        let tag = text.strip_suffix('\n').and_then(|text| text.strip_suffix(end.as_str()));
+        tag.and_then(|tag| tag.trim_end().strip_suffix("raw")).is_some_and(|rest| {
+            rest.trim_end().trim_end_matches(['-', '+']).ends_with(start.as_str())
+        })
+    }
+
     /// Reads the options in the arguments of the task, and then those in the first line of the file, such as `#jinja2:
     /// trim_blocks: False`. Also returns the text without that line.
     ///

@@ -35,6 +35,12 @@ impl Source {
         start.and_then(|start| self.text.get(start..start + part.len())).unwrap_or(part).to_owned()
     }
 
+    /// The text before and after a part of [`Self::masked`].
+    pub fn around(&self, part: &str) -> Option<(&str, &str)> {
+        let start = part.as_ptr().addr().checked_sub(self.masked.as_ptr().addr())?;
+        self.text.get(..start).zip(self.text.get(start + part.len()..))
+    }
+
     /// Lets the parser accept `'C:\users'`, long integers, `+1`, `{% if a: %}` and `{% for a in 1, 2 %}`.
     pub fn widened(&self, is_expression: bool, syntax: SyntaxConfig) -> Self {
         let readable = with_masked_literals(&self.text);

@@ -11,6 +11,8 @@ pub struct Template {
     pub body: Vec<Statement>,
     pub blocks: Vec<Rc<Block>>,
     pub used: UsedNames,
+    /// For each scope, the variables that are undefined until it assigns them.
+    pub hidden: Vec<Vec<String>>,
 }
 
 /// The filters, tests and lookups that a template names, for checks before a run.
@@ -32,6 +34,8 @@ pub enum Stmt {
     /// Also the blocks `call` and `filter`.
     Print(Expr),
     Do(Expr),
+    /// Begins the scope with this index in [`Template::hidden`].
+    Hide(usize),
     Set {
         target: Expr,
         value: Expr,
