@@ -45,8 +45,11 @@ pub const TESTS: Table<Test> = &[
     ("ge", compares!(GreaterOrEqual)),
     ("greaterthan", compares!(Greater)),
     ("gt", compares!(Greater)),
-    ("in", |_, value, args| {
+    ("in", |env, value, args| {
         let ([container], []) = args.bind(["seq"], [])?;
+        if matches!(container, Value::List(_)) {
+            read_items(env, &container)?;
+        }
         python::contains(&container, &value)
     }),
     ("integer", is!(Value::Int(_))),
@@ -71,7 +74,19 @@ pub const TESTS: Table<Test> = &[
 
 fn compare(env: &Env, comparison: Comparison, value: &Value, args: Args) -> Result<bool> {
     let ([other], []) = args.unnamed()?.bind(["other"], [])?;
+    read_items(env, value)?;
+    read_items(env, &other)?;
     python::compare(env, comparison, value, &other)
+}
+
+/// Unlike an operator, a test fails even for an undefined item that does not affect its result.
+fn read_items(env: &Env, value: &Value) -> Result<()> {
+    match value {
+        _ if env.is_legacy() => Ok(()),
+        Value::List(_) => value.items().map(drop),
+        Value::Dict(dict) => dict.entries().map(drop),
+        _ => Ok(()),
+    }
 }
 
 fn has_remainder(value: &Value, divisor: &Value, remainder: u8) -> Result<bool> {

@@ -69,8 +69,19 @@ fn default(env: &Env, value: Value, args: Args) -> Result<Value> {
     let is_missing = match &value {
         Value::Undefined(error) if error.kind != ErrorKind::Undefined => return Ok(value),
         Value::Undefined(_) => true,
-        Value::Empty if env.is_legacy() => true,
-        _ => flag(replaces_false)? && !value.is_true()?,
+        _ if flag(replaces_false)? => !value.is_true()?,
+        Value::Empty => match &default {
+            _ if env.is_legacy() => true,
+            // All versions print these as nothing.
+            Some(Value::Omit) => true,
+            Some(other) if other.as_str() != Some("") => {
+                return Err(Error::failed(
+                    "since Ansible 2.19, it does not replace an 'if' without 'else'; add 'else'",
+                ));
+            }
+            _ => false,
+        },
+        _ => false,
     };
     Ok(if is_missing { default.unwrap_or_else(|| "".into()) } else { value })
 }

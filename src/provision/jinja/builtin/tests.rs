@@ -1,6 +1,7 @@
 //! What the comparison with Ansible does not cover: the legacy dialect, special methods and limits.
 
 use crate::tests::render;
+use crate::{Env, Standalone, TemplateOptions, render_file};
 use mesoform_value::{ErrorKind, Result};
 use serde_json::{Value as Json, json};
 
@@ -15,6 +16,8 @@ fn legacy_dialect_has_the_results_of_python_2() {
         ("map.has_key('a')", json!(true), None),
         ("'ä'.encode('utf-8').decode('utf-8').decode('utf-8')", json!("ä"), None),
         ("[missing is string, missing is sequence]", json!([false, false]), None),
+        ("('a' if false) | default('b')", json!("b"), None),
+        ("[('a' if false) | default(omit)]", json!([]), Some(json!([]))),
         ("['a', 1, none] | sort", json!([null, 1, "a"]), None),
         ("[2.5 | round, 2 | round]", json!([3.0, 2.0]), Some(json!([2.0, 2]))),
         ("['a', 'A'] | unique", json!(["a", "A"]), Some(json!(["a"]))),
@@ -38,6 +41,15 @@ fn special_attributes_of_older_versions_exist() {
     ] {
         assert_eq!(value(code, false).unwrap(), expected, "{code}");
     }
+}
+
+#[test]
+fn wrapped_lines_end_like_those_of_the_template() {
+    let env: Env = std::rc::Rc::new(Standalone::default());
+    let mut options = TemplateOptions::default();
+    options.newline.insert(0, '\r');
+    let text = "{{ 'a b' | wordwrap(1) }} {{ 'c d' | wordwrap(1, true, '|') }}";
+    assert_eq!(render_file(&env, "t.j2", text, &options).unwrap().as_str(), Some("a\r\nb c|d"));
 }
 
 #[test]

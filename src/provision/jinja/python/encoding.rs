@@ -59,6 +59,9 @@ impl Codec {
                 )));
             }
         };
+        if !errors.is_ascii() {
+            return Err(Error::failed(format!("unknown error handler '{errors}'")));
+        }
         let has_mark = short == "utf8sig" || short == "utf16";
         Ok(Self { name: name.to_owned(), encoding, has_mark, errors: errors.to_owned() })
     }

@@ -375,7 +375,19 @@ impl<'a> Lowering<'a> {
             Kind::Filter => self.template.used.filters.push(name.clone()),
             Kind::Test => self.template.used.tests.push(name.clone()),
         }
-        let args = args.iter().map(|node| self.argument(node)).collect::<Result<_>>()?;
+        let mut args = args.iter().map(|node| self.argument(node)).collect::<Result<Vec<_>>>()?;
+        // The default of `wrapstring`, the third argument of `wordwrap`, is the template's line break.
+        let newline = self.template.options.newline.as_str();
+        let is_other = |(at, argument): (usize, &Argument)| match argument {
+            Argument::Named(name, _) => name != "wrapstring",
+            _ => at < 2,
+        };
+        if newline != "\n"
+            && name.trim_start_matches("ansible.builtin.") == "wordwrap"
+            && args.iter().enumerate().all(is_other)
+        {
+            args.push(Argument::Named("wrapstring".to_owned(), Expr::Constant(newline.into())));
+        }
         Ok(Expr::Apply { kind, name, value: value.into(), args })
     }
 
