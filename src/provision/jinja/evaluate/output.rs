@@ -47,11 +47,12 @@ pub fn printed(value: &Value) -> Result<String> {
     }
 }
 
-/// Ansible prints tuples as lists, and leaves out `omit`.
+/// Ansible prints unnamed tuples as lists, and leaves out `omit`.
 fn finished(value: &Value, depth: usize) -> Result<Value> {
     let inner = |item: &Value| finished(item, deeper(depth)?);
     let is_kept = |item: &Value| !matches!(item, Value::Omit);
     match value {
+        Value::Tuple(named) if !named.fields().is_empty() => Ok(value.clone()),
         Value::List(_) | Value::Tuple(_) => {
             value.items()?.iter().filter(|item| is_kept(item)).map(inner).collect()
         }

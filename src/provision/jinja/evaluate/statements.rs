@@ -7,8 +7,18 @@ use mesoform_value::{Error, Result, Value};
 use std::rc::Rc;
 
 /// Templates discard the results of these methods, as in `{% set _ = names.append(a) %}`. A deferred error would be lost.
-const CHANGING_METHODS: &[&str] =
-    &["append", "extend", "insert", "pop", "remove", "setdefault", "sort", "update"];
+const CHANGING_METHODS: &[&str] = &[
+    "__delitem__",
+    "__setitem__",
+    "append",
+    "extend",
+    "insert",
+    "pop",
+    "remove",
+    "setdefault",
+    "sort",
+    "update",
+];
 
 /// How statements have ended.
 #[derive(PartialEq, Eq)]

@@ -212,6 +212,6 @@ pub fn pairs(source: &Value) -> Result<Vec<(Value, Value)>> {
     };
     match source {
         Value::Dict(dict) => dict.entries(),
-        _ => source.items()?.iter().map(pair).collect(),
+        _ => source.raw_items()?.iter().map(pair).collect(),
     }
 }
