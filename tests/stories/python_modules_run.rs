@@ -11,6 +11,22 @@ from ansible.module_utils.basic import AnsibleModule
 AnsibleModule({}).exit_json(user=getpass.getuser())
 ";
 
+const UPLOAD: &str = "\
+from ansible.plugins.action import ActionBase
+
+class ActionModule(ActionBase):
+    def run(self, tmp=None, task_vars=None):
+        path = self._transfer_data(self._make_tmp_path() + 'data', 'sent ')
+        login = self._low_level_execute_command('cat %s; whoami' % path, sudoable=False)
+        return dict(self._execute_module('whoami', {}), login=login['stdout'].strip())
+";
+
+const GENERATOR: &str = "\
+plugin: generator
+hosts: {name: '{{ tier }}1', parents: [{name: '{{ tier }}', vars: {a: plugin, b: plugin}}]}
+layers: {tier: [web]}
+";
+
 const USERS: &str = "\
 - hosts: python
   gather_facts: false
@@ -19,6 +35,9 @@ const USERS: &str = "\
     - {whoami: {}, register: homeless, become: true, become_user: nobody}
     - {whoami: {}, register: job, become: true, async: 60, poll: 0}
     - {async_status: {jid: '{{ job.ansible_job_id }}'}, become: true, register: job, until: job.finished, retries: 300, delay: 0.2}
+    - {upload: {}, register: action, become: true}
+    - assert: {that: [action.login == 'sent admin', action.user == 'root']}
+    - assert: {that: [hostvars.web1.a == 'plugin', hostvars.web1.b == 'file']}
     - debug: {msg: '{{ login.user }} {{ homeless.user }} {{ job.user }}'}
 ";
 
@@ -45,12 +64,22 @@ fn python_modules_run() {
     rig.cloud_host("h1").boot();
     rig.host("h2");
     rig.write_inventory("[python]\nh1 ansible_user=admin\n\n[all:vars]\nansible_user=root\n");
-    fs::create_dir(rig.dir().join("library")).unwrap();
-    fs::write(rig.dir().join("library/whoami.py"), WHOAMI).unwrap();
-    fs::write(rig.dir().join("users.yml"), USERS).unwrap();
+    for (name, text) in [
+        ("action_plugins/upload.py", UPLOAD),
+        ("generator.yml", GENERATOR),
+        ("group_vars/all.yml", "b: file\n"),
+        ("library/whoami.py", WHOAMI),
+        ("users.yml", USERS),
+    ] {
+        let path = rig.dir().join(name);
+        fs::create_dir_all(path.parent().unwrap()).unwrap();
+        fs::write(path, text).unwrap();
+    }
     let ansible = rig.ansible();
 
-    let play = ansible.mesoform(&["play", "users.yml", "-i", "cluster.ini"]).expect_success();
+    let play = ansible
+        .mesoform(&["play", "users.yml", "-i", "cluster.ini", "-i", "generator.yml"])
+        .expect_success();
     play.expect_output("the module 'whoami' needs Python").expect_output("admin nobody root");
     rig.log("the module ran as three users");
 

@@ -273,7 +273,7 @@ impl Inventory {
 
     /// Merges the variables of a host again. `inventory_vars` holds the variables that inventory
     /// files and `add_host` have set for the host itself.
-    fn merge_vars(&mut self, id: HostId, inventory_vars: Vars) {
+    pub(crate) fn merge_vars(&mut self, id: HostId, inventory_vars: Vars) {
         let host = &self.hosts[id];
         let shared = match self.group_vars_cache.get(&host.own_groups) {
             Some(shared) => shared.clone(),

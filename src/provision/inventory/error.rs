@@ -71,11 +71,10 @@ pub enum InventoryErrorKind {
     NotUtf8,
     #[error("is a binary file (it contains a NUL byte); check the path, or save the file as UTF-8")]
     Binary,
-    #[error(
-        "this is the configuration of Ansible's plugin '{plugin}', which only Ansible can run; save \
-         its hosts with `ansible-inventory -i FILE --list > hosts.json`, and use -i hosts.json"
-    )]
-    Plugin { plugin: String },
+    #[error("Ansible's plugin '{plugin}' cannot read the hosts: {cause}")]
+    Plugin { plugin: String, cause: String },
+    #[error("vars plugins cannot run: {cause}")]
+    VarsPlugins { cause: String },
     #[error("'{name}' must be {wanted}, not {found}")]
     PluginOption { name: String, wanted: &'static str, found: &'static str },
     #[error("this entry of keyed_groups has no key; add an expression, such as key: region")]

@@ -8,7 +8,8 @@ use crate::node::{Data, Entry, kind_of};
 use crate::source::{read_text, sorted_names};
 use crate::vault::{VaultPasswords, is_encrypted};
 use crate::{
-    AnsibleSettings, ExtraVars, InventoryErrorKind, Origin, Value, ini, script, toml, yaml,
+    AnsibleSettings, ExtraVars, InventoryErrorKind, Origin, OriginSource, Value, ini, script, toml,
+    yaml,
 };
 use fancy_regex::Regex;
 use mesoform_files::folder_of;
@@ -36,6 +37,7 @@ pub(crate) struct InventoryReader<'a> {
     pub run_expressions: Option<RunExpressions>,
     /// Folders of the files read so far. Variable files in later folders have priority.
     pub folders: Vec<PathBuf>,
+    pub playbook_dir: Option<&'a Path>,
 }
 
 impl InventoryReader<'_> {
@@ -70,7 +72,15 @@ impl InventoryReader<'_> {
             None | Some("yml" | "yaml" | "json" | "config") => {
                 self.read_yaml(&text, &origin, extension.is_some())
             }
-            Some(_) => self.read_ini(&text, &origin),
+            Some("ini") => self.read_ini(&text, &origin),
+            Some(_) => match self.settings.own_inventory_plugin() {
+                // A table is valid INI, with a host for each line.
+                Some(plugin) if extension.as_deref() == Some("csv") || !is_ini(&text, &origin) => {
+                    self.add_from_plugin(plugin, &origin);
+                    None
+                }
+                _ => self.read_ini(&text, &origin),
+            },
         }
     }
 
@@ -215,8 +225,7 @@ impl InventoryReader<'_> {
             if constructed::is_plugin_name(&plugin) {
                 return self.add_constructed(groups, origin);
             }
-            let error_kind = InventoryErrorKind::Plugin { plugin };
-            return self.diagnostics.error(origin.at_position(at), error_kind);
+            return self.add_from_plugin(plugin, &origin.at_position(at));
         }
         if groups.iter().any(|group| group.key == "_meta") {
             let groups = groups.into_iter().map(|group| (group.key, group.node.into_value()));
@@ -228,6 +237,17 @@ impl InventoryReader<'_> {
             );
         }
         GroupTree { origin, draft: self.draft, diagnostics: self.diagnostics }.read(groups);
+    }
+
+    fn add_from_plugin(&mut self, plugin: String, origin: &Origin) {
+        let OriginSource::File(file) = &origin.source else { return };
+        match script::run_plugin(file, self.playbook_dir, self.extra, self.vault) {
+            Ok(groups) => script::add_saved_output(groups, origin, self.draft, self.diagnostics),
+            Err(cause) => {
+                self.diagnostics
+                    .error(origin.clone(), InventoryErrorKind::Plugin { plugin, cause });
+            }
+        }
     }
 
     fn add_constructed(&mut self, options: Vec<Entry>, origin: &Origin) {

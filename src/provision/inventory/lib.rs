@@ -54,12 +54,13 @@ mod toml;
 mod user_path;
 mod var;
 mod var_files;
+mod vars_plugins;
 pub mod vault;
 mod yaml;
 
 pub use additions::Addition;
 pub use address::name_and_port;
-pub use ansible_settings::{AnsibleSettings, PasswordSource, PlaybookSettings};
+pub use ansible_settings::{AnsibleSettings, PasswordSource, PlaybookSettings, PluginSettings};
 pub use closest_name::closest_name;
 pub use connection::{
     Become, BecomeVariables, Connection, ConnectionVars, login_variables, strip_collection_prefix,
@@ -80,6 +81,7 @@ pub use source::{Source, decode_text};
 pub use templates::TemplateEngine;
 pub use user_path::expand_env_vars;
 pub use var::{UNSAFE, Var, Vars};
+pub use var_files::VarsPlugins;
 pub use vault::VaultPasswords;
 pub use yaml::read_tag;
 

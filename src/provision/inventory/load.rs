@@ -62,6 +62,7 @@ impl LoadOptions {
             extra: &self.extra,
             run_expressions: self.run_expressions,
             folders: Vec::new(),
+            playbook_dir: self.playbook_dir.as_deref(),
         };
         for source in &sources {
             if self.has_configured_sources && source.path().is_some_and(|path| !path.exists()) {

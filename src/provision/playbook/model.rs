@@ -1,6 +1,8 @@
+use crate::python::PluginKind;
 use crate::{Dialect, SourceLocation};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -80,6 +82,8 @@ pub struct Program {
     pub collections: Vec<String>,
     /// Hosts that have facts from earlier plays do not gather them again.
     pub gathers_facts_once: bool,
+    /// The built-in filters, tests and lookups for which the operator has plugins of the same name.
+    pub replaced_plugins: Arc<BTreeSet<(PluginKind, String)>>,
 }
 
 /// A block, with its tasks and inner blocks.
@@ -265,6 +269,8 @@ pub enum Action {
     Custom(String),
     /// A module that imports Ansible's Python library: from `library/`, a collection, or ansible-core.
     Python(String),
+    /// An action plugin, which runs in Python on the operator's machine.
+    Plugin(String),
     /// A template that names the module when the task runs: `action: '{{ installer }} name=vim'`.
     Template(String),
 }
@@ -272,9 +278,11 @@ pub enum Action {
 impl Action {
     pub fn name(&self) -> &str {
         match self {
-            Self::Module(name) | Self::Custom(name) | Self::Python(name) | Self::Template(name) => {
-                name
-            }
+            Self::Module(name)
+            | Self::Custom(name)
+            | Self::Python(name)
+            | Self::Plugin(name)
+            | Self::Template(name) => name,
         }
     }
 }

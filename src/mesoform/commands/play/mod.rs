@@ -100,6 +100,8 @@ impl Setup {
             inventory.decrypt_values();
             inventory.read_localhost_vars()?;
         }
+        playbook_run::prepare_plugins(&playbook, &mut inventory, &load_options, &options)
+            .map_err(anyhow::Error::msg)?;
         playbook_run::check_patterns(&playbook, &inventory, &options)
             .map_err(anyhow::Error::msg)?;
         let host_keys = machines.map(|machines| machines.host_keys()).unwrap_or_default();

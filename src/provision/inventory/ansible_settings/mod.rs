@@ -5,6 +5,7 @@ mod defaults;
 mod lookup;
 mod notices;
 mod playbook;
+mod plugins;
 #[cfg(test)]
 mod tests;
 
@@ -14,6 +15,7 @@ use crate::{Origin, Value, Var, Vars};
 use config_file::Config;
 use lookup::Lookup;
 pub use playbook::PlaybookSettings;
+pub use plugins::PluginSettings;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 

@@ -12,6 +12,13 @@ const SSH_ARGUMENTS: [&str; 3] =
 const DEFAULT_PLUGINS: [&str; 6] = ["host_list", "script", "auto", "yaml", "ini", "toml"];
 
 impl AnsibleSettings {
+    /// The first enabled inventory plugin that may read files of a format of its own.
+    pub(crate) fn own_inventory_plugin(&self) -> Option<String> {
+        let text = self.default_of(ENABLE_PLUGINS)?.as_text()?;
+        let is_own = |name: &&str| !DEFAULT_PLUGINS.contains(&strip_collection_prefix(name));
+        text.split(',').map(str::trim).find(is_own).map(str::to_owned)
+    }
+
     /// Reports a list of inventory plugins that omits some of the defaults.
     pub(crate) fn omitted_plugins(&self) -> Option<Notice> {
         let var = self.default_of(ENABLE_PLUGINS)?;

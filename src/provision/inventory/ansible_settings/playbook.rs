@@ -1,6 +1,7 @@
 //! Settings for playbooks, by the names that the lookup `config` uses.
 
 use super::lookup::Lookup;
+use super::plugins::PluginSettings;
 use crate::Value;
 use crate::var::parse_bool;
 use std::collections::BTreeMap;
@@ -58,12 +59,10 @@ const SETTINGS: &[Setting] = &[
 ];
 
 /// Keys of the section `[defaults]` that Ansible's own code reads when it finds modules and plugins for mesoform.
-const READ_IN_PYTHON: &[&str] =
-    &["filter_plugins", "lookup_plugins", "module_utils", "test_plugins"];
+const READ_IN_PYTHON: &[&str] = &["inventory_plugins", "module_utils", "run_vars_plugins"];
 
 /// Environment variables that change a run of Ansible, and have no effect here.
 const UNSUPPORTED_VARIABLES: &[&str] = &[
-    "ANSIBLE_ACTION_PLUGINS",
     "ANSIBLE_ASYNC_DIR",
     "ANSIBLE_BECOME_ALLOW_SAME_USER",
     "ANSIBLE_CACHE_PLUGIN",
@@ -71,18 +70,17 @@ const UNSUPPORTED_VARIABLES: &[&str] = &[
     "ANSIBLE_DUPLICATE_YAML_DICT_KEY",
     "ANSIBLE_EXECUTABLE",
     "ANSIBLE_FACTS_MODULES",
-    "ANSIBLE_JINJA2_EXTENSIONS",
     "ANSIBLE_LOG_PATH",
     "ANSIBLE_PRECEDENCE",
     "ANSIBLE_STDOUT_CALLBACK",
     "ANSIBLE_UNSAFE_WRITES",
-    "ANSIBLE_VARS_PLUGINS",
 ];
 
 /// The values of the settings that the environment or `ansible.cfg` sets.
 #[derive(Clone, Debug, Default)]
 pub struct PlaybookSettings {
     values: BTreeMap<&'static str, Value>,
+    pub plugins: PluginSettings,
     /// Warnings about settings that have no effect.
     pub warnings: Vec<String>,
 }
@@ -90,7 +88,7 @@ pub struct PlaybookSettings {
 impl PlaybookSettings {
     /// Reads the settings. This must come last, since it also lists the keys that `lookup` has not been asked for.
     pub(super) fn read(lookup: &Lookup<'_>) -> Self {
-        let mut settings = Self::default();
+        let mut settings = Self { plugins: PluginSettings::read(lookup), ..Self::default() };
         for (name, variable, key, default) in SETTINGS {
             let Some(found) = lookup.find(&[&format!("ANSIBLE_{variable}")], &[*key]) else {
                 continue;

@@ -1,6 +1,9 @@
 //! Inventory scripts: programs that print hosts and groups as JSON.
 
+mod plugin;
 mod process;
+
+pub(crate) use plugin::run_plugin;
 
 use crate::diagnostics::Diagnostics;
 use crate::draft::{Draft, GroupId};

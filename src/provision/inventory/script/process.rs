@@ -15,13 +15,13 @@ const KILL_TIMEOUT: Duration = Duration::from_secs(5);
 /// Maximum number of bytes that are read from each stream.
 const MAX_OUTPUT: u64 = 512 << 20;
 
-struct ScriptOutput {
-    status: ExitStatus,
-    output: Vec<u8>,
-    stderr: Vec<u8>,
+pub(super) struct ScriptOutput {
+    pub status: ExitStatus,
+    pub output: Vec<u8>,
+    pub stderr: Vec<u8>,
 }
 
-/// Returns the standard output of a script. After `timeout`, kills the script with its child processes.
+/// Returns the standard output of a script.
 pub(super) fn output(
     script: &Path,
     arguments: &[&str],
@@ -29,27 +29,15 @@ pub(super) fn output(
 ) -> Result<Vec<u8>, String> {
     let path = std::path::absolute(script).map_err(|error| error.to_string())?;
     let mut command = Command::new(path);
-    command.args(arguments).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
-    // Start a new process group, so that child processes can be killed with the script.
-    command.process_group(0);
-    let child = command.spawn().map_err(|error| format!("cannot start the script: {error}"))?;
-    let pid = child.id();
-    let (sender, receiver) = mpsc::channel();
-    thread::spawn(move || drop(sender.send(wait(child))));
-    let Ok(result) = receiver.recv_timeout(timeout) else {
-        if let Ok(pid) = i32::try_from(pid) {
-            let _ = killpg(Pid::from_raw(pid), Signal::SIGKILL);
-        }
-        drop(receiver.recv_timeout(KILL_TIMEOUT));
-        return Err(format!(
-            "the script did not end within {} s, and was killed; run `{} {}` to see what it waits \
-             for",
-            timeout.as_secs(),
-            script.display(),
-            arguments.join(" ")
-        ));
-    };
-    let ScriptOutput { status, output, stderr } = result.map_err(|error| error.to_string())?;
+    command.args(arguments).stdin(Stdio::null());
+    let ScriptOutput { status, output, stderr } =
+        run(command, timeout).map_err(|error| match error.kind() {
+            io::ErrorKind::TimedOut => {
+                let (script, arguments) = (script.display(), arguments.join(" "));
+                format!("the script {error}; run `{script} {arguments}` to see what it waits for")
+            }
+            _ => format!("cannot start the script: {error}"),
+        })?;
     if status.success() {
         return Ok(output);
     }
@@ -57,6 +45,23 @@ pub(super) fn output(
     let last = stderr.lines().rfind(|line| !line.trim().is_empty()).unwrap_or_default();
     let last: String = last.chars().take(300).collect();
     Err(format!("the script ended with {status}: {last}"))
+}
+
+/// Runs a program. After `timeout`, kills it with its child processes.
+pub(super) fn run(mut command: Command, timeout: Duration) -> io::Result<ScriptOutput> {
+    // Start a new process group, so that child processes can be killed with the program.
+    let child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).process_group(0).spawn()?;
+    let pid = child.id();
+    let (sender, receiver) = mpsc::channel();
+    thread::spawn(move || drop(sender.send(wait(child))));
+    receiver.recv_timeout(timeout).unwrap_or_else(|_| {
+        if let Ok(pid) = i32::try_from(pid) {
+            let _ = killpg(Pid::from_raw(pid), Signal::SIGKILL);
+        }
+        drop(receiver.recv_timeout(KILL_TIMEOUT));
+        let cause = format!("did not end within {} s, and was killed", timeout.as_secs());
+        Err(io::Error::new(io::ErrorKind::TimedOut, cause))
+    })
 }
 
 /// Reads the output, and waits for the process to exit.

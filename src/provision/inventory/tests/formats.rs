@@ -34,7 +34,6 @@ fn errors_name_line_and_remedy() {
     let errors = [
         ("a.yml", "all:\n  host:\n    h1:\n  hosts: [h2]\n  vars:\n    x: 1\nweb: h1\n"),
         ("b.yml", "all:\n\thosts:\n"),
-        ("c.yml", "plugin: amazon.aws.aws_ec2\nregions: [x]\n"),
         ("d.toml", "[all]\nhosts = \n"),
         ("e.toml", "[web]\nhosts = [\"h1\"]\n"),
         ("f", "#!/bin/sh\necho\n"),
@@ -49,7 +48,6 @@ fn errors_name_line_and_remedy() {
     /a.yml:4:10: 'hosts' must be a dictionary, not a list; write 'key: value' lines below it
     /a.yml:7:6: 'web' must be a dictionary, not a string; write 'key: value' lines below it
     /b.yml:2:2: is not valid YAML: tabs disallowed within this context (block indentation)
-    /c.yml:1:1: this is the configuration of Ansible's plugin 'amazon.aws.aws_ec2', which only Ansible can run; save its hosts with `ansible-inventory -i FILE --list > hosts.json`, and use -i hosts.json
     /d.toml:2:9: is not valid TOML: string values must be quoted, expected literal string
     /e.toml:2:1: 'hosts' must be a dictionary, not a list; write 'key: value' lines below it
     /f: this is a script, but the file is not executable; run `chmod +x` on it if it prints an inventory
@@ -107,9 +105,9 @@ fn only_inventories_of_a_folder_are_read() {
     let read = || load(&[folder.path().to_str().unwrap()], VaultPasswords::default());
     let inventory = read().unwrap();
     assert_eq!(inventory.hosts().map(Host::name).collect::<Vec<_>>(), ["h1"]);
-    write("cloud.yml", "plugin: amazon.aws.aws_ec2\n");
+    write("cloud.yml", "plugin: no.such.cloud\n");
     let error = read().unwrap_err();
-    assert!(error.contains("Ansible's plugin 'amazon.aws.aws_ec2'"), "{error}");
+    assert!(error.contains("Ansible's plugin 'no.such.cloud'"), "{error}");
 }
 
 #[test]

@@ -1,6 +1,9 @@
 //! Reads the folders `group_vars` and `host_vars` beside inventories and playbooks.
 
 mod find;
+mod plugins;
+
+pub use plugins::VarsPlugins;
 
 use crate::diagnostics::Diagnostics;
 use crate::draft::Draft;
@@ -12,15 +15,18 @@ use crate::{InventoryErrorKind, Origin, Vars, yaml};
 use find::Listing;
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 const GROUP_VARS: &str = "group_vars";
 const HOST_VARS: &str = "host_vars";
 
 /// The variables from one folder's `group_vars` and `host_vars`, keyed by group or host name.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct VarFiles {
     /// The folder that contains `group_vars` and `host_vars`.
     folder: PathBuf,
+    /// The vars plugin that is asked in place of the files, with its name.
+    plugin: Option<(Arc<dyn VarsPlugins>, String)>,
     groups: HashMap<String, Vars>,
     hosts: HashMap<String, Vars>,
 }
@@ -40,6 +46,7 @@ impl VarFiles {
             groups: read_all(&folder.join(GROUP_VARS), groups, behaviour, vault, diagnostics),
             hosts: read_all(&folder.join(HOST_VARS), hosts, behaviour, vault, diagnostics),
             folder: folder.to_owned(),
+            plugin: None,
         }
     }
 
@@ -51,6 +58,9 @@ impl VarFiles {
         vault: &VaultPasswords,
         diagnostics: &mut Diagnostics,
     ) {
+        if self.plugin.is_some() {
+            return self.ask_plugin(names, &[], diagnostics);
+        }
         let (folder, names) = (self.folder.join(GROUP_VARS), names.iter().copied());
         self.groups.extend(read_all(&folder, names, hash_behaviour, vault, diagnostics));
     }
@@ -63,6 +73,9 @@ impl VarFiles {
         vault: &VaultPasswords,
         diagnostics: &mut Diagnostics,
     ) {
+        if self.plugin.is_some() {
+            return self.ask_plugin(&[], &[name], diagnostics);
+        }
         let (folder, names) = (self.folder.join(HOST_VARS), std::iter::once(name));
         self.hosts.extend(read_all(&folder, names, hash_behaviour, vault, diagnostics));
     }

@@ -53,6 +53,13 @@ impl VaultPasswords {
         Self { passwords: by_id.chain(typed).collect(), ..Self::default() }
     }
 
+    /// The passwords for Ansible's own code. Each is read when the iterator reaches it. `None`: it cannot be read.
+    pub fn passwords(&self) -> impl ExactSizeIterator<Item = Option<String>> {
+        self.passwords.iter().enumerate().map(|(number, password)| {
+            password.value.get_or_init(|| self.read(number, &password.source)).clone().ok()
+        })
+    }
+
     /// Sets the function that prompts for the password of an identity such as `LABEL@prompt`.
     #[must_use]
     pub fn with_prompt(self, ask: Ask) -> Self {

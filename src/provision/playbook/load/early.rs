@@ -63,9 +63,17 @@ impl Loader<'_> {
             return Some(short.to_owned());
         }
         let location = &play.location;
-        self.warn_once(format!(
-            "{location}: the strategy '{name}' is not supported, so the play runs as with 'linear'"
-        ));
+        match short {
+            "mitogen" => {}
+            "debug" => self.warn_once(format!(
+                "{location}: there is no debugger, so the play runs as with 'linear'"
+            )),
+            _ => {
+                let cause =
+                    format!("the strategy plugin '{name}' is not supported; use linear or free");
+                self.report(location, cause);
+            }
+        }
         Some("linear".to_owned())
     }
 }

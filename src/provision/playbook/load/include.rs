@@ -7,6 +7,7 @@ use super::call::WrittenCall;
 use super::keywords::{INHERITED, items_of, tags_of};
 use super::role_entry::RoleEntry;
 use super::{Builder, LoadOptions, Loader, MAX_DEPTH, is_supported};
+use crate::local::replaced_plugins;
 use crate::model::{Context, Vars};
 use crate::template::{OMIT, is_template, unsafe_value};
 use crate::words::RAW;
@@ -347,9 +348,11 @@ fn add_during_run(
     let including = Arc::clone(&program.tasks[task]);
     let context = context_of_included(&including, &mut loader);
     let mut builder = Builder { loader: &mut loader, program: program.clone(), depth: 0 };
+    let vars_plugins = options.python.own_plugins("vars");
     let body = read(&mut builder, &including, &context);
     let block = builder.add_block(Block { body, ..Block::default() });
-    let built = builder.program;
+    let built = Program { replaced_plugins: replaced_plugins(&options), ..builder.program };
+    loader.refuse_new_vars_plugins(&vars_plugins, &including.location);
     if program.dialect == Dialect::Modern {
         loader.refuse_old_syntax();
     }

@@ -3,6 +3,7 @@
 //! Everything that is known before the run is resolved here: `import_*`, roles with their dependencies, and inherited
 //! keywords. Arguments without templates are checked. All errors are collected.
 
+mod action_plugins;
 mod ad_hoc;
 mod block;
 mod call;
@@ -27,7 +28,7 @@ pub(crate) use files::files_below;
 pub use files::read_vars;
 pub use include::{add_included_role, add_included_tasks};
 
-use crate::local::{Lookups, render_early};
+use crate::local::{Lookups, render_early, replaced_plugins};
 use crate::model::{ACTIONS, Vars};
 use crate::paths::module_name;
 use crate::tags::warnings_about_tags;
@@ -76,6 +77,7 @@ pub fn load(files: &[PathBuf], options: &LoadOptions) -> Result<Playbook, Playbo
     }
     for play in &mut plays {
         Arc::make_mut(&mut play.program).dialect = dialect;
+        Arc::make_mut(&mut play.program).replaced_plugins = replaced_plugins(options);
     }
     loader.check_plugins();
     loader.fail_on_errors()?;
@@ -98,12 +100,13 @@ pub(crate) struct Loader<'a> {
     import_vars: Vars,
     /// The modules in `library/` folders by name, and whether they import Ansible's Python library.
     custom_modules: BTreeMap<String, bool>,
-    /// Python modules in `library/` for which the built-in module of the same name runs if they cannot. Many public
-    /// playbooks contain copies of Ansible's modules.
+    /// Python modules in `library/` that have the name of a built-in one.
     replaced_modules: BTreeMap<String, PathBuf>,
     python_uses: plugins::PythonUses,
     /// The groups for `module_defaults` of the modules in Python, by module.
     python_groups: BTreeMap<String, Vec<String>>,
+    /// The keyword `collections` of each role, by its folder.
+    role_collections: BTreeMap<PathBuf, Vec<Value>>,
     /// Names of unsupported modules for which a warning was already issued.
     missing_modules: BTreeSet<String>,
     /// The file, line and column of each task whose included files were checked. `None` during the
@@ -132,9 +135,11 @@ impl<'a> Loader<'a> {
             replaced_modules: BTreeMap::new(),
             python_uses: plugins::PythonUses::default(),
             python_groups: BTreeMap::new(),
+            role_collections: BTreeMap::new(),
             missing_modules: BTreeSet::new(),
             checked_includes: None,
         };
+        options.python.configure(&options.settings.plugins, &options.secrets);
         options.module_path.iter().for_each(|folder| loader.find_custom_modules(folder));
         loader
     }
@@ -179,14 +184,7 @@ impl<'a> Loader<'a> {
     /// Finds the modules and plugins in the folder of a playbook or role.
     fn find_extensions(&mut self, folder: &Path) {
         self.find_custom_modules(&folder.join("library"));
-        self.python_uses.add_folder(folder);
         self.options.python.add_folder(folder);
-        for file in files_below(&folder.join("action_plugins"), 1, &|_| true) {
-            if let Some(name) = module_name(&file).filter(|name| is_supported(name)) {
-                let file = file.display();
-                self.warn_once(format!("{file}: action plugins do not run; '{name}' is built in"));
-            }
-        }
     }
 
     fn find_custom_modules(&mut self, folder: &Path) {
@@ -232,6 +230,6 @@ impl<'a> Loader<'a> {
 }
 
 /// Whether mesoform has a module or an action with this name.
-fn is_supported(name: &str) -> bool {
+pub(crate) fn is_supported(name: &str) -> bool {
     mesoform_modules::find(name).is_some() || ACTIONS.contains(&name)
 }

@@ -2,6 +2,7 @@ use super::files::search;
 use super::keywords::{self, items_of, tags_of};
 use super::task::add_module_defaults;
 use super::{Builder, Gathering, Loader, MAX_DEPTH};
+use crate::local::replaced_plugins;
 use crate::model::{Context, Vars};
 use crate::template::random_salt;
 use crate::words;
@@ -191,6 +192,7 @@ impl Loader<'_> {
             vars,
             file_vars: Arc::new(file_vars),
             collections: items("collections").iter().map(text_of).collect(),
+            replaced_plugins: replaced_plugins(self.options),
             ..Program::default()
         };
         let early_vars = [&program.vars, &program.file_vars];

@@ -1,12 +1,13 @@
-//! Finds the filters, tests and lookups that are not built in, and lists all that needs Python.
+//! Finds the filters, tests and lookups that are not built in, lists all that needs Python, and reports plugins that
+//! do not run.
 
-use super::files::{files_below, search};
+use super::files::search;
 use super::{Builder, Loader};
 use crate::local::search_folders;
 use crate::python::PluginKind;
 use crate::template::{filter_names, is_built_in, lookup_names, test_names};
 use crate::yaml::{Node, UNSAFE, Yaml};
-use crate::{PlaybookError, SourceLocation, Task};
+use crate::{Dialect, PlaybookError, SourceLocation, Task};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -14,53 +15,33 @@ use std::path::{Path, PathBuf};
 /// The number of locations that a message lists.
 const MAX_LOCATIONS: usize = 5;
 
+/// A plugin with one of these names would take part in all tasks.
+const NOT_REPLACEABLE: [(&str, &[&str]); 4] = [
+    ("action", &["normal"]),
+    ("become", &["su", "sudo"]),
+    ("connection", &["local", "ssh"]),
+    ("strategy", &["free", "linear"]),
+];
+
 type Plugin = (PluginKind, String);
 type Locations = BTreeSet<SourceLocation>;
 
 /// The parts of the playbooks that need Python.
 #[derive(Default)]
 pub(super) struct PythonUses {
-    /// The plugins beside playbooks and in roles, with their files.
-    defined: BTreeMap<Plugin, PathBuf>,
-    /// The plugins that templates use, unless they are only built in.
+    /// The plugins that templates use.
     used: BTreeMap<Plugin, Locations>,
     /// The uses of Python, by the sentence that describes them.
     notes: BTreeMap<String, Locations>,
 }
 
 impl PythonUses {
-    /// Adds the plugins in the folder of a playbook or role.
-    pub fn add_folder(&mut self, folder: &Path) {
-        let is_python = |path: &Path| path.extension().is_some_and(|extension| extension == "py");
-        for kind in [PluginKind::Filter, PluginKind::Test, PluginKind::Lookup] {
-            for file in files_below(&folder.join(format!("{kind}_plugins")), 1, &is_python) {
-                for name in defined_names(kind, &file) {
-                    self.defined.insert((kind, name), file.clone());
-                }
-            }
-        }
-    }
-
     /// One line for each use of Python, in the order of the files.
     pub fn notes(&self) -> Vec<String> {
         let mut notes: Vec<_> = self.notes.iter().map(|(text, at)| (at, text)).collect();
         notes.sort();
         notes.into_iter().map(|(locations, text)| with_locations(text, locations)).collect()
     }
-}
-
-/// The names that a plugin's file defines. For filters and tests, takes the quoted words after `def filters` or `def
-/// tests` in the source, since these methods return a dictionary by name.
-fn defined_names(kind: PluginKind, file: &Path) -> Vec<String> {
-    if kind == PluginKind::Lookup {
-        return vec![file.file_stem().unwrap_or_default().to_string_lossy().into_owned()];
-    }
-    let source = std::fs::read_to_string(file).unwrap_or_default();
-    let (_, method) = source.split_once(&format!("def {kind}s(")).unwrap_or_default();
-    let method = method.split("def ").next().unwrap_or_default();
-    let is_name = |text: &&str| text.chars().all(|c| c.is_alphanumeric() || c == '_');
-    let names = method.split(['\'', '"']).filter(|text| !text.is_empty()).filter(is_name);
-    names.map(str::to_owned).collect()
 }
 
 /// `a.yml:1:2: TEXT (also at a.yml:3:4, and 2 more)`
@@ -101,6 +82,11 @@ impl Loader<'_> {
         locations.or_default().insert(location.clone());
     }
 
+    pub(super) fn runs_action_plugin(&mut self, location: &SourceLocation, name: &str) {
+        let text = format!("the action plugin '{name}' runs in Python on this machine");
+        self.python_uses.notes.entry(text).or_default().insert(location.clone());
+    }
+
     /// Records the plugins that a file uses. `is_code` is true if the strings in `node` are expressions without `{{ }}`.
     pub(super) fn find_plugins(&mut self, node: &Node, is_code: bool) {
         match &node.yaml {
@@ -119,6 +105,7 @@ impl Loader<'_> {
 
     /// Like [`Self::find_plugins`], for one text.
     pub(super) fn find_plugins_in(&mut self, location: &SourceLocation, text: &str, is_code: bool) {
+        self.options.python.trust_text(text);
         for (kind, names) in [
             (PluginKind::Filter, filter_names(text, is_code)),
             (PluginKind::Test, test_names(text, is_code)),
@@ -134,18 +121,68 @@ impl Loader<'_> {
         kind: PluginKind,
         name: String,
     ) {
-        let plugin = (kind, name);
-        if self.python_uses.defined.contains_key(&plugin) || !is_built_in(kind, &plugin.1) {
-            self.python_uses.used.entry(plugin).or_default().insert(location.clone());
+        self.python_uses.used.entry((kind, name)).or_default().insert(location.clone());
+    }
+
+    /// Vars plugins run before the first task, so a role that is found later cannot add to the `known` ones.
+    pub(super) fn refuse_new_vars_plugins(
+        &mut self,
+        known: &BTreeMap<String, PathBuf>,
+        location: &SourceLocation,
+    ) {
+        for (name, file) in self.options.python.own_plugins("vars") {
+            if !known.contains_key(&name) {
+                let cure = "move it beside the playbook, or name its role without variables";
+                self.report(
+                    location,
+                    format!("{} was found too late to run; {cure}", file.display()),
+                );
+            }
+        }
+    }
+
+    /// Reports the plugins that Ansible would run, and mesoform does not.
+    fn check_unsupported_plugins(&mut self) {
+        let (python, settings) = (&self.options.python, &self.options.settings.plugins);
+        let start_of = |file: &Path| SourceLocation::new(&file.into(), 1, 1);
+        for file in python.own_plugins("callback").values() {
+            self.warn_once(format!("{}: callback plugins do not run", file.display()));
+        }
+        for (kind, names) in NOT_REPLACEABLE {
+            for (name, file) in python.own_plugins(kind) {
+                if names.contains(&name.as_str()) {
+                    let cause =
+                        format!("the {kind} plugin '{name}' cannot be replaced; remove this file");
+                    self.report(&start_of(&file), cause);
+                }
+            }
+        }
+        for name in &settings.jinja2_extensions {
+            let cause = format!("the Jinja2 extension {name} is not supported");
+            match name.strip_prefix("jinja2.ext.") {
+                Some("do" | "loopcontrols") => {}
+                // These only add tags and functions.
+                Some(_) => self.warn_once(format!("{cause}; templates that use it fail")),
+                None => {
+                    let cause = format!("{cause}; remove it from jinja2_extensions");
+                    self.report(&start_of(Path::new("ansible.cfg")), cause);
+                }
+            }
         }
     }
 
     /// Asks Python for the plugins that the files use. This comes last, since any role can bring plugins.
     pub(super) fn check_plugins(&mut self) {
+        self.check_unsupported_plugins();
+        let own = self.options.python.own_template_plugins();
         for (plugin, locations) in std::mem::take(&mut self.python_uses.used) {
-            let file = self.python_uses.defined.get(&plugin).map(|file| file.display().to_string());
+            let file = own.get(&plugin).map(|file| file.display().to_string());
             let (kind, name) = plugin;
-            if is_built_in(kind, &name) {
+            let is_built_in = is_built_in(kind, &name);
+            if is_built_in && file.is_none() {
+                continue;
+            }
+            if is_built_in && self.options.dialect == Some(Dialect::Legacy) {
                 // Old playbooks have copies of plugins that later became part of Ansible.
                 let file = file.unwrap_or_default();
                 self.warn_once(format!("{file}: mesoform runs its own {kind} '{name}' instead"));

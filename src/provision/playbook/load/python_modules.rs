@@ -26,7 +26,11 @@ impl Builder<'_, '_> {
                 PlaybookError::Module { location, name, closest_name, missing }
             };
             self.loader.errors.push(error);
-            Action::Python(call.name.clone())
+            // If the task runs, the module must not run without its plugin.
+            match self.loader.options.python.find_action(&call.name, &[]) {
+                Err(MissingModule::Unusable(_)) => Action::Plugin(call.name.clone()),
+                _ => Action::Python(call.name.clone()),
+            }
         })
     }
 
@@ -42,6 +46,9 @@ impl Builder<'_, '_> {
             collections: self.collections(context),
             arguments: Map::new(),
         };
+        if let Some(action) = self.find_action_plugin(call, &query.collections)? {
+            return Ok(action);
+        }
         let FoundModule { name, groups, .. } = self.loader.options.python.find_module(&query)?;
         self.loader.needs_python_on_hosts(&call.location, &format!("the module '{name}'"));
         self.loader.python_groups.insert(name.clone(), groups);
@@ -49,7 +56,7 @@ impl Builder<'_, '_> {
     }
 
     /// The collections to search for a module without one. A role has its own list, which starts with its collection.
-    fn collections(&mut self, context: &Context) -> Vec<String> {
+    pub(super) fn collections(&mut self, context: &Context) -> Vec<String> {
         let Some(role) = context.role.and_then(|role| self.program.roles.get(role)) else {
             return self.program.collections.clone();
         };
@@ -57,9 +64,13 @@ impl Builder<'_, '_> {
             let mut parts = path.iter().skip_while(|part| *part != "ansible_collections");
             Some(format!("{}.{}", parts.nth(1)?.to_str()?, parts.next()?.to_str()?))
         };
-        let meta = role_file(&role.path.join("meta"), "main");
-        let meta = meta.and_then(|file| self.loader.read_file(&file));
-        let listed = items_of(meta.and_then(|meta| Some(meta.get("collections")?.value())));
+        if !self.loader.role_collections.contains_key(&role.path) {
+            let meta = role_file(&role.path.join("meta"), "main");
+            let meta = meta.and_then(|file| self.loader.read_file(&file));
+            let listed = items_of(meta.and_then(|meta| Some(meta.get("collections")?.value())));
+            self.loader.role_collections.insert(role.path.clone(), listed);
+        }
+        let listed = &self.loader.role_collections[&role.path];
         let of_role = own(&role.path).into_iter().chain(listed.iter().map(text_of));
         of_role.chain(self.program.collections.clone()).collect()
     }

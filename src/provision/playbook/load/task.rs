@@ -118,29 +118,14 @@ impl Builder<'_, '_> {
         if is_template(&name) {
             return Action::Template(name);
         }
+        if let Some(action) = self.overriding_action(call, context) {
+            return action;
+        }
         let is_builtin = call.name_as_written.starts_with("ansible.builtin.");
         match self.loader.custom_modules.get(&name).filter(|_| !is_builtin).copied() {
             Some(true) => return self.python_action(call, context),
             Some(false) => return Action::Custom(name),
             None => {}
-        }
-        let replaced = self.loader.replaced_modules.get(&name).filter(|_| !is_builtin).cloned();
-        // The copies in old playbooks are written for Python 2.
-        if replaced.is_some()
-            && !self.is_legacy_dialect()
-            && !ACTIONS.contains(&name.as_str())
-            && let Ok(action) = self.find_python_action(call, context)
-        {
-            return action;
-        }
-        let warning = replaced.map(|file| {
-            format!(
-                "{}: this module needs Ansible's Python library, so mesoform runs its own module '{name}' instead",
-                file.display()
-            )
-        });
-        if let Some(warning) = warning {
-            self.loader.warn_once(warning);
         }
         if name == "meta" {
             self.check_meta(call);

@@ -3,9 +3,10 @@
 use super::LocalMachine;
 use crate::python::PluginKind;
 use crate::request::{Answer, ControllerRequest};
-use crate::template::{Layer, TaskContext, resolve};
-use crate::{LoadOptions, Program, SourceLocation, Task};
+use crate::template::{Layer, TaskContext, is_built_in, resolve};
+use crate::{Dialect, LoadOptions, Program, SourceLocation, Task};
 use serde_json::{Map, Value};
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -20,6 +21,14 @@ pub enum Lookups {
 
 /// Lookups that run commands, contact other machines or write files.
 const SIDE_EFFECT_LOOKUPS: &[&str] = &["lines", "password", "pipe", "url"];
+
+/// The built-in filters, tests and lookups that the operator's plugins replace, as far as these are known.
+pub fn replaced_plugins(options: &LoadOptions) -> Arc<BTreeSet<(PluginKind, String)>> {
+    // Old playbooks have copies of plugins that later became part of Ansible, written for Python 2.
+    let is_modern = options.dialect != Some(Dialect::Legacy);
+    let own = options.python.own_template_plugins().into_keys();
+    Arc::new(own.filter(|(kind, name)| is_modern && is_built_in(*kind, name)).collect())
+}
 
 /// Renders a value with these variables. Lookups search for files in the folder of the playbook.
 ///
@@ -63,5 +72,7 @@ pub fn render_early(
         // The only other request that a template can make is `HostVars`.
         _ => Answer::Failed("it depends on other hosts".to_owned()),
     };
-    resolve(layers, &TaskContext::default(), &answer, |scope| scope.render(value))
+    let context =
+        TaskContext { replaced_plugins: replaced_plugins(options), ..TaskContext::default() };
+    resolve(layers, &context, &answer, |scope| scope.render(value))
 }

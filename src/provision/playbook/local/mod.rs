@@ -6,7 +6,7 @@ mod ini;
 mod lookups;
 mod password;
 
-pub use early::{Lookups, render_early};
+pub use early::{Lookups, render_early, replaced_plugins};
 
 use crate::paths::{expanded, module_name};
 use crate::request::{Answer, FileKind};

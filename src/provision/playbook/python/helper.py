@@ -1,29 +1,24 @@
 """Finds Ansible's modules and runs its plugins for mesoform, on the operator's machine.
 
-Each line on standard input is a request in JSON, and gets one line as its reply. The key `function` names one of
-`FUNCTIONS`. Values can come from hosts, so this program marks none of them as a template.
+Each message is a request, and gets one reply. The key `function` names one of `FUNCTIONS`.
 """
 
-import sys
-
-sys.path = [folder for folder in sys.path if folder]
-
 import collections.abc
+import contextlib
 import functools
 import glob
 import importlib
 import importlib.util
-import json
 import os
 import re
 import signal
+import sys
+import warnings
 
-# Plugins may print, and may start programs that read their input.
-REQUESTS = os.fdopen(os.dup(0), encoding="utf-8")
-REPLIES = os.fdopen(os.dup(1), "w", encoding="utf-8")
-os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
-os.dup2(2, 1)
+from mesoform import channel
+
 signal.signal(signal.SIGINT, signal.SIG_DFL)
+warnings.filterwarnings("ignore", ".* is deprecated", module=r"ansible\.")
 
 HAS_ANSIBLE = importlib.util.find_spec("ansible") and importlib.util.find_spec("ansible.release")
 if HAS_ANSIBLE:
@@ -36,43 +31,10 @@ if HAS_ANSIBLE:
     if hasattr(loader, "init_plugin_loader"):
         loader.init_plugin_loader()
 
+    from mesoform.templating import DATA, NeedsVariable, Variables, as_data, new_loader
+
 # The folders of playbooks and roles.
 FOLDERS = []
-
-
-class NeedsVariable(BaseException):
-    """Stops a lookup, which mesoform repeats with this variable. Plugins do not catch a `BaseException`."""
-
-
-class Variables(collections.abc.MutableMapping):
-    """The variables of a task. mesoform renders only those that a lookup reads."""
-
-    def __init__(self, names, known):
-        self._names, self._known = dict.fromkeys(names), known
-
-    def __contains__(self, name):
-        return name in self._names
-
-    def __getitem__(self, name):
-        if name in self._names and name not in self._known:
-            raise NeedsVariable(name)
-        return self._known[name]
-
-    def __setitem__(self, name, value):
-        self._names[name], self._known[name] = None, value
-
-    def __delitem__(self, name):
-        del self._names[name]
-        self._known.pop(name, None)
-
-    def __iter__(self):
-        return iter(self._names)
-
-    def __len__(self):
-        return len(self._names)
-
-    def copy(self):
-        return Variables(self._names, dict(self._known))
 
 
 @functools.lru_cache(maxsize=None)
@@ -116,8 +78,6 @@ def find_module(name, collections, arguments):
     if missing_collection(name):
         return {"missing": {"collection": missing_collection(name)}}
     found = loader.module_loader.find_plugin_with_context(name, collection_list=collections)
-    if not found.resolved and not arguments and loader.action_loader.has_plugin(name, collection_list=collections):
-        return "action"
     if not found.resolved:
         # ansible-core knows to which collection each of its former modules has moved.
         return {"missing": {"collection": missing_collection((found.redirect_list or [name])[-1])}}
@@ -137,9 +97,8 @@ def find_module(name, collections, arguments):
         compile(source, path, "exec", dont_inherit=True)
     stem = os.path.splitext(os.path.basename(path))[0]
     full_name = found.resolved_fqcn if collection else short_name
-    has_action = getattr(found, "action_plugin", None) or any(
-        loader.action_loader.has_plugin(known, collection_list=collections) for known in (name, full_name)
-    )
+    # Built-in modules pass arguments that they lack only to the module, except `synchronize`.
+    has_action = arguments and short_name != "synchronize" and action_of(name, collections)
     module = {
         "name": full_name,
         "import_name": package.replace("/", ".") + "." + stem,
@@ -153,6 +112,50 @@ def find_module(name, collections, arguments):
         "packages": {package: {stem + ".py": path}, **module_utils_of(source, collection)},
     }
     return {"module": module}
+
+
+def action_of(name, collections):
+    """The full name of a task's action and that of its action plugin, or None."""
+    if missing_collection(name):
+        return None
+    module = loader.module_loader.find_plugin_with_context(name, collection_list=collections)
+    if module.resolved and module.plugin_resolved_path.endswith(".ps1") or ".windows.win_" in (module.resolved_fqcn or ""):
+        return None
+    if module.resolved and module.action_plugin:
+        return module.resolved_fqcn, module.action_plugin
+    found = loader.action_loader.find_plugin_with_context(name, collection_list=collections)
+    if not found.resolved:
+        return None
+    # With a short name, one of Ansible's actions runs the module of `library/`.
+    is_short = found.plugin_resolved_collection in (None, "", "ansible.builtin")
+    name = name.replace("ansible.legacy.", "") if is_short else found.resolved_fqcn
+    return name, name
+
+
+def find_action(name, collections):
+    name, plugin = action_of(name, collections + ["ansible.legacy"]) or (None, None)
+    if not plugin:
+        return None
+    if not loader.action_loader.get(plugin, class_only=True):
+        raise TypeError("its action plugin is no subclass of ActionBase")
+    parts = name.split(".")
+    return {"name": name, "groups": action_groups(".".join(parts[:-1][:2]), parts[-1])}
+
+
+def fork_action(name):
+    found = action_of(name, None)
+    if not found:
+        cure = "; install it with: ansible-galaxy collection install %s" % missing_collection(name)
+        raise LookupError("it was not found" + (cure if missing_collection(name) else ""))
+    return importlib.import_module("mesoform.actions").fork(found[1])
+
+
+def start_vars_plugins(**inventory):
+    return importlib.import_module("mesoform.vars_plugins").start(**inventory)
+
+
+def run_vars_plugin(**query):
+    return importlib.import_module("mesoform.vars_plugins").read(**query)
 
 
 def accepts(path, collection, arguments):
@@ -225,6 +228,7 @@ def find_plugin(kind, name):
         return False
     if not HAS_ANSIBLE:
         return kind != "lookup" and name in own_functions(kind)
+    name = current_name(kind, name)
     if missing_collection(name):
         return False
     if kind == "lookup":
@@ -239,7 +243,16 @@ def find_plugin(kind, name):
         raise
 
 
-OWN_PLUGINS = {}
+@functools.lru_cache(maxsize=None)
+def functions_in(kind, path):
+    spec = importlib.util.spec_from_file_location("plugin", path)
+    module = importlib.util.module_from_spec(spec)
+    spec.loader.exec_module(module)
+    return getattr(getattr(module, kind.title() + "Module")(), kind + "s")()
+
+
+def function_names(kind, path):
+    return list(functions_in(kind, path))
 
 
 def own_functions(kind):
@@ -247,31 +260,35 @@ def own_functions(kind):
     functions = {}
     for folder in FOLDERS:
         for path in sorted(glob.glob(os.path.join(glob.escape(folder), kind + "_plugins", "[!_]*.py"))):
-            if path not in OWN_PLUGINS:
-                spec = importlib.util.spec_from_file_location("plugin%d" % len(OWN_PLUGINS), path)
-                module = importlib.util.module_from_spec(spec)
-                try:
-                    spec.loader.exec_module(module)
-                    OWN_PLUGINS[path] = getattr(getattr(module, kind.title() + "Module")(), kind + "s")()
-                except (AttributeError, ImportError):
-                    OWN_PLUGINS[path] = {}
-            functions.update(OWN_PLUGINS[path])
+            with contextlib.suppress(AttributeError, ImportError, SyntaxError):
+                functions.update(functions_in(kind, path))
     return functions
+
+
+def current_name(kind, name):
+    """Filters such as `ipaddr` moved to ansible.netcommon, and then to ansible.utils. Ansible follows only one move."""
+    if not HAS_ANSIBLE or kind != "filter":
+        return name
+    routes = importlib.import_module("ansible_collections.ansible.builtin")._collection_meta["plugin_routing"]["filter"]
+    target = routes.get(name, {}).get("redirect", name)
+    moved = target.replace("ansible.netcommon.", "ansible.utils.")
+    return moved if moved != target and name not in own_functions(kind) and find_plugin(kind, moved) else name
 
 
 def call_plugin(kind, name, inputs, args, named, variable_names, variables):
     """Applies a filter or test to each input, or runs a lookup. Returns None for an unknown name."""
+    name = current_name(kind, name)
     if not find_plugin(kind, name):
         return None
     if not HAS_ANSIBLE:
         return {"values": [own_functions(kind)[name](value, *args, **named) for value in inputs]}
     inputs, args, named, variables = map(as_data, (inputs, args, named, variables))
     if kind != "lookup":
+        # Filters and tests have no templar, and the check would take quadratic time.
+        DATA.clear()
         code = "value %s %s(*args, **named)" % ("|" if kind == "filter" else "is", name)
         return {"values": evaluate(code, [{"value": value, "args": args, "named": named} for value in inputs])}
-    files = DataLoader()
-    if "playbook_dir" in variables:
-        files.set_basedir(variables["playbook_dir"])
+    files = new_loader(variables.get("playbook_dir"))
     variables = Variables(variable_names, variables)
     try:
         lookup = loader.lookup_loader.get(name, loader=files, templar=template.Templar(loader=files, variables=variables))
@@ -279,15 +296,6 @@ def call_plugin(kind, name, inputs, args, named, variable_names, variables):
     except NeedsVariable as needs:
         return {"needs": needs.args[0]}
     return {"values": [found] if isinstance(found, (str, collections.abc.Mapping)) else list(found or [])}
-
-
-def as_data(value):
-    """Keeps Ansible from rendering the strings in a value. From 2.19 on, it renders only those marked as trusted."""
-    if hasattr(template, "trust_as_template"):
-        return value
-    from ansible.utils.unsafe_proxy import wrap_var
-
-    return wrap_var(value)
 
 
 def evaluate(code, variable_sets):
@@ -304,32 +312,16 @@ def evaluate(code, variable_sets):
     return values
 
 
-def to_json(value):
-    """Converts the values that JSON has no type for."""
-    if isinstance(value, collections.abc.Mapping):
-        return dict(value)
-    if isinstance(value, bytes):
-        return value.decode(errors="replace")
-    if hasattr(value, "isoformat"):
-        return value.isoformat()
-    return list(value) if isinstance(value, collections.abc.Iterable) else str(value)
-
-
-FUNCTIONS = [add_folders, call_plugin, describe, find_collection, find_module, find_plugin]
+FUNCTIONS = [add_folders, call_plugin, describe, find_collection, find_module, find_plugin, function_names]
+FUNCTIONS += [find_action, fork_action, run_vars_plugin, start_vars_plugins]
 
 
 def serve():
     functions = {function.__name__: function for function in FUNCTIONS}
-    for line in REQUESTS:
-        request = json.loads(line)
+    for request in iter(channel.receive, None):
         try:
-            value = functions[request.pop("function")](**request)
-            reply = json.dumps({"Ok": value}, default=to_json, allow_nan=False)
+            channel.send({"Ok": functions[request.pop("function")](**request)})
         except (Exception, SystemExit) as error:
-            is_complete = type(error).__module__.startswith("ansible")
-            reply = json.dumps({"Err": str(error) if is_complete else "%s: %s" % (type(error).__name__, error)})
-        REPLIES.write(reply + "\n")
-        REPLIES.flush()
-
-
-serve()
+            channel.send({"Err": channel.describe_error(error)})
+        if HAS_ANSIBLE:
+            DATA.clear()

@@ -1,20 +1,31 @@
-//! The Python of the operator's machine. One process finds Ansible's modules, and runs filters, tests and lookups. It
+//! The Python of the operator's machine. One process finds Ansible's modules, and runs its plugins. It
 //! starts at the first question, so playbooks that need no Python never start it.
 //!
-//! - `process`, `helper.py`: the process, and the program that it runs.
+//! - `process`, `start.py`, `helper.py`: the process, and the program that it runs.
+//! - `questions`, `channel.py`: the messages of both sides.
 //! - `modules`: finds modules, and packs their files for hosts.
 //! - `plugins`: filters, tests and lookups.
+//! - `actions`, `actions.py`, `connection.py`: action plugins.
+//! - `vars_plugins`, `vars_plugins.py`: vars plugins.
+//! - `own_plugins`: the files of the operator's own plugins.
+//! - `templating.py`: which texts Ansible's templar may evaluate.
 
+mod actions;
 mod modules;
+mod own_plugins;
 mod plugins;
 mod process;
+mod questions;
+mod vars_plugins;
 
+pub use actions::{ActionStep, FoundAction, ModuleKind, ModuleStep, RunningAction, SYNCHRONIZE};
 pub use modules::{FoundModule, MissingModule, ModuleQuery, PackedModule};
 pub use plugins::{PluginCall, PluginKind, PluginReply};
 
+use mesoform_inventory::PluginSettings;
 use process::{Process, interpreters_in};
 use serde::de::DeserializeOwned;
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 use std::fmt;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -37,6 +48,9 @@ struct State {
     /// How many of `folders` the process knows. `None`: it does not know `module_folders` either.
     known_folders: Option<usize>,
     packed: modules::Packed,
+    own: own_plugins::OwnPlugins,
+    input: questions::OperatorInput,
+    login_defaults: Map<String, Value>,
 }
 
 impl Python {
@@ -54,9 +68,12 @@ impl Python {
 
     /// Adds the folder of a playbook or role. As in Ansible, all later tasks can use its modules and plugins.
     pub(crate) fn add_folder(&self, folder: &Path) {
-        let (mut state, folder) = (self.lock(), absolute(folder));
-        if !state.folders.contains(&folder) {
-            state.folders.push(folder);
+        let (mut state, path) = (self.lock(), absolute(folder));
+        if !state.folders.contains(&path) {
+            state.folders.push(path);
+            for kind in PluginSettings::KINDS {
+                state.add_plugins(kind, &folder.join(format!("{kind}_plugins")));
+            }
         }
     }
 
@@ -104,10 +121,10 @@ impl State {
                 texts(&self.module_folders),
             );
             let new = json!({ "folders": folders, "module_folders": module_folders });
-            process.call::<()>("add_folders", new)?;
+            process.call::<()>("add_folders", new, &self.input)?;
             self.known_folders = Some(self.folders.len());
         }
-        process.call(function, arguments)
+        process.call(function, arguments, &self.input)
     }
 }
 

@@ -11,7 +11,7 @@ use std::path::PathBuf;
 const OPTIONAL_ACTION_PLUGINS: &[&str] =
     &["assemble", "command", "copy", "dnf", "unarchive", "uri"];
 
-const NEEDS_ACTION: &str = "it needs an action plugin, which mesoform does not run";
+const NEEDS_ACTION: &str = "these arguments need its action plugin";
 
 /// Paths on this machine, by their name in a package.
 type Files = BTreeMap<String, PathBuf>;
@@ -69,11 +69,7 @@ pub enum MissingModule {
 #[serde(rename_all = "lowercase")]
 enum Reply {
     Module(Box<FoundModule>),
-    /// There is only an action plugin of this name.
-    Action,
-    Missing {
-        collection: Option<String>,
-    },
+    Missing { collection: Option<String> },
 }
 
 /// The modules that tasks have used, so that all hosts get the same files.
@@ -146,7 +142,6 @@ impl State {
         }
         let found = match self.call("find_module", json!(query)).map_err(MissingModule::Unusable)? {
             Reply::Module(found) => *found,
-            Reply::Action => return Err(MissingModule::Unusable(NEEDS_ACTION.to_owned())),
             Reply::Missing { collection: None } => return Err(MissingModule::Unknown),
             Reply::Missing { collection: Some(name) } => {
                 return Err(MissingModule::NoCollection(install_collection(&name)));

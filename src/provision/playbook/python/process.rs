@@ -1,5 +1,6 @@
 //! The Python process that runs `helper.py`.
 
+use super::questions::{OperatorInput, reply_to};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
@@ -10,7 +11,16 @@ use std::process::{Child, Command, Stdio};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, sync_channel};
 use std::time::Duration;
 
-const HELPER: &str = include_str!("helper.py");
+const START: &str = include_str!("start.py");
+const SOURCES: [(&str, &str); 7] = [
+    ("mesoform", ""),
+    ("mesoform.actions", include_str!("actions.py")),
+    ("mesoform.channel", include_str!("channel.py")),
+    ("mesoform.connection", include_str!("connection.py")),
+    ("mesoform.helper", include_str!("helper.py")),
+    ("mesoform.templating", include_str!("templating.py")),
+    ("mesoform.vars_plugins", include_str!("vars_plugins.py")),
+];
 
 /// Lookups may wait for servers, or for the operator to unlock a password store.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(600);
@@ -44,14 +54,18 @@ impl Process {
             has_ansible: bool,
         }
         let mut command = Command::new(interpreter);
-        command.args(["-c", HELPER]).stdin(Stdio::piped()).stdout(Stdio::piped());
+        let sources = Value::from_iter(SOURCES).to_string();
+        command.args(["-c", START, &sources]).stdin(Stdio::piped()).stdout(Stdio::piped());
         let mut child = command.spawn().ok()?;
         let mut lines = BufReader::new(child.stdout.take()?).lines().map_while(Result::ok);
         let (sender, replies) = sync_channel(1);
         let mut process = Self { child, replies, has_ansible: false, has_ended: false };
         let read = move || lines.try_for_each(|line| sender.send(line));
         std::thread::Builder::new().spawn(read).ok()?;
-        process.has_ansible = process.call::<Description>("describe", json!({})).ok()?.has_ansible;
+        process.has_ansible = process
+            .call::<Description>("describe", json!({}), &OperatorInput::default())
+            .ok()?
+            .has_ansible;
         Some(process)
     }
 
@@ -60,13 +74,18 @@ impl Process {
         &mut self,
         function: &str,
         mut arguments: Value,
+        input: &OperatorInput,
     ) -> Result<T, String> {
         arguments["function"] = function.into();
+        reply_to(arguments, |line| self.exchange(line), |question| input.answer(question))
+    }
+
+    fn exchange(&mut self, line: &str) -> Result<String, String> {
         if let Some(input) = &mut self.child.stdin {
             // If the process has ended, the missing reply reports it.
-            drop(input.write_all(format!("{arguments}\n").as_bytes()));
+            drop(input.write_all(line.as_bytes()));
         }
-        let reply = self.replies.recv_timeout(REPLY_TIMEOUT).map_err(|error| {
+        self.replies.recv_timeout(REPLY_TIMEOUT).map_err(|error| {
             self.has_ended = true;
             match error {
                 RecvTimeoutError::Timeout => {
@@ -74,8 +93,7 @@ impl Process {
                 }
                 RecvTimeoutError::Disconnected => "Python ended without a reply".to_owned(),
             }
-        })?;
-        serde_json::from_str(&reply).map_err(|error| format!("invalid reply of Python: {error}"))?
+        })
     }
 }
 

@@ -2,7 +2,7 @@
 //! with each segment (the part of the play that the host runs next).
 
 use super::{Answer, ControllerRequest, FileKind, HostVars};
-use crate::python::Python;
+use crate::python::{Python, RunningAction};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -33,6 +33,9 @@ struct StoredAnswers {
     /// Set only on the operator's machine.
     #[serde(skip)]
     python: Option<Python>,
+    /// The action plugin of the current loop item or attempt.
+    #[serde(skip)]
+    action: Option<Arc<RunningAction>>,
 }
 
 impl Answers {
@@ -44,6 +47,23 @@ impl Answers {
     /// The Python that runs plugins. Hosts have none.
     pub fn python(&self) -> Option<Python> {
         self.lock().python.clone()
+    }
+
+    pub(crate) fn running_action(&self) -> Option<Arc<RunningAction>> {
+        self.lock().action.clone()
+    }
+
+    /// Stores the next step of an action plugin. It may send another content of the same file, or need other packages.
+    pub(crate) fn start_step(&self, action: RunningAction) {
+        let mut cache = self.lock();
+        cache.action = Some(Arc::new(action));
+        cache.answers.retain(|(request, _)| {
+            !matches!(
+                request,
+                ControllerRequest::File { kind: FileKind::File, .. }
+                    | ControllerRequest::PythonArchives(_)
+            )
+        });
     }
 
     /// Returns the cached answer. The answer to an action (a request with side effects) is removed,
@@ -94,6 +114,7 @@ impl Answers {
 
     /// Removes answers that are valid for only one loop item or attempt.
     pub fn end_item(&self) {
+        self.lock().action = None;
         let is_lasting =
             |request: &ControllerRequest| !request.is_volatile() && !request.is_action();
         self.lock().answers.retain(|(request, _)| is_lasting(request));

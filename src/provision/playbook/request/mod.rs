@@ -60,6 +60,8 @@ pub enum ControllerRequest {
         number: usize,
         request: Box<ControllerRequest>,
     },
+    /// Whether an action plugin runs for a task with this action.
+    HasActionPlugin(String),
     /// The description of a module in Python.
     PythonModule(ModuleQuery),
     /// The Python packages that a host lacks, by their digests.

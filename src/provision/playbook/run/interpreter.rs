@@ -232,6 +232,7 @@ impl Interpreter<'_> {
             own_vars: Arc::new(host.of_host()),
             allows_any_condition: common.allows_any_condition,
             can_ask_python: true,
+            replaced_plugins: Arc::clone(&program.replaced_plugins),
             lookup_counts: None,
         };
         Scope::new(host.of_task(task, params, program), context)

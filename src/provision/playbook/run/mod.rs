@@ -49,7 +49,7 @@ pub use controller::Controller;
 pub use cursor::{Cursor, Position, TaskPosition};
 pub use drive::{
     Event, Hosts, Observer, Outcome, PlayKeywords, RunOptions, check_patterns, groups_of, hosts_of,
-    run, tasks_in_order,
+    prepare_plugins, run, tasks_in_order,
 };
 pub use interpreter::interpret;
 pub use report::{Counts, Recap, Report, Status};

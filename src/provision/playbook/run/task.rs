@@ -24,9 +24,12 @@ impl Interpreter<'_> {
     pub(super) fn task_result(
         &self,
         task: &Task,
-        result: Map<String, Value>,
+        mut result: Map<String, Value>,
         has_items: bool,
     ) -> TaskResult {
+        // Action plugins set this field.
+        let is_verbose =
+            result.shift_remove("_ansible_verbose_always").is_some_and(|it| is_truthy(&it));
         let is = |name: &str| result.get(name).is_some_and(is_truthy);
         let status = match (has_failed(&result, has_items), is("skipped"), is("changed")) {
             _ if is("unreachable") => Status::Unreachable,
@@ -39,7 +42,7 @@ impl Interpreter<'_> {
         let is_shown = match task.action.name() {
             "debug" => !has_items && status != Status::Failed,
             "assert" => !has_items && !is_quiet,
-            _ => false,
+            _ => is_verbose && status != Status::Failed,
         };
         TaskResult { status, result, has_items, is_shown }
     }

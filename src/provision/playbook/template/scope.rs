@@ -12,6 +12,7 @@ use super::rendering::Rendering;
 use super::values::{OMIT, defined_parts, from_json, remove_omitted, to_json};
 use super::{EvalError, is_template, lookup_terms, source};
 use crate::Dialect;
+use crate::python::PluginKind;
 use crate::request::{Answer, Answers, ControllerRequest};
 use crate::yaml::{UNSAFE, VAULT};
 use mesoform_inventory::python_literal;
@@ -19,7 +20,7 @@ use minijinja::value::ValueKind;
 use minijinja::{Error, ErrorKind, Value};
 use serde_json::{Map, Value as Json, json};
 use std::borrow::Cow;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::ops::Deref;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
@@ -63,6 +64,8 @@ pub struct TaskContext {
     pub allows_any_condition: bool,
     /// Calls that built-in filters, tests and lookups refuse are passed to Ansible's, on the operator's machine.
     pub can_ask_python: bool,
+    /// The short names of built-in filters, tests and lookups for which the operator's own plugins run.
+    pub replaced_plugins: Arc<BTreeSet<(PluginKind, String)>>,
     /// The number of calls of each lookup so far. `None`: equal calls share one answer.
     pub lookup_counts: Option<Arc<Mutex<BTreeMap<String, usize>>>>,
 }

@@ -1,7 +1,7 @@
 //! Runs playbooks for tests, and records what the command line would print.
 
 use super::hosts::TestHosts;
-use crate::run::{Event, Observer, Report, RunOptions, Status, run};
+use crate::run::{Event, Observer, Report, RunOptions, Status, prepare_plugins, run};
 use crate::{LoadOptions, VarsPrompt, load};
 use mesoform_inventory::{ExtraVars, Inventory};
 use std::collections::VecDeque;
@@ -101,7 +101,7 @@ impl Site {
     fn run_in(
         &self,
         names: &[&str],
-        inventory: Inventory,
+        mut inventory: Inventory,
         options: RunOptions,
         test_hosts: &TestHosts,
         recorder: Recorder,
@@ -109,6 +109,7 @@ impl Site {
         let files: Vec<PathBuf> = names.iter().map(|name| self.path(name)).collect();
         let playbook = load(&files, &options.load);
         let playbook = playbook.unwrap_or_else(|errors| panic!("{errors}"));
+        prepare_plugins(&playbook, &mut inventory, &Default::default(), &options).unwrap();
         let outcome = run(&playbook, inventory, &options, test_hosts, &recorder);
         assert_eq!(outcome.error, None);
         let lines = recorder.lines.into_inner().unwrap();

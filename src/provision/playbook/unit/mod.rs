@@ -16,6 +16,7 @@ mod old_playbooks;
 mod oracle;
 mod order;
 mod plays;
+mod plugins;
 mod python;
 mod remote;
 mod results;

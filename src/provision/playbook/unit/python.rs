@@ -64,13 +64,13 @@ fn site(tasks: &str) -> Site {
         ("module_utils/greetings.py", "WORD = 'hello '\n"),
         (&collection("plugins/modules/count.py"), COUNT),
         (&collection("plugins/modules/paired.py"), COUNT),
-        (&collection("plugins/action/paired.py"), ""),
+        (&collection("plugins/action/paired.py"), "import absent\n"),
         (&collection("plugins/module_utils/numbers.py"), "def double(n): return 2 * n\n"),
         (&collection("plugins/filter/own.py"), FILTERS),
         (&collection("meta/runtime.yml"), "action_groups: {all: [count]}\n"),
         ("roles/counting/meta/main.yml", "collections: [own.tools]\n"),
         ("roles/counting/tasks/main.yml", "- {name: collection, count: {}}\n"),
-        ("action_plugins/paired.py", ""),
+        ("action_plugins/paired.py", "import absent\n"),
         ("filter_plugins/own.py", FILTERS),
         ("test_plugins/own.py", TESTS),
         ("lookup_plugins/echo.py", LOOKUP),
@@ -79,7 +79,7 @@ fn site(tasks: &str) -> Site {
     ])
 }
 
-fn options() -> Option<RunOptions> {
+pub fn options() -> Option<RunOptions> {
     let python = Python::in_folders(vec![programs()?], &[]);
     Some(RunOptions { load: LoadOptions { python, ..LoadOptions::default() }, ..remote() })
 }
@@ -219,9 +219,9 @@ site.yml:8:24: lookup no.such.secret is unknown; install the collection no.such 
     let expected = "\
 site.yml:6:5: there is no module 'coppy'; did you mean 'copy'?
 site.yml:7:5: there is no module 'no.such.tool'; to run it in Python, install the collection no.such (ansible-galaxy collection install no.such)
-site.yml:8:5: the module 'own.tools.paired' cannot run: it needs an action plugin, which mesoform does not run
+site.yml:8:5: the module 'own.tools.paired' cannot run: ModuleNotFoundError: No module named 'absent'
 site.yml:9:5: ping: unsupported parameter for (ping) module: dta; did you mean 'data'?
-site.yml:10:5: the module 'paired' cannot run: it needs an action plugin, which mesoform does not run";
+site.yml:10:5: action_plugins/paired.py: the module 'paired' cannot run: ModuleNotFoundError: No module named 'absent'";
     assert_eq!(errors, expected);
 }
 

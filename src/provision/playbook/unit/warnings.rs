@@ -154,14 +154,14 @@ fn variables_with_reserved_names_are_reported() {
     assert!(port.contains("site.yml:2:10: Ansible reserves the name 'port'"), "{port}");
 }
 
-/// Many public playbooks contain copies of Ansible's Python modules.
+/// Many old playbooks contain copies of Ansible's Python modules.
 #[test]
 fn python_copies_of_modules_are_replaced() {
     let play = "\
 - hosts: all
   gather_facts: no
   tasks:
-  - {name: run, command: echo x}
+  - {name: run, command: echo x, sudo: no}
   - {name: see, debug: {msg: x}}
 ";
     let python = "from ansible.module_utils.basic import AnsibleModule\n";
@@ -172,12 +172,8 @@ fn python_copies_of_modules_are_replaced() {
         ("library/unused.py", python),
     ]);
     let playbook = load(&[site.path("site.yml")], &LoadOptions::default()).unwrap();
-    let [command, debug] = &playbook.warnings[..] else { panic!("{:?}", playbook.warnings) };
-    assert!(
-        command.contains("library/command.py: this module needs Ansible's Python"),
-        "{command}"
-    );
-    assert!(debug.ends_with("mesoform runs its own module 'debug' instead"), "{debug}");
+    let [command] = &playbook.warnings[..] else { panic!("{:?}", playbook.warnings) };
+    assert!(command.ends_with("mesoform runs its own module 'command' instead"), "{command}");
     assert_eq!(site.run("a\n").normalized().text(), "run: a=changed\nsee: a=x\n");
 }
 

@@ -3,6 +3,7 @@
 //! - `module`: modules, with their files.
 //! - `named_module`: tasks whose module is the value of a variable.
 //! - `packages`: runs a loop over a package module as one call of the package manager.
+//! - `plugin`: action plugins.
 //! - `python`: modules that run in Python.
 //! - `routing`: the machine on which a module runs.
 //! - `user`: the user of a task, and how to become this user.
@@ -13,6 +14,7 @@ mod include;
 mod module;
 mod named_module;
 mod packages;
+mod plugin;
 mod python;
 mod routing;
 mod template;
@@ -53,6 +55,9 @@ impl Interpreter<'_> {
     ) -> Result<Fields> {
         if let Some(task) = self.with_named_module(task, at, scope)? {
             return self.run_action(&task, at, scope);
+        }
+        if let Action::Plugin(name) = &task.action {
+            return self.run_plugin(name, task, at, scope);
         }
         let name = task.action.name();
         let is_action = ACTIONS.contains(&name) || INCLUDE_ACTIONS.contains(&name);

@@ -1,6 +1,7 @@
 //! Runs the module of a task, on the task's own host or on its `delegate_to` host.
 
 use super::{Fields, Result, arguments, is_set, to_bool};
+use crate::python::SYNCHRONIZE;
 use crate::run::cursor::TaskPosition;
 use crate::run::interpreter::Interpreter;
 use crate::run::runner::Unreachable;
@@ -37,6 +38,9 @@ impl Interpreter<'_> {
             return self.unless_packages_are_missing(result);
         }
         let args = arguments(task, scope)?;
+        if self.needs_rsync(task, scope, &args)? {
+            return self.run_plugin(SYNCHRONIZE, task, at, scope);
+        }
         let lists_packages = false;
         self.run_module_with(task, at, scope, args, lists_packages)
     }
@@ -171,7 +175,10 @@ impl Interpreter<'_> {
 /// The name by which a worker finds the module.
 fn module_name(action: &Action) -> String {
     match action {
-        Action::Module(name) | Action::Python(name) | Action::Template(name) => name.clone(),
+        Action::Module(name)
+        | Action::Python(name)
+        | Action::Plugin(name)
+        | Action::Template(name) => name.clone(),
         Action::Custom(name) => format!("own:{name}"),
     }
 }
@@ -194,7 +201,7 @@ fn with_mappings_as_text(action: &Action, mut args: Fields) -> Fields {
     args
 }
 
-fn environment(task: &Task, scope: &Arc<Scope>) -> Result<Vec<(String, String)>> {
+pub(super) fn environment(task: &Task, scope: &Arc<Scope>) -> Result<Vec<(String, String)>> {
     let mut all = Map::new();
     for environment in &task.environment {
         let environment = match scope.render(environment) {

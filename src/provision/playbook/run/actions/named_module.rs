@@ -2,9 +2,9 @@
 
 use super::{ACTIONS, INCLUDE_ACTIONS, Result};
 use crate::load::{short_name, split_arguments};
-use crate::run::HostState;
 use crate::run::cursor::TaskPosition;
 use crate::run::interpreter::Interpreter;
+use crate::run::{ControllerRequest, HostState};
 use crate::template::{EvalError, Scope};
 use crate::words::RAW;
 use crate::{Action, Task};
@@ -55,7 +55,12 @@ impl Interpreter<'_> {
         let mut args = task.args.clone();
         let line = args.shift_remove(RAW).map(|line| text_of(&line)).unwrap_or_default();
         args.extend(split_arguments(&line, &module).map_err(EvalError::Failed)?);
-        let action = if is_built_in { Action::Module(module) } else { Action::Python(module) };
+        let has_plugin = self.answer(ControllerRequest::HasActionPlugin(module.clone()))?;
+        let action = match has_plugin.into_typed().map_err(EvalError::Failed)? {
+            true => Action::Plugin(module),
+            false if is_built_in => Action::Module(module),
+            false => Action::Python(module),
+        };
         Ok(Some(Task { action, args, ..task.clone() }))
     }
 }

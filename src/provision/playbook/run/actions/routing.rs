@@ -69,13 +69,15 @@ impl Interpreter<'_> {
     }
 
     /// The target of a task whose modules the host's runner runs. `None` if the task is delegated, or runs locally in a
-    /// remote play, or remotely in a local one.
+    /// remote play, or remotely in a local one, or if an action plugin makes the call.
     pub(super) fn target_of_runner(
         &self,
         task: &Task,
         scope: &Arc<Scope>,
     ) -> Result<Option<Target>> {
-        if self.delegate_host(task, scope)?.is_some() {
+        if self.delegate_host(task, scope)?.is_some()
+            || self.segment.answers.running_action().is_some()
+        {
             return Ok(None);
         }
         let target = self.own_target(task, scope)?;

@@ -3,7 +3,7 @@
 use super::Controller;
 use crate::run::{Answer, Answers, ControllerRequest, FileKind, tasks_in_order};
 use crate::template::{Scope, TaskContext, is_template};
-use crate::{Program, Task};
+use crate::{Action, Program, Task};
 use mesoform_modules::text_of;
 use serde_json::{Map, Value};
 
@@ -58,6 +58,7 @@ impl Controller<'_> {
 fn files_may_change_during(task: &Task) -> bool {
     let is_remote = |name: &Value| matches!(text_of(name).as_str(), "ssh" | "smart");
     matches!(task.action.name(), "fetch" | "include_role" | "include_tasks" | "pause")
+        || matches!(task.action, Action::Plugin(_))
         || task.settings.contains_key("delegate_to")
         || task.settings.get("connection").is_some_and(|name| !is_remote(name))
         || task.vars.iter().any(|vars| vars.contains_key("ansible_connection"))

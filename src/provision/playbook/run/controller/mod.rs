@@ -5,9 +5,12 @@ mod expected_files;
 
 use super::{Answer, ControllerRequest};
 use crate::Program;
-use crate::load::{LoadOptions, add_included_role, add_included_tasks, files_below, read_vars};
+use crate::load::{
+    LoadOptions, add_included_role, add_included_tasks, files_below, is_supported, read_vars,
+};
 use crate::local::{LocalMachine, MAX_DEPTH};
 use crate::paths::expanded;
+use crate::python::MissingModule;
 use mesoform_modules::{Pattern, text_of, to_bool};
 use serde_json::{Map, Value, json};
 use std::path::{Path, PathBuf};
@@ -62,6 +65,17 @@ impl<'a> Controller<'a> {
             ControllerRequest::Repeated { request, .. } => Ok(self.answer(request)),
             ControllerRequest::Plugin(call) => {
                 Ok(Answer::of_plugin(self.options.python.call_plugin(call)))
+            }
+            ControllerRequest::HasActionPlugin(name) => {
+                let python = &self.options.python;
+                let is_in_collection = || {
+                    !is_supported(name)
+                        && !matches!(
+                            python.find_action(name, &[]),
+                            Ok(None) | Err(MissingModule::NoAnsible(_))
+                        )
+                };
+                Ok(Answer::Value(json!(python.own_action(name).is_some() || is_in_collection())))
             }
             ControllerRequest::PythonModule(query) => {
                 Ok(Answer::Value(json!(self.options.python.pack_module(query))))

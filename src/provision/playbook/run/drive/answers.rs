@@ -154,7 +154,13 @@ impl Run<'_> {
         }
         let variables = HostVariables { state: &state, common: &common, inventory: &vars };
         let layers = variables.of_task(task_definition, params, &program);
-        let context = TaskContext { dialect: program.dialect, task, ..TaskContext::default() };
+        let replaced_plugins = Arc::clone(&program.replaced_plugins);
+        let context = TaskContext {
+            dialect: program.dialect,
+            task,
+            replaced_plugins,
+            ..TaskContext::default()
+        };
         let answer = |request: &ControllerRequest| match request {
             ControllerRequest::HostVars { host } => {
                 Answer::HostVars(self.host_vars(hosts, facts).remove(host))
@@ -189,6 +195,13 @@ impl Run<'_> {
                 }
                 host_facts.set.extend(vars);
                 Ok(json!({ "changed": false, "_ansible_delegated_vars": delegated }))
+            }
+            "add_facts" => {
+                let host =
+                    facts.entry(args.get("host").map(text_of).unwrap_or_default()).or_default();
+                let new = args.get("facts").and_then(Value::as_object).map(fact_vars);
+                add_facts(&mut host.from_modules, new.unwrap_or_default());
+                Ok(json!({}))
             }
             "pause" => self.pause(args),
             // The only other action is `clear_host_errors`, which `BatchRun::answer` carries out.

@@ -6,6 +6,7 @@ use super::batch::{BatchHost, HostRunner, STACK_SIZE, Slots};
 use super::includes::rank_included_files;
 use super::steps::ConfirmedTasks;
 use super::variables::{HOSTS_OF_PLAY, group_names, inventory_vars};
+use crate::python::SYNCHRONIZE;
 use crate::run::facts::{add_facts, fact_vars};
 use crate::run::{
     AllHostVars, Answer, BatchScheduler, Controller, ControllerRequest, FatalError, HostAction,
@@ -20,6 +21,7 @@ use std::sync::Arc;
 /// concurrently. Other delegated calls run sequentially, since they may change the same file.
 const SLOW_MODULES: &[&str] = &[
     FETCH_MODULE,
+    SYNCHRONIZE,
     "command",
     "expect",
     "get_url",

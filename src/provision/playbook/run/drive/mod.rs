@@ -2,6 +2,7 @@
 //!
 //! - `interface`: the options, traits and events for the command line.
 //! - `play_keywords`: the keywords of a play, such as `hosts`.
+//! - `plugins`: runs vars plugins, and refuses plugins that do not run.
 //! - `selection`: the hosts and tasks of a play.
 //! - `variables`: the variables of a host that are known before its tasks run.
 //! - `additions`: hosts, groups and facts that tasks add.
@@ -19,6 +20,7 @@ mod connection;
 mod includes;
 mod interface;
 mod play_keywords;
+mod plugins;
 mod selection;
 mod steps;
 mod variables;
@@ -26,6 +28,7 @@ mod variables;
 pub use additions::groups_of;
 pub use interface::{Event, Hosts, Observer, Outcome, RunOptions};
 pub use play_keywords::PlayKeywords;
+pub use plugins::prepare_plugins;
 pub use selection::{check_patterns, hosts_of, tasks_in_order};
 
 use super::batch_scheduler::Limits;

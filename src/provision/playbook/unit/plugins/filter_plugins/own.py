@@ -1,0 +1,6 @@
+FILTERS = dict(described=lambda value: [ascii(value), value], b64encode=lambda value: "own")
+
+
+class FilterModule:
+    def filters(self):
+        return FILTERS

@@ -1,0 +1,1 @@
+{of_all: file, of_group: file}
