@@ -17,6 +17,7 @@ mod plugins;
 mod process;
 mod questions;
 mod vars_plugins;
+mod version;
 
 pub use actions::{ActionStep, FoundAction, ModuleKind, ModuleStep, RunningAction, SYNCHRONIZE};
 pub use modules::{FoundModule, MissingModule, ModuleQuery, PackedModule};

@@ -18,6 +18,7 @@ mod order;
 mod plays;
 mod plugins;
 mod python;
+mod python_modules;
 mod remote;
 mod results;
 mod roles;
