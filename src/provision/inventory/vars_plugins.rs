@@ -51,9 +51,15 @@ impl Inventory {
             self.sources.files.extend(at_task.iter().map(read));
         }
         diagnostics.into_result()?;
+        self.vars_plugins = Some(plugins);
         self.merge_again(&early);
         self.decrypt_values();
         self.read_localhost_vars()
+    }
+
+    /// What [`Self::run_vars_plugins`] was called with.
+    pub fn vars_plugins(&self) -> Option<Arc<dyn VarsPlugins>> {
+        self.vars_plugins.clone()
     }
 
     /// `early` has the variables of the stage `inventory`, which count as those of the inventory itself.
@@ -75,7 +81,7 @@ impl Inventory {
 
     fn for_plugins(&self) -> Value {
         let values = |vars: &Vars| -> Value {
-            vars.iter().map(|(name, var)| (&**name, var.value.clone())).collect()
+            vars.iter().map(|(name, var)| (&**name, var.stored().clone())).collect()
         };
         let group = |group: &GroupData| {
             let children: Vec<_> = group.children.iter().map(|id| &self.groups[*id].name).collect();

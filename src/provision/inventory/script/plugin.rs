@@ -1,6 +1,6 @@
 //! Inventory plugins, which `ansible-inventory` runs.
 
-use super::process;
+use super::{json, process};
 use crate::var::{UNSAFE, is_template};
 use crate::{ExtraVars, Value, VaultPasswords};
 use serde_json::Map;
@@ -38,7 +38,7 @@ pub(crate) fn run_plugin(
         let vars: Map<_, _> =
             extra.iter().map(|(name, var)| (name.into(), var.value.clone())).collect();
         let mut vars_file = tempfile::NamedTempFile::new()?;
-        vars_file.write_all(mesoform_value::stored::plain(&vars.into()).to_string().as_bytes())?;
+        vars_file.write_all(Value::Object(vars).to_string().as_bytes())?;
         command.arg(format!("--extra-vars=@{}", vars_file.path().display()));
         let (input, mut writer) = io::pipe()?;
         if let Some(password) = password_of(file, vault) {
@@ -61,7 +61,7 @@ pub(crate) fn run_plugin(
     }
     // Plugins may print before the result, whose first line is a single brace.
     let start = ended.output.windows(3).rposition(|bytes| bytes == b"\n{\n").unwrap_or(0);
-    let mut groups: Map<String, Value> = serde_json::from_slice(&ended.output[start..])
+    let mut groups = json::read(&ended.output[start..])
         .map_err(|error| format!("the output of {PROGRAM} is not JSON: {error}"))?;
     groups.values_mut().for_each(remove_needless_marks);
     Ok(groups)

@@ -64,7 +64,7 @@ impl VarFiles {
             }
         };
         let var = |(name, value): (String, Value)| {
-            (name.into(), Arc::new(Var::new(value, origin.clone())))
+            (name.into(), Arc::new(Var::from_stored(value, origin.clone())))
         };
         let mut found = found.into_iter().map(|vars| vars.into_iter().map(var).collect::<Vars>());
         self.groups.extend(groups.iter().map(ToString::to_string).zip(&mut found));

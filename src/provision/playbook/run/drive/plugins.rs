@@ -28,8 +28,8 @@ pub fn prepare_plugins(
     playbook.plays.iter().try_for_each(|play| check_play(play, playbook, inventory, options))
 }
 
-/// Runs the vars plugins for a newly loaded inventory, and tells other plugins its texts and connection defaults.
-pub(super) fn share_inventory(
+/// Runs the vars plugins, and tells other plugins the inventory's texts and the defaults of connections.
+fn share_inventory(
     inventory: &mut Inventory,
     sources: &LoadOptions,
     options: &RunOptions,
