@@ -28,8 +28,8 @@ pub(crate) fn run_plugin(
     vault: &VaultPasswords,
 ) -> Result<Map<String, Value>, String> {
     let mut command = Command::new(PROGRAM);
-    // `--export` leaves the variables of groups with their groups.
-    command.args(["--list", "--export", "-i"]).arg(file).envs(ENVIRONMENT);
+    // `--export` leaves the variables of groups with their groups. Without `--output`, 2.22 masks decrypted texts.
+    command.args(["--list", "--export", "--output=/dev/stdout", "-i"]).arg(file).envs(ENVIRONMENT);
     if let Some(folder) = playbook_dir {
         command.arg("--playbook-dir").arg(folder);
     }
@@ -59,9 +59,11 @@ pub(crate) fn run_plugin(
     if !ended.status.success() {
         return Err(first_cause(&String::from_utf8_lossy(&ended.stderr)));
     }
-    // Plugins may print before the result, whose first line is a single brace.
-    let start = ended.output.windows(3).rposition(|bytes| bytes == b"\n{\n").unwrap_or(0);
-    let mut groups = json::read(&ended.output[start..])
+    // Plugins may print, too. The result begins and ends with a brace at the start of a line.
+    let output = String::from_utf8_lossy(&ended.output);
+    let output = &output[output.rfind("\n{\n").unwrap_or(0)..];
+    let output = output.split_inclusive("\n}").next().unwrap_or_default();
+    let mut groups = json::read(output.as_bytes())
         .map_err(|error| format!("the output of {PROGRAM} is not JSON: {error}"))?;
     groups.values_mut().for_each(remove_needless_marks);
     Ok(groups)

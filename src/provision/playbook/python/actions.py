@@ -24,7 +24,9 @@ from mesoform.connection import redirect, request, unsupported
 from mesoform.templating import HAS_TRUST, as_data, as_template, map_texts, new_loader
 
 ACCEPT_TIMEOUT = 60
-LOGIN = ("remote_addr", "remote_user", "port", "private_key_file", "connection", "become", "become_user", "become_method")
+# Attributes of `PlayContext`, with their defaults.
+LOGIN = dict.fromkeys(("remote_addr", "remote_user", "port", "private_key_file"))
+LOGIN.update(connection="ssh", become=False, become_user="root", become_method="sudo")
 
 CHILDREN = []
 
@@ -123,14 +125,13 @@ def new_connection(call, task, templar):
     def rendered(names):
         return {name: templar.template(variables[name]) for name in names if name in variables}
 
-    for attribute in LOGIN:
+    for attribute, default in LOGIN.items():
         names = constants.MAGIC_VARIABLE_MAPPING[attribute]
         values = [*rendered(names).values(), call.keywords.get(attribute), *map(call.login_defaults.get, names)]
-        for value in [value for value in values if value is not None][:1]:
-            setattr(context, attribute, value)
+        setattr(context, attribute, next((value for value in values if value is not None), default))
     context.remote_addr = context.remote_addr or host
     context.check_mode, context.diff, context.no_log = task.check_mode, task.diff, task.no_log
-    context.become = boolean(context.become or False)
+    context.become = boolean(context.become)
     is_local = call.is_local if is_own_host else context.connection.endswith("local")
     context.connection = "local" if is_local else "ssh"
     if is_local:
@@ -143,7 +144,7 @@ def new_connection(call, task, templar):
     if context.become:
         # Only its user is read: mesoform applies the task's method.
         connection.set_become_plugin(loader.become_loader.get("sudo"))
-        connection.become.set_options(direct={"become_user": context.become_user or "root"})
+        connection.become.set_options(direct={"become_user": context.become_user})
     redirect(connection)
     return connection, context
 
