@@ -149,6 +149,11 @@ impl Rig {
         self.host_on(&base::cloud_image(), name)
     }
 
+    /// Same as [`Self::cloud_host`], with the cloud-init of Debian 13.
+    pub fn current_cloud_host(&self, name: &str) -> Host {
+        self.host_on(&base::output_path("tests/oracles/cloud_init.sh", &[]), name)
+    }
+
     /// Boots a host with Python, its library for apt, and ufw, firewalld and iptables, which are switched off.
     pub fn server_host(&self, name: &str) -> Host {
         let host = self.host_on(&base::output_path("tests/rig/server", &[]), name);

@@ -25,14 +25,36 @@ const NO_DEFAULT_MODULES: &str =
 #[test]
 fn as_cloud_init_does_long() {
     let Some(rig) = Rig::new("as_cloud_init_does") else { return };
-    let rules = rules();
+    compare_documents(&rig, Rig::cloud_host, &[folder()]);
+}
+
+#[test]
+fn as_current_cloud_init_does_long() {
+    let Some(rig) = Rig::new("as_current_cloud_init_does") else { return };
+    let new_host = |rig: &Rig, name: &str| {
+        let host = rig.current_cloud_host(name);
+        // Some defaults depend on the release of the distribution.
+        replace_in_file(&host, "usr/lib/os-release", "bookworm", "trixie");
+        host
+    };
+    compare_documents(&rig, new_host, &[folder(), folder().join("current")]);
+}
+
+fn replace_in_file(host: &Host, path: &str, old: &str, new: &str) {
+    let file = host.root().join(path);
+    fs::write(&file, fs::read_to_string(&file).unwrap().replace(old, new)).unwrap();
+}
+
+/// Each of the folders has documents and a `differences.txt`.
+fn compare_documents(rig: &Rig, new_host: fn(&Rig, &str) -> Host, folders: &[PathBuf]) {
+    let rules: Vec<_> = folders.iter().flat_map(|folder| rules(folder)).collect();
     let repository = Repository::create(rig.dir().join("repository"), "127.0.0.1".to_owned());
     let mut failures = Vec::new();
-    for (number, document) in documents().iter().enumerate() {
+    for (number, document) in documents(folders).iter().enumerate() {
         let name = document.file_stem().unwrap().to_string_lossy().into_owned();
         let text = repository.insert_files(&fs::read_to_string(document).unwrap());
         let [cloud_init, mesoform] =
-            ["c", "m"].map(|side| create_host(&rig, &format!("{side}{number}")));
+            ["c", "m"].map(|side| prepare(new_host(rig, &format!("{side}{number}")), &text));
         write_user_data(&cloud_init, &text);
         let output = cloud_init.run_in_root(&["python3", "-c", STAGES]);
         let mesoform_run = apply(&mesoform, &text);
@@ -80,14 +102,19 @@ fn folder() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("oracles/cloud_config")
 }
 
-/// All documents, or the one in `MESOFORM_DOCUMENT`.
-fn documents() -> Vec<PathBuf> {
+/// All documents, or those in `MESOFORM_DOCUMENT`, separated by commas.
+fn documents(folders: &[PathBuf]) -> Vec<PathBuf> {
     let wanted = std::env::var("MESOFORM_DOCUMENT").ok();
-    let entries = fs::read_dir(folder()).unwrap().map(|entry| entry.unwrap().path());
+    let entries = folders
+        .iter()
+        .flat_map(|folder| fs::read_dir(folder).unwrap())
+        .map(|entry| entry.unwrap().path());
     let mut all: Vec<PathBuf> = entries
-        .filter(|path| path.extension().is_some_and(|ending| ending == "yaml"))
+        .filter(|path| path.extension().is_some_and(|ending| ending != "txt"))
         .filter(|path| {
-            wanted.as_ref().is_none_or(|name| path.file_stem().unwrap() == name.as_str())
+            wanted
+                .as_ref()
+                .is_none_or(|names| names.split(',').any(|name| path.file_stem().unwrap() == name))
         })
         .collect();
     all.sort();
@@ -95,8 +122,11 @@ fn documents() -> Vec<PathBuf> {
     all
 }
 
-fn create_host(rig: &Rig, name: &str) -> Host {
-    let host = rig.cloud_host(name);
+fn prepare(host: Host, document: &str) -> Host {
+    // Debian's settings have the key `apt`, beside which cloud-init ignores the old keys. Ubuntu's lack it.
+    if document.contains("\napt_sources:") {
+        replace_in_file(&host, "etc/cloud/cloud.cfg", "\napt:", "\nunused:");
+    }
     host.stub_system_programs();
     let put = |path: &str, text: &str| {
         let file = host.root().join(path);
@@ -156,8 +186,8 @@ struct Rule {
     comparison: String,
 }
 
-fn rules() -> Vec<Rule> {
-    let text = fs::read_to_string(folder().join("differences.txt")).unwrap();
+fn rules(folder: &Path) -> Vec<Rule> {
+    let text = fs::read_to_string(folder.join("differences.txt")).unwrap();
     let lines = text.lines().filter(|line| !line.starts_with('#') && !line.is_empty());
     let rule = |line: &str| {
         let parts: Vec<&str> = line.splitn(3, "  ").collect();
@@ -256,6 +286,10 @@ fn content(bytes: &[u8], rules: &[&str]) -> String {
                 .collect();
         } else if let Some(letters) = rule.strip_prefix("TEXT:") {
             text = text.replace(&letters.replace("\\s", " "), "");
+        } else if *rule == "NO_COMMENTS" {
+            let lines =
+                text.lines().filter(|line| !line.trim().is_empty() && !line.starts_with('#'));
+            text = lines.collect::<Vec<_>>().join("\n");
         } else if *rule == "SORTED" {
             let mut lines: Vec<&str> = text.lines().collect();
             lines.sort_unstable();

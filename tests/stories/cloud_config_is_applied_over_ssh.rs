@@ -111,3 +111,50 @@ fn cloud_config_is_applied_over_ssh() {
     h2.kill();
     push(&[]).expect_unreachable();
 }
+
+#[test]
+fn user_data_with_several_parts_is_applied_long() {
+    let Some(rig) = Rig::with_binary("user_data_with_several_parts") else { return };
+    let [host] = rig.hosts(["h1"]);
+    rig.write_inventory("");
+    let push = |text: &str| {
+        fs::write(rig.dir().join("user-data"), text).unwrap();
+        rig.mesoform(&["push", "user-data", "-i", "cluster.ini"])
+    };
+    let take_order =
+        || host.run("cat /srv/order | xargs; rm -f /srv/order; sync").text().to_owned();
+    let order_of_a_boot = || {
+        host.run("sync").expect_success();
+        host.kill();
+        host.boot();
+        host.run("systemctl is-system-running --wait");
+        take_order()
+    };
+    let parts = include_str!("../oracles/cloud_config/parts.mime");
+    // The form that Terraform writes by default.
+    fs::write(host.root().join("srv/parts"), parts).unwrap();
+    push(&host.run("gzip </srv/parts | base64").stdout).expect_success();
+    push(parts).expect_output("0 changes");
+    assert_eq!(
+        take_order(),
+        "first hook second hook bootcmd once boot instance dir_ab.sh é part-003 one debian z"
+    );
+    assert_eq!(order_of_a_boot(), "first hook second hook bootcmd boot");
+
+    push("## template: jinja\n#!/bin/sh\necho {{ v1.region }}\n")
+        .expect_problem()
+        .expect_output("v1.region");
+    push("#!/usr/bin/python3\n").expect_problem().expect_output("the interpreter");
+
+    // The host itself stands in for Launchpad.
+    fs::copy(rig.key().with_extension("pub"), host.root().join("srv/ann")).unwrap();
+    fs::write(host.root().join("etc/ssh/ssh_import_id"), r#"{"URL": "http://127.0.0.1:81/%s"}"#)
+        .unwrap();
+    host.run("systemd-run -q -p Type=forking busybox httpd -p 127.0.0.1:81 -h /srv")
+        .expect_success();
+    push("#cloud-config\nsystem_info: {default_user: {name: web}}\nssh_import_id: [ann]\ndebug: true\n")
+        .expect_success()
+        .expect_output("user-data:4: debug has no effect");
+    host.ssh("web", "sudo id -un").expect_output("root");
+    assert_eq!(order_of_a_boot(), "");
+}

@@ -25,7 +25,7 @@ pub struct ApplyArgs {
 
 #[derive(Debug, Args)]
 pub struct PushArgs {
-    /// The document, a #cloud-config; `-` for standard input
+    /// A #cloud-config, a script, or MIME parts; `-` for standard input
     #[arg(value_name = "FILE")]
     pub document: PathBuf,
     #[command(flatten)]

@@ -2,9 +2,9 @@ use super::play;
 use crate::cli::{ApplyArgs, DocumentOptions, OutputFormat};
 use crate::exit::{CommandError, Exit};
 use crate::render::{self, count};
-use anyhow::{Context as _, bail};
+use anyhow::{Context as _, anyhow, bail};
 use mesoform_apply::DocumentExecutor as _;
-use mesoform_cloudinit::{CloudConfigExecutor, Document, MAX_DOCUMENT_SIZE};
+use mesoform_cloudinit::{CloudConfigExecutor, Document, MAX_DOCUMENT_SIZE, unpack};
 use mesoform_cluster::{RunError, RunEvent, RunObserver};
 use mesoform_inventory::decode_text;
 use mesoform_plan::{DocumentRequest, Event, Outcome, Secret};
@@ -34,7 +34,7 @@ pub fn run(args: ApplyArgs) -> anyhow::Result<Exit> {
     Ok(Exit::Success)
 }
 
-/// Reads and checks a `#cloud-config` document before anything is changed.
+/// Reads and checks user data before anything is changed.
 ///
 /// # Errors
 /// The file cannot be read, or the document has errors.
@@ -47,16 +47,11 @@ pub fn read_document(file: &Path, options: DocumentOptions) -> anyhow::Result<Do
         }
     };
     let bytes = bytes.with_context(|| format!("cannot read {name}"))?;
-    if bytes.starts_with(&[0x1f, 0x8b]) {
-        bail!("{name}: the document is compressed; unpack it with `gzip -d`");
-    }
-    if bytes.len() > MAX_DOCUMENT_SIZE {
-        bail!("{name}: the document has more than 4 MiB; download the files with runcmd");
-    }
+    let bytes = unpack(bytes).map_err(|mistake| anyhow!("{name}: {mistake}"))?;
     let Some(text) = decode(bytes) else {
         bail!("{name}: the document is not UTF-8 or UTF-16 text; save it as UTF-8")
     };
-    Document::parse(&name, &text)?;
+    Document::check(&name, &text)?;
     let text = Secret::new(text);
     Ok(DocumentRequest { name, text, check: options.check, diff: options.diff })
 }

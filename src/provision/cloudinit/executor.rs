@@ -14,7 +14,7 @@ pub struct CloudConfigExecutor;
 impl DocumentExecutor for CloudConfigExecutor {
     fn execute(&self, request: &DocumentRequest, on_event: &mut dyn FnMut(Event)) -> Outcome {
         let failed = |failure| Outcome::Failed { changed: 0, step: None, failure };
-        let document = match Document::parse(&request.name, request.text.expose()) {
+        let document = match Document::parse(&request.name, request.text.expose(), &LocalReader) {
             Ok(document) => document,
             // Each error contains its own remedy.
             Err(errors) => return failed(Failure::new(&request.name, errors.to_string(), "")),

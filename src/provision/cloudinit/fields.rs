@@ -122,21 +122,38 @@ impl<'a> Fields<'a> {
         }
     }
 
+    /// Warns if `key`, which has no effect, is set.
+    pub fn ignored(&mut self, key: &'static str, remedy: &str) {
+        if let Some(node) = self.node(key) {
+            self.errors.warn(node.line, format!("{} has no effect", self.location_of(key)), remedy);
+        }
+    }
+
     /// Reports the keys that were not read.
     pub fn finish(self) {
-        for entry in
-            self.entries.iter().filter(|entry| !self.known_keys.contains(&entry.key.as_str()))
-        {
+        for (line, location, remedy) in self.unknown_keys() {
+            self.errors.add(line, format!("{location} is unknown"), remedy);
+        }
+    }
+
+    /// Warns about the keys that were not read. Only for mappings of which all keys of cloud-init are read.
+    pub fn finish_with_warnings(self) {
+        for (line, location, remedy) in self.unknown_keys() {
+            self.errors.warn(line, format!("{location} is unknown and has no effect"), remedy);
+        }
+    }
+
+    /// The line, location and remedy of each key that was not read.
+    fn unknown_keys(&self) -> impl Iterator<Item = (usize, String, String)> {
+        let unknown =
+            self.entries.iter().filter(|entry| !self.known_keys.contains(&entry.key.as_str()));
+        unknown.map(|entry| {
             let remedy = match closest_name(&entry.key, self.known_keys.iter().copied()) {
                 Some(word) => format!("did you mean {word}?"),
                 None => "remove it".to_owned(),
             };
-            self.errors.add(
-                entry.line,
-                format!("{} is unknown", self.location_of(&entry.key)),
-                remedy,
-            );
-        }
+            (entry.line, self.location_of(&entry.key), remedy)
+        })
     }
 }
 

@@ -26,6 +26,9 @@ pub struct ApplyContext<'a> {
 /// failed module does not stop the others. The next call retries it. If a module failed, the host
 /// is neither switched off nor restarted.
 pub fn apply(document: &Document, mut context: ApplyContext<'_>) -> Outcome {
+    for warning in &document.warnings {
+        note(&mut context, warning.clone());
+    }
     let mut record = match Record::of(context.reader, &document.id) {
         Ok(record) => record,
         Err(error) => return Outcome::Failed { changed: 0, step: None, failure: error.failure() },
@@ -185,6 +188,10 @@ impl Progress {
     ) -> Result<bool> {
         if let Action::Note(text) = action {
             note(context, text.clone());
+        }
+        // A dry run does not report these files, and without root it cannot read them.
+        if context.options.check && matches!(action, Action::StateFile(_)) {
+            return Ok(false);
         }
         if action.updates_package_lists()
             && self.lists_updated_by.is_some_and(|index| index < module_index)

@@ -1,5 +1,5 @@
-use super::SEARCH_PATH;
 use super::guard::CommandGuard;
+use super::{SEARCH_PATH, STATE_DIR};
 use crate::{CloudInitError, Command, Result};
 use mesoform_apply::{ChildProcess, PackageRunner, PackageStep};
 use mesoform_plan::ResourceKind;
@@ -60,6 +60,13 @@ impl CommandExecutor {
             self.guard = Some(CommandGuard::start().map_err(shell_error)?);
         }
         let mut child = spawn(command, &log).map_err(|error| match error.kind() {
+            io::ErrorKind::NotFound if command.program.starts_with(STATE_DIR) => {
+                CloudInitError::host(
+                    command.title(),
+                    "the interpreter in its first line is not installed on this host",
+                    "add it to packages",
+                )
+            }
             io::ErrorKind::NotFound => CloudInitError::host(
                 command.title(),
                 format!("{} is not installed on this host", command.program),

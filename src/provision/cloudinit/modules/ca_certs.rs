@@ -1,32 +1,35 @@
 use super::package_manager::PackageActions;
 use super::{DeferredStep, Distro, Family, Module};
 use crate::fields::{Fields, text};
-use crate::host::HostReader;
+use crate::host::{HostReader, STATE_DIR};
 use crate::yaml::Value;
 use crate::{Action, CloudInitError, Command, FileAction, Result};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use mesoform_plan::{ChangeKind, ResourceKind};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 /// Lists the trusted files in `/usr/share/ca-certificates`. A leading `!` deselects one.
 const SELECTION: &str = "/etc/ca-certificates.conf";
-const SELECTED_NAME: &str = "cloud-init-ca-certs.crt";
+/// The one file in which cloud-init 22.4 and older releases of mesoform keep all certificates of a document.
+const OLD_NAME: &str = "cloud-init-ca-certs.crt";
 const RED_HAT_DEFAULTS: &str = "/usr/share/pki/ca-trust-source/ca-bundle.trust.p11-kit";
 /// Hooks, such as that for Java's key store, may be slow.
 const TIMEOUT: Duration = Duration::from_secs(600);
 
 struct CaCerts {
     /// Certificates in the PEM format.
-    trusted: String,
+    trusted: Vec<String>,
     removes_defaults: bool,
 }
 
 /// Where a distribution keeps its CAs.
 struct TrustStore {
-    /// The file for the document's certificates.
-    file: &'static str,
+    /// The folder for the document's certificates.
+    folder: &'static str,
+    /// The folder of [`OLD_NAME`].
+    old_folder: &'static str,
     /// Generates `bundle`.
     program: &'static str,
     bundle: &'static str,
@@ -63,7 +66,7 @@ pub fn read(fields: &mut Fields<'_>) -> Option<Box<dyn Module>> {
     }
     fields.finish();
     let has_effect = removes_defaults || !trusted.is_empty();
-    has_effect.then(|| Box::new(CaCerts { trusted: trusted.join("\n"), removes_defaults }) as _)
+    has_effect.then(|| Box::new(CaCerts { trusted, removes_defaults }) as _)
 }
 
 /// Decodes the certificates. `None` if there is none, or if one is damaged, which would make the whole bundle unreadable.
@@ -87,16 +90,21 @@ fn certificates(pem: &str) -> Option<Vec<Vec<u8>>> {
 }
 
 impl TrustStore {
-    fn of(family: Family) -> Result<Self> {
+    fn of(reader: &dyn HostReader, family: Family) -> Result<Self> {
         match family {
             Family::Debian | Family::Alpine => Ok(Self {
-                file: "/usr/share/ca-certificates/cloud-init-ca-certs.crt",
+                folder: "/usr/local/share/ca-certificates",
+                old_folder: "/usr/share/ca-certificates",
                 program: "update-ca-certificates",
                 bundle: "/etc/ssl/certs/ca-certificates.crt",
             }),
-            // cloud-init writes below `/usr`, which is read-only on Fedora CoreOS.
             Family::RedHat => Ok(Self {
-                file: "/etc/pki/ca-trust/source/anchors/cloud-init-ca-certs.crt",
+                // `/usr` is read-only on systems such as Fedora CoreOS.
+                folder: match reader.exists(Path::new("/run/ostree-booted")) {
+                    true => "/etc/pki/ca-trust/source/anchors",
+                    false => "/usr/share/pki/ca-trust-source/anchors",
+                },
+                old_folder: "/etc/pki/ca-trust/source/anchors",
                 program: "update-ca-trust",
                 bundle: "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem",
             }),
@@ -107,22 +115,50 @@ impl TrustStore {
             )),
         }
     }
+
+    /// Numbers begin at 1.
+    fn file(&self, number: usize) -> PathBuf {
+        format!("{}/cloud-init-ca-cert-{number}.crt", self.folder).into()
+    }
+
+    fn old_file(&self) -> PathBuf {
+        Path::new(self.old_folder).join(OLD_NAME)
+    }
 }
 
 impl CaCerts {
+    /// Writes one file for each item, in place of those of the earlier document. The CAs that cloud-init itself has
+    /// written to such files stay trusted.
+    fn files(&self, reader: &dyn HostReader, store: &TrustStore) -> Result<Vec<Action>> {
+        let count_file = Path::new(STATE_DIR).join("ca-count");
+        let own_count = reader
+            .text(&count_file)?
+            .and_then(|text| text.parse::<u16>().ok())
+            .map_or(0, usize::from);
+        let surplus = self.trusted.len() + 1..=own_count;
+        let mut actions: Vec<_> =
+            surplus.map(|number| Action::Remove(store.file(number))).collect();
+        for from in (own_count + 1..=self.trusted.len()).map(|number| store.file(number)) {
+            if reader.text(&from)?.is_some_and(|pem| !self.trusted.contains(&pem)) {
+                actions.push(Action::Rename { to: from.with_extension("first-boot.crt"), from });
+            }
+        }
+        actions
+            .push(Action::StateFile(FileAction::new(count_file, self.trusted.len().to_string())));
+        for (number, pem) in (1..).zip(&self.trusted) {
+            actions.push(Action::File(FileAction::new(store.file(number), pem.as_str())));
+        }
+        actions.push(Action::Remove(store.old_file()));
+        Ok(actions)
+    }
+
     /// The new content of [`SELECTION`].
     fn selection(&self, present: &str) -> String {
-        let adds_file = !self.trusted.is_empty();
         let line = |line: &str| {
-            if adds_file && line.trim_start_matches('!') == SELECTED_NAME {
-                return format!("{SELECTED_NAME}\n");
-            }
             let is_selected = !line.is_empty() && !line.starts_with(['#', '!']);
             format!("{}{line}\n", if is_selected && self.removes_defaults { "!" } else { "" })
         };
-        let text: String = present.lines().map(line).collect();
-        let is_missing = adds_file && !text.lines().any(|line| line == SELECTED_NAME);
-        if is_missing { format!("{text}{SELECTED_NAME}\n") } else { text }
+        present.lines().filter(|line| line.trim_start_matches('!') != OLD_NAME).map(line).collect()
     }
 
     /// Generates the bundle. Does so even without changed files, unless the bundle is known to be right, since the
@@ -134,13 +170,14 @@ impl CaCerts {
         family: Family,
     ) -> Result<Action> {
         // Without `--fresh`, a file with new content keeps the hash links of the old one.
-        let is_replaced = family == Family::Debian && reader.exists(Path::new(store.file));
+        let is_replaced = family == Family::Debian
+            && (reader.exists(&store.file(1)) || reader.exists(&store.old_file()));
         let args: &[&str] = if is_replaced { &["--fresh"] } else { &[] };
         let command = Command::new(ChangeKind::Update, ResourceKind::File, store.bundle);
         let command = command.program(store.program, args).with_timeout(TIMEOUT);
         let bundle = reader.text(Path::new(store.bundle))?.unwrap_or_default();
         let [wanted, present] =
-            [&self.trusted, &bundle].map(|pem| certificates(pem).unwrap_or_default());
+            [self.trusted.join("\n"), bundle].map(|pem| certificates(&pem).unwrap_or_default());
         let is_current = wanted.iter().all(|certificate| present.contains(certificate))
             && (!self.removes_defaults || present.len() == wanted.len());
         Ok(Action::Run(if is_current { command.only_after_changes() } else { command }))
@@ -153,7 +190,7 @@ impl Module for CaCerts {
     }
 
     fn actions(&self, reader: &dyn HostReader) -> Result<Vec<Action>> {
-        let store = TrustStore::of(Distro::of(reader)?.family)?;
+        let store = TrustStore::of(reader, Distro::of(reader)?.family)?;
         let install =
             |packages: PackageActions| packages.provide(reader, store.program, "ca-certificates");
         Ok(PackageActions::of(reader).map(install).unwrap_or_default())
@@ -172,11 +209,8 @@ impl DeferredStep for CaCerts {
 
     fn actions(&self, reader: &dyn HostReader, _: bool) -> Result<Vec<Action>> {
         let family = Distro::of(reader)?.family;
-        let store = TrustStore::of(family)?;
-        let mut actions = Vec::new();
-        if !self.trusted.is_empty() {
-            actions.push(Action::File(FileAction::new(store.file, self.trusted.as_str())));
-        }
+        let store = TrustStore::of(reader, family)?;
+        let mut actions = self.files(reader, &store)?;
         if family != Family::RedHat {
             let present = reader.text(Path::new(SELECTION))?.unwrap_or_default();
             actions.push(Action::File(FileAction::new(SELECTION, self.selection(&present))));

@@ -1,4 +1,4 @@
-//! Provides the program `cloud-init-per` to `bootcmd` and `runcmd`.
+//! Provides the program `cloud-init-per` to commands and scripts.
 
 use crate::host::{SEARCH_PATH, STATE_DIR};
 use crate::{Action, FileAction};

@@ -24,6 +24,12 @@ pub enum Family {
 }
 
 impl Distro {
+    /// Whether this is Debian up to 12 or Ubuntu up to 22.04, whose cloud-init has older defaults.
+    pub fn has_old_defaults(&self) -> bool {
+        ["", "stretch", "buster", "bullseye", "bookworm", "xenial", "bionic", "focal", "jammy"]
+            .contains(&self.codename.as_str())
+    }
+
     /// # Errors
     /// The state of the host cannot be read.
     pub fn of(reader: &dyn HostReader) -> Result<Self> {

@@ -1,6 +1,7 @@
 use super::{Distro, Family, Module};
 use crate::fields::Fields;
 use crate::host::HostReader;
+use crate::user_data::record_renaming;
 use crate::{Action, FileAction, Result};
 use std::path::Path;
 
@@ -83,7 +84,11 @@ impl Module for SetHostname {
         };
         let text = reader.text(Path::new(FILE))?.unwrap_or_default();
         let file = FileAction::new(FILE, with_name(&text, chosen));
-        Ok(vec![Action::File(file), Action::Hostname(chosen.clone())])
+        Ok(vec![
+            Action::File(file),
+            Action::Hostname(chosen.clone()),
+            record_renaming(reader, chosen)?,
+        ])
     }
 }
 

@@ -6,6 +6,7 @@
 
 mod account_plan;
 mod apt;
+mod boot_unit;
 mod bootcmd;
 mod ca_certs;
 mod cloud_init_per;
@@ -20,6 +21,7 @@ mod host_keys;
 mod hostname;
 mod hosts;
 mod incomplete_users;
+mod key_owner;
 mod keys;
 mod layout;
 mod locale;
@@ -36,11 +38,14 @@ mod reboot;
 mod resizefs;
 mod runcmd;
 mod script;
+mod script_parts;
 mod shutdown;
 mod ssh;
+mod ssh_import_id;
 mod sshd;
 mod sudo;
 mod swap;
+mod system_info;
 mod templates;
 mod timezone;
 mod user;
@@ -49,15 +54,16 @@ mod write_files;
 mod yum_repos;
 
 use crate::fields::Fields;
-use crate::host::HostReader;
+use crate::host::{HostReader, STATE_DIR};
+use crate::user_data::Script;
 use crate::{Action, Result};
 
 pub use distro::{Distro, Family};
 
 /// A cloud-init module, with its settings from the document.
 pub trait Module: Send + Sync {
-    /// The name in cloud-init. `record.json` lists completed modules by this name.
-    fn name(&self) -> &'static str;
+    /// The name in cloud-init, or that of a script. `record.json` lists completed modules by this name.
+    fn name(&self) -> &str;
 
     /// The actions for this host, in order. Each is compared with the host again before it is
     /// performed.
@@ -99,15 +105,17 @@ pub trait DeferredStep {
     fn actions(&self, reader: &dyn HostReader, is_check: bool) -> Result<Vec<Action>>;
 }
 
-/// Remedy for keys that need a cloud provider or several documents.
+/// Remedy for keys of modules that only cloud-init has.
 const UNSUPPORTED_REMEDY: &str = "remove it, or use cloud-init itself for this part";
 
 /// Reads all modules, in the order of Debian's `cloud.cfg`: the stages init, config and final.
-pub fn read(fields: &mut Fields<'_>) -> Vec<Box<dyn Module>> {
-    let mut all: Vec<Box<dyn Module>> = Vec::new();
+pub fn read(fields: &mut Fields<'_>, scripts: Vec<Script>) -> Vec<Box<dyn Module>> {
+    let system = system_info::read(fields);
     let files = write_files::read(fields);
     let (write_script, run_script) = runcmd::read(fields);
-    let accounts = users::read(fields);
+    let accounts = users::read(fields, system.default_user);
+    let scripts = script_parts::modules(scripts, run_script, fields.errors);
+    let mut all = scripts.boothooks;
     all.extend(bootcmd::read(fields));
     all.extend(files.early);
     let grow_partitions = growpart::read(fields);
@@ -122,20 +130,24 @@ pub fn read(fields: &mut Fields<'_>) -> Vec<Box<dyn Module>> {
     all.extend(accounts.modules());
     all.extend(host_keys::read(fields));
     all.extend(ssh::read(fields, &accounts));
+    all.extend(ssh_import_id::read(fields, &accounts));
     all.extend(locale::read(fields));
     all.extend(passwords::read(fields, &accounts));
     all.extend(apt::read(fields));
     all.extend(yum_repos::read(fields));
-    all.extend(ntp::read(fields));
+    all.extend(ntp::read(fields, system.ntp_client));
     all.extend(timezone::read(fields));
     all.extend(write_script);
     let (install_packages, reboot) = packages::read(fields).unzip();
     all.extend(install_packages);
     all.extend(files.deferred);
-    all.extend(run_script);
+    all.extend(scripts.last);
     all.extend(final_message::read(fields));
     // Only one module may restart the host; `power_state` has priority.
     all.extend(power_state::read(fields).or(reboot.flatten()));
+    for key in ["output", "debug"] {
+        fields.ignored(key, &format!("commands write to {STATE_DIR}/output.log"));
+    }
     for key in UNSUPPORTED {
         fields.unsupported(key, UNSUPPORTED_REMEDY);
     }
@@ -159,7 +171,7 @@ const OTHER_SYSTEMS: [(&str, &str); 2] = [
 
 /// Keys of cloud-init that are not supported here. They get a specific message instead of
 /// "unknown".
-const UNSUPPORTED: [&str; 51] = [
+const UNSUPPORTED: [&str; 46] = [
     "allow_public_ssh_keys",
     "ansible",
     "apk_repos",
@@ -182,11 +194,8 @@ const UNSUPPORTED: [&str; 51] = [
     "lxd",
     "manage_resolv_conf",
     "mcollective",
-    "merge_how",
-    "merge_type",
     "migrate",
     "no_ssh_fingerprints",
-    "output",
     "phone_home",
     "puppet",
     "random_seed",
@@ -200,11 +209,9 @@ const UNSUPPORTED: [&str; 51] = [
     "spacewalk",
     "ssh",
     "ssh_fp_console_blacklist",
-    "ssh_import_id",
     "ssh_key_console_blacklist",
     "ssh_publish_hostkeys",
     "ssh_quiet_keygen",
-    "system_info",
     "ubuntu_advantage",
     "ubuntu_pro",
     "updates",

@@ -43,17 +43,20 @@ struct Client {
     template_name: String,
 }
 
-pub fn read(fields: &mut Fields<'_>) -> Option<Box<dyn Module>> {
+pub fn read(fields: &mut Fields<'_>, default_client: Option<String>) -> Option<Box<dyn Module>> {
     let node = fields.node_or_null("ntp")?;
-    let mut ntp =
-        Ntp { servers: Vec::new(), pools: Vec::new(), client: None, config: Config::default() };
+    let client = default_client.filter(|client| client != "auto");
+    if client.as_deref().is_some_and(|client| !CLIENTS.contains(&client)) {
+        fields.invalid("system_info", "has an unknown ntp_client", "set it below ntp");
+    }
+    let mut ntp = Ntp { servers: Vec::new(), pools: Vec::new(), client, config: Config::default() };
     if node.value == Value::Null {
         return Some(Box::new(ntp));
     }
     let mut section = Fields::of(node, "ntp", fields.errors)?;
     ntp.servers = hosts(&mut section, "servers");
     ntp.pools = hosts(&mut section, "pools");
-    ntp.client = section.text("ntp_client").filter(|client| client != "auto");
+    ntp.client = section.text("ntp_client").filter(|client| client != "auto").or(ntp.client);
     let enabled = section.flag("enabled").unwrap_or(true);
     if let Some(config) =
         section.node("config").and_then(|n| Fields::of(n, "ntp: config", fields.errors))

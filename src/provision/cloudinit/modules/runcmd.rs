@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 /// Time limit for the whole script; large installations take a while.
-const TIMEOUT: Duration = Duration::from_secs(3600);
+pub const TIMEOUT: Duration = Duration::from_secs(3600);
 
 /// Writes the commands of `runcmd` to a script. As in cloud-init, the script is written in the
 /// config stage and runs in the final stage.

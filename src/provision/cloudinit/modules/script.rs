@@ -46,6 +46,11 @@ fn line(item: &Node, location: &str, errors: &ErrorCollector) -> Option<String> 
     }
 }
 
+/// The value of `INSTANCE_ID` for a script.
+pub fn instance_id(script: &str) -> String {
+    mesoform_plan::sha256_hex(script)[..16].to_owned()
+}
+
 /// The length of a script without its first line, for messages: `2 lines`.
 pub fn describe_length(script: &str) -> String {
     match script.lines().skip(1).filter(|line| !line.trim().is_empty()).count() {

@@ -40,13 +40,7 @@ impl Module for Ssh {
         let mut name = "NONE".to_owned();
         if let Some(user) = &user {
             name = user.name.clone().unwrap_or_default();
-            let present = crate::accounts::Accounts::of(reader)?;
-            let home = match (present.user(&name), &user.homedir) {
-                (Some(present), _) => present.home.clone(),
-                (None, Some(home)) => home.clone(),
-                (None, None) => format!("/home/{name}"),
-            };
-            actions.extend(keys::actions(reader, &name, &home, &self.keys, None)?);
+            actions.extend(keys::actions(reader, &name, &user.home(reader)?, &self.keys, None)?);
         }
         let options = self.options.as_ref();
         let options = options.map(|o| o.replace("$USER", &name).replace("$DISABLE_USER", "root"));

@@ -1,6 +1,9 @@
+use super::key_owner::KeyOwner;
 use super::{Distro, Family};
+use crate::accounts::Accounts;
 use crate::document_error::ErrorCollector;
 use crate::fields::{Fields, texts};
+use crate::host::HostReader;
 use crate::yaml::{Node, Value};
 use crate::{CloudInitError, Result};
 use mesoform_plan::Secret;
@@ -32,6 +35,8 @@ pub struct User {
     /// The sudo rules, which also apply to existing users.
     pub sudo: Option<Vec<String>>,
     pub keys: Vec<String>,
+    /// `ssh_import_id`
+    pub key_owners: Vec<KeyOwner>,
 }
 
 const USERADD_OPTIONS: [(&str, &str); 6] = [
@@ -89,16 +94,23 @@ impl User {
         user.lock_passwd = fields.flag("lock_passwd").unwrap_or(true);
         user.sudo = fields.node_or_null("sudo").map(|n| rules(n, &fields));
         user.keys = super::keys::read(&mut fields);
+        user.key_owners = KeyOwner::read_all(&mut fields);
         if user.no_home && !user.keys.is_empty() {
             let cause = format!("{}: ssh_authorized_keys need a home folder", fields.location);
             fields.errors.add(fields.line, cause, "remove system or no_create_home, or the keys");
         }
         fields.unsupported("snapuser", "create the user with that name");
-        fields.unsupported("ssh_import_id", "write the keys into ssh_authorized_keys");
         fields.unsupported("ssh_redirect_user", "remove the keys of this user");
         fields.unsupported("doas", "write the rules with write_files");
-        fields.finish();
+        fields.finish_with_warnings();
         Some(user)
+    }
+
+    /// The home folder that the user has, or will get.
+    pub fn home(&self, reader: &dyn HostReader) -> Result<String> {
+        let name = self.name.as_deref().unwrap_or_default();
+        let present = Accounts::of(reader)?.user(name).map(|user| user.home.clone());
+        Ok(present.or(self.homedir.clone()).unwrap_or_else(|| format!("/home/{name}")))
     }
 
     /// Adds the distribution's settings for its default user. Settings in the document have
@@ -190,6 +202,8 @@ fn default_user(distro: &Distro) -> Result<DefaultUser> {
     const DEBIAN: &[&str] = &[
         "adm", "audio", "cdrom", "dialout", "dip", "floppy", "netdev", "plugdev", "sudo", "video",
     ];
+    const DEBIAN_13: &[&str] =
+        &["adm", "audio", "cdrom", "dialout", "dip", "floppy", "plugdev", "sudo", "video"];
     const UBUNTU: &[&str] = &[
         "adm", "audio", "cdrom", "dialout", "dip", "floppy", "lxd", "netdev", "plugdev", "sudo",
         "video",
@@ -197,6 +211,9 @@ fn default_user(distro: &Distro) -> Result<DefaultUser> {
     let id = distro.id.as_str();
     let (name, gecos, groups, shell) = match (distro.family, id) {
         (_, "ubuntu") => (id, "Ubuntu".to_owned(), UBUNTU, "/bin/bash"),
+        (_, "debian") if !distro.has_old_defaults() => {
+            (id, "Debian".to_owned(), DEBIAN_13, "/bin/bash")
+        }
         (Family::Debian, _) => ("debian", "Debian".to_owned(), DEBIAN, "/bin/bash"),
         (_, "rhel") => {
             ("cloud-user", "Cloud User".to_owned(), &["adm", "systemd-journal"][..], "/bin/bash")

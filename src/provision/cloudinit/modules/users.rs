@@ -15,30 +15,45 @@ pub struct RequestedAccounts {
     users: Vec<User>,
 }
 
-pub fn read(fields: &mut Fields<'_>) -> RequestedAccounts {
+/// `defaults` is `default_user` of `system_info`.
+pub fn read(fields: &mut Fields<'_>, defaults: Option<&Node>) -> RequestedAccounts {
     let groups = fields.node("groups").map(|node| read_groups(node, fields)).unwrap_or_default();
     let users = fields.node_or_null("users");
     let mut all = match users {
         Some(node) => read_users(node, fields),
         None => Vec::new(),
     };
-    if let Some(node) = fields.node("user") {
-        let default_user = match &node.value {
-            Value::Text(name) => user_with_name(name, node.line, "user", fields),
-            _ => User::read(node, "user", fields.errors),
-        };
-        all.retain(|user| !user.is_default);
-        all.extend(default_user.map(|user| User { is_default: true, ..user }));
-    }
     // Without `users`, cloud-init always creates the default user. This implementation only does so
-    // if the document has keys or a password for it.
-    let has_keys = fields.node("ssh_authorized_keys").is_some();
-    let has_password = fields.node("password").is_some();
-    if users.is_none() && all.is_empty() && (has_keys || has_password) {
+    // if the document has settings for it.
+    let keys = ["ssh_authorized_keys", "ssh_import_id", "password"];
+    if users.is_none()
+        && (defaults.is_some() || keys.into_iter().any(|key| fields.node(key).is_some()))
+    {
         all.push(User::with_name("default"));
+    }
+    let own = fields.node("user");
+    if let Some(user) = read_default_user(own, defaults, fields) {
+        let listed: Vec<_> = all.extract_if(.., |user| user.is_default).collect();
+        if defaults.is_some() && listed.iter().any(|user| *user != User::with_name("default")) {
+            fields.invalid(
+                "users",
+                "has settings for the default user",
+                "move them to system_info",
+            );
+        }
+        match defaults.filter(|_| own.is_none() && listed.is_empty()) {
+            Some(node) => fields.errors.warn(
+                node.line,
+                "system_info: default_user has no effect",
+                "add default to users",
+            ),
+            None => all.push(User { is_default: true, ..user }),
+        }
     }
     // cloud-init creates the default user last, whatever its position in the list.
     all.sort_by_key(|user| user.is_default);
+    // Merged parts often repeat `default`.
+    all.dedup();
     let mut names = BTreeSet::new();
     for user in &all {
         if !names.insert(user.name.clone()) {
@@ -53,7 +68,31 @@ pub fn read(fields: &mut Fields<'_>) -> RequestedAccounts {
     RequestedAccounts { groups, users: all }
 }
 
+/// Reads the key `user`, whose settings have priority over `defaults`.
+fn read_default_user(
+    own: Option<&Node>,
+    defaults: Option<&Node>,
+    fields: &Fields<'_>,
+) -> Option<User> {
+    let Some(own) = own else {
+        return User::read(defaults?, "system_info: default_user", fields.errors);
+    };
+    let mut merged = own.clone();
+    if let Value::Text(_) = own.value {
+        merged = Node::mapping(own.line);
+        merged.set_default("name", own.clone());
+    }
+    if let Some(Value::Map(entries)) = defaults.map(|node| &node.value) {
+        entries.iter().for_each(|entry| merged.set_default(&entry.key, entry.node.clone()));
+    }
+    User::read(&merged, "user", fields.errors)
+}
+
 impl RequestedAccounts {
+    pub fn users(&self) -> &[User] {
+        &self.users
+    }
+
     pub fn modules(&self) -> Vec<Box<dyn Module>> {
         if self.groups.is_empty() && self.users.is_empty() {
             return Vec::new();

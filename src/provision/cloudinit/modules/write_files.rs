@@ -33,6 +33,15 @@ pub fn read(fields: &mut Fields<'_>) -> WriteFilesModules {
         for (number, item) in items(node, "write_files", fields.errors).iter().enumerate() {
             let location = format!("write_files[{number}]");
             if let Some((file, defer)) = read_file(item, location, &mut state, fields.errors) {
+                if file.path.starts_with("/var/lib/cloud/scripts") {
+                    let cause =
+                        format!("{} is written, but only cloud-init runs it", file.path.display());
+                    fields.errors.warn(
+                        item.line,
+                        cause,
+                        "call it from runcmd, or make it a MIME part",
+                    );
+                }
                 if defer { deferred.push(file) } else { early.push(file) }
             }
         }

@@ -116,7 +116,7 @@ fn content_is_appended_once_despite_failures() {
 #[test]
 fn the_record_of_appended_content_is_flushed_at_once() {
     let text = "#cloud-config\nwrite_files: [{path: /etc/log, content: a, append: true}, {path: /etc/b}]\n";
-    let document = Document::parse("d.yaml", text).unwrap();
+    let document = Document::parse("d.yaml", text, &FakeHost::new()).unwrap();
     let host = FakeHost::new();
     let mut unflushed = Vec::new();
     let mut on_event = |event: Event| {

@@ -126,7 +126,7 @@ impl FakeHost {
     }
 
     pub fn apply_as(&self, text: &str, apply_options: ApplyOptions) -> (Vec<String>, Outcome) {
-        let document = Document::parse("d.yaml", text).unwrap();
+        let document = Document::parse("d.yaml", text, self).unwrap();
         let mut changes = Vec::new();
         let mut on_event = |event: Event| match event {
             Event::ChangeDone { change } => {

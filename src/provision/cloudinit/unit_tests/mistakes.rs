@@ -1,7 +1,12 @@
-use crate::Document;
+use super::fake::FakeHost;
+use crate::{Document, DocumentErrors};
+
+fn parse(text: &str) -> Result<Document, DocumentErrors> {
+    Document::parse("d.yaml", text, &FakeHost::new())
+}
 
 pub fn errors(text: &str) -> Vec<String> {
-    let mistakes = Document::parse("d.yaml", text).unwrap_err().to_string();
+    let mistakes = parse(text).unwrap_err().to_string();
     mistakes.lines().map(str::to_owned).collect()
 }
 
@@ -32,7 +37,7 @@ fn all_errors_are_reported_together() {
 fn remedies_list_the_characters_of_valid_names() {
     let accepted = "{hostname: a-b.c_d, users: [{name: a.b_c-d$@e}], \
                     chpasswd: {users: [{name: a.b_c-d$@e, type: text, password: x}]}}";
-    Document::parse("d.yaml", &format!("#cloud-config\n{accepted}\n")).unwrap();
+    parse(&format!("#cloud-config\n{accepted}\n")).unwrap();
     let refused = "{hostname: -a, users: [{name: -a}], \
                    chpasswd: {users: [{name: -a, type: text, password: x}]}}";
     let errors = errors(&format!("#cloud-config\n{refused}\n"));
@@ -47,7 +52,7 @@ fn remedies_list_the_characters_of_valid_names() {
 #[test]
 fn only_plain_passwords_can_contain_a_colon() {
     let document = |password: &str| format!("#cloud-config\nusers: [{{name: web, {password}}}]\n");
-    Document::parse("d.yaml", &document("plain_text_passwd: 'a:b'")).unwrap();
+    parse(&document("plain_text_passwd: 'a:b'")).unwrap();
     for (password, cause) in [
         ("passwd: 'a:b'", "passwd contains a colon"),
         ("hashed_passwd: 'a:b'", "hashed_passwd contains a colon"),
@@ -61,9 +66,9 @@ fn only_plain_passwords_can_contain_a_colon() {
 #[test]
 fn other_formats_and_invalid_yaml_are_refused() {
     let first = |text| errors(text).remove(0);
-    assert!(first("#!/bin/sh\n").contains("this is a script"));
+    assert!(first("#include\nfile:///a\n").contains("text/x-include-url is not supported"));
     assert!(first("hostname: x\n").contains("start the first line with #cloud-config"));
-    assert!(first("## template: jinja\n#cloud-config\n").contains("templates"));
+    assert!(first("## template: jinja\nhostname: x\n").contains("has no header"));
     assert!(first("{\"ignition\": {\"version\": \"3.3.0\"}}\n").contains("for Ignition"));
     assert!(first("# a host\nvariant: fcos\nversion: 1.4.0\n").contains("for Ignition"));
     assert!(first("#cloud-config\na: [\n").contains("correct the YAML syntax"));
@@ -75,7 +80,7 @@ fn other_formats_and_invalid_yaml_are_refused() {
     let deep = format!("#cloud-config\nruncmd: {}{}\n", "[".repeat(5000), "]".repeat(5000));
     assert!(!errors(&deep).is_empty());
     for empty in ["#cloud-config\n", "#cloud-config\n{}\n", "#cloud-config\n---\n# nothing\n"] {
-        assert!(Document::parse("d.yaml", empty).unwrap().modules().is_empty(), "{empty}");
+        assert!(parse(empty).unwrap().modules().is_empty(), "{empty}");
     }
 }
 
@@ -85,7 +90,7 @@ fn modules_run_in_cloud_init_order() {
                 locale: C\nssh_pwauth: no\nntp: ~\nssh_authorized_keys: [ssh-rsa AAAA]\nusers: [default]\nhostname: h\n\
                 manage_etc_hosts: true\nmounts: [[a, /b]]\ngrowpart: {mode: auto}\nfs_setup: [{device: sdb, filesystem: xfs}]\n\
                 write_files: [{path: /a}, {path: /b, defer: true}]\nbootcmd: [c]\n";
-    let document = Document::parse("d.yaml", text).unwrap();
+    let document = parse(text).unwrap();
     let names: Vec<&str> = document.modules().iter().map(|module| module.name()).collect();
     let wanted = [
         "bootcmd",
@@ -164,7 +169,7 @@ fn command_with_a_colon_needs_quotes() {
 fn header_is_found_despite_bom_crlf_blank_line_or_case() {
     for header in ["\u{feff}#cloud-config\n", "\n#cloud-config\n", "\u{feff}\r\n#Cloud-Config \r\n"]
     {
-        let document = Document::parse("d.yaml", &format!("{header}runcmd: [date]\n")).unwrap();
+        let document = parse(&format!("{header}runcmd: [date]\n")).unwrap();
         assert!(document.modules().iter().any(|module| module.name() == "runcmd"), "{header:?}");
     }
 }

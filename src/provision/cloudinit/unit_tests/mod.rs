@@ -8,3 +8,5 @@ mod mistakes;
 mod properties;
 mod repositories;
 mod trust;
+mod user_data;
+mod users;

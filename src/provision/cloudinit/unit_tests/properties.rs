@@ -7,7 +7,7 @@ proptest! {
     /// Parsing never panics.
     #[test]
     fn any_text_does_not_panic(text in "\\PC{0,200}") {
-        drop(Document::parse("d", &format!("#cloud-config\n{text}\n")));
+        drop(Document::check("d", &format!("#cloud-config\n{text}\n")));
     }
 
     /// Random YAML with the structure of a cloud-config causes no panic.
@@ -17,10 +17,16 @@ proptest! {
             "users", "groups", "write_files", "mounts", "swap", "ntp", "runcmd", "bootcmd", "packages",
             "power_state", "growpart", "disk_setup", "fs_setup", "resize_rootfs", "hostname", "locale", "timezone", "ssh_authorized_keys", "user", "chpasswd", "password", "ssh_pwauth",
             "apt", "yum_repos", "ca_certs", "ssh_keys", "final_message",
+            "apt_sources", "apt_mirror", "system_info", "ssh_import_id", "merge_how",
         ]),
         value in "[\\[\\]{}:,a-z0-9 '/-]{0,60}",
     ) {
-        drop(Document::parse("d", &format!("#cloud-config\n{key}: {value}\n")));
+        drop(Document::check("d", &format!("#cloud-config\n{key}: {value}\n")));
+    }
+
+    #[test]
+    fn any_message_does_not_panic(body in "(--b|--|\r|\n|\n\n| |é|=|#!|Content-Transfer-Encoding: quoted-printable){0,30}") {
+        drop(Document::check("d", &format!("Content-Type: multipart/mixed; boundary=b\nMIME-Version: 1.0\n{body}")));
     }
 
     /// Each file gets its content from the document, and a second run changes nothing.

@@ -51,6 +51,13 @@ fn mirror_replaces_the_list_in_either_format() {
             .starts_with("note: ")
     );
     apply(&host, &format!("apt: {{{mirror}}}"));
+    let security = "URIs: http://new/\nSuites: noble-security\nComponents: main universe restricted multiverse\n\
+                    Signed-By: /usr/share/keyrings/ubuntu-archive-keyring.gpg\n";
+    assert!(host.read(UBUNTU_FILE).ends_with(security));
+
+    // A host that was moved to the one-line format keeps it.
+    apply(&host, "apt: {sources_list: deb $MIRROR $RELEASE main}");
+    apply(&host, &format!("apt: {{{mirror}}}"));
     assert!(host.read("/etc/apt/sources.list").contains("deb http://new/ noble-security main"));
     assert_eq!(host.read(UBUNTU_FILE), "");
 
@@ -58,7 +65,17 @@ fn mirror_replaces_the_list_in_either_format() {
         r"## template:jinja\nTypes: deb\nURIs: {{mirror}}\nSuites: {{codename}} noble-updates\n";
     apply(&host, &format!(r#"apt: {{disable_suites: [updates], sources_list: "{list}"}}"#));
     assert_eq!(host.read(UBUNTU_FILE), "Types: deb\nURIs: http://new/\nSuites: noble\n");
-    assert_eq!(host.read("/etc/apt/sources.list"), "");
+    assert_eq!(host.read("/etc/apt/sources.list"), format!("# The sources are in {UBUNTU_FILE}\n"));
+}
+
+#[test]
+fn old_keys_are_applied_unless_there_is_apt() {
+    let host = ubuntu();
+    let keys = "apt_mirror: http://new/\napt_sources: [{source: deb $MIRROR z c}, {source: deb $MIRROR a c}]";
+    assert_eq!(apply(&host, &format!("{keys}\napt: {{}}")).matches("has no effect").count(), 2);
+    apply(&host, keys);
+    let list = host.read("/etc/apt/sources.list.d/cloud_config_sources.list");
+    assert_eq!(list, "deb http://new/ z c\ndeb http://new/ a c\n");
 }
 
 #[test]
@@ -118,7 +135,7 @@ fn yum_repository_without_effect_is_named() {
 fn mistakes_are_reported_with_their_lines() {
     let lines = [
         ("#cloud-config", ""),
-        ("apt_sources: []", "use sources below apt"),
+        ("apt_sources: []", "is an older name of apt: sources"),
         ("apt:", ""),
         ("  proxy: 'http://a\";b'", "proxy is not a URL"),
         ("  primary: [{uri: 'http://a'}]", "arches is missing"),

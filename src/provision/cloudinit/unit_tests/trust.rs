@@ -25,6 +25,23 @@ fn failed_update_of_the_trust_store_is_repeated_before_the_final_message() {
 }
 
 #[test]
+fn certificates_replace_those_of_earlier_documents_but_not_those_of_cloud_init() {
+    let host = FakeHost::new();
+    let old = "/usr/share/ca-certificates/cloud-init-ca-certs.crt";
+    let path = |name| format!("/usr/local/share/ca-certificates/cloud-init-ca-cert-{name}.crt");
+    host.put(old, "of a release");
+    host.put("/etc/ca-certificates.conf", "a.crt\ncloud-init-ca-certs.crt\n");
+    host.put(&path("1"), "of cloud-init");
+    let pem = "-----BEGIN CERTIFICATE-----\nMIEA\n-----END CERTIFICATE-----";
+    for (trusted, second) in [(vec![pem, pem], pem), (vec![pem], "")] {
+        apply(&host, &format!("ca_certs: {{trusted: {trusted:?}}}"));
+        let files = ["1", "2", "1.first-boot"].map(|name| host.read(&path(name)));
+        assert_eq!(files, [pem, second, "of cloud-init"]);
+        assert_eq!([host.read(old), host.read("/etc/ca-certificates.conf")], ["", "a.crt\n"]);
+    }
+}
+
+#[test]
 fn host_keys_that_could_prevent_logins_are_refused() {
     let key =
         PrivateKey::from(Ed25519Keypair::from_seed(&[1; 32])).to_openssh(LineEnding::LF).unwrap();

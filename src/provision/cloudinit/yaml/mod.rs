@@ -14,20 +14,20 @@ use serde_json::{Value as Json, json};
 const BINARY: &str = "!!binary";
 const REMEDY: &str = "correct the YAML syntax";
 
-/// Parses the only document in `text`, and reports errors.
-pub fn document(text: &str, errors: &ErrorCollector) -> Option<Node> {
+/// Parses the only document in `text`, and reports errors. `offset` is added to all lines.
+pub fn document(text: &str, offset: usize, errors: &ErrorCollector) -> Option<Node> {
     let document = match mesoform_yaml::document(text, read_tag) {
         Ok(document) => document?,
         Err(error) => {
-            errors.add(error.at.line, error.cause, REMEDY);
+            errors.add(offset + error.at.line, error.cause, REMEDY);
             return None;
         }
     };
     for Duplicate { key, second, .. } in document.duplicates {
         let remedy = "remove one of them; cloud-init would only use the last one";
-        errors.add(second.line, format!("{key} is defined twice"), remedy);
+        errors.add(offset + second.line, format!("{key} is defined twice"), remedy);
     }
-    Some(node(document.top, errors))
+    Some(node(document.top, offset, errors))
 }
 
 fn read_tag(tag: &str, data: Data) -> Option<Result<Data, String>> {
@@ -37,12 +37,12 @@ fn read_tag(tag: &str, data: Data) -> Option<Result<Data, String>> {
     })
 }
 
-fn node(node: mesoform_yaml::Node, errors: &ErrorCollector) -> Node {
-    let line = node.at.line;
+fn node(node: mesoform_yaml::Node, offset: usize, errors: &ErrorCollector) -> Node {
+    let line = offset + node.at.line;
     let entry = |entry: mesoform_yaml::Entry| Entry {
         key: entry.key,
-        line: entry.at.line,
-        node: self::node(entry.node, errors),
+        line: offset + entry.at.line,
+        node: self::node(entry.node, offset, errors),
     };
     let value = match node.data {
         Data::Plain(Json::Null) => Value::Null,
@@ -59,7 +59,7 @@ fn node(node: mesoform_yaml::Node, errors: &ErrorCollector) -> Node {
         // The object from `read_tag`.
         Data::Plain(marked) => binary(marked[BINARY].as_str().unwrap_or_default(), line, errors),
         Data::List(items) => {
-            Value::List(items.into_iter().map(|item| self::node(item, errors)).collect())
+            Value::List(items.into_iter().map(|item| self::node(item, offset, errors)).collect())
         }
         Data::Map(entries) => Value::Map(entries.into_iter().map(entry).collect()),
     };

@@ -29,6 +29,36 @@ pub enum Value {
 }
 
 impl Node {
+    pub fn mapping(line: usize) -> Self {
+        Self { line, value: Value::Map(Vec::new()) }
+    }
+
+    pub fn text(line: usize, text: &str) -> Self {
+        Self { line, value: Value::Text(text.to_owned()) }
+    }
+
+    /// The value of a key, if this is a mapping.
+    pub fn get(&self, key: &str) -> Option<&Self> {
+        let Value::Map(entries) = &self.value else { return None };
+        entries.iter().find(|entry| entry.key == key).map(|entry| &entry.node)
+    }
+
+    /// Removes a key from a mapping, and returns its value unless that is null.
+    pub fn take(&mut self, key: &str) -> Option<Self> {
+        let Value::Map(entries) = &mut self.value else { return None };
+        let index = entries.iter().position(|entry| entry.key == key)?;
+        Some(entries.remove(index).node).filter(|node| node.value != Value::Null)
+    }
+
+    /// Adds a key to a mapping that lacks it.
+    pub fn set_default(&mut self, key: &str, node: Self) {
+        if self.get(key).is_none()
+            && let Value::Map(entries) = &mut self.value
+        {
+            entries.push(Entry { key: key.to_owned(), line: node.line, node });
+        }
+    }
+
     /// Name of the type for error messages.
     pub fn kind(&self) -> &'static str {
         match self.value {

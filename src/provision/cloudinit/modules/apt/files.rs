@@ -1,6 +1,6 @@
 //! Collects keyrings and lists of sources. Several sources can share a file, which is written once.
 
-use super::entries::is_deb822;
+use super::entries::{is_deb822, parse};
 use super::key::Key;
 use crate::host::{HostReader, STATE_DIR};
 use crate::{Action, FileAction, Result};
@@ -17,6 +17,8 @@ pub struct RepositoryFiles<'a> {
     is_check: bool,
     keyrings: BTreeMap<PathBuf, Vec<Vec<u8>>>,
     lists: BTreeMap<PathBuf, List>,
+    /// A list whose present entries must not stay in use, and the comment that replaces them.
+    pub disabled: Option<(PathBuf, Option<String>)>,
     /// Performed after the files are written.
     pub further_actions: Vec<Action>,
 }
@@ -37,6 +39,7 @@ impl<'a> RepositoryFiles<'a> {
             is_check,
             keyrings: BTreeMap::new(),
             lists: BTreeMap::new(),
+            disabled: None,
             further_actions: Vec::new(),
         }
     }
@@ -80,9 +83,24 @@ impl<'a> RepositoryFiles<'a> {
         self.lists.entry(path).or_default().appended.push(text);
     }
 
+    fn disable_list(&mut self) -> Result<()> {
+        let Some((path, comment)) = self.disabled.take() else { return Ok(()) };
+        if let Some(list) = self.lists.get_mut(&path) {
+            // Only the document's own sources stay in this file.
+            list.start.get_or_insert(comment.unwrap_or_default());
+        } else if !parse(&self.reader.text(&path)?.unwrap_or_default()).is_empty() {
+            let to = format!("{}.disabled", path.display()).into();
+            self.further_actions.push(Action::Rename { from: path.clone(), to });
+            self.further_actions
+                .extend(comment.map(|text| Action::File(FileAction::new(path, text))));
+        }
+        Ok(())
+    }
+
     /// # Errors
     /// The state of the host cannot be read.
-    pub fn into_actions(self) -> Result<Vec<Action>> {
+    pub fn into_actions(mut self) -> Result<Vec<Action>> {
+        self.disable_list()?;
         let keyrings = self.keyrings.into_iter();
         let mut actions: Vec<_> = keyrings
             .map(|(path, keys)| Action::File(FileAction::new(path, keys.concat())))

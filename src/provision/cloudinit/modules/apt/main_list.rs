@@ -5,6 +5,7 @@ use super::files::RepositoryFiles;
 use super::key::TRUSTED_FOLDER;
 use super::mirrors::{Mirrors, deb822_file};
 use crate::fields::Fields;
+use crate::host::HostReader;
 use crate::modules::Distro;
 use crate::modules::placeholders::Values;
 use crate::{Action, CloudInitError, Result};
@@ -47,6 +48,7 @@ impl MainList {
     /// A key cannot be downloaded, or the list cannot be created for this host.
     pub fn add_to(
         &self,
+        reader: &dyn HostReader,
         files: &mut RepositoryFiles<'_>,
         distro: &Distro,
         values: &Values,
@@ -59,10 +61,12 @@ impl MainList {
             return Ok(());
         }
         for (name, key) in self.mirrors.keys() {
-            files.add_key(&Path::new(TRUSTED_FOLDER).join(format!("{name}.gpg")), key)?;
+            files.add_key(Path::new(&key_file(name)), key)?;
         }
-        let template =
-            self.template.clone().map_or_else(|| default_template(distro, values), Ok)?;
+        let template = self
+            .template
+            .clone()
+            .map_or_else(|| self.default_template(reader, distro, values), Ok)?;
         let text = entries::render(LOCATION, &template, values)?;
         let disabled = self
             .disabled_suites
@@ -73,35 +77,69 @@ impl MainList {
             true => (deb822_file(distro), MAIN_FILE.to_owned()),
             false => (MAIN_FILE.to_owned(), deb822_file(distro)),
         };
+        // The list in the other format would keep the old mirrors in use. Ubuntu always has the main file.
+        let comment = (distro.id == "ubuntu" && other == MAIN_FILE)
+            .then(|| format!("# The sources are in {path}\n"));
+        files.disabled = Some((other.into(), comment));
         files.replace(path.into(), entries::without_suites(&text, &disabled));
-        // The list in the other format would keep the old mirrors in use.
-        files
-            .further_actions
-            .push(Action::Rename { to: format!("{other}.disabled").into(), from: other.into() });
         Ok(())
+    }
+
+    /// The suites and components that cloud-init enables.
+    fn default_template(
+        &self,
+        reader: &dyn HostReader,
+        distro: &Distro,
+        values: &Values,
+    ) -> Result<String> {
+        let is_deb822 = uses_deb822(reader, distro);
+        let (kinds, components) = match distro.id.as_str() {
+            "debian" => ("deb deb-src", "main"),
+            "ubuntu" if is_deb822 => ("deb", "main universe restricted multiverse"),
+            "ubuntu" => ("deb", "main restricted universe multiverse"),
+            id => {
+                let cause = format!("there is no default for the distribution {id:?}");
+                return Err(CloudInitError::host(LOCATION, cause, "add it"));
+            }
+        };
+        let has_security = values.contains_key("SECURITY");
+        // The mirrors have no backports for Debian 11.
+        let has_backports = distro.codename != "bullseye";
+        if !is_deb822 {
+            let suites = [
+                Some("$MIRROR $RELEASE"),
+                has_security.then_some("$SECURITY $RELEASE-security"),
+                Some("$MIRROR $RELEASE-updates"),
+                has_backports.then_some("$MIRROR $RELEASE-backports"),
+            ];
+            let lines =
+                |suite| kinds.split(' ').map(move |kind| format!("{kind} {suite} {components}\n"));
+            return Ok(suites.into_iter().flatten().flat_map(lines).collect());
+        }
+        let key_of =
+            |kind: &str| self.mirrors.keys().any(|(name, _)| name == kind).then(|| key_file(kind));
+        let paragraph = |mirror: &str, suites: &str| {
+            let archive_key = format!("/usr/share/keyrings/{}-archive-keyring.gpg", distro.id);
+            let key = key_of(mirror).or(key_of("primary")).unwrap_or(archive_key);
+            format!(
+                "Types: {kinds}\nURIs: ${mirror}\nSuites: {suites}\nComponents: {components}\nSigned-By: {key}\n"
+            )
+        };
+        let backports = if has_backports { " $RELEASE-backports" } else { "" };
+        let mut paragraphs =
+            vec![paragraph("primary", &format!("$RELEASE $RELEASE-updates{backports}"))];
+        paragraphs.extend(has_security.then(|| paragraph("security", "$RELEASE-security")));
+        Ok(paragraphs.join("\n"))
     }
 }
 
-/// The suites and components that cloud-init enables.
-fn default_template(distro: &Distro, values: &Values) -> Result<String> {
-    let (kinds, components): (&[&str], _) = match distro.id.as_str() {
-        "debian" => (&["deb", "deb-src"], "main"),
-        "ubuntu" => (&["deb"], "main restricted universe multiverse"),
-        id => {
-            return Err(CloudInitError::host(
-                LOCATION,
-                format!("there is no default for the distribution {id:?}"),
-                "add it",
-            ));
-        }
-    };
-    let suites = [
-        Some("$MIRROR $RELEASE"),
-        values.contains_key("SECURITY").then_some("$SECURITY $RELEASE-security"),
-        Some("$MIRROR $RELEASE-updates"),
-        // The mirrors have no backports for Debian 11.
-        (distro.codename != "bullseye").then_some("$MIRROR $RELEASE-backports"),
-    ];
-    let lines = |suite| kinds.iter().map(move |kind| format!("{kind} {suite} {components}\n"));
-    Ok(suites.into_iter().flatten().flat_map(lines).collect())
+fn key_file(mirror: &str) -> String {
+    format!("{TRUSTED_FOLDER}/{mirror}.gpg")
+}
+
+/// A host that an earlier document has moved to the one-line format keeps it: its mirror may need a key that
+/// `Signed-By` would exclude.
+fn uses_deb822(reader: &dyn HostReader, distro: &Distro) -> bool {
+    let exists = |ending: &str| reader.exists(Path::new(&(deb822_file(distro) + ending)));
+    exists("") || !(exists(".disabled") || distro.has_old_defaults())
 }

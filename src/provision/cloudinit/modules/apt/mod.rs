@@ -5,6 +5,7 @@ mod files;
 mod key;
 mod main_list;
 mod mirrors;
+mod old_keys;
 mod settings;
 mod source;
 
@@ -18,19 +19,6 @@ use main_list::MainList;
 use settings::Settings;
 use source::Source;
 
-/// Older top-level keys, each with its replacement below `apt`.
-const OLD_KEYS: [(&str, &str); 9] = [
-    ("apt_sources", "sources"),
-    ("apt_mirror", "primary"),
-    ("apt_mirror_search", "primary"),
-    ("apt_proxy", "proxy"),
-    ("apt_http_proxy", "http_proxy"),
-    ("apt_https_proxy", "https_proxy"),
-    ("apt_ftp_proxy", "ftp_proxy"),
-    ("apt_preserve_sources_list", "preserve_sources_list"),
-    ("apt_custom_sources_list", "sources_list"),
-];
-
 struct Apt {
     settings: Settings,
     main_list: MainList,
@@ -38,10 +26,8 @@ struct Apt {
 }
 
 pub fn read(fields: &mut Fields<'_>) -> Option<Box<dyn Module>> {
-    for (old, new) in OLD_KEYS {
-        fields.unsupported(old, &format!("use {new} below apt"));
-    }
-    let mut fields = fields.mapping("apt")?;
+    let section = old_keys::apt_section(fields)?;
+    let mut fields = Fields::of(&section, "apt", fields.errors)?;
     let apt = Apt {
         settings: Settings::read(&mut fields),
         main_list: MainList::read(&mut fields),
@@ -89,7 +75,7 @@ impl DeferredStep for Apt {
         let distro = Distro::of(reader)?;
         let values = self.main_list.mirrors.values(reader, &distro)?;
         let mut files = RepositoryFiles::new(reader, self.settings.proxies(), is_check);
-        self.main_list.add_to(&mut files, &distro, &values)?;
+        self.main_list.add_to(reader, &mut files, &distro, &values)?;
         for source in &self.sources {
             source.add_to(&mut files, &values)?;
         }
