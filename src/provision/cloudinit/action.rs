@@ -49,6 +49,8 @@ pub struct FileAction {
     pub content: Vec<u8>,
     pub mode: u32,
     pub owner: Owner,
+    /// Missing parent folders get the owner of the file, and not root.
+    pub owns_new_folders: bool,
     /// An existing file keeps its mode and owner.
     pub keep_attributes: bool,
     /// If set, the content is appended, unless the [`Record`] lists this id as already appended.
@@ -189,6 +191,7 @@ impl FileAction {
             content,
             mode: 0o644,
             owner: Owner::root(),
+            owns_new_folders: false,
             keep_attributes: false,
             append_id: None,
             may_have_passwords: false,

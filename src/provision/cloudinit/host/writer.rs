@@ -8,6 +8,8 @@ use mesoform_apply::{OwnerIds, RootFs};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
+const ROOT: OwnerIds = OwnerIds { uid: Some(0), gid: Some(0) };
+
 /// Applies actions to a host.
 pub trait HostWriter {
     /// # Errors
@@ -36,9 +38,8 @@ impl LocalWriter {
     pub fn new() -> Result<Self> {
         let tree = RootFs::of_this_machine()?;
         // With a dummy file name, `create_parents` creates STATE_DIR itself.
-        create_parents(&tree, &Path::new(STATE_DIR).join("_"))?;
-        let root = OwnerIds { uid: Some(0), gid: Some(0) };
-        tree.set_mode_and_owner(Path::new(STATE_DIR), 0o700, root)?;
+        create_parents(&tree, &Path::new(STATE_DIR).join("_"), ROOT)?;
+        tree.set_mode_and_owner(Path::new(STATE_DIR), 0o700, ROOT)?;
         let exec = CommandExecutor::new(Path::new(STATE_DIR).join("output.log"));
         Ok(Self { tree, exec, unflushed: BTreeSet::new() })
     }
@@ -49,12 +50,12 @@ impl LocalWriter {
         if is_kernel_file(&path) {
             return std::fs::write(&path, bytes).map_err(CloudInitError::io("writing", path));
         }
-        create_parents(&self.tree, &path)?;
         let status = reader.status(&path)?.filter(|_| file.keep_attributes);
         let owner = match &status {
             Some(status) => OwnerIds { uid: Some(status.uid), gid: Some(status.gid) },
             None => owner_ids(reader, &path, &file.owner)?,
         };
+        create_parents(&self.tree, &path, if file.owns_new_folders { owner } else { ROOT })?;
         let mode = status.map_or(file.mode, |status| status.mode);
         self.tree.write_unflushed(&path, &bytes, mode, owner)?;
         self.unflushed.insert(path);
@@ -68,7 +69,7 @@ impl LocalWriter {
         mode: u32,
         owner: &Owner,
     ) -> Result<()> {
-        create_parents(&self.tree, path)?;
+        create_parents(&self.tree, path, ROOT)?;
         Ok(self.tree.create_folder(path, mode, owner_ids(reader, path, owner)?)?)
     }
 
@@ -77,7 +78,7 @@ impl LocalWriter {
     }
 
     fn link(&self, path: &Path, target: &Path) -> Result<()> {
-        create_parents(&self.tree, path)?;
+        create_parents(&self.tree, path, ROOT)?;
         Ok(self.tree.link(path, target)?)
     }
 }
@@ -106,12 +107,12 @@ impl HostWriter for LocalWriter {
     }
 }
 
-/// Creates the missing parent folders of `path`, owned by root and with mode 0755.
-fn create_parents(tree: &RootFs, path: &Path) -> Result<()> {
+/// Creates the missing parent folders of `path`, with mode 0755.
+fn create_parents(tree: &RootFs, path: &Path, owner: OwnerIds) -> Result<()> {
     let missing: Vec<&Path> =
         path.ancestors().skip(1).take_while(|folder| !folder.exists()).collect();
     for folder in missing.into_iter().rev() {
-        tree.create_folder(folder, 0o755, OwnerIds { uid: Some(0), gid: Some(0) })?;
+        tree.create_folder(folder, 0o755, owner)?;
     }
     Ok(())
 }

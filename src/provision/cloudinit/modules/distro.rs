@@ -30,6 +30,11 @@ impl Distro {
             .contains(&self.codename.as_str())
     }
 
+    /// Whether the distribution has stayed with cloud-init 22.4 or older. Others update it within a release.
+    pub fn has_old_cloud_init(&self) -> bool {
+        self.id == "debian" && self.has_old_defaults()
+    }
+
     /// # Errors
     /// The state of the host cannot be read.
     pub fn of(reader: &dyn HostReader) -> Result<Self> {

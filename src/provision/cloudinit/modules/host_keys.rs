@@ -1,6 +1,6 @@
 //! `ssh_keys`: the host keys of sshd. They are validated in advance, since a host with a damaged key may refuse all logins.
 
-use super::{Module, sshd};
+use super::{Distro, Module, sshd};
 use crate::fields::Fields;
 use crate::host::HostReader;
 use crate::{Action, Command, FileAction, Result};
@@ -135,7 +135,12 @@ impl Module for HostKeys {
     }
 
     fn actions(&self, reader: &dyn HostReader) -> Result<Vec<Action>> {
-        let mut actions: Vec<Action> = self.files().cloned().map(Action::File).collect();
+        let is_old = Distro::of(reader)?.has_old_cloud_init();
+        let action = |file: &FileAction| {
+            let mode = if !is_old && self.public.contains(file) { 0o644 } else { file.mode };
+            Action::File(FileAction { mode, ..file.clone() })
+        };
+        let mut actions: Vec<Action> = self.files().map(action).collect();
         for (file, fingerprint) in &self.private {
             if reader.bytes(&file.path)?.as_ref() != Some(&file.content) {
                 actions.push(Action::Note(format!(

@@ -1,4 +1,4 @@
-use super::Module;
+use super::{Distro, Module};
 use crate::document_error::ErrorCollector;
 use crate::fields::{Fields, items, text};
 use crate::host::HostReader;
@@ -199,7 +199,9 @@ impl Module for WriteFiles {
         self.name
     }
 
-    fn actions(&self, _: &dyn HostReader) -> Result<Vec<Action>> {
-        Ok(self.files.iter().cloned().map(Action::File).collect())
+    fn actions(&self, reader: &dyn HostReader) -> Result<Vec<Action>> {
+        let owns_new_folders = !Distro::of(reader)?.has_old_cloud_init();
+        let action = |file| Action::File(FileAction { owns_new_folders, ..file });
+        Ok(self.files.iter().cloned().map(action).collect())
     }
 }
