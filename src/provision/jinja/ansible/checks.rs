@@ -3,6 +3,7 @@
 use super::arguments::{flag, flag_or, given, if_true, text_of};
 use crate::dispatch::{Filter, Table, Test};
 use crate::environment::Env;
+use crate::evaluate::printed;
 use crate::python;
 use crate::variables::STILL_ENCRYPTED;
 use mesoform_value::{Args, Dict, Error, ErrorKind, Result, Value, text};
@@ -50,6 +51,10 @@ fn to_bool(_: &Env, value: Value, args: Args) -> Result<Value> {
     args.none()?;
     Ok(Value::Bool(match value.as_str() {
         Some(text) => matches!(text.to_lowercase().as_str(), "yes" | "on" | "true" | "1"),
+        // Ansible prints other values in a warning, which reads their items.
+        None if matches!(value, Value::List(_) | Value::Tuple(_) | Value::Dict(_)) => {
+            printed(&value).map(|_| false)?
+        }
         None => value.equals(&1.into())?,
     }))
 }
@@ -98,7 +103,7 @@ fn is_truthy(_: &Env, value: Value, args: Args) -> Result<bool> {
 
 fn is_nan(_: &Env, value: Value, args: Args) -> Result<bool> {
     args.none()?;
-    Ok(value.is_number() && value.require_f64()?.is_nan())
+    Ok((value.is_number() || matches!(value, Value::Empty)) && value.require_f64()?.is_nan())
 }
 
 fn result(env: &Env, value: Value, args: Args) -> Result<Dict> {

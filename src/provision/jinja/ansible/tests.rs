@@ -41,6 +41,14 @@ fn filters_of_collections_are_built_in() {
     }
 }
 
+/// The expected value is from `openssl passwd -5`.
+#[test]
+fn password_hashes_have_the_given_salt() {
+    let hash =
+        evaluate("'Hello world!' | password_hash('sha256', 'saltstring', rounds=5000)", false);
+    assert_eq!(hash.unwrap(), "$5$saltstring$5B8vYYiY.CVt1RlTTf8KbXBH3hsxY/GNooZaBBGWEc5");
+}
+
 #[test]
 fn legacy_dialect_has_the_old_results() {
     for (code, modern, legacy) in [

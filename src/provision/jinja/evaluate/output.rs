@@ -52,6 +52,7 @@ fn finished(value: &Value, depth: usize) -> Result<Value> {
     let inner = |item: &Value| finished(item, deeper(depth)?);
     let is_kept = |item: &Value| !matches!(item, Value::Omit);
     match value {
+        Value::Tuple(named) if named.fields().len() > 2 => Ok(value.clone()),
         Value::List(_) | Value::Tuple(_) => {
             value.items()?.iter().filter(|item| is_kept(item)).map(inner).collect()
         }

@@ -5,7 +5,7 @@ use mesoform_value::{BigInt, Error, Result, Value};
 use num_integer::Integer;
 use num_traits::{Float, ToPrimitive, Zero};
 
-const MAX_DAYS: i128 = 999_999_999;
+pub const MAX_DAYS: i128 = 999_999_999;
 
 /// Arithmetic on dates, times and durations. `None` if the operator does not take these types.
 pub fn operate(operator: Operator, left: &Value, right: &Value) -> Option<Result<Value>> {

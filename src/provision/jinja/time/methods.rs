@@ -1,6 +1,6 @@
 //! Attributes and methods. Templates cannot name the classes, so they call class methods on values: `now().fromtimestamp(0)`.
 
-use super::arithmetic::duration;
+use super::arithmetic::{MAX_DAYS, duration};
 use super::objects::{FIELDS, TimeOfDay, Zone, unsupported};
 use super::{DAY, Moment, SECOND, format, local_offset, offset_micros, strptime};
 use crate::environment::Env;
@@ -39,7 +39,7 @@ pub fn attribute(env: &Env, value: &Value, name: &str) -> Result<Option<Value>> 
         ("min", _) => Moment::from_fields([1, 1, 1, 0, 0, 0, 0], None)?.into(),
         ("resolution", _) => duration(if has_time { 1 } else { DAY })?,
         ("tzinfo", true) => moment.offset.map(Zone).map(Value::object).into(),
-        ("combine" | "timetz" | "utctimetuple", true) | ("fromisocalendar", _) => {
+        ("combine", true) | ("fromisocalendar", _) => {
             return unsupported(value.type_name(), name);
         }
         _ => return Ok(None),
@@ -49,7 +49,8 @@ pub fn attribute(env: &Env, value: &Value, name: &str) -> Result<Option<Value>> 
 fn of_duration(micros: i128, name: &str) -> Result<Option<Value>> {
     Ok(Some(match name {
         "days" => micros.div_euclid(DAY).into(),
-        "max" | "min" => return unsupported("timedelta", name),
+        "max" => duration((MAX_DAYS + 1) * DAY - 1)?,
+        "min" => duration(-MAX_DAYS * DAY)?,
         "microseconds" => micros.rem_euclid(SECOND).into(),
         "resolution" => duration(1)?,
         "seconds" => (micros.rem_euclid(DAY) / SECOND).into(),
@@ -98,7 +99,7 @@ fn date_method(name: &str) -> Option<Method> {
         "strftime" => {
             |env, moment, args| moment.strftime(env, args.bind(["format"], [])?.0[0].require_str()?)
         }
-        "timetuple" => |_, moment, args| plain(args, time_tuple(moment)),
+        "timetuple" => |_, moment, args| plain(args, time_tuple(moment, -1)),
         "today" => |env, _, args| plain(args, in_zone(env, None, None)?),
         "toordinal" => {
             |_, moment, args| plain(args, moment.naive().micros().div_euclid(DAY) + EPOCH_ORDINAL)
@@ -136,13 +137,17 @@ fn time_method(name: &str) -> Option<Method> {
             let ([text, format], []) = args.unnamed()?.bind(["text", "format"], [])?;
             strptime(text.require_str()?, format.require_str()?)
         },
-        "time" => |_, moment, args| plain(args, TimeOfDay::value(moment)),
+        "time" => |_, moment, args| plain(args, TimeOfDay::value(moment.naive())),
         "timestamp" => |env, moment, args| plain(args, seconds(moment.aware(env)?.micros())?),
+        "timetz" => |_, moment, args| plain(args, TimeOfDay::value(moment)),
         "tzname" => |_, moment, args| plain(args, moment.offset.map(format::zone_name)),
         "utcfromtimestamp" => |env, _, args| {
             Ok(Moment::at(env, Some(only(args)?.require_f64()?), Some(Offset::UTC))?.naive().into())
         },
         "utcnow" => |env, _, args| plain(args, Moment::at(env, None, Some(Offset::UTC))?.naive()),
+        "utctimetuple" => |_, moment, args| {
+            plain(args, time_tuple(Moment::from_micros(moment.micros(), None)?, 0))
+        },
         "utcoffset" => |_, moment, args| {
             plain(args, moment.offset.map(offset_micros).map(duration).transpose()?)
         },
@@ -156,7 +161,7 @@ fn in_zone(env: &Env, second: Option<f64>, zone: Option<Value>) -> Result<Value>
     Ok(Value::DateTime(Moment::at(env, second, offset)?.time, offset))
 }
 
-fn time_tuple(moment: Moment) -> Value {
+fn time_tuple(moment: Moment, tm_isdst: i64) -> Value {
     const NAMES: &[&str] = &[
         "tm_year", "tm_mon", "tm_mday", "tm_hour", "tm_min", "tm_sec", "tm_wday", "tm_yday",
         "tm_isdst",
@@ -164,7 +169,7 @@ fn time_tuple(moment: Moment) -> Value {
     let days = [
         moment.time.weekday().to_monday_zero_offset().into(),
         moment.time.day_of_year().into(),
-        -1,
+        tm_isdst,
     ];
     let items: List = moment.fields().into_iter().take(6).chain(days).map(Value::from).collect();
     Value::Tuple(items.with_fields(NAMES))

@@ -50,7 +50,7 @@ impl TimeOfDay {
     pub(super) fn value(moment: Moment) -> Value {
         // The date that Python's `strftime` shows.
         let time = jiff::civil::date(1900, 1, 1).to_datetime(moment.time.time());
-        Value::object(Self(Moment { time, offset: None }))
+        Value::object(Self(Moment { time, ..moment }))
     }
 }
 

@@ -55,7 +55,7 @@ impl Builder<'_> {
         Ok(match value {
             Value::List(list) if !self.seen.insert(list.id()) => self.alias(list.id()),
             Value::Dict(dict) if !self.seen.insert(dict.id()) => self.alias(dict.id()),
-            Value::List(list) | Value::Tuple(list) => Node::List(
+            Value::List(list) | Value::Tuple(list) if list.fields().is_empty() => Node::List(
                 list.id(),
                 value.items()?.iter().map(|item| self.node(item, depth)).collect::<Result<_>>()?,
             ),
