@@ -1,5 +1,6 @@
 //! Conversions that many of Ansible's filters apply to their inputs and arguments.
 
+use crate::evaluate::printed;
 pub use crate::python::{flag, given};
 use mesoform_value::{Args, Error, Result, Value, text};
 
@@ -52,6 +53,14 @@ pub fn require_utf8(text: &str) -> Result<&str> {
             Err(Error::failed("the text has bytes that are not UTF-8; apply b64encode first"))
         }
         None => Ok(text),
+    }
+}
+
+/// Fails on undefined items, where the original reads them only to print the value in a message.
+pub fn read_items(value: &Value) -> Result<()> {
+    match value {
+        Value::List(_) | Value::Tuple(_) | Value::Dict(_) => printed(value).map(drop),
+        _ => value.check(),
     }
 }
 

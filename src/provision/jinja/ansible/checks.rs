@@ -1,9 +1,8 @@
 //! Truth, types, and the results of tasks.
 
-use super::arguments::{flag, flag_or, given, if_true, text_of};
+use super::arguments::{flag, flag_or, given, if_true, read_items, text_of};
 use crate::dispatch::{Filter, Table, Test};
 use crate::environment::Env;
-use crate::evaluate::printed;
 use crate::python;
 use crate::variables::STILL_ENCRYPTED;
 use mesoform_value::{Args, Dict, Error, ErrorKind, Result, Value, text};
@@ -51,11 +50,7 @@ fn to_bool(_: &Env, value: Value, args: Args) -> Result<Value> {
     args.none()?;
     Ok(Value::Bool(match value.as_str() {
         Some(text) => matches!(text.to_lowercase().as_str(), "yes" | "on" | "true" | "1"),
-        // Ansible prints other values in a warning, which reads their items.
-        None if matches!(value, Value::List(_) | Value::Tuple(_) | Value::Dict(_)) => {
-            printed(&value).map(|_| false)?
-        }
-        None => value.equals(&1.into())?,
+        None => read_items(&value).and(value.equals(&1.into()))?,
     }))
 }
 
@@ -92,7 +87,11 @@ fn has_item_with_truth(value: &Value, truth: bool) -> Result<bool> {
 
 fn is_truthy(_: &Env, value: Value, args: Args) -> Result<bool> {
     let ([], [converts]) = args.bind([], ["convert_bool"])?;
-    if flag(converts)? && matches!(value, Value::Str(_) | Value::Markup(_) | Value::Bytes(_)) {
+    if !flag(converts)? {
+        return value.is_true();
+    }
+    read_items(&value)?;
+    if matches!(value, Value::Str(_) | Value::Markup(_) | Value::Bytes(_)) {
         let word = text_of(&value)?.to_lowercase();
         if matches!(word.trim_matches(text::is_space), "n" | "no" | "off" | "0" | "false" | "f") {
             return Ok(false);

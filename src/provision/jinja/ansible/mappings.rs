@@ -104,7 +104,7 @@ fn field(item: &Value, key: &Value) -> Result<Value> {
         Some(value) => value.checked(),
         None => Err(Error::failed(format!(
             "could not find the key {} in an item of type '{}'",
-            key.repr()?,
+            key.repr().unwrap_or_default(),
             item.type_name()
         ))),
     }

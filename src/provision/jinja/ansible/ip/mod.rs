@@ -3,7 +3,7 @@
 mod address;
 mod queries;
 
-use super::arguments::{given, if_true};
+use super::arguments::{given, if_true, read_items};
 use crate::dispatch::{Filter, Table};
 use crate::environment::Env;
 use address::{Address, integer};
@@ -35,8 +35,10 @@ fn bind<const N: usize>(mut args: Args, names: [&str; N]) -> Result<[Option<Valu
 fn text(argument: Option<Value>) -> Result<String> {
     match argument {
         None => Ok(String::new()),
-        Some(value) if value.as_str().is_some() || value.is_number() => value.to_text(),
-        Some(other) => Err(Error::unsupported(other.wrong_type("a string").message)),
+        Some(value @ (Value::None | Value::Bytes(_) | Value::Empty)) => {
+            Err(Error::unsupported(value.wrong_type("a string").message))
+        }
+        Some(value) => value.to_text(),
     }
 }
 
@@ -76,7 +78,7 @@ fn apply(
             return value.items()?.iter().map(answer).filter_map(Result::transpose).collect();
         }
         Value::Str(_) | Value::Markup(_) | Value::Int(_) if value.is_true()? => value.to_text()?,
-        _ => return Ok(false.into()),
+        _ => return read_items(value).map(|()| false.into()),
     };
     let found = Address::read(&text).map(|address| (address, value.clone())).or_else(|| {
         let mut address = Address::read_number(&text)?;

@@ -53,6 +53,7 @@ impl Expression {
         let of = |inner: &Self| inner.evaluate(env, value);
         Ok(match (self, value) {
             (Self::Current, _) => value.clone(),
+            (_, Value::Empty) => return Err(value.wrong_type("a defined value")),
             (Self::Literal(literal), _) => literal.clone(),
             (Self::Field(name), Value::Dict(dict)) => dict.get(name.as_str())?.into(),
             (Self::Index(at), Value::List(_)) => {
