@@ -13,6 +13,7 @@ import pkgutil
 import resource
 import signal
 import sys
+import traceback
 from collections.abc import Mapping
 
 import jinja2.defaults
@@ -139,7 +140,8 @@ def answer(templar, text):
     except TimeLimit:
         return {}
     except Exception as error:
-        return {"error": str(error)[-160:]}
+        # `str` fails for an error that holds an undefined value.
+        return {"error": traceback.format_exception_only(type(error), error)[0].strip().split(": ", 1)[-1][-160:]}
 
 
 def main():
