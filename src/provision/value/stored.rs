@@ -99,6 +99,9 @@ impl Value {
             Self::Dict(dict) => {
                 let mut map = Map::new();
                 for (key, item) in dict.entries()?.iter().filter(|(_, item)| is_kept(item)) {
+                    if !is_kept(key) {
+                        return Err(Error::failed("omit cannot be a key"));
+                    }
                     map.insert(key.to_stored_key()?, item.stored_at(deeper(depth)?)?);
                 }
                 map.into()

@@ -63,6 +63,9 @@ fn mandatory(_: &Env, value: Value, args: Args) -> Result<Value> {
                 None => format!("Mandatory variable not defined: {error}"),
             }))
         }
+        Value::Empty => {
+            Err(Error::failed("a mandatory value is an 'if' without 'else' that is false"))
+        }
         _ => Ok(value),
     }
 }

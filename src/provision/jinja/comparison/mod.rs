@@ -8,15 +8,40 @@ mod oracle;
 mod report;
 
 use crate::dispatch::Table;
-use crate::{Env, Kind, Standalone, ansible, builtin, is_built_in, printed, render_string};
+use crate::{Env, Environment, Kind, ansible, builtin, printed, render_string};
 use generator::{Case, Grammar};
-use mesoform_value::{Result, Value, stored};
+use mesoform_value::{Args, Error, Result, Value, stored};
 use oracle::Oracle;
 use regex::RegexSet;
 use report::{Report, Verdict};
-use serde_json::Value as Json;
+use serde_json::{Map, Value as Json};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::rc::Rc;
+use std::sync::Arc;
+
+/// Our error where a play would run the original filter or test.
+const IN_PYTHON: &str = "runs in Python";
+/// Stands for our value if the evaluation panics.
+const PANIC: &str = "panic";
+
+struct Variables(Arc<Map<String, Json>>);
+
+impl Environment for Variables {
+    fn variable(self: Rc<Self>, name: &str) -> Result<Option<Value>> {
+        crate::variable(&self.0, name, Some(Rc::clone(&self) as Env))
+    }
+
+    fn plugin(
+        &self,
+        _: Kind,
+        _: &str,
+        _: &[Value],
+        _: &Args,
+        _: Option<Error>,
+    ) -> Result<Vec<Value>> {
+        Err(Error::abort(IN_PYTHON))
+    }
+}
 
 /// Reads a file of this folder when the test runs, so that a change needs no build.
 fn read(name: &str) -> String {
@@ -33,7 +58,7 @@ fn describe(newest: &Oracle) -> (Grammar, Env) {
     let names: Vec<_> = serde_json::from_value(description["names"].clone()).unwrap();
     let vars = Value::from_stored(&description["variables"]).to_stored().unwrap();
     let vars = vars.as_object().unwrap().clone().into();
-    (Grammar::read(&names), Rc::new(Standalone { vars, has_templates: true, is_legacy: false }))
+    (Grammar::read(&names), Rc::new(Variables(vars)))
 }
 
 /// A stored value with its types, and the order of its keys.
@@ -88,15 +113,10 @@ impl Outcome {
     }
 
     fn verdict(&self) -> Verdict {
-        let is_ours = match self.case.subject.split_once(' ') {
-            Some(("filter", name)) => is_built_in(Kind::Filter, name),
-            Some(("test", name)) => is_built_in(Kind::Test, name),
-            _ => true,
-        };
         match (&self.ours, &self.newest) {
             (Ok(ours), Ok(newest)) if ours == newest => Verdict::Same,
-            (Err(_), _) if !is_ours => Verdict::NotBuiltIn,
             (Err(_), Err(_)) => Verdict::BothRefuse,
+            (Err(error), Ok(_)) if error == IN_PYTHON => Verdict::InPython,
             (Err(_), Ok(_)) => Verdict::Refused,
             (Ok(_), _) if self.is_as_older => Verdict::AsOlder,
             (Ok(_), _) => Verdict::Different,
@@ -116,9 +136,6 @@ impl Outcome {
         format!("{}  ANSIBLE {newest}  OURS {ours}{note}", self.case.template).replace('\n', "⏎")
     }
 }
-
-/// Stands for our value if the evaluation panics.
-const PANIC: &str = "panic";
 
 /// Asks an older version about the values that all newer ones have refused.
 fn ask_older(version: &str, outcomes: &mut [Outcome]) -> Option<()> {
@@ -186,7 +203,7 @@ fn templates_have_ansibles_value_or_an_error() {
 
 #[test]
 fn templates_have_ansibles_value_or_an_error_long() {
-    compare(7, true);
+    compare(9, true);
 }
 
 #[test]

@@ -12,8 +12,8 @@ pub enum Verdict {
     AsOlder,
     /// A line of `differences.txt` matches.
     Listed,
-    /// The filter or test is not built in: a play runs the original.
-    NotBuiltIn,
+    /// A filter or test is not built in, at least for this input: a play runs the original.
+    InPython,
     /// Ansible has a value, and we have an error.
     Refused,
     /// We have a value that no version of Ansible has.

@@ -22,7 +22,7 @@ pub fn scalar(source: &str) -> Result<Value> {
         Some(("0x", digits)) => integer(digits, 16),
         Some(("0o", digits)) => integer(digits, 8),
         Some(("0b", digits)) => integer(digits, 2),
-        _ if text.ends_with('.') => None,
+        _ if text.ends_with('.') || source.contains("__") => None,
         _ => integer(&text, 10).or_else(|| text.parse().ok().map(Value::Float)),
     };
     value.ok_or_else(|| Error::failed(format!("syntax error: {source} is no number")))
