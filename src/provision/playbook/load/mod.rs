@@ -54,6 +54,9 @@ pub fn load(files: &[PathBuf], options: &LoadOptions) -> Result<Playbook, Playbo
     loader.checked_includes = Some(BTreeSet::new());
     let mut plays = Vec::new();
     for file in files {
+        let name = file.to_str().filter(|_| !file.exists());
+        let of_collection = name.and_then(|name| loader.playbook_of_collection(name));
+        let file = of_collection.as_ref().unwrap_or(file);
         loader.playbook_dir = mesoform_files::folder_of(file).to_owned();
         loader.find_extensions(&loader.playbook_dir.clone());
         let location = SourceLocation::new(&Path::new("command line").into(), 1, 1);
@@ -82,6 +85,7 @@ pub fn load(files: &[PathBuf], options: &LoadOptions) -> Result<Playbook, Playbo
     let Loader { old_syntax, mut warnings, python_uses, .. } = loader;
     warnings.extend(mistakes::warnings_about_handlers(&plays));
     warnings.extend(mistakes::warnings_about_variables(options));
+    warnings.extend(options.python.version_warning());
     warnings.extend(warnings_about_tags(&plays, &options.tags));
     Ok(Playbook { plays, dialect, old_syntax, warnings, python_uses: python_uses.notes() })
 }
