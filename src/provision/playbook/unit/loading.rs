@@ -56,6 +56,7 @@ class FilterModule:
     let expected = [
         "roles/web/defaults/main.yml:1:11: the lookup 'vault_db'",
         "roles/web/tasks/main.yml:1:39: the lookup 'vault_db'",
+        "site.yml:4:18: the filter 'combine'",
         "site.yml:4:18: the filter 'shout'",
         "site.yml:5:35: the filter 'whisper'",
     ];
