@@ -3,6 +3,7 @@ use crate::draft::{ALL, GroupId, HostId};
 use crate::group_data::Groups;
 use crate::hash_behaviour::HashBehaviour;
 use crate::merge::{FromGroups, VarSources};
+use crate::var_files::VarsPlugins;
 use crate::vault::VaultPasswords;
 use crate::{Host, InventoryError, InventoryErrorKind, Notice, Origin, Source, Var, Vars};
 use indexmap::IndexMap;
@@ -28,6 +29,7 @@ pub struct Inventory {
     pub(crate) sources: VarSources,
     /// Cache of merged group variables for hosts that a playbook has changed, keyed by the host's direct groups.
     pub(crate) group_vars_cache: HashMap<Arc<[GroupId]>, FromGroups>,
+    pub(crate) vars_plugins: Option<Arc<dyn VarsPlugins>>,
     pub(crate) vault: VaultPasswords,
 }
 

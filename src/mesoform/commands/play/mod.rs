@@ -102,6 +102,8 @@ impl Setup {
             inventory.decrypt_values();
             inventory.read_localhost_vars()?;
         }
+        playbook_run::prepare_plugins(&playbook, &mut inventory, &load_options, &options)
+            .map_err(anyhow::Error::msg)?;
         options.inventory = Some((load_options, additional_lines));
         playbook_run::check_patterns(&playbook, &inventory, &options)
             .map_err(anyhow::Error::msg)?;

@@ -24,6 +24,17 @@ pub enum Family {
 }
 
 impl Distro {
+    /// Whether this is Debian up to 12 or Ubuntu up to 22.04, whose cloud-init has older defaults.
+    pub fn has_old_defaults(&self) -> bool {
+        ["", "stretch", "buster", "bullseye", "bookworm", "xenial", "bionic", "focal", "jammy"]
+            .contains(&self.codename.as_str())
+    }
+
+    /// Whether the distribution has stayed with cloud-init 22.4 or older. Others update it within a release.
+    pub fn has_old_cloud_init(&self) -> bool {
+        self.id == "debian" && self.has_old_defaults()
+    }
+
     /// # Errors
     /// The state of the host cannot be read.
     pub fn of(reader: &dyn HostReader) -> Result<Self> {

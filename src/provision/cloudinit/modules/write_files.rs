@@ -1,4 +1,4 @@
-use super::Module;
+use super::{Distro, Module};
 use crate::document_error::ErrorCollector;
 use crate::fields::{Fields, items, text};
 use crate::host::HostReader;
@@ -33,6 +33,15 @@ pub fn read(fields: &mut Fields<'_>) -> WriteFilesModules {
         for (number, item) in items(node, "write_files", fields.errors).iter().enumerate() {
             let location = format!("write_files[{number}]");
             if let Some((file, defer)) = read_file(item, location, &mut state, fields.errors) {
+                if file.path.starts_with("/var/lib/cloud/scripts") {
+                    let cause =
+                        format!("{} is written, but only cloud-init runs it", file.path.display());
+                    fields.errors.warn(
+                        item.line,
+                        cause,
+                        "call it from runcmd, or make it a MIME part",
+                    );
+                }
                 if defer { deferred.push(file) } else { early.push(file) }
             }
         }
@@ -190,7 +199,9 @@ impl Module for WriteFiles {
         self.name
     }
 
-    fn actions(&self, _: &dyn HostReader) -> Result<Vec<Action>> {
-        Ok(self.files.iter().cloned().map(Action::File).collect())
+    fn actions(&self, reader: &dyn HostReader) -> Result<Vec<Action>> {
+        let owns_new_folders = !Distro::of(reader)?.has_old_cloud_init();
+        let action = |file| Action::File(FileAction { owns_new_folders, ..file });
+        Ok(self.files.iter().cloned().map(action).collect())
     }
 }

@@ -6,6 +6,7 @@ mod fact_caching;
 mod lookup;
 mod notices;
 mod playbook;
+mod plugins;
 #[cfg(test)]
 mod tests;
 
@@ -16,6 +17,7 @@ use config_file::Config;
 pub use fact_caching::FactCaching;
 use lookup::Lookup;
 pub use playbook::PlaybookSettings;
+pub use plugins::PluginSettings;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 

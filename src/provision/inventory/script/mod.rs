@@ -1,7 +1,10 @@
 //! Inventory scripts: programs that print hosts and groups as JSON.
 
 pub(crate) mod json;
+mod plugin;
 mod process;
+
+pub(crate) use plugin::run_plugin;
 
 use crate::diagnostics::Diagnostics;
 use crate::draft::{Draft, GroupId};

@@ -1,6 +1,6 @@
 //! Truth, types, and the results of tasks.
 
-use super::arguments::{flag, flag_or, given, if_true, text_of};
+use super::arguments::{flag, flag_or, given, if_true, read_items, text_of};
 use crate::dispatch::{Filter, Table, Test};
 use crate::environment::Env;
 use crate::python;
@@ -50,7 +50,7 @@ fn to_bool(_: &Env, value: Value, args: Args) -> Result<Value> {
     args.none()?;
     Ok(Value::Bool(match value.as_str() {
         Some(text) => matches!(text.to_lowercase().as_str(), "yes" | "on" | "true" | "1"),
-        None => value.equals(&1.into())?,
+        None => read_items(&value).and(value.equals(&1.into()))?,
     }))
 }
 
@@ -62,6 +62,9 @@ fn mandatory(_: &Env, value: Value, args: Args) -> Result<Value> {
                 Some(message) => text_of(&message)?,
                 None => format!("Mandatory variable not defined: {error}"),
             }))
+        }
+        Value::Empty => {
+            Err(Error::failed("a mandatory value is an 'if' without 'else' that is false"))
         }
         _ => Ok(value),
     }
@@ -87,7 +90,11 @@ fn has_item_with_truth(value: &Value, truth: bool) -> Result<bool> {
 
 fn is_truthy(_: &Env, value: Value, args: Args) -> Result<bool> {
     let ([], [converts]) = args.bind([], ["convert_bool"])?;
-    if flag(converts)? && matches!(value, Value::Str(_) | Value::Markup(_) | Value::Bytes(_)) {
+    if !flag(converts)? {
+        return value.is_true();
+    }
+    read_items(&value)?;
+    if matches!(value, Value::Str(_) | Value::Markup(_) | Value::Bytes(_)) {
         let word = text_of(&value)?.to_lowercase();
         if matches!(word.trim_matches(text::is_space), "n" | "no" | "off" | "0" | "false" | "f") {
             return Ok(false);
@@ -98,7 +105,7 @@ fn is_truthy(_: &Env, value: Value, args: Args) -> Result<bool> {
 
 fn is_nan(_: &Env, value: Value, args: Args) -> Result<bool> {
     args.none()?;
-    Ok(value.is_number() && value.require_f64()?.is_nan())
+    Ok((value.is_number() || matches!(value, Value::Empty)) && value.require_f64()?.is_nan())
 }
 
 fn result(env: &Env, value: Value, args: Args) -> Result<Dict> {

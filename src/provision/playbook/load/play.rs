@@ -2,6 +2,7 @@ use super::files::search;
 use super::keywords::{self, items_of, tags_of};
 use super::task::add_module_defaults;
 use super::{Builder, Gathering, Loader, MAX_DEPTH};
+use crate::local::replaced_plugins;
 use crate::model::{Context, Vars};
 use crate::paths::collection_of;
 use crate::template::random_salt;
@@ -198,6 +199,7 @@ impl Loader<'_> {
             vars,
             file_vars: Arc::new(file_vars),
             collections: own_collection.chain(items("collections").iter().map(text_of)).collect(),
+            replaced_plugins: replaced_plugins(self.options),
             ..Program::default()
         };
         let early_vars = [&program.vars, &program.file_vars];

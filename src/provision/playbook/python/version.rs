@@ -9,7 +9,9 @@ const NEWEST: (u32, u32) = (2, 22);
 impl Python {
     /// A warning if an untested version is in use. This does not start Python.
     pub(crate) fn version_warning(&self) -> Option<String> {
-        let reply: Value = self.lock().process.as_mut()?.call("describe", json!({})).ok()?;
+        let mut state = self.lock();
+        state.process.as_ref()?;
+        let reply: Value = state.call("describe", json!({})).ok()?;
         warning(reply["version"].as_str()?)
     }
 }

@@ -70,6 +70,9 @@ impl RunInventory {
         let mut inventory = options.load(lines).map_err(|(errors, _)| errors)?;
         inventory.decrypt_values();
         inventory.read_localhost_vars()?;
+        if let Some(plugins) = state.inventory.vars_plugins() {
+            inventory.run_vars_plugins(plugins, &options.sources, "vars_plugins")?;
+        }
         state.changes.iter().try_for_each(|change| change(&mut inventory).map(drop))?;
         state.inventory = Arc::new(inventory);
         Ok(())
@@ -77,9 +80,10 @@ impl RunInventory {
 
     /// As in Ansible, each play has the `group_vars` and `host_vars` beside its own playbook.
     pub fn set_playbook_dir(&self, folder: &Path) -> Result<(), InventoryErrors> {
+        let has_plugins = self.current().vars_plugins().is_some();
         let with_vars = |folder: &Path| {
             let has_vars = ["group_vars", "host_vars"].iter().any(|it| folder.join(it).is_dir());
-            folder.canonicalize().ok().filter(|_| has_vars)
+            folder.canonicalize().ok().filter(|_| has_vars || has_plugins)
         };
         match &mut self.lock().source {
             Some((options, _))
