@@ -7,13 +7,13 @@ use std::path::{Path, PathBuf};
 /// The order within `src/provision`: each crate may import those after it.
 const PROVISION: &[&str] = &[
     "playbook",
-    "jinja",
-    "modules",
     "provider",
     "machines",
     "cluster",
     "render",
     "cloudinit",
+    "jinja",
+    "modules",
     "cloudconfig",
     "artifact",
     "transport",

@@ -3,6 +3,10 @@ use jiff::{Timestamp, ZonedDateTime};
 use mesoform_value::{Args, Error, MixedTypes, Result, Value};
 use std::rc::Rc;
 
+/// The error of a variable that is still encrypted.
+pub const STILL_ENCRYPTED: &str = "the value is encrypted, and no vault password decrypts it; name a file with the \
+    password in ANSIBLE_VAULT_PASSWORD_FILE";
+
 pub type Env = Rc<dyn Environment>;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -20,6 +24,11 @@ pub trait Environment {
 
     /// Whether templates have the meaning that they had in Ansible 1.9 to 2.7, with Python 2.
     fn is_legacy(&self) -> bool {
+        false
+    }
+
+    /// Whether values are printed as by Jinja2 without Ansible: always as text, and none as `None`.
+    fn is_plain_jinja(&self) -> bool {
         false
     }
 

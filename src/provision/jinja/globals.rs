@@ -2,7 +2,7 @@
 
 use crate::environment::Env;
 use crate::function::{function, raw_function};
-use crate::{python, time};
+use crate::python::{self, time};
 use mesoform_value::{Args, Dict, Error, ErrorKind, Object, Range, Result, Value};
 use std::cell::Cell;
 use std::rc::Rc;

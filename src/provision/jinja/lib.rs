@@ -7,31 +7,29 @@
 //! - `environment`: the trait [`Environment`], through which a template reaches variables, files and lookups. This crate
 //!   does no IO.
 //! - `variables`: stored variables, whose templates are rendered on access.
-//! - `python`, `time`: the operators, methods and formats of Python's types.
-//! - `builtin`, `ansible`: the filters and tests of Jinja2 and of Ansible. `dispatch` says how to add one.
+//! - `python`: the operators, methods and formats of Python's types.
+//! - `filters`: the filters and tests of Jinja2 and of Ansible, and how to add one.
 //! - `comparison`: generates expressions, and compares their values with Ansible's.
 
-mod ansible;
-mod builtin;
 #[cfg(test)]
 mod comparison;
-mod dispatch;
 mod environment;
 mod evaluate;
+mod filters;
 mod function;
 mod globals;
+mod printing;
 mod python;
 mod regex;
 mod render;
 mod syntax;
 #[cfg(test)]
 mod tests;
-mod time;
 mod variables;
 
-pub use dispatch::{OLD_FILTERS, is_built_in};
-pub use environment::{Env, Environment, Kind};
-pub use evaluate::printed;
+pub use environment::{Env, Environment, Kind, STILL_ENCRYPTED};
+pub use filters::{OLD_FILTERS, is_built_in};
+pub use printing::printed;
 pub use python::encoding::{decoded, encoded};
 pub use render::{evaluate_expression, render_file, render_string};
 pub use syntax::{TemplateOptions, UsedNames, is_template};

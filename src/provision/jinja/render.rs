@@ -2,7 +2,8 @@
 //! run commands on the operator's machine.
 
 use crate::environment::Env;
-use crate::evaluate::{evaluate, printed};
+use crate::evaluate::evaluate;
+use crate::printing::printed;
 use crate::syntax::{self, Form, Statement, Stmt, TemplateOptions};
 use mesoform_inventory::python_literal;
 use mesoform_value::{Result, Value};

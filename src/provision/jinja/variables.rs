@@ -1,8 +1,8 @@
 //! Stored variables as values. Items are converted and rendered only when a template reads them, so that one item of a large
 //! variable is quick to get, and an error in another item does not matter.
 
-use crate::environment::{Env, Environment};
-use crate::evaluate::printed;
+use crate::environment::{Env, Environment, STILL_ENCRYPTED};
+use crate::printing::printed;
 use crate::render::{render_file, render_string};
 use crate::syntax::{TemplateOptions, is_template};
 use mesoform_inventory::UNSAFE;
@@ -12,10 +12,6 @@ use num_traits::FromPrimitive;
 use serde_json::{Map, Value as Json};
 use std::rc::Rc;
 use std::sync::Arc;
-
-/// The error of a variable that is still encrypted.
-pub const STILL_ENCRYPTED: &str = "the value is encrypted, and no vault password decrypts it; name a file with the \
-    password in ANSIBLE_VAULT_PASSWORD_FILE";
 
 type Vars = Arc<Map<String, Json>>;
 
@@ -129,8 +125,20 @@ impl Environment for Standalone {
     }
 }
 
-/// Renders a template file with variables that are plain data.
+struct PlainJinja(Vars);
+
+impl Environment for PlainJinja {
+    fn variable(self: Rc<Self>, name: &str) -> Result<Option<Value>> {
+        variable(&self.0, name, None)
+    }
+
+    fn is_plain_jinja(&self) -> bool {
+        true
+    }
+}
+
+/// Renders a template file as Jinja2 does without Ansible, with `trim_blocks`. An undefined value is an error.
 pub fn render_text(name: &str, text: &str, variables: Map<String, Json>) -> Result<String> {
-    let env: Env = Rc::new(Standalone { vars: variables.into(), ..Standalone::default() });
+    let env: Env = Rc::new(PlainJinja(variables.into()));
     printed(&render_file(&env, name, text, &TemplateOptions::default())?)
 }

@@ -10,14 +10,13 @@
 //!   that the host needs. The host runs it until a task needs the operator's machine (Ansible's
 //!   controller) or must wait for other hosts. [`run::BatchScheduler`] decides which host runs next.
 //! - `local`: the files and lookups of the operator's machine, for both `load` and `run`.
-//! - `template`: variables and Jinja2.
+//! - `template`: the variables and lookups that `mesoform-jinja` sees.
 //! - `python`: finds modules and runs plugins that are not built in.
 //! - `request`: the requests of templates and tasks to the operator's machine, and their answers.
 //!
 //! Modules are in `mesoform-modules`.
 
 mod dialect;
-mod encoding;
 mod error;
 mod inventory_templates;
 pub mod load;

@@ -1,10 +1,10 @@
 //! Parts that begin with `## template: jinja`.
 
-use super::instance_data::{self, Variables};
+use super::instance_data;
 use crate::document_error::Mistake;
 use crate::host::HostReader;
-use minijinja::syntax::SyntaxConfig;
-use minijinja::{AutoEscape, Environment, UndefinedBehavior};
+use mesoform_jinja::render_text;
+use minijinja::Environment;
 use std::collections::BTreeSet;
 
 pub struct Template {
@@ -36,20 +36,9 @@ impl Template {
         // cloud-init keeps the last line break, also after a block. The empty comment protects the one before it.
         let (source, end) =
             self.source.strip_suffix('\n').map_or((&*self.source, ""), |text| (text, "\n"));
-        let rendered = evaluate(name, &format!("{source}{{# #}}"), variables);
+        let rendered = render_text(name, &format!("{source}{{# #}}"), variables);
         rendered.map(|text| text + end).map_err(|cause| {
             Mistake::new(format!("the template cannot be rendered: {cause}"), "correct it")
         })
     }
-}
-
-/// Renders with `trim_blocks`. An undefined value is an error.
-fn evaluate(name: &str, source: &str, variables: Variables) -> Result<String, String> {
-    let mut environment = Environment::new();
-    environment.set_syntax(SyntaxConfig::builder().trim_blocks(true).build().unwrap_or_default());
-    environment.set_auto_escape_callback(|_| AutoEscape::None);
-    environment.set_undefined_behavior(UndefinedBehavior::Strict);
-    environment.set_debug(true);
-    let variables = minijinja::value::Serde(variables);
-    environment.render_named_str(name, source, variables).map_err(|error| error.to_string())
 }

@@ -7,7 +7,7 @@ mod generator;
 mod oracle;
 mod report;
 
-use crate::dispatch::Table;
+use crate::filters::Table;
 use crate::{Env, Environment, Kind, ansible, builtin, printed, render_string};
 use generator::{Case, Grammar};
 use mesoform_value::{Args, Error, Result, Value, stored};

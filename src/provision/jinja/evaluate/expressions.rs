@@ -2,7 +2,7 @@ use super::frame::{Frame, nested};
 use super::macros::Closure;
 use super::output::Output;
 use crate::syntax::{Argument, Expr};
-use crate::{dispatch, python};
+use crate::{filters, python};
 use mesoform_value::{Args, Dict, Error, Result, Value};
 use std::rc::Rc;
 
@@ -35,7 +35,7 @@ impl Frame {
             Expr::Compare(first, rest) => self.compare(first, rest).map(Value::Bool),
             Expr::If(parts) => self.value(&parts[if self.holds(&parts[0])? { 1 } else { 2 }]),
             Expr::Apply { kind, name, value, args } => {
-                dispatch::apply(self.env(), *kind, name, self.value(value)?, &self.args(args)?)
+                filters::apply(self.env(), *kind, name, self.value(value)?, &self.args(args)?)
             }
             Expr::Call(callee, args) => self.call(callee, args),
             Expr::Macro(definition) => Ok(Value::object(Closure::new(definition, self))),
@@ -88,7 +88,7 @@ impl Frame {
         };
         match callee {
             Expr::Variable(name) if name == "range" => Value::deferred(result),
-            _ => dispatch::returned(result),
+            _ => filters::returned(result),
         }
     }
 

@@ -1,8 +1,9 @@
 //! `include`, `import`, `extends` and `block`.
 
 use super::frame::{Frame, nested};
-use super::output::{Output, printed};
+use super::output::Output;
 use crate::function::function;
+use crate::printing::printed;
 use crate::syntax::{self, Block, Expr, Form, Import, Template};
 use mesoform_value::{Error, ErrorKind, Object, Result, Value};
 use std::rc::Rc;

@@ -8,8 +8,6 @@ mod macros;
 mod output;
 mod statements;
 
-pub use output::printed;
-
 use crate::environment::Env;
 use crate::syntax::{Statement, Stmt, Template};
 use frame::{Frame, Run};

@@ -1,27 +1,38 @@
 use crate::environment::Env;
-use mesoform_value::{Dict, Result, Value, check_bytes, deeper, text};
+use crate::printing::printed;
+use mesoform_value::{Result, Value, check_bytes};
 
 /// What a template, macro or block has printed.
 pub enum Output {
     Nothing,
     One(Value),
     Text(String),
+    /// See [`crate::Environment::is_plain_jinja`].
+    Plain(String),
 }
 
 impl Output {
     /// The value of all that `print` prints: none for nothing, a single value with its type, and otherwise text.
     pub fn collect<T>(env: &Env, print: impl FnOnce(&mut Self) -> Result<T>) -> Result<Value> {
-        let mut out = if env.is_legacy() { Self::Text(String::new()) } else { Self::Nothing };
+        let mut out = match (env.is_plain_jinja(), env.is_legacy()) {
+            (true, _) => Self::Plain(String::new()),
+            (false, true) => Self::Text(String::new()),
+            (false, false) => Self::Nothing,
+        };
         print(&mut out)?;
         Ok(match out {
             Self::Nothing => Value::None,
             Self::One(value) => value,
-            Self::Text(text) => text.into(),
+            Self::Text(text) | Self::Plain(text) => text.into(),
         })
     }
 
     pub fn print(&mut self, value: Value) -> Result<()> {
         match (&mut *self, value.checked()?) {
+            (Self::Plain(text), value) => {
+                text.push_str(&value.to_text()?);
+                check_bytes(text.len())?;
+            }
             (_, Value::None) => {}
             // The rest of the template may change them.
             (Self::Nothing, Value::List(list)) => *self = Self::One(list.copy().into()),
@@ -35,34 +46,5 @@ impl Output {
             }
         }
         Ok(())
-    }
-}
-
-/// A value as a part of a rendered text.
-pub fn printed(value: &Value) -> Result<String> {
-    match value {
-        Value::None | Value::Omit => Ok(String::new()),
-        Value::Bytes(bytes) => Ok(text::from_bytes(bytes).into_owned()),
-        _ => finished(value, 0)?.to_text(),
-    }
-}
-
-/// Ansible prints unnamed tuples as lists, and leaves out `omit`.
-fn finished(value: &Value, depth: usize) -> Result<Value> {
-    let inner = |item: &Value| finished(item, deeper(depth)?);
-    let is_kept = |item: &Value| !matches!(item, Value::Omit);
-    match value {
-        Value::Tuple(named) if !named.fields().is_empty() => Ok(value.clone()),
-        Value::List(_) | Value::Tuple(_) => {
-            value.items()?.iter().filter(|item| is_kept(item)).map(inner).collect()
-        }
-        Value::Dict(dict) => {
-            let copy = Dict::default();
-            for (key, item) in dict.entries()?.into_iter().filter(|(_, item)| is_kept(item)) {
-                copy.insert(key, inner(&item)?)?;
-            }
-            Ok(copy.into())
-        }
-        _ => Ok(value.clone()),
     }
 }

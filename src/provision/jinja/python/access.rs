@@ -1,8 +1,8 @@
 //! `a.b`, `a[b]` and `a[b:c]`. As in Jinja2, the first two fall back on each other, and what does not exist is undefined.
 
 use super::methods;
+use super::time;
 use crate::environment::Env;
-use crate::time;
 use mesoform_value::{Error, Key, Range, Result, Value};
 use num_traits::{Signed, ToPrimitive};
 use std::rc::Rc;

@@ -3,10 +3,10 @@
 use super::encoding::ascii_repr;
 use super::format_spec::{self, take};
 use super::methods::only;
+use super::time;
 use super::{attribute, escaped, item, markup};
 use crate::environment::Env;
 use crate::function::function;
-use crate::time;
 use mesoform_value::{Dict, Error, Result, Value, check_bytes};
 use std::rc::Rc;
 

@@ -13,6 +13,7 @@ mod operators;
 mod percent;
 mod sorting;
 mod strings;
+pub mod time;
 pub mod unicode;
 
 pub use access::{attribute, item, own_attribute, own_item, slice};

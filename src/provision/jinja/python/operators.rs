@@ -1,8 +1,8 @@
 //! Arithmetic and comparisons.
 
 use super::percent;
+use super::time;
 use crate::environment::Env;
-use crate::time;
 use mesoform_value::{BigInt, Error, Result, Value, check_bytes, check_items};
 use num_integer::Integer;
 use num_traits::{Signed, ToPrimitive, Zero};

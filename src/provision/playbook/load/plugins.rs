@@ -5,9 +5,10 @@ use super::files::search;
 use super::{Builder, Loader};
 use crate::local::search_folders;
 use crate::python::PluginKind;
-use crate::template::{filter_names, is_built_in, lookup_names, test_names};
+use crate::template::is_built_in;
 use crate::yaml::{Node, UNSAFE, Yaml};
 use crate::{Dialect, PlaybookError, SourceLocation, Task};
+use mesoform_jinja::UsedNames;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -106,10 +107,11 @@ impl Loader<'_> {
     /// Like [`Self::find_plugins`], for one text.
     pub(super) fn find_plugins_in(&mut self, location: &SourceLocation, text: &str, is_code: bool) {
         self.options.python.trust_text(text);
+        let UsedNames { filters, tests, lookups } = UsedNames::of(text, is_code);
         for (kind, names) in [
-            (PluginKind::Filter, filter_names(text, is_code)),
-            (PluginKind::Test, test_names(text, is_code)),
-            (PluginKind::Lookup, lookup_names(text, is_code)),
+            (PluginKind::Filter, filters),
+            (PluginKind::Test, tests),
+            (PluginKind::Lookup, lookups),
         ] {
             names.into_iter().for_each(|name| self.uses_plugin(location, kind, name));
         }

@@ -5,9 +5,9 @@
 
 use super::ini::IniSyntax;
 use super::{LocalMachine, Result};
-use crate::encoding::decoded;
 use crate::template::is_truthy;
 use mesoform_inventory::matches_glob;
+use mesoform_jinja::decoded;
 use mesoform_modules::{Pattern, text_of, to_bool};
 use serde_json::{Map, Value, json};
 use std::fs;

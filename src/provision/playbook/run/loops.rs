@@ -209,7 +209,7 @@ impl Interpreter<'_> {
             }
             one => vec![one],
         };
-        crate::template::lookup(scope, name, terms)
+        scope.lookup(name, &terms)
     }
 }
 

@@ -1,19 +1,17 @@
 //! Conditions such as `when` and `until`.
 
-use super::filters::type_name;
-use super::scope::ScopeData;
 use super::source::{self, Part};
-use super::values::{is_truthy, python_text};
-use super::{EvalError, is_template, lookup_terms};
+use super::values::{is_truthy, python_text, type_name};
+use super::{EvalError, Scope, is_template};
 use crate::Dialect;
 use mesoform_modules::to_bool;
-use serde_json::Value as Json;
+use serde_json::{Map, Value as Json};
 use std::sync::Arc;
 
 /// Maximum depth of conditions that name other variables. Anything deeper is treated as a cycle.
 const MAX_DEPTH: usize = 20;
 
-impl ScopeData {
+impl Scope {
     /// Whether a condition such as `when` or `until` is true.
     ///
     /// # Errors
@@ -80,7 +78,7 @@ impl ScopeData {
             });
         }
         let value = match expression {
-            Some(inner) => self.expression(&lookup_terms::rewrite(inner))?,
+            Some(_) => self.render(&text.into())?,
             None if is_template(text) => self.expression_with_templates(text)?,
             None => self.expression(text)?,
         };
@@ -99,7 +97,7 @@ impl ScopeData {
                 None => Ok(rendered),
             };
         };
-        let mut code = String::new();
+        let (mut code, mut inserted) = (String::new(), Map::new());
         for part in parts {
             match part {
                 Part::Code(text) => code.push_str(text),
@@ -107,15 +105,20 @@ impl ScopeData {
                     let value = self.expression(expression)?;
                     code.push_str(&match (is_in_quotes, &value) {
                         (true, Json::Null) => String::new(),
-                        (true, Json::String(text)) => escaped(text),
+
                         (true, other) => escaped(&python_text(other)),
                         (false, Json::String(text)) if is_name_or_number(text) => text.clone(),
-                        (false, other) => literal(other),
+                        (false, Json::Number(_) | Json::Bool(_)) => python_text(&value),
+                        (false, _) => {
+                            let name = format!("__inserted_{}", inserted.len());
+                            inserted.insert(name.clone(), value);
+                            format!("({name})")
+                        }
                     });
                 }
             }
         }
-        self.expression(&code)
+        self.with(inserted).expression(&code)
     }
 
     /// Converts the value of a condition to true or false.
@@ -140,22 +143,6 @@ impl ScopeData {
 /// Evaluating such a string cannot call functions.
 pub fn is_name_or_number(text: &str) -> bool {
     !text.is_empty() && text.chars().all(|c| c.is_alphanumeric() || c == '_' || c == '.')
-}
-
-/// Formats a value as a Jinja2 literal.
-fn literal(value: &Json) -> String {
-    let joined = |items: Vec<String>| items.join(", ");
-    match value {
-        Json::Null => "none".to_owned(),
-        Json::String(text) => format!("'{}'", escaped(text)),
-        Json::Array(items) => format!("[{}]", joined(items.iter().map(literal).collect())),
-        Json::Object(map) => {
-            let entry =
-                |(key, value): (&String, &Json)| format!("'{}': {}", escaped(key), literal(value));
-            format!("{{{}}}", joined(map.iter().map(entry).collect()))
-        }
-        other => other.to_string(),
-    }
 }
 
 /// Escapes a string for use inside a string literal.

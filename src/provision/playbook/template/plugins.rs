@@ -1,18 +1,13 @@
 //! Filters, tests and lookups that are not built in. Python runs them on the operator's machine.
 
-use super::EvalError;
-use super::environment::{Arguments, environment, failed, is_filter, scope};
-use super::rewrite::short_name;
-use super::scope::ScopeData;
-use super::values::{from_json, to_json};
-use crate::Dialect;
+use super::Scope;
+use super::evaluation::Evaluation;
 use crate::python::{PluginCall, PluginKind, PluginReply};
 use crate::request::{Answer, ControllerRequest};
-use minijinja::value::{Kwargs, Rest};
-use minijinja::{Environment, Error, ErrorKind, State, Value};
+use mesoform_jinja::{Kind, OLD_FILTERS, UsedNames};
+use mesoform_value::{Args, Error, ErrorKind, Result, Value};
 use serde_json::{Map, Value as Json};
-use std::borrow::Cow;
-use std::sync::Arc;
+use std::rc::Rc;
 
 /// The lookups of `template::lookups` and `local::lookups`.
 const BUILT_IN_LOOKUPS: &[&str] = &[
@@ -51,169 +46,151 @@ const BUILT_IN_LOOKUPS: &[&str] = &[
 /// Variables that no layer holds, and that lookups read.
 const COMPUTED_VARIABLES: &[&str] = &["ansible_play_hosts", "ansible_search_path", "hostvars"];
 
+impl From<Kind> for PluginKind {
+    fn from(kind: Kind) -> Self {
+        match kind {
+            Kind::Filter => Self::Filter,
+            Kind::Test => Self::Test,
+        }
+    }
+}
+
+/// The name of a lookup without a collection that built-in ones belong to.
+pub fn short_name(name: &str) -> &str {
+    let collections = ["ansible.builtin.", "ansible.legacy.", "community.general."];
+    collections.iter().find_map(|collection| name.strip_prefix(collection)).unwrap_or(name)
+}
+
 /// Whether any dialect has this plugin. The name may start with a collection.
 pub fn is_built_in(kind: PluginKind, name: &str) -> bool {
-    let name = short_name(name);
     match kind {
-        PluginKind::Filter => is_filter(name),
-        PluginKind::Test => {
-            let result = environment(Dialect::Legacy).empty_state().perform_test(name, &[]);
-            !result.is_err_and(|error| error.kind() == ErrorKind::UnknownTest)
-        }
-        PluginKind::Lookup => BUILT_IN_LOOKUPS.contains(&name),
+        PluginKind::Filter => mesoform_jinja::is_built_in(Kind::Filter, name),
+        PluginKind::Test => mesoform_jinja::is_built_in(Kind::Test, name),
+        PluginKind::Lookup => BUILT_IN_LOOKUPS.contains(&short_name(name)),
     }
 }
 
-/// Calls `render`. minijinja has no hook for unknown filters and tests, so each one that stops the rendering is added
-/// to a copy of the environment, and the rendering is repeated.
-pub fn with_plugins<T>(
-    base: &Environment<'static>,
-    render: impl Fn(&Environment<'static>) -> Result<T, Error>,
-) -> Result<T, Error> {
-    let (mut environment, mut added) = (Cow::Borrowed(base), Vec::new());
-    loop {
-        let result = render(&environment);
-        let unknown = result.as_ref().err().and_then(unknown_plugin);
-        let Some((kind, name)) = unknown.filter(|plugin| !added.contains(plugin)) else {
-            return result;
-        };
-        added.push((kind, name.clone()));
-        let key = name.clone();
-        let plugin = move |state: &State<'_, '_>,
-                           value: &Value,
-                           args: Rest<Value>,
-                           kwargs: Kwargs|
-              -> Result<Value, Error> {
-            if kind == PluginKind::Filter && value.is_undefined() {
-                return Ok(value.clone());
-            }
-            let values = apply(state, kind, &name, std::slice::from_ref(value), args, &kwargs)?;
-            Ok(values.into_iter().next().unwrap_or_default())
-        };
-        match kind {
-            PluginKind::Filter => environment.to_mut().add_filter(key, plugin),
-            _ => environment.to_mut().add_test(key, plugin),
-        }
-    }
+/// Whether a plugin of the operator runs in place of the built-in one. It never does for `ansible.builtin.NAME`.
+pub fn is_replaced(scope: &Scope, kind: PluginKind, name: &str) -> bool {
+    let name = name.trim_start_matches("ansible.legacy.");
+    scope.context.replaced_plugins.iter().any(|own| own.0 == kind && own.1 == name)
 }
 
-/// The filter or test that an error names. The error of an included template is the source of another one.
-fn unknown_plugin(error: &Error) -> Option<(PluginKind, String)> {
-    let kind = match error.kind() {
-        ErrorKind::UnknownFilter => PluginKind::Filter,
-        ErrorKind::UnknownTest => PluginKind::Test,
-        _ => return unknown_plugin(std::error::Error::source(error)?.downcast_ref()?),
-    };
-    let name = error.detail()?.strip_suffix(" is unknown")?.rsplit(' ').next()?;
-    Some((kind, name.to_owned()))
+/// Finds the first test that is used as a filter, as in `result|failed`. `is_code` is true if the text is an expression
+/// without `{{ }}`.
+pub fn old_filter(text: &str, is_code: bool) -> Option<&'static str> {
+    let names = text.contains('|').then(|| UsedNames::of(text, is_code).filters)?;
+    names.iter().find_map(|name| OLD_FILTERS.iter().copied().find(|known| known == name))
 }
 
 /// Applies a filter or test in Python to each of `inputs`, with one request.
 pub fn apply(
-    state: &State<'_, '_>,
+    evaluation: &Evaluation,
     kind: PluginKind,
     name: &str,
     inputs: &[Value],
-    args: Rest<Value>,
-    kwargs: &Kwargs,
-) -> Result<Vec<Value>, Error> {
-    let Arguments { values, named } = Arguments::new(args, kwargs)?;
-    let inputs = inputs.iter().map(to_json).collect::<Result<_, _>>()?;
-    let call = PluginCall { inputs, ..new_call(kind, name, values, named) };
-    let scope = scope(state)?;
+    args: &Args,
+) -> Result<Vec<Value>> {
+    let inputs = inputs.iter().map(Value::to_stored).collect::<Result<_>>()?;
+    let call = PluginCall { inputs, ..new_call(kind, name, args)? };
     let request = || ControllerRequest::Plugin(Box::new(call.clone()));
-    let answers = &scope.context.answers;
+    let answers = &evaluation.scope.context.answers;
     // A rendering that stopped at each call would take quadratic time for a loop. So it goes on to collect the answers to
     // all its calls. It still ends with a request, as it does on the host.
     if let Some(python) = answers.python().filter(|_| answers.get(&request()).is_none()) {
-        drop(scope.request(request()));
+        evaluation.request(request());
         answers.add(request(), Answer::of_plugin(python.call_plugin(&call)));
     }
-    match reply(&scope, &call, 0) {
-        Ok(PluginReply::Values(values)) => Ok(values.iter().map(from_json).collect()),
-        Ok(PluginReply::Needs(_)) => Err(failed(format!("{kind} {name} cannot read variables"))),
-        Err(EvalError::Unanswered(request)) => Err(scope.request(*request)),
-        Err(error) => Err(failed(error.to_string())),
+    match reply(evaluation, &call, 0)? {
+        PluginReply::Values(values) => Ok(values.iter().map(Value::from_stored).collect()),
+        PluginReply::Needs(_) => Err(Error::failed(format!("{kind} {name} cannot read variables"))),
     }
 }
 
-/// Passes a call that a built-in filter or test has refused for the reason `cause` to Ansible's original, which
-/// supports more arguments and kinds of values.
+/// Passes a call that a built-in plugin has refused to Ansible's `original`, which supports more arguments and kinds of
+/// values. If that fails too, the error has both causes, unless Ansible is not installed.
 pub fn ask_original(
-    state: &State<'_, '_>,
+    scope: &Scope,
     kind: PluginKind,
     name: &str,
-    input: &Value,
-    Arguments { values, named }: Arguments,
-    cause: String,
-) -> Result<Value, Error> {
-    let Some(scope) = scope(state).ok().filter(|scope| scope.context.can_ask_python) else {
-        return Err(failed(cause));
-    };
-    let call = PluginCall { inputs: vec![to_json(input)?], ..new_call(kind, name, values, named) };
-    match reply(&scope, &call, 0) {
-        Ok(PluginReply::Values(values)) => Ok(values.first().map(from_json).unwrap_or_default()),
-        Ok(PluginReply::Needs(_)) => Err(failed(cause)),
-        Err(EvalError::Unanswered(request)) => Err(scope.request(*request)),
-        Err(error) => Err(failed(with_error_of_original(cause, kind, name, &error))),
+    refusal: Error,
+    original: impl FnOnce() -> Result<Vec<Value>>,
+) -> Result<Vec<Value>> {
+    if !scope.context.can_ask_python {
+        return Err(refusal);
     }
-}
-
-/// Adds the error of Ansible's plugin to that of the built-in one, unless Ansible is not installed.
-pub fn with_error_of_original(
-    cause: String,
-    kind: PluginKind,
-    name: &str,
-    error: &EvalError,
-) -> String {
-    match error.to_string() {
-        error if error.starts_with(&kind.unknown(name)) => cause,
-        error => format!("{cause} (in Python: {error})"),
-    }
+    original().map_err(|error| match error.kind {
+        ErrorKind::Abort | ErrorKind::Undefined => error,
+        _ if error.message.starts_with(&kind.unknown(name)) => refusal,
+        _ => Error::failed(format!("{refusal} (in Python: {error})")),
+    })
 }
 
 /// Runs a lookup in Python. It gets only the variables that it reads, since rendering others may fail or run commands.
-pub fn lookup(
-    scope: &Arc<ScopeData>,
-    name: &str,
-    terms: Vec<Json>,
-    options: Map<String, Json>,
-) -> Result<Vec<Json>, EvalError> {
-    let number = scope.count_lookup(name, &terms, &options);
-    let mut call = new_call(PluginKind::Lookup, name, terms, options);
-    let names = scope.names().into_iter().map(String::as_str);
+pub fn lookup(evaluation: &Rc<Evaluation>, name: &str, args: &Args) -> Result<Vec<Value>> {
+    let mut call = new_call(PluginKind::Lookup, name, args)?;
+    let number = evaluation.scope.count_lookup(name, &call.args, &call.named);
+    let names = evaluation.scope.names().into_iter().map(String::as_str);
     call.variable_names = names.chain(COMPUTED_VARIABLES.iter().copied()).map(Into::into).collect();
     // Relative paths start in this folder.
     let mut needed = "playbook_dir".to_owned();
     loop {
-        match scope.value(&needed) {
+        match evaluation.required(&needed).and_then(|value| value.to_stored()) {
             Ok(value) => drop(call.variables.insert(needed, value)),
-            Err(EvalError::Undefined(_)) => call.variable_names.retain(|name| *name != needed),
+            Err(error) if error.kind == ErrorKind::Undefined => {
+                call.variable_names.retain(|name| *name != needed)
+            }
             Err(error) => return Err(error),
         }
         let is_new = |name: &String| {
             call.variable_names.contains(name) && !call.variables.contains_key(name)
         };
-        needed = match reply(scope, &call, number)? {
-            PluginReply::Values(values) => return Ok(values),
+        needed = match reply(evaluation, &call, number)? {
+            PluginReply::Values(values) => {
+                return Ok(values.iter().map(Value::from_stored).collect());
+            }
             PluginReply::Needs(variable) if is_new(&variable) => variable,
             PluginReply::Needs(variable) => {
-                return Err(EvalError::Undefined(format!("'{variable}' is undefined")));
+                return Err(Error::undefined(format!("'{variable}' is undefined")));
             }
         };
     }
 }
 
-fn new_call(kind: PluginKind, name: &str, args: Vec<Json>, named: Map<String, Json>) -> PluginCall {
+/// The unnamed and the named arguments, for a request.
+pub fn stored_args(args: &Args) -> Result<(Vec<Json>, Map<String, Json>)> {
+    let values = args.values.iter().map(Value::to_stored).collect::<Result<_>>()?;
+    let named = args.named.iter().map(|(name, value)| Ok((name.clone(), value.to_stored()?)));
+    Ok((values, named.collect::<Result<_>>()?))
+}
+
+fn new_call(kind: PluginKind, name: &str, args: &Args) -> Result<PluginCall> {
+    let (args, named) = stored_args(args)?;
     let (inputs, variable_names, variables) = Default::default();
-    PluginCall { kind, name: name.to_owned(), inputs, args, named, variable_names, variables }
+    Ok(PluginCall { kind, name: name.to_owned(), inputs, args, named, variable_names, variables })
 }
 
 /// `number`: see [`ControllerRequest::repeated`].
-fn reply(scope: &ScopeData, call: &PluginCall, number: usize) -> Result<PluginReply, EvalError> {
+fn reply(evaluation: &Evaluation, call: &PluginCall, number: usize) -> Result<PluginReply> {
     let request = ControllerRequest::Plugin(Box::new(call.clone())).repeated(number);
-    match scope.context.answers.get(&request) {
-        Some(answer) => Answer::into_typed(answer).map_err(EvalError::Failed),
-        None => Err(EvalError::Unanswered(Box::new(request))),
+    evaluation.answer(request)?.into_typed().map_err(Error::failed)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::old_filter;
+
+    #[test]
+    fn old_filters_are_found_in_code() {
+        for (text, is_code, expected) in [
+            ("result|changed", true, Some("changed")),
+            ("x | default('a|failed') is failed", true, None),
+            ("not '{{ v | version_compare('2', '<') }}'", true, Some("version_compare")),
+            ("grep x | search", false, None),
+            ("{% if r | success %}a{% endif %}", false, Some("success")),
+            ("{{ x | matches }} | match", false, None),
+        ] {
+            assert_eq!(old_filter(text, is_code), expected, "{text}");
+        }
     }
 }

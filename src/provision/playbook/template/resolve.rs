@@ -17,11 +17,10 @@ pub fn resolve<T>(
     evaluate: impl Fn(&Arc<Scope>) -> Result<T, EvalError>,
 ) -> Result<T, String> {
     let answers = Arc::new(Answers::default());
+    let context = TaskContext { answers: Arc::clone(&answers), ..context.clone() };
+    let scope = Scope::new(layers.to_vec(), context);
     for _ in 0..MAX_REQUESTS {
-        // Each attempt needs a new scope, since a scope caches the values of variables even if
-        // their lookups had no answer yet.
-        let context = TaskContext { answers: Arc::clone(&answers), ..context.clone() };
-        match evaluate(&Scope::new(layers.to_vec(), context)) {
+        match evaluate(&scope) {
             Err(EvalError::Unanswered(request)) => {
                 let answer = answer(&request);
                 answers.add(*request, answer);

@@ -22,7 +22,7 @@ pub fn subelements_lookup(terms: &[Json]) -> Result<Vec<Json>, String> {
         Json::Object(map) => map.values().filter(|item| has_run(item)).cloned().collect(),
         other => other.clone(),
     };
-    let mut pairs = subelements(&parents, &json!(path), skips)?;
+    let mut pairs = subelements(&parents, path, skips)?;
     let (outer, list) = path.rsplit_once('.').unwrap_or(("", path));
     for pair in &mut pairs {
         let mut keys = outer.split('.').filter(|key| !key.is_empty());
@@ -35,26 +35,20 @@ pub fn subelements_lookup(terms: &[Json]) -> Result<Vec<Json>, String> {
 }
 
 /// A pair `[parent, child]` for each item of the list at `path` in each parent. With `skips`, the list may be missing.
-pub fn subelements(parents: &Json, path: &Json, skips: bool) -> Result<Vec<Json>, String> {
+fn subelements(parents: &Json, path: &str, skips: bool) -> Result<Vec<Json>, String> {
     let parents: Vec<&Json> = match parents {
         Json::Array(items) => items.iter().collect(),
         Json::Object(map) => map.values().collect(),
         _ => return Err("subelements takes a list or a mapping".to_owned()),
     };
-    let keys: Vec<String> = match path {
-        Json::Array(keys) => keys.iter().map(text_of).collect(),
-        Json::String(path) => path.split('.').map(str::to_owned).collect(),
-        _ => return Err("subelements takes the name of a key".to_owned()),
-    };
     let mut pairs = Vec::new();
     for parent in parents {
-        match keys.iter().try_fold(parent, |value, key| value.get(key)) {
+        match path.split('.').try_fold(parent, |value, key| value.get(key)) {
             Some(Json::Array(children)) => {
                 pairs.extend(children.iter().map(|child| json!([parent, child])));
             }
             None if skips => {}
             _ => {
-                let path = keys.join(".");
                 return Err(format!("could not find '{path}' key in iterated item {parent}"));
             }
         }

@@ -1,11 +1,8 @@
 //! YAML as Ansible reads it, with the location of each node.
 
 mod node;
-mod quotes;
-mod write;
 
 pub use node::{Entry, Node, Yaml};
-pub use write::YamlStyle;
 
 use crate::{PlaybookError, SourceLocation};
 use mesoform_inventory::yaml_document;

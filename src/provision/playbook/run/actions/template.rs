@@ -1,12 +1,13 @@
 //! The file that the module `template` writes.
 
 use super::{Fields, Result};
-use crate::encoding::encoded;
 use crate::run::cursor::TaskPosition;
 use crate::run::interpreter::Interpreter;
 use crate::run::{ControllerRequest, FileKind};
 use crate::template::{EvalError, Scope, TemplateOptions, file_vars};
+use mesoform_jinja::encoded;
 use mesoform_modules::{Attachment, text_of};
+use mesoform_value::text::from_bytes;
 use std::sync::Arc;
 
 impl Interpreter<'_> {
@@ -22,8 +23,7 @@ impl Interpreter<'_> {
         let request =
             ControllerRequest::File { task: at.task, kind: FileKind::Template, name: name.clone() };
         let (path, file) = self.answer(request)?.into_file().map_err(EvalError::Failed)?;
-        let text = String::from_utf8(file.content.unwrap_or_default())
-            .map_err(|_| EvalError::Failed(format!("the template {path} is not UTF-8 text")))?;
+        let text = from_bytes(file.content.as_deref().unwrap_or_default());
         let (options, text) = TemplateOptions::read(args, &text)
             .map_err(|cause| EvalError::Failed(format!("{path}, line 1: {cause}")))?;
         let dest = args.get("dest").map(text_of).unwrap_or_default();
