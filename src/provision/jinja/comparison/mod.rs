@@ -8,7 +8,8 @@ mod oracle;
 mod report;
 
 use crate::filters::Table;
-use crate::{Env, Environment, Kind, ansible, builtin, printed, render_string};
+use crate::filters::{ansible, builtin};
+use crate::{Env, Environment, Kind, printed, render_string};
 use generator::{Case, Grammar};
 use mesoform_value::{Args, Error, Result, Value, stored};
 use oracle::Oracle;

@@ -82,7 +82,15 @@ impl Frame {
     }
 
     fn call(self: &Rc<Self>, callee: &Expr, args: &[Argument]) -> Result<Value> {
-        let result = match (self.value(callee)?, self.args(args)?) {
+        let function = match callee {
+            Expr::Attribute(value, name) => {
+                let value = self.value(value)?;
+                python::python_2_method(&value, name)
+                    .map_or_else(|| python::attribute(self.env(), &value, name), Ok)?
+            }
+            _ => self.value(callee)?,
+        };
+        let result = match (function, self.args(args)?) {
             (Value::Object(object), args) => object.call(args),
             (other, args) => args.check().and(Err(other.wrong_type("a function or macro"))),
         };

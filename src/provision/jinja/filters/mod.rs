@@ -4,8 +4,8 @@
 //! is listed with its full name. Where the function does not know the original's result, it returns
 //! [`Error::unsupported`], and the original runs in Python.
 
-mod ansible;
-mod builtin;
+pub mod ansible;
+pub mod builtin;
 
 use crate::environment::{Env, Kind};
 use mesoform_value::{Args, Error, ErrorKind, Result, Value};

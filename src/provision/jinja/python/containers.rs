@@ -11,7 +11,9 @@ use std::rc::Rc;
 pub fn attribute(env: &Env, value: &Value, name: &str) -> Result<Option<Value>> {
     use Value::{Range, Tuple};
     Ok(match (value, name) {
-        (Value::Dict(dict), _) => dict_method(env, name).map(|method| bound(dict.clone(), method)),
+        (Value::Dict(dict), _) => dict_method(name)
+            .map(|method| bound(dict.clone(), method))
+            .or_else(|| python_2_method(value, name).filter(|_| env.is_legacy())),
         (Value::List(_) | Tuple(_) | Range(_), "count") => Some(bound(value.clone(), count)),
         (Value::List(_) | Tuple(_) | Range(_), "index") => Some(bound(value.clone(), index)),
         (Value::List(list), "sort") => {
@@ -123,7 +125,7 @@ fn sort(env: &Env, list: &List, mut args: Args) -> Result<Value> {
     splice(list, 0, list.len(), sorted(env, keyed, reverse)?)
 }
 
-fn dict_method(env: &Env, name: &str) -> Option<Method<Dict>> {
+fn dict_method(name: &str) -> Option<Method<Dict>> {
     let method: Method<Dict> = match name {
         "clear" => |dict, args| {
             args.none()?;
@@ -172,14 +174,22 @@ fn dict_method(env: &Env, name: &str) -> Option<Method<Dict>> {
             let ([key, item], []) = args.unnamed()?.bind(["key", "value"], [])?;
             dict.insert(key, item).map(|()| Value::None)
         },
-        _ if !env.is_legacy() => return None,
-        "has_key" => |dict, args| Ok(dict.contains(only(args)?)?.into()),
-        "iteritems" | "iterkeys" | "itervalues" | "viewitems" | "viewkeys" | "viewvalues" => {
-            return dict_method(env, &name[4..]);
-        }
         _ => return None,
     };
     Some(method)
+}
+
+/// A method of a mapping that Python 3 lacks. Each dialect can call it, since old templates do not select the legacy one.
+pub fn python_2_method(value: &Value, name: &str) -> Option<Value> {
+    let Value::Dict(dict) = value else { return None };
+    let method: Method<Dict> = match name {
+        "has_key" => |dict, args| Ok(dict.contains(only(args)?)?.into()),
+        "iteritems" | "iterkeys" | "itervalues" | "viewitems" | "viewkeys" | "viewvalues" => {
+            dict_method(&name[4..])?
+        }
+        _ => return None,
+    };
+    Some(bound(dict.clone(), method))
 }
 
 fn key_and_default(args: Args) -> Result<(Value, Option<Value>)> {

@@ -17,9 +17,9 @@ pub mod time;
 pub mod unicode;
 
 pub use access::{attribute, item, own_attribute, own_item, slice};
-pub use containers::{new_dict, pairs};
+pub use containers::{new_dict, pairs, python_2_method};
 pub use methods::{call_string_method, flag, given};
-pub use numbers::{Ties, parse_int, round, to_float, to_int};
+pub use numbers::{parse_int, round, to_float, to_int};
 pub use operators::{Comparison, Operator, compare, contains, escaped, negate, operate};
 pub use sorting::sorted;
 pub use strings::{joined, lines};

@@ -68,17 +68,10 @@ fn without_underscores(text: &str, radix: u32) -> Option<String> {
     is_valid.then(|| text.replace('_', ""))
 }
 
-#[derive(Clone, Copy, PartialEq)]
-pub enum Ties {
-    ToEven,
-    /// As in Python 2.
-    AwayFromZero,
-}
-
 /// Python's `round(number, digits)`. It rounds the exact value of a float: 2.675 is less than a tie.
-pub fn round(number: &Value, digits: &Value, ties: Ties) -> Result<Value> {
+pub fn round(number: &Value, digits: &Value) -> Result<Value> {
     if digits.is_none() {
-        return Ok(to_int(&round(number, &0.into(), ties)?)?.into());
+        return Ok(to_int(&round(number, &0.into())?)?.into());
     }
     let digits = digits.as_int().ok_or_else(|| digits.wrong_type("an integer"))?;
     if matches!(number, Value::Float(number) if !number.is_finite()) {
@@ -92,8 +85,7 @@ pub fn round(number: &Value, digits: &Value, ties: Ties) -> Result<Value> {
     let divisor = denominator * power(-digits);
     let (whole, rest) = (numerator.abs() * power(digits)).div_rem(&divisor);
     let half = (rest * 2u8).cmp(&divisor);
-    let rounds_up =
-        half.is_gt() || (half.is_eq() && (ties == Ties::AwayFromZero || whole.is_odd()));
+    let rounds_up = half.is_gt() || (half.is_eq() && whole.is_odd());
     let whole = whole + u8::from(rounds_up);
     match number {
         Value::Float(number) => match format!("{whole}e{}", -digits).parse::<f64>() {

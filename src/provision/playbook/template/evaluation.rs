@@ -231,7 +231,7 @@ mod tests {
 
     #[test]
     fn errors_in_compared_items_are_reported() {
-        let key = "{{ 'x' | combine }}";
+        let key = "{{ 1 / 0 }}";
         let vars = json!({
             "users": [{"name": "a", "key": key}, {"name": "b", "key": key}],
             "homes": [{"path": "{{ lookup('env', 'A') }}"}, {"path": "{{ lookup('env', 'B') }}"}],
@@ -244,7 +244,7 @@ mod tests {
             "users ~ ''",
         ] {
             let error = evaluate(&vars, code).unwrap_err().to_string();
-            assert!(error.contains("combine takes mappings"), "{code}: {error}");
+            assert!(error.contains("by zero"), "{code}: {error}");
         }
         for code in ["homes | sort(attribute='path')", "homes | sort"] {
             let error = evaluate(&vars, code).unwrap_err();

@@ -26,7 +26,7 @@ fn variables_are_rendered_when_they_are_used() {
         ("{{ bad | default('d') }}", json!("d")),
         ("{{ bad is defined }}", json!(false)),
         ("{{ 'x' in map and 'z' not in map }}", json!(true)),
-        ("{{ [n, omit | default('o')] }}", json!([1, "o"])),
+        ("{{ [n, omit | default('o')] }}", json!([1])),
         ("{{ lookup('sequence', 'start=1 end=3 format=h%02d') }}", json!("h01,h02,h03")),
         ("{{ [1, 2] | ansible.builtin.join('-') }}", json!("1-2")),
         ("{{ '10.1.2.3/8' | ansible.utils.ipaddr('network') }}", json!("10.0.0.0")),
@@ -63,8 +63,8 @@ fn variables_are_rendered_when_they_are_used() {
         ("{{ ('2024-01-02 03:04:05' | to_datetime).strftime('%d.%m.') }}", json!("02.01.")),
         // The expiry date of a certificate, as OpenSSL prints it.
         (
-            "{{ 'Jan  2 03:04:05 2030 GMT' | to_datetime('%b %d %H:%M:%S %Y %Z') }}",
-            json!("2030-01-02T03:04:05"),
+            "{{ 'Jan  2 03:04:05 2030 GMT' | to_datetime('%b %d %H:%M:%S %Y %Z') | string }}",
+            json!("2030-01-02 03:04:05"),
         ),
         ("{{ 'http://a@[2001:DB8::1]:80/' | urlsplit('hostname') }}", json!("2001:db8::1")),
         ("{{ (later | to_datetime - '2024-01-01' | to_datetime('%Y-%m-%d')).days - n }}", json!(1)),
@@ -244,9 +244,9 @@ fn templates_mutate_lists_as_in_python() {
     ] {
         assert_eq!(scope.render(&json!(text)).unwrap(), expected, "{text}");
     }
-    let itself = "{% set a = [] %}{% set b = a %}{% set _ = a.append(b) %}";
+    let itself = "{% set a = [] %}{% set b = a %}{% set _ = a.append(b) %}{{ a }}";
     let error = scope.render(&json!(itself)).unwrap_err().to_string();
-    assert!(error.contains("cannot contain itself"), "{error}");
+    assert!(error.contains("contains itself"), "{error}");
 }
 
 /// Expected values are from Python's `normpath` and `relpath`.

@@ -269,7 +269,7 @@ fn too_many_failures_stop_all_hosts() {
 fn folders_in_place_of_files_are_errors() {
     for (task, cause) in [
         ("template: {src: d, dest: '{{ playbook_dir }}/out'}", "/templates/d is a directory"),
-        ("template: {src: t.j2, dest: '{{ playbook_dir }}/out'}", "non-existing template 'd'"),
+        ("template: {src: t.j2, dest: '{{ playbook_dir }}/out'}", "/templates/d is a directory"),
         ("debug: {msg: \"{{ lookup('template', 'd') }}\"}", "/templates/d is a directory"),
         ("debug: {msg: \"{{ lookup('file', 'd') }}\"}", "/files/d cannot be read"),
         ("script: d", "/files/d is a directory"),

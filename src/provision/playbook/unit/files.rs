@@ -375,22 +375,22 @@ fn non_module_files_in_library_are_ignored() {
 
 /// Lossy decoding would corrupt the files that tasks write from this data.
 #[test]
-fn file_and_pipe_lookups_refuse_non_utf8_data() {
+fn file_and_pipe_lookups_keep_non_utf8_data() {
     let site = Site::new(&[
         (
             "site.yml",
             r#"- hosts: all
   gather_facts: no
   tasks:
-  - {name: file, copy: {content: "{{ lookup('file', 'x') }}", dest: '{{ playbook_dir }}/out'}, ignore_errors: yes}
-  - {name: pipe, copy: {content: "{{ lookup('pipe', 'cat files/x') }}", dest: '{{ playbook_dir }}/out'}, ignore_errors: yes}
+  - {name: file, copy: {content: "{{ lookup('file', 'x') }}", dest: '{{ playbook_dir }}/out'}}
+  - {name: pipe, copy: {content: "{{ lookup('pipe', 'cat files/x') }}", dest: '{{ playbook_dir }}/out'}}
 "#,
         ),
         ("files/x", ""),
     ]);
     std::fs::write(site.path("files/x"), b"p\xe4ss").unwrap();
-    assert_eq!(site.run("a\n").normalized().text(), "file: a=ignored\npipe: a=ignored\n");
-    assert!(!site.path("out").exists());
+    assert_eq!(site.run("a\n").normalized().text(), "file: a=changed\npipe: a=ok\n");
+    assert_eq!(std::fs::read(site.path("out")).unwrap(), b"p\xe4ss");
 }
 
 /// The server is on this machine, and answers one request.

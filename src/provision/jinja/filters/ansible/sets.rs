@@ -1,4 +1,4 @@
-//! Lists as sets. Python's sets have no defined order; these results keep the order of their input.
+//! Lists as sets. Python's sets have no defined order; see [`in_order`].
 
 use crate::environment::Env;
 use crate::filters::{Filter, Table, Test};
@@ -9,16 +9,16 @@ use std::hash::BuildHasher;
 
 pub const FILTERS: Table<Filter> = &[
     ("difference", |env, value, args| {
-        Ok(Operands::new(env, value, args)?.with_membership(false)?.into())
+        Operands::new(env, value, args)?.with_membership(false).map(in_order)
     }),
     ("intersect", |env, value, args| {
-        Ok(Operands::new(env, value, args)?.with_membership(true)?.into())
+        Operands::new(env, value, args)?.with_membership(true).map(in_order)
     }),
     ("symmetric_difference", |env, value, args| {
         let operands = Operands::new(env, value, args)?;
-        Ok(without(operands.union()?, operands.with_membership(true)?)?.into())
+        without(operands.union()?, operands.with_membership(true)?).map(in_order)
     }),
-    ("union", |env, value, args| Ok(Operands::new(env, value, args)?.union()?.into())),
+    ("union", |env, value, args| Operands::new(env, value, args)?.union().map(in_order)),
 ];
 
 pub const TESTS: Table<Test> = &[
@@ -27,6 +27,14 @@ pub const TESTS: Table<Test> = &[
     ("subset", is_subset),
     ("superset", is_superset),
 ];
+
+/// Integers are sorted, since Python's sets usually have small ones in ascending order. Other items keep their order.
+fn in_order(mut items: Vec<Value>) -> Value {
+    if items.iter().all(|item| matches!(item, Value::Int(_))) {
+        items.sort_by_cached_key(Value::as_int);
+    }
+    items.into()
+}
 
 fn is_subset(_: &Env, value: Value, args: Args) -> Result<bool> {
     Ok(set(&value)?.is_subset(&set(&args.bind(["b"], [])?.0[0])?))

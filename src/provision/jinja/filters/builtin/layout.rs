@@ -21,11 +21,8 @@ fn indent(env: &Env, value: Value, mut args: Args) -> Result<Value> {
         Value::Str(prefix) | Value::Markup(prefix) => prefix.to_string(),
         width => operate(Operator::Multiply, &" ".into(), &width)?.to_text()?,
     };
-    // Jinja2 2.8 indented blank lines, and dropped the last line break.
-    let (first, blank) =
-        (flag(first.or(old_first))?, flag(blank.or(Some(env.is_legacy().into())))?);
-    let text = value.require_str()?;
-    let text = [text, if env.is_legacy() && !text.is_empty() { "" } else { "\n" }].concat();
+    let (first, blank) = (flag(first.or(old_first))?, flag(blank)?);
+    let text = [value.require_str()?, "\n"].concat();
     let indented = lines(&text, false).enumerate().map(|(at, line)| {
         let is_indented = if at == 0 { first } else { blank || !line.is_empty() };
         Ok([if is_indented { prefix.as_str() } else { "" }, line].concat())
@@ -33,13 +30,11 @@ fn indent(env: &Env, value: Value, mut args: Args) -> Result<Value> {
     Ok(markup::like(&value, joined(indented, "\n")?))
 }
 
-fn truncate(env: &Env, value: Value, args: Args) -> Result<Value> {
+fn truncate(_: &Env, value: Value, args: Args) -> Result<Value> {
     let ([], [length, cuts_words, end, leeway]) =
         args.bind([], ["length", "killwords", "end", "leeway"])?;
     let (length, end) = (length.unwrap_or(255.into()), end.unwrap_or_else(|| "...".into()));
-    // Jinja2 2.8 had no leeway, and put a space before the end.
-    let is_old = env.is_legacy() && leeway.is_none();
-    let leeway = given(leeway).map_or(Ok(if is_old { 0.0 } else { 5.0 }), |it| it.require_f64())?;
+    let leeway = given(leeway).map_or(Ok(5.0), |it| it.require_f64())?;
     let kept = operate(Operator::Subtract, &length, &end.length()?.into())?;
     if !(kept.require_f64()? >= 0.0 && leeway >= 0.0) {
         return Err(Error::failed(
@@ -53,8 +48,7 @@ fn truncate(env: &Env, value: Value, args: Args) -> Result<Value> {
     if !flag(cuts_words)? {
         let text = short.require_str()?;
         let words = text.rsplit_once(' ').map_or(text, |(words, _)| words);
-        let has_space = is_old && !length.equals(&words.chars().count().into())?;
-        short = markup::like(&value, [words, if has_space { " " } else { "" }].concat());
+        short = markup::like(&value, words.to_owned());
     }
     operate(Operator::Add, &short, &end)
 }

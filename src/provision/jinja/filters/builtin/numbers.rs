@@ -2,7 +2,7 @@
 
 use crate::environment::Env;
 use crate::filters::{Filter, Table};
-use crate::python::{self, Operator, Ties, flag, operate, to_float, to_int};
+use crate::python::{self, Operator, flag, operate, to_float, to_int};
 use mesoform_value::{Args, Error, Result, Value};
 use num_traits::Signed;
 
@@ -49,17 +49,14 @@ fn float(_: &Env, value: Value, args: Args) -> Result<Value> {
     }
 }
 
-fn round(env: &Env, value: Value, args: Args) -> Result<Value> {
+fn round(_: &Env, value: Value, args: Args) -> Result<Value> {
     let ([], [digits, method]) = args.bind([], ["precision", "method"])?;
     let digits = digits.unwrap_or(0.into());
     if !value.is_number() {
         return Err(value.wrong_type("a number"));
     }
     let to_whole = match method.as_ref().map_or(Some("common"), Value::as_str) {
-        Some("common") if env.is_legacy() => {
-            return python::round(&value.require_f64()?.into(), &digits, Ties::AwayFromZero);
-        }
-        Some("common") => return python::round(&value, &digits, Ties::ToEven),
+        Some("common") => return python::round(&value, &digits),
         Some("ceil") => f64::ceil,
         Some("floor") => f64::floor,
         _ => return Err(Error::failed("the method must be 'common', 'ceil' or 'floor'")),

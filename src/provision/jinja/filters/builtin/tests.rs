@@ -12,19 +12,17 @@ fn value(code: &str, is_legacy: bool) -> Result<Json> {
 #[test]
 fn legacy_dialect_has_the_results_of_python_2() {
     for (code, legacy, modern) in [
-        ("map.iteritems() | list", json!([["a", 1]]), None),
-        ("map.has_key('a')", json!(true), None),
+        ("map.iteritems() | list", json!([["a", 1]]), Some(json!([["a", 1]]))),
+        ("map.iteritems is defined", json!(true), Some(json!(false))),
+        ("map.has_key('a')", json!(true), Some(json!(true))),
         ("'ä'.encode('utf-8').decode('utf-8').decode('utf-8')", json!("ä"), None),
         ("[missing is string, missing is sequence]", json!([false, false]), None),
         ("('a' if false) | default('b')", json!("b"), None),
         ("[('a' if false) | default(omit)]", json!([]), Some(json!([]))),
         ("['a', 1, none] | sort", json!([null, 1, "a"]), None),
-        ("[2.5 | round, 2 | round]", json!([3.0, 2.0]), Some(json!([2.0, 2]))),
         ("['a', 'A'] | unique", json!(["a", "A"]), Some(json!(["a"]))),
         ("['a', 'B'] | min", json!("B"), Some(json!("a"))),
-        ("lines | indent(1)", json!("a\n \n b"), Some(json!("a\n\n b\n"))),
         ("'a' | indent(1, indentfirst=true)", json!(" a"), None),
-        ("'foo bar baz' | truncate(9)", json!("foo ..."), Some(json!("foo bar baz"))),
     ] {
         assert_eq!(value(code, true).unwrap(), legacy, "{code}");
         assert_eq!(value(code, false).ok(), modern, "{code}");

@@ -41,7 +41,7 @@
           dict: "{{ map | dict2items | map(attribute='key') | list }}"
           undict: "{{ items | items2dict(key_name='name', value_name='port') }}"
           combined: "{{ map | combine({'a': {'y': 1}}, recursive=true) }}"
-          sets: "{{ [list | union([9]) | sort, list | difference([1]) | sort, list | intersect([1, 2]), [1] | symmetric_difference([2])] }}"
+          sets: "{{ [list | union([9]), list | difference([1]), list | intersect([1, 2]), [1] | symmetric_difference([2])] }}"
           flat: "{{ [[1, [2, [3]]] | flatten, [[1, [2, [3]]]] | flatten(levels=1)] }}"
           zipped: "{{ [1, 2] | zip(['a', 'b']) | list }}"
           product: "{{ [1, 2] | product(['a']) | list }}"
