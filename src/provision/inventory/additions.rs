@@ -4,12 +4,12 @@
 #[cfg(test)]
 mod tests;
 
+use crate::decryption::decrypt_vars;
 use crate::diagnostics::Diagnostics;
 use crate::draft::{ALL, GroupId, HostId, UNGROUPED};
 use crate::group_data::GroupData;
 use crate::host_vars::HostVars;
 use crate::reconcile::DEFAULT_PRIORITY;
-use crate::templates::decrypt_vars;
 use crate::{
     Host, Inventory, InventoryError, InventoryErrorKind, InventoryErrors, Notice, Origin, Value,
     Var, Vars, merge,
@@ -117,7 +117,7 @@ impl Inventory {
         // The host exists only for the merge, since patterns such as `*` must not select it.
         let id = self.host_id("localhost");
         self.merge_vars(id, Vars::new());
-        crate::templates::decrypt(
+        crate::decryption::decrypt(
             std::iter::once(&mut self.hosts[id]),
             &mut Vars::new(),
             &self.vault,

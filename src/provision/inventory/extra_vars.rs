@@ -1,7 +1,7 @@
+use crate::decryption::decrypt_vars;
 use crate::diagnostics::Diagnostics;
 use crate::hash_behaviour::HashBehaviour;
 use crate::key_value::{find_equals_sign, unescape, unquote};
-use crate::templates::decrypt_vars;
 use crate::vault::VaultPasswords;
 use crate::{InventoryErrorKind, InventoryErrors, Origin, Value, Var, Vars, var_files, yaml};
 use std::path::Path;

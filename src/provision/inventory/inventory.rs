@@ -3,9 +3,11 @@ use crate::draft::{ALL, GroupId, HostId};
 use crate::group_data::Groups;
 use crate::hash_behaviour::HashBehaviour;
 use crate::merge::{FromGroups, VarSources};
-use crate::var_files::VarsPlugins;
+use crate::var_files::{GROUP_VARS, HOST_VARS, VarsPlugins};
 use crate::vault::VaultPasswords;
-use crate::{Host, InventoryError, InventoryErrorKind, Notice, Origin, Source, Var, Vars};
+use crate::{
+    Host, InventoryError, InventoryErrorKind, Notice, NoticeKind, Origin, Source, Var, Vars,
+};
 use indexmap::IndexMap;
 use std::collections::{HashMap, HashSet, VecDeque};
 use std::sync::{Arc, OnceLock};
@@ -118,5 +120,24 @@ impl Inventory {
             hosts.retain(|id| !self.hosts[*id].is_implicit);
         }
         hosts
+    }
+
+    /// Checks that a host has the variables of all its files. A host that is in no inventory has the files of `all`.
+    ///
+    /// # Errors
+    /// No password decrypts one of the files.
+    pub fn check_var_files(&self, host: &str) -> Result<(), String> {
+        let applies = |owner: &str| match owner.split_once('/') {
+            Some((GROUP_VARS, group)) => {
+                group == "all" || self.host(host).is_some_and(|host| host.in_group(group))
+            }
+            other => other == Some((HOST_VARS, host)),
+        };
+        self.notices.iter().try_for_each(|notice| match &notice.kind {
+            NoticeKind::UndecryptableFile { owner, cause } if applies(owner) => {
+                Err(format!("{}: cannot decrypt these variables of {host}: {cause}", notice.origin))
+            }
+            _ => Ok(()),
+        })
     }
 }

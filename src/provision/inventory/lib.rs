@@ -22,6 +22,7 @@ mod ansible_settings;
 mod closest_name;
 mod connection;
 mod constructed;
+mod decryption;
 mod diagnostics;
 mod draft;
 mod error;

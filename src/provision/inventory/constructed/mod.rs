@@ -7,6 +7,7 @@ mod options;
 
 pub use engine::{Expression, ExpressionEngine, ExpressionError, RunExpressions};
 
+use crate::decryption::decrypt;
 use crate::diagnostics::Diagnostics;
 use crate::draft::Draft;
 use crate::hash_behaviour::HashBehaviour;
@@ -14,7 +15,6 @@ use crate::merge::VarSources;
 use crate::node::Entry;
 use crate::notice::NoticeKind;
 use crate::reconcile::groups_so_far;
-use crate::templates::decrypt;
 use crate::var_files::VarFiles;
 use crate::vault::VaultPasswords;
 use crate::{ExtraVars, Host, InventoryErrorKind, Origin, OriginSource, Value, Var, Vars, merge};

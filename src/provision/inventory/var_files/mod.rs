@@ -11,14 +11,14 @@ use crate::hash_behaviour::HashBehaviour;
 use crate::notice::NoticeKind;
 use crate::source::read_text;
 use crate::vault::{VaultPasswords, is_encrypted};
-use crate::{Inventory, InventoryErrorKind, Origin, Vars, yaml};
+use crate::{InventoryErrorKind, Origin, Vars, yaml};
 use find::Listing;
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-const GROUP_VARS: &str = "group_vars";
-const HOST_VARS: &str = "host_vars";
+pub(crate) const GROUP_VARS: &str = "group_vars";
+pub(crate) const HOST_VARS: &str = "host_vars";
 
 /// The variables from one folder's `group_vars` and `host_vars`, keyed by group or host name.
 #[derive(Clone, Debug, Default)]
@@ -86,27 +86,6 @@ impl VarFiles {
 
     pub fn of_host(&self, name: &str) -> Option<&Vars> {
         self.hosts.get(name)
-    }
-}
-
-impl Inventory {
-    /// Checks that a host has the variables of all its files. A host that is in no inventory has the files of `all`.
-    ///
-    /// # Errors
-    /// No password decrypts one of the files.
-    pub fn check_var_files(&self, host: &str) -> Result<(), String> {
-        let applies = |owner: &str| match owner.split_once('/') {
-            Some((GROUP_VARS, group)) => {
-                group == "all" || self.host(host).is_some_and(|host| host.in_group(group))
-            }
-            other => other == Some((HOST_VARS, host)),
-        };
-        self.notices.iter().try_for_each(|notice| match &notice.kind {
-            NoticeKind::UndecryptableFile { owner, cause } if applies(owner) => {
-                Err(format!("{}: cannot decrypt these variables of {host}: {cause}", notice.origin))
-            }
-            _ => Ok(()),
-        })
     }
 }
 

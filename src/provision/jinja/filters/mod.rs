@@ -113,10 +113,16 @@ pub fn apply_to_all(
 fn call(env: &Env, kind: Kind, name: &str, value: Value, args: &Args) -> Result<Value> {
     let listed = listed_name(name);
     if !ACCEPT_UNDEFINED.contains(&listed) {
-        let checked = value.check().and_then(|()| args.check());
-        // Before Ansible 2.19, `missing is string` was false.
-        if !(kind == Kind::Test && env.is_legacy() && !value.is_defined()?) {
-            checked?;
+        match value.check() {
+            Err(error) if kind == Kind::Test && error.kind == ErrorKind::Undefined => {
+                // Before Ansible 2.19, `missing is string` was false.
+                if !env.is_legacy() {
+                    return Err(Error::undefined(format!(
+                        "{error}; check 'is defined' before the test '{name}'"
+                    )));
+                }
+            }
+            checked => checked.and_then(|()| args.check())?,
         }
     }
     // Our errors are not always Ansible's, so they must not become the name of a type.

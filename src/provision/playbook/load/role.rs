@@ -193,14 +193,14 @@ impl Builder<'_, '_> {
         &mut self,
         path: &Path,
         meta: Option<&Node>,
-        entry_point: &str,
+        name: &str,
         context: &Context,
     ) -> Option<Step> {
         let specs = match role_file(&path.join("meta"), "argument_specs") {
             Some(file) => self.loader.read_file(&file)?.get("argument_specs")?.clone(),
             None => meta?.get("argument_specs")?.clone(),
         };
-        let name = entry_point.trim_end_matches(".yaml").trim_end_matches(".yml");
+        // As in Ansible, `tasks_from: setup.yml` does not match the entry point `setup`.
         let spec = specs.get(name)?;
         let options = spec.get("options").map(Node::value).filter(Value::is_object)?;
         let description =

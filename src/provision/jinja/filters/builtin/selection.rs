@@ -110,7 +110,8 @@ fn select_by_attribute(env: &Env, value: &Value, mut args: Args, keeps: bool) ->
     }
     select(env, value, attribute.clone(), args, keeps).map_err(|mut error| {
         if let (ErrorKind::Undefined, Some(Value::Str(name))) = (error.kind, attribute) {
-            error.message += &format!("; use selectattr('{name}', 'defined') first");
+            let cause = error.message.split(';').next().unwrap_or_default();
+            error.message = format!("{cause}; use selectattr('{name}', 'defined') first");
         }
         error
     })
