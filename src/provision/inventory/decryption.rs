@@ -1,5 +1,6 @@
 //! Decrypts the values of variables that are tagged with `!vault`.
 
+use crate::var::{UNSAFE, is_template};
 use crate::vault::{VAULT, VaultPasswords};
 use crate::{Host, Value, Var, Vars};
 use mesoform_value::text::from_bytes;
@@ -71,12 +72,21 @@ fn decrypted(value: &Value, decrypt: &dyn Fn(&str) -> Option<String>) -> Value {
             if let (1, Some(Value::String(text))) = (map.len(), map.get(VAULT))
                 && let Some(plaintext) = decrypt(text)
             {
-                return Value::String(plaintext);
+                return literal(plaintext);
             }
             let plaintext = map.iter().map(|(key, value)| (key.clone(), decrypted(value, decrypt)));
             Value::Object(plaintext.collect())
         }
         Value::Array(items) => items.iter().map(|item| decrypted(item, decrypt)).collect(),
         other => other.clone(),
+    }
+}
+
+/// The value of a decrypted text. As in Ansible, it is never a template.
+pub fn literal(plaintext: String) -> Value {
+    if is_template(&plaintext) {
+        serde_json::json!({ UNSAFE: plaintext })
+    } else {
+        plaintext.into()
     }
 }

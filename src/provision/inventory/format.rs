@@ -256,6 +256,7 @@ impl InventoryReader<'_> {
             folders: &self.folders,
             extra: self.extra,
             vault: self.vault,
+            facts: &self.settings.playbook.fact_caching,
             run_expressions: self.run_expressions,
             draft: self.draft,
             diagnostics: self.diagnostics,

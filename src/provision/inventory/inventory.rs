@@ -31,7 +31,8 @@ pub struct Inventory {
     pub(crate) sources: VarSources,
     /// Cache of merged group variables for hosts that a playbook has changed, keyed by the host's direct groups.
     pub(crate) group_vars_cache: HashMap<Arc<[GroupId]>, FromGroups>,
-    pub(crate) vars_plugins: Option<Arc<dyn VarsPlugins>>,
+    /// The plugins that have run, and the inventory without their variables.
+    pub(crate) vars_plugins: Option<(Arc<dyn VarsPlugins>, Arc<Self>)>,
     pub(crate) vault: VaultPasswords,
 }
 

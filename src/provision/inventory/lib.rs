@@ -69,6 +69,7 @@ pub use connection::{
     Become, BecomeVariables, Connection, ConnectionVars, login_variables, strip_collection_prefix,
 };
 pub use constructed::{Expression, ExpressionEngine, ExpressionError, RunExpressions};
+pub use decryption::literal as decrypted_value;
 pub use error::{InventoryError, InventoryErrorKind, InventoryErrors, RangeError};
 pub use extra_vars::ExtraVars;
 pub use group::Group;

@@ -28,6 +28,7 @@ impl Inventory {
             origin: Origin::option(first_plugin),
             kind: InventoryErrorKind::VarsPlugins { cause },
         };
+        let before = Arc::new(self.clone());
         let [at_inventory, at_task] = plugins.start(self.for_plugins()).map_err(error)?;
         let groups: Vec<&str> = self.groups.keys().map(String::as_str).collect();
         let hosts: Vec<&str> = self.hosts.keys().map(String::as_str).collect();
@@ -51,14 +52,14 @@ impl Inventory {
             self.sources.files.extend(at_task.iter().map(read));
         }
         diagnostics.into_result()?;
-        self.vars_plugins = Some(plugins);
+        self.vars_plugins = Some((plugins, before));
         self.merge_again(&early);
         self.decrypt_values();
         self.read_localhost_vars()
     }
 
-    /// What [`Self::run_vars_plugins`] was called with.
-    pub fn vars_plugins(&self) -> Option<Arc<dyn VarsPlugins>> {
+    /// What [`Self::run_vars_plugins`] was called with, and the inventory before that call.
+    pub fn vars_plugins(&self) -> Option<(Arc<dyn VarsPlugins>, Arc<Self>)> {
         self.vars_plugins.clone()
     }
 

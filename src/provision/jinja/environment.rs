@@ -67,6 +67,18 @@ pub trait Environment {
         false
     }
 
+    /// May add the words of Ansible's original to the error of a built-in filter or test, since playbooks check them.
+    fn explained(
+        &self,
+        _kind: Kind,
+        _name: &str,
+        _input: Value,
+        _args: &Args,
+        error: Error,
+    ) -> Error {
+        error
+    }
+
     /// Applies a filter or test in Python to each of `inputs`. `refusal` is the error of the built-in one, if that exists.
     fn plugin(
         &self,

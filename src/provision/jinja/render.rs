@@ -20,7 +20,11 @@ pub fn render_string(env: &Env, text: &str) -> Result<Value> {
     let is_expression = matches!(template.body[..], [Statement { kind: Stmt::Print(_), .. }]);
     if !env.is_legacy() || matches!(value, Value::Omit) || (is_expression && !text.ends_with('\n'))
     {
-        return Ok(value);
+        return Ok(if env.is_legacy() && matches!(value, Value::Empty) {
+            "".into()
+        } else {
+            value
+        });
     }
     // Old playbooks build lists and mappings as text, such as `[{{ n }}, 2]`.
     let rendered = printed(&value)?;

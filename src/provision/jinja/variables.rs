@@ -13,6 +13,8 @@ use serde_json::{Map, Value as Json};
 use std::rc::Rc;
 use std::sync::Arc;
 
+const IN_VARIABLE: &str = "in the variable";
+
 type Vars = Arc<Map<String, Json>>;
 
 /// The variable `name` of `vars`. Its templates are rendered in `env`; pass `None` for variables from hosts.
@@ -41,11 +43,26 @@ impl Place {
         }
     }
 
+    /// Adds the name of the variable to an error, unless it has that of an inner one.
+    fn named(&self, error: Error) -> Error {
+        match &self.step {
+            Step::Key(parent, _) | Step::Index(parent, _) => parent.named(error),
+            Step::Variable(_, name) if name.is_empty() || error.message.contains(IN_VARIABLE) => {
+                error
+            }
+            Step::Variable(_, name) => {
+                Error { message: format!("{error} ({IN_VARIABLE} '{name}')"), ..error }
+            }
+        }
+    }
+
     fn value(self) -> Result<Option<Value>> {
         let Some(stored) = self.stored() else { return Ok(None) };
         let only = |key| stored.as_object().filter(|map| map.len() == 1)?.get(key);
         let value = match (stored, &self.env) {
-            (Json::String(text), Some(env)) if is_template(text) => render_string(env, text),
+            (Json::String(text), Some(env)) if is_template(text) => {
+                render_string(env, text).map_err(|error| self.named(error))
+            }
             (_, Some(_)) if only(UNSAFE).is_some() => Ok(Value::from_stored(&stored[UNSAFE])),
             (_, Some(_)) if only(VAULT).is_some() => Err(Error::failed(STILL_ENCRYPTED)),
             (Json::Object(_), _) => Ok(Dict::lazy(Entries(Rc::new(self))).into()),

@@ -2,11 +2,12 @@
 //! inventories.
 
 use crate::model::{Program, Task, Vars};
-use crate::run::{Answer, Controller, ControllerRequest, groups_of, resolve};
+use crate::run::{Answer, Controller, ControllerRequest, FactCache, groups_of, resolve};
 use crate::template::{EvalError, Layer, OMIT, Scope, TaskContext, unsafe_value};
 use crate::{LoadOptions, Python, SourceLocation};
 use mesoform_inventory::{
-    Expression, ExpressionEngine, ExpressionError, Host, Inventory, TemplateEngine, short_name,
+    Expression, ExpressionEngine, ExpressionError, FactCaching, Host, Inventory, TemplateEngine,
+    short_name,
 };
 use mesoform_value::{stored, text::escaped_byte};
 use serde_json::{Map, Value, json};
@@ -28,8 +29,18 @@ pub fn render_inventory(inventory: &mut Inventory) {
 
 /// Evaluates the expressions of a `constructed` inventory in `folder`, with the filters and lookups
 /// of playbooks. Pass this function as `run_expressions` in [`mesoform_inventory::LoadOptions`].
-pub fn run_expressions(folder: &Path, work: &mut (dyn FnMut(&dyn ExpressionEngine) + Send)) {
-    run_in_thread(|| work(&Expressions { templates: Templates::with_python(), folder }));
+pub fn run_expressions(
+    folder: &Path,
+    facts: &FactCaching,
+    work: &mut (dyn FnMut(&dyn ExpressionEngine) + Send),
+) {
+    run_in_thread(|| {
+        work(&Expressions {
+            templates: Templates::with_python(),
+            folder,
+            facts: FactCache::new(facts),
+        })
+    });
 }
 
 fn run_in_thread(work: impl FnOnce() + Send) {
@@ -101,6 +112,7 @@ fn as_json(value: &Value) -> Result<Value, String> {
 struct Expressions<'a> {
     templates: Templates,
     folder: &'a Path,
+    facts: FactCache<'a>,
 }
 
 impl ExpressionEngine for Expressions<'_> {
@@ -116,7 +128,12 @@ impl ExpressionEngine for Expressions<'_> {
             ControllerRequest::HostVars { .. } => Answer::HostVars(None),
             other => controller.answer(other),
         };
-        let (layers, context) = (self.templates.host_layers(host), TaskContext::default());
+        if let Err(cause) = self.facts.load([host.name()].into_iter()) {
+            return vec![Err(ExpressionError::Failed(cause)); expressions.len()];
+        }
+        let [magic, own, shared] = self.templates.host_layers(host);
+        let layers = [magic, Layer::plain(&self.facts.get(host.name())), own, shared];
+        let context = TaskContext::default();
         let value = |scope: &Arc<Scope>, expression: &Expression<'_>| match expression {
             Expression::Value(code) => scope.expression(code).map(unsafe_value),
             Expression::Condition(code) => scope.holds(&json!(code)).map(Value::from),
@@ -126,10 +143,6 @@ impl ExpressionEngine for Expressions<'_> {
             let evaluated =
                 resolve(&layers, &context, &answer, |scope| match value(scope, expression) {
                     Err(EvalError::Undefined(cause)) => Ok(Err(ExpressionError::Undefined(cause))),
-                    // `+` and similar operators report an undefined operand as a wrong type.
-                    Err(EvalError::Failed(cause)) if cause.contains("undefined") => {
-                        Ok(Err(ExpressionError::Undefined(cause)))
-                    }
                     other => other.map(Ok),
                 });
             evaluated.unwrap_or_else(|cause| Err(ExpressionError::Failed(cause)))

@@ -104,6 +104,44 @@ fn lookups_and_vaults_keep_bytes() {
 }
 
 #[test]
+fn encrypted_values_are_neither_templates_nor_shown() {
+    // `a{#b#}{{ c }}`
+    let vault = include_str!("../../../provision/inventory/tests/fixtures/vault/braces");
+    let [one, two] = ["one", "two"].map(|name| format!("{name}: !vault {vault:?}"));
+    let folder = site(&[("group_vars/all", &one), ("two.yml", &two), ("password", "sesame")]);
+    let check = assertion(&["one == two and one | length == 13"]);
+    let tasks = format!("include_vars: two.yml, {{include_vars: two.yml, loop: [1]}}, {check}");
+    let output = play(&folder, &tasks, "-v --vault-id password").expect_code(0);
+    assert!(!output.stdout.contains("#b#"), "{output:?}");
+}
+
+#[test]
+fn errors_in_keywords_and_arguments_of_roles_fail_the_task() {
+    let specs = "argument_specs: {main: {options: {n: {type: int}}}}";
+    let folder = site(&[("roles/r/meta/main.yml", specs), ("roles/r/tasks/main.yml", "[]")]);
+    for (task, code) in [
+        ("debug: , loop: '{{ missing }}', when: item is defined", 0),
+        ("debug: , loop: '{{ [1 / 0] }}', when: item is defined", HOST_FAILED),
+        ("debug: , loop: [1], loop_control: {pause: '{{ missing }}'}", HOST_FAILED),
+        ("debug: , until: true, retries: '{{ inventory_hostname }}'", HOST_FAILED),
+        ("include_role: {name: r}, vars: {n: '{{ missing }}'}", HOST_FAILED),
+        ("include_role: {name: r}, vars: {n: '{{ omit }}'}", 0),
+        ("include_role: {name: r, tasks_from: main.yml}, vars: {n: x}", 0),
+    ] {
+        play(&folder, &format!("{{{task}}}"), "").expect_code(code);
+    }
+}
+
+#[test]
+fn keys_and_times_reach_files_as_written() {
+    let folder = site(&[]);
+    let tasks = "copy: {content: {'{{ .Name }}': 1}, dest: ./key}, copy: {content: 2024-01-02 03:04:05, dest: ./time}";
+    play(&folder, tasks, "").expect_code(0);
+    assert_eq!(folder.read("key"), r#"{"{{ .Name }}": 1}"#);
+    assert_eq!(folder.read("time"), "2024-01-02 03:04:05");
+}
+
+#[test]
 fn no_task_runs_without_the_variables_of_an_encrypted_file() {
     for file in ["group_vars/all/vault.yml", "group_vars/ungrouped", "host_vars/a.yml"] {
         let folder = site(&[(file, VAULT)]);
@@ -207,6 +245,11 @@ fn facts_are_cached_between_runs() {
         ["p_a", "p_s1_a", "p_b", "p_s1_b"].map(mode),
         [None, None, Some(0o600), Some(0o600)]
     );
+    folder.write("groups.yml", b"plugin: constructed\ngroups: {known: ansible_system is defined}");
+    play(&folder, &assertion(&["groups.known == ['b']"]), "-i groups.yml").expect_code(0);
+    // As `ansible-playbook --flush-cache` does.
+    fs::remove_file(folder.path().join("cache/p_s1_b")).unwrap();
+    play(&folder, &assertion(&["hostvars.b.ansible_system is undefined"]), "").expect_code(0);
 }
 
 #[test]
@@ -225,7 +268,7 @@ fn cached_facts_of_ansible_are_data_and_expire() {
     let task =
         "{set_fact: {m: {__ansible_type: x}, cacheable: yes}, delegate_to: b, delegate_facts: yes}";
     play(&folder, task, "").expect_code(0);
-    assert_eq!(folder.read("cache/p_b"), r#"{"m": {}}"#);
+    assert_eq!(folder.read("cache/p_b").trim(), r#"{"m": {}}"#);
     folder.write("cache/p_s1_a", b"{");
     assert_refused(play(&folder, "ping: ", ""), "p_s1_a: cannot read these cached facts");
 }

@@ -80,6 +80,9 @@ const FIXED_SETTINGS: &[(&str, &str, &str)] = &[
     ("ANSIBLE_YAML_FILENAME_EXT", "yaml_valid_extensions", ".yml,.yaml,.json"),
 ];
 
+/// What `facts_modules = smart` selects for servers.
+const SETUP: &[&str] = &["ansible.builtin.setup", "ansible.legacy.setup", "setup"];
+
 /// Keys of the section `[defaults]` that Ansible's own code reads when it finds modules and plugins for mesoform.
 const READ_IN_PYTHON: &[&str] = &["inventory_plugins", "module_utils", "run_vars_plugins"];
 
@@ -132,6 +135,7 @@ impl PlaybookSettings {
         for (variable, key, default) in FIXED_SETTINGS {
             if let Some(found) = lookup.find(&[variable], &[("defaults", key)])
                 && found.text.replace(' ', "") != *default
+                && !(*key == "facts_modules" && SETUP.contains(&found.text.trim()))
             {
                 let origin = found.origin;
                 settings

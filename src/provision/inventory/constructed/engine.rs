@@ -1,4 +1,4 @@
-use crate::{Host, Value};
+use crate::{FactCaching, Host, Value};
 use std::path::Path;
 
 /// Evaluates expressions with the variables of a host.
@@ -28,5 +28,6 @@ pub enum ExpressionError {
     Failed(String),
 }
 
-/// Calls `work` once with an engine whose lookups find files in `folder`.
-pub type RunExpressions = fn(folder: &Path, work: &mut (dyn FnMut(&dyn ExpressionEngine) + Send));
+/// Calls `work` once with an engine whose lookups find files in `folder`, and whose hosts have their cached facts.
+pub type RunExpressions =
+    fn(folder: &Path, facts: &FactCaching, work: &mut (dyn FnMut(&dyn ExpressionEngine) + Send));

@@ -17,7 +17,9 @@ use crate::notice::NoticeKind;
 use crate::reconcile::groups_so_far;
 use crate::var_files::VarFiles;
 use crate::vault::VaultPasswords;
-use crate::{ExtraVars, Host, InventoryErrorKind, Origin, OriginSource, Value, Var, Vars, merge};
+use crate::{
+    ExtraVars, FactCaching, Host, InventoryErrorKind, Origin, OriginSource, Value, Var, Vars, merge,
+};
 use indexmap::IndexMap;
 use keyed_group::{KeyedGroup, safe_name};
 use mesoform_value::stored::plain;
@@ -37,6 +39,7 @@ pub(crate) struct Constructed<'a> {
     pub folders: &'a [PathBuf],
     pub extra: &'a ExtraVars,
     pub vault: &'a VaultPasswords,
+    pub facts: &'a FactCaching,
     pub run_expressions: Option<RunExpressions>,
     pub draft: &'a mut Draft,
     pub diagnostics: &'a mut Diagnostics,
@@ -65,7 +68,7 @@ impl Constructed<'_> {
         let mut derived = Vec::with_capacity(hosts.len());
         if let Some(run) = self.run_expressions {
             let hash_behaviour = self.draft.hash_behaviour;
-            run(self.folder(), &mut |engine| {
+            run(self.folder(), self.facts, &mut |engine| {
                 let (options, failures) = (&options, &mut failures);
                 let mut evaluation = Evaluation { options, engine, hash_behaviour, failures };
                 derived.extend(hosts.values_mut().map(|host| evaluation.derive(host)));

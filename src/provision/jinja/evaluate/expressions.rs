@@ -18,9 +18,11 @@ impl Frame {
             Expr::Dict(entries) => self.dict(entries),
             Expr::Attribute(value, name) => {
                 python::attribute(self.env(), &self.value(value)?, name)
+                    .map(|found| with_path(found, expr))
             }
             Expr::Item(parts) => {
-                self.pair(parts).and_then(|[value, key]| python::item(self.env(), &value, &key))
+                let [value, key] = self.pair(parts)?;
+                python::item(self.env(), &value, &key).map(|found| with_path(found, expr))
             }
             Expr::Slice(parts) => self.slice(parts),
             Expr::Not(value) => self.holds(value).map(|truth| Value::Bool(!truth)),
@@ -37,9 +39,11 @@ impl Frame {
             Expr::Apply { kind, name, value, args } => {
                 filters::apply(self.env(), *kind, name, self.value(value)?, &self.args(args)?)
             }
-            Expr::Call(callee, args) => self.call(callee, args),
+            Expr::Call(callee, args) => self.call(callee, args, "".into()),
             Expr::Macro(definition) => Ok(Value::object(Closure::new(definition, self))),
-            Expr::Capture(body) => Value::deferred(Rc::new(self.inner()).capture(body)),
+            Expr::Capture(body) => Value::deferred(
+                Rc::new(self.inner()).capture(body).map(|output| or_if_none(output, "".into())),
+            ),
             Expr::Embedded(template) => Value::deferred(nested(|| {
                 Output::collect(self.env(), |out| self.run(&template.body, out))
             })),
@@ -81,7 +85,14 @@ impl Frame {
         Ok(true)
     }
 
-    fn call(self: &Rc<Self>, callee: &Expr, args: &[Argument]) -> Result<Value> {
+    /// `no_output` is the value of a macro that prints nothing. Since 2.19, Ansible always takes none, so that
+    /// `macro() | trim` prints `None`. We take an empty text, as earlier versions do, unless the call itself is printed.
+    pub fn call(
+        self: &Rc<Self>,
+        callee: &Expr,
+        args: &[Argument],
+        no_output: Value,
+    ) -> Result<Value> {
         let function = match callee {
             Expr::Attribute(value, name) => {
                 let value = self.value(value)?;
@@ -90,7 +101,11 @@ impl Frame {
             }
             _ => self.value(callee)?,
         };
+        let is_macro = function.as_object::<Closure>().is_some();
         let result = match (function, self.args(args)?) {
+            (Value::Object(object), args) if is_macro => {
+                object.call(args).map(|output| or_if_none(output, no_output))
+            }
             (Value::Object(object), args) => object.call(args),
             (other, args) => args.check().and(Err(other.wrong_type("a function or macro"))),
         };
@@ -119,5 +134,33 @@ impl Frame {
             Some((name, _)) => Err(Error::failed(format!("the argument '{name}' is given twice"))),
             None => Ok(args),
         }
+    }
+}
+
+fn or_if_none(value: Value, other: Value) -> Value {
+    if value.is_none() { other } else { value }
+}
+
+/// Lets the error of a missing attribute or item name its expression.
+fn with_path(found: Value, expr: &Expr) -> Value {
+    if let Value::Undefined(error) = &found
+        && error.message.starts_with(python::MISSING)
+        && let Some(path) = path(expr)
+    {
+        return Value::undefined(format!("'{path}' is undefined: {error}"));
+    }
+    found
+}
+
+/// The text of an expression such as `hostvars[name].ports[0]`.
+fn path(expr: &Expr) -> Option<String> {
+    match expr {
+        Expr::Variable(name) => Some(name.clone()),
+        Expr::Constant(value) => value.repr().ok(),
+        Expr::Attribute(value, name) => Some(format!("{}.{name}", path(value)?)),
+        Expr::Item(parts) => {
+            Some(format!("{}[{}]", path(&parts[0])?, path(&parts[1]).as_deref().unwrap_or("…")))
+        }
+        _ => None,
     }
 }

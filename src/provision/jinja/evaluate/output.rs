@@ -9,6 +9,8 @@ pub enum Output {
     Text(String),
     /// See [`crate::Environment::is_plain_jinja`].
     Plain(String),
+    /// The legacy dialect has only text. `None` stands for `omit`.
+    Legacy(Option<String>),
 }
 
 impl Output {
@@ -16,14 +18,15 @@ impl Output {
     pub fn collect<T>(env: &Env, print: impl FnOnce(&mut Self) -> Result<T>) -> Result<Value> {
         let mut out = match (env.is_plain_jinja(), env.is_legacy()) {
             (true, _) => Self::Plain(String::new()),
-            (false, true) => Self::Text(String::new()),
+            (false, true) => Self::Legacy(Some(String::new())),
             (false, false) => Self::Nothing,
         };
         print(&mut out)?;
         Ok(match out {
             Self::Nothing => Value::None,
             Self::One(value) => value,
-            Self::Text(text) | Self::Plain(text) => text.into(),
+            Self::Text(text) | Self::Plain(text) | Self::Legacy(Some(text)) => text.into(),
+            Self::Legacy(None) => Value::Omit,
         })
     }
 
@@ -39,8 +42,15 @@ impl Output {
             (Self::Nothing, Value::Dict(dict)) => *self = Self::One(dict.copy().into()),
             (Self::Nothing, value) => *self = Self::One(value),
             (Self::Text(text), Value::Omit) if text.is_empty() => *self = Self::One(Value::Omit),
+            (Self::Legacy(Some(text)), Value::Omit) if text.is_empty() => {
+                *self = Self::Legacy(None)
+            }
+            // Old versions print a placeholder. Without it, `base/{{ omit }}` would name the whole folder.
+            (Self::Legacy(None), _) | (Self::Legacy(_), Value::Omit) => {
+                return Value::Omit.to_text().map(drop);
+            }
             (Self::One(first), value) => *self = Self::Text(printed(first)? + &printed(&value)?),
-            (Self::Text(text), value) => {
+            (Self::Text(text) | Self::Legacy(Some(text)), value) => {
                 text.push_str(&printed(&value)?);
                 check_bytes(text.len())?;
             }

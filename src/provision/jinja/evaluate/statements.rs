@@ -76,6 +76,7 @@ impl Frame {
             Stmt::Print(expr) if self.escapes => {
                 out.print(python::escaped(&self.value(expr)?)?.into())
             }
+            Stmt::Print(Expr::Call(callee, args)) => out.print(self.call(callee, args, Value::None)?),
             Stmt::Print(expr) => out.print(self.value(expr)?),
             Stmt::Do(expr) => self.value(expr)?.check(),
             Stmt::Hide(scope) => {

@@ -125,6 +125,14 @@ fn call(env: &Env, kind: Kind, name: &str, value: Value, args: &Args) -> Result<
             checked => checked.and_then(|()| args.check())?,
         }
     }
+    // In old versions, `omit` is a text that these filters do not change.
+    if matches!(
+        (kind, &value, listed),
+        (Kind::Filter, Value::Omit, "lower" | "quote" | "string" | "trim")
+    ) && env.is_legacy()
+    {
+        return Ok(value);
+    }
     // Our errors are not always Ansible's, so they must not become the name of a type.
     if listed == "type_debug" {
         value.is_defined()?;
@@ -144,7 +152,7 @@ fn call(env: &Env, kind: Kind, name: &str, value: Value, args: &Args) -> Result<
             let noun = if kind == Kind::Filter { "filter" } else { "test" };
             error.message = format!("{noun} '{name}': {error}");
             if error.kind == ErrorKind::Failed {
-                return Err(error);
+                return Err(env.explained(kind, name, value, args, error));
             }
             Some(error)
         }

@@ -7,6 +7,9 @@ use mesoform_value::{Error, Key, Range, Result, Value};
 use num_traits::{Signed, ToPrimitive};
 use std::rc::Rc;
 
+/// How the error of a missing attribute or item begins.
+pub const MISSING: &str = "object of type";
+
 pub fn attribute(env: &Env, value: &Value, name: &str) -> Result<Value> {
     if let Some(found) = own_attribute(env, value, name)? {
         return Ok(found);
@@ -31,7 +34,7 @@ fn missing(value: &Value, key: &Value) -> Result<Value> {
             "an 'if' without 'else' is false, and has no attribute {key}"
         ))),
         _ => Ok(Value::undefined(format!(
-            "object of type '{}' has no attribute {key}",
+            "{MISSING} '{}' has no attribute {key}",
             value.type_name()
         ))),
     }

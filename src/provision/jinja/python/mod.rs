@@ -16,7 +16,7 @@ mod strings;
 pub mod time;
 pub mod unicode;
 
-pub use access::{attribute, item, own_attribute, own_item, slice};
+pub use access::{MISSING, attribute, item, own_attribute, own_item, slice};
 pub use containers::{new_dict, pairs, python_2_method};
 pub use methods::{call_string_method, flag, given};
 pub use numbers::{parse_int, round, to_float, to_int};

@@ -1,12 +1,27 @@
 //! Decides which tasks run an action plugin, and whether the operator's files replace a built-in module.
 
 use super::call::WrittenCall;
-use super::{Builder, is_supported};
+use super::{Builder, Loader, is_supported};
 use crate::model::{ACTIONS, Context};
 use crate::python::{FoundAction, MissingModule, ModuleQuery};
 use crate::{Action, PlaybookError};
 use mesoform_modules::lacking_arguments;
 use std::path::PathBuf;
+
+impl Loader<'_> {
+    /// The file of the operator for a module that Ansible's action of this name calls.
+    pub(super) fn own_module_behind(&self, action: &str) -> Option<&PathBuf> {
+        let called: &[&str] = match action {
+            "copy" | "template" => &["copy", "file"],
+            "gather_facts" => &["setup"],
+            "package" => &["apk", "apt", "dnf", "dnf5", "pacman", "yum", "zypper"],
+            "service" => &["systemd", "systemd_service", "sysvinit"],
+            "shell" => &["command"],
+            _ => &[],
+        };
+        called.iter().find_map(|name| self.replaced_modules.get(*name))
+    }
+}
 
 impl Builder<'_, '_> {
     /// The action of a task for which Ansible runs a file of the operator, or the original `synchronize`.
@@ -42,6 +57,7 @@ impl Builder<'_, '_> {
         let name = call.name_as_written.trim_start_matches("ansible.legacy.");
         // Actions such as `debug` run no module.
         let module = self.loader.replaced_modules.get(name).filter(|_| !ACTIONS.contains(&name));
+        let module = module.or_else(|| self.loader.own_module_behind(&call.name));
         let own = self.loader.options.python.own_action(name).or(module.cloned());
         if own.is_some() || call.name_as_written.contains('.') || !is_supported(name) {
             return own;

@@ -148,6 +148,7 @@ impl Builder<'_, '_> {
             return;
         }
         let (program, custom_modules) = (self.program.clone(), self.loader.custom_modules.clone());
+        let vars_plugins = self.loader.options.python.own_plugins("vars");
         let first_error = self.loader.errors.len();
         let context = context_of_included(task, self.loader);
         match task.action.name() {
@@ -173,6 +174,7 @@ impl Builder<'_, '_> {
                 _ => {}
             }
         }
+        self.loader.refuse_new_vars_plugins(&vars_plugins, &task.location);
     }
 
     /// Reads the file of a task `include_tasks`.

@@ -342,7 +342,11 @@ impl Builder<'_, '_> {
             // As in Ansible, each host gathers its own facts.
             settings.remove("run_once");
             let environment = context.environment.clone();
-            let task = Task::implicit(&node.location, "Gathering Facts", "setup", args);
+            let mut task = Task::implicit(&node.location, "Gathering Facts", "setup", args);
+            if self.loader.own_module_behind("gather_facts").is_some() && !self.is_legacy_dialect()
+            {
+                task.action = crate::Action::Plugin("gather_facts".to_owned());
+            }
             let tags = tags_of_fact_gathering(&context.tags);
             let is_selected = self.loader.options.tags.selects(&tags);
             body.push(self.add_task(Task { settings, environment, tags, is_selected, ..task }));

@@ -126,7 +126,7 @@ impl Loader<'_> {
         self.python_uses.used.entry((kind, name)).or_default().insert(location.clone());
     }
 
-    /// Vars plugins run before the first task, so a role that is found later cannot add to the `known` ones.
+    /// Vars plugins run before the first task, so a role that is included later cannot add to the `known` ones.
     pub(super) fn refuse_new_vars_plugins(
         &mut self,
         known: &BTreeMap<String, PathBuf>,
@@ -134,10 +134,10 @@ impl Loader<'_> {
     ) {
         for (name, file) in self.options.python.own_plugins("vars") {
             if !known.contains_key(&name) {
-                let cure = "move it beside the playbook, or name its role without variables";
+                let cure = "move it beside the playbook, or use import_role";
                 self.report(
                     location,
-                    format!("{} was found too late to run; {cure}", file.display()),
+                    format!("{} cannot run for an included role; {cure}", file.display()),
                 );
             }
         }

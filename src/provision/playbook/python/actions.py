@@ -12,6 +12,8 @@ import types
 
 from ansible import constants, errors
 from ansible.module_utils.parsing.convert_bool import boolean
+from ansible.playbook.block import Block
+from ansible.playbook.play import Play
 from ansible.playbook.play_context import PlayContext
 from ansible.playbook.task import Task
 from ansible.plugins import loader
@@ -21,7 +23,7 @@ from ansible.utils.display import Display
 from ansible.vars.hostvars import HostVars
 from mesoform import channel
 from mesoform.connection import redirect, request, unsupported
-from mesoform.templating import HAS_TRUST, as_data, as_template, map_texts, new_loader
+from mesoform.templating import HAS_TRUST, as_data, as_template, map_texts, new_loader, set_command_line
 
 ACCEPT_TIMEOUT = 60
 # Attributes of `PlayContext`, with their defaults.
@@ -94,7 +96,7 @@ def new_task(call, variables, files):
     map_texts(written.add, call.written_args)
     # Plugins can evaluate an argument that stands in the task as it is, such as a condition.
     written = {text for text in written if "{{" not in text and "{%" not in text and "{#" not in text}
-    task = Task()
+    task = Task(block=Block(play=Play()))
     task.args = map_texts(lambda text: (as_template if text in written else as_data)(text), call.args)
     for name, value in as_data(call.keywords).items():
         setattr(task, name, value)
@@ -145,7 +147,7 @@ def new_connection(call, task, templar):
         # Only its user is read: mesoform applies the task's method.
         connection.set_become_plugin(loader.become_loader.get("sudo"))
         connection.become.set_options(direct={"become_user": context.become_user})
-    redirect(connection)
+    redirect(connection, templar.available_variables)
     return connection, context
 
 
@@ -160,6 +162,7 @@ ActionBase.register_host_variables = register_host_variables
 
 def run(name, call):
     Display().verbosity = call.verbosity
+    set_command_line()
     variables = variables_of(call.layers)
     files = new_loader(variables["playbook_dir"])
     hosts = Hosts(variables["groups"]["all"])
@@ -186,7 +189,10 @@ def run(name, call):
         raise TypeError("its result is not a dictionary")
     if "add_host" in result or "add_group" in result:
         unsupported("to change the inventory")()
+    is_hidden = result.get("_ansible_no_log") or (task.no_log and not call.keywords["no_log"])
     result = {key: item for key, item in result.items() if key == "_ansible_verbose_always" or key[:9] != "_ansible_"}
     result.pop("invocation", None)
+    if is_hidden:
+        result["_ansible_no_log"] = True
     # Ansible renders the playbook's templates in a result when they are used. mesoform never renders a result.
     return map_texts(templar.template, result) if HAS_TRUST or name == "include_vars" else result

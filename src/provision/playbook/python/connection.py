@@ -36,7 +36,16 @@ def unsupported(what):
     return refuse
 
 
-def run_module(connection, name, args, becomes=False, **options):
+def settings(connection, task_vars):
+    """What a plugin can change between its calls, as variables."""
+    return {
+        "ansible_become": bool(connection.become),
+        "ansible_become_user": connection.become and connection.become.get_option("become_user"),
+        "ansible_python_interpreter": (task_vars or {}).get("ansible_python_interpreter"),
+    }
+
+
+def run_module(connection, name, args, becomes=False, task_vars=None, **options):
     variables = {} if becomes and connection.become else {"ansible_become": False}
     # A plugin such as `synchronize` replaces its connection.
     is_local = not hasattr(connection, "is_redirected")
@@ -44,6 +53,10 @@ def run_module(connection, name, args, becomes=False, **options):
         if connection.transport != "local":
             unsupported("its own connection '%s'" % connection.transport)()
         variables.update(ansible_connection="local", ansible_python_interpreter=shlex.quote(sys.executable))
+    else:
+        for variable, value in settings(connection, task_vars).items():
+            if value and value != connection.first_settings[variable]:
+                variables.setdefault(variable, value)
     return as_data(request("module", dict(options, name=name, args=args, variables=variables, is_local=is_local)))
 
 
@@ -57,7 +70,7 @@ def run_command(connection, line, in_data, **options):
     return {key: result[key] for key in ("rc", "stdout", "stdout_lines", "stderr", "stderr_lines")}
 
 
-def redirect(connection):
+def redirect(connection, task_vars):
     """Replaces the methods of one of Ansible's connections. It keeps its options, and never connects."""
 
     def transfer(module, **args):
@@ -85,6 +98,7 @@ def redirect(connection):
     connection.exec_command, connection.put_file, connection.fetch_file = exec_command, put_file, fetch_file
     connection.reset = unsupported("a reset of the connection")
     connection.is_redirected = True
+    connection.first_settings = settings(connection, task_vars)
 
 
 def execute_command(self, cmd, sudoable=True, in_data=None, executable=None, encoding_errors=None, chdir=None):
@@ -96,7 +110,9 @@ def execute_command(self, cmd, sudoable=True, in_data=None, executable=None, enc
     return run_command(self._connection, line, in_data, becomes=sudoable)
 
 
-def execute_module(self, module_name=None, module_args=None, *_, wrap_async=False, ignore_unknown_opts=False, **__):
+def execute_module(
+    self, module_name=None, module_args=None, tmp=None, task_vars=None, *_, wrap_async=False, ignore_unknown_opts=False, **__
+):
     task = self._task
     if task.check_mode and not self._supports_check_mode:
         raise AnsibleError("check mode is not supported for this operation")
@@ -108,7 +124,7 @@ def execute_module(self, module_name=None, module_args=None, *_, wrap_async=Fals
     environment = {}
     self._compute_environment_string(environment)
     options = dict(check=bool(task.check_mode), diff=bool(task.diff), is_async=bool(wrap_async), environment=environment)
-    return run_module(self._connection, name, args, becomes=True, kind=kind, **options)
+    return run_module(self._connection, name, args, becomes=True, task_vars=task_vars, kind=kind, **options)
 
 
 def resolve_module(name, args, collections):

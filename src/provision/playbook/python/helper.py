@@ -31,7 +31,7 @@ if HAS_ANSIBLE:
     if hasattr(loader, "init_plugin_loader"):
         loader.init_plugin_loader()
 
-    from mesoform.templating import DATA, NeedsVariable, Variables, as_data, new_loader
+    from mesoform.templating import DATA, NeedsVariable, Variables, as_data, new_loader, set_command_line
 
 # The folders of playbooks and roles.
 FOLDERS = []
@@ -288,6 +288,7 @@ def call_plugin(kind, name, inputs, args, named, variable_names, variables):
         DATA.clear()
         code = "value %s %s(*args, **named)" % ("|" if kind == "filter" else "is", name)
         return {"values": evaluate(code, [{"value": value, "args": args, "named": named} for value in inputs])}
+    set_command_line()
     files = new_loader(variables.get("playbook_dir"))
     variables = Variables(variable_names, variables)
     try:

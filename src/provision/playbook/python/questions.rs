@@ -4,7 +4,7 @@ use super::Python;
 use mesoform_inventory::{UNSAFE, VaultPasswords};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 use std::collections::HashSet;
 
 #[derive(Deserialize)]
@@ -19,6 +19,7 @@ enum Message<T> {
 pub enum Question {
     /// Whether the operator has written this text, so that a plugin may evaluate it.
     IsOwnText(String),
+    CommandLine,
     PasswordCount,
     /// A password of Ansible Vault, by its index.
     Password(usize),
@@ -28,6 +29,7 @@ pub enum Question {
 #[derive(Default)]
 pub struct OperatorInput {
     pub vault: VaultPasswords,
+    command_line: Map<String, Value>,
     /// The strings of playbooks, roles and inventories.
     texts: HashSet<String>,
 }
@@ -36,6 +38,7 @@ impl OperatorInput {
     pub fn answer(&self, question: Question) -> Value {
         match question {
             Question::IsOwnText(text) => json!(self.has_text(&text)),
+            Question::CommandLine => json!(self.command_line),
             Question::PasswordCount => json!(self.vault.passwords().len()),
             Question::Password(index) => json!(self.vault.passwords().nth(index).flatten()),
         }
@@ -50,6 +53,11 @@ impl OperatorInput {
 }
 
 impl Python {
+    /// Sets the options of the run, with the names of Ansible's `CLIARGS`.
+    pub(crate) fn set_command_line(&self, options: Map<String, Value>) {
+        self.lock().input.command_line = options;
+    }
+
     /// Lets plugins evaluate a text of the operator.
     pub(crate) fn trust_text(&self, text: &str) {
         self.lock().input.texts.insert(text.trim().to_owned());

@@ -8,7 +8,7 @@ import collections.abc
 import functools
 import re
 
-from ansible import template
+from ansible import context, template
 from ansible.errors import AnsibleError
 from ansible.parsing import vault
 from ansible.parsing.dataloader import DataLoader
@@ -164,3 +164,8 @@ else:
     from ansible.utils.unsafe_proxy import wrap_var
 
     template.Templar.do_template = refuse_data(template.Templar.do_template)
+
+
+def set_command_line():
+    """Fills `context.CLIARGS`, from which plugins read the options of the run."""
+    context.CLIARGS = context.CLIArgs(channel.ask("command_line", None))

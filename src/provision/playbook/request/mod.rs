@@ -216,6 +216,8 @@ pub enum Answer {
         vars: Map<String, Value>,
         /// The paths of the files that were read. An empty string stands for a missing file in `vars_files`.
         files: Vec<String>,
+        /// Whether a file of `include_vars` is encrypted, or has an encrypted value.
+        has_secrets: bool,
     },
     /// The included tasks were loaded into `Program::blocks`, at index `block`.
     Block {

@@ -1,6 +1,6 @@
 //! `validate_argument_spec`: checks variables against `meta/argument_specs.yml` of a role.
 
-use crate::template::{EvalError, Scope, type_name};
+use crate::template::{EvalError, OMIT, Scope, type_name};
 use mesoform_modules::{text_of, to_bool};
 use mesoform_value::stored::plain_text;
 use serde_json::{Map, Value, json};
@@ -47,11 +47,7 @@ pub fn validate(mut args: Fields, scope: &Arc<Scope>) -> Result<Fields, EvalErro
 fn variables(spec: &Fields, scope: &Arc<Scope>) -> Result<Fields, EvalError> {
     let mut values = Map::new();
     for name in spec.keys().filter(|name| scope.raw(name).is_some()) {
-        match scope.expression(name) {
-            Ok(value) => drop(values.insert(name.clone(), value)),
-            Err(EvalError::Undefined(_)) => {}
-            Err(error) => return Err(error),
-        }
+        values.extend(Some((name.clone(), scope.value(name)?)).filter(|(_, value)| value != OMIT));
     }
     Ok(values)
 }

@@ -375,7 +375,9 @@ impl Interpreter<'_> {
         scope: &Arc<Scope>,
         mut result: Map<String, Value>,
     ) -> Map<String, Value> {
-        if has_no_log(task, scope) {
+        let items = result.get("results").and_then(Value::as_array).into_iter().flatten();
+        let mut marks = items.map(|item| &item[NO_LOG]).chain(result.get(NO_LOG));
+        if has_no_log(task, scope) || marks.any(|mark| mark == true) {
             let censored = "the output has been hidden due to the fact that 'no_log: true' was specified for this result";
             let mut hidden = Map::from_iter([("censored".to_owned(), json!(censored))]);
             hidden.extend(result.remove_entry("changed"));
@@ -390,6 +392,9 @@ impl Interpreter<'_> {
         result
     }
 }
+
+/// The field with which an action hides its own result.
+pub(super) const NO_LOG: &str = "_ansible_no_log";
 
 /// Whether `no_log` hides the results. True if its template cannot be rendered.
 pub(super) fn has_no_log(task: &Task, scope: &Arc<Scope>) -> bool {

@@ -164,7 +164,11 @@ impl Interpreter<'_> {
         };
         match found {
             Ok(items) => Ok(LoopItems::Found(items)),
-            Err(error @ (EvalError::Undefined(_) | EvalError::Failed(_))) => {
+            // Only old versions also pass over other errors, such as `with_dict` of the bare name of a missing variable.
+            Err(error @ (EvalError::Undefined(_) | EvalError::Failed(_)))
+                if matches!(error, EvalError::Undefined(_))
+                    || scope.context.dialect == Dialect::Legacy =>
+            {
                 match scope.first_false_condition(&Value::Array(task.when.clone())) {
                     Ok(Some(condition)) => Ok(LoopItems::Skipped(skipped_by(condition))),
                     _ => Err(error),
@@ -216,7 +220,7 @@ impl Interpreter<'_> {
 /// As in Ansible, `default(omit)` leaves out single items, but not the whole list.
 fn omitted_items() -> EvalError {
     let cause = "the list of the loop is omitted; use default([]) for a loop without items";
-    EvalError::Failed(cause.to_owned())
+    EvalError::Undefined(cause.to_owned())
 }
 
 /// The label of a loop item in the output.

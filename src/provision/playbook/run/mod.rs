@@ -48,6 +48,7 @@ pub use crate::template::resolve;
 pub use batch_scheduler::{BatchScheduler, HostAction, Limits};
 pub use controller::Controller;
 pub use cursor::{Cursor, Position, TaskPosition};
+pub(crate) use drive::FactCache;
 pub use drive::{
     Event, Hosts, Observer, Outcome, PlayKeywords, RunOptions, check_patterns, groups_of, hosts_of,
     prepare_plugins, run, tasks_in_order,

@@ -100,13 +100,17 @@ impl Interpreter<'_> {
         {
             return Ok(skipped_by(condition));
         }
-        let number = |value: &Option<Value>| -> Result<Option<f64>> {
-            let Some(value) = value else { return Ok(None) };
-            let value = scope.render(value)?;
-            Ok(value.as_f64().or_else(|| text_of(&value).trim().parse().ok()))
+        let number = |name: &str, value: Option<&Value>| -> Result<Option<f64>> {
+            let value = value.map(|value| scope.render(value)).transpose()?;
+            let text = value.as_ref().map(text_of).filter(|text| !text.is_empty());
+            let error =
+                |text: &str| EvalError::Failed(format!("'{name}' must be a number, not '{text}'"));
+            text.map(|text| text.trim().parse().map_err(|_| error(&text))).transpose()
         };
+        // The pause comes later, where an error cannot fail the task.
+        number("pause", task.loop_spec.as_ref().and_then(|it| it.control.pause.as_ref()))?;
         // Old Ansible versions ignore `retries` unless the task has `until`.
-        let mut retries = number(&task.retries)?;
+        let mut retries = number("retries", task.retries.as_ref())?;
         if task.until.is_some() {
             retries = retries.or(Some(3.0));
         } else if scope.context.dialect == Dialect::Legacy {
@@ -115,7 +119,7 @@ impl Interpreter<'_> {
         let retries = retries.unwrap_or(0.0).clamp(0.0, 1e9) as u64;
         // As in Ansible, `until` has no effect without retries.
         let tries_again = retries > 0;
-        let delay = number(&task.delay)?.unwrap_or(5.0);
+        let delay = number("delay", task.delay.as_ref())?.unwrap_or(5.0);
         loop {
             let mut raw = match self.segment.state.progress.raw.clone() {
                 Some(raw) => raw,

@@ -4,7 +4,9 @@ use super::source::{self, Part};
 use super::values::{is_truthy, python_text, type_name};
 use super::{EvalError, Scope, is_template};
 use crate::Dialect;
+use crate::yaml::UNSAFE;
 use mesoform_modules::to_bool;
+use mesoform_value::stored::is_tagged;
 use serde_json::{Map, Value as Json};
 use std::sync::Arc;
 
@@ -51,7 +53,12 @@ impl Scope {
     /// `depth` is the number of variables that were followed to reach the condition.
     fn part_holds(self: &Arc<Self>, condition: &Json, depth: usize) -> Result<bool, EvalError> {
         let text = match condition {
-            Json::String(text) => text.trim(),
+            Json::String(text) if !is_tagged(text) => text.trim(),
+            Json::Object(map) if map.contains_key(UNSAFE) => {
+                return Err(EvalError::Failed(
+                    "a condition cannot be unsafe text; remove !unsafe".to_owned(),
+                ));
+            }
             other => return self.condition_to_bool(other.clone(), other),
         };
         if text.is_empty() {

@@ -138,6 +138,14 @@ impl Environment for Evaluation {
         plugins::is_replaced(&self.scope, kind.into(), name)
     }
 
+    fn explained(&self, kind: Kind, name: &str, input: Value, args: &Args, error: Error) -> Error {
+        // The original gets stored values. It may accept them, since they have lost tuples and `omit`.
+        let is_stored = input.to_stored().is_ok() && plugins::stored_args(args).is_ok();
+        let original =
+            is_stored.then(|| self.plugin(kind, name, &[input], args, Some(error.clone())));
+        original.and_then(Result::err).unwrap_or(error)
+    }
+
     fn plugin(
         &self,
         kind: Kind,

@@ -5,6 +5,7 @@ use super::evaluation::Evaluation;
 use super::plugins::{self, short_name, stored_args};
 use super::sequences::{sequence, subelements_lookup};
 use super::{TemplateOptions, file_vars};
+use crate::Dialect;
 use crate::python::PluginKind;
 use crate::request::{Answer, ControllerRequest};
 use mesoform_jinja::render_file;
@@ -68,6 +69,10 @@ fn templates(evaluation: &Evaluation, args: &Args) -> Result<Vec<Value>> {
     let render = |name: String| {
         let (path, text) = evaluation.template_file(&name)?;
         let (text_options, text) = TemplateOptions::read(&options, &text).map_err(Error::failed)?;
+        // Unlike the module, the lookup keeps the line endings of a text without tags.
+        if text_options == TemplateOptions::default() && !super::is_template(text) {
+            return Ok(text.into());
+        }
         let mut vars = file_vars(evaluation.scope.context.dialect, &name, &path);
         vars.extend(
             options.get("template_vars").and_then(Json::as_object).cloned().unwrap_or_default(),
@@ -101,14 +106,15 @@ fn variables(evaluation: &Rc<Evaluation>, mut args: Args) -> Result<Vec<Value>> 
 fn built_in(evaluation: &Evaluation, name: &str, args: &Args) -> Result<Vec<Json>> {
     let scope = &evaluation.scope;
     let (mut terms, options) = stored_args(args)?;
-    let lists = |terms: &[Json]| terms.iter().map(as_list).collect::<Vec<_>>();
+    let lists = |terms: &[Json]| terms.iter().map(items_or_keys).collect::<Vec<_>>();
     Ok(match name {
         // Flattens one level of nested lists.
         "items" => terms.into_iter().flat_map(|term| as_list(&term)).collect(),
         "list" => terms,
         "flattened" => {
             let mut flat = Vec::new();
-            terms.iter().for_each(|term| flatten(term, &mut flat));
+            flatten(&terms, &mut flat);
+            flat.retain(|item| !item.is_null() || scope.context.dialect == Dialect::Modern);
             flat
         }
         "indexed_items" => {
@@ -135,7 +141,10 @@ fn built_in(evaluation: &Evaluation, name: &str, args: &Args) -> Result<Vec<Json
                 };
                 rows = rows.iter().flat_map(with).collect();
             }
-            rows.into_iter().map(Json::Array).collect()
+            match name == "nested" && terms.len() > 1 {
+                true => rows.iter().map(|row| row.iter().flat_map(as_list).collect()).collect(),
+                false => rows.into_iter().map(Json::Array).collect(),
+            }
         }
         "together" => {
             let lists = lists(&terms);
@@ -191,10 +200,18 @@ fn as_list(value: &Json) -> Vec<Json> {
     }
 }
 
-fn flatten(value: &Json, flat: &mut Vec<Json>) {
-    match value {
-        Json::Array(items) => items.iter().for_each(|item| flatten(item, flat)),
-        Json::Null => {}
-        one => flat.push(one.clone()),
+fn items_or_keys(value: &Json) -> Vec<Json> {
+    value
+        .as_object()
+        .map_or_else(|| as_list(value), |map| map.keys().map(|key| json!(key)).collect())
+}
+
+/// As in Ansible, a list ends at the text `None` or `null`.
+fn flatten(items: &[Json], flat: &mut Vec<Json>) {
+    for item in items.iter().take_while(|item| !matches!(item.as_str(), Some("None" | "null"))) {
+        match item {
+            Json::Array(items) => flatten(items, flat),
+            one => flat.push(one.clone()),
+        }
     }
 }

@@ -126,7 +126,7 @@ impl Scope {
         Evaluation::run(self, |evaluation| evaluation.required(name)?.to_stored())
     }
 
-    /// Renders all strings in a value. Arguments that are `omit` are left out.
+    /// Renders all strings in a value, but not its keys. Arguments that are `omit` are left out.
     ///
     /// # Errors
     /// A template is invalid, or uses an undefined variable.
@@ -147,13 +147,9 @@ impl Scope {
             Json::Object(map) => {
                 let mut rendered = Map::new();
                 for (key, item) in map {
-                    let key = match is_template(key) {
-                        true => mesoform_modules::text_of(&self.render(&json!(key))?),
-                        false => key.clone(),
-                    };
                     let item = self.render(item)?;
                     if item != OMIT {
-                        rendered.insert(key, item);
+                        rendered.insert(key.clone(), item);
                     }
                 }
                 Json::Object(rendered)

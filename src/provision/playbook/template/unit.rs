@@ -344,11 +344,16 @@ fn omitted_values_are_left_out_of_all_results() {
     let vars = json!({ "omit": OMIT });
     for dialect in [Dialect::Modern, Dialect::Legacy] {
         let rendered = scope(vars.clone(), dialect).render(&json!({
-            "block": "{% if true %}{{ omit }}{% endif %}", "line": "{{ omit }}\n", "text": "x{{ omit }}",
+            "block": "{% if true %}{{ omit }}{% endif %}", "line": "{{ omit }}\n",
             "code": "{{ {'list': [1, omit], 'map': {'a': omit}} }}", "printed": "x{{ [1, omit] }}",
         }));
-        let expected = json!({ "text": "x", "code": {"list": [1], "map": {}}, "printed": "x[1]" });
+        let expected = json!({ "code": {"list": [1], "map": {}}, "printed": "x[1]" });
         assert_eq!(rendered.unwrap(), expected);
+        let render = |text: &str| scope(vars.clone(), dialect).render(&json!(text)).ok();
+        let is_modern = dialect == Dialect::Modern;
+        assert_eq!(render("base/{{ omit }}"), is_modern.then(|| json!("base/")));
+        assert_eq!(render("{{ omit }}/"), is_modern.then(|| json!("/")));
+        assert_eq!(render("{{ omit | string }}"), (!is_modern).then(|| json!(OMIT)));
     }
 }
 
@@ -430,4 +435,27 @@ fn blocks_can_end_with_a_colon() {
     let scope = scope(json!({"n": 2}), Dialect::Modern);
     let text = "{% if n == 1: %}one{% elif n == 2:-%} two{% else: %}more{% endif %}";
     assert_eq!(scope.render(&json!(text)).unwrap(), "two");
+}
+
+#[test]
+fn errors_name_the_expression_and_the_variable() {
+    let vars = json!({"a": "{{ b.x }}", "b": {"x": "{{ m[k].ip }}"}, "m": {"h": {}}, "k": "h", "own": "{{ own }}"});
+    let error =
+        |code| scope(vars.clone(), Dialect::Modern).expression(code).unwrap_err().to_string();
+    assert_eq!(
+        error("a"),
+        "'m[k].ip' is undefined: object of type 'dict' has no attribute 'ip' (in the variable 'b')"
+    );
+    assert_eq!(error("own"), "recursive loop detected in template (in the variable 'own')");
+}
+
+#[test]
+fn macros_and_blocks_without_output_are_empty_texts() {
+    let scope = scope(json!({}), Dialect::Modern);
+    let render = |text: &str| {
+        let definitions = "{% macro m() %}{% endmacro %}{% set b %}{% endset %}";
+        scope.render(&json!([definitions, text].concat())).unwrap()
+    };
+    assert_eq!(render("<{{ m() | trim }}{{ b | indent }}>"), "<>");
+    assert_eq!(render("{{ m() }}{{ [1] }}"), json!([1]));
 }

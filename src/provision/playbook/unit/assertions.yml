@@ -44,6 +44,9 @@
           - "['a'] | md5 == ['a'] | string | md5"
           - "'a/<' | e == 'a/&lt;'"
           - none is not iterable
+          - "query('nested', ['a'], {1: 0, 'k': 0}) == [['a', 1], ['a', 'k']]"
+          - "query('together', ['a'], {'k': 0}) == [['a', 'k']]"
+          - query('nested', [1], [[2, [3]]]) == [[1, 2, 3]]
           - "'%02d' % '1' | int == '01'"
           - "grouped == {'a': [1, 2]} and with_header == 'wheezy'"
       vars:

@@ -192,7 +192,10 @@ impl Observer for Recorder {
                     Status::Failed if *is_ignored => "ignored".to_owned(),
                     Status::Failed if *is_rescued => "rescued".to_owned(),
                     Status::Failed => {
-                        format!("failed({})", result["msg"].as_str().unwrap_or_default())
+                        format!(
+                            "failed({})",
+                            result.get("msg").unwrap_or_default().as_str().unwrap_or_default()
+                        )
                     }
                     Status::Ok if *is_shown => {
                         result.get("msg").map(mesoform_modules::text_of).unwrap_or_default()

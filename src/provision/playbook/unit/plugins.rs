@@ -133,3 +133,56 @@ fn other_connections_are_refused_only_if_a_task_needs_them() {
     assert!(error(hosts, "{ping: , become: yes}").unwrap().contains("the become plugin 'pbrun'"));
     assert_eq!(error(hosts, "ping:"), None);
 }
+
+#[test]
+fn settings_of_an_action_plugin_take_effect() {
+    let Some(options) = options() else { return };
+    let play = "
+- hosts: a
+  gather_facts: no
+  tasks:
+  - {name: options, probe: do=options}
+  - {probe: do=other_python, register: result, failed_when: \"'/no/python' not in result.msg\"}
+  - {probe: do=other_user, become: yes, register: result, failed_when: result.msg is undefined}
+  - {name: hide, probe: {do: hide, by_task: '{{ item }}'}, loop: [yes, no]}
+";
+    let log = site(play).run_with_files(options);
+    assert_eq!((log.recap.0["a"].ok, log.recap.0["a"].failed), (3, 1), "{:#?}", log.lines);
+    assert!(!format!("{:?}", log.lines).contains("secret"), "{:#?}", log.lines);
+}
+
+#[test]
+fn own_modules_also_run_for_the_actions_that_call_them() {
+    let Some(options) = options() else { return };
+    let site =
+        site("- {hosts: a, tasks: [{shell: 'false'}, {name: fact, debug: {msg: '{{ own }}'}}]}");
+    let module = "import ansible.module_utils.basic\nprint('{\"ansible_facts\": {\"own\": 1}}')\n";
+    std::fs::create_dir_all(site.path("library")).unwrap();
+    std::fs::write(site.path("library/setup.py"), module).unwrap();
+    std::fs::write(site.path("library/command.py"), module.replace("own", "other")).unwrap();
+    let text = site.run_with_files(options).normalized().text();
+    assert!(text.contains("fact: a=1"), "{text}");
+}
+
+#[test]
+fn vars_plugins_run_again_for_each_play() {
+    let Some(options) = options() else { return };
+    let site = site(
+        "
+- {hosts: a, gather_facts: no, tasks: [copy: {content: '', dest: '{{ playbook_dir }}/mark'}]}
+- {hosts: a, gather_facts: no, tasks: [assert: {that: has_mark}]}
+",
+    );
+    let plugin = "import os\nfrom ansible.plugins.vars import BaseVarsPlugin\nclass VarsModule(BaseVarsPlugin):
+    def get_vars(self, loader, path, entities): return {'has_mark': os.path.exists(path + '/mark')}\n";
+    std::fs::write(site.path("vars_plugins/mark.py"), plugin).unwrap();
+    let text = site.run_with_files(options).normalized().text();
+    assert!(text.contains("All assertions passed"), "{text}");
+}
+
+#[test]
+fn vars_plugins_of_included_roles_are_refused() {
+    let play = "- {hosts: all, tasks: [{include_role: {name: r}, when: false}]}";
+    let errors = Site::new(&[("site.yml", play), ("roles/r/vars_plugins/own.py", "")]).errors();
+    assert!(errors.contains("own.py cannot run for an included role"), "{errors}");
+}

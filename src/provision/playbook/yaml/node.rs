@@ -1,5 +1,6 @@
 use super::VAULT;
 use crate::SourceLocation;
+use mesoform_inventory::decrypted_value;
 use mesoform_value::stored::plain_text;
 use mesoform_yaml::Data;
 use serde_json::Value;
@@ -74,7 +75,7 @@ impl Node {
             Yaml::Scalar(value) => {
                 let text = value.get(VAULT).and_then(Value::as_str);
                 if let Some(plaintext) = text.and_then(decrypt) {
-                    *value = plaintext.into();
+                    *value = decrypted_value(plaintext);
                 }
             }
             Yaml::List(items) => items.iter_mut().for_each(|item| item.decrypt(decrypt)),
@@ -85,7 +86,7 @@ impl Node {
                     _ => None,
                 };
                 match text.and_then(decrypt) {
-                    Some(plaintext) => self.yaml = Yaml::Scalar(plaintext.into()),
+                    Some(plaintext) => self.yaml = Yaml::Scalar(decrypted_value(plaintext)),
                     None => entries.iter_mut().for_each(|entry| entry.node.decrypt(decrypt)),
                 }
             }

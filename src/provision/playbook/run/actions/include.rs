@@ -2,7 +2,7 @@
 
 use super::{Fields, Result, fields, unexpected};
 use crate::run::cursor::{IncludedFile, TaskPosition};
-use crate::run::interpreter::Interpreter;
+use crate::run::interpreter::{Interpreter, NO_LOG};
 use crate::run::loops::label_of_item;
 use crate::run::task::failed;
 use crate::run::variables::VARS_FILES;
@@ -93,8 +93,8 @@ impl Interpreter<'_> {
     ) -> Result<Fields> {
         let merges = args.get("hash_behaviour").is_some_and(|behaviour| behaviour == "merge");
         let request = ControllerRequest::Vars { task: at.task, args };
-        let (mut vars, files) = match self.answer(request)? {
-            Answer::Vars { vars, files } => (vars, files),
+        let (mut vars, files, has_secrets) = match self.answer(request)? {
+            Answer::Vars { vars, files, has_secrets } => (vars, files, has_secrets),
             other => return Ok(unexpected(&other)),
         };
         for (name, value) in vars.iter_mut().filter(|_| merges) {
@@ -104,7 +104,10 @@ impl Interpreter<'_> {
                 *value = merged_value(&existing, value);
             }
         }
-        Ok(fields(json!({ "ansible_facts": vars, "ansible_included_var_files": files })))
+        let mut result =
+            fields(json!({ "ansible_facts": vars, "ansible_included_var_files": files }));
+        result.extend(has_secrets.then(|| (NO_LOG.to_owned(), true.into())));
+        Ok(result)
     }
 
     /// Reads those `vars_files` of the play whose names depend on facts.
@@ -128,7 +131,7 @@ impl Interpreter<'_> {
             rendered.push(names.collect::<Result<Value>>()?);
         }
         match self.answer(ControllerRequest::VarsFiles { files: rendered.clone() })? {
-            Answer::Vars { vars, files: paths } => {
+            Answer::Vars { vars, files: paths, .. } => {
                 self.segment.state.file_vars = Arc::new(vars);
                 // As in Ansible, files can be missing. Missing files without templates in their
                 // names were already reported before the run.

@@ -211,10 +211,17 @@ fn variable(var: &Value, scope: &Arc<Scope>) -> Result<(String, Value)> {
 
 /// The arguments with their templates rendered.
 fn arguments(task: &Task, scope: &Arc<Scope>) -> Result<Fields> {
-    let mut args = match scope.with_separate_lookups().render(&Value::Object(task.args.clone()))? {
-        Value::Object(args) => args,
-        _ => Fields::new(),
+    // Unlike other keys, the names of arguments can have templates, as in `set_fact`.
+    let name = |name: &String| match is_template(name) {
+        true => scope.render(&json!(name)).map(|name| mesoform_modules::text_of(&name)),
+        false => Ok(name.clone()),
     };
+    let written = task.args.iter().map(|(key, value)| Ok((name(key)?, value.clone())));
+    let mut args =
+        match scope.with_separate_lookups().render(&written.collect::<Result<Value>>()?)? {
+            Value::Object(args) => args,
+            _ => Fields::new(),
+        };
     // Each value in `VARIABLE_PARAMS` is a whole mapping of arguments. The task's own mapping comes
     // first, followed by the mappings from `module_defaults`.
     let more = match args.remove(VARIABLE_PARAMS) {

@@ -10,6 +10,8 @@ use crate::template::{EvalError, Scope, python_text};
 use crate::words::RAW;
 use crate::{Action, Task};
 use mesoform_modules::{ArgumentKind, Attachment, Call, split_words, text_of};
+use mesoform_value::Value as Typed;
+use mesoform_value::stored::is_tagged;
 use serde_json::{Map, Value};
 use std::sync::Arc;
 
@@ -189,6 +191,13 @@ fn module_name(action: &Action) -> String {
 /// As in Ansible, a mapping in an argument for text is written as Python prints it.
 fn with_mappings_as_text(action: &Action, mut args: Fields) -> Fields {
     let Action::Module(name) = action else { return args };
+    // Modules get a time with `T`, but the content of `copy` is written on the operator's machine.
+    if let Some(Value::String(content)) = args.get_mut("content").filter(|_| name == "copy")
+        && is_tagged(content)
+        && let time @ Typed::DateTime(..) = Typed::from_stored_key(content)
+    {
+        *content = time.to_text().unwrap_or_default();
+    }
     let declared =
         mesoform_modules::find(name).map(|module| module.arguments()).unwrap_or_default();
     for (name, value) in args.iter_mut().filter(|(_, value)| value.is_object()) {

@@ -168,7 +168,7 @@ impl Interpreter<'_> {
         vars.insert("environment".to_owned(), json!(step.environment));
         // The host of `delegate_to` sees the parameters, and not the scope.
         let mut at = at.clone();
-        at.params.push(Arc::new(step.variables.clone()));
+        at.params.push(Arc::new(fields(unsafe_value(step.variables.clone().into()))));
         let (args, lists_packages) = (step.args.clone(), false);
         self.run_module_with(&task, &at, &scope.with(vars), args, lists_packages).map(Value::Object)
     }

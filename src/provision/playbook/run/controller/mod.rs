@@ -150,7 +150,11 @@ impl<'a> Controller<'a> {
         let shown = |path: &PathBuf| {
             std::path::absolute(path).unwrap_or_else(|_| path.clone()).display().to_string()
         };
-        Ok(Answer::Vars { vars, files: files.iter().map(shown).collect() })
+        let mut texts = files
+            .iter()
+            .filter_map(|file| mesoform_inventory::decode_text(&std::fs::read(file).ok()?));
+        let has_secrets = texts.any(|text| text.contains("$ANSIBLE_VAULT;"));
+        Ok(Answer::Vars { vars, files: files.iter().map(shown).collect(), has_secrets })
     }
 
     fn read_vars_files(&self, files: &[Value]) -> Result<Answer> {
@@ -170,7 +174,7 @@ impl<'a> Controller<'a> {
             vars.extend(read_vars(&path, self.options).map_err(|errors| errors.to_string())?);
             read.push(path.display().to_string());
         }
-        Ok(Answer::Vars { vars, files: read })
+        Ok(Answer::Vars { vars, files: read, has_secrets: false })
     }
 }
 

@@ -53,6 +53,19 @@ struct State {
     changes: Vec<Change>,
 }
 
+impl State {
+    /// Replaces the inventory by one that lacks the variables of plugins and the changes of tasks, and adds these.
+    fn rebuild(&mut self, mut inventory: Inventory) -> Result<(), InventoryErrors> {
+        if let Some((plugins, _)) = self.inventory.vars_plugins() {
+            let sources = self.source.as_ref().map(|(options, _)| &options.sources[..]);
+            inventory.run_vars_plugins(plugins, sources.unwrap_or_default(), "vars_plugins")?;
+        }
+        self.changes.iter().try_for_each(|change| change(&mut inventory).map(drop))?;
+        self.inventory = Arc::new(inventory);
+        Ok(())
+    }
+}
+
 impl RunInventory {
     pub fn new(inventory: Inventory, source: Option<(LoadOptions, String)>) -> Self {
         Self(Mutex::new(State { inventory: Arc::new(inventory), source, changes: Vec::new() }))
@@ -70,12 +83,14 @@ impl RunInventory {
         let mut inventory = options.load(lines).map_err(|(errors, _)| errors)?;
         inventory.decrypt_values();
         inventory.read_localhost_vars()?;
-        if let Some(plugins) = state.inventory.vars_plugins() {
-            inventory.run_vars_plugins(plugins, &options.sources, "vars_plugins")?;
-        }
-        state.changes.iter().try_for_each(|change| change(&mut inventory).map(drop))?;
-        state.inventory = Arc::new(inventory);
-        Ok(())
+        state.rebuild(inventory)
+    }
+
+    /// Runs the vars plugins again, since tasks may have changed what they read.
+    pub fn repeat_vars_plugins(&self) -> Result<(), InventoryErrors> {
+        let mut state = self.lock();
+        let Some((_, before)) = state.inventory.vars_plugins() else { return Ok(()) };
+        state.rebuild(Arc::unwrap_or_clone(before))
     }
 
     /// As in Ansible, each play has the `group_vars` and `host_vars` beside its own playbook.

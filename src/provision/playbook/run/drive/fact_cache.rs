@@ -20,6 +20,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::{fs, io};
 
 const PAYLOAD: &str = "__payload__";
+/// Marks the files that mesoform has written. If one of them is alone, Ansible has flushed its cache.
+const OWN_END: &str = "\t\n";
 const TYPE: &str = "__ansible_type";
 
 pub struct FactCache<'a> {
@@ -38,8 +40,12 @@ impl<'a> FactCache<'a> {
         let FactCaching::JsonFiles { timeout, .. } = self.setting else { return Ok(()) };
         for host in hosts.filter(|host| !self.lock().contains_key(*host)) {
             let with_time = |path: PathBuf| Some((path.metadata().ok()?.modified().ok()?, path));
-            let files = self.paths(host).into_iter().flatten().filter_map(with_time);
-            let vars = match files.max_by_key(|(time, _)| *time) {
+            let files: Vec<_> =
+                self.paths(host).into_iter().flatten().filter_map(with_time).collect();
+            let is_own = |path| fs::read_to_string(path).is_ok_and(|text| text.ends_with(OWN_END));
+            let is_flushed = matches!(&files[..], [(_, path)] if is_own(path));
+            let vars = match files.into_iter().max_by_key(|(time, _)| *time).filter(|_| !is_flushed)
+            {
                 Some((time, path))
                     if timeout.is_zero() || time.elapsed().unwrap_or_default() <= *timeout =>
                 {
@@ -125,8 +131,8 @@ fn write([old, new]: &[PathBuf; 2], facts: &Value) -> io::Result<()> {
     let style = JsonStyle { indent: None, is_sorted: false, keeps_unicode: false };
     let [plain, typed] = [false, true].map(|has_types| style.write(&encoded(facts, has_types)));
     fs::DirBuilder::new().recursive(true).mode(0o700).create(folder_of(old))?;
-    write_atomic(old, plain.as_bytes(), 0o600)?;
-    write_atomic(new, json!({ PAYLOAD: typed }).to_string().as_bytes(), 0o600)
+    write_atomic(old, (plain + OWN_END).as_bytes(), 0o600)?;
+    write_atomic(new, (json!({ PAYLOAD: typed }).to_string() + OWN_END).as_bytes(), 0o600)
 }
 
 fn encoded(value: &Value, has_types: bool) -> Value {

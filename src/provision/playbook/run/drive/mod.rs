@@ -31,6 +31,7 @@ mod steps;
 mod variables;
 
 pub use additions::groups_of;
+pub(crate) use fact_cache::FactCache;
 pub use interface::{Event, Hosts, Observer, Outcome, RunOptions};
 pub use play_keywords::PlayKeywords;
 pub use plugins::prepare_plugins;
@@ -44,7 +45,6 @@ use crate::{Dialect, Play, Playbook, Program, Task, VarsPrompt};
 use additions::RunInventory;
 use batch::{BatchHost, HostRunner, ReportSink, Slots};
 use batch_run::BatchRun;
-use fact_cache::FactCache;
 use mesoform_inventory::{Inventory, LOCALHOST, closest_name};
 use mesoform_modules::{password_hash, text_of};
 use selection::{is_local, select, select_within_limit, sort_hosts, start_at};
@@ -149,6 +149,9 @@ impl Run<'_> {
 
     /// Runs a play. Returns whether the run goes on. `has_started`: whether the run has reached `--start-at-task`.
     fn run_play(&mut self, play: &Play, has_started: &mut bool) -> Result<bool, String> {
+        if !self.last_hosts.is_empty() {
+            self.inventory.repeat_vars_plugins().map_err(|errors| errors.to_string())?;
+        }
         if play.program.dialect == Dialect::Modern {
             self.inventory
                 .set_playbook_dir(&play.program.playbook_dir)

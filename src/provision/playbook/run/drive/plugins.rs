@@ -7,7 +7,7 @@ use crate::template::is_template;
 use crate::{Action, Play, Playbook, Task};
 use mesoform_inventory::{Host, Inventory, LoadOptions, login_variables, strip_collection_prefix};
 use mesoform_modules::{text_of, to_bool};
-use serde_json::Value;
+use serde_json::{Map, Value, json};
 use std::collections::HashSet;
 use std::sync::Arc;
 
@@ -24,8 +24,28 @@ pub fn prepare_plugins(
     sources: &LoadOptions,
     options: &RunOptions,
 ) -> Result<(), String> {
+    options.load.python.set_command_line(command_line(options));
     share_inventory(inventory, sources, options)?;
     playbook.plays.iter().try_for_each(|play| check_play(play, playbook, inventory, options))
+}
+
+fn command_line(options: &RunOptions) -> Map<String, Value> {
+    let tags = &options.load.tags;
+    let values = [
+        ("become", json!(options.elevation.is_on)),
+        ("check", json!(options.check)),
+        ("diff", json!(options.diff)),
+        ("force_handlers", json!(options.force_handlers)),
+        ("forks", json!(options.forks.unwrap_or(5))),
+        ("inventory", json!(options.inventory_sources)),
+        ("skip_tags", json!(tags.skip)),
+        ("start_at_task", json!(options.start_at_task)),
+        ("step", json!(options.asks_before_tasks)),
+        ("subset", json!(options.limit_pattern)),
+        ("tags", if tags.only.is_empty() { json!(["all"]) } else { json!(tags.only) }),
+        ("verbosity", json!(options.verbosity)),
+    ];
+    values.into_iter().map(|(name, value)| (name.to_owned(), value)).collect()
 }
 
 /// Runs the vars plugins, and tells other plugins the inventory's texts and the defaults of connections.

@@ -1,4 +1,4 @@
-from ansible import template
+from ansible import context, template
 from ansible.errors import AnsibleActionFail
 from ansible.plugins.action import ActionBase
 
@@ -35,3 +35,17 @@ class ActionModule(ActionBase):
 
     def reset(self, task_vars):
         self._connection.reset()
+
+    def hide(self, task_vars, by_task):
+        self._task.no_log = by_task
+        return {"failed": True, "msg": "secret", "_ansible_no_log": not by_task}
+
+    def options(self, task_vars):
+        return {"failed": context.CLIARGS["check"] or context.CLIARGS["tags"] != ("all",)}
+
+    def other_python(self, task_vars):
+        return self._execute_module("ping", {"_any": 1}, task_vars=dict(task_vars, ansible_python_interpreter="/no/python"))
+
+    def other_user(self, task_vars):
+        self._connection.become.set_option("become_user", "no-such-user")
+        return self._low_level_execute_command("true")
