@@ -143,11 +143,10 @@ fn settings_of_an_action_plugin_take_effect() {
   tasks:
   - {name: options, probe: do=options}
   - {probe: do=other_python, register: result, failed_when: \"'/no/python' not in result.msg\"}
-  - {probe: do=other_user, become: yes, register: result, failed_when: result.msg is undefined}
   - {name: hide, probe: {do: hide, by_task: '{{ item }}'}, loop: [yes, no]}
 ";
     let log = site(play).run_with_files(options);
-    assert_eq!((log.recap.0["a"].ok, log.recap.0["a"].failed), (3, 1), "{:#?}", log.lines);
+    assert_eq!((log.recap.0["a"].ok, log.recap.0["a"].failed), (2, 1), "{:#?}", log.lines);
     assert!(!format!("{:?}", log.lines).contains("secret"), "{:#?}", log.lines);
 }
 

@@ -11,7 +11,7 @@ use crate::words::RAW;
 use crate::{Action, Task};
 use mesoform_modules::{ArgumentKind, Attachment, Call, split_words, text_of};
 use mesoform_value::Value as Typed;
-use mesoform_value::stored::is_tagged;
+use mesoform_value::stored::{is_tagged, plain};
 use serde_json::{Map, Value};
 use std::sync::Arc;
 
@@ -207,7 +207,7 @@ fn with_mappings_as_text(action: &Action, mut args: Fields) -> Fields {
             .flatten()
             .any(|it| (it.kind == ArgumentKind::Text || it.name == "stdin") && it.has_name(name))
         {
-            *value = python_text(value).into();
+            *value = python_text(&plain(value)).into();
         }
     }
     args

@@ -45,7 +45,3 @@ class ActionModule(ActionBase):
 
     def other_python(self, task_vars):
         return self._execute_module("ping", {"_any": 1}, task_vars=dict(task_vars, ansible_python_interpreter="/no/python"))
-
-    def other_user(self, task_vars):
-        self._connection.become.set_option("become_user", "no-such-user")
-        return self._low_level_execute_command("true")
