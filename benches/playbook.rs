@@ -13,7 +13,6 @@ use mesoform_tests::Rig;
 use std::fs::{self, File};
 use std::io::{self, Read as _};
 use std::path::Path;
-use std::time::Duration;
 
 fn main() {
     let Some(rig) = Rig::new("bench playbook") else { return };
@@ -41,47 +40,6 @@ fn main() {
     comparison.run(&hosts, &programs, peers);
     println!("\npeak memory of mesoform: {} MB; goal: under 200 MB", programs.peak_memory() / 1024);
     copy_large_file(&rig, &hosts);
-    run_python_modules(&rig);
-}
-
-/// Runs a module in Python 100 times on this machine, so that the CPU time includes that of the modules.
-fn run_python_modules(rig: &Rig) {
-    let module =
-        "from ansible.module_utils.basic import AnsibleModule\nAnsibleModule({}).exit_json()\n";
-    fs::create_dir(rig.dir().join("library")).unwrap();
-    fs::write(rig.dir().join("library/nothing.py"), module).unwrap();
-    let play =
-        "- hosts: localhost\n  gather_facts: false\n  vars: {ansible_pipelining: true}\n  tasks:\n";
-    fs::write(rig.dir().join("site.yml"), play.to_owned() + &"    - nothing:\n".repeat(100))
-        .unwrap();
-    let (programs, mut mesoform, mut ansible) =
-        (rig.ansible(), Sample::default(), Sample::default());
-    for _ in 0..runs(3) {
-        let begin = cpu_time_of_children();
-        programs
-            .mesoform(&["play", "site.yml", "-i", "localhost,", "-c", "local"])
-            .expect_success();
-        let middle = cpu_time_of_children();
-        programs.playbook(&["site.yml", "-i", "localhost,", "-c", "local"]).expect_success();
-        mesoform.add(middle - begin);
-        ansible.add(cpu_time_of_children() - middle);
-    }
-    println!();
-    let mut table = Table::default();
-    table.row("100 Python modules, CPU: mesoform", &mesoform, String::new());
-    table.row(
-        "100 Python modules, CPU: ansible-core",
-        &ansible,
-        Goal::TimesFaster(8.0).remark(&mesoform, &ansible),
-    );
-    table.print();
-}
-
-/// The fields `cutime` and `cstime` of this process, which count in units of 10 ms.
-fn cpu_time_of_children() -> Duration {
-    let stat = fs::read_to_string("/proc/self/stat").unwrap();
-    let times = stat.rsplit_once(')').unwrap().1.split_whitespace().skip(13).take(2);
-    times.map(|ticks| Duration::from_millis(10 * ticks.parse::<u64>().unwrap())).sum()
 }
 
 /// Copies 200 MB that cannot be compressed to one host.

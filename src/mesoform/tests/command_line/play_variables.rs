@@ -123,6 +123,7 @@ fn errors_in_keywords_and_arguments_of_roles_fail_the_task() {
         ("debug: , loop: '{{ missing }}', when: item is defined", 0),
         ("debug: , loop: '{{ [1 / 0] }}', when: item is defined", HOST_FAILED),
         ("debug: , loop: [1], loop_control: {pause: '{{ missing }}'}", HOST_FAILED),
+        ("ping: , environment: {'{{ 1 }}': 1}", HOST_FAILED),
         ("debug: , until: true, retries: '{{ inventory_hostname }}'", HOST_FAILED),
         ("include_role: {name: r}, vars: {n: '{{ missing }}'}", HOST_FAILED),
         ("include_role: {name: r}, vars: {n: '{{ omit }}'}", 0),

@@ -6,7 +6,7 @@ use crate::run::cursor::TaskPosition;
 use crate::run::interpreter::Interpreter;
 use crate::run::runner::Unreachable;
 use crate::run::{Answer, ControllerRequest, FileKind};
-use crate::template::{EvalError, Scope, python_text};
+use crate::template::{EvalError, Scope, is_template, python_text};
 use crate::words::RAW;
 use crate::{Action, Task};
 use mesoform_modules::{ArgumentKind, Attachment, Call, split_words, text_of};
@@ -235,6 +235,11 @@ pub(super) fn environment(task: &Task, scope: &Arc<Scope>) -> Result<Vec<(String
             }
             _ => {}
         }
+    }
+    if let Some(name) = all.keys().find(|name| is_template(name)) {
+        return Err(EvalError::Failed(format!(
+            "environment: the name '{name}' is not rendered; build the whole mapping in one template"
+        )));
     }
     Ok(all
         .into_iter()
