@@ -49,9 +49,9 @@ fn main() {
             mesoform.add(middle - begin);
             ansible.add(cpu_time() - middle);
         }
-        table.row(&format!("{name}: mesoform"), &mesoform, String::new());
+        table.row(format!("{name}: mesoform"), &mesoform, String::new());
         let ratio = Goal::TimesFaster(goal).remark(&mesoform, &ansible);
-        table.row(&format!("{name}: ansible-core"), &ansible, ratio);
+        table.row(format!("{name}: ansible-core"), &ansible, ratio);
     }
     table.print();
 }

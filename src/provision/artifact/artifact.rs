@@ -13,10 +13,10 @@ pub struct Artifact {
 
 impl Artifact {
     pub(crate) async fn load(arch: &str, path: &Path) -> Result<Self, ArtifactError> {
-        let mut binary = Binary::load(path).await?;
-        if let Some(folder) = cache_folder() {
-            binary = binary.with_cache(&folder);
-        }
+        let binary = match cache_folder() {
+            Some(folder) => Binary::load_with_cache(path, &folder).await?,
+            None => Binary::load(path).await?,
+        };
         Ok(Self { arch: arch.into(), binary })
     }
 }

@@ -5,6 +5,7 @@ import sys
 # Files in the working directory must not replace Python's modules.
 sys.path = [folder for folder in sys.path if folder]
 
+import gc
 import importlib.util
 import json
 
@@ -23,4 +24,9 @@ class Importer:
 
 
 sys.meta_path.insert(0, Importer())
-importlib.import_module("mesoform.helper").serve()
+# The many objects of Ansible's imports stay, so the collector need not visit them.
+gc.disable()
+helper = importlib.import_module("mesoform.helper")
+gc.freeze()
+gc.enable()
+helper.serve()

@@ -1,4 +1,5 @@
 use std::io::{ErrorKind, Read, Write};
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -43,9 +44,21 @@ impl Artifact {
     /// # Errors
     /// The file cannot be read, or has more than 1 GiB.
     pub async fn load(path: &Path) -> Result<Self> {
+        Self::read(path, None).await
+    }
+
+    /// Like [`Self::load`] and [`Self::with_cache`]. Also keeps the hash, which can take longer than a short playbook.
+    ///
+    /// # Errors
+    /// Same as [`Self::load`].
+    pub async fn load_with_cache(path: &Path, folder: &Path) -> Result<Self> {
+        Ok(Self::read(path, Some(folder.to_owned())).await?.with_cache(folder))
+    }
+
+    async fn read(path: &Path, cache_folder: Option<PathBuf>) -> Result<Self> {
         let path = path.to_path_buf();
         blocking(path.clone(), move || {
-            let Checksums { sha256, cksum, size } = Checksums::of(&path)?;
+            let Checksums { sha256, cksum, size } = Checksums::of(&path, cache_folder.as_deref())?;
             let compressed = OnceCell::new();
             Ok(Self {
                 inner: Arc::new(Inner { path, sha256, cksum, size, compressed }),
@@ -133,27 +146,37 @@ struct Checksums {
 }
 
 impl Checksums {
-    /// Reads the file in chunks, without loading all of it into memory.
-    fn of(path: &Path) -> Result<Self, String> {
-        let to_text = |error: std::io::Error| error.to_string();
-        let mut file = std::fs::File::open(path).map_err(to_text)?.take(MAX_SIZE + 1);
-        let (mut sha256, mut cksum) = (Context::new(&SHA256), Cksum::new());
-        let mut buffer = vec![0; BUFFER_SIZE];
-        loop {
-            let length = match file.read(&mut buffer) {
-                Ok(0) => break,
-                Ok(length) => length,
-                Err(error) if error.kind() == ErrorKind::Interrupted => continue,
-                Err(error) => return Err(to_text(error)),
-            };
-            let chunk = &mut buffer[..length];
-            sha256.update(chunk);
-            // Must be last, since it changes the bytes of `chunk`.
-            cksum.update_and_reverse(chunk);
-        }
-        let size = cksum.length();
+    fn of(path: &Path, cache_folder: Option<&Path>) -> Result<Self, String> {
+        let file = std::fs::metadata(path).map_err(|error| error.to_string())?;
+        let mut cksum = Cksum::new();
+        read_chunks(path, |chunk| cksum.update_and_reverse(chunk))?;
+        let (size, cksum) = (cksum.length(), cksum.finish());
         check_size(size)?;
-        Ok(Self { sha256: hex::encode(sha256.finish()), cksum: cksum.finish(), size })
+        let key = format!("{}-{}.{}-{size}-{cksum}", file.ino(), file.ctime(), file.ctime_nsec());
+        let cache = cache_folder.map(|folder| UploadCache::for_hash(folder, &key));
+        let known = cache.as_ref().and_then(UploadCache::read);
+        if let Some(hash) = known.filter(|hash| hash.len() == SHA256.output_len()) {
+            return Ok(Self { sha256: hex::encode(hash), cksum, size });
+        }
+        let mut sha256 = Context::new(&SHA256);
+        read_chunks(path, |chunk| sha256.update(chunk))?;
+        let hash = sha256.finish();
+        cache.iter().for_each(|cache| cache.save(hash.as_ref()));
+        Ok(Self { sha256: hex::encode(hash), cksum, size })
+    }
+}
+
+/// Reads a file without loading all of it into memory.
+fn read_chunks(path: &Path, mut take: impl FnMut(&mut [u8])) -> Result<(), String> {
+    let mut file = std::fs::File::open(path).map_err(|error| error.to_string())?.take(MAX_SIZE + 1);
+    let mut buffer = vec![0; BUFFER_SIZE];
+    loop {
+        match file.read(&mut buffer) {
+            Ok(0) => return Ok(()),
+            Ok(length) => take(&mut buffer[..length]),
+            Err(error) if error.kind() == ErrorKind::Interrupted => {}
+            Err(error) => return Err(error.to_string()),
+        }
     }
 }
 
@@ -201,5 +224,28 @@ async fn blocking<T: Send + 'static>(
     match tokio::task::spawn_blocking(work).await {
         Ok(result) => result.map_err(failed),
         Err(error) => Err(failed(error.to_string())),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Checksums;
+    use std::fs;
+
+    #[test]
+    fn hash_is_kept_until_the_file_changes() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("binary");
+        let hash = |cache| Checksums::of(&path, cache).unwrap().sha256;
+        fs::write(&path, "one").unwrap();
+        assert_eq!(hash(Some(folder.path())), hash(None));
+        let kept =
+            fs::read_dir(folder.path().join("hashes")).unwrap().next().unwrap().unwrap().path();
+        fs::write(&kept, "damaged").unwrap();
+        assert_eq!(hash(Some(folder.path())), hash(None));
+        fs::write(&kept, [0; 32]).unwrap();
+        assert_eq!(hash(Some(folder.path())), "0".repeat(64));
+        fs::write(&path, "two").unwrap();
+        assert_eq!(hash(Some(folder.path())), hash(None));
     }
 }

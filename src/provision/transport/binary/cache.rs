@@ -1,5 +1,5 @@
-//! Keeps the gzip forms of the most recently uploaded binaries. Errors are ignored: the next run
-//! then compresses the binary again.
+//! Keeps the gzip forms and hashes of the most recently uploaded binaries. Errors are ignored: the next run
+//! then computes them again.
 
 use std::fs::{self, File};
 use std::io::Write as _;
@@ -23,6 +23,12 @@ impl UploadCache {
         Self { file: folder.join(format!("{version}.gz")), folder }
     }
 
+    /// `key` changes whenever the binary does.
+    pub fn for_hash(cache_folder: &Path, key: &str) -> Self {
+        let folder = cache_folder.join("hashes");
+        Self { file: folder.join(format!("{key}.sha256")), folder }
+    }
+
     pub fn exists(&self) -> bool {
         self.file.exists()
     }
@@ -38,18 +44,18 @@ impl UploadCache {
         let _ = fs::remove_file(&self.file);
     }
 
-    pub fn save(&self, gz: &[u8]) {
-        let temporary = self.file.with_extension(format!("gz.{}", std::process::id()));
+    pub fn save(&self, content: &[u8]) {
+        let temporary = self.file.with_extension(std::process::id().to_string());
         let write = || {
             fs::create_dir_all(&self.folder)?;
             let mut file = File::create(&temporary)?;
-            file.write_all(gz)?;
+            file.write_all(content)?;
             // Without the sync, the file could be incomplete after a power failure.
             file.sync_all()?;
             fs::rename(&temporary, &self.file)
         };
         if let Err(error) = write() {
-            tracing::debug!(path = %self.file.display(), %error, "the compressed binary cannot be cached");
+            tracing::debug!(path = %self.file.display(), %error, "the file cannot be cached");
             let _ = fs::remove_file(&temporary);
         }
         self.remove_oldest();
