@@ -90,9 +90,8 @@ impl Builder<'_, '_> {
         collections: &[String],
     ) -> Result<Option<Action>, MissingModule> {
         let found = self.loader.options.python.find_action(&call.name_as_written, collections)?;
-        Ok(found.map(|FoundAction { name, groups }| {
+        Ok(found.map(|FoundAction { name }| {
             self.loader.runs_action_plugin(&call.location, &name);
-            self.loader.python_groups.insert(name.clone(), groups);
             Action::Plugin(name)
         }))
     }

@@ -17,6 +17,7 @@ pub const INHERITED: &[&str] = &[
     "become_method",
     "become_user",
     "check_mode",
+    "collections",
     "connection",
     "debugger",
     "delegate_facts",
@@ -36,8 +37,7 @@ pub const INHERITED: &[&str] = &[
 const IGNORED: &[&str] = &["debugger"];
 
 /// Keywords that are valid on plays, blocks and tasks, in addition to `INHERITED`.
-pub const COMMON: &[&str] =
-    &["collections", "environment", "module_defaults", "name", "tags", "vars", "when"];
+pub const COMMON: &[&str] = &["environment", "module_defaults", "name", "tags", "vars", "when"];
 
 /// Keywords that are valid on tasks, in addition to `INHERITED` and `COMMON`.
 pub const TASK: &[&str] = &[

@@ -107,7 +107,7 @@ pub(crate) struct Loader<'a> {
     /// Python modules in `library/` that have the name of a built-in one.
     replaced_modules: BTreeMap<String, PathBuf>,
     python_uses: plugins::PythonUses,
-    /// The groups for `module_defaults` of the modules in Python, by module.
+    /// The members of the groups for `module_defaults` that Python was asked for.
     python_groups: BTreeMap<String, Vec<String>>,
     /// The keyword `collections` of each role, by its folder.
     role_collections: BTreeMap<PathBuf, Vec<Value>>,

@@ -49,14 +49,25 @@ impl Builder<'_, '_> {
         if let Some(action) = self.find_action_plugin(call, &query.collections)? {
             return Ok(action);
         }
-        let FoundModule { name, groups, .. } = self.loader.options.python.find_module(&query)?;
+        let FoundModule { name, .. } = self.loader.options.python.find_module(&query)?;
         self.loader.needs_python_on_hosts(&call.location, &format!("the module '{name}'"));
-        self.loader.python_groups.insert(name.clone(), groups);
         Ok(Action::Python(name))
     }
 
-    /// The collections to search for a module without one. A role has its own list, which starts with its collection.
+    /// The collections to search for a module without one: those of its task or block, its role and its play.
     pub(super) fn collections(&mut self, context: &Context) -> Vec<String> {
+        let mut names: Vec<String> =
+            items_of(context.settings.get("collections").cloned()).iter().map(text_of).collect();
+        // The list of the play is inherited, too.
+        if self.program.collections.ends_with(&names) {
+            names.clear();
+        }
+        names.extend(self.collections_of_role_and_play(context));
+        names
+    }
+
+    /// The list of a role starts with its own collection.
+    fn collections_of_role_and_play(&mut self, context: &Context) -> Vec<String> {
         let Some(role) = context.role.and_then(|role| self.program.roles.get(role)) else {
             return self.program.collections.clone();
         };

@@ -10,6 +10,7 @@ use crate::{Action, PlaybookError, Step, Task};
 use mesoform_inventory::closest_name;
 use mesoform_modules::to_bool;
 use serde_json::{Map, Value, json};
+use std::borrow::Cow;
 use std::sync::Arc;
 
 /// The actions of `meta`.
@@ -90,7 +91,11 @@ impl Builder<'_, '_> {
         if call.name == "set_fact" {
             call.args.keys().for_each(|name| self.loader.check_variable_name(name, &call.location));
         }
-        let action = self.resolve_action(&call, context);
+        let mut searched = Cow::Borrowed(context);
+        if let Some(names) = node.get("collections") {
+            searched.to_mut().settings.insert("collections".to_owned(), names.value());
+        }
+        let action = self.resolve_action(&call, &searched);
         let task = self.build_task(node, entries, context, call, action);
         // Errors in a task do not stop the run if the task may be skipped, or if it may fail.
         let may_be_skipped = !task.when.is_empty() || !task.is_selected || may_fail(&task, context);
@@ -257,12 +262,10 @@ impl Builder<'_, '_> {
         let value = |key: &str| node.get(key).map(Node::value).filter(|value| !value.is_null());
         let condition = |key: &str| value(key).filter(|condition| *condition != json!([]));
         let mut args = call.args.clone();
-        match self.loader.python_groups.get(action.name()) {
-            Some(groups) => {
-                add_python_defaults(&mut args, &call.name, groups, &inner.module_defaults)
-            }
-            None => add_module_defaults(&mut args, &call.name, &inner.module_defaults),
+        if !matches!(action, Action::Python(_) | Action::Plugin(_)) {
+            add_module_defaults(&mut args, &call.name, &inner.module_defaults);
         }
+        self.add_python_defaults(&mut args, &call, &action, &inner.module_defaults);
         self.remove_ignored_arguments(&call, &action, &mut args);
         self.enable_md5_in_result(&action, &mut args);
         let first_file = self.read_first_available_file(node, &mut args);
@@ -367,18 +370,40 @@ pub(super) fn add_module_defaults(
     }
 }
 
-/// Like [`add_module_defaults`], for a module in Python. It and its groups can be named with or without a collection.
-fn add_python_defaults(
-    args: &mut Map<String, Value>,
-    name: &str,
-    groups: &[String],
-    defaults: &[Arc<Map<String, Value>>],
-) {
-    let last = |name: &str| name.rsplit('.').next().unwrap_or(name).to_owned();
-    let is_group =
-        |key: &str| key.strip_prefix("group/").is_some_and(|it| groups.contains(&last(it)));
-    let is_module = |key: &str| !key.starts_with("group/") && last(key) == last(name);
-    add_defaults(args, defaults, &is_module, &is_group);
+impl Builder<'_, '_> {
+    /// Like [`add_module_defaults`], for modules in Python, and for the groups that collections define.
+    fn add_python_defaults(
+        &mut self,
+        args: &mut Map<String, Value>,
+        call: &WrittenCall,
+        action: &Action,
+        defaults: &[Arc<Map<String, Value>>],
+    ) {
+        let is_python = matches!(action, Action::Python(_) | Action::Plugin(_));
+        let groups = defaults
+            .iter()
+            .flat_map(|block| block.keys())
+            .filter_map(|key| key.strip_prefix("group/"));
+        // The built-in modules know the group of Docker, and need no Python for it.
+        for group in groups.filter(|group| is_python || !group.ends_with("docker")) {
+            if !self.loader.python_groups.contains_key(group) {
+                let members = self.loader.options.python.group_members(group);
+                let members = members.inspect_err(|cause| {
+                    self.loader.report(&call.location, format!("group/{group}: {cause}"))
+                });
+                self.loader.python_groups.insert(group.to_owned(), members.unwrap_or_default());
+            }
+        }
+        let is_member = |name: &String| name == action.name() || short_name(name) == action.name();
+        let members = |key: &str| self.loader.python_groups.get(key.strip_prefix("group/")?);
+        let is_group = |key: &str| members(key).is_some_and(|names| names.iter().any(is_member));
+        let is_module = |key: &str| {
+            is_python
+                && !key.starts_with("group/")
+                && key.rsplit('.').next() == call.name.rsplit('.').next()
+        };
+        add_defaults(args, defaults, &is_module, &is_group);
+    }
 }
 
 /// `is_module` and `is_group` select the keys of `defaults`.

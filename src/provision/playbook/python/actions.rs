@@ -23,8 +23,6 @@ type Fields = Map<String, Value>;
 pub struct FoundAction {
     /// The name of the task's action, with its collection.
     pub name: String,
-    /// The groups for `module_defaults` that contain the action.
-    pub groups: Vec<String>,
 }
 
 /// What a plugin waits for.

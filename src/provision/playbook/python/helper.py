@@ -106,7 +106,6 @@ def find_module(name, collections, arguments):
         "is_python": is_python,
         "has_action_plugin": bool(has_action),
         "accepts_arguments": not arguments or accepts(path, collection, arguments),
-        "groups": action_groups(collection, short_name),
         "interpreter": constants.config.get_config_value("INTERPRETER_PYTHON"),
         "operator_interpreter": sys.executable,
         "packages": {package: {stem + ".py": path}, **module_utils_of(source, collection)},
@@ -138,8 +137,7 @@ def find_action(name, collections):
         return None
     if not loader.action_loader.get(plugin, class_only=True):
         raise TypeError("its action plugin is no subclass of ActionBase")
-    parts = name.split(".")
-    return {"name": name, "groups": action_groups(".".join(parts[:-1][:2]), parts[-1])}
+    return {"name": name}
 
 
 def fork_action(name):
@@ -173,12 +171,11 @@ def accepts(path, collection, arguments):
     return all(name in options and is_choice(options[name], value) for name, value in arguments.items())
 
 
-def action_groups(collection, name):
-    """The groups for `module_defaults` that contain a module."""
-    if not collection:
-        return []
-    groups = importlib.import_module("ansible_collections." + collection)._collection_meta.get("action_groups")
-    return [group for group, names in (groups or {}).items() if name in names or collection + "." + name in names]
+def group_members(group):
+    """The full names of the modules and actions in a group for `module_defaults`."""
+    from ansible.playbook.play import Play
+
+    return Play()._resolve_group(group, mandatory=False)[1]
 
 
 def module_utils_of(source, collection):
@@ -314,7 +311,7 @@ def evaluate(code, variable_sets):
 
 
 FUNCTIONS = [add_folders, call_plugin, describe, find_collection, find_module, find_plugin, function_names]
-FUNCTIONS += [find_action, fork_action, run_vars_plugin, start_vars_plugins]
+FUNCTIONS += [find_action, fork_action, group_members, run_vars_plugin, start_vars_plugins]
 
 
 def serve():

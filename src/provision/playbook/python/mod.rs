@@ -88,6 +88,15 @@ impl Python {
         self.lock().call("find_collection", json!({ "name": name })).ok()?
     }
 
+    /// The full names of the members of a group for `module_defaults`. Without Ansible, no group has any.
+    pub(crate) fn group_members(&self, group: &str) -> Result<Vec<String>, String> {
+        let mut state = self.lock();
+        match state.has_ansible() {
+            true => state.call("group_members", json!({ "group": group })),
+            false => Ok(Vec::new()),
+        }
+    }
+
     fn lock(&self) -> MutexGuard<'_, State> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }

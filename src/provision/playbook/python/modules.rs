@@ -30,8 +30,6 @@ pub struct ModuleQuery {
 pub struct FoundModule {
     /// The name with its collection. Modules of `library/` have none.
     pub name: String,
-    /// The groups for `module_defaults` that contain the module.
-    pub groups: Vec<String>,
     import_name: String,
     version: String,
     is_python: bool,

@@ -67,7 +67,10 @@ fn site(tasks: &str) -> Site {
         (&collection("plugins/action/paired.py"), "import absent\n"),
         (&collection("plugins/module_utils/numbers.py"), "def double(n): return 2 * n\n"),
         (&collection("plugins/filter/own.py"), FILTERS),
-        (&collection("meta/runtime.yml"), "action_groups: {all: [count]}\n"),
+        (
+            &collection("meta/runtime.yml"),
+            "action_groups: {all: [metadata: {extend_group: base}], base: [count]}\n",
+        ),
         ("roles/counting/meta/main.yml", "collections: [own.tools]\n"),
         ("roles/counting/tasks/main.yml", "- {name: collection, count: {}}\n"),
         ("action_plugins/paired.py", "import absent\n"),
@@ -243,4 +246,21 @@ fn a_missing_role_names_the_command_that_installs_it() {
     let cure = "install it with: ansible-galaxy install -r requirements.yml";
     let expected = format!("site.yml:1:24: the role 'a.b' was not found; {cure}");
     assert_eq!(Site::new(&files).errors(), expected);
+}
+
+#[test]
+fn tasks_and_blocks_can_name_collections() {
+    let Some(options) = options() else { return };
+    let play = "- hosts: all
+  gather_facts: no
+  tasks:
+  - {name: task, own: , collections: [a.b]}
+  - {block: [{name: block, own: }], collections: [a.b]}
+";
+    let module = "import ansible.module_utils.basic\nprint('{}')\n";
+    let site = Site::new(&[
+        ("site.yml", play),
+        ("collections/ansible_collections/a/b/plugins/modules/own.py", module),
+    ]);
+    assert_eq!(site.run_with("h\n", options).normalized().text(), "task: h=ok\nblock: h=ok\n");
 }
