@@ -41,7 +41,18 @@ pub fn add_finished_job_fields(result: &mut Map<String, Value>, id: &str) {
 ///
 /// # Errors
 /// The process cannot be started.
-pub fn start(mut call: Call, home: &str, program: Option<&Path>) -> Result<Outcome> {
+pub fn start(call: Call, home: &str, program: Option<&Path>) -> Result<Outcome> {
+    start_with(call, home, program, |program, request| {
+        with_executable(program, |program| launch(program, request))
+    })
+}
+
+pub(crate) fn start_with(
+    mut call: Call,
+    home: &str,
+    program: Option<&Path>,
+    launch: fn(&Path, &[u8]) -> io::Result<()>,
+) -> Result<Outcome> {
     let unknown = || {
         let cause = "the path of the mesoform program is unknown";
         ModuleError::new(format!("cannot run tasks in the background: {cause}"))
@@ -59,7 +70,7 @@ pub fn start(mut call: Call, home: &str, program: Option<&Path>) -> Result<Outco
     call.is_detached = false;
     call.results_file = Some(file.clone());
     let request = serde_json::to_vec(&call).map_err(|error| ModuleError::new(error.to_string()))?;
-    if let Err(error) = with_executable(program, |program| launch(program, &request)) {
+    if let Err(error) = launch(program, &request) {
         // Otherwise, the job would seem to run forever.
         let _ = fs::remove_file(&file);
         return Err(ModuleError::io("cannot run a task in the background with", program)(error));
@@ -70,7 +81,7 @@ pub fn start(mut call: Call, home: &str, program: Option<&Path>) -> Result<Outco
 
 /// Starts a process that runs the request, and waits for its first output. From then on, the
 /// process keeps running even if the connection to the controller closes.
-fn launch(program: &Path, request: &[u8]) -> io::Result<()> {
+pub(crate) fn launch(program: &Path, request: &[u8]) -> io::Result<()> {
     let mut child = Command::new(program)
         .arg("module")
         .current_dir("/")

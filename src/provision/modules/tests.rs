@@ -19,6 +19,7 @@ mod systemd;
 mod users;
 pub mod web;
 
+use crate::background::{launch, start_with};
 use crate::{Arguments, Attachment, Call, PredictedFiles, Worker, names};
 use serde_json::{Map, Value, json};
 use std::collections::BTreeSet;
@@ -188,7 +189,7 @@ fn start_returns_only_after_the_background_task_has_begun() {
         fs::write(&program, format!("#!/bin/sh\n{script}\n")).unwrap();
         fs::set_permissions(&program, fs::Permissions::from_mode(0o700)).unwrap();
         let ping = call("ping", json!({}));
-        let started = crate::background::start(ping, home.path().to_str().unwrap(), Some(&program));
+        let started = start_with(ping, home.path().to_str().unwrap(), Some(&program), launch);
         let results = fs::read_dir(home.path().join(".ansible_async")).unwrap().count();
         (started.is_ok(), results)
     };

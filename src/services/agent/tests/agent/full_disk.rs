@@ -36,6 +36,8 @@ async fn tasks_are_killed_and_reported_while_the_agent_cannot_store_its_state() 
     master.kill("t1", Duration::from_millis(50));
     let subscribe = master.accept_agent().await;
     assert!(!subscribe.info.starts_tasks(), "{:?}", subscribe.info);
+    // If storing the last acknowledgement has already failed, the agent may have left the connection with the first kill.
+    master.kill("t1", Duration::from_millis(50));
     master.expect("t1", TaskState::Killed).await;
     wait_for_status(&notify, "cannot store the state");
     let obstacle = agent.json("/state").await["mesoform_obstacles"][0].take();
