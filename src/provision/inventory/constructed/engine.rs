@@ -28,6 +28,6 @@ pub enum ExpressionError {
     Failed(String),
 }
 
-/// Calls `work` once with an engine whose lookups find files in `folder`, and whose hosts have their cached facts.
+/// Calls `work` once with an engine. Its lookups search `folder`, and its expressions see the cached facts of each host.
 pub type RunExpressions =
     fn(folder: &Path, facts: &FactCaching, work: &mut (dyn FnMut(&dyn ExpressionEngine) + Send));

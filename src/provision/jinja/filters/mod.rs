@@ -125,7 +125,7 @@ fn call(env: &Env, kind: Kind, name: &str, value: Value, args: &Args) -> Result<
             checked => checked.and_then(|()| args.check())?,
         }
     }
-    // In old versions, `omit` is a text that these filters do not change.
+    // Before Ansible 2.19, `omit` was a placeholder string that these filters do not change.
     if matches!(
         (kind, &value, listed),
         (Kind::Filter, Value::Omit, "lower" | "quote" | "string" | "trim")

@@ -12,6 +12,7 @@ mod files;
 mod include;
 mod keywords;
 mod mistakes;
+mod module_defaults;
 mod old_syntax;
 mod play;
 mod plugins;

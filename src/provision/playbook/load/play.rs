@@ -1,6 +1,6 @@
 use super::files::search;
 use super::keywords::{self, items_of, tags_of};
-use super::task::add_module_defaults;
+use super::module_defaults::add_module_defaults;
 use super::{Builder, Gathering, Loader, MAX_DEPTH};
 use crate::local::replaced_plugins;
 use crate::model::{Context, Vars};

@@ -126,7 +126,7 @@ impl Loader<'_> {
         self.python_uses.used.entry((kind, name)).or_default().insert(location.clone());
     }
 
-    /// Vars plugins run before the first task, so a role that is included later cannot add to the `known` ones.
+    /// Vars plugins are selected before the run, so a role that is included later cannot add to the `known` ones.
     pub(super) fn refuse_new_vars_plugins(
         &mut self,
         known: &BTreeMap<String, PathBuf>,
