@@ -28,7 +28,22 @@ const CHANGED_BY_DEBIAN: &[&str] = &[
     "/etc/gshadow-",
 ];
 
+/// Files that a running cluster changes itself: the data of the quorum, the agent's record of the
+/// leading master, the state and output of tasks, and the copy of the table of endpoints.
+const CHANGED_BY_SERVICES: &[&str] = &[
+    "/var/lib/mesoform/quorum/",
+    "/var/lib/mesoform/agent/agent.json",
+    "/var/lib/mesoform/agent/tasks/",
+    "/var/lib/mesoform/dns/",
+];
+
 impl Host {
+    /// Same as [`Self::list_with_times`], without the files that a running cluster changes itself.
+    #[track_caller]
+    pub fn list_static_files(&self) -> FileListing {
+        self.list_with_times().without(CHANGED_BY_SERVICES)
+    }
+
     /// All files of the host with inodes and times, to check that nothing was changed. Ignores
     /// files that Debian changes itself, and the times of folders, which depend on these files.
     #[track_caller]

@@ -346,9 +346,7 @@ fn start_server(host: &Host, port: u16, unit: &str, command: &str) {
 
 /// The files that a refused `up` must not change.
 fn files(hosts: &[Host]) -> Vec<FileListing> {
-    let changed_by_services = ["/var/lib/mesoform/quorum/", "/var/lib/mesoform/agent/agent.json"];
-    let list_files = |host: &Host| host.list_with_times().without(&changed_by_services);
-    hosts.iter().map(list_files).collect()
+    hosts.iter().map(Host::list_static_files).collect()
 }
 
 fn expect_unchanged(before: &[FileListing], hosts: &[Host]) {

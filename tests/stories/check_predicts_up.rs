@@ -91,15 +91,7 @@ fn check_and_up(
     hosts: &[Host],
     after_check: impl FnOnce(),
 ) -> (Changes, Changes, Run) {
-    // The services continue to work during the check: tasks of a stopped agent move to other hosts, and agents record
-    // the master that leads.
-    let ignored = [
-        "/var/lib/mesoform/quorum/",
-        "/var/lib/mesoform/agent/tasks/",
-        "/var/lib/mesoform/agent/agent.json",
-        "/var/lib/mesoform/dns/",
-    ];
-    let files = |host: &Host| host.list_with_times().without(&ignored);
+    let files = Host::list_static_files;
     let before: Vec<_> = hosts.iter().map(files).collect();
     let check = cluster.run(&["up", "--check", "--diff", "--output", "json"]).expect_success();
     after_check();

@@ -14,7 +14,7 @@ pub fn second_run_changes_nothing(
         let find = [".mesoform", "-type", "f", "-printf", "%p\t%m %i %T+\n"];
         FileListing::parse(&rig.run("find", &find).expect_success().stdout)
     };
-    let before = hosts.each_ref().map(|host| (files(host), running_processes(host)));
+    let before = hosts.each_ref().map(|host| (host.list_static_files(), running_processes(host)));
     let operator_files_before = operator_files();
     let prober = web.probe(&tasks);
 
@@ -27,7 +27,7 @@ pub fn second_run_changes_nothing(
     prober.expect_all_answered();
     assert_eq!(web.expect_responding(3), tasks);
     for (host, (files_before, running_before)) in hosts.iter().zip(&before) {
-        files_before.expect_same(&files(host));
+        files_before.expect_same(&host.list_static_files());
         assert_eq!(&running_processes(host), running_before, "{}", host.name());
     }
     // Each run adds a log.
@@ -37,15 +37,6 @@ pub fn second_run_changes_nothing(
         .filter(|line| !line.contains(": new: "))
         .collect();
     assert_eq!(changed, [""; 0], "the operator's files");
-}
-
-/// All files except for data that a running cluster changes: the data of the key-value store
-/// (`quorum/`), the agent's record of the leading master, the state and output of tasks, and the
-/// copy of the table of endpoints.
-fn files(host: &Host) -> FileListing {
-    let changing = ["quorum/", "agent/agent.json", "agent/tasks/", "dns/"];
-    let changing = changing.map(|name| format!("/var/lib/mesoform/{name}"));
-    host.list_with_times().without(&changing.each_ref().map(String::as_str))
 }
 
 /// Services and tasks, with ids that change at each start.
