@@ -110,6 +110,25 @@ fn firewall_reload_removes_the_rules_of_docker_long() {
     cluster.expect_healthy();
 }
 
+#[test]
+fn container_ends_while_docker_is_down_long() {
+    let Some(rig) = Rig::with_binary("container_ends_while_docker_is_down") else { return };
+    let _registry = rig.start_registry();
+    let [_, h2] = &rig.docker_hosts(["h1", "h2"]);
+    let configure = r#"sed -i '1s/{/{"live-restore": true,/' /etc/docker/daemon.json"#;
+    h2.run(&format!("{configure} && systemctl restart docker")).expect_success();
+    let cluster = &rig.cluster(INVENTORY);
+    cluster.up().expect_success();
+    let web = create_on_h2(cluster, "/web", App::web_in_container("/web", 1));
+    let before = web.expect_responding(1);
+
+    let pid = "pid=$(docker inspect -f '{{.State.Pid}}' $(docker ps -q))";
+    h2.run(&format!("{pid} && systemctl stop {DOCKER} && kill -9 $pid")).expect_success();
+    web.expect_failure("its engine does not respond");
+    h2.run(&format!("systemctl start {DOCKER}")).expect_success();
+    assert_ne!(web.expect_responding(1), before);
+}
+
 /// Docker hangs during a pull.
 #[test]
 fn stalled_launch_moves_long() {

@@ -2,18 +2,22 @@
 
 use super::streams::Sinks;
 use crate::engine::{Engine, EngineError, RETRY_PAUSE};
-use crate::executor::FailureReason;
 use crate::executor::events::{Event, EventSender, Failure};
 use crate::executor::oom::out_of_memory_message;
+use crate::executor::{FailureReason, tree};
 use bollard::errors::Error;
-use bollard::models::ContainerState;
+use bollard::models::{ContainerInspectResponse, ContainerState};
 use bollard::query_parameters::{EventsOptionsBuilder, WaitContainerOptionsBuilder};
 use futures::StreamExt as _;
 use jiff::Timestamp;
 use std::collections::HashMap;
 use std::time::Duration;
 use tokio::task::JoinHandle;
+use tokio::time::Instant;
 
+/// How long the executor waits for an engine that may be restarting: before the start of a container, and for the exit
+/// status after the container's processes have ended.
+pub const ENGINE_RESTART_TIMEOUT: Duration = Duration::from_secs(30);
 /// Initial backoff for retries of a request; it doubles up to `RETRY_PAUSE`. It is short because the engine's log is
 /// limited in size, and may lose output that the executor reads too late.
 const INITIAL_BACKOFF: Duration = Duration::from_millis(50);
@@ -40,17 +44,30 @@ pub enum ContainerExit {
     },
     /// The container was removed, and its exit status is not known.
     Removed,
+    /// The container's processes have ended, and the engine that knows the exit status stays down.
+    EngineDown,
 }
 
-/// Waits until the engine reports the end of the container, and then for the rest of the output.
+/// The first process of a container, if it runs on this host. An engine in a virtual machine reports pids that belong to
+/// other processes here.
+pub fn local_pid(details: &ContainerInspectResponse) -> Option<i32> {
+    let pid = i32::try_from(details.state.as_ref()?.pid?).ok()?;
+    let groups = std::fs::read_to_string(format!("/proc/{pid}/cgroup")).ok()?;
+    groups.contains(details.id.as_deref()?).then_some(pid)
+}
+
+/// Waits until the engine reports the end of the container, and then for the rest of the output. A stopping engine may
+/// end its containers without a report; `pid`, from [`local_pid`], reveals this.
 pub async fn wait_for_exit(
     engine: &Engine,
     name: &str,
+    pid: Option<i32>,
     mut output: JoinHandle<Sinks>,
 ) -> ContainerExit {
     let mut exit_code = wait(engine, name, &output).await;
     let mut during_outage = false;
     let mut backoff = INITIAL_BACKOFF;
+    let mut ended_at = None;
     while exit_code.is_none() {
         // The engine restarts or hangs. The container may still run, so ask until the engine answers.
         tokio::time::sleep(backoff).await;
@@ -72,6 +89,12 @@ pub async fn wait_for_exit(
             }
             Err(error) => {
                 tracing::debug!(%error, "a request to the container engine failed; it is repeated");
+                if pid.is_some_and(|pid| !tree::is_alive(pid))
+                    && ended_at.get_or_insert_with(Instant::now).elapsed() >= ENGINE_RESTART_TIMEOUT
+                {
+                    output.abort();
+                    return ContainerExit::EngineDown;
+                }
             }
         }
     }
@@ -213,6 +236,22 @@ mod tests {
         assert_eq!(failure.reason, FailureReason::OutOfMemory);
     }
 
+    #[tokio::test]
+    async fn without_its_engine_a_container_ends_only_if_its_process_has_ended() {
+        let dir = tempfile::tempdir().unwrap();
+        let engine = serve(dir.path(), Router::new().fallback(StatusCode::BAD_GATEWAY)).await;
+        let mut child = std::process::Command::new("true").spawn().unwrap();
+        child.wait().unwrap();
+        tokio::time::pause();
+        let [ended, running] = [child.id(), std::process::id()].map(|pid| i32::try_from(pid).ok());
+        let down = Some(ContainerExit::EngineDown);
+        for (pid, expected) in [(ended, down), (running, None), (None, None)] {
+            let exit = wait_for_exit(&engine, "c", pid, tokio::spawn(async { sinks() }));
+            let exit = tokio::time::timeout(10 * ENGINE_RESTART_TIMEOUT, exit).await;
+            assert_eq!(exit.ok(), expected, "{pid:?}");
+        }
+    }
+
     /// Podman would busy-poll the container if the executor mistook it for Docker and called
     /// `/wait`.
     #[tokio::test]
@@ -239,7 +278,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let engine = serve(dir.path(), router).await;
         let output = tokio::spawn(async { sinks() });
-        let waiting = tokio::spawn(async move { wait_for_exit(&engine, "c", output).await });
+        let waiting = tokio::spawn(async move { wait_for_exit(&engine, "c", None, output).await });
         // With Docker, a call of `/wait` would come between the two `attach` requests.
         assert_eq!(requests.recv().await.as_deref(), Some("attach"));
         assert_eq!(requests.recv().await.as_deref(), Some("attach"));
@@ -260,7 +299,7 @@ mod tests {
             .route("/containers/c/wait", post(Json(json!({ "StatusCode": 3 }))));
         let dir = tempfile::tempdir().unwrap();
         let engine = serve(dir.path(), router).await;
-        let exit = wait_for_exit(&engine, "c", tokio::spawn(async { sinks() }));
+        let exit = wait_for_exit(&engine, "c", None, tokio::spawn(async { sinks() }));
         assert_eq!(
             tokio::time::timeout(Duration::from_secs(30), exit).await.unwrap(),
             ContainerExit::Exited { code: 3, out_of_memory: false, during_outage: false }

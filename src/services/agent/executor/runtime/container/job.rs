@@ -1,7 +1,7 @@
 //! Runs a container, from pulling its image to its removal.
 
 use super::error::StartError;
-use super::exit::{ContainerExit, wait_for_exit, watch_memory};
+use super::exit::{ContainerExit, ENGINE_RESTART_TIMEOUT, local_pid, wait_for_exit, watch_memory};
 use super::shell::CommandShell;
 use super::streams::{OutputStream, Sinks, attach};
 use super::{DesiredState, body, checked_mounts, create, exec, image, open_files, overlay, owner};
@@ -25,8 +25,6 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-/// How long the start of a container waits for an engine, which may be restarting.
-const ENGINE_RESTART_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long a killed task waits for the creation of its container, so that the executor can remove
 /// it. The agent's clean-up removes a container that is created later.
 const CREATION_GRACE: Duration = Duration::from_secs(5);
@@ -61,6 +59,7 @@ struct Running {
     /// The signal that asks the container to end, such as `SIGTERM`.
     stop_signal: String,
     shell: Option<CommandShell>,
+    pid: Option<i32>,
 }
 
 impl Job {
@@ -185,13 +184,13 @@ impl Job {
         let output_stream = started.ok_or_else(killed_before_start)?;
         let output = tokio::spawn(sinks.forward(output_stream));
         let details = engine.inspect(&self.container.name).await.unwrap_or_default();
-        let started = describe_start(&details);
+        let (started, pid) = (describe_start(&details), local_pid(&details));
         let shell = CommandShell::of(&container.name, &request, started.pid);
         self.events.send(Event::Started(started)).await;
         let stop_signal = details.config.and_then(|config| config.stop_signal);
         let stop_signal = stop_signal.filter(|signal| !signal.is_empty());
         let stop_signal = stop_signal.unwrap_or_else(|| "SIGTERM".into());
-        Ok(Running { engine: engine.clone(), output, stop_signal, shell })
+        Ok(Running { engine: engine.clone(), output, stop_signal, shell, pid })
     }
 
     /// Creates the container and starts it. `None`: the container was not started, since the task
@@ -231,7 +230,7 @@ impl Job {
 
     /// Waits for the end of the container. Meanwhile, sends signals to it, and runs commands in it.
     async fn supervise(&mut self, running: Running) -> Ended {
-        let Running { engine, output, stop_signal, shell } = running;
+        let Running { engine, output, stop_signal, shell, pid } = running;
         let name = self.container.name.clone();
         let mut work = JoinSet::new();
         let limit = self.container.memory_limit();
@@ -239,7 +238,7 @@ impl Job {
         // The state for which the last signal was sent.
         let mut signalled = DesiredState::Run;
         let end = {
-            let mut end = std::pin::pin!(wait_for_exit(&engine, &name, output));
+            let mut end = std::pin::pin!(wait_for_exit(&engine, &name, pid, output));
             loop {
                 let desired = *self.desired.borrow_and_update();
                 if desired > signalled {
@@ -284,6 +283,11 @@ impl Job {
             ContainerExit::Removed => Ended {
                 outcome: Outcome::Lost,
                 message: "the task's container was removed".into(),
+                reason: None,
+            },
+            ContainerExit::EngineDown => Ended {
+                outcome: Outcome::Lost,
+                message: "the task's container has ended, and its engine does not respond".into(),
                 reason: None,
             },
         }

@@ -4,7 +4,8 @@
 //! container. The agent may have created the container in advance, see the module `create`. If the
 //! executor dies, the agent finds the container by its labels and removes it.
 //! While the engine restarts, the executor retries until the engine responds: a task only ends when
-//! the engine reports that the task's container has ended or is gone.
+//! the engine reports that the task's container has ended or is gone, or when its processes have
+//! ended and the engine stays down.
 //!
 //! The executor reads the output over a connection to the container. The engine also keeps a log of limited size, from
 //! which the executor reads what the task wrote while the engine did not respond.
