@@ -24,8 +24,6 @@ pub mod client;
 pub mod etcd;
 mod history;
 mod pki;
-#[path = "../port.rs"]
-mod port;
 mod rng;
 mod workload;
 
@@ -35,8 +33,8 @@ pub use checkers::{
     linearize,
 };
 pub use history::{Call, Change, ClientRequest, ClientResponse, Clock, FoundKey, Keys, Outcome};
+pub use mesoform_skip::Port;
 pub use pki::{issue, issue_for};
-pub use port::Port;
 pub use rng::SeededRng;
 pub use workload::{
     ELECTION, FENCED_KEY, Failure, GrpcChannel, RunSummary, TestRun, Workload, WorkloadConfig,

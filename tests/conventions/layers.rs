@@ -2,6 +2,8 @@
 //! `src/GROUP/NAME`; the command line, `src/mesoform`, may import all.
 
 use super::{cargo, repository};
+use std::collections::BTreeSet;
+use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 
 /// The order within `src/provision`: each crate may import those after it.
@@ -24,39 +26,35 @@ const PROVISION: &[&str] = &[
     "inventory",
     "yaml",
     "value",
+    "openpgp",
 ];
 /// The order within `src/base`.
 const BASE: &[&str] = &[
-    "gateway",
-    "ui",
     "endpoints",
     "subnets",
-    "mesosapi",
-    "access",
-    "kv",
     "streams",
     "coordination",
     "http",
     "identity",
     "etcd",
-    "health",
     "mesos",
     "notify",
     "settings",
     "download",
     "archives",
     "hostfiles",
-    "openpgp",
     "errors",
     "files",
     "tlscert",
     "secret",
-    "sharedmap",
     "platform",
     "allocator",
 ];
-/// The only imports within `src/services`: a service, and a crate that is a part of it.
-const SERVICE_PARTS: &[(&str, &str)] = &[("agent", "fetch")];
+/// The services. They never import each other.
+const SERVICES: &[&str] = &["agent", "balancer", "dns", "master", "overlay", "quorum", "scheduler"];
+/// The order of the other crates in `src/services`, which only services use.
+const SERVICE_PARTS: &[&str] =
+    &["gateway", "ui", "mesosapi", "kv", "access", "fetch", "health", "sharedmap"];
 
 /// A member of the workspace.
 pub struct Crate {
@@ -84,13 +82,39 @@ fn crates_import_only_lower_crates() {
 }
 
 #[test]
+fn the_base_has_no_crate_that_only_one_group_uses() {
+    let (crates, source) = (crates(), repository().join("src"));
+    let base = source.join("base");
+    for shared in crates.iter().filter(|it| it.folder.starts_with(&base)) {
+        let (mut pending, mut groups) = (vec![&shared.folder], BTreeSet::new());
+        while let Some(folder) = pending.pop() {
+            for user in crates.iter().filter(|it| it.imports.contains(folder)) {
+                match user.folder.strip_prefix(&source) {
+                    Ok(path) if path.starts_with("base") => pending.push(&user.folder),
+                    Ok(path) => groups.extend(path.iter().next()),
+                    Err(_) => {}
+                }
+            }
+        }
+        let is_shared = groups.len() > 1 || groups.contains(OsStr::new("mesoform"));
+        assert!(
+            is_shared,
+            "move {} to the group that uses it: {groups:?}",
+            shared.folder.display()
+        );
+    }
+}
+
+#[test]
 fn wrong_imports_are_found() {
     for (folder, import, is_allowed) in [
         ("src/provision/cluster", "src/provision/plan", true),
         ("src/provision/plan", "src/provision/cluster", false),
         ("src/provision/cluster", "src/services/quorum", false),
         ("src/services/agent", "src/services/fetch", true),
-        ("src/services/master", "src/services/fetch", false),
+        ("src/services/gateway", "src/services/ui", true),
+        ("src/services/ui", "src/services/gateway", false),
+        ("src/services/gateway", "src/services/master", false),
         ("src/services/scheduler", "src/services/master", false),
         ("src/services/new", "src/base/http", true),
         ("src/base/http", "src/provision/yaml", false),
@@ -107,8 +131,11 @@ fn check_import(folder: &str, import: &str) -> Result<(), &'static str> {
         ("base", "base") => BASE,
         ("provision", "provision") => PROVISION,
         ("provision" | "services", "base") => return Ok(()),
-        ("services", "services") if SERVICE_PARTS.contains(&(name, import)) => return Ok(()),
-        ("services", "services") => return Err("services never import each other"),
+        ("services", "services") if SERVICES.contains(&import) => {
+            return Err("only the command line imports a service");
+        }
+        ("services", "services") if SERVICES.contains(&name) => return Ok(()),
+        ("services", "services") => SERVICE_PARTS,
         _ => return Err("a crate may import only its own group and the base"),
     };
     let position = |name: &str| {

@@ -1,4 +1,4 @@
-//! Reports tests that cannot run here, and finds the third-party files that some tests read.
+//! For the tests of all crates: reports tests that cannot run here, finds third-party files, and reserves ports.
 //!
 //! A test that returns early counts as passed. So it calls a function of this crate first, which
 //! adds a line to the file in `MESOFORM_SKIPPED`. `tests/run` lists these lines in its summary.
@@ -8,6 +8,10 @@
     clippy::print_stderr,
     reason = "a library for tests, in which a panic is a failure"
 )]
+
+mod port;
+
+pub use port::Port;
 
 use std::env;
 use std::fmt::Display;

@@ -18,7 +18,7 @@ pub type OnAccepted<'a> = &'a mut (dyn FnMut(Vec<String>) + Send);
 ///    operator can do about its errors ([`crate::Remedies`]).
 /// 3. Read its variables in `order/NAME.rs`, and list them in `src/provision/cluster/spec/variables.rs` and
 ///    `docs/configuration.md`.
-/// 4. Write a fake of its API in `tests/clouds/`, from its official client, and add scenarios to `src/provision/provider/tests/scenarios/`.
+/// 4. Write a fake of its API in `tests/library/clouds/`, from its official client, and add scenarios to `src/provision/provider/tests/scenarios/`.
 pub trait Provider: Send + Sync {
     fn capabilities(&self) -> Capabilities;
 

@@ -2,8 +2,8 @@
 
 use crate::kit::{CommandOutput, Folder, HOST_FAILED, REFUSED, UNREACHABLE, USAGE, mesoform};
 use crate::local_cluster::Cluster;
-use crate::port::Port;
 use insta::assert_snapshot;
+use mesoform_skip::Port;
 use mesoform_tests::eventually;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;

@@ -2,9 +2,9 @@
 //! from web pages of other origins.
 
 use crate::kit::{CommandOutput, Folder, USAGE};
-use crate::port::Port;
 use mesoform_identity::Identity;
 use mesoform_settings::PkiPaths;
+use mesoform_skip::Port;
 use reqwest::{Client, Method, StatusCode};
 use std::collections::BTreeMap;
 use std::io::{BufRead as _, BufReader};

@@ -17,8 +17,6 @@ mod messages;
 mod passing_on;
 mod play_variables;
 mod playing;
-#[path = "../../../../tests/port.rs"]
-mod port;
 mod recovery;
 mod render;
 mod running;

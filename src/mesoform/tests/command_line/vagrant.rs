@@ -3,8 +3,8 @@
 mod cloud_box;
 
 use crate::kit::{CommandOutput, Folder, REFUSED, UNREACHABLE};
-use crate::port::Port;
 use mesoform_artifact::VERSION_MARKER;
+use mesoform_skip::Port;
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
 use serde_json::{Value, json};

@@ -74,7 +74,7 @@ mod tests {
         validate(&sbom);
         let has = |name: &str| sbom.contains(&format!("\"pkg:cargo/{name}@"));
         assert!(has("mesoform") && has("rustls") && has("openraft"), "{sbom}");
-        let embedded = include_str!("../../../base/ui/pages/vendor/lit-html.js");
+        let embedded = include_str!("../../../services/ui/pages/vendor/lit-html.js");
         assert!(embedded.contains(&lit_html()["version"].to_string()), "update the version");
         // These crates are only used by tests, build scripts and macros.
         assert!(!has("proptest") && !has("tonic-build") && !has("serde_derive"));

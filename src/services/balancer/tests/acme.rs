@@ -2,12 +2,12 @@
 
 use super::eventually;
 use super::instance::TestInstance;
-use super::port::Port;
 use super::test_balancer::{TestBalancer, app, assert_contains};
 use super::tls::{generate, named};
 use crate::acme::Store;
 use mesoform_identity::Authority;
 use mesoform_settings::AcmeSettings;
+use mesoform_skip::Port;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::PathBuf;
 use std::process::Stdio;

@@ -4,8 +4,6 @@ mod acme;
 mod failures;
 mod instance;
 mod limits;
-#[path = "../../../../tests/port.rs"]
-mod port;
 mod protocols;
 mod routes;
 mod scaling;

@@ -1,5 +1,4 @@
 use super::instance::TestInstance;
-use super::port::Port;
 use super::test_balancer::{TestBalancer, app, assert_contains};
 use super::{eventually, exchange, read_to_end};
 use futures::StreamExt as _;
@@ -7,6 +6,7 @@ use futures::stream::{self, BoxStream};
 use mesoform_etcd::client::HealthClient;
 use mesoform_etcd::pb::{HealthCheckRequest, HealthCheckResponse};
 use mesoform_etcd::server::{Health, HealthServer};
+use mesoform_skip::Port;
 use std::time::Duration;
 use tokio::io::AsyncWriteExt as _;
 use tokio::net::{TcpListener, TcpStream};

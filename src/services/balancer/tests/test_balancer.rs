@@ -1,5 +1,4 @@
 use super::instance::TestInstance;
-use super::port::Port;
 use super::{PATIENCE, eventually, read_to_end};
 use crate::run::spawn_api_and_acme;
 use crate::{Balancer, Limits};
@@ -9,6 +8,7 @@ use mesoform_identity::{Authority, CertificateSpec, Identity, Role};
 use mesoform_settings::{
     BalancerSettings, FORMAT, FeedSettings, HttpSettings, RouteSettings, Scheme,
 };
+use mesoform_skip::Port;
 use std::collections::BTreeMap;
 use std::net::TcpListener;
 use std::sync::Arc;

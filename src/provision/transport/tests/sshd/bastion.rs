@@ -6,8 +6,8 @@ use std::process::{Child, Command, Stdio};
 use mesoform_transport::{Auth, Connection, Target};
 
 use crate::kit::{Sshd, find_program};
-use crate::port::Port;
 use crate::sshd_or_return;
+use mesoform_skip::Port;
 
 /// sshd as a daemon, since `MaxStartups` has no effect with `sshd -i`.
 struct Bastion {

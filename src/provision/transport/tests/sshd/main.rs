@@ -20,7 +20,5 @@ mod like_openssh;
 mod login;
 mod login_shells;
 mod passwords;
-#[path = "../../../../../tests/port.rs"]
-mod port;
 mod streams;
 mod uploads;

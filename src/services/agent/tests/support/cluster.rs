@@ -28,10 +28,7 @@ use std::time::Duration;
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 
-#[path = "../../../../../tests/port.rs"]
-mod port;
-
-use port::Port;
+use mesoform_skip::Port;
 
 /// The election revision of the simulated masters.
 pub const REVISION: i64 = 5;

@@ -4,10 +4,10 @@ use std::process::Command;
 use std::time::Duration;
 
 use crate::network::OPERATOR;
-use crate::port::Port;
 use crate::rig::Rig;
 use crate::run::Running;
 use crate::wait::eventually;
+use mesoform_skip::Port;
 
 /// A Prism proxy in front of a fake cloud API. It refuses requests and responses that violate a
 /// published OpenAPI document. The environment variable `MESOFORM_PRISM` names the Prism

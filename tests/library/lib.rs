@@ -1,8 +1,8 @@
 //! The test rig: real hosts on one machine, and helpers for stories (end-to-end tests).
 //!
 //! A host is a Debian system with its own systemd, sshd and address, in a network that no other rig
-//! uses. Stories use a cluster only through the command line and HTTP, like its users. `README.md`
-//! in this folder explains how to write a story.
+//! uses. Stories use a cluster only through the command line and HTTP, like its users. `tests/README.md`
+//! explains how to write a story.
 
 #![allow(
     clippy::unwrap_used,
@@ -35,7 +35,6 @@ mod load;
 mod local_cluster;
 mod network;
 mod observer;
-mod port;
 mod prober;
 mod process;
 mod rig;
