@@ -4,7 +4,7 @@ use super::markdown::Document;
 use super::repository;
 use std::path::Path;
 
-/// The documents that are checked in addition to the pages in `docs/` and `docs/design/`.
+/// The documents that are checked in addition to the pages below `docs/`.
 const DOCUMENTS: [&str; 6] = [
     "README.md",
     "ARCHITECTURE.md",
@@ -16,9 +16,11 @@ const DOCUMENTS: [&str; 6] = [
 
 #[test]
 fn overviews_are_short_and_link_to_every_page() {
-    for (overview, max_lines, folder) in
-        [("README.md", 120, "docs"), ("ARCHITECTURE.md", 150, "docs/design")]
-    {
+    for (overview, max_lines, folder) in [
+        ("README.md", 120, "docs"),
+        ("README.md", 120, "docs/reference"),
+        ("ARCHITECTURE.md", 150, "docs/design"),
+    ] {
         let document = Document::read(overview);
         let lines = document.text.lines().count();
         assert!(lines <= max_lines, "{overview} has {lines} lines; the limit is {max_lines}");
@@ -32,7 +34,7 @@ fn overviews_are_short_and_link_to_every_page() {
 
 #[test]
 fn links_are_valid() {
-    let pages = ["docs", "docs/design"].into_iter().flat_map(Document::pages);
+    let pages = ["docs", "docs/design", "docs/reference"].into_iter().flat_map(Document::pages);
     let documents = DOCUMENTS.into_iter().map(Document::read).chain(pages);
     let broken: Vec<String> = documents.flat_map(|document| broken_links(&document)).collect();
     assert!(broken.is_empty(), "these links are broken:\n{}", broken.join("\n"));
@@ -42,7 +44,7 @@ fn links_are_valid() {
 #[test]
 fn packages_contain_all_pages() {
     let manifest = std::fs::read_to_string(repository().join("src/mesoform/Cargo.toml")).unwrap();
-    for folder in ["docs", "docs/design"] {
+    for folder in ["docs", "docs/design", "docs/reference"] {
         // `*` does not match files in subfolders.
         let pages = format!("\"../../{folder}/*\"");
         assert_eq!(manifest.matches(&pages).count(), 2, "the deb and rpm packages need {pages}");

@@ -37,10 +37,13 @@ const BASE: &[&str] = &[
     "http",
     "identity",
     "etcd",
+    "api",
     "mesos",
     "notify",
     "settings",
     "download",
+    "client",
+    "backoff",
     "archives",
     "hostfiles",
     "errors",
@@ -54,7 +57,7 @@ const BASE: &[&str] = &[
 const SERVICES: &[&str] = &["agent", "balancer", "dns", "master", "overlay", "quorum", "scheduler"];
 /// The order of the other crates in `src/services`, which only services use.
 const SERVICE_PARTS: &[&str] =
-    &["gateway", "ui", "mesosapi", "kv", "access", "fetch", "health", "sharedmap"];
+    &["gateway", "ui", "mesosapi", "kv", "access", "fetch", "health", "exposition", "sharedmap"];
 
 /// A member of the workspace.
 pub struct Crate {

@@ -18,19 +18,12 @@ mod variables;
 
 use std::process::Command;
 
-/// C and C++ libraries that do not fit into a static binary.
-const BANNED: &[&str] = &["aws-lc-sys", "aws-lc-rs", "openssl-sys", "libsqlite3-sys"];
-
 #[test]
-fn banned_libraries_are_not_used() {
-    let lock = std::fs::read_to_string(repository().join("Cargo.lock")).unwrap();
-    for name in BANNED {
-        // The lock file also contains crates for other platforms, so ask cargo.
-        if lock.contains(&format!("name = \"{name}\"\n")) {
-            let tree = cargo(&["tree", "--workspace", "-e", "normal,build,dev", "-i", name]);
-            assert!(tree.trim().is_empty(), "{name} is in the tree:\n{tree}");
-        }
-    }
+fn licences_and_libraries_are_allowed() {
+    let Some(program) = mesoform_skip::installed_by("cargo_deny.sh") else { return };
+    let arguments = ["--workspace", "--locked", "check", "licenses", "bans"];
+    let output = Command::new(program).args(arguments).current_dir(repository()).output().unwrap();
+    assert!(output.status.success(), "see deny.toml:\n{}", String::from_utf8_lossy(&output.stderr));
 }
 
 fn cargo(arguments: &[&str]) -> String {

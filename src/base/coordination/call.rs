@@ -3,6 +3,7 @@
 
 use crate::pool::{Pool, VoterConnection};
 use crate::{CoordinationError, Result};
+use mesoform_backoff::Backoff;
 use std::error::Error;
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
@@ -13,9 +14,7 @@ pub(crate) const CALL_TIMEOUT: Duration = Duration::from_secs(5);
 /// Time limit of one attempt at one voter.
 pub(crate) const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Delay before the first retry. Doubles with each retry, up to [`MAX_BACKOFF`].
-const INITIAL_BACKOFF: Duration = Duration::from_millis(20);
-const MAX_BACKOFF: Duration = Duration::from_millis(500);
+const BACKOFF: Backoff = Backoff::from_millis(20, 500);
 
 /// Repeats `attempt`, usually at another voter, until one answers, for at most [`CALL_TIMEOUT`].
 ///
@@ -43,7 +42,7 @@ async fn retry_until<T, F>(
 where
     F: Future<Output = std::result::Result<Response<T>, Status>>,
 {
-    let mut backoff = INITIAL_BACKOFF;
+    let mut backoff = BACKOFF;
     let mut earlier_cause = None;
     loop {
         let connection = pool.connection();
@@ -65,12 +64,12 @@ where
         if !keep_voter {
             pool.switch_voter(&connection, &cause);
         }
-        if Instant::now() + backoff >= deadline {
+        let pause = backoff.next_pause();
+        if Instant::now() + pause >= deadline {
             return Err(CoordinationError::Unavailable { what, cause });
         }
         earlier_cause = Some(cause);
-        sleep(backoff).await;
-        backoff = (backoff * 2).min(MAX_BACKOFF);
+        sleep(pause).await;
     }
 }
 

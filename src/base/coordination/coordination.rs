@@ -8,6 +8,7 @@ use crate::{
     Entry, Leader, Leadership, Op, Position, Result, WatchEvent, election, external_etcd,
     health_check, observe,
 };
+use async_recursion::async_recursion as boxed;
 use futures::future::join_all;
 use mesoform_etcd::pb::RangeRequest;
 use mesoform_identity::Identity;
@@ -44,6 +45,7 @@ impl Coordination {
     ///
     /// # Errors
     /// The quorum has no consensus or cannot be reached, or this cluster may not use the etcd.
+    #[boxed]
     pub async fn check_consensus(&self) -> Result<()> {
         external_etcd::check_external_etcd(&self.pool).await?;
         self.get(CONSENSUS_KEY).await.map(drop)
@@ -56,6 +58,7 @@ impl Coordination {
 
     /// Asks all voters at once. Returns the endpoint of each, with its status or the cause why it has not answered
     /// within `limit`.
+    #[boxed]
     pub async fn voter_statuses(
         &self,
         limit: Duration,
@@ -73,6 +76,7 @@ impl Coordination {
     ///
     /// # Errors
     /// The quorum does not answer, or refuses.
+    #[boxed]
     pub async fn get(&self, key: &str) -> Result<Option<Entry>> {
         let key = self.pool.key(key).into();
         let request = RangeRequest { key, limit: 1, ..Default::default() };
@@ -86,6 +90,7 @@ impl Coordination {
     ///
     /// # Errors
     /// The quorum does not answer, or refuses.
+    #[boxed]
     pub async fn list(&self, prefix: &str) -> Result<(Vec<Entry>, Position)> {
         list(&self.pool, prefix).await
     }
@@ -97,6 +102,7 @@ impl Coordination {
     ///
     /// # Errors
     /// The quorum does not answer, or refuses.
+    #[boxed]
     pub async fn compare_and_swap(
         &self,
         key: &str,

@@ -3,6 +3,7 @@
 use crate::protocol::{NotLeading, POLL_PATH, POLL_TIME, Poll, REPORT_PATH, Report, Update};
 use crate::traffic::Traffic;
 use crate::{Acknowledgement, FeedStatus, Table, replica};
+use mesoform_backoff::Backoff;
 use mesoform_errors::cause;
 use reqwest::{Response, StatusCode};
 use std::sync::Arc;
@@ -15,9 +16,8 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(3);
 /// Time for the body of a response, which may be a snapshot of some megabytes.
 const BODY_TIMEOUT: Duration = Duration::from_secs(60);
-/// The pause after all schedulers have failed doubles from the first to the last value.
-const FIRST_PAUSE: Duration = Duration::from_millis(25);
-const LAST_PAUSE: Duration = Duration::from_secs(1);
+/// After all schedulers have failed.
+const BACKOFF: Backoff = Backoff::from_millis(25, 1000);
 
 pub(crate) struct Client {
     pub tls: Arc<rustls::ClientConfig>,
@@ -53,7 +53,7 @@ impl From<reqwest::Error> for Failure {
 impl Client {
     /// Never returns.
     pub async fn run(self) {
-        let mut pause = FIRST_PAUSE;
+        let mut backoff = BACKOFF;
         loop {
             let mut causes = Vec::new();
             for scheduler in &self.schedulers {
@@ -64,16 +64,14 @@ impl Client {
                     (failure, asked) = (self.follow(&leader).await, leader);
                 }
                 if self.record_loss(&asked, &failure) {
-                    pause = FIRST_PAUSE;
+                    backoff.reset();
                     causes.clear();
                 }
                 causes.push(format!("{asked}: {}", failure.cause));
             }
             causes.dedup();
             self.status.send_modify(|status| status.error = Some(causes.join("; ")));
-            // Followers that lose their leader together do not all return at the same time.
-            sleep(pause.mul_f64(rand::random_range(0.5..1.0))).await;
-            pause = (pause * 2).min(LAST_PAUSE);
+            sleep(backoff.next_with_jitter()).await;
         }
     }
 
@@ -92,13 +90,7 @@ impl Client {
     /// Follows one scheduler until it fails. Each call has its own connection, since that of a
     /// failed scheduler may hang.
     async fn follow(&self, scheduler: &str) -> Failure {
-        let http = reqwest::Client::builder()
-            .no_proxy()
-            .redirect(reqwest::redirect::Policy::none())
-            .connect_timeout(CONNECT_TIMEOUT)
-            .tls_backend_preconfigured(rustls::ClientConfig::clone(&self.tls))
-            .build();
-        let http = match http {
+        let http = match mesoform_client::builder(&self.tls, CONNECT_TIMEOUT).build() {
             Ok(http) => http,
             Err(error) => return error.into(),
         };

@@ -4,6 +4,7 @@
 use crate::credentials::parse_basic;
 use futures::future::BoxFuture;
 use http::{HeaderMap, HeaderValue, header};
+use mesoform_api::tokens::Access;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 use std::fmt;
@@ -34,18 +35,6 @@ pub enum Purpose {
     Read,
     /// The verifier must be certain that the token was not revoked.
     Change,
-}
-
-/// What a token allows.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum Access {
-    Read,
-    Full,
-    /// Only the key-value store for apps.
-    Kv,
-    /// Only pushes to the autoscaler.
-    Demand,
 }
 
 /// A client with a valid token.

@@ -3,7 +3,7 @@
 use crate::{AgentId, Attribute, Resources};
 use serde::{Deserialize, Serialize};
 
-/// The answer of the leading master at [`ReservationList::PATH`].
+/// The answer of the leading master at `/mesoform/reservations`.
 #[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
 pub struct ReservationList {
     /// The agents that have reservations.
@@ -15,10 +15,6 @@ pub struct ReservationList {
     /// lack what `agents` does not list.
     #[serde(default)]
     pub settled_hosts: Vec<String>,
-}
-
-impl ReservationList {
-    pub const PATH: &str = "/mesoform/reservations";
 }
 
 /// The reservations of an agent.

@@ -4,7 +4,7 @@
 //! only has to repeat its request after a restart of the agent.
 
 use crate::exec::Command;
-use crate::logs::LogStream;
+use mesoform_api::logs::LogStream;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 

@@ -17,8 +17,6 @@ use tokio::sync::mpsc;
 use tokio::time::timeout;
 use tokio_util::codec::{FramedRead, LengthDelimitedCodec};
 
-/// The scheduler's route.
-pub const PATH: &str = "/mesoform/exec";
 /// The value of the header `Upgrade`.
 pub const PROTOCOL: &str = "mesoform-exec";
 /// The maximum size of the payload of input and output, in bytes.

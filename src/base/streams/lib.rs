@@ -1,10 +1,8 @@
 //! The protocols for the output of tasks and for commands in tasks. Agent, scheduler and command line share them.
-//! - [`logs`]: the events that a scheduler sends to its clients.
 //! - [`agent`]: the requests of a scheduler to an agent.
 //! - [`exec`]: the frames between the command line and the executor of a task.
 //! - [`upgrade`]: HTTP connections that change to another protocol.
 
 pub mod agent;
 pub mod exec;
-pub mod logs;
 pub mod upgrade;

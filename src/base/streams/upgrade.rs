@@ -10,9 +10,7 @@ use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 use tokio::sync::{Notify, OwnedSemaphorePermit};
 use tokio::time::timeout;
 
-/// The scheduler's route that connects to a port of an instance.
-pub const CONNECT_PATH: &str = "/mesoform/connect";
-/// The value of the header `Upgrade` for [`CONNECT_PATH`].
+/// The value of the header `Upgrade` for a connection to a port of an instance.
 pub const TCP_PROTOCOL: &str = "mesoform-tcp";
 /// A connection to an instance is closed after this time without data.
 pub const TCP_IDLE_TIMEOUT: Duration = Duration::from_secs(3600);

@@ -2,20 +2,14 @@
 
 use anyhow::{Context as _, bail};
 use reqwest::{Client, Error, StatusCode};
-use std::any::Any;
 use std::time::Duration;
 
 /// Time limit for connecting to one server.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// `tls` is a rustls configuration.
-pub fn client(tls: impl Any, timeout: Duration) -> anyhow::Result<Client> {
-    Client::builder()
-        .tls_backend_preconfigured(tls)
-        .redirect(reqwest::redirect::Policy::none())
-        .connect_timeout(CONNECT_TIMEOUT)
+pub fn client(tls: &rustls::ClientConfig, timeout: Duration) -> anyhow::Result<Client> {
+    mesoform_client::builder(tls, CONNECT_TIMEOUT)
         .timeout(timeout)
-        .no_proxy()
         .build()
         .context("cannot create the HTTP client")
 }

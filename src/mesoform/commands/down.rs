@@ -129,18 +129,19 @@ async fn remove(args: &DownArgs, yes: bool) -> anyhow::Result<Exit> {
     let run = run.with_certificate_deletion(args.delete_certs);
     let run = run.with_majority_loss(args.majority.allow_majority_loss);
     let mut run = run.with_volume_deletion(args.delete_volumes);
-    let confirm_removal = async |removals: Removals| {
-        yes || confirm(removal_confirmation(&cluster, selected.as_deref(), &removals)).await
+    let confirm_removal = async |removals: &Removals| {
+        yes || confirm(removal_confirmation(&cluster, selected.as_deref(), removals)).await
     };
-    let move_instances = async || {
+    let move_instances = async {
         if !agents.is_empty() {
             drain_run = drain_agents(args, cluster_scope, &agents, &observer).await;
         }
         // Returns the drained hosts.
         if drain_run.is_some() { agents.clone() } else { Vec::new() }
     };
-    let remove =
-        async |run: &mut Run| down(run, args.keep_data, confirm_removal, move_instances).await;
+    let remove = async |run: &mut Run| {
+        down(run, args.keep_data, &confirm_removal, Box::pin(move_instances)).await
+    };
     let summary = until_interrupted(&mut run, remove).await?;
     // Undrain the removed hosts, so that they can run instances if they join the cluster again.
     if let Some(drain_run) = &mut drain_run

@@ -7,6 +7,9 @@ use crate::cli::{DrainArgs, DrainedAction, DrainedArgs, OutputFormat, UndrainArg
 use crate::exit::Exit;
 use crate::render::{self, count, printable, seconds};
 use anyhow::{Context as _, bail};
+use mesoform_api::Route as _;
+use mesoform_api::drain::DrainEffect;
+use mesoform_api::routes::{Drain, ListReservations, ShowDrain, Undrain};
 use mesoform_cluster::report::ForeignTasks;
 use mesoform_cluster::{DrainedApp, RunError, RunSummary, drain, preview_drain, undrain};
 use mesoform_identity::Role;
@@ -94,10 +97,10 @@ async fn confirm_outages(args: &DrainArgs, scope: Scope) -> anyhow::Result<()> {
 }
 
 fn describe(DrainedApp { host, app, instances, effect, goes_down, .. }: &DrainedApp) -> String {
-    let effect = match effect.as_str() {
-        "moves" => "move to other hosts, if they have room",
-        "restarts" => "stop, and then start on other hosts",
-        "waits" => "stop until `mesoform undrain`, since persistent volumes cannot move",
+    let effect = match effect {
+        DrainEffect::Moves => "move to other hosts, if they have room",
+        DrainEffect::Restarts => "stop, and then start on other hosts",
+        DrainEffect::Waits => "stop until `mesoform undrain`, since persistent volumes cannot move",
         _ => "stop",
     };
     let outage = if *goes_down { "; the app runs nowhere else" } else { "" };
@@ -133,16 +136,16 @@ fn summary_event(key: &str, names: &[String], summary: &RunSummary) -> Value {
 pub async fn run_drained(args: DrainedArgs) -> anyhow::Result<Exit> {
     let settings: SchedulerSettings = load(&args.config)?;
     let client = service_client(&settings.pki, Role::Scheduler)?;
-    let method = match args.action {
-        DrainedAction::Drain => Method::PUT,
-        DrainedAction::Undrain => Method::DELETE,
-        DrainedAction::Show | DrainedAction::Check => Method::GET,
+    let host = [args.host.as_str()];
+    let (method, target) = match args.action {
+        DrainedAction::Drain => (Method::PUT, Drain.at(&host).target),
+        DrainedAction::Undrain => (Method::DELETE, Undrain.at(&host).target),
+        DrainedAction::Show => (Method::GET, ShowDrain.at(&host).target),
+        DrainedAction::Check => (Method::GET, ShowDrain.at(&host).with("dryRun", true).target),
     };
     let base = format!("https://{}", settings.http.advertise);
-    let query = if args.action == DrainedAction::Check { "?dryRun=true" } else { "" };
-    let url = format!("{base}/mesoform/drained/{}{query}", args.host);
     let is_drain = method == Method::PUT;
-    let mut body = send(client.request(method, url), REQUEST_TIMEOUT).await?;
+    let mut body = send(client.request(method, format!("{base}{target}")), REQUEST_TIMEOUT).await?;
     if let Some(fields) = body.as_object_mut().filter(|_| is_drain)
         && let Some(reserved) = reservations(&client, &base, &args.host).await
     {
@@ -154,7 +157,7 @@ pub async fn run_drained(args: DrainedArgs) -> anyhow::Result<Exit> {
 
 /// What the leading master knows of the reservations on `host`, which may be down.
 async fn reservations(client: &Client, base: &str, host: &str) -> Option<Resources> {
-    let request = client.get(format!("{base}{}", ReservationList::PATH));
+    let request = client.get(format!("{base}{}", ListReservations::PATH));
     let body = send(request, RESERVATIONS_TIMEOUT).await.ok()?;
     let list: ReservationList = serde_json::from_value(body).ok()?;
     list.agents.into_iter().find(|agent| agent.hostname == host).map(|agent| agent.reserved)

@@ -4,6 +4,9 @@ use super::api::{ApiClient, ErrorResponse};
 use crate::cli::{ApiOptions, UpArgs};
 use crate::render::printable;
 use axum::http::StatusCode;
+use mesoform_api::Route as _;
+use mesoform_api::apps::AddressList;
+use mesoform_api::routes::ListAddresses;
 use mesoform_cluster::{ClusterSpec, RunEvent, RunObserver};
 use mesoform_endpoints::routes::describe_all;
 use mesoform_endpoints::{App, Port, Protocol};
@@ -46,17 +49,6 @@ struct PortJson {
     protocol: Protocol,
 }
 
-/// `GET /mesoform/addresses`.
-#[derive(Default, Deserialize)]
-struct CurrentAddresses {
-    apps: BTreeMap<String, Addresses>,
-}
-
-#[derive(Deserialize)]
-struct Addresses {
-    urls: Vec<String>,
-}
-
 /// Reports each running app that gets a URL which it does not have yet.
 pub async fn report(args: &UpArgs, spec: &ClusterSpec, observer: &dyn RunObserver) {
     let Some(routes) = spec.discovery().routes else { return };
@@ -74,7 +66,7 @@ pub async fn report(args: &UpArgs, spec: &ClusterSpec, observer: &dyn RunObserve
     }
 }
 
-async fn ask(args: &UpArgs) -> anyhow::Result<(Definitions, CurrentAddresses)> {
+async fn ask(args: &UpArgs) -> anyhow::Result<(Definitions, AddressList)> {
     let options = ApiOptions {
         output: args.output,
         inventory: args.hosts.inventory.clone(),
@@ -92,16 +84,16 @@ async fn ask(args: &UpArgs) -> anyhow::Result<(Definitions, CurrentAddresses)> {
     let is_unknown_route = |error: &anyhow::Error| {
         error.downcast_ref().is_some_and(|e: &ErrorResponse| e.status == StatusCode::NOT_FOUND)
     };
-    match client.get("/mesoform/addresses").await {
+    match client.ask(ListAddresses.call()).await {
         // A version without this route has no balancer.
-        Err(error) if is_unknown_route(&error) => Ok((definitions, CurrentAddresses::default())),
+        Err(error) if is_unknown_route(&error) => Ok((definitions, AddressList::default())),
         current => Ok((definitions, current?)),
     }
 }
 
 fn messages(
     definitions: &[Definition],
-    current: &CurrentAddresses,
+    current: &AddressList,
     routes: &RouteSettings,
     is_check: bool,
 ) -> Vec<String> {

@@ -52,20 +52,20 @@ pub async fn run(mut args: RestartArgs) -> anyhow::Result<Exit> {
         let confirm_change = async |acceptance: &QuorumAcceptance| {
             args.yes || confirm(acceptance_confirmation(acceptance)).await
         };
-        until_interrupted(&mut run, async |run| accept_quorum(run, confirm_change).await).await?
+        until_interrupted(&mut run, async |run| accept_quorum(run, &confirm_change).await).await?
     } else if let Some(host) = &args.force_new_cluster {
         let confirm_change = async |preview: &NewClusterPreview| {
             args.yes || confirm(new_cluster_confirmation(preview)).await
         };
         let without = args.without.iter().cloned().collect();
         let force =
-            async |run: &mut Run| force_new_cluster(run, host, &without, confirm_change).await;
+            async |run: &mut Run| force_new_cluster(run, host, &without, &confirm_change).await;
         until_interrupted(&mut run, force).await?
     } else {
         let confirm_change = async |lost: &AllVoterDataLost| {
             args.yes || confirm(empty_quorum_confirmation(&cluster, lost)).await
         };
-        until_interrupted(&mut run, async |run| restart(run, args.service, confirm_change).await)
+        until_interrupted(&mut run, async |run| restart(run, args.service, &confirm_change).await)
             .await?
     };
     // Ends the live progress.

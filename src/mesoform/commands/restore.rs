@@ -30,7 +30,7 @@ pub async fn run(args: RestoreArgs) -> anyhow::Result<Exit> {
     let without = args.without.iter().cloned().collect();
     let options = RestoreOptions { overwrite: args.overwrite, without };
     let summary = until_interrupted(&mut run, async |run| {
-        restore(run, &args.file, &stored, &options, confirm_restore).await
+        restore(run, &args.file, &stored, &options, &confirm_restore).await
     })
     .await?;
     // Ends the live progress.

@@ -38,7 +38,7 @@ pub async fn run(mut args: StatusArgs) -> anyhow::Result<Exit> {
     let spec = scope.spec.clone();
     let settings = RunSettings::new(OperatorDirUse::MayBeMissing);
     let mut run = scope.run(&args.hosts, observer.clone(), settings)?;
-    let (health, reports) = until_interrupted(&mut run, status).await?;
+    let (health, reports) = until_interrupted(&mut run, async |run| status(run).await).await?;
     let health = if args.services { health } else { health.with_apps(&reports) };
     // Ends the live progress.
     drop(run);
@@ -155,7 +155,9 @@ fn old_voter_data(health: &Health, reports: &Reports) -> Option<String> {
 fn drained_line(spec: &ClusterSpec, reports: &Reports, drained: &DrainedHost) -> String {
     let host = spec.hosts.iter().find(|host| host.hostname == drained.host);
     let name = host.map_or(&drained.host, |host| &host.name);
-    let since = drained.since.map(|at| format!(" since {}", at.strftime("%Y-%m-%d %H:%M UTC")));
+    let since = drained
+        .since
+        .map(|at| format!(" since {}", jiff::Timestamp::from(at).strftime("%Y-%m-%d %H:%M UTC")));
     let foreign = foreign_tasks(reports, &drained.host);
     let others = match &foreign[..] {
         [] => String::new(),
@@ -358,7 +360,7 @@ mod tests {
     use crate::cli::ColorChoice;
     use jiff::SignedDuration;
     use mesoform_cluster::report::{
-        AgentEntry, CertificateView, FrameworkEntry, MasterView, SchedulerView,
+        AgentEntry, CertificateView, FrameworkEntry, MasterStatus, SchedulerStatus,
     };
     use mesoform_cluster::resolve;
     use mesoform_inventory::{ExtraVars, Inventory};
@@ -408,21 +410,21 @@ mod tests {
             since: Some("2026-12-20T04:00:00Z".parse().unwrap()),
             instances: 1,
         };
-        let scheduler = SchedulerView {
+        let scheduler = SchedulerStatus {
             leading: true,
             framework_id: Some("F-0".into()),
             drained: vec![drained],
-            ..SchedulerView::default()
+            ..SchedulerStatus::default()
         };
         let framework =
             FrameworkEntry { id: "F-1".into(), name: "jenkins".into(), ..Default::default() };
         let frameworks = [("F-0".to_owned(), 1), ("F-1".to_owned(), 3)].into();
         let agent = AgentEntry { hostname: "n1".into(), frameworks, ..AgentEntry::default() };
-        let master = MasterView {
+        let master = MasterStatus {
             leading: true,
             agents: vec![agent],
             frameworks: vec![framework],
-            ..MasterView::default()
+            ..MasterStatus::default()
         };
         let service = |view| ServiceReport { view: Some(view), ..ServiceReport::default() };
         let services = [

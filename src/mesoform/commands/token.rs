@@ -1,10 +1,11 @@
-use super::api::{ApiClient, query_value};
+use super::api::ApiClient;
 use crate::cli::{OutputFormat, TokenAccess, TokenAction};
 use crate::exit::Exit;
 use crate::render::{self, Table, one_line};
 use jiff::Timestamp;
-use mesoform_access::{Access, CreatedToken, NewToken, TOKENS_PATH, TokenInfo, TokensResponse};
-use reqwest::Method;
+use mesoform_api::Route as _;
+use mesoform_api::routes::{CreateToken, ListTokens, RevokeToken};
+use mesoform_api::tokens::{Access, NewToken, TokenInfo};
 use serde_json::json;
 
 /// `mesoform token`.
@@ -20,9 +21,8 @@ pub async fn run(action: TokenAction) -> anyhow::Result<Exit> {
                 TokenAccess::Kv => Access::Kv,
                 TokenAccess::Demand => Access::Demand,
             };
-            let request = json!(NewToken { name, access, prefix, expires });
-            let created: CreatedToken =
-                client.call(Method::POST, TOKENS_PATH, Some(&request)).await?;
+            let request = NewToken { name, access, prefix, expires };
+            let created = client.ask(CreateToken.call().body(&request)).await?;
             if !wants_json {
                 // Standard output has only the token, so that it can be redirected to a file.
                 eprintln!("{}", describe_new(&created.info));
@@ -30,7 +30,7 @@ pub async fn run(action: TokenAction) -> anyhow::Result<Exit> {
             (vec![json!(created)], format!("{}\n", one_line(created.token.expose())))
         }
         TokenAction::List { .. } => {
-            let TokensResponse { tokens } = client.get(TOKENS_PATH).await?;
+            let tokens = client.ask(ListTokens.call()).await?.tokens;
             let text = match tokens.is_empty() {
                 true => format!(
                     "there are no tokens; `mesoform token create NAME{}` creates one\n",
@@ -41,8 +41,7 @@ pub async fn run(action: TokenAction) -> anyhow::Result<Exit> {
             (tokens.iter().map(|token| json!(token)).collect(), text)
         }
         TokenAction::Revoke { name, .. } => {
-            let path = format!("{TOKENS_PATH}/{}", query_value(&name));
-            let revoked: TokenInfo = client.call(Method::DELETE, &path, None).await?;
+            let revoked = client.ask(RevokeToken.at(&[&name])).await?;
             (vec![json!(revoked)], format!("revoked the token {}\n", one_line(&revoked.name)))
         }
     };

@@ -69,7 +69,7 @@ async fn set_up(
     let lacks_machines = args.check && to_create > 0;
     let run = run.with_majority_loss(args.majority.allow_majority_loss || lacks_machines);
     let mut run = run.with_binaries(binaries.clone());
-    let list_apps = async || exposure::report(&args, &spec, &*observer).await;
+    let list_apps = Box::pin(exposure::report(&args, &spec, &*observer));
     let summary = until_interrupted(&mut run, async |run| up(run, list_apps).await).await;
     let summary = match summary {
         Err(error) if !args.yes && !args.check && !run.role_moves.is_empty() => {

@@ -7,6 +7,7 @@ use super::run::{OperatorDirUse, RunSettings, until_interrupted};
 use super::spec::SpecBuilder;
 use crate::cli::{ApiOptions, InventoryOptions, OutputOptions};
 use crate::render::{self, one_line};
+use mesoform_api::volumes::VolumeState;
 use mesoform_cluster::{
     ClusterSpec, HostVolume, OperatorDir, RunEvent, Service, find_volumes, refuse_deletion, resolve,
 };
@@ -63,10 +64,10 @@ async fn ask_scheduler(
     hosts: &[String],
 ) -> anyhow::Result<Vec<HostVolume>> {
     let all = volumes::read(&ApiClient::new(&options).await?, "/").await?;
-    let found = all.iter().filter(|volume| volume.state != "deleting").map(|volume| {
+    let found = all.iter().filter(|volume| volume.state != VolumeState::Deleting).map(|volume| {
         let host = spec.hosts.iter().find(|host| host.hostname == volume.host);
         let host = host.map_or(&volume.host, |host| &host.name).clone();
-        HostVolume { host, description: one_line(&volume.describe()) }
+        HostVolume { host, description: one_line(&volumes::describe(volume)) }
     });
     Ok(found.filter(|volume| hosts.contains(&volume.host)).collect())
 }

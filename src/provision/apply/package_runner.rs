@@ -1,10 +1,11 @@
 //! Runs package managers for plans, `#cloud-config` documents and playbooks: waits for their locks, and repairs an
 //! interrupted installation. Each caller starts the processes itself, since it has its own place for their output.
 
+use mesoform_backoff::Backoff;
 use std::time::{Duration, Instant};
 
 /// The pause before the next attempt to get a lock doubles from the first to the second value.
-const PAUSES: [Duration; 2] = [Duration::from_millis(50), Duration::from_secs(3)];
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(50), Duration::from_secs(3));
 const REPAIR: PackageStep =
     PackageStep::Repair { program: "dpkg", args: &["--force-confold", "--configure", "-a"] };
 
@@ -41,15 +42,14 @@ impl PackageRunner {
     ) -> Result<T, E> {
         let error_of = |result: &T| PackageError::from_output(&error_output(result)?);
         let mut run_when_unlocked = |step| {
-            let (started, [mut pause, max_pause]) = (Instant::now(), PAUSES);
+            let (started, mut backoff) = (Instant::now(), BACKOFF);
             loop {
                 let result = run(step)?;
                 let remaining = self.lock_timeout.saturating_sub(started.elapsed());
                 if error_of(&result) != Some(PackageError::Locked) || remaining.is_zero() {
                     return Ok(result);
                 }
-                std::thread::sleep(pause.min(remaining));
-                pause = max_pause.min(pause * 2);
+                std::thread::sleep(backoff.next_pause().min(remaining));
             }
         };
         let result = run_when_unlocked(PackageStep::Command)?;

@@ -2,6 +2,7 @@
 
 use crate::spec::ArtifactUrl;
 use crate::{RunEvent, RunObserver};
+use async_recursion::async_recursion as boxed;
 use mesoform_artifact::{
     Artifact, ArtifactError, BuildEvent, ExplicitBinaries, ReleaseServer, Search, SearchScope,
     cache_folder,
@@ -12,6 +13,7 @@ use mesoform_artifact::{
 ///
 /// # Errors
 /// Same as [`Search::find`].
+#[boxed(?Send)]
 pub async fn find_artifact(
     arch: &str,
     explicit_binaries: &ExplicitBinaries,

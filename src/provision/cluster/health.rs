@@ -27,7 +27,7 @@ pub use lost::AllVoterDataLost;
 pub(crate) use unfinished::InspectedHost;
 
 use crate::report::{
-    AgentView, HostReport, MasterView, QuorumView, RESTART_PENDING, Reports, SchedulerView,
+    AgentView, HostReport, MasterStatus, QuorumView, RESTART_PENDING, Reports, SchedulerStatus,
     ServiceReport, View, invalid_app_notes,
 };
 use crate::{ClusterSpec, HostSpec, RunError, Service};
@@ -360,8 +360,8 @@ struct Views<'a> {
     /// Hosts whose voter is stopped and has lost its data.
     voters_with_lost_data: Vec<&'a str>,
     with_full_agent_disk: Vec<&'a str>,
-    masters: Vec<(&'a str, &'a MasterView)>,
-    schedulers: Vec<(&'a str, &'a SchedulerView)>,
+    masters: Vec<(&'a str, &'a MasterStatus)>,
+    schedulers: Vec<(&'a str, &'a SchedulerStatus)>,
     agents: Vec<(&'a str, &'a AgentView)>,
 }
 

@@ -46,7 +46,7 @@ pub use join_claims::{JoinClaimsError, join_claims, join_claims_for_new_hosts};
 pub use local_cluster::{LocalCluster, LocalClusterError, LocalService};
 pub use operator_dir::{AdminCredential, OperatorDir, OperatorDirError};
 pub use phases::{
-    AdoptResult, DrainedApp, HostConnection, HostVolume, LogPosition, NewClusterPreview,
+    AdoptResult, Confirm, DrainedApp, HostConnection, HostVolume, LogPosition, NewClusterPreview,
     QuorumAcceptance, Removals, RestoreOptions, RestorePreview, VoterData, accept_quorum, adopt,
     backup, check_machines, connect_hosts, diagnose, down, drain, find_volumes, force_new_cluster,
     has_quorum_data, logs, preview_drain, push, refuse_deletion, restart, restore, status, undrain,

@@ -15,12 +15,14 @@ impl Diff {
     /// A unified diff with three lines of context and `name` in its header, truncated to [`MAX_LINES`]
     /// lines.
     pub fn unified(&self, name: &str) -> String {
-        let text = TextDiff::from_lines(&self.old, &self.new)
-            .unified_diff()
-            .context_radius(3)
-            .header(&format!("{name} (before)"), &format!("{name} (after)"))
-            .to_string();
-        truncate_lines(text)
+        truncate_lines(
+            self.unified_with_header(&format!("{name} (before)"), &format!("{name} (after)")),
+        )
+    }
+
+    /// The whole unified diff, with these names of the two sides.
+    pub fn unified_with_header(&self, old: &str, new: &str) -> String {
+        TextDiff::from_lines(&self.old, &self.new).unified_diff().header(old, new).to_string()
     }
 }
 

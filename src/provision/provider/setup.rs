@@ -4,6 +4,7 @@
 //! addresses of the hosts, which are unknown before all machines exist. `mesoform up` adds these parts over SSH.
 
 use crate::{FleetError, Order};
+use async_recursion::async_recursion as boxed;
 use mesoform_artifact::{ExplicitBinaries, SearchScope};
 use mesoform_cluster::{
     BinaryRef, ClusterSpec, HostPaths, PlanBuilder, RunObserver, find_artifact,
@@ -27,6 +28,7 @@ impl<'a> SetupDocuments<'a> {
     ///
     /// # Errors
     /// There is no binary, or a template is not valid.
+    #[boxed(?Send)]
     pub async fn for_orders(
         spec: &'a ClusterSpec,
         orders: &[&Order],

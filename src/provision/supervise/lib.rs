@@ -11,7 +11,6 @@
 //!
 //! This crate does not know mesoform's services; callers pass [`Unit`]s.
 
-mod backoff;
 mod core;
 mod crashes;
 mod driver;
@@ -27,12 +26,12 @@ mod supervisor_socket;
 mod unit;
 mod unit_exit;
 
-pub use backoff::Backoff;
 pub use crashes::Crashes;
 pub use error::{Failure, SuperviseError};
 pub use event::SupervisorEvent;
 pub use handle::{Handle, Supervisor};
 pub use lock::SupervisorLock;
+pub use mesoform_backoff::Backoff;
 pub use mesoform_notify::SUPERVISOR_FD;
 pub use unit::Unit;
 pub use unit_exit::UnitExit;

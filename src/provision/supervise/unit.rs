@@ -2,6 +2,8 @@ use crate::Backoff;
 use std::ffi::OsString;
 use std::path::PathBuf;
 
+pub(crate) const RESTART_BACKOFF: Backoff = Backoff::from_millis(100, 10_000);
+
 /// A program to run, and its dependencies.
 #[derive(Clone, Debug)]
 pub struct Unit {
@@ -28,7 +30,7 @@ impl Unit {
             env: Vec::new(),
             needs: Vec::new(),
             log: log.into(),
-            restart: Backoff::default(),
+            restart: RESTART_BACKOFF,
         }
     }
 }

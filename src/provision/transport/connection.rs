@@ -1,3 +1,4 @@
+use async_recursion::async_recursion as boxed;
 use std::fmt;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -44,6 +45,7 @@ type SlowSudoCallback = Arc<dyn Fn(Duration) + Send + Sync>;
 impl Connection {
     /// Connects, verifies the host key and authenticates. [`Target::timeout`] applies to the TCP
     /// connection; the key exchange and the login may take longer.
+    #[boxed]
     pub async fn open(target: &Target, auth: &Auth) -> Result<Self> {
         let transport: Box<dyn Transport> = match target.kind {
             ConnectionKind::Ssh => ssh::connect(target, auth).await?,

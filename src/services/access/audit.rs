@@ -3,6 +3,8 @@
 use axum::extract::{ConnectInfo, Request};
 use axum::response::Response;
 use http::header::LOCATION;
+use mesoform_api::Route as _;
+use mesoform_api::routes::{Deploy, ResumeLogs};
 use mesoform_http::Caller;
 use mesoform_identity::Role;
 use std::net::{IpAddr, SocketAddr};
@@ -10,10 +12,6 @@ use std::net::{IpAddr, SocketAddr};
 /// Frameworks send this header with each call after `SUBSCRIBE`, up to thousands a second.
 const STREAM_ID: &str = "mesos-stream-id";
 const FRAMEWORK_PATHS: [&str; 2] = ["/api/v1/scheduler", "/master/api/v1/scheduler"];
-/// A POST resumes the stream of logs, since its positions are too long for a query.
-const LOGS_PATH: &str = "/mesoform/logs";
-/// The editor of the web UI sends this after each pause in typing.
-const DRY_RUN: &str = "/mesoform/deploy?dryRun=true";
 const DEPLOYMENT_ID: &str = "marathon-deployment-id";
 /// The task in which a command runs.
 const TASK: &str = "x-mesoform-task";
@@ -48,8 +46,10 @@ impl AuditEntry {
         let is_framework_call = request.headers().contains_key(STREAM_ID)
             && FRAMEWORK_PATHS.contains(&request.uri().path());
         let target = request.uri().path_and_query().map_or("/", |target| target.as_str());
+        // The editor of the web UI sends a dry run after each pause in typing.
+        let is_dry_run = target.strip_prefix(Deploy::PATH) == Some("?dryRun=true");
         let is_read =
-            request.method().is_safe() || request.uri().path() == LOGS_PATH || target == DRY_RUN;
+            request.method().is_safe() || request.uri().path() == ResumeLogs::PATH || is_dry_run;
         if is_read || is_relayed || is_framework_call {
             return None;
         }

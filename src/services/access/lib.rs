@@ -16,10 +16,8 @@ mod routes;
 mod store;
 
 pub use audit::AuditedCall;
-pub use list::{CreatedToken, NewToken, TokenInfo};
-pub use mesoform_http::Access;
 pub use protect::protect;
-pub use read_only::{HIDDEN, OPERATOR_PATHS, hide_secrets};
+pub use read_only::{OPERATOR_PATHS, hide_secrets};
 pub use remote::{RemoteVerifier, verification_route};
-pub use routes::{SESSION_PATH, Session, TOKENS_PATH, TokensResponse, token_routes};
+pub use routes::token_routes;
 pub use store::TokenStore;

@@ -1,8 +1,8 @@
 //! The tokens of a cluster, and the rules for changing them. No IO.
 
 use jiff::Timestamp;
+use mesoform_api::tokens::{CreatedToken, NewToken, TokenInfo};
 use mesoform_http::{Access, TOKEN_PREFIX, TokenDigest, TokenHolder};
-use mesoform_secret::Secret;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
@@ -13,38 +13,6 @@ const MAX_NAME_LENGTH: usize = 64;
 const MAX_PREFIX_BYTES: usize = 256;
 /// The names of other callers in the audit log.
 const RESERVED_NAMES: [&str; 2] = ["admin", "anonymous"];
-
-/// The request for a token.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct NewToken {
-    pub name: String,
-    pub access: Access,
-    /// See [`mesoform_http::TokenHolder::prefix`].
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub prefix: Option<String>,
-    #[serde(default)]
-    pub expires: Option<Timestamp>,
-}
-
-/// What the API shows of a token.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct TokenInfo {
-    pub name: String,
-    pub access: Access,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub prefix: Option<String>,
-    pub created: Timestamp,
-    pub expires: Option<Timestamp>,
-}
-
-/// The response to a [`NewToken`], and the only place where the token itself appears.
-#[derive(Debug, Clone, Serialize, Deserialize)]
-pub struct CreatedToken {
-    #[serde(flatten)]
-    pub info: TokenInfo,
-    pub token: Secret,
-}
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct TokenList {
@@ -87,31 +55,33 @@ pub(crate) enum TokenError {
     Unavailable(String),
 }
 
-impl CreatedToken {
-    pub(crate) fn generate(new: NewToken, now: Timestamp) -> Result<Self, TokenError> {
-        let NewToken { name, access, prefix, expires } = new;
-        let is_allowed = |c: char| c.is_ascii_alphanumeric() || "._-@".contains(c);
-        let begins_well = name.starts_with(|c: char| c.is_ascii_alphanumeric());
-        if !begins_well || name.len() > MAX_NAME_LENGTH || !name.chars().all(is_allowed) {
-            return Err(TokenError::InvalidName(name));
-        }
-        if RESERVED_NAMES.iter().any(|reserved| reserved.eq_ignore_ascii_case(&name)) {
-            return Err(TokenError::ReservedName(name));
-        }
-        let is_prefix =
-            |text: &str| (1..=MAX_PREFIX_BYTES).contains(&text.len()) && !text.starts_with('/');
-        if prefix.as_deref().is_some_and(|prefix| {
-            !matches!(access, Access::Kv | Access::Demand) || !is_prefix(prefix)
-        }) {
-            return Err(TokenError::InvalidPrefix);
-        }
-        if let Some(end) = expires.filter(|end| *end <= now) {
-            return Err(TokenError::AlreadyExpired(end));
-        }
-        let created = Timestamp::from_second(now.as_second()).unwrap_or(now);
-        let token = format!("{TOKEN_PREFIX}{}", hex::encode(rand::random::<[u8; 24]>()));
-        Ok(Self { info: TokenInfo { name, access, prefix, created, expires }, token: token.into() })
+pub(crate) fn generate(new: NewToken, now: Timestamp) -> Result<CreatedToken, TokenError> {
+    let NewToken { name, access, prefix, expires } = new;
+    let is_allowed = |c: char| c.is_ascii_alphanumeric() || "._-@".contains(c);
+    let begins_well = name.starts_with(|c: char| c.is_ascii_alphanumeric());
+    if !begins_well || name.len() > MAX_NAME_LENGTH || !name.chars().all(is_allowed) {
+        return Err(TokenError::InvalidName(name));
     }
+    if RESERVED_NAMES.iter().any(|reserved| reserved.eq_ignore_ascii_case(&name)) {
+        return Err(TokenError::ReservedName(name));
+    }
+    let is_prefix =
+        |text: &str| (1..=MAX_PREFIX_BYTES).contains(&text.len()) && !text.starts_with('/');
+    if prefix
+        .as_deref()
+        .is_some_and(|prefix| !matches!(access, Access::Kv | Access::Demand) || !is_prefix(prefix))
+    {
+        return Err(TokenError::InvalidPrefix);
+    }
+    if let Some(end) = expires.filter(|end| *end <= now) {
+        return Err(TokenError::AlreadyExpired(end));
+    }
+    let created = Timestamp::from_second(now.as_second()).unwrap_or(now);
+    let token = format!("{TOKEN_PREFIX}{}", hex::encode(rand::random::<[u8; 24]>()));
+    Ok(CreatedToken {
+        info: TokenInfo { name, access, prefix, created, expires },
+        token: token.into(),
+    })
 }
 
 impl Default for TokenList {
@@ -191,7 +161,7 @@ mod tests {
             prefix: None,
             expires: expires.map(at),
         };
-        CreatedToken::generate(new, at(100))
+        super::generate(new, at(100))
     }
 
     fn digest(created: &CreatedToken) -> TokenDigest {

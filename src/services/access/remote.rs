@@ -42,11 +42,7 @@ impl RemoteVerifier {
     /// # Errors
     /// The HTTP client cannot be created.
     pub fn new(masters: &[String], tls: &rustls::ClientConfig) -> reqwest::Result<Arc<Self>> {
-        let client = reqwest::Client::builder()
-            .no_proxy()
-            .redirect(reqwest::redirect::Policy::none())
-            .tls_backend_preconfigured(tls.clone())
-            .build()?;
+        let client = mesoform_client::builder(tls, TIMEOUT).build()?;
         let slots = Semaphore::new(MAX_CONCURRENT);
         Ok(Arc::new(Self { client, masters: masters.to_vec(), slots }))
     }

@@ -1,6 +1,6 @@
 //! The routes that manage tokens, and the one that tells a client what it may do.
 
-use crate::list::{NewToken, TokenError, TokenInfo};
+use crate::list::TokenError;
 use crate::refusal::refuse;
 use crate::store::TokenStore;
 use axum::extract::{Path, Request, State};
@@ -10,34 +10,20 @@ use axum::routing::{delete, get};
 use axum::{Extension, Json, Router};
 use bytes::Bytes;
 use http::{StatusCode, header};
+use mesoform_api::Route as _;
+use mesoform_api::routes::{ListTokens, RevokeToken, ShowSession};
+use mesoform_api::tokens::{NewToken, Session, TokenInfo, TokenList};
 use mesoform_http::{Access, Caller, error_response};
 use mesoform_identity::Role;
-use serde::{Deserialize, Serialize};
 use std::sync::Arc;
-
-pub const TOKENS_PATH: &str = "/mesoform/tokens";
-pub const SESSION_PATH: &str = "/mesoform/session";
-
-/// The response at [`SESSION_PATH`].
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Session {
-    pub name: String,
-    pub access: Access,
-}
-
-/// The response at [`TOKENS_PATH`].
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct TokensResponse {
-    pub tokens: Vec<TokenInfo>,
-}
 
 /// Each master and scheduler answers these routes itself, since they need no leader.
 pub fn token_routes(store: Arc<TokenStore>) -> Router {
     Router::new()
-        .route(TOKENS_PATH, get(list).post(create))
-        .route(&format!("{TOKENS_PATH}/{{name}}"), delete(revoke))
+        .route(ListTokens::PATH, get(list).post(create))
+        .route(RevokeToken::PATH, delete(revoke))
         .route_layer(from_fn(require_operator))
-        .route(SESSION_PATH, get(session))
+        .route(ShowSession::PATH, get(session))
         .with_state(store)
 }
 
@@ -57,8 +43,8 @@ async fn session(Extension(caller): Extension<Caller>) -> Json<Session> {
     })
 }
 
-async fn list(State(store): State<Arc<TokenStore>>) -> Result<Json<TokensResponse>, TokenError> {
-    Ok(Json(TokensResponse { tokens: store.list().await? }))
+async fn list(State(store): State<Arc<TokenStore>>) -> Result<Json<TokenList>, TokenError> {
+    Ok(Json(TokenList { tokens: store.list().await? }))
 }
 
 async fn create(State(store): State<Arc<TokenStore>>, body: Bytes) -> Result<Response, TokenError> {
@@ -72,7 +58,7 @@ async fn create(State(store): State<Arc<TokenStore>>, body: Bytes) -> Result<Res
     };
     let created = store.create(new).await?;
     let headers = [
-        (header::LOCATION, format!("{TOKENS_PATH}/{}", created.info.name)),
+        (header::LOCATION, format!("{}/{}", ListTokens::PATH, created.info.name)),
         (header::CACHE_CONTROL, "no-store".to_owned()),
     ];
     Ok((StatusCode::CREATED, headers, Json(created)).into_response())

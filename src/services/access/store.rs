@@ -1,6 +1,7 @@
-use crate::list::{CreatedToken, NewToken, TokenError, TokenInfo, TokenList};
+use crate::list::{TokenError, TokenList, generate};
 use futures::future::BoxFuture;
 use jiff::Timestamp;
+use mesoform_api::tokens::{CreatedToken, NewToken, TokenInfo};
 use mesoform_coordination::{CasResult, Coordination, CoordinationError, Entry};
 use mesoform_http::{Purpose, TokenDigest, TokenHolder, TokenVerifier};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
@@ -44,7 +45,7 @@ impl TokenStore {
     }
 
     pub(crate) async fn create(&self, new: NewToken) -> Result<CreatedToken, TokenError> {
-        let created = CreatedToken::generate(new, Timestamp::now())?;
+        let created = generate(new, Timestamp::now())?;
         self.change(|tokens| tokens.add(&created)).await?;
         Ok(created)
     }

@@ -6,6 +6,7 @@ use crate::master_connection::{ConnectionState, MasterConnection};
 use crate::prepare::TaskDefaults;
 use crate::store::{AgentState, Store};
 use crate::{AgentError, DiskError, api, engine, host, volumes};
+use async_recursion::async_recursion as boxed;
 use mesoform_access::{RemoteVerifier, protect};
 use mesoform_http::{HttpServer, SharedResponses, Tracked};
 use mesoform_identity::{Identity, Role};
@@ -36,6 +37,7 @@ const CHECK_TIMEOUT: Duration = Duration::from_secs(3);
 /// # Errors
 /// The settings, the identity or a folder cannot be used, the port is in use, or a master
 /// has shut the agent down.
+#[boxed]
 pub async fn run(settings: AgentSettings, shutdown: CancellationToken) -> Result<(), AgentError> {
     let command = ExecutorCommand::of_this_program()
         .map_err(|e| AgentError::Host { what: "the path of this program", cause: e.to_string() })?;

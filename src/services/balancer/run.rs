@@ -1,5 +1,6 @@
 use crate::acme::{Issuer, Store};
 use crate::{Balancer, BalancerError, Limits, api, launcher};
+use async_recursion::async_recursion as boxed;
 use mesoform_endpoints::{Feed, Role};
 use mesoform_identity::Identity;
 use mesoform_notify::Notifier;
@@ -10,6 +11,7 @@ use tokio_util::sync::CancellationToken;
 ///
 /// # Errors
 /// The service's own certificate is unusable, or threads or processes cannot be started.
+#[boxed]
 pub async fn run(
     settings: BalancerSettings,
     shutdown: CancellationToken,

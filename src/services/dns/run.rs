@@ -1,5 +1,6 @@
 use crate::server::{Resolvers, Server};
 use crate::{DnsError, port};
+use async_recursion::async_recursion as boxed;
 use mesoform_endpoints::{Feed, Role};
 use mesoform_notify::Notifier;
 use mesoform_settings::DnsSettings;
@@ -12,6 +13,7 @@ use tokio_util::sync::CancellationToken;
 ///
 /// # Errors
 /// The service's certificate or folder cannot be used.
+#[boxed]
 pub async fn run(settings: DnsSettings, shutdown: CancellationToken) -> Result<(), DnsError> {
     let listen = settings.listen;
     // Queries wait in the sockets while the table is loaded.

@@ -1,3 +1,4 @@
+use mesoform_backoff::Backoff;
 use std::time::Duration;
 
 /// Number of consecutive attempts without new data after which a download fails.
@@ -36,7 +37,7 @@ impl RetrySchedule {
         if self.without_progress >= MAX_WITHOUT_PROGRESS || self.attempts >= MAX_ATTEMPTS {
             return None;
         }
-        let pause = self.pause.saturating_mul(1 << (self.without_progress - 1));
+        let pause = Backoff::new(self.pause, MAX_PAUSE).pause_after(self.without_progress - 1);
         Some(pause.max(retry_after.unwrap_or_default()).min(MAX_PAUSE))
     }
 }

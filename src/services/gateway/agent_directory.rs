@@ -1,6 +1,8 @@
 use crate::error::ApiError;
 use crate::leader_client::LeaderClient;
-use crate::views::{AGENTS, AgentRow, MAX_LIMIT, Page};
+use mesoform_api::agents::AgentRow;
+use mesoform_api::routes::ListAgents;
+use mesoform_api::{MAX_LIMIT, Page, Route as _};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -33,7 +35,11 @@ impl AgentDirectory {
             return Ok(agent.clone());
         }
         let encoded = utf8_percent_encode(id, NON_ALPHANUMERIC).to_string();
-        match self.masters.get_json(&format!("{AGENTS}/{encoded}?without_drained=true")).await {
+        match self
+            .masters
+            .get_json(&format!("{}/{encoded}?without_drained=true", ListAgents::PATH))
+            .await
+        {
             Ok(agent) => Ok(self.remember(agent)),
             Err(error) if error.status.is_server_error() => {
                 known.map(|(_, agent)| self.remember(agent)).ok_or(error)
@@ -66,7 +72,10 @@ impl AgentDirectory {
         let mut agents = Vec::new();
         loop {
             let offset = agents.len();
-            let target = format!("{AGENTS}?without_drained=true&limit={MAX_LIMIT}&offset={offset}");
+            let target = format!(
+                "{}?without_drained=true&limit={MAX_LIMIT}&offset={offset}",
+                ListAgents::PATH
+            );
             let page: Page<AgentRow> = self.masters.get_json(&target).await?;
             agents.extend(page.items.into_iter().map(|agent| self.remember(agent)));
             if agents.len() == offset || agents.len() >= page.total {

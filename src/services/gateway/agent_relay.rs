@@ -11,12 +11,15 @@ use http::header::{
     WARNING, X_CONTENT_TYPE_OPTIONS,
 };
 use http::{HeaderMap, HeaderValue, StatusCode};
+use mesoform_api::Route as _;
+use mesoform_api::routes::{BrowseFiles, DownloadFile, ReadFile, ShowStatistics};
 use mesoform_errors::cause;
 
 pub const STATISTICS: &str = "/monitor/statistics";
 const DOWNLOAD: &str = "/files/download";
-/// The only paths of an agent that are relayed.
-pub const PATHS: [&str; 4] = ["/files/browse", "/files/read", DOWNLOAD, STATISTICS];
+/// The only routes that are relayed. Each ends with the agent's path.
+pub const ROUTES: [&str; 4] =
+    [BrowseFiles::PATH, ReadFile::PATH, DownloadFile::PATH, ShowStatistics::PATH];
 
 /// Sends `GET path?query` to the agent `id`, without any header of the client.
 pub async fn relay(

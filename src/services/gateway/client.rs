@@ -4,29 +4,15 @@ use crate::error::ApiError;
 use axum::body::{Body, to_bytes};
 use http::uri::Authority;
 use mesoform_errors::cause;
-use reqwest::{ClientBuilder, Url};
+use reqwest::Url;
 use serde::de::DeserializeOwned;
 use std::time::Duration;
 
 /// HTTP/1.1 uses one connection per concurrent request. On a shared connection, a slow client would delay all others.
 pub const PROTOCOLS: &[&[u8]] = &[b"http/1.1"];
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
-/// Interval of keep-alive probes, which detect that a host has failed while it sends a response.
-const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(10);
+pub const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 /// The maximum size of a response that is parsed, in bytes.
 const MAX_JSON_BYTES: usize = 8 << 20;
-
-/// A client that connects directly, and follows no redirects.
-pub fn builder(tls: &rustls::ClientConfig) -> ClientBuilder {
-    reqwest::Client::builder()
-        .no_proxy()
-        .redirect(reqwest::redirect::Policy::none())
-        .connect_timeout(CONNECT_TIMEOUT)
-        .tcp_keepalive(KEEP_ALIVE_INTERVAL)
-        .http2_keep_alive_interval(KEEP_ALIVE_INTERVAL)
-        .http2_keep_alive_timeout(CONNECT_TIMEOUT)
-        .tls_backend_preconfigured(tls.clone())
-}
 
 /// The URL of `target` (path and query) at `address` (`host:port`). It always has the scheme `https`: ports that serve
 /// plain HTTP to old clients accept TLS, too.

@@ -4,10 +4,12 @@ use crate::client::{self, PROTOCOLS};
 use crate::election::Elections;
 use crate::error::{ApiError, GatewayError};
 use crate::leader_client::LeaderClient;
-use crate::views::{Page, TASKS, TaskRow};
+use mesoform_api::drain::DrainList;
+use mesoform_api::routes::{ListDrains, ListTasks};
+use mesoform_api::tasks::TaskRow;
+use mesoform_api::{Page, Route as _};
 use mesoform_coordination::Coordination;
 use mesoform_identity::{Identity, Peer, Role};
-use serde::Deserialize;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
@@ -32,17 +34,6 @@ pub struct Gateway {
     agents: AgentDirectory,
 }
 
-/// The response of the scheduler's `/mesoform/drained`.
-#[derive(Deserialize)]
-struct DrainedHosts {
-    hosts: Vec<DrainedHost>,
-}
-
-#[derive(Deserialize)]
-struct DrainedHost {
-    host: String,
-}
-
 impl Gateway {
     /// Starts the gateway of the service with `identity`, whose public API has the address `own_address`. Must be
     /// called within a tokio runtime.
@@ -59,7 +50,9 @@ impl Gateway {
         let schedulers =
             LeaderClient::new(Role::Scheduler, elections.schedulers, identity, own_address)?;
         let tls = identity.client_config_to(&[Role::Agent], PROTOCOLS)?;
-        let agent_client = client::builder(&tls).read_timeout(AGENT_STALL_TIMEOUT).build()?;
+        let agent_client = mesoform_client::builder(&tls, client::CONNECT_TIMEOUT)
+            .read_timeout(AGENT_STALL_TIMEOUT)
+            .build()?;
         Ok(Arc::new(Self {
             own: identity.peer().clone(),
             changes: ChangeFeed::start(masters.clone(), schedulers.clone(), shutdown.clone()),
@@ -80,13 +73,13 @@ impl Gateway {
     /// # Errors
     /// The query is invalid, or no master answers.
     pub async fn tasks(&self, query: &str) -> Result<Page<TaskRow>, ApiError> {
-        self.masters.get_json(&format!("{TASKS}?{query}")).await
+        self.masters.get_json(&format!("{}?{query}", ListTasks::PATH)).await
     }
 
     /// The names of the drained hosts; `None` if no scheduler answers quickly.
     pub async fn drained_hosts(&self) -> Option<BTreeSet<String>> {
         self.schedulers.leader()?;
-        let read = self.schedulers.get_json::<DrainedHosts>("/mesoform/drained");
+        let read = self.schedulers.get_json::<DrainList>(ListDrains::PATH);
         let drained = tokio::time::timeout(DRAINED_TIMEOUT, read).await.ok()?.ok()?;
         Some(drained.hosts.into_iter().map(|drained| drained.host).collect())
     }

@@ -4,53 +4,17 @@ use crate::client::get_json;
 use crate::gateway::Gateway;
 use crate::leader_client::LeaderClient;
 use futures::future::join_all;
+use mesoform_api::Route as _;
+use mesoform_api::cluster::{Health, Member, ServedBy};
+use mesoform_api::routes::ShowStatus;
+use mesoform_api::status::SchedulerStatus;
 use mesoform_coordination::VoterStatus;
-use mesoform_identity::Role;
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 use std::time::Duration;
 use tokio::time::Instant;
 
 /// Time limit for the answer of each service.
 const TIMEOUT: Duration = Duration::from_millis(1500);
-
-#[derive(Debug, Serialize)]
-pub struct Health {
-    cluster: String,
-    served_by: Service,
-    healthy: bool,
-    problems: Vec<String>,
-    #[serde(flatten)]
-    jobs: Option<JobProblems>,
-    external_etcd: bool,
-    quorum: Vec<Member>,
-    masters: Vec<Member>,
-    schedulers: Vec<Member>,
-}
-
-/// A part of the leading scheduler's `/mesoform/status`. It does not count for `healthy`.
-#[derive(Debug, Serialize, Deserialize)]
-struct JobProblems {
-    jobs_with_problems: usize,
-    job_problems: Vec<serde_json::Value>,
-}
-
-#[derive(Debug, Serialize)]
-struct Service {
-    service: Role,
-    host: String,
-    version: &'static str,
-}
-
-#[derive(Debug, Serialize)]
-struct Member {
-    host: String,
-    address: String,
-    leader: bool,
-    reachable: bool,
-    /// `None` for the cluster's own voters, which tell only the version of etcd's API.
-    version: Option<String>,
-    problem: Option<String>,
-}
 
 /// The response of a master's `/version`, or of a scheduler's `/v2/info`.
 #[derive(Deserialize)]
@@ -62,11 +26,11 @@ struct Version {
 }
 
 pub async fn check(gateway: &Gateway) -> Health {
-    let (voters, mut masters, mut schedulers, jobs) = tokio::join!(
+    let (voters, mut masters, mut schedulers, status) = tokio::join!(
         gateway.coordination.voter_statuses(TIMEOUT),
         check_candidates(&gateway.masters, "/version"),
         check_candidates(&gateway.schedulers, "/v2/info"),
-        job_problems(&gateway.schedulers),
+        leader_status(&gateway.schedulers),
     );
     let external_etcd = gateway.coordination.is_external_etcd();
     let has_consensus =
@@ -95,14 +59,15 @@ pub async fn check(gateway: &Gateway) -> Health {
     let own = &gateway.own;
     Health {
         cluster: own.cluster.clone(),
-        served_by: Service {
-            service: own.role,
+        served_by: ServedBy {
+            service: own.role.to_string(),
             host: own.host.clone(),
-            version: env!("CARGO_PKG_VERSION"),
+            version: env!("CARGO_PKG_VERSION").to_owned(),
         },
         healthy: problems.is_empty(),
         problems,
-        jobs,
+        jobs_with_problems: status.as_ref().map(|it| it.jobs_with_problems),
+        job_problems: status.map(|it| it.job_problems),
         external_etcd,
         quorum,
         masters,
@@ -110,9 +75,9 @@ pub async fn check(gateway: &Gateway) -> Health {
     }
 }
 
-async fn job_problems(schedulers: &LeaderClient) -> Option<JobProblems> {
+async fn leader_status(schedulers: &LeaderClient) -> Option<SchedulerStatus> {
     let address = schedulers.election.borrow().leader.as_ref()?.address.clone();
-    get_json(schedulers.proxy.client(), &address, "/mesoform/status", TIMEOUT).await.ok()
+    get_json(schedulers.proxy.client(), &address, ShowStatus::PATH, TIMEOUT).await.ok()
 }
 
 /// Asks each candidate of an election for its version at `path`.

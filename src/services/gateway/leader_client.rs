@@ -1,22 +1,20 @@
 use crate::client::{PROTOCOLS, read_json};
 use crate::election::{Election, Leader};
 use crate::error::{ApiError, GatewayError};
+use crate::forwarding::{Destination, Forwarded, until};
 use crate::proxy::{Proxy, ProxyRequest};
 use axum::response::Response;
 use http::StatusCode;
 use mesoform_identity::{Identity, Role};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
+use std::convert::Infallible;
 use std::time::Duration;
 use tokio::sync::watch;
-use tokio::time::{Instant, sleep, timeout, timeout_at};
+use tokio::time::timeout;
 
 /// How long requests wait for a leader. After a leader has resigned, the next one is elected within this time.
 const LEADER_WAIT: Duration = Duration::from_secs(2);
-/// The pause before the same leader is asked again. It may still be loading its records.
-const RETRY_DELAY: Duration = Duration::from_millis(200);
-/// How long a deposed leader may take to finish its responses.
-const DEPOSED_GRACE_PERIOD: Duration = Duration::from_secs(1);
 /// Time limit for a read of the gateway itself, with the wait for a leader.
 const READ_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -51,30 +49,14 @@ impl LeaderClient {
 
     /// The leader's response. A request that had no effect is sent again, also to the next leader.
     pub async fn forward(&self, request: &ProxyRequest) -> Result<Response, ApiError> {
-        let deadline = Instant::now() + LEADER_WAIT;
-        loop {
-            let Some(leader) = self.leader() else {
-                let elected = timeout_at(deadline, self.wait_until_replaced(None)).await;
-                elected.map_err(|_| self.no_leader())?;
-                continue;
-            };
-            // If the leader's host crashes, the TCP connection is not closed, so also watch the election.
-            let deposed = async {
-                self.wait_until_replaced(Some(&leader)).await;
-                sleep(DEPOSED_GRACE_PERIOD).await;
-            };
-            let forwarded = tokio::select! {
-                forwarded = self.proxy.forward(&self.own_address, &leader, request) => forwarded,
-                () = deposed => match request.is_read() {
-                    true => continue,
-                    false => Ok(self.proxy.unknown_outcome(&leader)),
-                },
-            };
-            let is_replaced = self.leader().is_some_and(|current| current != leader);
-            if forwarded.is_ok() || (Instant::now() >= deadline && !is_replaced) {
-                return forwarded;
-            }
-            let _ = timeout(RETRY_DELAY, self.wait_until_replaced(Some(&leader))).await;
+        let locate = |election: &Election| -> Destination<Infallible> {
+            election.leader.clone().map_or(Destination::Unknown, Destination::Remote)
+        };
+        let (own, election) = (&self.own_address, self.election.clone());
+        match self.proxy.forward_to_leader(own, request, election, locate, LEADER_WAIT).await {
+            Forwarded::Answered(response) => Ok(response),
+            Forwarded::NoLeader => Err(self.no_leader()),
+            Forwarded::Failed(error) => Err(error),
         }
     }
 
@@ -107,12 +89,7 @@ impl LeaderClient {
 
     /// Waits until the leader is another one than `known`.
     pub async fn wait_until_replaced(&self, known: Option<&Leader>) {
-        let mut election = self.election.clone();
-        let is_closed =
-            election.wait_for(|election| election.leader.as_ref() != known).await.is_err();
-        if is_closed {
-            std::future::pending().await
-        }
+        until(&mut self.election.clone(), |election| election.leader.as_ref() != known).await;
     }
 
     fn no_leader(&self) -> ApiError {

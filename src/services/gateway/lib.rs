@@ -5,7 +5,7 @@
 //! that the client has reached must check the client's access.
 //!
 //! A new route of the scheduler below `/mesoform/` needs no change here: masters relay all paths that they do not
-//! serve themselves. A new view of the master gets its types and its path in [`views`].
+//! serve themselves.
 
 mod agent_directory;
 mod agent_relay;
@@ -13,19 +13,21 @@ mod changes;
 pub mod client;
 mod election;
 mod error;
+mod forwarding;
 mod gateway;
 mod health;
 mod leader_client;
+pub mod paging;
 mod proxy;
 mod routes;
 #[cfg(test)]
 mod tests;
 mod usage;
-pub mod views;
 
 pub use agent_directory::AgentDirectory;
-pub use changes::{MASTER_CHANGES, SCHEDULER_CHANGES, Topic, report_changes};
+pub use changes::{MASTER_CHANGES, SCHEDULER_CHANGES, report_changes};
 pub use election::{Election, Elections, Leader};
 pub use error::{ApiError, GatewayError};
+pub use forwarding::{Destination, Forwarded};
 pub use gateway::Gateway;
 pub use proxy::{Proxy, ProxyRequest};

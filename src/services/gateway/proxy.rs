@@ -31,6 +31,8 @@ const HOP_BY_HOP: [&str; 7] = [
 /// Timeout for the leader's response headers. The leader's own timeout for the key-value store is
 /// shorter.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(45);
+/// Interval of the pings of HTTP/2, which detect that a leader hangs while it sends a response.
+const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(10);
 /// Timeout for a ping. The leader answers pings within milliseconds, even under load.
 const PING_TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -94,7 +96,10 @@ impl Proxy {
     /// # Errors
     /// The HTTP client cannot be created.
     pub fn new(role: Role, tls: &rustls::ClientConfig) -> Result<Self, reqwest::Error> {
-        Ok(Self { client: client::builder(tls).build()?, role, outage: Arc::default() })
+        let client = mesoform_client::builder(tls, client::CONNECT_TIMEOUT)
+            .http2_keep_alive_interval(KEEP_ALIVE_INTERVAL)
+            .http2_keep_alive_timeout(client::CONNECT_TIMEOUT);
+        Ok(Self { client: client.build()?, role, outage: Arc::default() })
     }
 
     pub(crate) fn client(&self) -> &reqwest::Client {
@@ -117,7 +122,7 @@ impl Proxy {
     /// # Errors
     /// The leader could not be reached, did not answer a read, does not lead in its term, or has sent the request back to
     /// `own_address`. Nothing was changed, so the request may be sent to the next leader.
-    pub async fn forward(
+    pub(crate) async fn forward(
         &self,
         own_address: &str,
         leader: &Leader,
@@ -131,7 +136,7 @@ impl Proxy {
     }
 
     /// The response to a change whose leader was replaced before it answered.
-    pub fn unknown_outcome(&self, leader: &Leader) -> Response {
+    pub(crate) fn unknown_outcome(&self, leader: &Leader) -> Response {
         self.error(StatusCode::BAD_GATEWAY, leader, UNKNOWN_OUTCOME).into_response()
     }
 

@@ -4,7 +4,6 @@ use crate::error::ApiError;
 use crate::gateway::Gateway;
 use crate::leader_client::LeaderClient;
 use crate::proxy::ProxyRequest;
-use crate::views::{AGENT, AGENTS, FRAMEWORKS, TASK, TASKS};
 use crate::{agent_relay, health, usage};
 use axum::body::to_bytes;
 use axum::extract::{Path, RawQuery, Request, State};
@@ -13,9 +12,12 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use axum::{Json, Router};
 use http::{HeaderValue, StatusCode, header};
+use mesoform_api::Route as _;
+use mesoform_api::routes::ListReservations;
+use mesoform_api::routes::{ListAgents, ListFrameworks, ListTasks, ShowAgent, ShowTask};
+use mesoform_api::routes::{ListUsage, ShowHealth, WatchChanges};
 use mesoform_http::Caller;
 use mesoform_identity::Role;
-use mesoform_mesos::ReservationList;
 use mesoform_ui::StartPage;
 use std::sync::Arc;
 
@@ -29,7 +31,14 @@ impl Gateway {
     /// The routes to merge with a scheduler's API.
     pub fn scheduler_routes(self: &Arc<Self>) -> Router {
         let mut views = Router::new();
-        for path in [AGENTS, AGENT, TASKS, TASK, FRAMEWORKS, ReservationList::PATH] {
+        for path in [
+            ListAgents::PATH,
+            ShowAgent::PATH,
+            ListTasks::PATH,
+            ShowTask::PATH,
+            ListFrameworks::PATH,
+            ListReservations::PATH,
+        ] {
             views = views.route(path, get(relay_to_master));
         }
         let routes = self.common_routes().merge(views.with_state(self.clone()));
@@ -58,12 +67,13 @@ impl Gateway {
 
     fn common_routes(self: &Arc<Self>) -> Router {
         let mut router = Router::new()
-            .route("/mesoform/changes", get(show_changes))
-            .route("/mesoform/health", get(show_health))
-            .route("/mesoform/usage", get(show_usage));
-        for path in agent_relay::PATHS {
+            .route(WatchChanges::PATH, get(show_changes))
+            .route(ShowHealth::PATH, get(show_health))
+            .route(ListUsage::PATH, get(show_usage));
+        for route in agent_relay::ROUTES {
+            let path = route.strip_prefix(ShowAgent::PATH).unwrap_or_default();
             let relay = move |gateway, id, query| relay_to_agent(gateway, id, query, path);
-            router = router.route(&format!("{AGENT}{path}"), get(relay));
+            router = router.route(route, get(relay));
         }
         router.with_state(self.clone())
     }

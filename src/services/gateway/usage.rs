@@ -4,9 +4,11 @@ use crate::agent_relay::STATISTICS;
 use crate::client::get_json;
 use crate::error::ApiError;
 use crate::gateway::Gateway;
-use crate::views::{Page, TaskRow};
 use futures::{StreamExt as _, stream};
-use serde::{Deserialize, Serialize};
+use mesoform_api::Page;
+use mesoform_api::cluster::{AgentError, TaskUsage, UsageList};
+use mesoform_api::tasks::TaskRow;
+use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::{Instant, timeout_at};
@@ -17,35 +19,6 @@ const CONCURRENCY: usize = 32;
 const AGENT_TIMEOUT: Duration = Duration::from_secs(2);
 /// Time limit for all agents together.
 const TOTAL_TIMEOUT: Duration = Duration::from_secs(5);
-
-#[derive(Debug, Serialize)]
-pub struct Usage {
-    #[serde(flatten)]
-    page: Page<TaskUsage>,
-    /// The agents that could not be read.
-    errors: Vec<AgentError>,
-}
-
-/// Values that the agent does not know are `None`.
-#[derive(Debug, Serialize)]
-struct TaskUsage {
-    id: String,
-    agent_id: String,
-    host: Option<String>,
-    /// When the agent has measured, in seconds since the Unix epoch.
-    timestamp: Option<f64>,
-    /// User and system time since the task has started.
-    cpu_seconds: Option<f64>,
-    cpus_limit: Option<f64>,
-    mem_bytes: Option<u64>,
-    mem_limit_bytes: Option<u64>,
-}
-
-#[derive(Debug, Serialize)]
-struct AgentError {
-    agent_id: String,
-    message: String,
-}
 
 /// An entry of an agent's `/monitor/statistics`.
 #[derive(Debug, Deserialize)]
@@ -67,7 +40,7 @@ struct Statistics {
 }
 
 /// The usage of the running tasks that match `query`, a query string of `/mesoform/tasks`.
-pub async fn collect(gateway: &Gateway, query: Option<&str>) -> Result<Usage, ApiError> {
+pub async fn collect(gateway: &Gateway, query: Option<&str>) -> Result<UsageList, ApiError> {
     let is_fixed = |pair: &str| pair.starts_with("state=") || pair.starts_with("sort=");
     let pairs = query.unwrap_or_default().split('&').filter(|pair| !is_fixed(pair));
     let query = pairs.chain(["state=TASK_RUNNING", "sort=id"]).collect::<Vec<_>>().join("&");
@@ -87,7 +60,7 @@ pub async fn collect(gateway: &Gateway, query: Option<&str>) -> Result<Usage, Ap
         errors.extend(error);
     }
     items.sort_by(|one, other| one.id.cmp(&other.id));
-    Ok(Usage { page: Page { total, offset, items }, errors })
+    Ok(UsageList { page: Page { total, offset, items }, errors })
 }
 
 /// The usage of `tasks`, which run on one agent. An agent is not trusted with the numbers of other agents' tasks.
@@ -115,24 +88,22 @@ async fn read_agent(
         let executor = executors.iter().find(|executor| {
             executor.executor_id == task.id && executor.framework_id == task.framework_id
         });
-        TaskUsage::new(task, executor.map(|executor| executor.statistics).unwrap_or_default())
+        task_usage(task, executor.map(|executor| executor.statistics).unwrap_or_default())
     };
     (tasks.into_iter().map(usage).collect(), error)
 }
 
-impl TaskUsage {
-    fn new(task: TaskRow, statistics: Statistics) -> Self {
-        let cpu_times = statistics.cpus_user_time_secs.zip(statistics.cpus_system_time_secs);
-        Self {
-            id: task.id,
-            agent_id: task.agent_id,
-            host: task.host,
-            timestamp: statistics.timestamp,
-            cpu_seconds: cpu_times.map(|(user, system)| user + system),
-            cpus_limit: statistics.cpus_limit,
-            // Without the page cache, which grows up to the limit in any task that reads files.
-            mem_bytes: statistics.mem_rss_bytes,
-            mem_limit_bytes: statistics.mem_limit_bytes,
-        }
+fn task_usage(task: TaskRow, statistics: Statistics) -> TaskUsage {
+    let cpu_times = statistics.cpus_user_time_secs.zip(statistics.cpus_system_time_secs);
+    TaskUsage {
+        id: task.id,
+        agent_id: task.agent_id,
+        host: task.host,
+        timestamp: statistics.timestamp,
+        cpu_seconds: cpu_times.map(|(user, system)| user + system),
+        cpus_limit: statistics.cpus_limit,
+        // Without the page cache, which grows up to the limit in any task that reads files.
+        mem_bytes: statistics.mem_rss_bytes,
+        mem_limit_bytes: statistics.mem_limit_bytes,
     }
 }

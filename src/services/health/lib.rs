@@ -10,6 +10,6 @@ mod redirect;
 mod tls;
 mod tracker;
 
-pub use probe::Probe;
-pub use tls::unverified_tls;
+pub use http::Page;
+pub use probe::{Probe, read_page};
 pub use tracker::{Change, Timing, Tracker};

@@ -1,3 +1,4 @@
+use crate::http::{self, Page};
 use crate::redirect::ResolvedUrl;
 use mesoform_errors::cause;
 use std::net::SocketAddr;
@@ -94,6 +95,35 @@ impl Probe {
         }
         Err(format!("more than {max_redirects} redirects"))
     }
+}
+
+/// The response to a `GET` request, with at most `max_body` bytes of its body. The caller limits the time.
+///
+/// # Errors
+/// There is no response. The message is for users.
+pub async fn read_page(
+    tls: bool,
+    address: SocketAddr,
+    path: &str,
+    max_body: usize,
+) -> Result<Page, String> {
+    let host = address.ip().to_string();
+    let request = http::request(&host, address.port(), tls, path);
+    let read = async {
+        let stream = TcpStream::connect(address).await?;
+        match tls {
+            true => {
+                http::read_page(
+                    crate::tls::connect(stream, &host, address.ip()).await?,
+                    &request,
+                    max_body,
+                )
+                .await
+            }
+            false => http::read_page(stream, &request, max_body).await,
+        }
+    };
+    read.await.map_err(|error| cause(&error))
 }
 
 /// Tries the addresses in sequence.

@@ -4,6 +4,7 @@ use crate::enrolment::{self, EnrolmentServer, JoinFiles, QuorumTokenStore};
 use crate::leader_lookup::LeaderLookup;
 use crate::leader_loop::LeaderLoop;
 use crate::{MasterError, agents_api, api, internal_api, libmesos, notify, overlay, zookeeper};
+use async_recursion::async_recursion as boxed;
 use axum::Router;
 use mesoform_access::{TokenStore, protect, token_routes, verification_route};
 use mesoform_coordination::Coordination;
@@ -30,6 +31,7 @@ const MAX_AGENT_BODY_BYTES: usize = 64 << 20;
 /// key-value store) has consensus.
 /// # Errors
 /// The identity is unusable or belongs to another cluster, or an address cannot be bound.
+#[boxed]
 pub async fn run(settings: MasterSettings, shutdown: CancellationToken) -> Result<(), MasterError> {
     start(settings, None, shutdown).await
 }

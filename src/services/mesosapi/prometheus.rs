@@ -1,37 +1,38 @@
 use axum::response::{IntoResponse as _, Response};
 use http::header;
+use mesoform_exposition::{CONTENT_TYPE, Exposition};
 use std::collections::BTreeMap;
 
 /// Mesos' metrics in the text format of Prometheus: `master/cpus_used` becomes `mesos_master_cpus_used`.
 pub fn prometheus(metrics: &BTreeMap<String, f64>) -> Response {
-    ([(header::CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")], text(metrics))
-        .into_response()
+    ([(header::CONTENT_TYPE, CONTENT_TYPE)], text(metrics)).into_response()
 }
 
 fn text(metrics: &BTreeMap<String, f64>) -> String {
-    let mut families: BTreeMap<String, BTreeMap<String, f64>> = BTreeMap::new();
+    let mut families: BTreeMap<String, BTreeMap<Option<&str>, f64>> = BTreeMap::new();
     for (name, value) in metrics {
-        let (name, labels) =
-            with_role_as_label(name).unwrap_or_else(|| (name.clone(), String::new()));
+        let (name, role) =
+            without_role(name).map_or((name.clone(), None), |(name, role)| (name, Some(role)));
+        // Names that differ only in such characters are one metric for Prometheus.
         let name = name.replace(|c: char| !c.is_ascii_alphanumeric(), "_");
-        families.entry(name).or_default().insert(labels, *value);
+        families.entry(name).or_default().insert(role, *value);
     }
-    let mut text = String::new();
+    let mut out = Exposition::default();
     for (name, samples) in families {
         // Mesos' snapshot does not tell counters from gauges.
-        text += &format!("# TYPE mesos_{name} untyped\n");
-        text.extend(
-            samples.iter().map(|(labels, value)| format!("mesos_{name}{labels} {value}\n")),
-        );
+        out.metric(&format!("mesos_{name}"), "untyped", "");
+        for (role, value) in samples {
+            out.sample(role.map(|role| ("role", role)).as_slice(), value);
+        }
     }
-    text
+    out.into_text()
 }
 
-fn with_role_as_label(name: &str) -> Option<(String, String)> {
+/// The name of a role's metric without the role, and the role.
+fn without_role(name: &str) -> Option<(String, &str)> {
     let (prefix, rest) = name.split_once("/roles/")?;
     let (role, suffix) = rest.split_at(rest.rfind("/resources/").max(rest.rfind("/shares/"))?);
-    let role = role.replace('\\', "\\\\").replace('"', "\\\"");
-    Some((format!("{prefix}{suffix}"), format!("{{role=\"{role}\"}}")))
+    Some((format!("{prefix}{suffix}"), role))
 }
 
 #[cfg(test)]

@@ -4,7 +4,7 @@ use crate::OverlayError;
 use mesoform_errors::cause;
 use mesoform_identity::{Identity, Role};
 use mesoform_subnets::{CLAIM_PATH, CLAIM_WAIT, Claim, Leases};
-use reqwest::{Client, StatusCode, redirect};
+use reqwest::{Client, StatusCode};
 use std::time::Duration;
 
 /// Time limit for a connection, and interval of the pings that detect a master whose host has failed.
@@ -21,12 +21,8 @@ pub struct Masters {
 impl Masters {
     pub fn new(addresses: &[String], identity: &Identity) -> Result<Self, OverlayError> {
         let tls = identity.client_config_to(&[Role::Master], &[b"h2", b"http/1.1"])?;
-        let client = Client::builder()
-            .tls_backend_preconfigured((*tls).clone())
+        let client = mesoform_client::builder(&tls, CONNECT_TIMEOUT)
             .https_only(true)
-            .no_proxy()
-            .redirect(redirect::Policy::none())
-            .connect_timeout(CONNECT_TIMEOUT)
             .http2_keep_alive_interval(CONNECT_TIMEOUT)
             .http2_keep_alive_timeout(CONNECT_TIMEOUT)
             .timeout(CLAIM_WAIT + RESPONSE_TIMEOUT)

@@ -5,6 +5,7 @@ use crate::masters::{ClaimError, Masters};
 use crate::network::Network;
 use crate::topology::Topology;
 use crate::underlay::{Underlay, own_address};
+use async_recursion::async_recursion as boxed;
 use mesoform_identity::{Identity, Role};
 use mesoform_notify::Notifier;
 use mesoform_settings::OverlaySettings;
@@ -30,6 +31,7 @@ const RELEASE_TIMEOUT: Duration = Duration::from_secs(5);
 ///
 /// # Errors
 /// The settings or the certificate are unusable.
+#[boxed]
 pub async fn run(settings: OverlaySettings, shutdown: CancellationToken) -> Result<()> {
     let notifier = Notifier::default();
     let result = shutdown.run_until_cancelled(serve(&settings, notifier.clone())).await;
@@ -41,6 +43,7 @@ pub async fn run(settings: OverlaySettings, shutdown: CancellationToken) -> Resu
 ///
 /// # Errors
 /// The kernel or a firewall refuses.
+#[boxed]
 pub async fn tear_down(settings: OverlaySettings) -> Result<()> {
     withdraw(&settings.network_file)?;
     Network::connect()?.remove().await?;

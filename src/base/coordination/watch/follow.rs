@@ -5,11 +5,11 @@ use crate::keys::prefix_end;
 use crate::list::{MAX_RESPONSE_BYTES, position_of, range};
 use crate::pool::{Pool, VoterConnection};
 use crate::{Position, Result};
+use mesoform_backoff::Backoff;
 use mesoform_etcd::client::WatchClient;
 use mesoform_etcd::pb::watch_request::RequestUnion;
 use mesoform_etcd::pb::{RangeRequest, WatchRequest, WatchResponse};
 use std::sync::Arc;
-use std::time::Duration;
 use tokio::sync::mpsc::{Sender, channel};
 use tokio::time::{sleep, timeout};
 use tokio_stream::wrappers::ReceiverStream;
@@ -18,9 +18,7 @@ use tonic::{Request, Status, Streaming, metadata::MetadataValue};
 
 /// Maximum number of events that are queued for a slow reader.
 const QUEUE_CAPACITY: usize = 256;
-/// Delay before a retry. Doubles with each consecutive failure, up to [`MAX_BACKOFF`].
-const INITIAL_BACKOFF: Duration = Duration::from_millis(20);
-const MAX_BACKOFF: Duration = Duration::from_secs(1);
+const BACKOFF: Backoff = Backoff::from_millis(20, 1000);
 
 /// See [`crate::Coordination::watch`].
 pub(crate) fn watch(
@@ -49,20 +47,19 @@ fn spawn(pool: Arc<Pool>, cursor: Cursor) -> ReceiverStream<WatchEvent> {
 /// Runs the watch until it ends. After a failure, continues at the next voter (server of the
 /// key-value store).
 async fn watch_any_voter(pool: &Pool, mut cursor: Cursor, events: Sender<WatchEvent>) {
-    let mut backoff = INITIAL_BACKOFF;
+    let mut backoff = BACKOFF;
     loop {
         let connection = pool.connection();
         match read_events(pool, &connection, &mut cursor, &events).await {
             StreamEnd::Complete => return,
             StreamEnd::Interrupted(cause) => {
-                backoff = INITIAL_BACKOFF;
+                backoff.reset();
                 pool.switch_voter(&connection, &cause);
             }
             StreamEnd::Failed(cause) => pool.switch_voter(&connection, &cause),
-            StreamEnd::VoterSwitched => backoff = INITIAL_BACKOFF,
+            StreamEnd::VoterSwitched => backoff.reset(),
         }
-        sleep(backoff).await;
-        backoff = (backoff * 2).min(MAX_BACKOFF);
+        sleep(backoff.next_pause()).await;
     }
 }
 

@@ -1,9 +1,12 @@
 //! The routes that one app asks for. The labels `HAPROXY_*` are those of marathon-lb.
 
-use super::labels::{Labels, is_host_name, items, parse_flag, parse_network};
+use super::labels::{Labels, is_host_name, items, parse_network};
 use super::{AppRoutes, Balance, HttpRoute, PortRoutes, RouteOptions, ServicePort};
 use crate::names::app_label;
 use crate::{App, Port, traffic};
+use mesoform_api::labels::{
+    EXPOSE, Flag, Kind as _, Label, MAX_BODY_MB, Parse as _, Positive, TIMEOUT_SECONDS,
+};
 use mesoform_settings::RouteSettings;
 use std::time::Duration;
 
@@ -13,7 +16,7 @@ const MAX_ITEMS: usize = 100;
 
 pub(super) fn routes(settings: &RouteSettings, app: &App) -> AppRoutes {
     let mut labels = Labels::new(&app.labels);
-    if labels.parse_restriction("MESOFORM_EXPOSE", FLAG, parse_flag) == Some(false) {
+    if labels.parse_restriction(EXPOSE.name, FLAG, |it| Flag.parse(it)) == Some(false) {
         return AppRoutes::default();
     }
     let group = labels.get("HAPROXY_GROUP");
@@ -37,11 +40,12 @@ pub(super) fn routes(settings: &RouteSettings, app: &App) -> AppRoutes {
 
 /// The options that apply to all ports of an app.
 fn limits(labels: &mut Labels) -> RouteOptions {
-    let positive = |text: &str| text.parse::<u32>().ok().filter(|n| *n > 0).map(u64::from);
-    let mut number = |name| labels.parse(name, "a positive whole number", positive);
+    let mut number = |label: Label<Positive>| {
+        labels.parse(label.name, &label.kind.expected(), |it| label.kind.parse(it))
+    };
     RouteOptions {
-        max_body: number("MESOFORM_MAX_BODY_MB").map(|mib| mib << 20),
-        timeout: number("MESOFORM_TIMEOUT_SECONDS").map(Duration::from_secs),
+        max_body: number(MAX_BODY_MB).map(|mib| mib << 20),
+        timeout: number(TIMEOUT_SECONDS).map(Duration::from_secs),
         ..RouteOptions::default()
     }
 }
@@ -61,7 +65,8 @@ impl PortReader<'_, '_> {
         limits: RouteOptions,
     ) -> Option<PortRoutes> {
         let group = self.labels.get(&self.name("GROUP")).or(app_group);
-        let enabled = self.labels.parse_restriction(&self.name("ENABLED"), FLAG, parse_flag);
+        let enabled =
+            self.labels.parse_restriction(&self.name("ENABLED"), FLAG, |it| Flag.parse(it));
         if enabled == Some(false) || !self.serves(group) {
             self.labels.skip_port(self.index);
             return None;
@@ -188,7 +193,7 @@ impl PortReader<'_, '_> {
     }
 
     fn http_flag(&mut self, suffix: &str, applies: bool) -> bool {
-        let is_set = self.labels.parse(&self.name(suffix), FLAG, parse_flag) == Some(true);
+        let is_set = self.labels.parse(&self.name(suffix), FLAG, |it| Flag.parse(it)) == Some(true);
         if is_set && !applies {
             self.report_if_set(suffix, &format!("the port has no {}", self.name("VHOST")));
         }

@@ -1,6 +1,7 @@
 //! Reads an app's labels, and finds those that nothing has read.
 
 use ipnet::IpNet;
+use mesoform_api::labels::{EXPOSE, Flag, Parse as _};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
@@ -35,7 +36,7 @@ impl<'a> Labels<'a> {
         &mut self,
         name: &str,
         expected: &str,
-        parse: fn(&str) -> Option<T>,
+        parse: impl Fn(&str) -> Option<T>,
     ) -> Option<T> {
         let value = self.get(name)?;
         let parsed = parse(value);
@@ -50,7 +51,7 @@ impl<'a> Labels<'a> {
         &mut self,
         name: &str,
         expected: &str,
-        parse: fn(&str) -> Option<T>,
+        parse: impl Fn(&str) -> Option<T>,
     ) -> Option<T> {
         let value = self.get(name)?;
         let parsed = parse(value);
@@ -99,24 +100,16 @@ impl<'a> Labels<'a> {
 }
 
 fn is_misspelt_expose(upper_name: &str) -> bool {
-    upper_name.replace(['.', '-'], "_").starts_with("MESOFORM_EXPOSE")
+    upper_name.replace(['.', '-'], "_").starts_with(EXPOSE.name)
 }
 
 fn restricts_access(upper_name: &str, value: &str) -> bool {
     let is_keyword = |word: &str| RESTRICTING_KEYWORDS.contains(&word);
     is_misspelt_expose(upper_name)
         || upper_name == "HAPROXY_GROUP"
-        || (upper_name.ends_with("_ENABLED") && parse_flag(value.trim()) != Some(true))
+        || (upper_name.ends_with("_ENABLED") && Flag.parse(value.trim()) != Some(true))
         || RESTRICTING_NAMES.iter().any(|word| upper_name.contains(word))
         || value.split_whitespace().any(is_keyword)
-}
-
-pub(super) fn parse_flag(text: &str) -> Option<bool> {
-    match text.to_ascii_lowercase().as_str() {
-        "true" | "t" | "yes" | "y" | "on" | "1" => Some(true),
-        "false" | "f" | "no" | "n" | "off" | "0" => Some(false),
-        _ => None,
-    }
 }
 
 /// The items of a list with commas or blanks between them.

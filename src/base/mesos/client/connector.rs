@@ -8,7 +8,6 @@ use bytes::Bytes;
 use mesoform_errors::cause;
 use reqwest::header::{ACCEPT, CONTENT_TYPE, LOCATION};
 use reqwest::{Client, Response};
-use std::time::Duration;
 use url::Url;
 
 /// Protects against redirect loops.
@@ -112,12 +111,7 @@ fn http_client(options: &ClientOptions) -> Result<Client, ClientError> {
         Some(tls) => rustls::ClientConfig::clone(tls),
         None => empty_tls_config()?,
     };
-    Client::builder()
-        .no_proxy()
-        .redirect(reqwest::redirect::Policy::none())
-        .connect_timeout(CONNECT_TIMEOUT)
-        .tcp_keepalive(Duration::from_secs(15))
-        .tls_backend_preconfigured(tls)
+    mesoform_client::builder(&tls, CONNECT_TIMEOUT)
         .build()
         .map_err(|e| ClientError::Setup { cause: cause(&e) })
 }

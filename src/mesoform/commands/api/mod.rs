@@ -28,6 +28,7 @@ use axum::body::{Body, Bytes, to_bytes};
 use axum::http::{HeaderValue, Method, Request, Response, StatusCode, header};
 use connector::Connector;
 use hyper_util::rt::TokioIo;
+use mesoform_api::{Call, Route};
 use mesoform_cluster::RunError;
 use mesoform_transport::ByteStream;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
@@ -74,6 +75,20 @@ impl ApiClient {
         &self.0.cluster.options
     }
 
+    /// Calls one of mesoform's own routes. A change is sent at most once.
+    ///
+    /// # Errors
+    /// Same as [`Self::get`].
+    pub async fn ask<R>(&self, call: Call<R>) -> anyhow::Result<R::Response>
+    where
+        R: Route<Response: DeserializeOwned>,
+    {
+        match call.method == Method::GET {
+            true => self.get(&call.target).await,
+            false => self.call(call.method, &call.target, call.body.as_ref()).await,
+        }
+    }
+
     /// Reads JSON.
     ///
     /// # Errors
@@ -82,9 +97,13 @@ impl ApiClient {
         read_json(self.open(path).await?).await
     }
 
-    /// Same as [`Self::get`], for a `POST` that changes nothing.
-    pub async fn query<T: DeserializeOwned>(&self, path: &str, body: &Value) -> anyhow::Result<T> {
-        let build = || json_request(Method::POST, path, Some(body));
+    /// Asks what `call` would change.
+    pub async fn dry_run<R>(&self, call: Call<R>) -> anyhow::Result<R::Response>
+    where
+        R: Route<Response: DeserializeOwned>,
+    {
+        let Call { method, target, body, .. } = call.with("dryRun", true);
+        let build = || json_request(method.clone(), &target, body.as_ref());
         read_json(self.read(build, RESPONSE_TIMEOUT).await?).await
     }
 

@@ -2,45 +2,17 @@
 
 use super::lookup::{absolute, find_app};
 use super::session::{Session, print_event};
-use super::status::{Scaling, field};
+use super::status::field;
 use crate::cli::AutoscaleArgs;
-use crate::commands::api::query_value;
 use crate::exit::Exit;
 use crate::render::{self, Table, count, one_line};
 use anyhow::bail;
-use axum::http::Method;
-use serde::{Deserialize, Serialize};
-use serde_json::json;
+use mesoform_api::Route as _;
+use mesoform_api::routes::{PauseScaling, PutDemand, ShowScaling};
+use mesoform_api::scaling::{Demand, Pause, Sample, Scaling, ScalingDecision, ScalingDetails};
 
 const BARS: [char; 8] = ['▁', '▂', '▃', '▄', '▅', '▆', '▇', '█'];
 const CHART_WIDTH: usize = 50;
-
-/// The answer of `/mesoform/scaling/APP`.
-#[derive(Deserialize, Serialize)]
-struct Details {
-    id: String,
-    instances: usize,
-    #[serde(flatten)]
-    scaling: Scaling,
-    decisions: Vec<Decision>,
-    samples: Vec<Sample>,
-}
-
-#[derive(Deserialize, Serialize)]
-struct Decision {
-    time: String,
-    from: u32,
-    to: u32,
-    reason: String,
-}
-
-#[derive(Deserialize, Serialize)]
-struct Sample {
-    time: String,
-    demand: Option<f64>,
-    wanted: u32,
-    running: u32,
-}
 
 pub async fn run(session: &Session, args: &AutoscaleArgs) -> anyhow::Result<Exit> {
     if let Some(demand) = args.demand {
@@ -55,10 +27,9 @@ pub async fn run(session: &Session, args: &AutoscaleArgs) -> anyhow::Result<Exit
             app.id
         );
     }
-    let path = format!("/mesoform/scaling{}", app.id);
-    let details: Details = match args.pause || args.resume {
-        true => client.call(Method::PATCH, &path, Some(&json!({ "paused": args.pause }))).await?,
-        false => client.get(&path).await?,
+    let details = match args.pause || args.resume {
+        true => client.ask(PauseScaling.at(&[&app.id]).body(&Pause { paused: args.pause })).await?,
+        false => client.ask(ShowScaling.at(&[&app.id])).await?,
     };
     if session.is_json() {
         print_event("scaling", &details);
@@ -66,11 +37,11 @@ pub async fn run(session: &Session, args: &AutoscaleArgs) -> anyhow::Result<Exit
     }
     let title = format!("{} wants {}", details.id, count(details.instances, "instance"));
     let mut text =
-        format!("{}\n{}", session.style.good(&one_line(&title)), details.scaling.fields());
+        format!("{}\n{}", session.style.good(&one_line(&title)), fields(&details.scaling));
     if !args.pause && !args.resume {
         text += &history(&details);
     }
-    if let Some((label, remark)) = details.scaling.remark() {
+    if let Some((label, remark)) = remark(&details.scaling) {
         text += &format!("{} {}\n", session.style.bad(label), one_line(remark));
     }
     render::print_result(&text)?;
@@ -79,37 +50,31 @@ pub async fn run(session: &Session, args: &AutoscaleArgs) -> anyhow::Result<Exit
 
 /// Reads nothing else, since a token may allow only this request.
 async fn push(session: &Session, id: &str, demand: f64) -> anyhow::Result<Exit> {
-    #[derive(Deserialize, Serialize)]
-    struct Pushed {
-        instances: usize,
-        paused: bool,
-    }
-    let is_plain = |c: char| c.is_ascii_alphanumeric() || "/.-".contains(c);
-    let app =
-        if id.chars().all(is_plain) { id.to_owned() } else { format!("/{}", query_value(id)) };
-    let (path, body) = (format!("/mesoform/demand{app}"), json!(demand));
-    let pushed: Pushed = session.client.call(Method::PUT, &path, Some(&body)).await?;
+    let pushed = session.client.ask(PutDemand.at(&[id]).body(&Demand::Number(demand))).await?;
     if session.is_json() {
         print_event("demand", &pushed);
     } else {
         let pause = if pushed.paused { "; autoscaling is paused" } else { "" };
-        let text = format!("{id} wants {}{pause}", count(pushed.instances, "instance"));
+        let text = format!(
+            "{id} wants {}{pause}",
+            count(pushed.instances.unwrap_or(0) as usize, "instance")
+        );
         render::print_result(&(one_line(&text) + "\n"))?;
     }
     Ok(Exit::Success)
 }
 
-fn history(Details { samples, decisions, .. }: &Details) -> String {
+fn history(ScalingDetails { samples, decisions, .. }: &ScalingDetails) -> String {
     let charts = field("demand", &chart(samples, |sample| sample.demand))
         + &field("running", &chart(samples, |sample| Some(sample.running.into())));
     let mut text = match samples.first() {
-        Some(first) => format!("\nsince {}\n{charts}", one_line(&first.time)),
+        Some(first) => format!("\nsince {}\n{charts}", first.time),
         None => String::new(),
     };
     if !decisions.is_empty() {
         let mut table = Table::new(&["TIME", "INSTANCES", "REASON"]);
-        for Decision { time, from, to, reason } in decisions {
-            table.row(vec![time.clone(), format!("{from} → {to}"), reason.clone()]);
+        for ScalingDecision { time, from, to, reason } in decisions {
+            table.row(vec![time.to_string(), format!("{from} → {to}"), reason.clone()]);
         }
         text += &format!("\n{}", table.text(render::width()));
     }
@@ -132,34 +97,32 @@ fn rounded(value: f64) -> f64 {
     (value * 100.0).round() / 100.0
 }
 
-impl Scaling {
-    pub fn fields(&self) -> String {
-        let Self { min, unit, .. } = self;
-        let amount = |value: f64| format!("{} {unit}", rounded(value)).trim_end().to_owned();
-        let rule = self.metric.as_ref().zip(self.max).map(|(metric, max)| match self.target {
-            Some(target) => {
-                format!("{min} to {max} instances, each for {} ({metric})", amount(target))
-            }
-            None => format!("fills free resources with {min} to {max} instances"),
-        });
-        let fall = self.falls_in_seconds.map(|seconds| format!("; instances stop in {seconds} s"));
-        let demand = self.demand.map(|demand| amount(demand) + &fall.unwrap_or_default());
-        let priority = match self.priority {
-            priority if self.preemptible => format!("{priority}; makes room, down to {min}"),
-            0 => String::new(),
-            priority => priority.to_string(),
-        };
-        field("autoscaling", &rule.unwrap_or_default())
-            + &field("demand", &demand.unwrap_or_default())
-            + &field("priority", &priority)
-    }
-
-    /// Why the number of instances does not follow the demand, with a label.
-    pub fn remark(&self) -> Option<(&'static str, &str)> {
-        match self.paused {
-            true => Some(("paused:", "autoscaling waits for `mesoform app autoscale ID --resume`")),
-            false => self.problem.as_deref().map(|problem| ("metric:", problem)),
+pub fn fields(scaling: &Scaling) -> String {
+    let Scaling { min, unit, .. } = scaling;
+    let amount = |value: f64| format!("{} {unit}", rounded(value)).trim_end().to_owned();
+    let rule = scaling.metric.as_ref().zip(scaling.max).map(|(metric, max)| match scaling.target {
+        Some(target) => {
+            format!("{min} to {max} instances, each for {} ({metric})", amount(target))
         }
+        None => format!("fills free resources with {min} to {max} instances"),
+    });
+    let fall = scaling.falls_in_seconds.map(|seconds| format!("; instances stop in {seconds} s"));
+    let demand = scaling.demand.map(|demand| amount(demand) + &fall.unwrap_or_default());
+    let priority = match scaling.priority {
+        priority if scaling.preemptible => format!("{priority}; makes room, down to {min}"),
+        0 => String::new(),
+        priority => priority.to_string(),
+    };
+    field("autoscaling", &rule.unwrap_or_default())
+        + &field("demand", &demand.unwrap_or_default())
+        + &field("priority", &priority)
+}
+
+/// Why the number of instances does not follow the demand, with a label.
+pub fn remark(scaling: &Scaling) -> Option<(&'static str, &str)> {
+    match scaling.paused {
+        true => Some(("paused:", "autoscaling waits for `mesoform app autoscale ID --resume`")),
+        false => scaling.problem.as_deref().map(|problem| ("metric:", problem)),
     }
 }
 
@@ -169,7 +132,7 @@ mod tests {
 
     #[test]
     fn charts_show_peaks_and_gaps() {
-        let sample = |demand| Sample { time: String::new(), demand, wanted: 0, running: 0 };
+        let sample = |demand| Sample { demand, ..Sample::default() };
         let samples = [Some(0.0), Some(1.0), None, Some(70.0), Some(35.0)].map(sample);
         assert_eq!(chart(&samples, |sample| sample.demand), "▁▂ █▅  up to 70");
         assert_eq!(chart(&samples, |_| Some(0.0)), "▁▁▁▁▁  up to 0");

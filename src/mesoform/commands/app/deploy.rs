@@ -1,7 +1,7 @@
 //! `mesoform app deploy`.
 
 use super::definitions::{self, Definition, Files, Mistake};
-use super::plan::{Action, Plan};
+use super::plan;
 use super::session::{Session, print_event, print_warning};
 use super::wait;
 use crate::cli::{ChangeOptions, DeployArgs, OutputFormat, OutputOptions};
@@ -10,7 +10,9 @@ use crate::commands::confirm::{Confirmation, confirm, confirm_on_terminal};
 use crate::exit::Exit;
 use crate::render::{self, count, one_line};
 use anyhow::{anyhow, bail};
-use axum::http::Method;
+use mesoform_api::Route as _;
+use mesoform_api::deploy::{Action, DeployPlan};
+use mesoform_api::routes::Deploy;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::io::IsTerminal as _;
@@ -63,7 +65,7 @@ pub async fn apply(
     let plan = dry_run(session, definitions).await?.map_err(|all| report(session.output, all))?;
     match session.is_json() {
         true => plan.apps.iter().for_each(|app| print_event("change", app)),
-        false => render::print_result(&plan.text(session.style, mode.check))?,
+        false => render::print_result(&plan::text(&plan, session.style, mode.check))?,
     }
     let is_locked = !plan.locked_by.is_empty() && !mode.change.force;
     if mode.check {
@@ -87,19 +89,19 @@ pub async fn apply(
     {
         bail!("not confirmed; nothing was changed");
     }
-    let path = format!("/mesoform/deploy?force={}", mode.change.force || is_locked);
+    let call = Deploy.call().with("force", mode.change.force || is_locked);
     let plan = match plan.changes() {
         0 if plan.retried.is_empty() => plan,
-        _ => session.change(Method::POST, &path, Some(&body(definitions))).await?,
+        _ => session.change(call.body(&body(definitions))).await?,
     };
     for app in plan.retried.iter().filter(|_| !session.is_json()) {
         render::print_result(&format!("{}: its tasks have failed; trying again\n", one_line(app)))?;
     }
-    wait::finish(session, plan.deployment_id.as_deref(), &plan.goals(), mode.change).await
+    wait::finish(session, plan.deployment_id.as_deref(), &plan::goals(&plan), mode.change).await
 }
 
 /// Refuses a change of locked apps, unless it corrects a failing one and the user confirms that.
-async fn confirm_correction(session: &Session, plan: &Plan) -> anyhow::Result<()> {
+async fn confirm_correction(session: &Session, plan: &DeployPlan) -> anyhow::Result<()> {
     let blockers = session.blockers(&plan.locked_by).await;
     let is_changed =
         |id: &str| plan.apps.iter().any(|app| app.id == id && app.action != Action::None);
@@ -117,7 +119,7 @@ async fn confirm_correction(session: &Session, plan: &Plan) -> anyhow::Result<()
     Ok(())
 }
 
-fn finish_check(session: &Session, plan: &Plan) -> anyhow::Result<Exit> {
+fn finish_check(session: &Session, plan: &DeployPlan) -> anyhow::Result<Exit> {
     let (changed, fits) = (plan.changes(), plan.fits());
     if session.is_json() {
         print_event("summary", json!({ "check": true, "changed": changed, "fits": fits }));
@@ -136,9 +138,8 @@ pub fn body(definitions: &[Definition]) -> Value {
 async fn dry_run(
     session: &Session,
     definitions: &[Definition],
-) -> anyhow::Result<Result<Plan, Vec<Mistake>>> {
-    let body = body(definitions);
-    match session.client.query::<Plan>("/mesoform/deploy?dryRun=true", &body).await {
+) -> anyhow::Result<Result<DeployPlan, Vec<Mistake>>> {
+    match session.client.dry_run(Deploy.call().body(&body(definitions))).await {
         Ok(plan) => {
             // The plan shows those about volumes beside their apps.
             let mut warnings = plan.warnings.clone();

@@ -7,13 +7,13 @@ use crate::commands::api::Stream;
 use crate::exit::{CommandError, Exit};
 use crate::render::one_line;
 use anyhow::{Context as _, bail};
+use mesoform_api::routes::Exec;
 use mesoform_streams::exec::{
-    CHUNK_SIZE, Frame, FrameReader, INPUT_WINDOW, Message, PATH, PROTOCOL, SESSION_FAILED,
-    WindowSize, write_frames,
+    CHUNK_SIZE, Frame, FrameReader, INPUT_WINDOW, Message, PROTOCOL, SESSION_FAILED, WindowSize,
+    write_frames,
 };
 use nix::sys::signal::Signal;
 use nix::sys::termios::{SetArg, Termios, cfmakeraw, tcgetattr, tcsetattr};
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use std::future::pending;
 use std::io::{self, IsTerminal as _, Write as _};
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
@@ -21,8 +21,6 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::{Semaphore, mpsc};
 
 const DEFAULT_COMMAND: [&str; 3] = ["sh", "-c", "command -v bash >/dev/null && exec bash; exec sh"];
-/// Few characters are escaped, so that the command is readable in the audit log.
-const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'/').remove(b'_');
 /// The signals that end this process, after it has restored the terminal.
 const STOP_SIGNALS: [Signal; 4] =
     [Signal::SIGINT, Signal::SIGTERM, Signal::SIGHUP, Signal::SIGQUIT];
@@ -57,19 +55,17 @@ pub async fn run(session: &Session, args: &ExecArgs) -> anyhow::Result<Exit> {
 }
 
 fn path(args: &ExecArgs, has_terminal: bool) -> String {
-    let parameter =
-        |name: &str, value: &str| format!("&{name}={}", utf8_percent_encode(value, ESCAPED));
-    let mut path = format!("{PATH}?{}", target(&args.id, args.container.as_deref()));
-    match args.command.is_empty() {
-        true => path.extend(DEFAULT_COMMAND.map(|argument| parameter("command", argument))),
-        false => path.extend(args.command.iter().map(|argument| parameter("command", argument))),
-    }
+    let mut call = target(Exec, &args.id, args.container.as_deref());
+    call = match args.command.is_empty() {
+        true => call.with_each("command", DEFAULT_COMMAND),
+        false => call.with_each("command", &args.command),
+    };
     if has_terminal {
         let WindowSize { rows, columns } = window_size();
-        path += &parameter("term", &std::env::var("TERM").unwrap_or_else(|_| "xterm".to_owned()));
-        path += &format!("&rows={rows}&columns={columns}");
+        let term = std::env::var("TERM").unwrap_or_else(|_| "xterm".to_owned());
+        call = call.with("term", term).with("rows", rows).with("columns", columns);
     }
-    path
+    call.target
 }
 
 async fn relay(connection: Stream, has_terminal: bool) -> Ending {

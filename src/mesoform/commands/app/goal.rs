@@ -1,6 +1,6 @@
 //! Decides whether an app has reached the goal of a change. No IO.
 
-use super::status::AppStatus;
+use mesoform_api::apps::{AppStatus, ProblemKind};
 
 /// How long instances without health checks must run. Their deployment ends as soon as they have
 /// started, also if they fail a moment later.
@@ -61,14 +61,14 @@ impl Goal {
         let is_ready = is_deployed && is_stable && app.ready >= app.required.unwrap_or(app.wanted);
         // During a deployment, a problem that does not block it is one of the old instances.
         let problem = app.problem.as_ref().filter(|it| it.deployment.is_some() || is_deployed);
-        let is_final = |kind: &str| match kind {
-            "crashing" => true,
-            "unhealthy" => !is_ready,
+        let is_final = |kind| match kind {
+            ProblemKind::Crashing => true,
+            ProblemKind::Unhealthy => !is_ready,
             // Instances that are stopping will free their resources.
-            "waiting" => app.stopping == 0 && (!is_ready || app.ready == 0),
+            ProblemKind::Waiting => app.stopping == 0 && (!is_ready || app.ready == 0),
             _ => false,
         };
-        match problem.filter(|problem| is_final(&problem.kind)) {
+        match problem.filter(|problem| is_final(problem.kind)) {
             Some(problem) => Verdict::Failed(problem.cause.clone()),
             None if is_ready => Verdict::Reached,
             None => Verdict::Pending,
@@ -79,7 +79,7 @@ impl Goal {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::commands::app::status::Instance;
+    use mesoform_api::apps::InstanceStatus;
     use serde_json::{Value, json};
 
     fn verdict(goal: &Goal, fields: Value) -> Verdict {
@@ -96,7 +96,7 @@ mod tests {
             json!({ "ready": 0, "deployment": "d", "problem": problem, "stopping": stopping })
         };
         let unchecked = |seconds: f64, unconfirmed| {
-            let instance = Instance { seconds, unconfirmed, ..Default::default() };
+            let instance = InstanceStatus { seconds, unconfirmed, ..Default::default() };
             json!({ "healthy": null, "instances": [instance] })
         };
         for (fields, expected) in [

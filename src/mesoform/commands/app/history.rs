@@ -1,39 +1,23 @@
 //! The stored versions of an app.
 
-use crate::commands::api::{ApiClient, query_value};
-use serde::{Deserialize, Serialize};
+use crate::commands::api::ApiClient;
+use mesoform_api::Route as _;
+use mesoform_api::apps::{Version, VersionList, VersionOutcome as Outcome};
+use mesoform_api::routes::{ListVersions, ShowVersion};
+use serde::Serialize;
 use serde_json::Value;
 
-/// Both lists begin with the current version.
-#[derive(Deserialize, Serialize)]
-pub struct History {
-    pub versions: Vec<String>,
-    /// Empty if the scheduler's version records no outcomes.
-    #[serde(default, rename = "history")]
-    entries: Vec<Entry>,
-}
-
-#[derive(Deserialize, Serialize)]
-struct Entry {
-    version: String,
-    outcome: Outcome,
-    /// The fields that differ from the version before; `None` for the oldest one.
-    changed: Option<Vec<String>>,
-}
-
-#[derive(Clone, Copy, PartialEq, Eq, Deserialize, Serialize)]
-#[serde(rename_all = "camelCase")]
-pub enum Outcome {
-    Ready,
-    Untested,
-    NeverReady,
-    #[serde(other)]
-    Unknown,
-}
+#[derive(Serialize)]
+pub struct History(VersionList);
 
 impl History {
     pub async fn read(client: &ApiClient, app: &str) -> anyhow::Result<Self> {
-        client.get(&format!("/mesoform/apps{app}/versions")).await
+        client.ask(ListVersions.at(&[app])).await.map(Self)
+    }
+
+    /// Begins with the current version.
+    pub fn versions(&self) -> &[String] {
+        &self.0.versions
     }
 
     pub fn outcome(&self, version: &str) -> Outcome {
@@ -42,7 +26,7 @@ impl History {
 
     /// The earlier versions that a rollback may choose, best first.
     pub fn rollback_candidates(&self) -> Vec<&str> {
-        let earlier = self.versions.iter().skip(1).map(String::as_str);
+        let earlier = self.versions().iter().skip(1).map(String::as_str);
         let mut usable: Vec<_> =
             earlier.filter(|it| self.outcome(it) != Outcome::NeverReady).collect();
         usable.sort_by_key(|it| self.outcome(it) == Outcome::Untested);
@@ -66,11 +50,11 @@ impl History {
         format!("{version}  {outcome:<13}  {change}")
     }
 
-    fn entry(&self, version: &str) -> Option<&Entry> {
-        self.entries.iter().find(|entry| entry.version == version)
+    fn entry(&self, version: &str) -> Option<&Version> {
+        self.0.history.iter().find(|entry| entry.version == version)
     }
 }
 
 pub async fn definition(client: &ApiClient, app: &str, version: &str) -> anyhow::Result<Value> {
-    client.get(&format!("/mesoform/apps{app}/versions/{}", query_value(version))).await
+    client.ask(ShowVersion.at(&[app, version])).await
 }

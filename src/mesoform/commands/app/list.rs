@@ -2,9 +2,10 @@
 
 use super::lookup::{absolute, not_found};
 use super::session::{Session, print_event};
-use super::status::{self, Addresses, AppStatus, Detail};
+use super::status::{self, Detail};
 use crate::exit::Exit;
 use crate::render::{self, Table, one_line};
+use mesoform_api::apps::{Addresses, AppStatus};
 use serde::Serialize;
 
 #[derive(Serialize)]
@@ -42,7 +43,7 @@ fn table(rows: &[Row]) -> Table {
     for Row { app, addresses } in rows {
         table.row(vec![
             app.id.clone(),
-            app.state.clone(),
+            app.state.to_string(),
             format!("{}/{}", app.ready, app.wanted),
             app.cpus.to_string(),
             format!("{} MB", app.mem),

@@ -2,13 +2,15 @@
 
 use super::session::{Session, event_line};
 use crate::cli::{LogsArgs, StreamChoice, Tail};
-use crate::commands::api::{ApiClient, ErrorResponse, EventStream, query_value};
+use crate::commands::api::{ApiClient, ErrorResponse, EventStream};
 use crate::exit::Exit;
 use crate::render::{Style, one_line, printable};
 use anyhow::Context as _;
 use axum::http::{Request, header};
+use mesoform_api::logs::{LogEvent, LogStream, Resume};
+use mesoform_api::routes::ReadLogs;
+use mesoform_api::{Call, Route};
 use mesoform_cluster::RunError;
-use mesoform_streams::logs::{LogEvent, LogStream, PATH, Resume};
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::io::{self, Write as _};
@@ -30,28 +32,24 @@ pub async fn run(session: &Session, args: &LogsArgs) -> anyhow::Result<Exit> {
     }
 }
 
-/// The query that selects the app or instance `id`, or one container of it.
-pub fn target(id: &str, container: Option<&str>) -> String {
+/// A request for the app or instance `id`, or for one container of it.
+pub fn target<R: Route>(route: R, id: &str, container: Option<&str>) -> Call<R> {
     let name = if id.contains(".instance-") { "task" } else { "app" };
-    let container = container.map(|name| format!("&container={}", query_value(name)));
-    format!("{name}={}{}", query_value(id), container.unwrap_or_default())
+    route.call().with(name, id).with_each("container", container)
 }
 
 fn path(args: &LogsArgs) -> String {
-    let mut path = format!(
-        "{PATH}?{}&follow={}&ended={}",
-        target(&args.id, args.container.as_deref()),
-        args.follow,
-        args.ended
-    );
-    if let Some(Tail::Lines(count)) = args.tail.or(args.follow.then_some(FOLLOW_TAIL)) {
-        path += &format!("&tail={count}");
-    }
-    path + match args.stream {
-        Some(StreamChoice::Stdout) => "&stream=stdout",
-        Some(StreamChoice::Stderr) => "&stream=stderr",
-        None => "",
-    }
+    let tail = match args.tail.or(args.follow.then_some(FOLLOW_TAIL)) {
+        Some(Tail::Lines(count)) => Some(count),
+        _ => None,
+    };
+    let stream = args.stream.map(|stream| match stream {
+        StreamChoice::Stdout => LogStream::Stdout.name(),
+        StreamChoice::Stderr => LogStream::Stderr.name(),
+    });
+    let call = target(ReadLogs, &args.id, args.container.as_deref());
+    let call = call.with("follow", args.follow).with("ended", args.ended);
+    call.with_each("tail", tail).with_each("stream", stream).target
 }
 
 async fn print_logs(session: &Session, args: &LogsArgs) -> anyhow::Result<Exit> {

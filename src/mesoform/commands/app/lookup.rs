@@ -1,8 +1,9 @@
 //! Finds the app that the user means.
 
-use super::status::{self, AppStatus, Detail};
+use super::status::{self, Detail};
 use crate::commands::api::ApiClient;
 use anyhow::anyhow;
+use mesoform_api::apps::AppStatus;
 use mesoform_inventory::closest_name;
 
 const MAX_SUGGESTIONS: usize = 5;

@@ -1,8 +1,9 @@
 //! Displays the progress of apps and their instances.
 
 use super::session::{Session, print_event};
-use super::status::{AppStatus, Instance, short_name};
+use super::status::{address, readiness, short_name};
 use crate::render::{self, count, one_line};
+use mesoform_api::apps::{AppStatus, InstanceState, InstanceStatus};
 use mesoform_cluster::{RunEvent, RunObserver};
 use serde_json::json;
 use std::collections::BTreeMap;
@@ -13,7 +14,7 @@ use std::sync::Arc;
 struct Seen {
     line: String,
     /// By id.
-    instances: BTreeMap<String, Instance>,
+    instances: BTreeMap<String, InstanceStatus>,
 }
 
 /// Dropping it removes its lines from the terminal.
@@ -55,9 +56,10 @@ impl Progress {
         let mut instances = BTreeMap::new();
         for instance in app.iter().flat_map(|app| app.instances()) {
             let previous = before.instances.remove(&instance.id).map(|it| it.state);
-            let is_steady = ["running", "healthy"].contains(&instance.state.as_str());
-            if previous.as_ref() != Some(&instance.state) && !(is_first && is_steady) {
-                self.show_instance(id, instance, None);
+            let is_steady =
+                matches!(instance.state, InstanceState::Running | InstanceState::Healthy);
+            if previous != Some(instance.state) && !(is_first && is_steady) {
+                self.show_instance(id, instance, instance.state.as_str(), None);
             }
             instances.insert(instance.id.clone(), instance.clone());
         }
@@ -66,10 +68,10 @@ impl Progress {
             let message = failure.filter(|it| it.task_id == instance.id).map(|it| &*it.message);
             let state = match message {
                 Some(_) => "failed",
-                None if instance.outdated || instance.state == "stopping" => "stopped",
+                None if instance.outdated || instance.state == InstanceState::Stopping => "stopped",
                 None => "ended",
             };
-            self.show_instance(id, &Instance { state: state.to_owned(), ..instance }, message);
+            self.show_instance(id, &instance, state, message);
         }
         self.apps.insert(id.to_owned(), Seen { line, instances });
     }
@@ -83,8 +85,14 @@ impl Progress {
         observer.on_event(RunEvent::Host { host: one_line(id), text: line.to_owned() });
     }
 
-    fn show_instance(&self, app: &str, instance: &Instance, message: Option<&str>) {
-        let Instance { id, host, ports, state, .. } = instance;
+    fn show_instance(
+        &self,
+        app: &str,
+        instance: &InstanceStatus,
+        state: &str,
+        message: Option<&str>,
+    ) {
+        let InstanceStatus { id, host, ports, .. } = instance;
         let Some(observer) = &self.observer else {
             let fields = json!({
                 "app": app, "id": id, "host": host, "ports": ports, "state": state, "message": message,
@@ -92,7 +100,7 @@ impl Progress {
             return print_event("instance", fields);
         };
         let message = message.map(|message| format!(": {message}")).unwrap_or_default();
-        let text = format!("{state:<9} {app} on {}{message}", instance.address());
+        let text = format!("{state:<9} {app} on {}{message}", address(instance));
         observer.on_event(RunEvent::Host { host: short_name(id), text });
     }
 }
@@ -103,5 +111,5 @@ fn app_line(app: &AppStatus) -> String {
     }
     // The first offers arrive within milliseconds.
     let waiting = app.waiting.as_ref().filter(|reason| *reason != "no agent has made an offer yet");
-    app.readiness() + &waiting.map(|reason| format!("; {reason}")).unwrap_or_default()
+    readiness(app) + &waiting.map(|reason| format!("; {reason}")).unwrap_or_default()
 }

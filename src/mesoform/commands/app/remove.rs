@@ -2,8 +2,8 @@
 
 use super::goal::Goal;
 use super::lookup::{absolute, is_at, not_found};
-use super::session::{Session, Started};
-use super::status::{self, AppStatus, Detail};
+use super::session::Session;
+use super::status::{self, Detail};
 use super::{volumes, wait};
 use crate::cli::ChangeOptions;
 use crate::commands::api::ApiClient;
@@ -11,6 +11,9 @@ use crate::exit::{CommandError, Exit};
 use crate::render::count;
 use anyhow::bail;
 use axum::http::Method;
+use mesoform_api::Route as _;
+use mesoform_api::apps::AppStatus;
+use mesoform_api::routes::RemoveApp;
 use serde::Deserialize;
 use std::collections::BTreeSet;
 
@@ -56,11 +59,13 @@ pub async fn run(
     let mut deployment = None;
     for path in paths {
         // As in Marathon, the removal of a single app always replaces its deployment.
-        let url = match apps.iter().any(|app| app.id == path) {
-            true => format!("/mesoform/apps{path}"),
-            false => format!("/v2/groups{path}?force={}", options.force),
+        let started = match apps.iter().any(|app| app.id == path) {
+            true => session.change(RemoveApp.at(&[path])).await?,
+            false => {
+                let target = format!("/v2/groups{path}?force={}", options.force);
+                session.change_at(Method::DELETE, &target, None).await?
+            }
         };
-        let started: Started = session.change(Method::DELETE, &url, None).await?;
         deployment = Some(started.deployment_id);
     }
     wait::finish(session, deployment.as_deref(), &goals, options).await

@@ -3,10 +3,9 @@
 use super::definitions::Definition;
 use super::deploy::{self, Mode};
 use super::goal::Goal;
-use super::history::{History, Outcome, definition};
+use super::history::{History, definition};
 use super::lookup::find_app;
-use super::session::{Session, Started};
-use super::status::AppStatus;
+use super::session::Session;
 use super::wait;
 use crate::cli::RollbackArgs;
 use crate::commands::api::query_value;
@@ -14,6 +13,8 @@ use crate::exit::Exit;
 use crate::render::{self, one_line};
 use anyhow::{Context as _, bail};
 use axum::http::Method;
+use mesoform_api::apps::{AppStatus, VersionOutcome};
+use mesoform_api::deploy::Started;
 use serde::Deserialize;
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -48,11 +49,11 @@ pub async fn run(session: &Session, args: &RollbackArgs) -> anyhow::Result<Exit>
     }
     let current = definition(client, &app.id, app.version.as_deref().unwrap_or_default()).await?;
     let version = match &args.version {
-        Some(start) => named(&app.id, &history.versions, start)?,
+        Some(start) => named(&app.id, history.versions(), start)?,
         None => previous(session, &app, &current, &history, args.keep_instances).await?,
     };
     let mut earlier = definition(client, &app.id, version).await?;
-    if history.outcome(version) == Outcome::NeverReady {
+    if history.outcome(version) == VersionOutcome::NeverReady {
         session.warn(&format!("the version {version} never became ready"));
     }
     if args.version.is_none() && settings(&earlier, false) == settings(&current, false) {
@@ -153,7 +154,7 @@ async fn undo_deployment(
         render::print_result(&format!("undoing the running deployment of {apps}\n"))?;
     }
     let path = format!("/v2/deployments/{}", query_value(id));
-    let started: Started = session.change(Method::DELETE, &path, None).await?;
+    let started: Started = session.change_at(Method::DELETE, &path, None).await?;
     let goal = |app: &String| match created.contains(&app) {
         true => Goal::removed(app),
         false => Goal::running(app, &started.version),

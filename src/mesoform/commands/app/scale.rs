@@ -2,11 +2,13 @@
 
 use super::goal::Goal;
 use super::lookup::find_app;
-use super::session::{Session, Started};
+use super::session::Session;
 use super::wait;
 use crate::cli::ChangeOptions;
 use crate::exit::Exit;
-use axum::http::Method;
+use mesoform_api::Route as _;
+use mesoform_api::routes::{ChangeApp, PauseScaling, RestartApp};
+use mesoform_api::scaling::Pause;
 use serde_json::json;
 
 pub async fn run(
@@ -23,13 +25,11 @@ pub async fn run(
         let goal = Goal::running(&app.id, &app.version.unwrap_or_default());
         return wait::finish(session, None, &[goal], options).await;
     }
-    let path = format!("/mesoform/apps{}?force={}", app.id, options.force);
-    let body = json!({ "instances": instances });
-    let mut started: Started = session.change(Method::PATCH, &path, Some(&body)).await?;
+    let call = ChangeApp.at(&[&app.id]).with("force", options.force);
+    let mut started = session.change(call.body(&json!({ "instances": instances }))).await?;
     if is_autoscaled {
         // If the app already had this number, the scheduler has neither paused it nor made a version.
-        let (path, body) = (format!("/mesoform/scaling{}", app.id), json!({ "paused": true }));
-        session.change::<serde_json::Value>(Method::PATCH, &path, Some(&body)).await?;
+        session.change(PauseScaling.at(&[&app.id]).body(&Pause { paused: true })).await?;
         started.version = find_app(&session.client, id).await?.version.unwrap_or_default();
         let resume = session.command(&format!("autoscale {} --resume", app.id));
         session.warn(&format!("autoscaling is paused, until {resume}"));
@@ -42,8 +42,7 @@ pub async fn run(
 
 pub async fn restart(session: &Session, id: &str, options: ChangeOptions) -> anyhow::Result<Exit> {
     let app = find_app(&session.client, id).await?;
-    let path = format!("/mesoform/apps{}/restart?force={}", app.id, options.force);
-    let started: Started = session.change(Method::POST, &path, None).await?;
+    let started = session.change(RestartApp.at(&[&app.id]).with("force", options.force)).await?;
     let goal = Goal::running(&app.id, &started.version);
     wait::finish(session, Some(&started.deployment_id), &[goal], options).await
 }

@@ -1,6 +1,6 @@
 //! The client and the output of one command.
 
-use super::status::{self, AppStatus, Detail};
+use super::status::{self, Detail, readiness};
 use crate::cli::{ApiOptions, OutputFormat, OutputOptions};
 use crate::commands::api::{ApiClient, ErrorResponse};
 use crate::commands::confirm::{Confirmation, confirm};
@@ -8,8 +8,10 @@ use crate::exit::CommandError;
 use crate::render::{self, Style, one_line};
 use anyhow::bail;
 use axum::http::Method;
+use mesoform_api::apps::AppStatus;
+use mesoform_api::{Call, Route};
+use serde::Serialize;
 use serde::de::DeserializeOwned;
-use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::io::Write as _;
@@ -24,14 +26,6 @@ pub struct Session {
     /// For standard output.
     pub style: Style,
     printed_warnings: Mutex<BTreeSet<String>>,
-}
-
-/// Marathon's answer to a change.
-#[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub struct Started {
-    pub deployment_id: String,
-    pub version: String,
 }
 
 #[derive(Serialize)]
@@ -92,7 +86,15 @@ impl Session {
     }
 
     /// Sends a request that starts a deployment.
-    pub async fn change<T: DeserializeOwned>(
+    pub async fn change<R>(&self, call: Call<R>) -> anyhow::Result<R::Response>
+    where
+        R: Route<Response: DeserializeOwned>,
+    {
+        self.change_at(call.method, &call.target, call.body.as_ref()).await
+    }
+
+    /// Same as [`Self::change`], for a route of Marathon.
+    pub async fn change_at<T: DeserializeOwned>(
         &self,
         method: Method,
         path: &str,
@@ -132,7 +134,7 @@ impl Session {
         let mut text =
             "a deployment of the same apps is still running; nothing was changed".to_owned();
         for app in blockers.iter().take(MAX_BLOCKERS) {
-            let cause = app.trouble().map_or_else(|| app.readiness(), str::to_owned);
+            let cause = app.trouble().map_or_else(|| readiness(app), str::to_owned);
             text += &format!("\n  it waits for {}", one_line(&format!("{}: {cause}", app.id)));
         }
         text += "\nadd --force to make this change anyway";

@@ -3,10 +3,12 @@
 use super::history::{self, History};
 use super::lookup::find_app;
 use super::session::{Session, print_event};
-use super::status::{self, Addresses, AppStatus, field, short_name};
-use super::volumes::{self, Volume};
+use super::status::{self, address, address_fields, field, readiness, short_name};
+use super::volumes::{self, MeasuredVolume};
 use crate::exit::Exit;
 use crate::render::{self, Table, one_line};
+use mesoform_api::apps::{Addresses, AppStatus, ContainerStatus};
+use mesoform_mesos::TaskState;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -23,7 +25,7 @@ struct Details {
     #[serde(flatten)]
     history: History,
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    volumes: Vec<Volume>,
+    volumes: Vec<MeasuredVolume>,
     /// The definition, under the same name as in Marathon's API, so that `deploy` accepts this object.
     app: Value,
 }
@@ -84,18 +86,18 @@ fn text(session: &Session, details: &Details) -> String {
         ("dependencies", definition.dependencies.join("  ")),
         ("version", app.version.clone().unwrap_or_default()),
     ];
-    let mut text = format!("{title}: {}\n{}", app.readiness(), addresses.fields());
+    let mut text = format!("{title}: {}\n{}", readiness(app), address_fields(addresses));
     for (index, container) in definition.containers.iter().enumerate() {
         text += &field(if index == 0 { "containers" } else { "" }, &describe_container(container));
     }
     text.extend(fields.iter().map(|(name, value)| field(name, value)));
-    text.extend(app.scaling.iter().map(|scaling| scaling.fields()));
-    for (index, version) in history.versions.iter().skip(1).take(MAX_VERSIONS).enumerate() {
+    text.extend(app.scaling.iter().map(super::autoscale::fields));
+    for (index, version) in history.versions().iter().skip(1).take(MAX_VERSIONS).enumerate() {
         text += &field(if index == 0 { "earlier" } else { "" }, &history.describe(version));
     }
     text += &field("deployment", app.deployment.as_deref().unwrap_or_default());
     text += &field("blocked by", &app.blocked_by.join("  "));
-    text += &field("deadline", app.deadline.as_deref().unwrap_or_default());
+    text += &field("deadline", &app.deadline.map(|it| it.to_string()).unwrap_or_default());
     text.extend(
         app.rollback
             .iter()
@@ -133,8 +135,8 @@ fn instances(app: &AppStatus) -> Table {
         table.row(vec![
             short_name(&instance.id)
                 + &instance.index.map(|it| format!(" (#{it})")).unwrap_or_default(),
-            instance.address(),
-            instance.state.clone(),
+            address(instance),
+            instance.state.to_string(),
             age(instance.seconds as u64),
             format!("{}{outdated}", instance.version),
         ]);
@@ -143,13 +145,22 @@ fn instances(app: &AppStatus) -> Table {
             table.row(vec![
                 name,
                 String::new(),
-                container.condition(),
+                condition(container),
                 String::new(),
                 String::new(),
             ]);
         }
     }
     table
+}
+
+/// The state in the words for instances.
+fn condition(container: &ContainerStatus) -> String {
+    match (container.state, container.healthy) {
+        (TaskState::Running, Some(true)) => "healthy".to_owned(),
+        (TaskState::Running, Some(false)) => "unhealthy".to_owned(),
+        (state, _) => state.as_str().trim_start_matches("TASK_").to_lowercase(),
+    }
 }
 
 fn age(seconds: u64) -> String {

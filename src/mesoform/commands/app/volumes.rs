@@ -7,8 +7,10 @@ use super::status::short_name;
 use crate::commands::api::{ApiClient, ErrorResponse};
 use crate::exit::Exit;
 use crate::render::{self, Table, one_line};
-use mesoform_mesos::ReservationList;
-use serde::{Deserialize, Serialize};
+use mesoform_api::Route as _;
+use mesoform_api::routes::{ListReservations, ListVolumes};
+use mesoform_api::volumes::{Reservations, Volume, VolumeState};
+use serde::Serialize;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -16,39 +18,25 @@ use std::time::Duration;
 const DETAILS_TIMEOUT: Duration = Duration::from_secs(5);
 const MIB: u64 = 1024 * 1024;
 
-#[derive(Debug, Clone, Deserialize, Serialize)]
+/// A volume, with what its agent has reported.
+#[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Volume {
-    pub id: String,
-    pub app: String,
-    pub instance: String,
-    pub container_path: String,
-    #[serde(rename = "sizeMiB")]
-    pub size_mib: u64,
-    pub host: String,
-    pub task: Option<String>,
-    pub state: String,
-    pub delete_at: Option<String>,
-    /// How long after a removal of its app it would be deleted.
-    pub retention_seconds: Option<u64>,
-    #[serde(default)]
-    pub app_exists: bool,
-    /// The folder on the host, if its agent has reported it.
-    pub path: Option<String>,
-    pub used_bytes: Option<u64>,
+pub struct MeasuredVolume {
+    #[serde(flatten)]
+    volume: Volume,
+    /// The folder on the host.
+    path: Option<String>,
+    used_bytes: Option<u64>,
 }
 
-#[derive(Deserialize)]
-struct Volumes {
-    volumes: Vec<Volume>,
-}
-
-impl Volume {
-    pub fn describe(&self) -> String {
-        let Self { container_path, app, host, .. } = self;
-        let instance = short_name(&self.instance);
-        format!("the volume {container_path} of {app} (instance {instance} on {host})")
+impl From<Volume> for MeasuredVolume {
+    fn from(volume: Volume) -> Self {
+        Self { volume, path: None, used_bytes: None }
     }
+}
+
+pub fn describe(Volume { container_path, app, host, instance, .. }: &Volume) -> String {
+    format!("the volume {container_path} of {app} (instance {} on {host})", short_name(instance))
 }
 
 pub async fn run(session: &Session, id: Option<String>) -> anyhow::Result<Exit> {
@@ -71,7 +59,7 @@ pub async fn run(session: &Session, id: Option<String>) -> anyhow::Result<Exit> 
 
 /// The volumes of the app or group at `path`, including those of removed apps.
 pub async fn read(client: &ApiClient, path: &str) -> anyhow::Result<Vec<Volume>> {
-    let Volumes { mut volumes } = client.get("/mesoform/volumes").await?;
+    let mut volumes = client.ask(ListVolumes.call()).await?.volumes;
     volumes.retain(|volume| is_at(&volume.app, path));
     Ok(volumes)
 }
@@ -104,12 +92,12 @@ pub(super) async fn after_removal(
             // Release 0.3.0 sends neither field.
             None => "kept for a limited time".to_owned(),
         };
-        format!("{} loses its app, and is {fate}", volume.describe())
+        format!("{} loses its app, and is {fate}", describe(volume))
     };
     Ok(of_goals(client, goals)
         .await?
         .iter()
-        .filter(|it| it.state != "deleting")
+        .filter(|it| it.state != VolumeState::Deleting)
         .map(line)
         .collect())
 }
@@ -118,9 +106,11 @@ pub(super) async fn after_removal(
 /// be listed.
 pub(super) async fn report_unused(session: &Session, goals: &[Goal]) -> anyhow::Result<()> {
     let request = tokio::time::timeout(DETAILS_TIMEOUT, of_goals(&session.client, goals));
-    let Ok(Ok(mut volumes)) = request.await else { return Ok(()) };
-    let states = ["retained", "unknown", "unused", "deleting"];
-    volumes.retain(|volume| states.contains(&volume.state.as_str()));
+    let Ok(Ok(volumes)) = request.await else { return Ok(()) };
+    let states =
+        [VolumeState::Retained, VolumeState::Unknown, VolumeState::Unused, VolumeState::Deleting];
+    let unused = volumes.into_iter().filter(|volume| states.contains(&volume.state));
+    let volumes: Vec<MeasuredVolume> = unused.map(Into::into).collect();
     match session.is_json() {
         true => volumes.iter().for_each(|volume| print_event("volume", volume)),
         false => render::print_result(&remarks(session, &volumes))?,
@@ -129,28 +119,31 @@ pub(super) async fn report_unused(session: &Session, goals: &[Goal]) -> anyhow::
 }
 
 /// Adds what the agents have measured, if a master answers.
-pub async fn with_usage(client: &ApiClient, mut volumes: Vec<Volume>) -> Vec<Volume> {
+pub async fn with_usage(client: &ApiClient, volumes: Vec<Volume>) -> Vec<MeasuredVolume> {
+    let mut volumes: Vec<MeasuredVolume> = volumes.into_iter().map(Into::into).collect();
     if volumes.is_empty() {
         return volumes;
     }
-    let request = client.get::<ReservationList>(ReservationList::PATH);
-    let Ok(Ok(list)) = tokio::time::timeout(DETAILS_TIMEOUT, request).await else { return volumes };
+    let request = client.ask(ListReservations.call());
+    let Ok(Ok(Reservations(list))) = tokio::time::timeout(DETAILS_TIMEOUT, request).await else {
+        return volumes;
+    };
     let usage = list.agents.into_iter().flat_map(|agent| agent.usage);
     let mut usage: BTreeMap<_, _> = usage.map(|usage| (usage.id.clone(), usage)).collect();
-    for volume in &mut volumes {
+    for MeasuredVolume { volume, path, used_bytes } in &mut volumes {
         let Some(usage) = usage.remove(&volume.id) else { continue };
-        if usage.used_bytes.is_none() && volume.state != "deleting" {
-            "missing".clone_into(&mut volume.state);
+        if usage.used_bytes.is_none() && volume.state != VolumeState::Deleting {
+            volume.state = VolumeState::Missing;
         }
-        (volume.path, volume.used_bytes) = (Some(usage.path), usage.used_bytes);
+        (*path, *used_bytes) = (Some(usage.path), usage.used_bytes);
     }
     volumes
 }
 
-pub fn table(volumes: &[Volume]) -> Table {
+pub fn table(volumes: &[MeasuredVolume]) -> Table {
     let mut table = Table::new(&["APP", "VOLUME", "INSTANCE", "HOST", "USED", "SIZE", "STATE"]);
-    for volume in volumes {
-        let used = volume.used_bytes.map(|bytes| format!("{} MiB", bytes.div_ceil(MIB)));
+    for MeasuredVolume { volume, used_bytes, .. } in volumes {
+        let used = used_bytes.map(|bytes| format!("{} MiB", bytes.div_ceil(MIB)));
         table.row(vec![
             one_line(&volume.app),
             one_line(&volume.container_path),
@@ -158,15 +151,15 @@ pub fn table(volumes: &[Volume]) -> Table {
             one_line(&volume.host),
             used.unwrap_or_else(|| "-".to_owned()),
             format!("{} MiB", volume.size_mib),
-            one_line(&volume.state),
+            volume.state.to_string(),
         ]);
     }
     table
 }
 
 /// A line for each volume that needs the user's attention, with what the user can do.
-pub fn remarks(session: &Session, volumes: &[Volume]) -> String {
-    let remark = |volume: &Volume| {
+pub fn remarks(session: &Session, volumes: &[MeasuredVolume]) -> String {
+    let remark = |MeasuredVolume { volume, used_bytes, .. }: &MeasuredVolume| {
         let Volume { app, container_path, .. } = volume;
         let wipe = session.command(&format!("wipe {app} {}", short_name(&volume.instance)));
         let recover = match volume.app_exists {
@@ -176,25 +169,29 @@ pub fn remarks(session: &Session, volumes: &[Volume]) -> String {
             ),
             false => format!("to recover it, deploy {app} with the volume {container_path}"),
         };
-        let text = match (volume.state.as_str(), &volume.delete_at) {
-            ("retained", Some(time)) => {
+        let text = match (volume.state, &volume.delete_at) {
+            (VolumeState::Retained, Some(time)) => {
                 format!("is kept until {time}; {recover}; {wipe} deletes its instance's volumes")
             }
-            ("retained" | "unknown", _) => {
+            (VolumeState::Retained | VolumeState::Unknown, _) => {
                 format!(
                     "is kept, but not used by any app; {recover}; {wipe} deletes its instance's volumes"
                 )
             }
             // A wipe would also delete the volumes that the instance uses.
-            ("unused", _) => format!("is kept, but not mounted; to use it, add it to {app} again"),
-            ("deleting", _) => "is being deleted".to_owned(),
-            ("missing", _) => format!("is missing; restore its folder, or start empty with {wipe}"),
-            _ if volume.used_bytes? > volume.size_mib.saturating_mul(MIB) => {
+            (VolumeState::Unused, _) => {
+                format!("is kept, but not mounted; to use it, add it to {app} again")
+            }
+            (VolumeState::Deleting, _) => "is being deleted".to_owned(),
+            (VolumeState::Missing, _) => {
+                format!("is missing; restore its folder, or start empty with {wipe}")
+            }
+            _ if (*used_bytes)? > volume.size_mib.saturating_mul(MIB) => {
                 "uses more than its size; raise persistent.size".to_owned()
             }
             _ => return None,
         };
-        Some(one_line(&format!("{} {text}", volume.describe())) + "\n")
+        Some(one_line(&format!("{} {text}", describe(volume))) + "\n")
     };
     volumes.iter().filter_map(remark).collect()
 }

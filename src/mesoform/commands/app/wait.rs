@@ -4,12 +4,16 @@
 use super::goal::{Goal, Verdict};
 use super::progress::Progress;
 use super::session::{Session, print_event};
-use super::status::{self, Addresses, AppStatus, Detail, Instance, field, short_name};
+use super::status::{self, Detail, address, address_fields, field, readiness, short_name};
 use crate::cli::ChangeOptions;
-use crate::commands::api::{ApiClient, query_value};
+use crate::commands::api::ApiClient;
 use crate::exit::{CommandError, Exit};
 use crate::render::{self, one_line, seconds};
 use anyhow::bail;
+use mesoform_api::Route as _;
+use mesoform_api::apps::{Addresses, AppState, AppStatus, InstanceState, ProblemKind};
+use mesoform_api::logs::LogEvent;
+use mesoform_api::routes::ReadLogs;
 use mesoform_cluster::RunError;
 use serde_json::json;
 use std::collections::BTreeMap;
@@ -126,10 +130,7 @@ impl Wait<'_> {
                 Verdict::Pending => {
                     let (limit, app) = (limit?, self.apps.get(&goal.app)?);
                     let trouble = app.trouble().map(|it| format!("; {it}")).unwrap_or_default();
-                    format!(
-                        "not finished after {limit} s (--timeout): {}{trouble}",
-                        app.readiness()
-                    )
+                    format!("not finished after {limit} s (--timeout): {}{trouble}", readiness(app))
                 }
             };
             Some((goal, cause))
@@ -162,8 +163,7 @@ impl Wait<'_> {
         let Some(app) = app else { return text };
         if let Some(deadline) = &app.deadline {
             return format!(
-                "{text}\nthe cluster keeps trying until {}, and then rolls back",
-                one_line(deadline)
+                "{text}\nthe cluster keeps trying until {deadline}, and then rolls back"
             );
         }
         let force = if app.deployment.is_some() { " with --force" } else { "" };
@@ -203,46 +203,48 @@ fn result_lines(session: &Session, id: &str, app: Option<&AppStatus>, known: &Ad
     let title = |state: &str| session.style.good(&one_line(&format!("{id} is {state}")));
     let Some(app) = app else { return title("removed") + "\n" };
     if app.wanted == 0 {
-        return match app.state.as_str() {
-            "idle" => title("idle") + "\n" + &known.fields(),
-            "waiting" => {
+        return match app.state {
+            AppState::Idle => title("idle") + "\n" + &address_fields(known),
+            AppState::Waiting => {
                 format!("{}: {}\n", title("waiting"), one_line(app.trouble().unwrap_or_default()))
             }
             _ => title("suspended") + "\n",
         };
     }
     let mut addresses: Vec<String> =
-        app.instances().iter().take(MAX_ADDRESSES).map(Instance::address).collect();
+        app.instances().iter().take(MAX_ADDRESSES).map(address).collect();
     addresses.extend((app.instances().len() > MAX_ADDRESSES).then(|| "…".to_owned()));
     let instances = field("instances", &addresses.join("  "));
-    format!("{}: {}\n{}{instances}", title(&app.state), app.readiness(), known.fields())
+    format!(
+        "{}: {}\n{}{instances}",
+        title(app.state.as_str()),
+        readiness(app),
+        address_fields(known)
+    )
 }
 
 /// The task whose log most likely explains why the app is not ready.
 fn suspect(app: &AppStatus) -> Option<&str> {
     let current = || app.instances().iter().filter(|instance| !instance.outdated);
-    let in_state = |state: &str| current().find(|it| it.state == state).map(|it| it.id.as_str());
-    let is_crashing = app.problem.as_ref().is_some_and(|problem| problem.kind == "crashing");
+    let in_state = |state| current().find(|it| it.state == state).map(|it| it.id.as_str());
+    let is_crashing =
+        app.problem.as_ref().is_some_and(|problem| problem.kind == ProblemKind::Crashing);
     let failure = app.last_failure.as_ref();
     let failure = failure.filter(|it| is_crashing || Some(&it.version) == app.version.as_ref());
-    let unchecked = || in_state("running").filter(|_| app.healthy.is_some());
-    in_state("unhealthy").or(failure.map(|it| it.task_id.as_str())).or_else(unchecked)
+    let unchecked = || in_state(InstanceState::Running).filter(|_| app.healthy.is_some());
+    in_state(InstanceState::Unhealthy).or(failure.map(|it| it.task_id.as_str())).or_else(unchecked)
 }
 
 /// Empty if the log cannot be read.
 async fn last_lines(client: &ApiClient, task: &str) -> Vec<String> {
-    #[derive(serde::Deserialize)]
-    struct Lines {
-        lines: Vec<String>,
-    }
     let mut lines = Vec::new();
     let read = async {
-        let path = format!("/mesoform/logs?task={}&tail={LOG_LINES}", query_value(task));
-        let mut events = client.events(&path).await?;
+        let call = ReadLogs.call().with("task", task).with("tail", LOG_LINES);
+        let mut events = client.events(&call.target).await?;
         while let Some(event) = events.next().await? {
-            lines.extend(
-                serde_json::from_str(&event.data).into_iter().flat_map(|it: Lines| it.lines),
-            );
+            if let Ok(LogEvent::Lines { lines: next, .. }) = serde_json::from_str(&event.data) {
+                lines.extend(next);
+            }
         }
         anyhow::Ok(())
     };

@@ -3,13 +3,14 @@
 use super::lookup::absolute;
 use super::session::{Session, print_event};
 use super::status::short_name;
-use super::volumes::{self, Volume};
+use super::volumes::{self, MeasuredVolume, describe};
 use crate::cli::WipeArgs;
 use crate::exit::Exit;
 use crate::render::{self, one_line};
 use anyhow::bail;
-use axum::http::Method;
-use serde::de::IgnoredAny;
+use mesoform_api::Route as _;
+use mesoform_api::routes::{DeleteVolumes, KillTask};
+use mesoform_api::volumes::Volume;
 
 pub async fn run(session: &Session, args: &WipeArgs) -> anyhow::Result<Exit> {
     let app = absolute(&args.id);
@@ -30,26 +31,25 @@ pub async fn run(session: &Session, args: &WipeArgs) -> anyhow::Result<Exit> {
     }
     if !args.yes {
         let line = |volume: &Volume| match volume.task {
-            Some(_) => format!("{} with its data, and the task that uses it", volume.describe()),
-            None => format!("{} with its data", volume.describe()),
+            Some(_) => format!("{} with its data, and the task that uses it", describe(volume)),
+            None => format!("{} with its data", describe(volume)),
         };
         session.confirm_removal(volumes.iter().map(line).collect()).await?;
     }
     // The scheduler deletes all volumes of an instance together, and lists them one after the other.
     for of_instance in volumes.chunk_by(|a, b| a.instance == b.instance) {
         let [first, ..] = of_instance else { continue };
-        let path = match &first.task {
-            Some(task) => {
-                format!("/mesoform/apps{app}/tasks/{task}?wipe=true&force={}", args.force)
-            }
-            None => format!("/mesoform/volumes/{}?force={}", first.instance, args.force),
-        };
-        session.change::<IgnoredAny>(Method::DELETE, &path, None).await?;
+        if let Some(task) = &first.task {
+            let call = KillTask.at(&[&app, task]).with("wipe", true);
+            session.change(call.with("force", args.force)).await?;
+        } else {
+            session.change(DeleteVolumes.at(&[&first.instance]).with("force", args.force)).await?;
+        }
         for volume in of_instance {
             match session.is_json() {
-                true => print_event("wiped", volume),
+                true => print_event("wiped", MeasuredVolume::from(volume.clone())),
                 false => {
-                    render::print_result(&format!("deleting {}\n", one_line(&volume.describe())))?
+                    render::print_result(&format!("deleting {}\n", one_line(&describe(volume))))?
                 }
             }
         }

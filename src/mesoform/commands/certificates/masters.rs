@@ -29,7 +29,7 @@ impl Masters {
     /// `paths` authenticate this host. This function blocks.
     pub fn request_renewal(&self, csr_pem: &str, paths: &PkiPaths) -> anyhow::Result<String> {
         let tls = Identity::load(paths)?.client_config_to(&[Role::Master], &[b"http/1.1"])?;
-        let client = certificate_request::client((*tls).clone(), TIMEOUT)?;
+        let client = certificate_request::client(&tls, TIMEOUT)?;
         let request = RenewRequest { csr_pem: csr_pem.to_owned() };
         let body = serde_json::to_string(&request)?;
         let mut causes = Vec::new();

@@ -4,44 +4,19 @@ use super::status;
 use crate::cli::ApiOptions;
 use crate::commands::app::definitions::{Definition, Files, Mistake};
 use crate::commands::app::deploy::{body, mistakes_in, report, warn};
-use crate::commands::app::plan::Difference;
+use crate::commands::app::plan::diff;
 use crate::commands::app::session::{Session, print_event, print_warning};
 use crate::exit::Exit;
 use crate::render::{self, count, one_line};
-use axum::http::Method;
-use serde::{Deserialize, Serialize};
+use mesoform_api::Route as _;
+use mesoform_api::deploy::Action;
+use mesoform_api::jobs::{JobPlan, JobPlanList, JobState};
+use mesoform_api::routes::DeployJobs;
 use serde_json::json;
 use std::path::PathBuf;
 
 /// With more jobs, the output does not say when each runs next.
 const MAX_DESCRIBED: usize = 20;
-
-#[derive(Deserialize)]
-struct Deployed {
-    jobs: Vec<Change>,
-    warnings: Vec<String>,
-}
-
-#[derive(Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct Change {
-    name: String,
-    change: Action,
-    /// `None` from a scheduler of an earlier version.
-    runs_at_once: Option<bool>,
-    /// Describes the run that the change starts.
-    announcement: Option<String>,
-    #[serde(default)]
-    differences: Vec<Difference>,
-}
-
-#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-enum Action {
-    Create,
-    Update,
-    None,
-}
 
 pub async fn run(api: &ApiOptions, paths: &[PathBuf], check: bool) -> anyhow::Result<Exit> {
     let Files { definitions, mut mistakes, warnings, .. } = Files::read_jobs(paths);
@@ -71,13 +46,13 @@ pub async fn run(api: &ApiOptions, paths: &[PathBuf], check: bool) -> anyhow::Re
         return Ok(Exit::Success);
     }
     let mut text = String::new();
-    for Change { name, change, announcement, differences, .. } in &changes {
+    for JobPlan { name, change, announcement, differences, .. } in &changes {
         let verb = match (change, check) {
             (Action::Create, true) => "would be created",
             (Action::Create, false) => "was created",
-            (Action::Update, true) => "would be updated",
-            (Action::Update, false) => "was updated",
             (Action::None, _) => "is unchanged",
+            (_, true) => "would be updated",
+            (_, false) => "was updated",
         };
         let next = match check || changes.len() > MAX_DESCRIBED {
             true => None,
@@ -85,7 +60,7 @@ pub async fn run(api: &ApiOptions, paths: &[PathBuf], check: bool) -> anyhow::Re
         };
         let run = announcement.as_ref().map(|text| format!("; {text}")).unwrap_or_default();
         text += &(one_line(&format!("{name} {verb}{run}{}", next.unwrap_or_default())) + "\n");
-        text += &session.style.diff(&differences.iter().map(Difference::lines).collect::<String>());
+        text += &diff(differences, session.style);
     }
     if check {
         text += &format!("{} would be made; nothing was changed\n", count(changed, "change"));
@@ -99,14 +74,11 @@ async fn send(
     session: &Session,
     definitions: &[Definition],
     check: bool,
-) -> anyhow::Result<Result<Vec<Change>, Vec<Mistake>>> {
-    let (client, body) = (&session.client, body(definitions));
-    let result: anyhow::Result<Deployed> = match check {
-        true => client.query("/mesoform/jobs?dryRun=true", &body).await,
-        false => client.call(Method::POST, "/mesoform/jobs", Some(&body)).await,
-    };
+) -> anyhow::Result<Result<Vec<JobPlan>, Vec<Mistake>>> {
+    let (client, call) = (&session.client, DeployJobs.call().body(&body(definitions)));
+    let result = if check { client.dry_run(call).await } else { client.ask(call).await };
     match result {
-        Ok(Deployed { jobs, warnings }) => {
+        Ok(JobPlanList { jobs, warnings }) => {
             warn(session, definitions, &warnings);
             Ok(Ok(jobs))
         }
@@ -118,8 +90,8 @@ async fn next_run(session: &Session, name: &str) -> Option<String> {
     let job = status::find(&session.client, name).await.ok()?;
     Some(match job.next_runs.first() {
         Some(next) => format!("; next run: {}", next.local),
-        None if job.row.state == "disabled" => "; it is disabled".to_owned(),
+        None if job.row.state == JobState::Disabled => "; it is disabled".to_owned(),
         None if job.row.parents.is_empty() => return None,
-        None => format!("; it runs {}", job.row.trigger()),
+        None => format!("; it runs {}", status::trigger(&job.row)),
     })
 }

@@ -1,6 +1,6 @@
 //! `mesoform job run` and `mesoform job logs`.
 
-use super::status::{self, Attempt, Run, RunNumbers};
+use super::status::{self, find_run, print_with_times};
 use crate::cli::{ApiOptions, LogsArgs, Tail};
 use crate::commands::api::ErrorResponse;
 use crate::commands::app::logs;
@@ -8,8 +8,10 @@ use crate::commands::app::session::{Session, print_event};
 use crate::exit::{CommandError, Exit};
 use crate::render::{self, Style, one_line};
 use anyhow::{Context as _, bail};
-use axum::http::{Method, StatusCode};
-use jiff::Timestamp;
+use axum::http::StatusCode;
+use mesoform_api::jobs::{Attempt, JobState, Run, RunRequest};
+use mesoform_api::routes::StartRun;
+use mesoform_api::{Route as _, Timestamp};
 use serde_json::json;
 use std::collections::BTreeSet;
 use std::io::Write as _;
@@ -32,9 +34,8 @@ pub async fn start(
 ) -> anyhow::Result<Exit> {
     let client = &session.client;
     status::find(client, name).await?;
-    let body = json!({ "arguments": shlex::try_join(arguments.iter().map(String::as_str))? });
-    let started: RunNumbers =
-        client.call(Method::POST, &status::path("job/runs", name), Some(&body)).await?;
+    let body = RunRequest { arguments: shlex::try_join(arguments.iter().map(String::as_str))? };
+    let started = client.ask(StartRun.call().with("name", name).body(&body)).await?;
     let number = *started.runs.first().context("the scheduler has started no run")?;
     if session.is_json() {
         print_event("started", json!({ "job": name, "run": number }));
@@ -56,10 +57,10 @@ pub async fn start(
         let kill = status::command(client, &format!("kill --run {number}"), name);
         bail!(CommandError::Interrupted(format!("interrupted; the run continues until {kill}")));
     };
-    Ok(match (run.state.as_str(), run.exit_code.and_then(|code| u8::try_from(code).ok())) {
-        ("succeeded", _) => Exit::Success,
-        ("timed-out", _) => Exit::Code(TIMED_OUT),
-        ("failed", Some(code @ 1..)) => Exit::Code(code),
+    Ok(match (run.state, run.exit_code.and_then(|code| u8::try_from(code).ok())) {
+        (JobState::Succeeded, _) => Exit::Success,
+        (JobState::TimedOut, _) => Exit::Code(TIMED_OUT),
+        (JobState::Failed, Some(code @ 1..)) => Exit::Code(code),
         _ => Exit::Code(NO_RESULT),
     })
 }
@@ -74,7 +75,7 @@ pub async fn logs(
     let job = status::find(&session.client, name).await?.row;
     let launched = job.runs.iter().find(|run| !run.attempts.is_empty());
     let run = match (number, launched.or(job.runs.first())) {
-        (Some(number), _) => job.run(number)?,
+        (Some(number), _) => find_run(&job, number)?,
         (None, Some(run)) => run,
         (None, None) => bail!("the job '{name}' has not run yet"),
     };
@@ -112,7 +113,7 @@ impl Printer<'_> {
         let quiet_until = Instant::now() + QUIET_PERIOD;
         loop {
             let mut job = status::find(&self.session.client, self.name).await?.row;
-            let run = job.run(number)?;
+            let run = find_run(&job, number)?;
             let mut attempts = run.attempts.iter();
             if let Some(attempt) = attempts.find(|it| printed_tasks.insert(it.task_id.clone())) {
                 match self.print_output(run, attempt, true).await {
@@ -133,7 +134,7 @@ impl Printer<'_> {
                 return Ok(job.runs.pop());
             }
             let is_new = !run.message.is_empty() && run.message != last_remark;
-            if is_new && (run.state == "retrying" || Instant::now() >= quiet_until) {
+            if is_new && (run.state == JobState::Retrying || Instant::now() >= quiet_until) {
                 self.print_state(run);
                 last_remark.clone_from(&run.message);
             }
@@ -170,7 +171,7 @@ impl Printer<'_> {
 
     fn print_state(&self, run: &Run) {
         if self.session.is_json() {
-            return print_event("run", run);
+            return print_with_times("run", run);
         }
         let mut text = format!("==> run {} of {}: {}", run.number, self.name, run.state);
         if let Some((end, first)) = run.ended_at.zip(run.attempts.first()) {
@@ -186,5 +187,5 @@ impl Printer<'_> {
 }
 
 fn millis_between(start: Timestamp, end: Timestamp) -> u64 {
-    end.duration_since(start).as_millis().try_into().unwrap_or(0)
+    (end.millis() - start.millis()).try_into().unwrap_or(0)
 }

@@ -1,11 +1,12 @@
 //! `mesoform job list` and `mesoform job show`.
 
-use super::status::{self, JobDetails, JobRow, Run};
-use crate::commands::app::session::{Session, print_event};
+use super::status::{self, print_with_times, trigger};
+use crate::commands::app::session::Session;
 use crate::commands::app::status::field;
 use crate::exit::Exit;
 use crate::render::{self, Table, count, one_line};
-use jiff::Timestamp;
+use mesoform_api::Timestamp;
+use mesoform_api::jobs::{JobDetails, JobRow, Run, Trigger};
 use serde::Deserialize;
 
 /// The parts of a definition that the text shows.
@@ -39,7 +40,7 @@ struct Variable {
 pub async fn list(session: &Session) -> anyhow::Result<Exit> {
     let jobs = status::all(&session.client).await?;
     if session.is_json() {
-        jobs.iter().for_each(|job| print_event("job", job));
+        jobs.iter().for_each(|job| print_with_times("job", job));
     } else if jobs.is_empty() {
         let command = status::command(&session.client, "deploy", "FILE");
         render::print_result(&format!("there are no jobs; {command} creates one\n"))?;
@@ -52,7 +53,7 @@ pub async fn list(session: &Session) -> anyhow::Result<Exit> {
 pub async fn run(session: &Session, name: &str) -> anyhow::Result<Exit> {
     let job = status::find(&session.client, name).await?;
     match session.is_json() {
-        true => print_event("job", &job),
+        true => print_with_times("job", &job),
         false => render::print_result(&text(session, &job, Timestamp::now()))?,
     }
     Ok(Exit::Success)
@@ -63,8 +64,8 @@ fn job_table(jobs: &[JobRow], now: Timestamp) -> Table {
     for job in jobs {
         let time = |time: Option<Timestamp>| time.map_or("-".to_owned(), |it| relative(it, now));
         let last = job.runs.first().map(|run| run.ended_at.unwrap_or(run.due));
-        let (name, state) = (job.name.clone(), job.state.clone());
-        table.row(vec![name, state, time(last), time(job.next_run), job.trigger()]);
+        let (name, state) = (job.name.clone(), job.state.to_string());
+        table.row(vec![name, state, time(last), time(job.next_run), trigger(job)]);
     }
     table
 }
@@ -76,7 +77,7 @@ fn text(session: &Session, details: &JobDetails, now: Timestamp) -> String {
     let has_failed = job.runs.first().is_some_and(Run::has_failed);
     let mut text = if has_failed { style.bad(&title) } else { style.good(&title) } + "\n";
     text += &field("description", &definition.description);
-    text += &field("schedule", &job.trigger());
+    text += &field("schedule", &trigger(job));
     for (index, next) in details.next_runs.iter().enumerate() {
         let time = format!("{} ({})", next.local, relative(next.time, now));
         text += &field(if index == 0 { "next runs" } else { "" }, &time);
@@ -98,7 +99,13 @@ fn text(session: &Session, details: &JobDetails, now: Timestamp) -> String {
         ("time limit", limit.map(length).unwrap_or_default()),
         ("overlap", definition.overlap.as_deref().unwrap_or(default_overlap).to_owned()),
         ("owner", definition.owner.clone()),
-        ("results", format!("{} succeeded, {} failed", details.success_count, details.error_count)),
+        (
+            "results",
+            format!(
+                "{} succeeded, {} failed",
+                details.counters.success_count, details.counters.error_count
+            ),
+        ),
         ("last skipped", skip.unwrap_or_default()),
     ];
     text.extend(fields.iter().map(|(name, value)| field(name, value.trim())));
@@ -112,19 +119,20 @@ fn run_table(runs: &[Run], now: Timestamp) -> Table {
     let mut table = Table::new(&["RUN", "DUE (UTC)", "STATE", "EXIT", "TIME", "HOST", "REMARK"]);
     for run in runs {
         let last = run.attempts.last();
-        let time = last.map(|it| it.ended_at.unwrap_or(now).duration_since(it.launched_at));
+        let time =
+            last.map(|it| it.ended_at.unwrap_or(now).millis().abs_diff(it.launched_at.millis()));
         let attempts =
             last.filter(|it| it.number > 1).map(|it| count(it.number as usize, "attempt"));
-        let by_hand = (run.trigger == "manual").then(|| "by hand".to_owned());
+        let by_hand = (run.trigger == Trigger::Manual).then(|| "by hand".to_owned());
         let message = Some(run.message.clone()).filter(|message| !message.is_empty());
         let cell = |text: Option<String>| text.unwrap_or_else(|| "-".to_owned());
         table.row(vec![
             run.number.to_string(),
             utc(run.due),
-            run.state.clone(),
+            run.state.to_string(),
             cell(run.exit_code.map(|code| code.to_string())),
-            cell(time.map(|time| match time.as_secs().unsigned_abs() {
-                0..120 => render::seconds(time.as_millis().unsigned_abs() as u64),
+            cell(time.map(|millis| match millis / 1000 {
+                0..120 => render::seconds(millis),
                 seconds => length(seconds),
             })),
             cell(last.map(|attempt| attempt.host.clone())),
@@ -135,11 +143,11 @@ fn run_table(runs: &[Run], now: Timestamp) -> Table {
 }
 
 fn utc(time: Timestamp) -> String {
-    time.strftime("%Y-%m-%d %H:%M:%S").to_string()
+    jiff::Timestamp::from(time).strftime("%Y-%m-%d %H:%M:%S").to_string()
 }
 
 fn relative(time: Timestamp, now: Timestamp) -> String {
-    let length = length(time.duration_since(now).as_secs().unsigned_abs());
+    let length = length(time.millis().abs_diff(now.millis()) / 1000);
     if time > now { format!("in {length}") } else { format!("{length} ago") }
 }
 

@@ -1,12 +1,12 @@
 //! `mesoform job kill` and `mesoform job remove`.
 
 use super::run::POLL_INTERVAL;
-use super::status::{self, RunNumbers};
-use crate::commands::api::query_value;
+use super::status::{self, find_run, print_with_times};
 use crate::commands::app::session::{Session, print_event};
 use crate::exit::Exit;
 use crate::render::{self, count, one_line};
-use axum::http::Method;
+use mesoform_api::Route as _;
+use mesoform_api::routes::{KillRuns, RemoveJobs};
 use serde_json::json;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
@@ -17,11 +17,9 @@ const KILL_TIMEOUT: Duration = Duration::from_secs(30);
 pub async fn kill(session: &Session, name: &str, number: Option<u64>) -> anyhow::Result<Exit> {
     let client = &session.client;
     let job = status::find(client, name).await?.row;
-    let mut path = status::path("job/runs", name);
-    if let Some(number) = number {
-        path += &format!("&run={}", job.run(number)?.number);
-    }
-    let RunNumbers { runs: killed } = client.call(Method::DELETE, &path, None).await?;
+    number.map(|number| find_run(&job, number)).transpose()?;
+    let killed =
+        client.ask(KillRuns.call().with("name", name).with_each("run", number)).await?.runs;
     let deadline = Instant::now() + KILL_TIMEOUT;
     let runs = loop {
         let mut runs = status::find(client, name).await?.row.runs;
@@ -32,7 +30,7 @@ pub async fn kill(session: &Session, name: &str, number: Option<u64>) -> anyhow:
         sleep(POLL_INTERVAL).await;
     };
     if session.is_json() {
-        runs.iter().for_each(|run| print_event("run", run));
+        runs.iter().for_each(|run| print_with_times("run", run));
     } else if killed.is_empty() {
         render::print_result(&(one_line(&format!("{name} has no run to stop")) + "\n"))?;
     } else {
@@ -61,10 +59,7 @@ pub async fn remove(
     if !is_confirmed {
         session.confirm_removal(lines).await?;
     }
-    let query: Vec<String> =
-        names.iter().map(|name| format!("name={}", query_value(name))).collect();
-    let path = format!("/mesoform/job?{}", query.join("&"));
-    session.client.call::<()>(Method::DELETE, &path, None).await?;
+    session.client.ask(RemoveJobs.call().with_each("name", names)).await?;
     for name in names {
         match session.is_json() {
             true => print_event("removed", json!({ "job": name })),

@@ -34,7 +34,7 @@ impl EnrolmentClient {
         };
         let (ca_pem, pin, cluster) = (host.ca_pem(), host.pin(), host.cluster());
         let tls = pinned_client_config(ca_pem, pin, cluster, roles, &[b"http/1.1"])?;
-        certificate_request::client((*tls).clone(), TIMEOUT).map(Self)
+        certificate_request::client(&tls, TIMEOUT).map(Self)
     }
 
     /// Tries the servers in order, and returns the first successful response.

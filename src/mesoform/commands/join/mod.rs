@@ -8,12 +8,11 @@ use crate::exit::Exit;
 use crate::{log, render};
 use enrolment_client::{EnrolmentAnswer, EnrolmentClient};
 use mesoform_apply::{ApplyError, JoiningHost};
+use mesoform_backoff::Backoff;
 use mesoform_identity::JoinResponse;
 use std::time::Duration;
 
-/// The delay between attempts doubles each time, up to [`MAX_BACKOFF`].
-const INITIAL_BACKOFF: Duration = Duration::from_secs(2);
-const MAX_BACKOFF: Duration = Duration::from_secs(60);
+const BACKOFF: Backoff = Backoff::new(Duration::from_secs(2), Duration::from_secs(60));
 /// Maximum delay while this host waits for other hosts to join. Retries at this interval stay
 /// within the server's rate limit.
 const MAX_BACKOFF_WHILE_WAITING: Duration = Duration::from_secs(10);
@@ -21,10 +20,10 @@ const MAX_BACKOFF_WHILE_WAITING: Duration = Duration::from_secs(10);
 /// Retries until this host has all its certificates, since the server may start later than this host.
 pub async fn run() -> anyhow::Result<Exit> {
     log::start();
-    let mut backoff = INITIAL_BACKOFF;
+    let mut backoff = BACKOFF;
     let mut last_message = String::new();
     loop {
-        let max_backoff = match attempt().await {
+        let pause = match attempt().await {
             Ok(Attempt::NoJoinFile) => {
                 render::print_result("nothing is missing\n")?;
                 return Ok(Exit::Success);
@@ -35,16 +34,14 @@ pub async fn run() -> anyhow::Result<Exit> {
             }
             Ok(Attempt::Waiting(message)) => {
                 print_once(&mut last_message, &message);
-                MAX_BACKOFF_WHILE_WAITING
+                backoff.next_pause().min(MAX_BACKOFF_WHILE_WAITING)
             }
             Err(error) => {
                 print_once(&mut last_message, &format!("{error:#}"));
-                MAX_BACKOFF
+                backoff.next_pause()
             }
         };
-        backoff = backoff.min(max_backoff);
-        tokio::time::sleep(backoff).await;
-        backoff *= 2;
+        tokio::time::sleep(pause).await;
     }
 }
 

@@ -296,9 +296,8 @@ pub fn diff_text(style: Style, result: &Map<String, Value>) -> String {
         if before == after {
             continue;
         }
-        let diff = similar::TextDiff::from_lines(&before, &after);
-        let unified =
-            diff.unified_diff().header(&part("before_header"), &part("after_header")).to_string();
+        let diff = mesoform_plan::Diff { old: before, new: after };
+        let unified = diff.unified_with_header(&part("before_header"), &part("after_header"));
         text.push_str(&style.unindented_diff(&printable(&unified)));
         text.push('\n');
     }

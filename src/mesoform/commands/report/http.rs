@@ -6,7 +6,9 @@
 
 use super::Depth;
 use anyhow::Context as _;
-use mesoform_cluster::report::{AgentView, MasterView, Obstacle, SchedulerView};
+use mesoform_api::Route as _;
+use mesoform_api::routes::ShowStatus;
+use mesoform_cluster::report::{AgentView, MasterStatus, Obstacle, SchedulerStatus};
 use mesoform_identity::{Identity, Role};
 use mesoform_settings::{
     AgentSettings, HttpSettings, MasterSettings, PkiPaths, SchedulerSettings, load,
@@ -14,8 +16,9 @@ use mesoform_settings::{
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use std::path::Path;
+use std::time::Duration;
 
-const STATUS: &str = "/mesoform/status";
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The parts of an agent's `/state` that say which tasks it cannot start.
 #[derive(Default, Deserialize)]
@@ -31,33 +34,33 @@ struct AgentFlags {
     docker_socket: Option<String>,
 }
 
-pub async fn master(config: &Path) -> anyhow::Result<MasterView> {
+pub async fn master(config: &Path) -> anyhow::Result<MasterStatus> {
     let settings: MasterSettings = load(config)?;
-    get(&service_client(&settings.pki, Role::Master)?, &settings.http, STATUS).await
+    get(&service_client(&settings.pki, Role::Master)?, &settings.http, ShowStatus::PATH).await
 }
 
-pub async fn scheduler(config: &Path) -> anyhow::Result<SchedulerView> {
+pub async fn scheduler(config: &Path) -> anyhow::Result<SchedulerStatus> {
     let settings: SchedulerSettings = load(config)?;
-    get(&service_client(&settings.pki, Role::Scheduler)?, &settings.http, STATUS).await
+    get(&service_client(&settings.pki, Role::Scheduler)?, &settings.http, ShowStatus::PATH).await
 }
 
 pub async fn agent(config: &Path, depth: Depth) -> anyhow::Result<AgentView> {
     let settings: AgentSettings = load(config)?;
     let client = service_client(&settings.pki, Role::Agent)?;
-    let view: AgentView = get(&client, &settings.http, STATUS).await?;
+    let status = get(&client, &settings.http, ShowStatus::PATH).await?;
     if depth == Depth::Readiness {
-        return Ok(view);
+        return Ok(AgentView { status, ..AgentView::default() });
     }
     let state: AgentState = get(&client, &settings.http, "/state").await?;
     let lacks_engine = state.flags.docker_socket.is_none();
-    Ok(AgentView { lacks_engine, obstacles: state.mesoform_obstacles, ..view })
+    Ok(AgentView { status, lacks_engine, obstacles: state.mesoform_obstacles })
 }
 
 /// An HTTP client with the certificate in `pki`. It accepts only servers with a certificate for
 /// `role`, since another service of the cluster may have taken the port.
 pub fn service_client(pki: &PkiPaths, role: Role) -> anyhow::Result<reqwest::Client> {
     let tls = Identity::load(pki)?.client_config_to(&[role], &[b"http/1.1"])?;
-    let client = reqwest::Client::builder().tls_backend_preconfigured((*tls).clone()).no_proxy();
+    let client = mesoform_client::builder(&tls, CONNECT_TIMEOUT);
     client.build().context("cannot create the HTTP client")
 }
 

@@ -97,7 +97,7 @@ fn leader_reported_by_followers(
 /// The text about agents if the leading master did not answer. Counts the agents that say they are registered.
 fn agents_without_master(reports: &Reports) -> String {
     let all = || views(reports, Service::Agent);
-    let registered = |view: &View| matches!(view, View::Agent(view) if view.registered);
+    let registered = |view: &View| matches!(view, View::Agent(view) if view.status.registered);
     match all().count() {
         0 => "not known".to_owned(),
         queried => {
@@ -111,7 +111,7 @@ mod tests {
     use super::*;
     use mesoform_cluster::membership::RaftMember;
     use mesoform_cluster::report::{
-        AgentView, EtcdView, Leader, MasterView, QuorumView, SchedulerView,
+        AgentStatus, AgentView, EtcdView, Leader, MasterStatus, QuorumView, SchedulerStatus,
     };
     use mesoform_cluster::resolve;
     use mesoform_inventory::{ExtraVars, Inventory};
@@ -148,7 +148,7 @@ mod tests {
 
     /// A host whose services do not lead, and name m2 as the leader.
     fn standby() -> HostReport {
-        let leader = Some(Leader { host: "m2".into(), http: "m2:1".into() });
+        let leader = Some(Leader { host: "m2".into(), http: "m2:1".into(), ..Leader::default() });
         let raft_members = vec![RaftMember { id: 2, name: "m2".into(), ..RaftMember::default() }];
         report(vec![
             View::Quorum(QuorumView {
@@ -157,9 +157,12 @@ mod tests {
                 raft_members,
                 ..Default::default()
             }),
-            View::Master(MasterView { leader: leader.clone(), ..MasterView::default() }),
-            View::Scheduler(SchedulerView { leader, ..SchedulerView::default() }),
-            View::Agent(AgentView { registered: true, ..AgentView::default() }),
+            View::Master(MasterStatus { leader: leader.clone(), ..MasterStatus::default() }),
+            View::Scheduler(SchedulerStatus { leader, ..SchedulerStatus::default() }),
+            View::Agent(AgentView {
+                status: AgentStatus { registered: true, ..Default::default() },
+                ..Default::default()
+            }),
         ])
     }
 
@@ -192,11 +195,11 @@ mod tests {
 
     #[test]
     fn missing_and_duplicate_leaders_are_shown() {
-        let unknown = || report(vec![View::Master(MasterView::default())]);
+        let unknown = || report(vec![View::Master(MasterStatus::default())]);
         let mut reports: Reports =
             ["m1", "m2", "m3"].map(|name| (name.to_owned(), Ok(unknown()))).into();
         assert!(leaders(&reports).contains("master: no leader elected"), "{}", leaders(&reports));
-        let leads = || View::Master(MasterView { leading: true, ..MasterView::default() });
+        let leads = || View::Master(MasterStatus { leading: true, ..MasterStatus::default() });
         reports.insert("m1".into(), Ok(report(vec![leads()])));
         assert!(leaders(&reports).contains("master: m1 leads"));
         reports.insert("m3".into(), Ok(report(vec![leads()])));

@@ -102,13 +102,15 @@ fn status_of(view: &View) -> String {
             format!("leads, {}", count(view.apps.unwrap_or_default(), "app"))
         }
         View::Master(_) | View::Scheduler(_) => "does not lead".to_owned(),
-        View::Agent(view) if view.registered => {
-            let tasks = view.tasks.iter().map(|(state, tasks)| format!(", {tasks} {state}"));
+        View::Agent(view) if view.status.registered => {
+            let tasks = view.status.tasks.iter().map(|(state, tasks)| format!(", {tasks} {state}"));
             format!("registered{}", tasks.collect::<String>())
         }
-        View::Agent(view) => {
-            view.registration_error.clone().unwrap_or_else(|| "waiting for a master".to_owned())
-        }
+        View::Agent(view) => view
+            .status
+            .registration_error
+            .clone()
+            .unwrap_or_else(|| "waiting for a master".to_owned()),
     }
 }
 

@@ -2,7 +2,7 @@
 
 use crate::render::{count, one_line};
 use mesoform_cluster::Reports;
-use mesoform_cluster::report::{SchedulerView, UnusedVolume, View, invalid_app_notes};
+use mesoform_cluster::report::{SchedulerStatus, UnusedVolume, View, invalid_app_notes};
 
 /// With more hosts than this, a note has their number instead of their names.
 const MAX_NAMES: usize = 5;
@@ -16,7 +16,7 @@ pub fn of(reports: &Reports) -> Vec<String> {
     unoptimised(reports).into_iter().chain(volumes).chain(invalid_app_notes(reports)).collect()
 }
 
-fn unused_volumes(view: &SchedulerView) -> Vec<String> {
+fn unused_volumes(view: &SchedulerStatus) -> Vec<String> {
     let describe = |UnusedVolume { app, path, host, delete_at }: &UnusedVolume| {
         let fate =
             delete_at.as_ref().map_or("kept".to_owned(), |time| format!("deleted at {time}"));

@@ -2,8 +2,8 @@
 //! loopback. So its pages have their own origin and cookies, and other pages cannot guess its address.
 
 use super::random_secret;
-use crate::commands::api::query_value;
-use mesoform_streams::upgrade::CONNECT_PATH;
+use mesoform_api::Route as _;
+use mesoform_api::routes::Connect;
 use serde::Deserialize;
 use std::collections::VecDeque;
 
@@ -22,7 +22,7 @@ pub struct Links(VecDeque<(String, InstancePort)>);
 
 impl InstancePort {
     pub fn connect_path(&self) -> String {
-        format!("{CONNECT_PATH}?task={}&port={}", query_value(&self.task), self.port)
+        Connect.call().with("task", &self.task).with("port", self.port).target
     }
 }
 

@@ -22,8 +22,9 @@ use super::api::ApiClient;
 use crate::cli::{OutputFormat, UiArgs};
 use crate::exit::Exit;
 use crate::render::{self, one_line};
+use mesoform_api::Route as _;
+use mesoform_api::routes::ShowSession;
 use proxy::Proxy;
-use serde::de::IgnoredAny;
 use serde_json::json;
 use server::Server;
 use std::io::Write as _;
@@ -31,7 +32,7 @@ use std::io::Write as _;
 pub async fn run(args: UiArgs) -> anyhow::Result<Exit> {
     let client = ApiClient::new(&args.api).await?;
     // Report wrong credentials, and ask for the passwords of SSH, before the browser starts.
-    client.get::<IgnoredAny>("/mesoform/session").await?;
+    client.ask(ShowSession.call()).await?;
     let server = Server::bind(args.port).await?;
     let (port, proxy) = (server.port(), Proxy::new(client.clone()));
     let origin = format!("http://127.0.0.1:{port}");

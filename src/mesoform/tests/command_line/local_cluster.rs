@@ -45,7 +45,7 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    fn start() -> Self {
+    pub fn start() -> Self {
         Self::start_with("--data-dir data")
     }
 
@@ -69,7 +69,7 @@ impl Cluster {
         cluster
     }
 
-    fn address(&self, name: &str) -> String {
+    pub fn address(&self, name: &str) -> String {
         self.ports[name].address().to_string()
     }
 
@@ -89,7 +89,7 @@ impl Cluster {
     }
 
     /// An HTTP client that acts like a browser with the operator's certificate.
-    fn browser(&self) -> Client {
+    pub fn browser(&self) -> Client {
         self.browser_of("data")
     }
 

@@ -18,6 +18,7 @@ mod passing_on;
 mod play_variables;
 mod playing;
 mod recovery;
+mod references;
 mod render;
 mod running;
 mod serve;

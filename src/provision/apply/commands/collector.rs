@@ -1,5 +1,6 @@
 //! Captures the output of a process.
 
+use mesoform_backoff::Backoff;
 use nix::errno::Errno;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use std::fs::File;
@@ -43,10 +44,9 @@ impl Collector {
     /// Waits for EOF or the deadline. Returns all that was written until then, even if a busy host
     /// has not run the background thread in time.
     pub fn finish(self, deadline: Instant) -> Vec<u8> {
-        let mut pause = Duration::from_micros(50);
+        let mut backoff = Backoff::new(Duration::from_micros(50), Duration::from_millis(10));
         while !self.reader.is_finished() && Instant::now() < deadline {
-            sleep(pause);
-            pause = (pause * 2).min(Duration::from_millis(10));
+            sleep(backoff.next_pause());
         }
         let mut bytes = self.output.bytes();
         // The number of reads is limited, since a background process may write without end.

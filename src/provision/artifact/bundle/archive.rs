@@ -8,7 +8,7 @@ use tar::{Builder, EntryType, Header};
 
 /// Files in every release, in addition to those in the folders [`DOC_FOLDERS`].
 const TOP_LEVEL_FILES: [&str; 4] = ["README.md", "CHANGELOG.md", "LICENSE-APACHE", "LICENSE-MIT"];
-const DOC_FOLDERS: [&str; 2] = ["docs", "docs/design"];
+const DOC_FOLDERS: [&str; 3] = ["docs", "docs/design", "docs/reference"];
 
 /// Returns a gzipped tar archive with the folder `name`, which contains the binary and the
 /// documentation. Files have no mtime or owner, so that the archive is reproducible.

@@ -14,6 +14,7 @@ pub use release_dir::ReleaseFile;
 
 use crate::checkout::{BuildEvent, Checkout, Profile, Tools};
 use crate::{ArtifactError, Target, elf};
+use async_recursion::async_recursion as boxed;
 use error::{Result, read};
 use generated_files::GeneratedFiles;
 use project::Project;
@@ -35,6 +36,7 @@ pub struct BundleOptions {
 /// # Errors
 /// A required tool is missing, a build fails, or the folder cannot be written to. Missing tools are
 /// reported before the build starts.
+#[boxed(?Send)]
 pub async fn bundle(
     checkout: &Checkout,
     options: &BundleOptions,

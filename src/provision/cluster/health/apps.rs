@@ -2,6 +2,7 @@
 
 use super::{Health, HealthProblem, Views, excerpt};
 use crate::report::{AppProblem, DrainedHost};
+use mesoform_api::apps::ProblemKind;
 
 /// Maximum number of apps that are listed one by one.
 const MAX_APPS: usize = 10;
@@ -25,21 +26,27 @@ impl Health {
 
 fn remedy(found: &AppProblem, drained: &[DrainedHost]) -> String {
     let app = &found.app;
-    match found.kind.as_str() {
-        "crashing" => format!("correct the app (`mesoform app logs {app}` shows its output)"),
-        "unhealthy" => "correct the app or its health check, or raise `gracePeriodSeconds`".into(),
-        "waiting" => {
+    match found.kind {
+        ProblemKind::Crashing => {
+            format!("correct the app (`mesoform app logs {app}` shows its output)")
+        }
+        ProblemKind::Unhealthy => {
+            "correct the app or its health check, or raise `gracePeriodSeconds`".into()
+        }
+        ProblemKind::Waiting => {
             let undrain = drained.first().map(|it| format!("run `mesoform undrain {}`, ", it.host));
             format!(
                 "{}add or repair agents, or change what the app needs (`mesoform app show {app}`)",
                 undrain.unwrap_or_default()
             )
         }
-        "staging" => {
+        ProblemKind::Staging => {
             "wait if its image or files are large, or else see the log of the agent on that host"
                 .into()
         }
-        "unreachable" => "repair that host, or change the app's `unreachableStrategy`".into(),
+        ProblemKind::Unreachable => {
+            "repair that host, or change the app's `unreachableStrategy`".into()
+        }
         _ => format!("`mesoform app show {app}` shows its instances"),
     }
 }

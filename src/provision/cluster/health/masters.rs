@@ -2,7 +2,7 @@
 
 use super::leaders::KnownLeader;
 use super::{Health, HealthProblem, Views, excerpt};
-use crate::report::{FencedEntry, FrameworkEntry, MasterView};
+use crate::report::{FencedEntry, FrameworkEntry, MasterStatus};
 use crate::{ClusterSpec, HostSpec, Service};
 
 const NOT_REGISTERED: &str = "its agent is not registered with the leading master";
@@ -70,7 +70,7 @@ impl Health {
 
     fn report_unregistered_agent(&mut self, host: &HostSpec, views: &Views) {
         let agent = views.agents.iter().find(|(name, _)| *name == host.name);
-        let message = match agent.and_then(|(_, view)| view.registration_error.as_ref()) {
+        let message = match agent.and_then(|(_, view)| view.status.registration_error.as_ref()) {
             Some(cause) => format!("{NOT_REGISTERED}: {}", excerpt(cause)),
             None => NOT_REGISTERED.to_owned(),
         };
@@ -89,7 +89,7 @@ impl Health {
     }
 
     /// Warns about registered agents that are not in the inventory, since they still receive tasks.
-    fn check_unlisted_agents(&mut self, spec: &ClusterSpec, view: &MasterView) {
+    fn check_unlisted_agents(&mut self, spec: &ClusterSpec, view: &MasterStatus) {
         for agent in view.agents.iter().filter(|agent| agent.registered) {
             let name = &agent.hostname;
             let remedy = match spec.hosts.iter().find(|host| host.hostname == *name) {
@@ -112,7 +112,7 @@ impl Health {
         {
             return;
         }
-        for (name, _) in views.agents.iter().filter(|(_, view)| !view.registered) {
+        for (name, _) in views.agents.iter().filter(|(_, view)| !view.status.registered) {
             let host = spec.hosts_with(Service::Agent).find(|host| host.name == *name);
             if let Some(host) = host {
                 self.report_unregistered_agent(host, views);
@@ -122,7 +122,7 @@ impl Health {
 
     /// A fenced agent rejects the leading master because it has seen the masters of another quorum.
     /// Only the operator can resolve this.
-    fn report_fenced_agent(&mut self, host: &HostSpec, agent: &FencedEntry, view: &MasterView) {
+    fn report_fenced_agent(&mut self, host: &HostSpec, agent: &FencedEntry, view: &MasterStatus) {
         let or_unknown =
             |quorum: &Option<String>| quorum.clone().unwrap_or_else(|| "unknown".into());
         let message = format!(
@@ -151,7 +151,7 @@ impl Health {
     }
 
     /// The tasks of a disconnected framework use resources until its failover timeout expires.
-    fn report_orphaned_tasks(&mut self, framework: &FrameworkEntry, view: &MasterView) {
+    fn report_orphaned_tasks(&mut self, framework: &FrameworkEntry, view: &MasterStatus) {
         if !framework.recovered || framework.connected || framework.tasks == 0 {
             return;
         }

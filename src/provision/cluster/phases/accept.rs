@@ -1,11 +1,13 @@
 //! Lets agents accept the masters of a new quorum (a key-value store with a new Raft cluster id),
 //! after confirmation by the operator.
 
+use super::Confirm;
 use super::{apply, connect, host_reports, preflight, units, wait_healthy};
 use crate::hostplan::trusted_quorum_plan;
-use crate::report::{FencedEntry, MasterView, View};
+use crate::report::{FencedEntry, MasterStatus, View};
 use crate::run::{HostRun, Run, RunError, RunSummary, event_reporter};
 use crate::{ClusterSpec, Reports, RunObserver, Service};
+use async_recursion::async_recursion as boxed;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -27,9 +29,10 @@ pub struct QuorumAcceptance {
 ///
 /// # Errors
 /// There is no leading master, `confirm` refused, a host failed, or the agents do not register.
+#[boxed(?Send)]
 pub async fn accept_quorum(
     run: &mut Run,
-    confirm: impl AsyncFnOnce(&QuorumAcceptance) -> bool,
+    confirm: &dyn Confirm<QuorumAcceptance>,
 ) -> Result<RunSummary, RunError> {
     run.phase("connect", "Connect and inspect", connect::inspect_all_for_restart).await?;
     preflight::refuse_other_clusters(run).await?;
@@ -39,7 +42,7 @@ pub async fn accept_quorum(
         run.check_hosts()?;
         return Ok(run.summary.clone());
     }
-    if !confirm(&acceptance).await {
+    if !confirm.ask(&acceptance).await {
         return Err(RunError::Refused("nothing was changed".into()));
     }
     let acceptance = Arc::new(acceptance);
@@ -80,7 +83,7 @@ fn find_refusing_agents(run: &Run, reports: &Reports) -> Result<QuorumAcceptance
     Ok(QuorumAcceptance { quorum, revision, master: master.to_owned(), agents })
 }
 
-fn leading_master(reports: &Reports) -> Option<(&str, &MasterView)> {
+fn leading_master(reports: &Reports) -> Option<(&str, &MasterStatus)> {
     reports.iter().find_map(|(host, report)| {
         match report.as_ref().ok()?.services.get(&Service::Master)?.view.as_ref()? {
             View::Master(view) if view.leading => Some((host.as_str(), view)),

@@ -6,6 +6,7 @@ use super::{connect, master_ca};
 use crate::operator_dir::OperatorDir;
 use crate::run::{HostRun, Run, RunError};
 use crate::{Auth, HostPaths, Service};
+use async_recursion::async_recursion as boxed;
 use mesoform_plan::ClusterIdentity;
 use std::path::PathBuf;
 
@@ -26,6 +27,7 @@ pub struct AdoptResult {
 ///
 /// # Errors
 /// No master can be reached as root, or the hosts are those of another cluster.
+#[boxed(?Send)]
 pub async fn adopt(run: &mut Run, new_password: bool) -> Result<AdoptResult, RunError> {
     run.hosts.retain(|host| host.spec.runs(Service::Master));
     if run.hosts.is_empty() {

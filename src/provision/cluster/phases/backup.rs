@@ -7,6 +7,7 @@ use super::{connect, voter};
 use crate::RunEvent;
 use crate::report::{QuorumView, quorum_views};
 use crate::run::{Run, RunError};
+use async_recursion::async_recursion as boxed;
 use mesoform_transport::{Channel, Exit};
 use std::io;
 use tokio::io::AsyncWrite;
@@ -15,6 +16,7 @@ use tokio::io::AsyncWrite;
 ///
 /// # Errors
 /// No voter with data can be reached, the copy is incomplete, or `sink` cannot be written to.
+#[boxed(?Send)]
 pub async fn backup(
     run: &mut Run,
     sink: &mut (impl AsyncWrite + Unpin),

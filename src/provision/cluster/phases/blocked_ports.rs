@@ -3,6 +3,7 @@
 use crate::network::{Blocked, Need, Prober, Purpose};
 use crate::run::{Run, RunError};
 use crate::{RunEvent, RunObserver, host_list};
+use mesoform_backoff::Backoff;
 use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -43,10 +44,9 @@ async fn report_repeatedly(
     observer: &dyn RunObserver,
     messages: &mut Vec<String>,
 ) -> Infallible {
-    let mut pause = FIRST_PAUSE;
+    let mut backoff = Backoff::new(FIRST_PAUSE, MAX_PAUSE);
     loop {
-        tokio::time::sleep(pause).await;
-        pause = (pause * 2).min(MAX_PAUSE);
+        tokio::time::sleep(backoff.next_pause()).await;
         let results = prober.try_tcp(needs.clone()).await;
         let open: BTreeSet<Need> = results.open.into_iter().collect();
         needs.retain(|need| !open.contains(need));

@@ -6,6 +6,7 @@ use crate::doctor::{self, Check, Diagnosis, ExaminedHost, SystemState};
 use crate::network::{self, Need, Purpose, Survey};
 use crate::run::{HostRun, Run, RunError};
 use crate::{Service, clock};
+use async_recursion::async_recursion as boxed;
 use futures::StreamExt as _;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -14,6 +15,7 @@ use std::sync::Arc;
 ///
 /// # Errors
 /// None: unreachable hosts are part of the result.
+#[boxed(?Send)]
 pub async fn diagnose(
     run: &mut Run,
     diagnosis: &mut Diagnosis,

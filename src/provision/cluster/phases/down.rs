@@ -1,10 +1,13 @@
 //! Removes a cluster from its hosts.
 
+use super::Confirm;
 use super::{apply, connect, preflight, volumes, voter, voter_states, voter_stops};
 use crate::hostplan::{certificate_removal, removal_plan};
 use crate::membership::{Stop, check_stop};
 use crate::run::{Run, RunError, RunSummary};
 use crate::{RunEvent, Service};
+use async_recursion::async_recursion as boxed;
+use futures::future::LocalBoxFuture;
 use mesoform_plan::{Change, changes};
 
 /// The resources to remove, by host.
@@ -17,11 +20,12 @@ pub type Removals = Vec<(String, Vec<Change>)>;
 /// # Errors
 /// The quorum would lose its majority, persistent volumes would be deleted without consent, `confirm` refused,
 /// or a host failed. The message names the drained hosts.
-pub async fn down(
-    run: &mut Run,
+#[boxed(?Send)]
+pub async fn down<'a>(
+    run: &'a mut Run,
     keep_data: bool,
-    confirm: impl AsyncFnOnce(Removals) -> bool,
-    move_instances: impl AsyncFnOnce() -> Vec<String>,
+    confirm: &dyn Confirm<Removals>,
+    move_instances: LocalBoxFuture<'a, Vec<String>>,
 ) -> Result<RunSummary, RunError> {
     let removed = remove(run, keep_data, confirm, move_instances).await;
     removed.map_err(|error| match run.drained_hosts_message() {
@@ -33,8 +37,8 @@ pub async fn down(
 async fn remove(
     run: &mut Run,
     keep_data: bool,
-    confirm: impl AsyncFnOnce(Removals) -> bool,
-    move_instances: impl AsyncFnOnce() -> Vec<String>,
+    confirm: &dyn Confirm<Removals>,
+    move_instances: LocalBoxFuture<'_, Vec<String>>,
 ) -> Result<RunSummary, RunError> {
     for index in 0..run.hosts.len() {
         let mut plan = removal_plan(&run.spec, &run.hosts[index].spec, keep_data);
@@ -61,12 +65,11 @@ async fn remove(
     }
     let voters = check_leaving_voters(run).await?;
     if !removals.is_empty() || !voters.is_empty() {
-        if !confirm(removals).await {
+        if !confirm.ask(&removals).await {
             return Err(RunError::Refused("nothing was removed".into()));
         }
-        run.drained = run
-            .describe_interruptions_as("drain", async |_: &mut Run| move_instances().await)
-            .await;
+        run.drained =
+            run.describe_interruptions_as("drain", async |_: &mut Run| move_instances.await).await;
         run.phase("open", "Open sessions", apply::open_sessions_for_removal).await?;
         run.phase("lock", "Lock the hosts", apply::lock).await?;
         run.phase("remove", "Stop and remove", async |run: &mut Run| {
@@ -146,8 +149,9 @@ mod tests {
         // The host needs no inspection. Its removal fails, since there is no connection.
         run.hosts[0].observed_at = jiff::Timestamp::now();
         install(&mut run.hosts[0], &[Service::Agent]);
-        let (confirm, drain) = (async |_: Removals| true, async || vec!["h1".to_owned()]);
-        let error = down(&mut run, false, confirm, drain).await.unwrap_err().to_string();
+        let (confirm, drain) =
+            (async |_: &Removals| true, Box::pin(async { vec!["h1".to_owned()] }));
+        let error = down(&mut run, false, &confirm, drain).await.unwrap_err().to_string();
         let interruption = run.interruption_message();
         for message in [&error, &interruption] {
             assert!(

@@ -5,11 +5,12 @@ use super::{connect, host_reports, volumes, voter};
 use crate::report::{ForeignTasks, foreign_tasks};
 use crate::run::{Run, RunError, RunSummary};
 use crate::{HostPaths, HostSpec, RunEvent, RunObserver, Service};
+use async_recursion::async_recursion as boxed;
+use mesoform_api::drain::{AffectedApp, BlockedApp, Drain, DrainEffect};
 use mesoform_mesos::Resources;
 use mesoform_transport::Exit;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use std::fmt;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -24,40 +25,25 @@ const START_TIMEOUT: Duration = Duration::from_secs(15);
 /// The scheduler's response about a drained host.
 #[derive(Debug, Deserialize)]
 struct DrainStatus {
-    /// Ids of the instances that still run on the host.
-    #[serde(default)]
-    instances: Vec<String>,
-    /// Apps whose instances cannot be replaced yet.
-    #[serde(default)]
-    waiting: Vec<BlockedApp>,
+    #[serde(flatten)]
+    drain: Drain,
     /// The reservations on the host. `mesoform drained` adds them when a drain begins.
     #[serde(default)]
     reserved: Resources,
     /// Only in the answer to `mesoform drained check`.
     #[serde(default)]
-    apps: Vec<DrainedApp>,
+    apps: Vec<AffectedApp>,
 }
 
 /// What a drain would do to the instances of an app on one host.
-#[derive(Debug, Default, Deserialize, Serialize)]
-#[serde(default)]
+#[derive(Debug, Serialize)]
 pub struct DrainedApp {
     pub host: String,
     pub app: String,
     pub instances: usize,
-    /// `moves`, `restarts` (stops before its replacement starts), `stops`, or `waits` for the host.
-    pub effect: String,
+    pub effect: DrainEffect,
     /// Whether the app would be left without a running instance.
     pub goes_down: bool,
-    /// The host names of all running instances.
-    #[serde(skip_serializing)]
-    running_on: Vec<String>,
-}
-
-#[derive(Debug, Deserialize)]
-struct BlockedApp {
-    app: String,
-    reason: String,
 }
 
 /// Tasks of other frameworks, by the names of their hosts.
@@ -73,6 +59,7 @@ pub(super) type AgentHost = (String, String);
 /// # Errors
 /// No scheduler can be reached, or some instances are still on the hosts at the deadline. These
 /// instances keep running until they can be replaced.
+#[boxed(?Send)]
 pub async fn drain(
     run: &mut Run,
     hosts: &[String],
@@ -94,6 +81,7 @@ pub async fn drain(
 ///
 /// # Errors
 /// No scheduler can be reached, or it is too old.
+#[boxed(?Send)]
 pub async fn preview_drain(run: &mut Run, hosts: &[String]) -> Result<Vec<DrainedApp>, RunError> {
     let hosts = find_agents(run, hosts)?;
     connect_to(run, &[Service::Scheduler]).await?;
@@ -105,7 +93,9 @@ pub async fn preview_drain(run: &mut Run, hosts: &[String]) -> Result<Vec<Draine
         })?;
         apps.extend(status.apps.into_iter().map(|app| {
             let has_all = !app.running_on.is_empty() && app.running_on.iter().all(is_drained);
-            DrainedApp { host: name.clone(), goes_down: has_all && app.effect != "moves", ..app }
+            let AffectedApp { app, instances, effect, .. } = app;
+            let goes_down = has_all && effect != DrainEffect::Moves;
+            DrainedApp { host: name.clone(), app, instances, effect, goes_down }
         }));
     }
     Ok(apps)
@@ -136,6 +126,7 @@ pub(super) async fn move_instances(run: &Run, hosts: &[AgentHost]) -> Result<(),
 ///
 /// # Errors
 /// No scheduler can be reached, or a host is neither an agent nor drained.
+#[boxed(?Send)]
 pub async fn undrain(run: &mut Run, hosts: &[String]) -> Result<RunSummary, RunError> {
     connect_to(run, &[Service::Scheduler]).await?;
     run.describe_interruptions_as("undrain", async |run: &mut Run| {
@@ -207,14 +198,14 @@ async fn wait_until_empty(
     let mut next_report = Instant::now();
     loop {
         let drained = wait_for_scheduler(name, deadline, observer, &mut query).await?;
-        if drained.instances.is_empty() {
+        if drained.drain.instances.is_empty() {
             report("no instance runs on this host".to_owned());
             return Ok(());
         }
         if Instant::now() >= deadline {
             return Err(RunError::Failed(drained.failure(name)));
         }
-        let counts = (drained.instances.len(), drained.waiting.len());
+        let counts = (drained.drain.instances.len(), drained.drain.waiting.len());
         if reported != counts || Instant::now() >= next_report {
             report(drained.progress());
             (reported, next_report) = (counts, Instant::now() + REPORT_INTERVAL);
@@ -248,20 +239,20 @@ async fn wait_for_scheduler(
 impl DrainStatus {
     /// The number of remaining instances, and why one of them cannot be replaced yet.
     fn progress(&self) -> String {
-        let left = match self.instances.len() {
+        let left = match self.drain.instances.len() {
             1 => "1 instance left".to_owned(),
             number => format!("{number} instances left"),
         };
-        match self.waiting.first() {
-            Some(waiting) => format!("{left}; {waiting}"),
+        match self.drain.waiting.first() {
+            Some(waiting) => format!("{left}; {}", describe(waiting)),
             None => left,
         }
     }
 
     /// The error message for a drain that timed out.
     fn failure(&self, name: &str) -> String {
-        let remaining = self.instances.join(", ");
-        let reasons: Vec<String> = self.waiting.iter().map(BlockedApp::to_string).collect();
+        let remaining = self.drain.instances.join(", ");
+        let reasons: Vec<String> = self.drain.waiting.iter().map(describe).collect();
         let reason = match &reasons[..] {
             [] => String::new(),
             reasons => format!(" ({})", reasons.join("; ")),
@@ -273,10 +264,8 @@ impl DrainStatus {
     }
 }
 
-impl fmt::Display for BlockedApp {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}: {}", self.app, self.reason)
-    }
+fn describe(BlockedApp { app, reason }: &BlockedApp) -> String {
+    format!("{app}: {reason}")
 }
 
 /// Runs `mesoform drained` on the host of a scheduler, which forwards the request to the leading

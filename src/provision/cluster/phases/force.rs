@@ -1,11 +1,13 @@
 //! Recovers the quorum (the key-value store) after it has permanently lost a majority of its voters
 //! (Raft servers): starts a new quorum with the data of one remaining voter.
 
+use super::Confirm;
 use super::rebuild::{Source, start_new_quorum};
 use super::{apply, connect, host_reports, membership, preflight, restart, voter_data};
 use crate::Reports;
 use crate::report::{QuorumView, quorum_views};
 use crate::run::{Run, RunError, RunSummary};
+use async_recursion::async_recursion as boxed;
 use std::collections::BTreeSet;
 use voter_data::VoterData;
 
@@ -110,11 +112,12 @@ fn describe(host: &str, data: &VoterData) -> String {
 /// # Errors
 /// The quorum has a leader; `host` is not a voter, has no data or less data than another voter, or
 /// cannot be reached; `confirm` refused; or a host failed.
+#[boxed(?Send)]
 pub async fn force_new_cluster(
     run: &mut Run,
     host: &str,
     without: &BTreeSet<String>,
-    confirm: impl AsyncFnOnce(&NewClusterPreview) -> bool,
+    confirm: &dyn Confirm<NewClusterPreview>,
 ) -> Result<RunSummary, RunError> {
     run.spec.require_bundled_quorum(
         "use etcd's `--force-new-cluster` or `etcdctl snapshot restore` there",
@@ -125,7 +128,7 @@ pub async fn force_new_cluster(
     let preview = preview(run, host).await?;
     preview.check_lost_data(without)?;
     preview.check_stopped_voters(without)?;
-    if !confirm(&preview).await {
+    if !confirm.ask(&preview).await {
         return Err(RunError::Refused("nothing was changed".into()));
     }
     run.phase("lock", "Lock the hosts", restart::open_and_lock).await?;

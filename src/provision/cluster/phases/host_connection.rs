@@ -7,6 +7,7 @@ use super::{apply, connect, push};
 use crate::RunEvent;
 use crate::run::{HostRun, Run, RunError};
 use crate::session::Session;
+use async_recursion::async_recursion as boxed;
 use mesoform_transport::{
     Channel, Connection, SESSION_ARGUMENTS, Secret, TransportError, UploadMode, VERSIONS_DIR,
     shell_word,
@@ -25,6 +26,7 @@ pub struct HostConnection {
 }
 
 /// Connects to all hosts of a run, and locks them. Returns a result for each host, in the order of the run.
+#[boxed(?Send)]
 pub async fn connect_hosts(run: &mut Run) -> Vec<Result<HostConnection, RunError>> {
     let binary = connect::start_sessions_with_local_binary(run).await;
     let is_unprivileged: Vec<bool> = run.hosts.iter().map(|host| host.is_unprivileged).collect();

@@ -4,6 +4,7 @@ use super::connect;
 use crate::journal::{JournalReader, LogEntry, LogQuery, ReorderBuffer};
 use crate::run::{HostRun, Run, RunError};
 use crate::{RunEvent, RunObserver, clock};
+use async_recursion::async_recursion as boxed;
 use futures::StreamExt as _;
 use mesoform_transport::{Auth, Connection, TransportError};
 use std::collections::{BTreeMap, VecDeque};
@@ -22,7 +23,12 @@ type Printer<'a> = &'a mut dyn FnMut(&LogEntry) -> ControlFlow<()>;
 ///
 /// # Errors
 /// No host runs the service, or a host has failed. The entries of the others were printed.
-pub async fn logs(run: &mut Run, query: &LogQuery, print: Printer<'_>) -> Result<(), RunError> {
+#[boxed(?Send)]
+pub async fn logs<'a>(
+    run: &'a mut Run,
+    query: &LogQuery,
+    print: Printer<'a>,
+) -> Result<(), RunError> {
     run.hosts.retain(|host| query.services.iter().any(|service| host.spec.runs(*service)));
     if run.hosts.is_empty() {
         let message =

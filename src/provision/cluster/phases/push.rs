@@ -4,6 +4,7 @@ use super::{apply, connect};
 use crate::hostplan::{BinaryRef, binary_plan};
 use crate::run::{HostRun, Run, RunError, RunSummary, event_reporter};
 use crate::session::Session;
+use async_recursion::async_recursion as boxed;
 use mesoform_artifact::Artifact;
 use mesoform_plan::{ChangeKind, DocumentRequest, changes};
 use mesoform_transport::VERSIONS_DIR;
@@ -18,6 +19,7 @@ const UPLOAD_PHASE: &str = "carry";
 ///
 /// # Errors
 /// A host failed. The next run continues where this one stopped.
+#[boxed(?Send)]
 pub async fn push(run: &mut Run, document: &DocumentRequest) -> Result<RunSummary, RunError> {
     run.phase("connect", "Connect and inspect", inspect).await?;
     run.phase(UPLOAD_PHASE, "Upload the binary", open_sessions).await?;

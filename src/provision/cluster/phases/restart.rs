@@ -1,5 +1,6 @@
 //! Rolling restart of a service.
 
+use super::Confirm;
 use super::voter_stops::{self, Restart};
 use super::{apply, connect, preflight, units, voter_data, wait_healthy};
 use crate::health::AllVoterDataLost;
@@ -7,6 +8,7 @@ use crate::membership::{VoterState, Voters, check_rolling_restart};
 use crate::report::View;
 use crate::run::{HostRun, Run, RunError, RunSummary};
 use crate::{Reports, RunEvent, Service};
+use async_recursion::async_recursion as boxed;
 use std::sync::Arc;
 
 /// Restarts `service` on the run's hosts. Stopped instances start first, all at once, so that the
@@ -19,10 +21,11 @@ use std::sync::Arc;
 /// `confirm` refuses; the restart of a voter would lose the majority; a host fails or its service
 /// is not ready in time, in which case the remaining hosts are not restarted; or the cluster is not
 /// as healthy as before in time.
+#[boxed(?Send)]
 pub async fn restart(
     run: &mut Run,
     service: Service,
-    confirm: impl AsyncFnOnce(&AllVoterDataLost) -> bool,
+    confirm: &dyn Confirm<AllVoterDataLost>,
 ) -> Result<RunSummary, RunError> {
     if service == Service::Quorum {
         run.spec.require_bundled_quorum(
@@ -39,7 +42,7 @@ pub async fn restart(
     preflight::refuse_other_clusters(run).await?;
     if service == Service::Quorum
         && let Some(lost) = voter_data::find_lost_quorum(run).await?
-        && !confirm(&lost).await
+        && !confirm.ask(&lost).await
     {
         return Err(RunError::Refused(format!("{lost}; nothing was started")));
     }

@@ -1,5 +1,6 @@
 //! Starts a new quorum (a Raft cluster of the key-value store) from a backup.
 
+use super::Confirm;
 use super::rebuild::{Source, start_new_quorum};
 use super::voter_data::{self, VoterData};
 use super::{
@@ -9,6 +10,7 @@ use super::{
 use crate::membership::QuorumState;
 use crate::run::{Run, RunError, RunSummary};
 use crate::{HostSpec, StoredFormat};
+use async_recursion::async_recursion as boxed;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use voter_data::has_reachable_voter;
@@ -40,12 +42,13 @@ pub struct RestoreOptions {
 /// # Errors
 /// Same as `up`; also if --limit excludes voters, voters have data, too many voters may still run,
 /// or `confirm` refused.
+#[boxed(?Send)]
 pub async fn restore(
     run: &mut Run,
     file: &Path,
     stored: &[StoredFormat],
     options: &RestoreOptions,
-    confirm: impl AsyncFnOnce(&RestorePreview) -> bool,
+    confirm: &dyn Confirm<RestorePreview>,
 ) -> Result<RunSummary, RunError> {
     run.spec.require_bundled_quorum("use `etcdctl snapshot restore` there")?;
     check_all_voters_included(run)?;
@@ -58,7 +61,7 @@ pub async fn restore(
     let overwrite = options.overwrite;
     let found = check_existing_data(voter_data::read_all(run).await?, overwrite)?;
     let preview = preview(run, found)?;
-    if !confirm(&preview).await {
+    if !confirm.ask(&preview).await {
         return Err(RunError::Refused("nothing was restored".into()));
     }
     operator_folder::create_folder_or_renew_certificate(run).await?;

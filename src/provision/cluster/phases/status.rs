@@ -5,6 +5,7 @@ use crate::health::InspectedHost;
 use crate::preflight::clock_skew;
 use crate::run::{Run, RunError};
 use crate::{Health, Reports, RunEvent, RunObserver};
+use async_recursion::async_recursion as boxed;
 use jiff::Timestamp;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -13,6 +14,7 @@ use std::sync::Arc;
 ///
 /// # Errors
 /// None: unreachable hosts are part of the result.
+#[boxed(?Send)]
 pub async fn status(run: &mut Run) -> Result<(Health, Reports), RunError> {
     run.phase("ask", "Ask all hosts", async |run: &mut Run| {
         // Do not report unreachable hosts as failures, since the result contains them.

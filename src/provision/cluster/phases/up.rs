@@ -6,16 +6,19 @@ use super::{
 };
 use crate::run::{HostRun, Run, RunError, RunSummary};
 use crate::{HostPaths, Service};
+use async_recursion::async_recursion as boxed;
+use futures::future::LocalBoxFuture;
 use std::path::Path;
 
 /// Sets up or updates the cluster. With `--check`, only reports the changes. If the run starts or
-/// reconfigures a balancer of an existing cluster, it first calls `before_exposing`.
+/// reconfigures a balancer of an existing cluster, it first awaits `before_exposing`.
 ///
 /// # Errors
 /// A phase failed. The next run makes the remaining changes.
-pub async fn up(
-    run: &mut Run,
-    before_exposing: impl AsyncFnOnce(),
+#[boxed(?Send)]
+pub async fn up<'a>(
+    run: &'a mut Run,
+    before_exposing: LocalBoxFuture<'a, ()>,
 ) -> Result<RunSummary, RunError> {
     run.etcd = etcd::read_files(&run.spec)?;
     run.phase("connect", "Connect and inspect", connect::inspect_all).await?;
@@ -23,7 +26,7 @@ pub async fn up(
     run.phase("preflight", "Check requirements", preflight::check).await?;
     run.phase("plan", "Compare with the inventory", compare).await?;
     if may_expose_apps(run) {
-        before_exposing().await;
+        before_exposing.await;
     }
     if run.options.check {
         batches::report_all(run);

@@ -4,6 +4,7 @@
 use super::connect;
 use crate::run::{HostRun, Run, RunError};
 use crate::{HostPaths, RunEvent};
+use async_recursion::async_recursion as boxed;
 use futures::StreamExt as _;
 use mesoform_mesos::{PersistentVolume, Resources};
 use mesoform_transport::Exit;
@@ -38,6 +39,7 @@ pub(super) fn describe(volume: &PersistentVolume) -> String {
 ///
 /// # Errors
 /// The volumes of a reachable host cannot be read.
+#[boxed(?Send)]
 pub async fn find_volumes(
     run: &mut Run,
     hosts: &[String],

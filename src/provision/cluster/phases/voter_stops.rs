@@ -9,6 +9,7 @@ use super::{host_reports, units, voter, voter_states};
 use crate::membership::{MembershipChange, Refusal, Stop, Voters, check_stop};
 use crate::run::{Run, RunError};
 use crate::{RunEvent, Service};
+use async_recursion::async_recursion as boxed;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -23,6 +24,7 @@ const REMOVAL_TIMEOUT: Duration = Duration::from_secs(30);
 ///
 /// # Errors
 /// The quorum would lose its majority.
+#[boxed(?Send)]
 pub async fn check_machines(run: &mut Run, stop: Stop, hosts: &[String]) -> Result<(), RunError> {
     // The run only reads the state of the voters.
     run.hosts.clear();

@@ -1,17 +1,5 @@
-use super::{MasterView, Reports, SchedulerView, View};
-use jiff::Timestamp;
-use serde::{Deserialize, Serialize};
-
-/// A host that is drained for maintenance.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[serde(default)]
-pub struct DrainedHost {
-    /// The host name that the agent reports.
-    pub host: String,
-    pub since: Option<Timestamp>,
-    /// Number of instances that still run on the host.
-    pub instances: usize,
-}
+use super::{DrainedHost, MasterStatus, Reports, SchedulerStatus, View};
+use serde::Serialize;
 
 /// Tasks on one host that the scheduler does not move, since they belong to another framework.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -53,14 +41,14 @@ fn views(reports: &Reports) -> impl Iterator<Item = &View> {
     services.filter_map(|service| service.view.as_ref())
 }
 
-fn schedulers(reports: &Reports) -> impl Iterator<Item = &SchedulerView> {
+fn schedulers(reports: &Reports) -> impl Iterator<Item = &SchedulerStatus> {
     views(reports).filter_map(|view| match view {
         View::Scheduler(view) => Some(view),
         _ => None,
     })
 }
 
-fn masters(reports: &Reports) -> impl Iterator<Item = &MasterView> {
+fn masters(reports: &Reports) -> impl Iterator<Item = &MasterStatus> {
     views(reports).filter_map(|view| match view {
         View::Master(view) => Some(view),
         _ => None,

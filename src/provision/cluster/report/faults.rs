@@ -35,32 +35,3 @@ pub struct Obstacle {
     pub kind: String,
     pub reason: String,
 }
-
-/// A job that fails or does not run in time, according to the leading scheduler.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[serde(default)]
-pub struct JobProblem {
-    pub job: String,
-    /// Completes "the job NAME is", such as `failing`.
-    pub kind: String,
-    pub cause: String,
-    pub remedy: String,
-}
-
-/// An app that does not run as it is defined, according to the leading scheduler.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[serde(default)]
-pub struct AppProblem {
-    pub app: String,
-    /// `crashing`, `unhealthy`, `waiting`, `staging`, `unreachable` or `stalled`. Newer schedulers
-    /// may know more kinds.
-    pub kind: String,
-    pub cause: String,
-    /// The id of the deployment that cannot end because of this problem.
-    pub deployment: Option<String>,
-    /// Whether that deployment replaces an older configuration.
-    pub is_update: bool,
-    /// Replaces the usual remedy for this kind.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub remedy: Option<String>,
-}

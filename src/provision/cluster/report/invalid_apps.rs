@@ -1,13 +1,5 @@
 use super::{Reports, View};
-use serde::{Deserialize, Serialize};
-
-/// A stored app that the scheduler would refuse as a new one.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[serde(default)]
-pub struct InvalidApp {
-    pub app: String,
-    pub cause: String,
-}
+use mesoform_api::status::InvalidApp;
 
 /// A line for each such app, for `status` and `up`.
 pub fn invalid_app_notes(reports: &Reports) -> Vec<String> {

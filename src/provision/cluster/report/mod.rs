@@ -11,10 +11,16 @@ mod invalid_apps;
 mod renewal;
 
 pub use certificate::{CA, CertificateView};
-pub use drained::{DrainedHost, ForeignTasks, drained_hosts, foreign_tasks};
+pub use drained::{ForeignTasks, drained_hosts, foreign_tasks};
 pub use etcd::{EtcdMember, EtcdView};
-pub use faults::{AppProblem, CrashLoop, FailedConnection, JobProblem, Obstacle};
-pub use invalid_apps::{InvalidApp, invalid_app_notes};
+pub use faults::{CrashLoop, FailedConnection, Obstacle};
+pub use invalid_apps::invalid_app_notes;
+pub use mesoform_api::apps::AppProblem;
+pub use mesoform_api::jobs::JobProblem;
+pub use mesoform_api::status::{
+    AgentEntry, AgentStatus, DrainedHost, FencedEntry, FrameworkEntry, InvalidApp, Leader,
+    MasterStatus, SchedulerStatus, UnusedVolume, WaitingApp,
+};
 pub use mesoform_endpoints::FeedStatus;
 pub use renewal::RenewalView;
 
@@ -141,10 +147,11 @@ impl ServiceReport {
 /// The cluster as a service sees it.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "service", rename_all = "lowercase")]
+#[allow(clippy::large_enum_variant, reason = "a host has only a few views")]
 pub enum View {
     Quorum(QuorumView),
-    Master(MasterView),
-    Scheduler(SchedulerView),
+    Master(MasterStatus),
+    Scheduler(SchedulerStatus),
     Agent(AgentView),
     /// DNS or balancer.
     Follower(FeedStatus),
@@ -203,145 +210,12 @@ impl QuorumView {
     }
 }
 
-/// `GET /mesoform/status` of a master. Unknown fields are ignored.
-#[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
-#[serde(default)]
-pub struct MasterView {
-    pub leading: bool,
-    /// The Raft cluster id of the quorum. With `revision`, the fencing token of a leading master.
-    pub quorum: Option<String>,
-    /// The store's revision at which the master was elected. `leadership` is the name in JSON.
-    #[serde(rename = "leadership")]
-    pub revision: Option<i64>,
-    pub leader: Option<Leader>,
-    pub agents: Vec<AgentEntry>,
-    pub fenced: Vec<FencedEntry>,
-    pub frameworks: Vec<FrameworkEntry>,
-}
-
-#[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
-#[serde(default)]
-pub struct Leader {
-    pub host: String,
-    /// Address of its HTTP API.
-    pub http: String,
-}
-
-#[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
-#[serde(default)]
-pub struct AgentEntry {
-    /// An operator has stopped its offers.
-    pub deactivated: bool,
-    pub id: String,
-    pub hostname: String,
-    pub registered: bool,
-    /// Number of tasks on the agent, by framework id.
-    pub frameworks: BTreeMap<String, usize>,
-}
-
-/// An agent that has accepted messages from other masters, and refuses the messages of the leading
-/// master.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[serde(default)]
-pub struct FencedEntry {
-    pub hostname: String,
-    /// The Raft cluster id, if known, of the highest fencing token that the agent has accepted.
-    pub seen_quorum: Option<String>,
-    /// The revision of that fencing token. `seen_leadership` is the name in JSON.
-    #[serde(rename = "seen_leadership")]
-    pub seen_revision: i64,
-}
-
-#[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
-#[serde(default)]
-pub struct FrameworkEntry {
-    pub id: String,
-    pub name: String,
-    pub connected: bool,
-    /// The leading master, elected recently, knows the framework only from its running tasks.
-    pub recovered: bool,
-    pub tasks: usize,
-    pub keeps_offers: bool,
-    /// The calls and fields without an effect that it has used.
-    pub ignored: Vec<String>,
-}
-
-/// `GET /mesoform/status` of a scheduler.
-#[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
-#[serde(default)]
-pub struct SchedulerView {
-    pub leading: bool,
-    pub leader: Option<Leader>,
-    pub framework_id: Option<String>,
-    pub connected_master: Option<String>,
-    /// The reason why the leading scheduler currently refuses changes.
-    pub refused: Option<String>,
-    /// The scheduler's version has a table of endpoints.
-    pub serves_endpoints: bool,
-    /// Number of apps; set by the leading scheduler.
-    pub apps: Option<usize>,
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub invalid_apps: Vec<InvalidApp>,
-    /// Apps without enough instances; set by the leading scheduler.
-    pub waiting: Vec<WaitingApp>,
-    /// Set by the leading scheduler.
-    pub drained: Vec<DrainedHost>,
-    /// Set by the leading scheduler.
-    pub unused_volume_count: usize,
-    /// The first of these volumes.
-    pub unused_volumes: Vec<UnusedVolume>,
-    /// Set by the leading scheduler.
-    pub jobs_with_problems: usize,
-    /// The first of these problems.
-    pub job_problems: Vec<JobProblem>,
-    /// Set by the leading scheduler.
-    pub apps_with_problems: usize,
-    /// The first of these problems.
-    pub app_problems: Vec<AppProblem>,
-}
-
-/// An app whose instances cannot start yet.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[serde(default)]
-pub struct WaitingApp {
-    pub app: String,
-    /// Number of missing instances.
-    pub instances: usize,
-    pub reason: String,
-    /// RFC 3339.
-    pub since: String,
-}
-
-/// A persistent volume that is kept, although no app uses it.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[serde(default)]
-pub struct UnusedVolume {
-    pub app: String,
-    pub path: String,
-    pub host: String,
-    /// RFC 3339.
-    pub delete_at: Option<String>,
-}
-
-/// `GET /mesoform/status` of an agent.
+/// The status of an agent, and which tasks it cannot start.
 #[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct AgentView {
-    pub agent_id: Option<String>,
-    pub registered: bool,
-    pub master: Option<String>,
-    /// The reason why the agent is not registered. `trouble` is the name in JSON.
-    #[serde(rename = "trouble")]
-    pub registration_error: Option<String>,
-    /// The agent refuses the messages of the leading master.
-    pub fenced: bool,
-    /// The Raft cluster id, if known, of the highest fencing token that the agent has accepted.
-    pub seen_quorum: Option<String>,
-    /// The revision of that fencing token. `seen_leadership` is the name in JSON.
-    #[serde(rename = "seen_leadership")]
-    pub seen_revision: i64,
-    /// Number of tasks by state.
-    pub tasks: BTreeMap<String, usize>,
+    #[serde(flatten)]
+    pub status: AgentStatus,
     /// The agent has found no container engine. `mesoform report --diagnose` adds this field.
     pub lacks_engine: bool,
     /// `mesoform report --diagnose` adds this field.

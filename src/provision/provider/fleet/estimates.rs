@@ -2,6 +2,7 @@ use super::Fleet;
 use super::account_orders::AccountOrders;
 use crate::order::Order;
 use crate::{FleetError, NewDevice};
+use async_recursion::async_recursion as boxed;
 
 /// A machine that would be created.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -16,6 +17,7 @@ impl Fleet {
     ///
     /// # Errors
     /// A provider does not answer or does not offer a machine, or a termination time has passed.
+    #[boxed(?Send)]
     pub async fn estimates(&self, hosts: &[&str]) -> Result<Vec<Estimate>, FleetError> {
         let mut estimates = Vec::new();
         for account in &self.accounts {

@@ -4,6 +4,7 @@ use super::account_orders::AccountOrders;
 use super::{Fleet, FleetMachines, report};
 use crate::order::Order;
 use crate::{Action, Device, FleetError, Labels, ProviderError, State};
+use async_recursion::async_recursion as boxed;
 use futures::StreamExt as _;
 use mesoform_cluster::RunObserver;
 
@@ -26,6 +27,7 @@ impl Fleet {
     ///
     /// # Errors
     /// The provider refuses the request.
+    #[boxed(?Send)]
     pub async fn delete_failed(
         &self,
         found: FleetMachines,
@@ -54,6 +56,7 @@ impl Fleet {
     ///
     /// # Errors
     /// A provider refuses, or the machines were created from another operator's folder.
+    #[boxed(?Send)]
     pub async fn delete_all(
         &self,
         found: &FleetMachines,
@@ -76,6 +79,7 @@ impl Fleet {
     ///
     /// # Errors
     /// A provider still works on the order, or does not answer.
+    #[boxed(?Send)]
     pub async fn check_queue(&self) -> Result<(), FleetError> {
         let state = self.file.read()?;
         if state.unconfirmed_order.is_none() {
@@ -92,6 +96,7 @@ impl Fleet {
 
     /// # Errors
     /// The provider refuses the request, or there is no such machine.
+    #[boxed(?Send)]
     pub async fn act(
         &self,
         found: &FleetMachines,

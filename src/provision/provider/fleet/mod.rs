@@ -17,6 +17,7 @@ pub use found::FleetMachines;
 use crate::order::orders;
 use crate::{Device, Event, FleetConfigError, FleetError, ProviderError};
 use account_orders::AccountOrders;
+use async_recursion::async_recursion as boxed;
 use mesoform_cluster::{ClusterSpec, RunEvent, RunObserver};
 use mesoform_inventory::Inventory;
 use state_file::{FleetState, StateFile};
@@ -64,6 +65,7 @@ impl Fleet {
     ///
     /// # Errors
     /// A provider does not respond, or refuses the request.
+    #[boxed(?Send)]
     pub async fn find(&self) -> Result<FleetMachines, FleetError> {
         let id = self.file.read()?.id;
         let mut found = FleetMachines::default();
@@ -112,6 +114,7 @@ impl Fleet {
 
     /// # Errors
     /// The provider refuses, or there is no such machine.
+    #[boxed(?Send)]
     pub async fn events(
         &self,
         found: &FleetMachines,

@@ -8,6 +8,7 @@ use super::{Fleet, FleetMachines, report};
 use crate::order::Order;
 use crate::setup::SetupDocuments;
 use crate::{FleetError, NewDevice, ProviderError, login};
+use async_recursion::async_recursion as boxed;
 use futures::StreamExt as _;
 use mesoform_artifact::ExplicitBinaries;
 use mesoform_cluster::{RunEvent, RunObserver};
@@ -28,6 +29,7 @@ impl Fleet {
     /// # Errors
     /// A provider refuses, a machine failed, or the machines were created from another operator's
     /// folder.
+    #[boxed(?Send)]
     pub async fn create(
         &self,
         found: &FleetMachines,

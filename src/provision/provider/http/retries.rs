@@ -1,6 +1,7 @@
 //! Decides whether and when to repeat a request. No IO.
 
 use jiff::Timestamp;
+use mesoform_backoff::Backoff;
 use reqwest::header::HeaderMap;
 use std::time::Duration;
 
@@ -82,12 +83,12 @@ impl Retries {
         if !is_safe || next > self.attempts {
             return None;
         }
-        let backoff = self.first.saturating_mul(1 << next.saturating_sub(2).min(16));
+        let backoff = Backoff::new(self.first, self.longest).pause_after(next.saturating_sub(2));
         let requested = match failure {
             AttemptFailure::RateLimited { wait } => wait.unwrap_or_default(),
             _ => Duration::ZERO,
         };
-        Some(backoff.min(self.longest).max(requested))
+        Some(backoff.max(requested))
     }
 }
 

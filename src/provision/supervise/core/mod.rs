@@ -132,10 +132,9 @@ impl Core {
         let slot = &mut self.slots[unit];
         let ended_while_ready = matches!(slot.state, State::Ready { .. });
         if ended_while_ready && now.saturating_duration_since(since) >= STABLE_AFTER {
-            slot.delay = slot.backoff.initial;
+            slot.backoff.reset();
         }
-        let delay = slot.delay;
-        slot.delay = slot.backoff.after(delay);
+        let delay = slot.backoff.next_pause();
         slot.state = State::BackingOff { until: now + delay };
         let first_failure = !slot.has_been_ready && !self.start_reported;
         if first_failure {

@@ -1,7 +1,8 @@
 //! Property tests with random dependencies and random events.
 
 use super::{Core, Effect, Input, Notification};
-use crate::{Backoff, UnitExit};
+use crate::UnitExit;
+use crate::unit::RESTART_BACKOFF;
 use proptest::prelude::*;
 use std::time::{Duration, Instant};
 
@@ -54,7 +55,7 @@ impl Model {
     fn new(needs: Vec<Vec<usize>>) -> Self {
         let count = needs.len();
         Self {
-            core: Core::new(&needs, &vec![Backoff::default(); count]),
+            core: Core::new(&needs, &vec![RESTART_BACKOFF; count]),
             needs,
             now: Instant::now(),
             alive: vec![false; count],
@@ -95,7 +96,7 @@ impl Model {
         );
         if let Some(end) = self.last_end[unit].filter(|_| !self.restart_requested[unit]) {
             assert!(
-                self.now - end >= Backoff::default().initial,
+                self.now - end >= RESTART_BACKOFF.pause_after(0),
                 "a unit is restarted before the back-off delay has ended"
             );
         }

@@ -1,5 +1,5 @@
 use crate::Backoff;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 /// State of a unit.
 pub(super) struct SupervisedUnit {
@@ -10,8 +10,6 @@ pub(super) struct SupervisedUnit {
     pub generation: u64,
     pub has_been_ready: bool,
     pub backoff: Backoff,
-    /// The next restart delay.
-    pub delay: Duration,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -45,7 +43,6 @@ impl SupervisedUnit {
             generation: 0,
             has_been_ready: false,
             backoff,
-            delay: backoff.initial,
         }
     }
 }

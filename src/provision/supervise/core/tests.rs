@@ -1,5 +1,6 @@
 use super::{Core, Effect, Input, Notification, RESTART_GRACE};
-use crate::{Backoff, UnitExit};
+use crate::UnitExit;
+use crate::unit::RESTART_BACKOFF;
 use std::time::{Duration, Instant};
 
 const NONE: [usize; 0] = [];
@@ -15,7 +16,7 @@ impl TestUnits {
     /// `needs` has the dependencies of each unit, by index.
     fn new(needs: &[&[usize]]) -> Self {
         let needs: Vec<Vec<usize>> = needs.iter().map(|n| n.to_vec()).collect();
-        let core = Core::new(&needs, &vec![Backoff::default(); needs.len()]);
+        let core = Core::new(&needs, &vec![RESTART_BACKOFF; needs.len()]);
         Self { core, now: Instant::now(), generations: vec![0; needs.len()] }
     }
 

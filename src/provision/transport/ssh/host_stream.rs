@@ -2,10 +2,8 @@
 
 use std::io;
 use std::process::Stdio;
-use std::sync::{Mutex, PoisonError};
-use std::time::Duration;
 
-use backon::{ExponentialBuilder, Retryable};
+use mesoform_backoff::Backoff;
 use russh::client::Handle;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, BufReader};
 use tokio::process::{ChildStderr, Command};
@@ -60,30 +58,25 @@ async fn connect_directly(target: &Target) -> Result<Box<dyn ByteStream>> {
                 to its address",
         });
     }
-    let backoff = ExponentialBuilder::default()
-        .with_min_delay(Duration::from_millis(100))
-        .with_max_delay(Duration::from_secs(1))
-        .with_max_times(4);
-    let last_error = Mutex::new(None);
-    let attempt = || async {
-        let stream = tcp::connect(target).await;
-        let stream = stream.inspect_err(|error| {
-            let error = unreachable(target, error);
-            *last_error.lock().unwrap_or_else(PoisonError::into_inner) = Some(error);
-        })?;
-        stream.set_nodelay(true)?;
-        Ok::<_, io::Error>(stream)
+    let mut last_error = None;
+    let attempts = async {
+        let mut pauses = (0..4).map(|earlier| Backoff::from_millis(100, 1000).pause_after(earlier));
+        loop {
+            let error = match tcp::connect(target).await {
+                Ok(stream) => return stream.set_nodelay(true).map(|()| stream),
+                Err(error) => error,
+            };
+            let may_be_booting =
+                matches!(error.kind(), io::ErrorKind::ConnectionRefused | io::ErrorKind::TimedOut);
+            let Some(pause) = pauses.next().filter(|_| may_be_booting) else { return Err(error) };
+            last_error = Some(unreachable(target, &error));
+            tokio::time::sleep(pause).await;
+        }
     };
-    let may_be_booting = |error: &io::Error| {
-        matches!(error.kind(), io::ErrorKind::ConnectionRefused | io::ErrorKind::TimedOut)
-    };
-    match timeout(target.timeout, attempt.retry(backoff).when(may_be_booting)).await {
+    match timeout(target.timeout, attempts).await {
         Ok(Ok(stream)) => Ok(Box::new(stream)),
         Ok(Err(error)) => Err(unreachable(target, &error)),
-        Err(_) => {
-            let last_error = last_error.into_inner().unwrap_or_else(PoisonError::into_inner);
-            Err(last_error.unwrap_or_else(|| no_answer(target)))
-        }
+        Err(_) => Err(last_error.unwrap_or_else(|| no_answer(target))),
     }
 }
 

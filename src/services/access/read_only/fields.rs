@@ -1,10 +1,8 @@
 //! Hides the values that may be secrets in a JSON document. The structure stays, so that clients
 //! can still parse the document.
 
+use mesoform_api::deploy::HIDDEN;
 use serde_json::{Map, Value};
-
-/// The text in place of a hidden value.
-pub const HIDDEN: &str = "(hidden)";
 
 /// The fields of an app whose texts are shown. All others are hidden, among them `env`, `secrets`,
 /// `cmd`, `args` and `fetch`.

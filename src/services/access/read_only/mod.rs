@@ -5,7 +5,7 @@ mod events;
 mod fields;
 mod routes;
 
-pub use fields::{HIDDEN, hide_secrets};
+pub use fields::hide_secrets;
 
 use crate::refusal::refuse;
 use axum::body::{Body, to_bytes};

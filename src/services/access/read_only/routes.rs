@@ -1,3 +1,5 @@
+use http::Method;
+use mesoform_api::routes::{self, Permission};
 use percent_encoding::percent_decode_str;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -23,6 +25,11 @@ pub(super) fn visibility(path: &str) -> Option<Visibility> {
         *last = last.strip_suffix(".json").unwrap_or(last);
     }
     Some(match segments[..] {
+        ["mesoform", ..] => match routes::find(&Method::GET, &segments)?.0.permission {
+            Permission::Read => Visibility::Whole,
+            Permission::ReadFiltered => Visibility::Filtered,
+            Permission::Demand | Permission::Full | Permission::Operator => return None,
+        },
         []
         | ["ui", ..]
         | ["favicon.ico" | "ping" | "health" | "version" | "redirect" | "stats" | "flags"]
@@ -31,18 +38,11 @@ pub(super) fn visibility(path: &str) -> Option<Visibility> {
         | ["system", "stats"]
         | ["metrics", "snapshot" | "prometheus"]
         | ["monitor", "statistics"]
-        | ["v2", "info" | "leader" | "plugins"]
-        | ["mesoform", "session" | "health" | "changes" | "usage"]
-        | ["mesoform", "addresses" | "scaling", ..]
-        | ["mesoform", "reservations" | "volumes"]
-        | ["mesoform", "agents", _, "monitor", "statistics"] => Visibility::Whole,
+        | ["v2", "info" | "leader" | "plugins"] => Visibility::Whole,
         ["state" | "state-summary" | "slaves" | "frameworks" | "tasks" | "roles"]
-        | ["v2", "apps" | "pods" | "groups" | "tasks" | "deployments" | "queue" | "events", ..]
-        | ["mesoform", "apps", ..]
-        | ["mesoform", "status" | "drained" | "overview" | "instances" | "rollbacks"]
-        | ["mesoform", "agents" | "tasks" | "frameworks"]
-        | ["mesoform", "agents" | "tasks" | "frameworks", _] => Visibility::Filtered,
-        ["mesoform", "jobs" | "job"] => Visibility::Filtered,
+        | ["v2", "apps" | "pods" | "groups" | "tasks" | "deployments" | "queue" | "events", ..] => {
+            Visibility::Filtered
+        }
         ["scheduler", ref rest @ ..] | ["v1", "scheduler", ref rest @ ..] => match rest {
             // A search would reveal the commands.
             ["jobs"] | ["jobs", "summary"] | ["leader"] | ["job" | "graph" | "stats", ..] => {

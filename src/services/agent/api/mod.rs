@@ -27,6 +27,8 @@ use axum::response::{IntoResponse as _, Response};
 use axum::routing::{get, post};
 use axum::{Extension, Router};
 use http::StatusCode;
+use mesoform_api::Route as _;
+use mesoform_api::routes::ShowStatus;
 use mesoform_http::{DataSource, SharedResponses, error_response, require_roles};
 use mesoform_identity::Role;
 use mesoform_mesos::AgentInfo;
@@ -73,7 +75,7 @@ pub fn router(api: Api) -> Router {
         .route("/files/debug", get(sandboxes))
         .route("/metrics", get(metrics_as_text))
         .route("/metrics/prometheus", get(metrics_as_text))
-        .route("/mesoform/status", get(status));
+        .route(ShowStatus::PATH, get(status));
     for path in OPERATOR_PATHS {
         router = router.route(path, post(operator::call));
     }

@@ -1,6 +1,7 @@
 use super::launch_timer::LaunchTimer;
 use super::{GroupRole, Launch, Now, Progress, Running};
 use crate::executor::Exit;
+use mesoform_backoff::Backoff;
 use mesoform_mesos::agent_protocol::{StatusUpdate, TaskReport};
 use mesoform_mesos::{Binary, TaskInfo, TaskState, capability};
 use std::time::Duration;
@@ -31,7 +32,7 @@ pub struct Task {
     /// When the oldest unacknowledged update is sent next, on the clock of [`Now::monotonic`].
     due: Duration,
     /// The current backoff between resends.
-    resend_delay: Duration,
+    resend_backoff: Backoff,
 }
 
 impl Task {
@@ -41,7 +42,8 @@ impl Task {
     }
 
     pub(super) fn recovered(launch: Launch, progress: Progress) -> Self {
-        let (due, resend_delay) = (Duration::ZERO, FIRST_RESEND_DELAY);
+        let (due, resend_backoff) =
+            (Duration::ZERO, Backoff::new(FIRST_RESEND_DELAY, MAX_RESEND_DELAY));
         let is_member = matches!(launch.group, Some(GroupRole::Member { .. }));
         Self {
             waits_for_owner: is_member && progress.state == TaskState::Staging,
@@ -53,7 +55,7 @@ impl Task {
             running: None,
             launch_timer: LaunchTimer::default(),
             due,
-            resend_delay,
+            resend_backoff,
         }
     }
 
@@ -136,7 +138,7 @@ impl Task {
         }
         if self.progress.pending.is_empty() {
             self.due = now.monotonic;
-            self.resend_delay = FIRST_RESEND_DELAY;
+            self.resend_backoff.reset();
         }
         self.progress.pending.push(update);
     }
@@ -161,7 +163,7 @@ impl Task {
     /// Makes the oldest unacknowledged update due at once.
     pub(super) fn reset_backoff(&mut self) {
         self.due = Duration::ZERO;
-        self.resend_delay = FIRST_RESEND_DELAY;
+        self.resend_backoff.reset();
     }
 
     /// When the oldest unacknowledged update is due; `None` if there is none.
@@ -176,8 +178,7 @@ impl Task {
             return None;
         }
         let update = update.clone();
-        self.due = now + self.resend_delay;
-        self.resend_delay = (self.resend_delay * 2).min(MAX_RESEND_DELAY);
+        self.due = now + self.resend_backoff.next_pause();
         Some(update)
     }
 }

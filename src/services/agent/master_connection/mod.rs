@@ -1,6 +1,5 @@
 //! Finds the leading master, registers the agent, and reconnects when the connection ends.
 
-mod backoff;
 mod error;
 mod post;
 mod session;
@@ -9,12 +8,12 @@ pub use error::ConnectionError;
 
 use crate::condition::HostCondition;
 use crate::event::Event;
-use backoff::{Backoff, random_index};
+use mesoform_backoff::Backoff;
 use mesoform_errors::cause;
 use mesoform_mesos::agent_protocol::{
     CONNECT_TIMEOUT, Fenced, PROBE_INTERVAL, PROBE_TIMEOUT, Pong, Report, SUBSCRIBE_PATH, Subscribe,
 };
-use reqwest::{Client, Response, StatusCode, Url, header, redirect};
+use reqwest::{Client, Response, StatusCode, Url, header};
 use rustls::ClientConfig;
 use session::Session;
 use std::sync::Arc;
@@ -110,21 +109,22 @@ impl MasterConnection {
     }
 
     async fn keep_registered(&mut self) {
-        let mut backoff = Backoff::default();
+        let mut backoff = Backoff::from_millis(100, 5000);
         loop {
-            let first = random_index(self.masters.len());
+            // The agents do not all ask the same master first.
+            let first = rand::random_range(0..self.masters.len().max(1));
             for n in 0..self.masters.len() {
                 let master = self.masters[(first + n) % self.masters.len()].clone();
                 match self.run_session(master).await {
                     // The agent was registered, so the leader has probably just changed: retry soon.
                     Ok(()) => {
-                        backoff = Backoff::default();
+                        backoff.reset();
                         break;
                     }
                     Err(error) => self.record_failure(&error),
                 }
             }
-            tokio::time::sleep(backoff.next()).await;
+            tokio::time::sleep(backoff.next_with_jitter()).await;
         }
     }
 
@@ -159,12 +159,8 @@ impl MasterConnection {
     }
 
     fn client(&self) -> Result<Client, ConnectionError> {
-        let client = Client::builder()
-            .tls_backend_preconfigured((*self.tls).clone())
+        let client = mesoform_client::builder(&self.tls, CONNECT_TIMEOUT)
             .https_only(true)
-            .no_proxy()
-            .redirect(redirect::Policy::none())
-            .connect_timeout(CONNECT_TIMEOUT)
             .tcp_nodelay(true)
             .tcp_keepalive(PROBE_INTERVAL)
             .http2_keep_alive_interval(PROBE_INTERVAL)

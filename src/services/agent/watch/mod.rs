@@ -15,6 +15,7 @@ use crate::executor::{Exit, Outcome, TaskFile, create_container_early};
 use crate::launcher::{LaunchSettings, Launcher};
 use crate::prepare::Prepared;
 use connection::ExecutorConnection;
+use mesoform_backoff::Backoff;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,9 +26,7 @@ use tokio::time::Instant;
 const START_TIMEOUT: Duration = Duration::from_secs(30);
 /// Time limit for an executor to listen on its socket if an earlier agent process has started it.
 const RECONNECT_TIMEOUT: Duration = Duration::from_secs(5);
-/// Bounds of the exponential backoff between attempts to connect to an executor.
-const INITIAL_BACKOFF: Duration = Duration::from_millis(2);
-const MAX_BACKOFF: Duration = Duration::from_millis(200);
+const BACKOFF: Backoff = Backoff::from_millis(2, 200);
 /// Time limit for removing the container of a dead executor before the end of the task is reported.
 const REMOVAL_TIMEOUT: Duration = Duration::from_secs(60);
 /// Capacity of the queue for requests to an executor.
@@ -173,7 +172,7 @@ impl ExecutorWatch {
         mut assumed: AssumedExit,
         mut checked: Option<oneshot::Sender<()>>,
     ) {
-        let mut backoff = INITIAL_BACKOFF;
+        let mut backoff = BACKOFF;
         loop {
             if let Some(connection) = ExecutorConnection::connect(&self.socket).await {
                 match self.listen(connection, &mut checked).await {
@@ -183,7 +182,7 @@ impl ExecutorWatch {
                 // If the executor has run before and does not listen any more, it has ended.
                 deadline = Instant::now();
                 assumed = exit_of_dead_executor();
-                backoff = INITIAL_BACKOFF;
+                backoff.reset();
             }
             if let Some(exit) = self.find_exit(Instant::now() >= deadline, &assumed).await {
                 let is_not_started = exit.outcome == Outcome::NotStarted;
@@ -197,8 +196,7 @@ impl ExecutorWatch {
             if self.requests.is_closed() {
                 return;
             }
-            tokio::time::sleep(backoff).await;
-            backoff = (backoff * 2).min(MAX_BACKOFF);
+            tokio::time::sleep(backoff.next_pause()).await;
         }
     }
 

@@ -66,11 +66,11 @@ impl Peers {
         identity: &Identity,
     ) -> Result<Self, BalancerError> {
         let tls = identity.client_config_to(&[Role::Balancer], &[b"http/1.1"])?;
-        let client = reqwest::Client::builder().no_proxy().timeout(TIMEOUT);
+        let client = mesoform_client::builder(&tls, TIMEOUT).timeout(TIMEOUT);
         let is_other = |peer: &&String| **peer != settings.api.advertise;
         let url = |peer| format!("https://{peer}{}", base_path(store));
         Ok(Self {
-            client: client.tls_backend_preconfigured(rustls::ClientConfig::clone(&tls)).build()?,
+            client: client.build()?,
             urls: settings.peers.iter().filter(is_other).map(url).collect(),
             earlier: settings.peers.iter().take_while(is_other).count(),
         })

@@ -44,7 +44,7 @@ fn router(state: Arc<State>, store: Option<Store>) -> Router {
     let between_balancers = store.map(|store| acme::peer_routes(state.clone(), store));
     let metrics = move || {
         let text = prometheus::render(&state);
-        async { ([(CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")], text) }
+        async { ([(CONTENT_TYPE, mesoform_exposition::CONTENT_TYPE)], text) }
     };
     Router::new()
         .route("/ping", get(|| async { "pong" }))

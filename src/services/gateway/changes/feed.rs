@@ -1,8 +1,9 @@
 use super::report::{HEARTBEAT_INTERVAL, report_changes};
-use super::{Change, MASTER_CHANGES, SCHEDULER_CHANGES, Topic};
+use super::{MASTER_CHANGES, SCHEDULER_CHANGES};
 use crate::leader_client::LeaderClient;
 use axum::response::Response;
 use futures::{StreamExt as _, TryStreamExt as _};
+use mesoform_api::cluster::{Change, Topic};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;

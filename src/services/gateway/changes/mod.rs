@@ -10,46 +10,7 @@ mod report;
 pub(crate) use feed::ChangeFeed;
 pub use report::report_changes;
 
-use serde::{Deserialize, Serialize};
-
 /// The path at which the leading master reports its topics.
 pub const MASTER_CHANGES: &str = "/mesoform/changes/master";
 /// The path at which the leading scheduler reports its topics.
 pub const SCHEDULER_CHANGES: &str = "/mesoform/changes/scheduler";
-
-/// A part of the cluster's state.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum Topic {
-    /// Definitions of apps and groups, instances with their health, and the launch queue.
-    Apps,
-    Deployments,
-    /// Jobs and their runs.
-    Jobs,
-    Agents,
-    Tasks,
-    Frameworks,
-    /// The leaders and candidates of masters and schedulers.
-    Health,
-}
-
-impl Topic {
-    const ALL: &[Self] = &[
-        Self::Apps,
-        Self::Deployments,
-        Self::Jobs,
-        Self::Agents,
-        Self::Tasks,
-        Self::Frameworks,
-        Self::Health,
-    ];
-    pub const OF_MASTER: &[Self] = &[Self::Agents, Self::Tasks, Self::Frameworks];
-    /// The scheduler knows which agents are drained.
-    pub const OF_SCHEDULER: &[Self] = &[Self::Apps, Self::Deployments, Self::Jobs, Self::Agents];
-}
-
-/// The data of the event `change`.
-#[derive(Debug, Serialize, Deserialize)]
-struct Change {
-    topics: Vec<Topic>,
-}

@@ -1,8 +1,8 @@
-use super::{Change, Topic};
 use axum::body::Body;
 use axum::response::{IntoResponse, Response};
 use futures::stream::{self, BoxStream};
 use futures::{Stream, StreamExt as _};
+use mesoform_api::cluster::{Change, Topic};
 use std::convert::Infallible;
 use std::time::Duration;
 use tokio::time::{Instant, sleep_until, timeout_at};

@@ -1,10 +1,10 @@
 use super::cluster::{Cluster, get, request, send};
 use crate::ApiError;
-use crate::views::AgentRow;
 use axum::extract::{Path, RawQuery, Request};
 use axum::routing::get as on_get;
 use axum::{Json, Router};
 use http::StatusCode;
+use mesoform_api::agents::AgentRow;
 use mesoform_identity::Role;
 use serde_json::json;
 use std::time::Duration;

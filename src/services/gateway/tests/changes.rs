@@ -1,9 +1,10 @@
 use super::cluster::{Cluster, request};
-use crate::{MASTER_CHANGES, Topic, report_changes};
+use crate::{MASTER_CHANGES, report_changes};
 use axum::Router;
 use axum::body::{Body, BodyDataStream};
 use axum::routing::get;
 use futures::StreamExt as _;
+use mesoform_api::cluster::Topic;
 use mesoform_identity::Role;
 use std::time::Duration;
 use tokio::sync::watch;

@@ -155,7 +155,7 @@ async fn the_upgrade_of_a_post_is_passed_through() {
     cluster.start_leader(Role::Scheduler, 7, reverse).await;
     let master = cluster.serve(Role::Master, cluster.standby_master()).await;
     let tls = cluster.identity(Role::Operator).client_config(PROTOCOLS).unwrap();
-    let client = client::builder(&tls).build().unwrap();
+    let client = mesoform_client::builder(&tls, client::CONNECT_TIMEOUT).build().unwrap();
     let open = |method| {
         let request = client.request(method, format!("https://{master}/mesoform/exec"));
         request.header("connection", "upgrade").header("upgrade", "reverse").send()

@@ -2,7 +2,9 @@
 
 #![allow(clippy::unwrap_used, reason = "a test's helpers fail as the test does")]
 
-use mesoform_access::{TOKENS_PATH, TokenStore, protect, token_routes};
+use mesoform_access::{TokenStore, protect, token_routes};
+use mesoform_api::Route as _;
+use mesoform_api::routes::ListTokens;
 use mesoform_checks::{Port, etcd, issue};
 use mesoform_coordination::Coordination;
 use mesoform_http::HttpServer;
@@ -70,7 +72,7 @@ impl Cluster {
     }
 
     async fn token(&self, new: Value) -> String {
-        let (_, created) = self.send(Method::POST, TOKENS_PATH, "", &new.to_string()).await;
+        let (_, created) = self.send(Method::POST, ListTokens::PATH, "", &new.to_string()).await;
         serde_json::from_str::<Value>(&created).unwrap()["token"].as_str().unwrap().to_owned()
     }
 }
@@ -108,7 +110,7 @@ async fn tokens_for_the_store_open_nothing_else() {
     let Some(cluster) = Cluster::start().await else { return };
     let app = cluster.token(json!({ "name": "app", "access": "kv" })).await;
     let reader = cluster.token(json!({ "name": "reader", "access": "read" })).await;
-    for (path, token) in [("/v2/apps", &app), (TOKENS_PATH, &app), ("/v1/kv/a", &reader)] {
+    for (path, token) in [("/v2/apps", &app), (ListTokens::PATH, &app), ("/v1/kv/a", &reader)] {
         assert_eq!(
             cluster.send(Method::GET, path, token, "").await.0,
             StatusCode::FORBIDDEN,

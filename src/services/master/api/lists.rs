@@ -9,12 +9,15 @@ use axum::routing::get;
 use axum::{Json, Router};
 use futures::stream;
 use http::{StatusCode, Uri};
-use mesoform_gateway::views::{
-    AGENT, AGENTS, AgentFilter, AgentRow, FRAMEWORKS, ListQuery, TASK, TASKS, TaskFilter,
-    parse_query,
-};
-use mesoform_gateway::{ApiError, Gateway, MASTER_CHANGES, Topic, report_changes};
-use mesoform_mesos::{ReservationList, TaskId};
+use mesoform_api::Route as _;
+use mesoform_api::agents::{AgentFilter, AgentRow};
+use mesoform_api::cluster::Topic;
+use mesoform_api::routes::ListReservations;
+use mesoform_api::routes::{ListAgents, ListFrameworks, ListTasks, ShowAgent, ShowTask};
+use mesoform_api::tasks::TaskFilter;
+use mesoform_gateway::paging::{ListQuery, parse_query};
+use mesoform_gateway::{ApiError, Gateway, MASTER_CHANGES, report_changes};
+use mesoform_mesos::TaskId;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -29,12 +32,12 @@ type Answer = Result<Response, ApiError>;
 /// These views, and all routes of the gateway.
 pub fn router(lookup: LeaderLookup, gateway: &Arc<Gateway>) -> Router {
     let views = Router::new()
-        .route(AGENTS, get(agents))
-        .route(AGENT, get(agent))
-        .route(TASKS, get(tasks))
-        .route(TASK, get(task))
-        .route(FRAMEWORKS, get(frameworks))
-        .route(ReservationList::PATH, get(reservations))
+        .route(ListAgents::PATH, get(agents))
+        .route(ShowAgent::PATH, get(agent))
+        .route(ListTasks::PATH, get(tasks))
+        .route(ShowTask::PATH, get(task))
+        .route(ListFrameworks::PATH, get(frameworks))
+        .route(ListReservations::PATH, get(reservations))
         .route(MASTER_CHANGES, get(changes));
     gateway.master_routes(views.with_state(Lists { lookup, gateway: gateway.clone() }))
 }

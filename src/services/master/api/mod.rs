@@ -16,7 +16,8 @@ use axum::extract::State;
 use axum::response::IntoResponse as _;
 use axum::routing::{any, get, post};
 use axum::{Json, Router};
-use mesoform_mesos::ReservationList;
+use mesoform_api::Route as _;
+use mesoform_api::routes::{ListReservations, ShowStatus};
 use mesoform_mesosapi::views::system_statistics;
 use mesoform_mesosapi::{OPERATOR_PATHS, prometheus};
 use serde_json::json;
@@ -45,13 +46,13 @@ pub fn resources_router(lookup: LeaderLookup) -> Router {
     Router::new()
         .route("/mesoform/live-tasks", get(show_tasks))
         .route("/mesoform/unused-resources", get(show))
-        .route(ReservationList::PATH, get(show_reserved))
+        .route(ListReservations::PATH, get(show_reserved))
         .with_state(lookup)
 }
 
 /// The routes of the public port 5050.
 pub fn router(lookup: LeaderLookup) -> Router {
-    let mut router = Router::new().route("/mesoform/status", get(status::status));
+    let mut router = Router::new().route(ShowStatus::PATH, get(status::status));
     let as_json = async |State(lookup): State<LeaderLookup>| {
         local::metrics(&lookup, "metrics", |all| Json(all).into_response()).await
     };

@@ -45,7 +45,7 @@ pub use policy::{DrainConfig, Policy, Quota};
 pub use record::AgentRecord;
 pub use refusal::Refusal;
 pub use term::Term;
-pub use view::{AgentSummary, FencedSummary, Fingerprint, FrameworkSummary, JsonText, Selection};
+pub use view::{Fingerprint, JsonText, Selection};
 
 use agent::Agent;
 use agents::{Admission, AgentTotals, Fenced, Liveness, Overload, Unreachable};

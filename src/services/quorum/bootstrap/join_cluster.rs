@@ -7,6 +7,7 @@ use crate::leadership::Leader;
 use crate::levels::LevelError;
 use crate::raft::{Member, Raft};
 use crate::wire::{HELLO_PROTOCOL, JoinOutcome, JoinRequest};
+use mesoform_backoff::Backoff;
 use mesoform_notify::Notifier;
 use openraft::error::{InitializeError, RaftError};
 use std::collections::{BTreeMap, BTreeSet};
@@ -33,7 +34,7 @@ pub async fn join_or_create_cluster(
     raft: Raft,
     status: Notifier,
 ) -> Result<()> {
-    let mut backoff = Backoff(MIN_BACKOFF);
+    let mut backoff = Backoff::new(MIN_BACKOFF, MAX_BACKOFF);
     restore_cluster_id(&discovery)?;
     while discovery.log.is_empty() {
         let own_info = discovery.own_info();
@@ -47,7 +48,7 @@ pub async fn join_or_create_cluster(
             }
             step => status.set_status(&status_text(&discovery, step)),
         }
-        backoff.wait(&discovery.wake).await;
+        pause(&mut backoff, &discovery.wake).await;
     }
     wait_until_member(&discovery, &raft, &status, backoff).await?;
     report_removal(&discovery, &status).await;
@@ -143,7 +144,7 @@ async fn wait_until_member(
         check_level(discovery, &answers)?;
         if was_removed(&discovery.own_info(), &answers) {
             status.set_status(REMOVED_STATUS);
-            backoff.wait(&discovery.wake).await;
+            pause(&mut backoff, &discovery.wake).await;
             continue;
         }
         if discovery.leadership.current() == Leader::None {
@@ -161,7 +162,7 @@ async fn wait_until_member(
         {
             ask_to_join(discovery, &slots).await;
         }
-        backoff.wait(&discovery.wake).await;
+        pause(&mut backoff, &discovery.wake).await;
     }
     Ok(())
 }
@@ -265,19 +266,12 @@ async fn ask_to_join(discovery: &PeerDiscovery, slots: &[u8]) {
     }
 }
 
-/// Exponential backoff with jitter, from [`MIN_BACKOFF`] to [`MAX_BACKOFF`].
-struct Backoff(Duration);
-
-impl Backoff {
-    /// Sleeps for the next delay. A notification on `wake` shortens the delay to [`MIN_BACKOFF`],
-    /// since it means that another voter has just started and contacted this voter.
-    async fn wait(&mut self, wake: &Notify) {
-        let jittered_delay = self.0.mul_f64(0.75 + 0.5 * rand::random::<f64>());
-        let earliest = Instant::now() + MIN_BACKOFF;
-        tokio::select! {
-            () = tokio::time::sleep(jittered_delay) => {}
-            () = wake.notified() => tokio::time::sleep_until(earliest).await,
-        }
-        self.0 = (self.0 * 3 / 2).min(MAX_BACKOFF);
+/// A notification on `wake` shortens the pause to [`MIN_BACKOFF`], since it means that another voter
+/// has just started and contacted this voter.
+async fn pause(backoff: &mut Backoff, wake: &Notify) {
+    let earliest = Instant::now() + MIN_BACKOFF;
+    tokio::select! {
+        () = tokio::time::sleep(backoff.next_with_jitter()) => {}
+        () = wake.notified() => tokio::time::sleep_until(earliest).await,
     }
 }

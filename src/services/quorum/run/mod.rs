@@ -12,6 +12,7 @@ use crate::leader_transfer::{LeaderTransfer, TransferError};
 use crate::levels::ClusterLevel;
 use crate::peer::Connections;
 use crate::tuning::Tuning;
+use async_recursion::async_recursion as boxed;
 use futures::future::BoxFuture;
 use mesoform_identity::{Identity, Role};
 use mesoform_notify::Notifier;
@@ -37,6 +38,7 @@ const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
 /// # Errors
 /// The voter could not start, or its storage failed. The process must then exit. All acknowledged
 /// writes survive the restart.
+#[boxed]
 pub async fn run(settings: QuorumSettings, shutdown: CancellationToken) -> Result<()> {
     let peer_port = listen(settings.listen_peer)?;
     let client_port = listen(settings.listen_client)?;

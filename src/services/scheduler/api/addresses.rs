@@ -1,28 +1,20 @@
 //! `/mesoform/addresses`: the URLs and DNS names of apps, and the warnings about their labels. They
 //! are not part of `/v2/apps`, since some Marathon clients refuse unknown fields.
 
-use super::reply::{self, ErrorResponse, HandlerResult, READ_METHODS};
+use super::reply::{self, ErrorResponse, HandlerResult};
 use super::request::{ApiRequest, app_id};
 use super::role::LeaderHandle;
 use crate::core::State;
 use crate::feed::{DrainLimits, app_of};
 use crate::model::{AppId, Metric, ScalingPolicy};
 use axum::response::IntoResponse;
-use http::Method;
+use mesoform_api::apps::{AddressList, Addresses};
+use mesoform_api::routes::{ListAddresses, ShowAddresses};
 use mesoform_endpoints::App;
 use mesoform_endpoints::routes::{self, Exposure};
 use mesoform_settings::DiscoverySettings;
-use serde::Serialize;
-use serde_json::json;
 use std::collections::BTreeMap;
 use std::sync::Arc;
-
-#[derive(Serialize)]
-pub struct Addresses {
-    urls: Vec<String>,
-    names: Vec<String>,
-    pub warnings: Vec<String>,
-}
 
 pub async fn serve(
     handle: &LeaderHandle,
@@ -30,27 +22,21 @@ pub async fn serve(
     request: &ApiRequest,
     path: &[&str],
 ) -> HandlerResult {
-    if request.method == Method::OPTIONS {
-        return Ok(reply::options(READ_METHODS));
-    }
-    if !request.is_read() {
-        return Err(ErrorResponse::method_not_allowed(READ_METHODS));
-    }
     let id = (!path.is_empty()).then(|| app_id(path)).transpose()?;
     let (reader, settings) = (handle.clone(), settings.clone());
     // The routes of an app depend on all other apps, which may claim the same ones.
     let build = move |()| {
         let mut all = of_all(&reader.view().state, &settings);
-        let Some(id) = id else { return reply::ok(json!({ "apps": all })) };
-        match all.remove(&id) {
-            Some(addresses) => reply::ok(json!(addresses)),
+        let Some(id) = id else { return reply::answer(ListAddresses, AddressList { apps: all }) };
+        match all.remove(id.as_str()) {
+            Some(addresses) => reply::answer(ShowAddresses, addresses),
             None => ErrorResponse::no_such_app(&id).into_response(),
         }
     };
     Ok(handle.responses.get(request.uri.path().to_owned(), (), async {}, build).await)
 }
 
-pub fn of_all(state: &State, settings: &DiscoverySettings) -> BTreeMap<AppId, Addresses> {
+pub fn of_all(state: &State, settings: &DiscoverySettings) -> BTreeMap<String, Addresses> {
     let apps: Vec<App> = state.apps.values().map(|definition| app_of(definition)).collect();
     let exposures = routes::describe_all(&Vec::from_iter(&apps), settings.routes.as_ref());
     let all = state.apps.values().zip(&apps).zip(exposures);
@@ -65,5 +51,5 @@ pub fn of_all(state: &State, settings: &DiscoverySettings) -> BTreeMap<AppId, Ad
         let names = settings.names.as_ref().map(|names| app.named().names(&names.zone));
         Addresses { urls, names: names.unwrap_or_default(), warnings }
     });
-    state.apps.keys().cloned().zip(addresses).collect()
+    state.apps.keys().map(AppId::to_string).zip(addresses).collect()
 }

@@ -3,23 +3,21 @@
 
 use super::addresses;
 use super::apps::internal_error;
-use super::differences::{Difference, differences};
+use super::differences::differences;
 use super::reply::{self, ErrorResponse, HandlerResult};
 use super::request::ApiRequest;
 use super::role::LeaderHandle;
 use crate::core::{
-    AppChange, Command, CommandResult, Definitions, DeployResult, Fit, FitEstimate, Offer, State,
+    AppChange, Command, CommandResult, Definitions, DeployResult, FitEstimate, Offer, State,
 };
 use crate::model::{
     Action, AppDefinition, AppId, AppUpdate, Extent, GroupChange, GroupId, GroupUpdate, Pod,
-    Problems, StoredApps, Timestamp,
+    Problems, StoredApps,
 };
-use axum::Json;
-use axum::response::IntoResponse;
 use futures::future::BoxFuture;
-use http::Method;
+use mesoform_api::deploy::{self, AppPlan, DeployPlan};
+use mesoform_api::routes::Deploy;
 use mesoform_settings::DiscoverySettings;
-use serde::Serialize;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -29,40 +27,12 @@ use tokio::task::spawn_blocking;
 pub type FreeResources =
     Arc<dyn Fn(String) -> BoxFuture<'static, Result<Vec<Offer>, String>> + Send + Sync>;
 
-#[derive(Serialize)]
-#[serde(rename_all = "camelCase")]
-struct Answer {
-    deployment_id: Option<String>,
-    apps: Vec<AppAnswer>,
-    changed_groups: BTreeMap<GroupId, &'static str>,
-    locked_by: BTreeSet<String>,
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    retried: Vec<AppId>,
-    warnings: Vec<String>,
-}
-
-#[derive(Serialize)]
-struct AppAnswer {
-    id: AppId,
-    action: &'static str,
-    instances: u32,
-    version: Option<Timestamp>,
-    differences: Vec<Difference>,
-    fit: Option<Fit>,
-    /// Those of the warnings that name a volume which this change leaves without an app.
-    #[serde(rename = "unusedVolumes", skip_serializing_if = "Vec::is_empty")]
-    unused_volumes: Vec<String>,
-}
-
 pub async fn serve(
     handle: &LeaderHandle,
     free_resources: &FreeResources,
     discovery: &Arc<DiscoverySettings>,
     request: ApiRequest,
 ) -> HandlerResult {
-    if request.method != Method::POST {
-        return Err(ErrorResponse::method_not_allowed("POST"));
-    }
     let (force, dry_run) = (request.flag_or("force", false), request.flag_or("dryRun", false));
     let (copy, stored) = (request.clone(), handle.view().state.apps.clone());
     // Thousands of apps take long: do not block a thread that serves connections.
@@ -90,9 +60,10 @@ pub async fn serve(
         );
         warnings.extend(label_warnings(&view.state, &result.apps, &discovery));
         let answer = answer(&view.state, result, unused, warnings);
-        let response = Json(&answer).into_response();
-        match &answer.deployment_id {
-            Some(id) => reply::with_deployment(response, id),
+        let deployment = answer.deployment_id.clone();
+        let response = reply::answer(Deploy, answer);
+        match deployment {
+            Some(id) => reply::with_deployment(response, &id),
             None => response,
         }
     };
@@ -114,7 +85,7 @@ fn label_warnings(
         };
     }
     let all = addresses::of_all(&changed, discovery);
-    let of_apps = changes.iter().filter_map(|change| all.get_key_value(&change.app));
+    let of_apps = changes.iter().filter_map(|change| all.get_key_value(change.app.as_str()));
     of_apps
         .flat_map(|(id, it)| it.warnings.iter().map(move |text| format!("{id}: {text}")))
         .collect()
@@ -125,39 +96,43 @@ fn answer(
     result: DeployResult,
     unused: Option<Vec<Offer>>,
     mut warnings: Vec<String>,
-) -> Answer {
+) -> DeployPlan {
     let mut volumes: BTreeMap<AppId, Vec<String>> =
         result.apps.iter().map(|it| (it.app.clone(), state.volumes_left_by(it))).collect();
     warnings.extend(volumes.values().flatten().cloned());
     let fits = unused.map(|unused| FitEstimate::of(state, &result.apps, unused));
     let mut fits = fits.unwrap_or_default();
-    let app = |AppChange { app, action, before, after }: AppChange| AppAnswer {
-        action: action.map_or("none", name_of),
-        instances: after.as_ref().map_or(0, |after| after.instances),
-        version: after.as_ref().map(|after| after.version),
+    let app = |AppChange { app, action, before, after }: AppChange| AppPlan {
+        action: action.map_or(deploy::Action::None, name_of),
+        instances: after.as_ref().map_or(0, |after| after.instances as usize),
+        version: after.as_ref().map(|after| after.version.to_string()),
         differences: (after.filter(|_| action.is_some()))
             .map(|after| differences(before.as_deref(), &after))
             .unwrap_or_default(),
         fit: fits.remove(&app),
         unused_volumes: volumes.remove(&app).unwrap_or_default(),
-        id: app,
+        id: app.to_string(),
     };
-    Answer {
+    DeployPlan {
         deployment_id: result.deployment,
         apps: result.apps.into_iter().map(app).collect(),
-        changed_groups: result.groups.into_iter().map(|(id, it)| (id, name_of(it))).collect(),
-        locked_by: result.locked_by,
-        retried: result.retried,
+        changed_groups: result
+            .groups
+            .into_iter()
+            .map(|(id, it)| (id.to_string(), name_of(it)))
+            .collect(),
+        locked_by: Vec::from_iter(result.locked_by),
+        retried: result.retried.iter().map(AppId::to_string).collect(),
         warnings,
     }
 }
 
-fn name_of(action: Action) -> &'static str {
+fn name_of(action: Action) -> deploy::Action {
     match action {
-        Action::Start => "create",
-        Action::Restart => "update",
-        Action::Scale => "scale",
-        Action::Stop => "remove",
+        Action::Start => deploy::Action::Create,
+        Action::Restart => deploy::Action::Update,
+        Action::Scale => deploy::Action::Scale,
+        Action::Stop => deploy::Action::Remove,
     }
 }
 

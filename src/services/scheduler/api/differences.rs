@@ -3,18 +3,9 @@
 use crate::model::AppDefinition;
 use crate::model::job::JobDefinition;
 use indexmap::IndexMap;
-use mesoform_access::HIDDEN;
-use serde::Serialize;
+use mesoform_api::deploy::{Difference, HIDDEN};
 use serde_json::Value;
 use std::collections::BTreeSet;
-
-#[derive(Debug, PartialEq, Serialize)]
-pub struct Difference {
-    /// For example `healthChecks[0].path`.
-    field: String,
-    before: Option<Value>,
-    after: Option<Value>,
-}
 
 /// Values that may be secrets are compared, but replaced by [`HIDDEN`]. A new app is compared with
 /// the defaults.

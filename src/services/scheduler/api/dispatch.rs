@@ -3,27 +3,25 @@
 
 use super::reply::{ErrorResponse, READ_METHODS};
 use super::request::ApiRequest;
-use super::role::{ElectedLeader, LeaderHandle, Role, Term};
+use super::role::{LeaderHandle, Role, Term};
 use super::server::ApiServer;
 use super::standby::Standby;
-use super::{Proxy, addresses, deploy, endpoints, info, leader, metrics, reply, route, status};
+use super::{Proxy, endpoints, info, leader, metrics, own, reply, route, status, topics};
 use axum::Router;
 use axum::extract::{Request, State};
 use axum::response::{IntoResponse, Response};
 use http::{HeaderName, HeaderValue, Method, StatusCode, header};
+use mesoform_gateway::{Destination, Forwarded, Leader, ProxyRequest};
 use mesoform_http::Caller;
 use mesoform_identity::Role as CertRole;
 use serde_json::json;
 use std::sync::Arc;
-use std::time::Duration;
-use tokio::time::{Instant, timeout, timeout_at};
+use tokio::time::timeout;
+use tokio_util::task::AbortOnDropHandle;
 
 /// The roles whose certificates give access to the whole API. Masters relay the requests of their clients.
 const ALLOWED_ROLES: [CertRole; 3] = [CertRole::Operator, CertRole::Scheduler, CertRole::Master];
 const LEADER_HEADER: HeaderName = HeaderName::from_static("x-marathon-leader");
-
-/// How long a deposed leader may take to finish its responses.
-const DEPOSED_GRACE_PERIOD: Duration = Duration::from_secs(1);
 
 impl ApiServer {
     /// The router for a `mesoform_http::HttpServer`.
@@ -45,7 +43,7 @@ impl ApiServer {
         if let Some(Err(cause)) = caller.map(|caller| caller.require_role_in(&ALLOWED_ROLES)) {
             return ErrorResponse::new(StatusCode::FORBIDDEN, cause).into_response();
         }
-        if let Some(term) = Proxy::required_term(&api_request) {
+        if let Some(term) = Proxy::required_term(&api_request.headers) {
             return self.answer_in_term(term, api_request).await;
         }
         if matches!(self.role(), Role::Leading(_)) || !Standby::can_answer(&api_request) {
@@ -72,59 +70,56 @@ impl ApiServer {
             Role::Leading(handle) if handle.term == Some(term) => {
                 self.answer_as_leader(&handle, api_request).await
             }
-            _ => Proxy::wrong_term(term),
+            _ => {
+                let message =
+                    format!("this scheduler is not the leader of term {term}; nothing was changed");
+                ErrorResponse::new(StatusCode::MISDIRECTED_REQUEST, message).into_response()
+            }
         }
     }
 
     /// The leader's response, or an error that says why there is none.
     async fn dispatch_to_leader(&self, api_request: ApiRequest) -> Response {
-        let deadline = Instant::now() + self.leader_wait;
-        loop {
-            match self.wait_for_leader().await {
-                Ok(Role::Leading(handle)) => {
-                    return self.answer_as_leader(&handle, api_request).await;
-                }
-                Ok(Role::Standby { leader: Some(leader) }) => {
-                    // If the leader's host crashes, the TCP connection is not closed, so also watch
-                    // the election.
-                    let forwarded = tokio::select! {
-                        forwarded = self.proxy.forward(&self.own_candidate, &leader, &api_request) => forwarded,
-                        () = self.wait_for_end_of_grace_period(&leader) => match api_request.is_read() {
-                            true => continue,
-                            false => Ok(self.proxy.unknown_outcome(&leader)),
-                        },
-                    };
-                    let error = match forwarded {
-                        Ok(response) => return response,
-                        Err(error) => error,
-                    };
-                    // The request had no effect, so it can be sent again to the next leader.
-                    let deposed = timeout_at(deadline, self.wait_until_deposed(&leader)).await;
-                    if deposed.is_err() {
-                        return self.explain_missing_leader(error).await.into_response();
-                    }
-                }
-                // `wait_for_leader` never returns these roles.
-                Ok(Role::Standby { .. } | Role::Starting) => {}
-                Err(error) => return error.into_response(),
+        let destination = self.locate(&self.role.borrow());
+        // The check may take longer than `leader_wait`, so it runs during the wait for a leader.
+        let early_check = match destination {
+            Destination::Local(handle) => return self.answer_as_leader(&handle, api_request).await,
+            Destination::Remote(_) => None,
+            Destination::Unknown => {
+                Some(AbortOnDropHandle::new(tokio::spawn((self.check_consensus)())))
             }
-        }
-    }
-
-    /// Waits until `leader` has lost the leadership and had time to finish its responses.
-    async fn wait_for_end_of_grace_period(&self, leader: &ElectedLeader) {
-        self.wait_until_deposed(leader).await;
-        tokio::time::sleep(DEPOSED_GRACE_PERIOD).await;
-    }
-
-    /// Waits until `leader` has lost the leadership.
-    async fn wait_until_deposed(&self, leader: &ElectedLeader) {
-        let is_deposed = |role: &Role| match role {
-            Role::Standby { leader: current } => current.as_ref() != Some(leader),
-            Role::Leading(_) | Role::Starting => true,
         };
-        if self.role.clone().wait_for(is_deposed).await.is_err() {
-            std::future::pending().await
+        let ApiRequest { method, uri, headers, body, upgrade, .. } = api_request.clone();
+        let request = ProxyRequest { method, uri, headers, body, upgrade };
+        let (own, role, locate) =
+            (&self.own_candidate.http, self.role.clone(), |role: &Role| self.locate(role));
+        let error = match self
+            .proxy
+            .forward_to_leader(own, &request, role, locate, self.leader_wait)
+            .await
+        {
+            Forwarded::Answered(response) => return response,
+            Forwarded::Local(handle) => return self.answer_as_leader(&handle, api_request).await,
+            Forwarded::NoLeader => ErrorResponse::unavailable(
+                "no scheduler leads at the moment; try again in a few seconds",
+            ),
+            Forwarded::Failed(error) => error.into(),
+        };
+        let consensus = match early_check {
+            Some(check) => check.await.unwrap_or(Ok(())),
+            None => (self.check_consensus)().await,
+        };
+        consensus.map_or_else(|cause| self.lost_consensus(&cause), |()| error).into_response()
+    }
+
+    fn locate(&self, role: &Role) -> Destination<LeaderHandle> {
+        match role {
+            Role::Leading(handle) => Destination::Local(handle.clone()),
+            // A record that names this scheduler, although it does not lead, is outdated.
+            Role::Standby { leader: Some(it) } if it.candidate.http != self.own_candidate.http => {
+                Destination::Remote(Leader { address: it.candidate.http.clone(), term: it.term })
+            }
+            Role::Standby { .. } | Role::Starting => Destination::Unknown,
         }
     }
 
@@ -165,38 +160,8 @@ impl ApiServer {
         response
     }
 
-    /// Returns the role once the leader is known.
-    ///
-    /// # Errors
-    /// No leader is known after `leader_wait`. The response names the cause.
-    async fn wait_for_leader(&self) -> Result<Role, ErrorResponse> {
-        let own_candidate = &self.own_candidate.http;
-        let is_leader_known = |role: &Role| match role {
-            Role::Leading(_) => true,
-            Role::Standby { leader } => {
-                leader.as_ref().is_some_and(|leader| leader.candidate.http != *own_candidate)
-            }
-            Role::Starting => false,
-        };
-        let mut role = self.role.clone();
-        // The consensus check may take longer than `leader_wait`, so run it concurrently with the wait.
-        let no_leader = async {
-            let message = "no scheduler leads at the moment; try again in a few seconds";
-            let error = self.explain_missing_leader(ErrorResponse::unavailable(message));
-            tokio::join!(error, tokio::time::sleep(self.leader_wait)).0
-        };
-        tokio::select! {
-            biased;
-            Ok(role) = role.wait_for(is_leader_known) => Ok(role.clone()),
-            error = no_leader => Err(error),
-        }
-    }
-
-    /// Returns a more specific error if the quorum (the key-value store) has lost consensus, and
-    /// `error` otherwise. The specific error says that nothing was changed, so call this only for
-    /// requests that had no effect.
-    async fn explain_missing_leader(&self, error: ErrorResponse) -> ErrorResponse {
-        let Err(cause) = (self.check_consensus)().await else { return error };
+    /// The error says that nothing was changed, so it is only for requests that had no effect.
+    fn lost_consensus(&self, cause: &str) -> ErrorResponse {
         let advice = match self.uses_external_etcd {
             false => {
                 "Bring a majority of the quorum's hosts back, or run `mesoform restart quorum`"
@@ -215,11 +180,9 @@ impl ApiServer {
 
 async fn respond(api: &ApiServer, handle: &LeaderHandle, api_request: ApiRequest) -> Response {
     let outcome = match api_request.parts()[..] {
-        ["mesoform", "addresses", ref app @ ..] => {
-            addresses::serve(handle, &api.feed.settings, &api_request, app).await
-        }
-        ["mesoform", "deploy"] => {
-            deploy::serve(handle, &api.free_resources, &api.feed.settings, api_request).await
+        ["mesoform", "changes", "scheduler"] => topics::serve(handle, &api_request),
+        ["mesoform", resource, ..] if resource != "apps" => {
+            own::serve(api, handle, api_request).await
         }
         _ => route::route(handle, api_request)
             .await

@@ -1,23 +1,20 @@
 //! `/mesoform/instances`: the tasks of `/v2/tasks` in pages, for apps with thousands of instances.
 
 use super::app_json::task_json;
-use super::reply::{ErrorResponse, HandlerResult, READ_METHODS};
+use super::reply::{self, ErrorResponse, HandlerResult};
 use super::request::{ApiRequest, app_id};
 use super::role::LeaderHandle;
 use crate::core::View;
 use crate::model::{Instance, Task};
-use axum::Json;
-use axum::response::IntoResponse;
-use mesoform_gateway::views::{ListQuery, Order, compare_names};
+use axum::response::{IntoResponse, Response};
+use mesoform_api::routes::ListInstances;
+use mesoform_gateway::paging::{ListQuery, Order, compare_names};
 use mesoform_mesos::TaskState;
 use serde_json::{Value, json};
 
-pub async fn serve(handle: &LeaderHandle, request: ApiRequest) -> HandlerResult {
-    if !request.is_read() {
-        return Err(ErrorResponse::method_not_allowed(READ_METHODS));
-    }
+pub async fn serve(handle: &LeaderHandle, request: ApiRequest) -> Response {
     let view = handle.view();
-    Ok(handle.responses.build(move || list(&view, &request).into_response()).await)
+    handle.responses.build(move || list(&view, &request).into_response()).await
 }
 
 fn list(view: &View, request: &ApiRequest) -> HandlerResult {
@@ -43,7 +40,7 @@ fn list(view: &View, request: &ApiRequest) -> HandlerResult {
     ];
     let page =
         query.page(entries.collect(), &orders, |(instance, _)| instance_json(view, instance))?;
-    Ok(Json(page).into_response())
+    Ok(reply::answer(ListInstances, page))
 }
 
 /// Marathon's task, and for a pod its containers.

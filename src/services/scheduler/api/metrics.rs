@@ -5,8 +5,8 @@ use super::{jobs, reply};
 use crate::core::{State, View};
 use crate::model::GroupId;
 use axum::response::Response;
+use mesoform_exposition::Exposition;
 use serde_json::{Map, Value, json};
-use std::fmt::Write;
 
 /// Pairs of a metric's name in Marathon and its value.
 type Metrics = Vec<(&'static str, Value)>;
@@ -37,17 +37,16 @@ pub fn show(api: &ApiServer) -> Response {
 /// `GET /metrics/prometheus`: the same metrics in the text format of Prometheus.
 pub fn show_as_text(api: &ApiServer) -> Response {
     let (gauges, counters) = metrics(api);
-    let mut text = String::new();
+    let mut out = Exposition::default();
     for (kind, metrics) in [("gauge", gauges), ("counter", counters)] {
         for (name, value) in metrics {
-            let name = name.replace(['.', '-'], "_");
-            let _ = writeln!(text, "# TYPE {name} {kind}\n{name} {value}");
+            out.metric(name, kind, "").sample(&[], value);
         }
     }
     if let Role::Leading(handle) = api.role() {
-        text += &jobs::metrics::as_text(&handle.view());
+        jobs::metrics::add_to(&mut out, &handle.view());
     }
-    reply::text(text)
+    reply::text(out.into_text())
 }
 
 /// The gauges and the counters. Most are only known to the leader.

@@ -1,119 +1,24 @@
-//! `GET /mesoform/overview`: the state of apps in short, for `mesoform app` and the web UI.
-//!
-//! Each `id` in the query selects an app, or the apps of a group. `instances` adds the instances.
+//! The state of apps in short, for `mesoform app` and the web UI.
 
 use super::apps::internal_error;
-use super::reply::{ErrorResponse, HandlerResult};
+use super::reply::{self, HandlerResult};
 use super::request::ApiRequest;
 use super::role::LeaderHandle;
-use super::scaling::Scaling;
-use crate::core::{AppProblem, ProblemKind, View};
-use crate::model::{AppDefinition, AppId, Goal, Instance, Rollback, Task, TaskFailure, Timestamp};
-use axum::Json;
-use axum::response::IntoResponse;
+use super::scaling;
+use crate::core::View;
+use crate::model::{self, AppDefinition, AppId, Goal, Instance, Task, Timestamp};
+use axum::response::Response;
+use mesoform_api::apps::{
+    AppList, AppProblem, AppState, AppStatus, ContainerStatus, InstanceState, InstanceStatus,
+    ProblemKind, Rollback, RollbackList, TaskFailure,
+};
+use mesoform_api::routes::{ListRollbacks, Overview};
 use mesoform_mesos::TaskState;
-use serde::Serialize;
 use std::collections::BTreeMap;
 
 const MAX_BLOCKERS: usize = 5;
 
-#[derive(Serialize)]
-struct Overview<'a> {
-    apps: Vec<AppStatus<'a>>,
-}
-
-#[derive(Serialize)]
-#[serde(rename_all = "camelCase")]
-struct AppStatus<'a> {
-    id: &'a AppId,
-    /// `None` while a removed app still has instances.
-    version: Option<Timestamp>,
-    state: AppState,
-    wanted: usize,
-    /// The number of instances that a deployment waits for, if it may be less than `wanted`.
-    required: Option<usize>,
-    scaling: Option<Scaling>,
-    running: usize,
-    /// `None` without health checks.
-    healthy: Option<usize>,
-    unhealthy: usize,
-    starting: usize,
-    stopping: usize,
-    /// Instances of the current configuration that run, and pass their health checks.
-    ready: usize,
-    cpus: f64,
-    mem: f64,
-    image: Option<&'a str>,
-    /// The names of the containers of a pod.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    containers: Vec<String>,
-    deployment: Option<&'a str>,
-    /// If only other apps keep the deployment from ending: the first of them.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    blocked_by: Vec<&'a AppId>,
-    /// Why instances are not launched.
-    waiting: Option<String>,
-    problem: Option<AppProblem>,
-    last_failure: Option<&'a TaskFailure>,
-    /// When the deployment is rolled back, unless it finishes.
-    deadline: Option<Timestamp>,
-    /// The rollback that has made the current version.
-    rollback: Option<&'a Rollback>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    instances: Option<Vec<InstanceStatus<'a>>>,
-}
-
-#[derive(Serialize)]
-#[serde(rename_all = "lowercase")]
-enum AppState {
-    Running,
-    Deploying,
-    Waiting,
-    Failing,
-    Suspended,
-    /// Without instances, until there is demand or room.
-    Idle,
-    Removing,
-}
-
-#[derive(Serialize)]
-struct InstanceStatus<'a> {
-    /// The id of its task.
-    id: String,
-    host: &'a str,
-    ports: &'a [u16],
-    state: InstanceState,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    index: Option<u32>,
-    /// Whether it has an older configuration.
-    outdated: bool,
-    version: Timestamp,
-    /// The time since its start, or else since its launch.
-    seconds: f64,
-    /// It has not passed its start check or its readiness checks.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    unconfirmed: bool,
-    #[serde(skip_serializing_if = "<[Task]>::is_empty")]
-    containers: &'a [Task],
-}
-
-#[derive(Clone, Copy, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "lowercase")]
-enum InstanceState {
-    Staging,
-    Starting,
-    /// Without health checks, or before their first result.
-    Running,
-    Healthy,
-    Unhealthy,
-    Stopping,
-    Unreachable,
-}
-
-pub async fn serve(handle: &LeaderHandle, request: ApiRequest) -> HandlerResult {
-    if !request.is_read() {
-        return Err(ErrorResponse::method_not_allowed("GET, HEAD"));
-    }
+pub async fn list(handle: &LeaderHandle, request: ApiRequest) -> HandlerResult {
     let view = handle.view();
     let respond = move || {
         let (paths, now): (Vec<&str>, _) = (request.params("id").collect(), Timestamp::now());
@@ -128,38 +33,38 @@ pub async fn serve(handle: &LeaderHandle, request: ApiRequest) -> HandlerResult 
         let apps = ids.iter().filter(is_selected).map(|id| {
             let mut status = app_status(&view, id, waiting.remove(id), now);
             status.instances.take_if(|_| !request.flag_or("instances", false));
-            if let Some(deployment) =
-                status.deployment.filter(|_| !view.unfinished.contains_key(id))
+            if let Some(deployment) = &status.deployment
+                && !view.unfinished.contains_key(id)
             {
                 let apps = blockers
-                    .entry(deployment)
+                    .entry(deployment.clone())
                     .or_insert_with(|| unfinished_apps(&view, deployment));
                 status.blocked_by.clone_from(apps);
             }
             status
         });
-        Json(Overview { apps: apps.collect() }).into_response()
+        reply::answer(Overview, AppList { apps: apps.collect() })
     };
     tokio::task::spawn_blocking(respond).await.map_err(|_| internal_error())
 }
 
-fn app_status<'a>(
-    view: &'a View,
-    id: &'a AppId,
-    waiting: Option<String>,
-    now: Timestamp,
-) -> AppStatus<'a> {
+pub fn rollbacks(handle: &LeaderHandle) -> Response {
+    let rollbacks = handle.view().state.rollbacks.values().rev().map(show_rollback).collect();
+    reply::answer(ListRollbacks, RollbackList { rollbacks })
+}
+
+fn app_status(view: &View, id: &AppId, waiting: Option<String>, now: Timestamp) -> AppStatus {
     use InstanceState::{Healthy, Running, Staging, Starting, Stopping, Unhealthy};
     let app = view.state.apps.get(id).map(|app| &**app);
     let mut instances: Vec<InstanceStatus> =
         view.state.instances_of(id).map(|it| instance_status(view, app, it, now)).collect();
-    instances.sort_by_key(|instance| (!instance.outdated, instance.host));
+    instances.sort_by(|a, b| (!a.outdated, &a.host).cmp(&(!b.outdated, &b.host)));
     let count = |states: &[InstanceState]| {
         instances.iter().filter(|instance| states.contains(&instance.state)).count()
     };
     let has_checks = app.is_some_and(|app| !app.health_checks.is_empty());
     let ready_state = if has_checks { Healthy } else { Running };
-    let deployment = view.state.locks(id).next().map(|lock| lock.deployment.id.as_str());
+    let deployment = view.state.locks(id).next().map(|lock| lock.deployment.id.clone());
     let problem = view.app_problem(id, now);
     let is_failing = problem.as_ref().is_some_and(|problem| problem.kind != ProblemKind::Waiting);
     let last_failure = match &problem {
@@ -167,12 +72,12 @@ fn app_status<'a>(
         _ => view.state.failures.get(id).map(|failure| &**failure),
     };
     let wanted = app.map_or(0, |app| view.state.expected_instances(app));
-    let scaling = app.and_then(|app| Scaling::of(view, app));
-    let is_automatic = scaling.as_ref().is_some_and(Scaling::is_automatic);
+    let scaling = app.and_then(|app| scaling::of(view, app));
+    let is_automatic = scaling.as_ref().is_some_and(|it| it.metric.is_some() && !it.paused);
     let docker = app.and_then(|app| app.container.as_ref()?.docker.as_ref());
     AppStatus {
-        id,
-        version: app.map(|app| app.version),
+        id: id.to_string(),
+        version: app.map(|app| app.version.to_string()),
         state: match app {
             None => AppState::Removing,
             Some(_) if is_failing => AppState::Failing,
@@ -193,23 +98,26 @@ fn app_status<'a>(
         ready: instances.iter().filter(|it| !it.outdated && it.state == ready_state).count(),
         cpus: app.map_or(0.0, |app| app.cpus),
         mem: app.map_or(0.0, |app| app.mem),
-        image: docker.map(|docker| docker.image.as_str()),
+        image: docker.map(|docker| docker.image.clone()),
         containers: app.map(AppDefinition::container_names).unwrap_or_default(),
         deployment,
         blocked_by: Vec::new(),
         waiting,
         problem,
-        last_failure,
+        last_failure: last_failure.map(show_failure),
         deadline: app.and_then(|app| deadline(view, app)),
         rollback: app.and_then(|app| rollback(view, app)),
         instances: Some(instances),
     }
 }
 
-fn unfinished_apps<'a>(view: &'a View, deployment: &str) -> Vec<&'a AppId> {
+fn unfinished_apps(view: &View, deployment: &str) -> Vec<String> {
     let targets = view.state.deployments().get(deployment).into_iter().flat_map(|it| &it.targets);
     let apps = targets.map(|target| &target.app);
-    apps.filter(|app| view.unfinished.contains_key(*app)).take(MAX_BLOCKERS).collect()
+    apps.filter(|app| view.unfinished.contains_key(*app))
+        .take(MAX_BLOCKERS)
+        .map(AppId::to_string)
+        .collect()
 }
 
 fn deadline(view: &View, app: &AppDefinition) -> Option<Timestamp> {
@@ -218,17 +126,34 @@ fn deadline(view: &View, app: &AppDefinition) -> Option<Timestamp> {
     Some(since.plus_millis(app.deadline_seconds()? as i64 * 1000))
 }
 
-fn rollback<'a>(view: &'a View, app: &AppDefinition) -> Option<&'a Rollback> {
+fn rollback(view: &View, app: &AppDefinition) -> Option<Rollback> {
     let (previous, _) = view.state.versions.get(&app.id)?.range(..app.version).next_back()?;
-    view.state.rollbacks.get(previous)
+    view.state.rollbacks.get(previous).map(show_rollback)
 }
 
-fn instance_status<'a>(
+fn show_rollback(rollback: &model::Rollback) -> Rollback {
+    let model::Rollback { deployment, version, app, timestamp, reason } = rollback.clone();
+    Rollback { deployment, version: version.to_string(), app: app.to_string(), timestamp, reason }
+}
+
+fn show_failure(failure: &model::TaskFailure) -> TaskFailure {
+    let model::TaskFailure { host, message, state, task_id, timestamp, slave_id, .. } =
+        failure.clone();
+    let (app_id, version) = (failure.app_id.to_string(), failure.version.to_string());
+    TaskFailure { app_id, host, message, state, task_id, timestamp, version, slave_id }
+}
+
+fn container_status(task: &Task) -> ContainerStatus {
+    let Task { name, state, started_at, finished_at, healthy, message } = task.clone();
+    ContainerStatus { name, state, started_at, finished_at, healthy, message }
+}
+
+fn instance_status(
     view: &View,
     app: Option<&AppDefinition>,
-    instance: &'a Instance,
+    instance: &Instance,
     now: Timestamp,
-) -> InstanceStatus<'a> {
+) -> InstanceStatus {
     let checks = view.health.get(&instance.app).and_then(|all| all.get(&instance.id));
     let results = || checks.into_iter().flat_map(|checks| checks.iter()).map(|check| check.alive);
     let state = match view.state_of(instance) {
@@ -249,14 +174,14 @@ fn instance_status<'a>(
     };
     InstanceStatus {
         id: instance.task_id(),
-        host: &instance.host,
-        ports: &instance.ports,
+        host: instance.host.clone(),
+        ports: instance.ports.clone(),
         state,
         index: instance.index,
         outdated: app.is_none_or(|app| app.config_version() != instance.config_version),
-        version: instance.version,
+        version: instance.version.to_string(),
         seconds: instance.started_at.unwrap_or(instance.staged_at).seconds_until(now),
         unconfirmed: view.readiness.get(&instance.id).is_some_and(|result| !result.ready),
-        containers: &instance.tasks,
+        containers: instance.tasks.iter().map(container_status).collect(),
     }
 }

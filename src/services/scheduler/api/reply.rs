@@ -6,6 +6,9 @@ use crate::model::{AppId, Problems, Timestamp};
 use axum::Json;
 use axum::response::{IntoResponse, Response};
 use http::{HeaderName, HeaderValue, StatusCode, header};
+use mesoform_api::Route;
+use mesoform_api::deploy::Started;
+use serde::Serialize;
 use serde_json::{Value, json};
 
 /// The methods of read-only resources.
@@ -21,7 +24,7 @@ pub struct ErrorResponse {
     status: StatusCode,
     body: Value,
     /// The allowed methods.
-    allow: Option<&'static str>,
+    allow: Option<String>,
 }
 
 /// The result of a request handler.
@@ -61,9 +64,9 @@ impl ErrorResponse {
     }
 
     /// Status 405: the resource supports only the methods in `allow`.
-    pub fn method_not_allowed(allow: &'static str) -> Self {
+    pub fn method_not_allowed(allow: &str) -> Self {
         let response = Self::new(StatusCode::METHOD_NOT_ALLOWED, "Method Not Allowed");
-        Self { allow: Some(allow), ..response }
+        Self { allow: Some(allow.to_owned()), ..response }
     }
 
     pub fn bad_json(cause: &serde_json::Error) -> Self {
@@ -133,13 +136,19 @@ impl IntoResponse for ErrorResponse {
 }
 
 /// Status 200 with the allowed methods.
-pub fn options(allow: &'static str) -> Response {
+pub fn options(allow: &str) -> Response {
     [(header::ALLOW, allow)].into_response()
 }
 
 /// Status 200 with JSON.
 pub fn ok(body: Value) -> Response {
     Json(body).into_response()
+}
+
+/// The successful response of one of mesoform's own routes.
+pub fn answer<R: Route<Response: Serialize>>(_: R, body: R::Response) -> Response {
+    let status = StatusCode::from_u16(R::ID.info().status).unwrap_or_default();
+    (status, Json(body)).into_response()
 }
 
 /// Status 200 with `{"<name>": [<items>]}`. Items are serialised one at a time, since a JSON value
@@ -173,7 +182,7 @@ pub fn text(body: String) -> Response {
 
 /// The response to a change, with the id of its deployment.
 pub fn deployment(status: StatusCode, id: &str, version: Timestamp) -> Response {
-    let body = Json(json!({ "version": version, "deploymentId": id }));
+    let body = Json(Started { version: version.to_string(), deployment_id: id.to_owned() });
     with_deployment((status, body).into_response(), id)
 }
 

@@ -1,11 +1,9 @@
-//! Finds the function that handles a request to the leader.
+//! Finds the function that handles a request to the leader for the API of Marathon or Chronos.
 
 use super::reply::{self, ErrorResponse, HandlerResult, READ_METHODS};
 use super::request::{ApiRequest, app_id};
 use super::role::LeaderHandle;
-use super::{
-    apps, deployments, drained, events, groups, leader, overview, pods, queue, tasks, versions,
-};
+use super::{apps, deployments, events, groups, leader, pods, queue, tasks, versions};
 use crate::model::GroupId;
 use axum::response::{IntoResponse, Response};
 use http::Method;
@@ -18,30 +16,14 @@ const MANY_INSTANCES: usize = 100;
 pub async fn route(handle: &LeaderHandle, mut request: ApiRequest) -> HandlerResult {
     let path = request.path.clone();
     let parts: Vec<&str> = path.iter().map(String::as_str).collect();
-    if let ["mesoform", "drained", host @ ..] = &parts[..] {
-        return drained::serve(handle, &request, host).await;
-    }
     if let Some(result) = super::jobs::serve(handle, &request).await {
         return result;
     }
-    if let ["mesoform", "volumes", instance @ ..] = &parts[..] {
-        return super::volumes::serve(handle, &request, instance).await;
-    }
     match parts[..] {
-        ["mesoform", "instances"] => return super::instances::serve(handle, request).await,
-        ["mesoform", "changes", "scheduler"] => return super::topics::serve(handle, &request),
-        ["mesoform", "rollbacks"] => return super::rollbacks::serve(handle, &request),
-        ["mesoform", "scaling", ref app @ ..] => {
-            return super::scaling::serve(handle, &request, app).await;
-        }
-        ["mesoform", "demand", ref app @ ..] => {
-            return super::scaling::push(handle, &request, app).await;
-        }
         ["v2", "pods", ref rest @ ..] => return pods::serve(handle, &request, rest).await,
         ["v2", "apps", ref rest @ ..] => {
             pods::check_is_no_pod(&handle.view().state, &request, rest)?
         }
-        ["mesoform", "overview"] => return overview::serve(handle, request).await,
         _ => {}
     }
     let (["v2", resource, rest @ ..] | ["mesoform", resource @ "apps", rest @ ..]) = &parts[..]

@@ -1,4 +1,4 @@
-use super::proxy::Proxy;
+use super::Proxy;
 use super::request::ApiRequest;
 use super::role::{Candidate, LeaderHandle, Role};
 use crate::records_copy::RecordsCopy;
@@ -42,7 +42,7 @@ impl Standby {
                 Role::Standby { leader: Some(leader) }
                     if leader.candidate.http != own_candidate.http =>
                 {
-                    proxy.ping(&leader.candidate).await
+                    proxy.ping(&leader.candidate.http).await
                 }
                 // If the election record names this scheduler as the leader although it does not
                 // lead, the record is outdated.

@@ -1,95 +1,98 @@
 use super::reply;
-use super::role::Role;
+use super::role::{Candidate, LeaderHandle, Role};
 use super::server::ApiServer;
 use super::task_counts::{is_running, is_staged};
 use crate::core::View;
 use crate::model::Timestamp;
 use axum::response::Response;
-use serde_json::{Value, json};
+use mesoform_api::routes::ShowStatus;
+use mesoform_api::status::{
+    DrainedHost, InstanceCounts, InvalidApp, Leader, SchedulerStatus, ServiceStatus, UnusedVolume,
+    WaitingApp,
+};
 
 /// Maximum length of each list of apps or jobs.
 const MAX_APPS: usize = 100;
+const MAX_VOLUMES: usize = 10;
 
 /// `GET /mesoform/status`, for `mesoform status`.
 pub fn show(api: &ApiServer) -> Response {
-    let mut body = json!({
-        "cluster": api.cluster,
-        "host": api.own_candidate.host,
-        "leading": false,
-        "leader": api.leader(),
-        "framework_id": null,
-        "connected_master": null,
-        "refused": null,
-        "apps": null,
-        "instances": null,
-        "deployments": null,
-        "waiting": [],
-        "drained": [],
-        "apps_with_problems": 0,
-        "app_problems": [],
-        "jobs_with_problems": 0,
-        "job_problems": [],
+    let of_role = match api.role() {
+        Role::Leading(handle) => of_leader(&handle),
+        _ => SchedulerStatus::default(),
+    };
+    let leader =
+        |Candidate { host, http, scheme }| Leader { host, http, scheme, ..Leader::default() };
+    let status = SchedulerStatus {
+        cluster: api.cluster.clone(),
+        host: api.own_candidate.host.clone(),
+        leader: api.leader().map(leader),
+        ..of_role
+    };
+    reply::answer(ShowStatus, ServiceStatus::Scheduler(status.into()))
+}
+
+fn of_leader(handle: &LeaderHandle) -> SchedulerStatus {
+    let (view, now) = (handle.view(), Timestamp::now());
+    let waiting = view.waiting(now).map(|it| WaitingApp {
+        app: it.app.to_string(),
+        instances: it.instances,
+        reason: it.reason,
+        since: it.since,
     });
-    if let Role::Leading(handle) = api.role() {
-        let view = handle.view();
-        body["leading"] = true.into();
-        body["framework_id"] = view.state.framework_id.clone().into();
-        body["connected_master"] = view.master.clone().into();
-        body["refused"] = handle.read_only_reason.clone().into();
-        body["serves_endpoints"] = handle.read_only_reason.is_none().into();
-        body["apps"] = view.state.apps.len().into();
-        body["instances"] = instances(&view);
-        body["deployments"] = view.state.deployments().len().into();
-        body["waiting"] = waiting(&view);
-        body["drained"] = drained(&view);
-        super::volumes::add_to_status(&view, &mut body);
-        let invalid = view.violations().take(MAX_APPS);
-        let invalid: Vec<_> =
-            invalid.map(|(app, cause)| json!({ "app": app, "cause": cause })).collect();
-        if !invalid.is_empty() {
-            body["invalid_apps"] = invalid.into();
-        }
-        let problems: Vec<_> = view.app_problems(Timestamp::now()).collect();
-        body["apps_with_problems"] = problems.len().into();
-        body["app_problems"] = problems.iter().take(MAX_APPS).map(|found| json!(found)).collect();
-        let problems: Vec<_> = view.job_problems(Timestamp::now()).collect();
-        body["jobs_with_problems"] = problems.len().into();
-        body["job_problems"] = problems.iter().take(MAX_APPS).map(|found| json!(found)).collect();
+    let drained = view.state.drained.values().map(|it| DrainedHost {
+        host: it.host.clone(),
+        since: Some(it.since),
+        instances: view.state.instances_on(&it.host).count(),
+    });
+    let invalid = view
+        .violations()
+        .map(|(app, cause)| InvalidApp { app: app.to_string(), cause: cause.to_string() });
+    let app_problems: Vec<_> = view.app_problems(now).collect();
+    let job_problems: Vec<_> = view.job_problems(now).collect();
+    let unused_volumes = unused_volumes(&view);
+    SchedulerStatus {
+        leading: true,
+        framework_id: view.state.framework_id.clone(),
+        connected_master: view.master.clone(),
+        refused: handle.read_only_reason.clone(),
+        apps: Some(view.state.apps.len()),
+        instances: Some(instances(&view)),
+        deployments: Some(view.state.deployments().len()),
+        waiting: waiting.take(MAX_APPS).collect(),
+        drained: drained.collect(),
+        apps_with_problems: app_problems.len(),
+        app_problems: app_problems.into_iter().take(MAX_APPS).collect(),
+        jobs_with_problems: job_problems.len(),
+        job_problems: job_problems.into_iter().take(MAX_APPS).collect(),
+        serves_endpoints: handle.read_only_reason.is_none(),
+        unused_volume_count: unused_volumes.len(),
+        unused_volumes: unused_volumes.into_iter().take(MAX_VOLUMES).collect(),
+        invalid_apps: invalid.take(MAX_APPS).collect(),
+        ..SchedulerStatus::default()
     }
-    reply::ok(body)
 }
 
-/// Apps that lack instances, and why.
-fn waiting(view: &View) -> Value {
-    let waiting = view.waiting(Timestamp::now()).take(MAX_APPS).map(|waiting| {
-        json!({
-            "app": waiting.app,
-            "instances": waiting.instances,
-            "reason": waiting.reason,
-            "since": waiting.since,
-        })
+/// First those that are deleted first.
+fn unused_volumes(view: &View) -> Vec<UnusedVolume> {
+    let mut unused = view.state.unused_volumes();
+    unused.sort_by_key(|(instance, _)| instance.delete_at().unwrap_or(Timestamp::NEVER));
+    let volumes = unused.iter().map(|(instance, volume)| UnusedVolume {
+        app: instance.app.to_string(),
+        path: volume.container_path.clone(),
+        host: instance.host.clone(),
+        delete_at: instance.delete_at(),
     });
-    waiting.collect()
+    volumes.collect()
 }
 
-/// Drained hosts, and how many instances are left on each.
-fn drained(view: &View) -> Value {
-    let drained = view.state.drained.values().map(|drained| {
-        let instances = view.state.instances_on(&drained.host).count();
-        json!({ "host": drained.host, "since": drained.since, "instances": instances })
-    });
-    drained.collect()
-}
-
-fn instances(view: &View) -> Value {
+fn instances(view: &View) -> InstanceCounts {
     let all = || view.state.app_instances();
-    let wanted: usize =
-        view.state.apps.values().map(|app| view.state.expected_instances(app)).sum();
-    json!({
-        "wanted": wanted,
-        "running": all().filter(|i| is_running(view, i)).count(),
-        "staged": all().filter(|i| is_staged(i)).count(),
-        "total": all().count(),
-        "queued": view.queue().map(|item| item.count).sum::<usize>(),
-    })
+    InstanceCounts {
+        wanted: view.state.apps.values().map(|app| view.state.expected_instances(app)).sum(),
+        running: all().filter(|i| is_running(view, i)).count(),
+        staged: all().filter(|i| is_staged(i)).count(),
+        total: all().count(),
+        queued: view.queue().map(|item| item.count).sum(),
+    }
 }

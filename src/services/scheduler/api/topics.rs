@@ -4,7 +4,8 @@ use super::reply::{ErrorResponse, HandlerResult, READ_METHODS};
 use super::request::ApiRequest;
 use super::role::LeaderHandle;
 use crate::core::View;
-use mesoform_gateway::{Topic, report_changes};
+use mesoform_api::cluster::Topic;
+use mesoform_gateway::report_changes;
 use std::sync::Arc;
 use tokio_stream::wrappers::WatchStream;
 

@@ -4,6 +4,8 @@ use super::request::{ApiRequest, app_id};
 use super::role::LeaderHandle;
 use crate::core::{Refusal, View};
 use crate::model::{AppDefinition, AppId, Timestamp};
+use mesoform_api::apps::{Version, VersionList};
+use mesoform_api::routes::ListVersions;
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,16 +14,16 @@ use std::sync::Arc;
 pub fn list(handle: &LeaderHandle, request: &ApiRequest, app: &[&str]) -> HandlerResult {
     let view = handle.view();
     let versions = versions_of(&view, &app_id(app)?)?;
-    let mut body = json!({ "versions": versions.keys().rev().collect::<Vec<_>>() });
-    if request.parts().first() == Some(&"mesoform") {
-        let entry = |app: &Arc<AppDefinition>| {
-            let before = versions.range(..app.version).next_back();
-            let changed = before.map(|(_, before)| changed_fields(before, app));
-            json!({ "version": app.version, "outcome": view.state.outcome(app), "changed": changed })
-        };
-        body["history"] = versions.values().rev().map(entry).collect();
+    let names: Vec<String> = versions.keys().rev().map(Timestamp::to_string).collect();
+    if request.parts().first() != Some(&"mesoform") {
+        return Ok(reply::ok(json!({ "versions": names })));
     }
-    Ok(reply::ok(body))
+    let history = versions.values().rev().map(|app| {
+        let before = versions.range(..app.version).next_back();
+        let changed = before.map(|(_, before)| Vec::from_iter(changed_fields(before, app)));
+        Version { version: app.version.to_string(), outcome: view.state.outcome(app), changed }
+    });
+    Ok(reply::answer(ListVersions, VersionList { versions: names, history: history.collect() }))
 }
 
 /// `GET /v2/apps/<app>/versions/<version>`.

@@ -6,8 +6,8 @@ use super::{CheckResult, View};
 use crate::model::{
     Action, AppDefinition, AppId, Deployment, Goal, Instance, TaskFailure, Timestamp,
 };
+pub use mesoform_api::apps::{AppProblem, ProblemKind as Kind};
 use mesoform_mesos::TaskState;
-use serde::Serialize;
 
 /// How long instances may be missing or unreachable, and a new leader may lack health results.
 const MAX_WAIT_SECONDS: f64 = 30.0;
@@ -19,32 +19,6 @@ const MAX_IDLE_SECONDS: f64 = 300.0;
 const CRASH_LOOP_FAILURES: u32 = 3;
 /// A crash loop is over when a task has run half as long again as the last failed one, plus this.
 const CRASH_MARGIN_SECONDS: f64 = 10.0;
-
-/// Why an app does not run as it is defined.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct AppProblem {
-    pub app: AppId,
-    pub kind: Kind,
-    pub cause: String,
-    /// The id of the deployment that cannot end because of this problem.
-    pub deployment: Option<String>,
-    /// Whether that deployment replaces an older configuration.
-    pub is_update: bool,
-    /// Set if the usual remedy for this kind would not help.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub remedy: Option<String>,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "lowercase")]
-pub enum Kind {
-    Crashing,
-    Unhealthy,
-    Waiting,
-    Staging,
-    Unreachable,
-    Stalled,
-}
 
 impl View {
     /// At most one problem for each app.
@@ -105,7 +79,7 @@ impl Check<'_> {
         let (kind, cause) =
             blocking.or_else(|| as_kind(Kind::Unhealthy, self.failing_checks(self.instances())))?;
         Some(AppProblem {
-            app: self.app.id.clone(),
+            app: self.app.id.to_string(),
             kind,
             cause,
             deployment: deployment.map(|(deployment, _)| deployment.id.clone()),

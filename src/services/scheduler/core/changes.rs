@@ -3,9 +3,9 @@
 use super::dependencies::{self, Cycle, Levels};
 use super::{Change, Core, Now, Refusal, State};
 use crate::model::{
-    Action, AppDefinition, AppId, AppUpdate, EVERY_AGENT, Group, GroupId, Problems, Timestamp,
-    VersionInfo,
+    Action, AppDefinition, AppId, AppUpdate, Group, GroupId, Problems, Timestamp, VersionInfo,
 };
+use mesoform_api::labels::EVERY_AGENT;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 use std::sync::Arc;

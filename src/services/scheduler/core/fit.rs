@@ -9,23 +9,13 @@ use super::random::Random;
 use super::rejections::Rejections;
 use super::{AppChange, Offer, State};
 use crate::model::{Action, AppDefinition, AppId, Instance, InstanceId, ScalingPolicy};
-use serde::Serialize;
+pub use mesoform_api::deploy::Fit;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// Maximum number of instances that one estimate places.
 const MAX_PLACEMENTS: usize = 5000;
-
-/// Whether the instances that an app lacks can be launched.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct Fit {
-    pub fits: bool,
-    pub needed: usize,
-    pub placed: usize,
-    /// Why the others cannot be placed.
-    pub reason: Option<String>,
-}
 
 pub struct FitEstimate<'a> {
     state: &'a State,

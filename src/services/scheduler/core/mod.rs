@@ -73,14 +73,14 @@ mod view;
 mod volumes;
 mod waiting;
 
-pub use app_problems::{AppProblem, Kind as ProblemKind};
-pub use autoscale::{Demand, Measurement, Sample};
+pub use app_problems::Kind as ProblemKind;
+pub use autoscale::{Demand, Measurement};
 pub use command::{Change, Command, GroupOptions, KillScope, RequestSource};
 pub use command_result::{CommandResult, Refusal};
 pub use deploy::{AppChange, Definitions, DeployResult};
 pub use effect::{Effect, Launch, TaskRef};
 pub use events::Event;
-pub use fit::{Fit, FitEstimate};
+pub use fit::FitEstimate;
 pub use health::{Check, CheckResult, Probe, ProbeResult, Results};
 pub use input::{Input, StatusUpdate};
 pub use jobs::{DeployMode, Job, JobCommand, JobPlan, JobProblem, JobProblemKind, JobResult, Jobs};

@@ -4,7 +4,8 @@
 use super::deadlines::Deadlines;
 use super::health::{MAX_RUNNING, address_of};
 use super::{Check, Core, Effect, Now, Output, Probe, State, start_check};
-use crate::model::{AppId, Instance, InstanceId, MIN_RUN, ReadinessCheck};
+use crate::model::{AppId, Instance, InstanceId, ReadinessCheck};
+use mesoform_api::labels::MIN_RUN_SECONDS;
 use mesoform_sharedmap::SharedMap;
 use serde::Serialize;
 use std::collections::BTreeMap;
@@ -150,7 +151,8 @@ impl Core {
         let mut due = now.monotonic;
         if let Some(delay) = starting.start_delay.filter(|_| starting.passed == starting.checks) {
             due = due.max(starting.since.saturating_add(delay));
-            let cause = format!("it has not run for {} s yet; see {MIN_RUN}", delay.as_secs());
+            let cause =
+                format!("it has not run for {} s yet; see {MIN_RUN_SECONDS}", delay.as_secs());
             let result = ReadinessResult::of_start_check(instance, Some(cause));
             self.readiness.results.insert(instance.id.clone(), Arc::new(result));
         }

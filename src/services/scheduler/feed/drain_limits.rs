@@ -1,11 +1,5 @@
-use std::collections::BTreeMap;
+use mesoform_api::labels::{DRAIN_DELAY_SECONDS, DRAIN_TIMEOUT_SECONDS, Kind as _, Labels};
 use std::time::Duration;
-
-const TIMEOUT_LABEL: &str = "MESOFORM_DRAIN_TIMEOUT_SECONDS";
-const DELAY_LABEL: &str = "MESOFORM_DRAIN_DELAY_SECONDS";
-/// The default of AWS's load balancers is 300 s, and Kubernetes' grace period is 30 s.
-const DEFAULT_TIMEOUT: Duration = Duration::from_secs(30);
-const MAX_SECONDS: u64 = 24 * 3600;
 
 /// The time between an instance leaving the table and its kill, from the labels of its app.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -19,21 +13,17 @@ pub struct DrainLimits {
 }
 
 impl DrainLimits {
-    pub fn of(labels: &BTreeMap<String, String>) -> Self {
+    pub fn of(labels: &Labels) -> Self {
         let mut warnings = Vec::new();
-        let mut read = |label: &str| {
-            let value = labels.get(label)?;
-            let seconds = value.trim().parse().ok().filter(|seconds| *seconds <= MAX_SECONDS);
-            if seconds.is_none() {
+        let [delay, timeout] = [DRAIN_DELAY_SECONDS, DRAIN_TIMEOUT_SECONDS].map(|label| {
+            if let Some(value) = label.text(labels).filter(|_| label.is_invalid(labels)) {
+                let expected = label.kind.expected();
                 warnings.push(format!(
-                    "the label {label} has no effect, since it is {value:?}; set it to an integer \
-                     from 0 to {MAX_SECONDS}"
+                    "the label {label} has no effect, since it is {value:?}; set it to {expected}"
                 ));
             }
-            seconds.map(Duration::from_secs)
-        };
-        let delay = read(DELAY_LABEL).unwrap_or_default();
-        let timeout = read(TIMEOUT_LABEL).unwrap_or(DEFAULT_TIMEOUT);
+            Duration::from_secs(label.get_or_default(labels))
+        });
         Self { delay, timeout, warnings }
     }
 }

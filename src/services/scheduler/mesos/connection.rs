@@ -4,19 +4,17 @@ use super::secrets::SecretFiles;
 use crate::core::{Effect, Input, ReservationList, View};
 use futures::FutureExt;
 use futures::future::BoxFuture;
+use mesoform_backoff::Backoff;
 use mesoform_coordination::Leader;
 use mesoform_mesos::client::{CallSender, MAX_LISTED_CALLS, Subscription};
 use mesoform_mesos::scheduler::{CallBody, Event};
 use mesoform_mesos::{ClientError, ClientEvent, FrameworkId, FrameworkInfo, SchedulerClient};
 use serde::Deserialize;
 use std::sync::Arc;
-use std::time::Duration;
 use tokio::sync::{Notify, mpsc, watch};
 use tokio_util::sync::CancellationToken;
 
-/// Delay before the first attempt to resubscribe. It doubles with each further attempt.
-const INITIAL_BACKOFF: Duration = Duration::from_millis(100);
-const MAX_BACKOFF: Duration = Duration::from_millis(500);
+const BACKOFF: Backoff = Backoff::from_millis(100, 500);
 
 /// Returns the framework's description for a subscription, with its id if it has one.
 pub type DescribeFramework = Box<dyn Fn(Option<FrameworkId>) -> FrameworkInfo + Send + Sync>;
@@ -113,7 +111,7 @@ impl FrameworkConnection {
 
     /// Subscribes again whenever the subscription ends. Returns when the core has stopped.
     async fn keep_subscribed(&self, call_queue: &CallQueue) {
-        let (mut backoff, mut failures) = (INITIAL_BACKOFF, 0);
+        let (mut backoff, mut failures) = (BACKOFF, 0);
         loop {
             let id = self.view.borrow().state.framework_id.clone();
             let framework = (self.describe_framework)(id.map(FrameworkId::new));
@@ -122,7 +120,7 @@ impl FrameworkConnection {
                     if failures > 0 {
                         tracing::info!(failures, "a master accepts the subscription again");
                     }
-                    (backoff, failures) = (INITIAL_BACKOFF, 0);
+                    (backoff, failures) = (BACKOFF, 0);
                     if self.follow(subscription, call_queue).await.is_none() {
                         return;
                     }
@@ -140,8 +138,7 @@ impl FrameworkConnection {
                     failures += 1;
                 }
             }
-            tokio::time::sleep(backoff).await;
-            backoff = (backoff * 2).min(MAX_BACKOFF);
+            tokio::time::sleep(backoff.next_pause()).await;
         }
     }
 

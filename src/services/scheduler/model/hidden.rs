@@ -2,7 +2,7 @@
 
 use super::Problems;
 use super::read::Object;
-use mesoform_access::HIDDEN;
+use mesoform_api::deploy::HIDDEN;
 use serde_json::Value;
 
 /// Free text that each token sees.

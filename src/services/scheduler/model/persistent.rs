@@ -1,19 +1,17 @@
 //! Persistent volumes in definitions. An app that has any is *resident*, as Marathon calls it.
 
-use super::policy::EVERY_AGENT;
-use super::read::{MAX_SECONDS, MISSING_FIELD, Object};
+use super::read::{MISSING_FIELD, Object};
 use super::strategy::Disabled;
 use super::unknown_fields::warn_unknown;
 use super::{
     AppDefinition, Container, Problems, ScalingPolicy, UnreachableStrategy, UpgradeStrategy,
     Volume, VolumeMode,
 };
+use mesoform_api::labels::{EVERY_AGENT, VOLUME_RETENTION_SECONDS};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-/// The label for the time that the volumes of a destroyed app are kept.
-pub const RETENTION_LABEL: &str = "MESOFORM_VOLUME_RETENTION_SECONDS";
 /// MiB.
 const MAX_SIZE: u64 = 1_000_000_000;
 /// A volume's id is a file name of at most 255 bytes, of which a UUID and separators take 37.
@@ -92,7 +90,7 @@ impl AppDefinition {
 
     /// How long the volumes are kept after the app was destroyed; `None`: until they are wiped.
     pub fn retention_seconds(&self) -> Option<u64> {
-        parse_retention(self.labels.get(RETENTION_LABEL)?)
+        VOLUME_RETENTION_SECONDS.get(&self.labels)
     }
 
     /// Whether both have persistent volumes with the same paths, whatever their sizes.
@@ -135,10 +133,6 @@ impl AppDefinition {
             message,
         ))
     }
-}
-
-fn parse_retention(text: &str) -> Option<u64> {
-    text.trim().parse().ok().filter(|seconds| *seconds <= MAX_SECONDS)
 }
 
 /// Warns about the field `residency`, which is deprecated in Marathon, unless it describes what
@@ -193,10 +187,7 @@ pub(super) fn warn_if_in_sandbox(
 
 /// Validates the persistent volumes of `app`, and the fields that they restrict.
 pub(super) fn check(app: &AppDefinition, problems: &mut Problems) {
-    if app.labels.get(RETENTION_LABEL).is_some_and(|text| parse_retention(text).is_none()) {
-        let message = format!("must be a whole number from 0 to {MAX_SECONDS}");
-        problems.add(&format!("/labels/{RETENTION_LABEL}"), message);
-    }
+    super::labels::check(&VOLUME_RETENTION_SECONDS, app, problems);
     let mut paths = BTreeSet::new();
     let volumes = app.container.iter().flat_map(|container| &container.volumes);
     for (index, volume) in volumes.enumerate() {

@@ -1,68 +1,51 @@
 //! The labels that change how the instances of an app are deployed.
 
-use super::read::MAX_SECONDS;
-use super::{AppDefinition, Constraint, Operator, Problems};
+use super::{AppDefinition, Constraint, Operator, Problems, labels};
+use mesoform_api::labels::{DEADLINE_SECONDS, EVERY_AGENT, STABLE_INDEX};
 
-const DEADLINE: &str = "MESOFORM_DEADLINE_SECONDS";
-pub const EVERY_AGENT: &str = "MESOFORM_EVERY_AGENT";
-const STABLE_INDEX: &str = "MESOFORM_STABLE_INDEX";
 const SINGLE_INSTANCE: &str = "MARATHON_SINGLE_INSTANCE_APP";
-const LABELS: [&str; 3] = [DEADLINE, EVERY_AGENT, STABLE_INDEX];
 
 impl AppDefinition {
     /// The time after which a deployment of this version is rolled back, if it has not finished.
     pub fn deadline_seconds(&self) -> Option<u64> {
-        let seconds = self.labels.get(DEADLINE)?.trim().parse().ok();
-        seconds.filter(|seconds| (1..=MAX_SECONDS).contains(seconds))
+        DEADLINE_SECONDS.get(&self.labels)
     }
 
     /// Whether each matching agent has one instance, unless the app is suspended.
     pub fn runs_on_every_agent(&self) -> bool {
-        self.switch(EVERY_AGENT) == Some(true)
+        EVERY_AGENT.get_or_default(&self.labels)
     }
 
     /// Whether the instances are numbered from 0, and a replacement has the number of its predecessor.
     pub fn has_stable_index(&self) -> bool {
-        self.switch(STABLE_INDEX) == Some(true)
+        STABLE_INDEX.get_or_default(&self.labels)
     }
 
     /// Whether a second instance must not run, even during an update.
     pub fn is_single_instance(&self) -> bool {
-        self.switch(SINGLE_INSTANCE) == Some(true)
+        self.labels.get(SINGLE_INSTANCE).is_some_and(|it| it.trim().eq_ignore_ascii_case("true"))
     }
 
     pub(super) fn has_policy_labels(&self) -> bool {
-        LABELS.iter().any(|label| self.labels.contains_key(*label))
-    }
-
-    fn switch(&self, label: &str) -> Option<bool> {
-        self.labels.get(label)?.trim().to_ascii_lowercase().parse().ok()
+        let names = [DEADLINE_SECONDS.name, EVERY_AGENT.name, STABLE_INDEX.name];
+        names.iter().any(|name| self.labels.contains_key(*name))
     }
 }
 
 pub(super) fn validate(app: &AppDefinition, problems: &mut Problems) {
-    let mut refuse =
-        |label: &str, message: &str| problems.add(&format!("/labels/{label}"), message);
-    if app.labels.contains_key(DEADLINE) && app.deadline_seconds().is_none() {
-        refuse(DEADLINE, "must be a whole number of seconds, such as 300");
-    }
-    for label in [EVERY_AGENT, STABLE_INDEX] {
-        if app.labels.contains_key(label) && app.switch(label).is_none() {
-            refuse(label, "must be true or false");
-        }
-    }
+    labels::check(&DEADLINE_SECONDS, app, problems);
+    labels::check(&EVERY_AGENT, app, problems);
+    labels::check(&STABLE_INDEX, app, problems);
+    let mut refuse = |message: &str| problems.add(&format!("/labels/{EVERY_AGENT}"), message);
     if app.runs_on_every_agent() {
         if app.has_stable_index() || app.is_single_instance() {
-            refuse(EVERY_AGENT, &format!("excludes {STABLE_INDEX} and {SINGLE_INSTANCE}"));
+            refuse(&format!("excludes {STABLE_INDEX} and {SINGLE_INSTANCE}"));
         }
         if app.is_resident() {
-            refuse(EVERY_AGENT, "excludes persistent volumes; use a volume with a hostPath");
+            refuse("excludes persistent volumes; use a volume with a hostPath");
         }
         if app.constraints.iter().any(depends_on_other_instances) {
-            refuse(
-                EVERY_AGENT,
-                "needs constraints that select agents by a value: LIKE, UNLIKE, IS or CLUSTER",
-            );
+            refuse("needs constraints that select agents by a value: LIKE, UNLIKE, IS or CLUSTER");
         }
     }
     if app.is_single_instance() && app.instances > 1 {

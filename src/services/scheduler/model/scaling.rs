@@ -1,41 +1,17 @@
 //! The labels for autoscaling and priorities. `docs/autoscaling.md` describes them.
 
 use super::{AppDefinition, AppId, Problems};
-use mesoform_endpoints::traffic::{HOLD_LABEL, METRIC_LABEL, MIN_LABEL};
-use std::collections::BTreeMap;
-use std::ops::RangeInclusive;
+use mesoform_api::labels::{
+    self, Kind as _, Label, Labels, OnChange, PREEMPTIBLE, PRIORITY, Parse, SCALE_APP,
+    SCALE_DOWN_DELAY_SECONDS, SCALE_FIELD, SCALE_HOLD_SECONDS, SCALE_MAX, SCALE_METRIC, SCALE_MIN,
+    SCALE_PATH, SCALE_PORT_INDEX, SCALE_TARGET, Text,
+};
+use std::fmt::Display;
 use std::time::Duration;
 
 const PREFIX: &str = "MESOFORM_SCALE_";
-const MAX_LABEL: &str = "MESOFORM_SCALE_MAX";
-const TARGET_LABEL: &str = "MESOFORM_SCALE_TARGET";
-const DOWN_DELAY_LABEL: &str = "MESOFORM_SCALE_DOWN_DELAY_SECONDS";
-const PATH_LABEL: &str = "MESOFORM_SCALE_PATH";
-const FIELD_LABEL: &str = "MESOFORM_SCALE_FIELD";
-const APP_LABEL: &str = "MESOFORM_SCALE_APP";
-const PORT_LABEL: &str = "MESOFORM_SCALE_PORT_INDEX";
-const PRIORITY_LABEL: &str = "MESOFORM_PRIORITY";
-const PREEMPTIBLE_LABEL: &str = "MESOFORM_PREEMPTIBLE";
-const LABELS: [&str; 12] = [
-    METRIC_LABEL,
-    MIN_LABEL,
-    MAX_LABEL,
-    TARGET_LABEL,
-    DOWN_DELAY_LABEL,
-    HOLD_LABEL,
-    PATH_LABEL,
-    FIELD_LABEL,
-    APP_LABEL,
-    PORT_LABEL,
-    PRIORITY_LABEL,
-    PREEMPTIBLE_LABEL,
-];
-
-const METRICS: &str = "cpu, requests, concurrency, polled, pushed or free";
-const MAX_INSTANCES: i32 = 1_000_000;
 /// The default maximum of an app that fills free resources.
 const MAX_FILLING: u32 = 1000;
-const DEFAULT_DOWN_DELAY: Duration = Duration::from_secs(60);
 
 /// How an app's number of instances may change without a deployment.
 #[derive(Debug, Clone, Default, PartialEq)]
@@ -116,14 +92,14 @@ impl ScalingPolicy {
 
     pub(super) fn check(app: &AppDefinition, problems: &mut Problems) {
         let mut reader = Reader { app, problems, read: Vec::new() };
-        if reader.has(METRIC_LABEL) && (app.runs_on_every_agent() || app.is_single_instance()) {
+        if reader.has(&SCALE_METRIC) && (app.runs_on_every_agent() || app.is_single_instance()) {
             let message = "excludes MESOFORM_EVERY_AGENT and MARATHON_SINGLE_INSTANCE_APP";
-            reader.report(METRIC_LABEL, message.to_owned());
+            reader.report(&SCALE_METRIC, message.to_owned());
         }
-        if reader.has(METRIC_LABEL) && app.is_resident() {
+        if reader.has(&SCALE_METRIC) && app.is_resident() {
             let message =
                 "excludes persistent volumes, whose stopped instances keep their resources";
-            reader.report(METRIC_LABEL, message.to_owned());
+            reader.report(&SCALE_METRIC, message.to_owned());
         }
         reader.policy();
     }
@@ -147,10 +123,9 @@ impl ScalingPolicy {
 }
 
 /// The labels whose change replaces the instances of an app.
-pub(super) fn other_labels(
-    labels: &BTreeMap<String, String>,
-) -> impl Iterator<Item = (&String, &String)> {
-    labels.iter().filter(|(name, _)| !LABELS.contains(&name.as_str()))
+pub(super) fn other_labels(all: &Labels) -> impl Iterator<Item = (&String, &String)> {
+    all.iter()
+        .filter(|(name, _)| labels::find(name).is_none_or(|it| it.on_change == OnChange::Replace))
 }
 
 struct Reader<'a> {
@@ -163,14 +138,12 @@ impl<'a> Reader<'a> {
     fn policy(mut self) -> ScalingPolicy {
         let metric = self.metric();
         let fills = metric == Some(Metric::Free);
-        let priority = self.integer(PRIORITY_LABEL, -1_000_000..=1_000_000);
-        let parse_flag = |text: &str| text.to_ascii_lowercase().parse().ok();
-        let is_preemptible = self.parse(PREEMPTIBLE_LABEL, "true or false", parse_flag);
-        let is_preemptible = is_preemptible.unwrap_or(fills);
-        let has_min = self.has(METRIC_LABEL) || is_preemptible;
-        let min = has_min.then(|| self.count(MIN_LABEL, 0..=MAX_INSTANCES)).flatten();
+        let priority = self.value(&PRIORITY);
+        let is_preemptible = self.value(&PREEMPTIBLE).unwrap_or(fills);
+        let has_min = self.has(&SCALE_METRIC) || is_preemptible;
+        let min = has_min.then(|| self.value(&SCALE_MIN)).flatten();
         let min = min.unwrap_or(u32::from(metric.is_some() && !fills));
-        let is_metric_invalid = metric.is_none() && self.has(METRIC_LABEL);
+        let is_metric_invalid = metric.is_none() && self.has(&SCALE_METRIC);
         let autoscaling = metric.map(|metric| self.autoscaling(metric, min));
         if !is_metric_invalid {
             self.report_unread();
@@ -180,7 +153,7 @@ impl<'a> Reader<'a> {
     }
 
     fn metric(&mut self) -> Option<Metric> {
-        Some(match self.get(METRIC_LABEL)?.to_ascii_lowercase().as_str() {
+        Some(match self.get(&SCALE_METRIC)?.to_ascii_lowercase().as_str() {
             "cpu" => Metric::Cpu,
             "requests" => Metric::Requests,
             "concurrency" => Metric::Concurrency,
@@ -188,32 +161,33 @@ impl<'a> Reader<'a> {
             "pushed" => Metric::Pushed,
             "free" => Metric::Free,
             _ => {
-                self.report(METRIC_LABEL, format!("must be {METRICS}"));
+                self.report(&SCALE_METRIC, format!("must be {}", SCALE_METRIC.kind.expected()));
                 return None;
             }
         })
     }
 
     fn autoscaling(&mut self, metric: Metric, min: u32) -> Autoscaling {
-        let max = self.count(MAX_LABEL, 1..=MAX_INSTANCES);
+        let max = self.value(&SCALE_MAX);
         if max.is_some_and(|max| max < min) {
-            self.report(MAX_LABEL, format!("must not be less than the minimum, {min}"));
+            self.report(&SCALE_MAX, format!("must not be less than the minimum, {min}"));
         }
         let max = max.unwrap_or(MAX_FILLING.max(min));
         if metric == Metric::Free {
             return Autoscaling { metric, max, target: 1.0, down_delay: Duration::ZERO };
         }
-        self.require(MAX_LABEL, "the largest number of instances");
-        self.require(TARGET_LABEL, "the demand that one instance should handle");
+        self.require(&SCALE_MAX, "the largest number of instances");
+        self.require(&SCALE_TARGET, "the demand that one instance should handle");
         let unit = if metric == Metric::Cpu { "%" } else { "" };
-        let target = self.parse(TARGET_LABEL, "a number from 0.001 to 1e15", |text| {
+        let target = self.parse(&SCALE_TARGET, |text| {
             let number: f64 = text.strip_suffix(unit).unwrap_or(text).trim().parse().ok()?;
             (0.001..=1e15).contains(&number).then_some(number)
         });
-        let down_delay = self.count(DOWN_DELAY_LABEL, 0..=86_400);
-        let down_delay = down_delay.map_or(DEFAULT_DOWN_DELAY, |it| Duration::from_secs(it.into()));
+        self.value(&SCALE_DOWN_DELAY_SECONDS);
+        let down_delay =
+            Duration::from_secs(SCALE_DOWN_DELAY_SECONDS.get_or_default(&self.app.labels));
         if min == 0 {
-            self.count(HOLD_LABEL, 1..=600);
+            self.value(&SCALE_HOLD_SECONDS);
             self.check_start_from_zero(&metric);
         }
         Autoscaling { metric, max, target: target.unwrap_or(1.0), down_delay }
@@ -223,29 +197,30 @@ impl<'a> Reader<'a> {
         let cure = match metric {
             Metric::Cpu => "choose another metric".to_owned(),
             Metric::Polled(number) if number.app == self.app.id => {
-                format!("poll another app ({APP_LABEL})")
+                format!("poll another app ({SCALE_APP})")
             }
             _ => return,
         };
         let message = "this metric cannot be measured without an instance; set at least 1, or";
-        self.report(MIN_LABEL, format!("{message} {cure}"));
+        self.report(&SCALE_MIN, format!("{message} {cure}"));
     }
 
     fn polled_number(&mut self) -> PolledNumber {
-        self.require(PATH_LABEL, "the path at which the app serves the number");
-        let path = self.parse(PATH_LABEL, "a path that begins with /", |path| {
+        self.require(&SCALE_PATH, "the path at which the app serves the number");
+        let path = self.parse(&SCALE_PATH, |path| {
             let is_valid = path.starts_with('/') && path.bytes().all(|b| b.is_ascii_graphic());
             is_valid.then(|| path.to_owned())
         });
         let own_id = &self.app.id;
-        let app = self.parse(APP_LABEL, "the id of an app", |id| {
-            AppId::parse_in(id, &format!("{own_id}/..")).ok().filter(|_| !id.is_empty())
-        });
-        let port_index = self.count(PORT_LABEL, 0..=999).unwrap_or(0) as usize;
-        if !self.has(APP_LABEL) && self.app.ports().nth(port_index).is_none() {
-            self.report(PORT_LABEL, format!("the app has no port with the index {port_index}"));
+        let app = self.parse(&SCALE_APP, |id| AppId::parse_in(id, &format!("{own_id}/..")).ok());
+        let port_index = self.value(&SCALE_PORT_INDEX).unwrap_or(0);
+        if !self.has(&SCALE_APP) && self.app.ports().nth(port_index).is_none() {
+            self.report(
+                &SCALE_PORT_INDEX,
+                format!("the app has no port with the index {port_index}"),
+            );
         }
-        let field = self.get(FIELD_LABEL).filter(|field| !field.is_empty()).map(str::to_owned);
+        let field = self.get(&SCALE_FIELD).map(str::to_owned);
         let app = app.unwrap_or_else(|| self.app.id.clone());
         PolledNumber { app, port_index, path: path.unwrap_or_default(), field }
     }
@@ -253,67 +228,54 @@ impl<'a> Reader<'a> {
     fn report_unread(&mut self) {
         let app = self.app;
         for name in app.labels.keys().filter(|name| name.starts_with(PREFIX)) {
-            let message = match name.as_str() {
-                name if self.read.contains(&name) => continue,
-                name if !LABELS.contains(&name) => {
-                    let closest =
-                        LABELS.iter().min_by_key(|known| strsim::levenshtein(name, known));
-                    format!("is unknown; did you mean {}?", closest.unwrap_or(&METRIC_LABEL))
+            let message = match labels::find(name) {
+                None => {
+                    let meant = labels::meant_by(name).unwrap_or(SCALE_METRIC.name);
+                    format!("is unknown; did you mean {meant}?")
                 }
-                _ if !self.has(METRIC_LABEL) => {
-                    format!("needs the label {METRIC_LABEL}: {METRICS}")
+                Some(label) if self.read.contains(&label.name) || !self.has(label) => continue,
+                _ if !self.has(&SCALE_METRIC) => {
+                    format!("needs the label {SCALE_METRIC}: {}", SCALE_METRIC.kind.expected())
                 }
-                HOLD_LABEL => format!("needs {MIN_LABEL}=0, and a metric other than free"),
-                _ => format!("has no effect with this {METRIC_LABEL}; remove it"),
+                _ if name == SCALE_HOLD_SECONDS.name => {
+                    format!("needs {SCALE_MIN}=0, and a metric other than free")
+                }
+                _ => format!("has no effect with this {SCALE_METRIC}; remove it"),
             };
             self.report(name, message);
         }
     }
 
-    fn has(&self, label: &str) -> bool {
-        self.app.labels.contains_key(label)
+    fn has(&self, label: &Label<impl ?Sized>) -> bool {
+        label.is_set(&self.app.labels)
     }
 
-    fn get(&mut self, label: &'static str) -> Option<&'a str> {
-        let app = self.app;
-        let value = app.labels.get(label)?;
-        self.read.push(label);
-        Some(value.trim())
+    fn get(&mut self, label: &Label<Text>) -> Option<&'a str> {
+        self.read.push(label.name);
+        label.text(&self.app.labels)
     }
 
-    fn parse<T>(
-        &mut self,
-        label: &'static str,
-        expected: &str,
-        parse: impl Fn(&str) -> Option<T>,
-    ) -> Option<T> {
+    fn parse<T>(&mut self, label: &Label<Text>, parse: impl Fn(&str) -> Option<T>) -> Option<T> {
         let parsed = parse(self.get(label)?);
         if parsed.is_none() {
-            self.report(label, format!("must be {expected}"));
+            self.report(label, format!("must be {}", label.kind.expected()));
         }
         parsed
     }
 
-    fn integer(&mut self, label: &'static str, range: RangeInclusive<i32>) -> Option<i32> {
-        let number = self.get(label)?.parse().ok().filter(|number| range.contains(number));
-        if number.is_none() {
-            let (first, last) = range.into_inner();
-            self.report(label, format!("must be an integer from {first} to {last}"));
-        }
-        number
+    fn value<K: Parse>(&mut self, label: &Label<K>) -> Option<K::Value> {
+        self.read.push(label.name);
+        super::labels::check(label, self.app, self.problems);
+        label.get(&self.app.labels)
     }
 
-    fn count(&mut self, label: &'static str, range: RangeInclusive<i32>) -> Option<u32> {
-        self.integer(label, range)?.try_into().ok()
-    }
-
-    fn require(&mut self, label: &str, meaning: &str) {
+    fn require(&mut self, label: &Label<impl ?Sized>, meaning: &str) {
         if !self.has(label) {
             self.report(label, format!("is missing; set it to {meaning}"));
         }
     }
 
-    fn report(&mut self, label: &str, message: String) {
+    fn report(&mut self, label: impl Display, message: String) {
         self.problems.add(&format!("/labels/{label}"), message);
     }
 }

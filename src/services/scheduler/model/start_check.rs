@@ -1,10 +1,9 @@
 //! The label that sets how long a replacement must run before it counts as ready.
 
-use super::read::MAX_SECONDS;
-use super::{AppDefinition, Problems};
+use super::{AppDefinition, Problems, labels};
+use mesoform_api::labels::MIN_RUN_SECONDS;
 use std::time::Duration;
 
-pub const MIN_RUN: &str = "MESOFORM_MIN_RUN_SECONDS";
 /// Most programs with a wrong setting end within this time.
 const DEFAULT_MIN_RUN: Duration = Duration::from_secs(5);
 
@@ -20,14 +19,10 @@ impl AppDefinition {
     }
 
     pub fn labelled_min_run(&self) -> Option<Duration> {
-        let seconds = self.labels.get(MIN_RUN)?.trim().parse().ok();
-        seconds.filter(|seconds| *seconds <= MAX_SECONDS).map(Duration::from_secs)
+        MIN_RUN_SECONDS.get(&self.labels).map(Duration::from_secs)
     }
 }
 
 pub(super) fn validate(app: &AppDefinition, problems: &mut Problems) {
-    if app.labels.contains_key(MIN_RUN) && app.labelled_min_run().is_none() {
-        problems
-            .add(&format!("/labels/{MIN_RUN}"), "must be a whole number of seconds, such as 10");
-    }
+    labels::check(&MIN_RUN_SECONDS, app, problems);
 }

@@ -76,9 +76,10 @@ pub fn warn_unknown(object: &Object<'_>, known: &[&str], problems: &mut Problems
 }
 
 /// The path of each field that is not in `known`, with a suggestion for the end of a message. Names
-/// that start with an underscore count as comments.
+/// that start with an underscore count as comments, and a top-level `$schema` is for editors.
 pub fn find_unknown(object: &Object<'_>, known: &[&str]) -> Vec<(String, String)> {
-    let unknown = object.names().filter(|name| !known.contains(name) && !name.starts_with('_'));
+    let is_ignored = |name: &str| name.starts_with('_') || object.path(name) == "/$schema";
+    let unknown = object.names().filter(|name| !known.contains(name) && !is_ignored(name));
     let suggestion = |name| nearest(name, known).map(|it| format!("; did you mean '{it}'?"));
     unknown.map(|name| (object.path(name), suggestion(name).unwrap_or_default())).collect()
 }

@@ -5,8 +5,9 @@ use crate::api::FreeResources;
 use crate::core::TaskList;
 use crate::mesos::{ListReservations, read_offer, read_reservations, read_task_list};
 use futures::future::BoxFuture;
+use mesoform_api::{Route as _, routes};
 use mesoform_identity::{Identity, Role};
-use mesoform_mesos::{Offer, ReservationList};
+use mesoform_mesos::Offer;
 use serde::de::DeserializeOwned;
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,7 +24,7 @@ pub fn free_resources(identity: &Identity) -> Result<FreeResources, SchedulerErr
 }
 
 pub fn reservations(identity: &Identity) -> Result<ListReservations, SchedulerError> {
-    reader(identity, ReservationList::PATH, read_reservations)
+    reader(identity, routes::ListReservations::PATH, read_reservations)
 }
 
 pub fn tasks(identity: &Identity) -> Result<Reader<TaskList>, SchedulerError> {
@@ -36,8 +37,7 @@ fn reader<Json: DeserializeOwned + 'static, T: 'static>(
     convert: fn(Json) -> T,
 ) -> Result<Reader<T>, SchedulerError> {
     let tls = identity.client_config_to(&[Role::Master], &[b"http/1.1"])?;
-    let client = reqwest::Client::builder().no_proxy().redirect(reqwest::redirect::Policy::none());
-    let client = client.timeout(TIMEOUT).tls_backend_preconfigured((*tls).clone()).build()?;
+    let client = mesoform_client::builder(&tls, TIMEOUT).timeout(TIMEOUT).build()?;
     Ok(Arc::new(move |master| {
         let request = client.get(format!("https://{master}{path}"));
         Box::pin(

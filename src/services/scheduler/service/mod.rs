@@ -13,6 +13,7 @@ pub(crate) mod surveys;
 use crate::SchedulerError;
 use crate::api::{self, ApiServer, Candidate, ConsensusCheck, Proxy, Role, Standby, Streams};
 use crate::feed::EndpointFeed;
+use async_recursion::async_recursion as boxed;
 use demand::DemandSources;
 use leader_loop::LeaderLoop;
 use mesoform_access::{TokenStore, protect, token_routes};
@@ -39,6 +40,7 @@ const CHECK_TIMEOUT: Duration = Duration::from_secs(3);
 /// Reports READY when the API is available and the quorum has consensus.
 /// # Errors
 /// Invalid settings, certificates, ports or records.
+#[boxed]
 pub async fn run(
     settings: SchedulerSettings,
     shutdown: CancellationToken,
@@ -64,7 +66,8 @@ pub async fn run(
     let streams = Some(Streams::new(gateway.agents().clone(), &agents_tls)?);
     let api_server = ApiServer { streams, ..api_server };
     let (records, feed) = (api_server.standby.records.clone(), api_server.feed.clone());
-    let client = mesoform_gateway::client::builder(&agents_tls).build()?;
+    let client =
+        mesoform_client::builder(&agents_tls, mesoform_gateway::client::CONNECT_TIMEOUT).build()?;
     let demand = DemandSources { feed: feed.clone(), agents: gateway.agents().clone(), client };
     tokio::spawn(watch_leader(&api_server, stop.clone()));
     let tokens = TokenStore::new(coordination.clone());
@@ -125,7 +128,7 @@ fn api_server(
         masters: elections.masters.clone(),
         cluster: settings.cluster.clone(),
         role,
-        proxy: Proxy::new(&tls)?,
+        proxy: Proxy::new(CertRole::Scheduler, &tls)?,
         standby: Standby::default(),
         feed: EndpointFeed::new(settings.discovery.clone()),
         streams: None,

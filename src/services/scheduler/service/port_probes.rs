@@ -1,8 +1,8 @@
 //! Connects to the ports of a start check.
 
 use crate::core::{Endpoint, PortCheck};
-use crate::model::MIN_RUN;
 use futures::future::join_all;
+use mesoform_api::labels::MIN_RUN_SECONDS;
 use std::time::Duration;
 use tokio::io::AsyncReadExt;
 use tokio::net::TcpStream;
@@ -23,7 +23,7 @@ pub async fn check(ports: &[PortCheck]) -> Result<(), String> {
         let Some(predecessors) = predecessors else { return Err(cause) };
         if join_all(predecessors.iter().map(accepts)).await.contains(&true) {
             return Err(format!(
-                "{cause}, unlike on the old instances; if that is intended, set the label {MIN_RUN} to 0"
+                "{cause}, unlike on the old instances; if that is intended, set the label {MIN_RUN_SECONDS} to 0"
             ));
         }
     }

@@ -5,6 +5,7 @@ use crate::core::{Check, Input, Probe, ProbeResult, ReadinessProbeResult, Readin
 use crate::model::{HealthCheck, HealthProtocol, ReadinessCheck, ReadinessProtocol};
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
+use mesoform_health::{Page, read_page};
 use std::net::SocketAddr;
 use std::time::Duration;
 use tokio::sync::mpsc;
@@ -73,25 +74,15 @@ async fn request_readiness(
     limit: Duration,
 ) -> Result<ReadinessResponse, String> {
     let address = resolve(probe, 0, limit).await?;
-    let describe = |error: reqwest::Error| mesoform_errors::cause(&error);
-    let tls = mesoform_health::unverified_tls().map_err(|error| error.to_string())?;
-    let client = reqwest::Client::builder().no_proxy().redirect(reqwest::redirect::Policy::none());
-    let client = client.tls_backend_preconfigured((*tls).clone()).build().map_err(describe)?;
-    let scheme = if check.protocol == ReadinessProtocol::Https { "https" } else { "http" };
-    let url =
-        format!("{scheme}://{address}/{}", check.path.strip_prefix('/').unwrap_or(&check.path));
-    let mut response = client.get(url).send().await.map_err(describe)?;
-    let content_type = response.headers().get(http::header::CONTENT_TYPE);
-    let content_type = content_type.and_then(|it| it.to_str().ok()).unwrap_or_default().to_owned();
-    let mut body = Vec::new();
-    while check.preserve_last_response
-        && body.len() < MAX_BODY_BYTES
-        && let Some(chunk) = response.chunk().await.map_err(describe)?
-    {
-        body.extend(chunk.iter().take(MAX_BODY_BYTES - body.len()));
-    }
-    let body = String::from_utf8_lossy(&body).into_owned();
-    Ok(ReadinessResponse { status: response.status().as_u16(), content_type, body })
+    let max_body = if check.preserve_last_response { MAX_BODY_BYTES } else { 0 };
+    let tls = check.protocol == ReadinessProtocol::Https;
+    let Page { status, content_type, body } =
+        read_page(tls, address, &check.path, max_body).await?;
+    Ok(ReadinessResponse {
+        status,
+        content_type,
+        body: String::from_utf8_lossy(&body).into_owned(),
+    })
 }
 
 async fn resolve(probe: &Probe, port_index: u16, limit: Duration) -> Result<SocketAddr, String> {

@@ -1,4 +1,5 @@
-// Types that several modules use, and the answers of the APIs (docs/cluster-api.md), as far as the pages read them.
+// Types that several modules use, and the answers of Marathon, Mesos and Chronos, as far as the pages read them.
+// api.d.ts has the answers of mesoform's own routes.
 
 /** What a template can show. Strings are always text. */
 type View = import("./vendor/lit-html.js").TemplateResult | Node | string | number | symbol | null | undefined | View[];
@@ -29,82 +30,9 @@ interface Page<T> {
   items: T[];
 }
 
-interface Amounts {
-  cpus: number;
-  mem: number;
-  disk: number;
-}
-
-interface AppOverview {
-  id: string;
-  /** `null` while the last instances of a destroyed app stop. */
-  version: string | null;
-  state: string;
-  wanted: number;
-  scaling: Scaling | null;
-  running: number;
-  starting: number;
-  unhealthy: number;
-  ready: number;
-  healthy: number | null;
-  cpus: number;
-  mem: number;
-  image: string | null;
-  /** The names of the containers of a pod. */
-  containers?: string[];
-  deployment: string | null;
-  waiting: string | null;
-  problem: { kind: string; cause: string } | null;
-  /** The rollback that has made the current version. */
-  rollback: { reason: string; timestamp: string } | null;
-  lastFailure: { message: string; host: string; state: string; taskId: string; timestamp: string } | null;
-}
-
-interface Scaling {
-  /** `null` if the app has only a priority. */
-  metric: string | null;
-  min: number;
-  max: number | null;
-  target: number | null;
-  unit: string;
-  priority: number;
-  preemptible: boolean;
-  paused: boolean;
-  demand: number | null;
-  problem: string | null;
-  fallsInSeconds: number | null;
-}
-
-interface ScalingDetails extends Scaling {
-  id: string;
-  instances: number;
-  decisions: { time: string; from: number; to: number; reason: string }[];
-  samples: { time: string; demand: number | null; wanted: number; running: number }[];
-}
-
-interface Volume {
-  id: string;
-  app: string;
-  instance: string;
-  containerPath: string;
-  sizeMiB: number;
-  host: string;
-  agentId: string;
-  task: string | null;
-  state: string;
-  deleteAt: string | null;
-  appExists?: boolean;
-}
-
 interface Group {
   id: string;
   groups: Group[];
-}
-
-interface Addresses {
-  urls: string[];
-  names: string[];
-  warnings: string[];
 }
 
 interface Instance {
@@ -145,145 +73,6 @@ interface QueueItem {
   };
 }
 
-/** A changed field. A missing value is `null`. */
-interface Difference {
-  field: string;
-  before: unknown;
-  after: unknown;
-}
-
-interface DryRun {
-  warnings: string[];
-  lockedBy: string[];
-  apps: {
-    id: string;
-    action: string;
-    differences: Difference[];
-    fit: { fits: boolean; needed: number; placed: number; reason: string | null } | null;
-  }[];
-}
-
-interface Agent {
-  id: string;
-  host: string;
-  address: string | null;
-  state: string;
-  drained: boolean | null;
-  obstacles: { blocks: string; reason: string }[];
-  attributes: Record<string, string>;
-  total: Amounts;
-  used: Amounts;
-  tasks: number;
-  registered_at: number | null;
-}
-
-interface AgentPage extends Page<Agent> {
-  totals: { agents: number; active: number; tasks: number; total: Amounts; used: Amounts };
-}
-
-interface Task {
-  id: string;
-  name: string;
-  app: string | null;
-  framework_id: string;
-  framework_name: string;
-  agent_id: string;
-  host: string | null;
-  state: string;
-  healthy: boolean | null;
-  message: string | null;
-  resources: Amounts;
-  image: string | null;
-  started_at: number | null;
-  updated_at: number | null;
-  sandbox: string;
-}
-
-interface TaskDetails extends Task {
-  labels: Record<string, string>;
-  statuses: { state: string; timestamp: number | null; healthy: boolean | null; message: string | null }[];
-}
-
-interface Framework {
-  id: string;
-  name: string;
-  state: string;
-  user: string;
-  host: string | null;
-  roles: string[];
-  webui_url: string | null;
-  tasks: number;
-  offers: number;
-  used: Amounts;
-  registered_at: number | null;
-}
-
-interface Usage {
-  id: string;
-  timestamp: number | null;
-  cpu_seconds: number | null;
-  mem_bytes: number | null;
-}
-
-interface Member {
-  host: string;
-  address: string;
-  leader: boolean;
-  reachable: boolean;
-  version: string | null;
-  problem: string | null;
-}
-
-interface Health {
-  cluster: string;
-  served_by: { service: string; host: string; version: string };
-  healthy: boolean;
-  problems: string[];
-  jobs_with_problems?: number;
-  job_problems?: JobProblem[];
-  external_etcd: boolean;
-  quorum: Member[];
-  masters: Member[];
-  schedulers: Member[];
-}
-
-interface JobProblem {
-  job: string;
-  kind: string;
-  cause: string;
-  remedy: string;
-}
-
-interface JobPlan {
-  change: string;
-  announcement?: string | null;
-  differences?: Difference[];
-}
-
-interface JobRun {
-  number: number;
-  state: string;
-  trigger: "schedule" | "parents" | "manual";
-  due: string;
-  endedAt: string | null;
-  exitCode: number | null;
-  message: string;
-  attempts?: { number: number; taskId: string; host: string; launchedAt: string; endedAt: string | null }[];
-}
-
-interface RelatedJob {
-  name: string;
-  state: string;
-  parents: string[];
-}
-
-interface JobRow extends RelatedJob {
-  schedule: string | null;
-  timeZone: string | null;
-  nextRun: string | null;
-  runs: JobRun[];
-}
-
 interface JobDefinition {
   name: string;
   description: string;
@@ -297,15 +86,7 @@ interface JobDefinition {
   disabled: boolean;
 }
 
-interface JobDetails extends JobRow {
-  nextRuns: { time: string; local: string }[];
-  awaitedParents: string[];
-  related: RelatedJob[];
-  successCount: number;
-  errorCount: number;
-  lastSkip: { due: string; reason: string } | null;
-  job: JobDefinition;
-}
+type JobDetails = Api.JobDetails & { job: JobDefinition };
 
 interface SandboxFile {
   path: string;
@@ -314,10 +95,3 @@ interface SandboxFile {
   mtime: number;
   uid: string;
 }
-
-type LogEvent =
-  | { type: "instance"; task: string; name: string; host: string; position: string }
-  | { type: "lines"; task: string; stream: string; lines: string[]; position: string }
-  | { type: "finished"; task: string; position: string }
-  | { type: "notice"; message: string }
-  | { type: "ping" | "end" };

@@ -7,7 +7,7 @@ fn unregistered_agent_is_reported_although_no_master_was_queried() {
     let Some(Ok(report)) = reports.get_mut("a1.example.org") else { panic!() };
     let agent = report.services.get_mut(&Service::Agent).unwrap();
     let Some(View::Agent(view)) = &mut agent.view else { panic!() };
-    view.registered = false;
+    view.status.registered = false;
     let unregistered = "a1.example.org: its agent is not registered with the leading master; see \
                         `journalctl -u mesoform-agent` there";
     assert_eq!(problems(&reports), [unregistered]);

@@ -64,6 +64,6 @@ fn set_known_leader(reports: &mut Reports, host: Option<&str>) {
     let Some(Ok(report)) = reports.get_mut("m1") else { panic!() };
     let master = report.services.get_mut(&Service::Master).unwrap();
     let Some(View::Master(view)) = &mut master.view else { panic!() };
-    let leader = host.map(|host| Leader { host: host.into(), http: String::new() });
+    let leader = host.map(|host| Leader { host: host.into(), ..Leader::default() });
     (view.leading, view.leader) = (false, leader);
 }

@@ -3,6 +3,7 @@
 
 use super::Hosts;
 use crate::run::{Answer, Target, Unreachable};
+use mesoform_backoff::Backoff;
 use mesoform_modules::{Become, Call, FETCH_MODULE, text_of};
 use serde_json::{Map, Value, json};
 use std::thread::sleep;
@@ -157,11 +158,11 @@ impl Action<'_> {
 /// Retries `attempt` until it succeeds or `limit` has passed. The backoff doubles from `pause` up to `longest`.
 fn retry(
     limit: Duration,
-    (mut pause, longest): (Duration, Duration),
+    (pause, longest): (Duration, Duration),
     name: &str,
     attempt: impl Fn() -> Result<(), String>,
 ) -> Result<(), String> {
-    let start = Instant::now();
+    let (start, mut backoff) = (Instant::now(), Backoff::new(pause, longest.max(pause)));
     loop {
         let Err(cause) = attempt() else { return Ok(()) };
         let left = limit.saturating_sub(start.elapsed());
@@ -169,8 +170,7 @@ fn retry(
             let limit = limit.as_secs();
             return Err(format!("Timed out waiting for {name} (timeout={limit}): {cause}"));
         }
-        sleep(pause.min(left));
-        pause = pause.saturating_mul(2).min(longest);
+        sleep(backoff.next_pause().min(left));
     }
 }
 

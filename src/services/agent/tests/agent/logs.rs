@@ -1,13 +1,13 @@
 //! The output of tasks as lines.
 
 use super::start_agent;
+use mesoform_api::logs::LogStream;
 use mesoform_identity::Role;
 use mesoform_mesos::TaskState;
 use mesoform_streams::agent::{
     FoundTask, IdPattern, READ_PATH, Read, ReadFrom, SEARCH_PATH, Search, TaskOutput, TaskRead,
     TaskRef,
 };
-use mesoform_streams::logs::LogStream;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_ended_task_is_found_and_read_through_its_rotated_files() {

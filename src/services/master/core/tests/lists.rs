@@ -2,8 +2,10 @@
 
 use super::{Simulation, cpus, task_report};
 use crate::core::Fingerprint;
-use mesoform_gateway::Topic;
-use mesoform_gateway::views::{AgentList, AgentState, ListQuery, TaskList, parse_query};
+use mesoform_api::agents::{AgentList, AgentState};
+use mesoform_api::cluster::Topic;
+use mesoform_api::tasks::TaskList;
+use mesoform_gateway::paging::{ListQuery, parse_query};
 use mesoform_mesos::scheduler::{Acknowledge, CallBody};
 use mesoform_mesos::{AgentInfo, Attribute, CommandInfo, TaskId, TaskInfo, TaskState, obstacle};
 use serde_json::json;

@@ -3,11 +3,12 @@
 use crate::core::agent::Agent;
 use crate::core::amounts::Amounts as Sums;
 use crate::core::{AgentRecord, Core};
-use mesoform_gateway::ApiError;
-use mesoform_gateway::views::{
-    AgentFilter, AgentList, AgentRow, AgentState, AgentTotals, Amounts, Blocked, ListQuery,
-    Obstacle, Order, compare_names,
+use mesoform_api::Amounts;
+use mesoform_api::agents::{
+    AgentFilter, AgentList, AgentRow, AgentState, AgentTotals, Blocked, Obstacle,
 };
+use mesoform_gateway::ApiError;
+use mesoform_gateway::paging::{ListQuery, Order, compare_names};
 use mesoform_mesos::{AgentId, obstacle};
 
 const ORDERS: [Order<AgentRow>; 5] = [

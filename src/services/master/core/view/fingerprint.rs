@@ -1,6 +1,6 @@
 use super::{agent_list, framework_list};
 use crate::core::Core;
-use mesoform_gateway::Topic;
+use mesoform_api::cluster::Topic;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::mem::discriminant;
 

@@ -3,7 +3,8 @@
 use crate::core::Core;
 use crate::core::amounts::Amounts as Sums;
 use crate::core::framework::Framework;
-use mesoform_gateway::views::{Amounts, FrameworkList, FrameworkRow, FrameworkState};
+use mesoform_api::Amounts;
+use mesoform_api::frameworks::{FrameworkList, FrameworkRow, FrameworkState};
 use mesoform_mesos::FrameworkId;
 
 impl Core {

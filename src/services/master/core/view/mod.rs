@@ -19,7 +19,6 @@ mod tasks;
 
 pub use fingerprint::Fingerprint;
 pub use json_text::JsonText;
-pub use summary::{AgentSummary, FencedSummary, FrameworkSummary};
 
 /// The query parameters of Mesos' endpoints.
 #[derive(Debug, Clone, Default, serde::Deserialize)]

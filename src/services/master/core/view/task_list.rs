@@ -4,10 +4,10 @@ use super::agent_list::address_of;
 use crate::core::Core;
 use crate::core::framework::Framework;
 use crate::core::task::Task;
+use mesoform_api::Amounts;
+use mesoform_api::tasks::{StatusRow, TaskDetails, TaskFilter, TaskList, TaskRow};
 use mesoform_gateway::ApiError;
-use mesoform_gateway::views::{
-    Amounts, ListQuery, Order, StatusRow, TaskDetails, TaskFilter, TaskList, TaskRow, compare_names,
-};
+use mesoform_gateway::paging::{ListQuery, Order, compare_names};
 use mesoform_mesos::{ContainerInfo, FrameworkId, TaskId, TaskState};
 use std::cmp::Ordering;
 use std::collections::BTreeMap;

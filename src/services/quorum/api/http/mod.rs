@@ -1,7 +1,6 @@
 //! The HTTP endpoints that etcd serves on its client port in addition to gRPC, for load balancers
 //! and monitoring.
 
-mod exposition;
 mod health;
 mod metrics;
 

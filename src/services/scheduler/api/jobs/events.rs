@@ -3,7 +3,6 @@
 
 use crate::core::{JobProblem, View};
 use crate::model::Timestamp;
-use crate::model::job::JobName;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -15,7 +14,7 @@ const INTERVAL: Duration = Duration::from_secs(1);
 
 #[derive(Debug)]
 pub struct ProblemEvents {
-    reported: BTreeMap<JobName, JobProblem>,
+    reported: BTreeMap<String, JobProblem>,
     pub next_check: Instant,
 }
 

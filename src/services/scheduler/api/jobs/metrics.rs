@@ -3,8 +3,8 @@
 use crate::core::{JobProblemKind, View};
 use crate::model::Timestamp;
 use crate::model::job::Counters;
+use mesoform_exposition::Exposition;
 use serde_json::{Value, json};
-use std::fmt::Write as _;
 
 type Figure = fn(&Counters) -> u64;
 
@@ -22,29 +22,26 @@ pub fn gauges(view: &View) -> Vec<(String, Value)> {
     let problems: Vec<_> = view.job_problems(Timestamp::now()).collect();
     let gauge =
         |name: String, value: usize| (format!("mesoform.{name}.gauge"), json!({ "value": value }));
-    let totals = JobProblemKind::ALL.map(|kind| {
+    let totals = JobProblemKind::ALL.iter().map(|&kind| {
         gauge(
             format!("jobs.{}", kind.as_str()),
             problems.iter().filter(|it| it.kind == kind).count(),
         )
     });
     let named = problems.iter().map(|it| gauge(format!("job.{}.{}", it.job, it.kind.as_str()), 1));
-    totals.into_iter().chain(named).collect()
+    totals.chain(named).collect()
 }
 
-/// Names of jobs need no escapes. Prometheus sets the label `job` itself.
-pub fn as_text(view: &View) -> String {
-    let mut text = "# TYPE mesoform_job_problem gauge\n".to_owned();
+/// Prometheus sets the label `job` itself.
+pub fn add_to(out: &mut Exposition, view: &View) {
+    out.metric("mesoform_job_problem", "gauge", "");
     for problem in view.job_problems(Timestamp::now()) {
-        let (name, kind) = (problem.job, problem.kind.as_str());
-        let _ = writeln!(text, "mesoform_job_problem{{name=\"{name}\",kind=\"{kind}\"}} 1");
+        out.sample(&[("name", &problem.job), ("kind", problem.kind.as_str())], 1);
     }
     for (metric, kind, value) in OF_EACH_JOB {
-        let _ = writeln!(text, "# TYPE {metric} {kind}");
+        out.metric(metric, kind, "");
         for job in view.state.jobs.all() {
-            let (name, value) = (job.name(), value(&job.state.counters));
-            let _ = writeln!(text, "{metric}{{name=\"{name}\"}} {value}");
+            out.sample(&[("name", job.name().as_str())], value(&job.state.counters));
         }
     }
-    text
 }

@@ -3,7 +3,7 @@
 mod chronos;
 pub mod events;
 pub mod metrics;
-mod own;
+pub mod own;
 mod statistics;
 mod views;
 
@@ -13,15 +13,12 @@ use super::role::LeaderHandle;
 use crate::core::{Command, CommandResult, JobCommand, JobResult};
 use crate::model::job::Dialect;
 
-/// `None` if the request is for another route.
+/// `None` if the request is for no route of Chronos.
 pub async fn serve(handle: &LeaderHandle, request: &ApiRequest) -> Option<HandlerResult> {
     Some(match request.parts()[..] {
         ["scheduler", ref path @ ..] => chronos::serve(handle, request, Dialect::V2, path).await,
         ["v1", "scheduler", ref path @ ..] => {
             chronos::serve(handle, request, Dialect::V3, path).await
-        }
-        ["mesoform", ref path @ ..] if matches!(path, ["jobs" | "job", ..]) => {
-            own::serve(handle, request, path).await
         }
         _ => return None,
     })

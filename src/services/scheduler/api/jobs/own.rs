@@ -9,59 +9,51 @@ use crate::api::role::LeaderHandle;
 use crate::core::{DeployMode, JobCommand, JobPlan, JobResult, Jobs};
 use crate::model::job::{Dialect, JobRequest, read_arguments};
 use crate::model::{Problems, Timestamp};
-use axum::Json;
-use axum::response::IntoResponse;
+use axum::response::{IntoResponse, Response};
 use http::StatusCode;
-use serde::Deserialize;
-use serde_json::{Value, json};
+use mesoform_api::jobs::{self, JobPlanList, RunNumbers, RunRequest};
+use mesoform_api::routes::{DeployJobs, KillRuns, ListJobs, ShowJob, StartRun};
+use serde::Deserialize as _;
+use serde_json::Value;
 
-pub async fn serve(handle: &LeaderHandle, request: &ApiRequest, path: &[&str]) -> HandlerResult {
-    let name = || {
-        let name = request.param("name").map(str::to_owned);
-        name.ok_or_else(|| bad_request("the request needs the parameter `name`"))
-    };
-    let command = match (request.method.as_str(), path) {
-        ("GET" | "HEAD", ["jobs"]) => {
-            let (view, uri) = (handle.view(), request.uri.clone());
-            let list = move || views::list(&view, &uri).map(Json).into_response();
-            return Ok(handle.responses.build(list).await);
-        }
-        ("GET" | "HEAD", ["job"]) => {
-            let (view, name) = (handle.view(), name()?);
-            let job =
-                view.state.jobs.get(&name).ok_or_else(|| ErrorResponse::no_such_job(&name))?;
-            return Ok(Json(views::details(&view, job, Timestamp::now())).into_response());
-        }
-        ("POST", ["jobs"]) => return deploy(handle, request).await,
-        ("DELETE", ["job"]) => {
-            let names = request.params("name").map(str::to_owned).chain([name()?]).collect();
-            JobCommand::Remove { names, children_inherit: false }
-        }
-        ("POST", ["job", "runs"]) => {
-            JobCommand::Run { name: name()?, arguments: arguments(request)? }
-        }
-        ("DELETE", ["job", "runs"]) => {
-            let number = request.param("run").map(str::parse).transpose();
-            let number = number.map_err(|_| bad_request("`run` must be the number of a run"))?;
-            JobCommand::Kill { name: name()?, number }
-        }
-        (_, ["jobs"]) => return Err(ErrorResponse::method_not_allowed("GET, HEAD, POST")),
-        (_, ["job"]) => return Err(ErrorResponse::method_not_allowed("GET, HEAD, DELETE")),
-        (_, ["job", "runs"]) => return Err(ErrorResponse::method_not_allowed("POST, DELETE")),
-        _ => return Err(ErrorResponse::no_such_route()),
-    };
-    Ok(match execute(handle, request, command).await? {
-        JobResult::Runs(numbers) => reply::ok(json!({ "runs": numbers })),
-        _ => StatusCode::NO_CONTENT.into_response(),
-    })
+pub async fn list(handle: &LeaderHandle, request: &ApiRequest) -> Response {
+    let (view, uri) = (handle.view(), request.uri.clone());
+    let list =
+        move || views::list(&view, &uri).map(|it| reply::answer(ListJobs, it)).into_response();
+    handle.responses.build(list).await
 }
 
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct RunRequest {
-    /// Words as in a shell.
-    #[serde(default)]
-    arguments: String,
+pub fn show(handle: &LeaderHandle, request: &ApiRequest) -> HandlerResult {
+    let (view, name) = (handle.view(), name(request)?);
+    let job = view.state.jobs.get(&name).ok_or_else(|| ErrorResponse::no_such_job(&name))?;
+    Ok(reply::answer(ShowJob, views::details(&view, job, Timestamp::now())))
+}
+
+pub async fn remove(handle: &LeaderHandle, request: &ApiRequest) -> HandlerResult {
+    let names = request.params("name").map(str::to_owned).chain([name(request)?]).collect();
+    execute(handle, request, JobCommand::Remove { names, children_inherit: false }).await?;
+    Ok(StatusCode::NO_CONTENT.into_response())
+}
+
+pub async fn start(handle: &LeaderHandle, request: &ApiRequest) -> HandlerResult {
+    let command = JobCommand::Run { name: name(request)?, arguments: arguments(request)? };
+    Ok(reply::answer(StartRun, run_numbers(execute(handle, request, command).await?)))
+}
+
+pub async fn kill(handle: &LeaderHandle, request: &ApiRequest) -> HandlerResult {
+    let number = request.param("run").map(str::parse).transpose();
+    let number = number.map_err(|_| bad_request("`run` must be the number of a run"))?;
+    let command = JobCommand::Kill { name: name(request)?, number };
+    Ok(reply::answer(KillRuns, run_numbers(execute(handle, request, command).await?)))
+}
+
+fn name(request: &ApiRequest) -> Result<String, ErrorResponse> {
+    let name = request.param("name").map(str::to_owned);
+    name.ok_or_else(|| bad_request("the request needs the parameter `name`"))
+}
+
+fn run_numbers(result: JobResult) -> RunNumbers {
+    RunNumbers { runs: if let JobResult::Runs(runs) = result { runs } else { Vec::new() } }
 }
 
 fn arguments(request: &ApiRequest) -> Result<Option<Vec<String>>, ErrorResponse> {
@@ -76,7 +68,7 @@ fn arguments(request: &ApiRequest) -> Result<Option<Vec<String>>, ErrorResponse>
 }
 
 /// Creates or updates a list of jobs together.
-async fn deploy(handle: &LeaderHandle, request: &ApiRequest) -> HandlerResult {
+pub async fn deploy(handle: &LeaderHandle, request: &ApiRequest) -> HandlerResult {
     let (view, copy) = (handle.view(), request.clone());
     let parse = move || read_list(copy.json()?, &view.state.jobs);
     let parsed = tokio::task::spawn_blocking(parse).await;
@@ -89,21 +81,21 @@ async fn deploy(handle: &LeaderHandle, request: &ApiRequest) -> HandlerResult {
         _ => Vec::new(),
     };
     let respond = move || {
-        let jobs: Value = plans.iter().map(plan_json).collect();
-        reply::ok(json!({ "jobs": jobs, "warnings": warnings }))
+        let jobs = plans.iter().map(describe).collect();
+        reply::answer(DeployJobs, JobPlanList { jobs, warnings })
     };
     Ok(handle.responses.build(respond).await)
 }
 
-fn plan_json(plan: &JobPlan) -> Value {
+fn describe(plan: &JobPlan) -> jobs::JobPlan {
     let before = plan.before.as_ref().filter(|before| **before != plan.after);
-    json!({
-        "name": plan.after.name,
-        "change": plan.change,
-        "runsAtOnce": plan.runs_at_once,
-        "announcement": plan.announcement,
-        "differences": before.map(|it| job_differences(it, &plan.after)).unwrap_or_default(),
-    })
+    jobs::JobPlan {
+        name: plan.after.name.to_string(),
+        change: plan.change,
+        runs_at_once: Some(plan.runs_at_once),
+        announcement: plan.announcement.clone(),
+        differences: before.map(|it| job_differences(it, &plan.after)).unwrap_or_default(),
+    }
 }
 
 /// The jobs and the warnings, or all mistakes.

@@ -3,12 +3,12 @@
 use crate::api::reply::ErrorResponse;
 use crate::core::{Job, View};
 use crate::model::Timestamp;
-use crate::model::job::{Attempt, Counters, JobName, JobRun, Outcome, Phase, Skip, Trigger};
+use crate::model::job::{JobName, JobRun, Outcome, Phase};
 use http::Uri;
-use mesoform_gateway::views::{ListQuery, Order, Page, compare_names};
+use mesoform_api::Page;
+use mesoform_api::jobs::{JobDetails, JobRow, JobState, NextRun, RelatedJob, Run};
+use mesoform_gateway::paging::{ListQuery, Order, compare_names};
 use mesoform_mesos::TaskState;
-use serde::Serialize;
-use serde_json::Value;
 use std::collections::{BTreeSet, VecDeque};
 use std::iter::successors;
 
@@ -18,70 +18,9 @@ const NEXT_TIMES: usize = 5;
 /// Maximum number of jobs in the picture of the dependencies.
 const MAX_RELATED: usize = 60;
 
-#[derive(Serialize)]
-#[serde(rename_all = "camelCase")]
-pub struct JobRow {
-    name: JobName,
-    state: &'static str,
-    schedule: Option<String>,
-    time_zone: Option<String>,
-    parents: Vec<JobName>,
-    next_run: Option<Timestamp>,
-    /// Newest first.
-    runs: Vec<RunRow>,
-}
-
-#[derive(Serialize)]
-#[serde(rename_all = "camelCase")]
-pub struct JobDetails {
-    #[serde(flatten)]
-    row: JobRow,
-    next_runs: Vec<NextRun>,
-    /// The parents that must succeed before the next run.
-    awaited_parents: Vec<JobName>,
-    children: Vec<JobName>,
-    /// This job and those that are connected with it, nearest first.
-    related: Vec<Related>,
-    #[serde(flatten)]
-    counters: Counters,
-    last_skip: Option<Skip>,
-    /// The definition.
-    job: Value,
-}
-
-#[derive(Serialize)]
-struct NextRun {
-    time: Timestamp,
-    /// In the zone of the schedule.
-    local: String,
-}
-
-#[derive(Serialize)]
-struct Related {
-    name: JobName,
-    state: &'static str,
-    parents: Vec<JobName>,
-}
-
-#[derive(Serialize)]
-#[serde(rename_all = "camelCase")]
-struct RunRow {
-    number: u64,
-    state: &'static str,
-    trigger: Trigger,
-    due: Timestamp,
-    ended_at: Option<Timestamp>,
-    exit_code: Option<i32>,
-    /// Why the run waits or has failed.
-    message: String,
-    /// Oldest first, with the current one. Lists of jobs leave them out.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    attempts: Vec<Attempt>,
-}
-
 pub fn list(view: &View, uri: &Uri) -> Result<Page<JobRow>, ErrorResponse> {
     let (query, now) = (ListQuery::of(uri)?, Timestamp::now());
-    let entries = view.state.jobs.all().map(|job| (&**job, job_state(view, job)));
+    let entries = view.state.jobs.all().map(|job| (&**job, job_state(view, job).as_str()));
     // Not the command, which read-only tokens must not find out.
     let entries = entries.filter(|(job, state)| {
         query.matches(|| [job.name().as_str(), state, &job.definition.owner])
@@ -110,8 +49,8 @@ pub fn details(view: &View, job: &Job, now: Timestamp) -> JobDetails {
     JobDetails {
         row: row(view, job, usize::MAX, now),
         next_runs: next_runs.collect(),
-        awaited_parents: job.awaited_parents(jobs).cloned().collect(),
-        children: jobs.children(job.name()).cloned().collect(),
+        awaited_parents: job.awaited_parents(jobs).map(JobName::to_string).collect(),
+        children: jobs.children(job.name()).map(JobName::to_string).collect(),
         related: related(view, job),
         counters: job.state.counters,
         last_skip: job.state.last_skip.clone(),
@@ -124,11 +63,11 @@ fn row(view: &View, job: &Job, runs: usize, now: Timestamp) -> JobRow {
     let zone = schedule.map(|schedule| schedule.zone_name()).filter(|zone| !zone.is_empty());
     let runs = job.all_runs().into_iter().take(runs);
     JobRow {
-        name: job.name().clone(),
+        name: job.name().to_string(),
         state: job_state(view, job),
         schedule: schedule.map(|schedule| schedule.text().to_owned()),
         time_zone: zone.map(str::to_owned),
-        parents: job.definition.parents.clone(),
+        parents: job.definition.parents.iter().map(JobName::to_string).collect(),
         next_run: next_run(job),
         runs: runs.map(|run| run_row(view, job, run, now)).collect(),
     }
@@ -139,47 +78,47 @@ fn next_run(job: &Job) -> Option<Timestamp> {
 }
 
 /// The state of the oldest run that has not ended, or else of the latest run.
-fn job_state(view: &View, job: &Job) -> &'static str {
+fn job_state(view: &View, job: &Job) -> JobState {
     match (job.state.runs.first(), job.history.values().next_back()) {
         (Some(run), _) => run_state(view, run),
-        _ if job.definition.disabled => "disabled",
+        _ if job.definition.disabled => JobState::Disabled,
         (None, Some(run)) => run_state(view, run),
-        (None, None) => "new",
+        (None, None) => JobState::New,
     }
 }
 
-fn run_state(view: &View, run: &JobRun) -> &'static str {
+fn run_state(view: &View, run: &JobRun) -> JobState {
     match &run.phase {
-        _ if run.stopping_as.is_some() => "stopping",
-        Phase::Waiting => "waiting",
+        _ if run.stopping_as.is_some() => JobState::Stopping,
+        Phase::Waiting => JobState::Waiting,
         Phase::Started(id) => {
             match view.state.instances_of(id).next().map(|it| view.state_of(it)) {
-                None => "queued",
-                Some(TaskState::Staging | TaskState::Starting) => "starting",
-                Some(TaskState::Unreachable) => "unreachable",
-                Some(_) => "running",
+                None => JobState::Queued,
+                Some(TaskState::Staging | TaskState::Starting) => JobState::Starting,
+                Some(TaskState::Unreachable) => JobState::Unreachable,
+                Some(_) => JobState::Running,
             }
         }
-        Phase::Retrying => "retrying",
-        Phase::Detached => "running",
+        Phase::Retrying => JobState::Retrying,
+        Phase::Detached => JobState::Running,
         Phase::Ended { outcome, .. } => match outcome {
-            Outcome::Succeeded => "succeeded",
-            Outcome::Failed => "failed",
-            Outcome::TimedOut => "timed-out",
-            Outcome::Lost => "lost",
-            Outcome::Killed => "killed",
+            Outcome::Succeeded => JobState::Succeeded,
+            Outcome::Failed => JobState::Failed,
+            Outcome::TimedOut => JobState::TimedOut,
+            Outcome::Lost => JobState::Lost,
+            Outcome::Killed => JobState::Killed,
         },
     }
 }
 
-fn run_row(view: &View, job: &Job, run: &JobRun, now: Timestamp) -> RunRow {
+fn run_row(view: &View, job: &Job, run: &JobRun, now: Timestamp) -> Run {
     let instance = run.specification_id().and_then(|id| view.state.instances_of(id).next());
-    let current = instance.map(|instance| Attempt::of(run, instance));
+    let current = instance.map(|instance| run.current_attempt(instance));
     let ended_at = match run.phase {
         Phase::Ended { at, .. } => Some(at),
         _ => None,
     };
-    RunRow {
+    Run {
         number: run.number,
         state: run_state(view, run),
         trigger: run.trigger,
@@ -210,7 +149,7 @@ fn message(view: &View, job: &Job, run: &JobRun, now: Timestamp) -> String {
 }
 
 /// A breadth-first search along parents and children.
-fn related(view: &View, start: &Job) -> Vec<Related> {
+fn related(view: &View, start: &Job) -> Vec<RelatedJob> {
     let jobs = &view.state.jobs;
     let (mut queue, mut seen) = (VecDeque::from([start]), BTreeSet::from([start.name()]));
     let mut found = Vec::new();
@@ -221,8 +160,12 @@ fn related(view: &View, start: &Job) -> Vec<Related> {
                 queue.extend(jobs.get(name.as_str()).map(|job| &**job));
             }
         }
-        let (name, state) = (job.name().clone(), job_state(view, job));
-        found.push(Related { name, state, parents: parents.clone() });
+        let (name, state) = (job.name().to_string(), job_state(view, job));
+        found.push(RelatedJob {
+            name,
+            state,
+            parents: parents.iter().map(JobName::to_string).collect(),
+        });
     }
     found
 }

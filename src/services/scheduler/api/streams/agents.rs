@@ -3,8 +3,8 @@
 use axum::body::Body;
 use futures::{StreamExt as _, stream};
 use http::{StatusCode, header};
+use mesoform_api::agents::{AgentRow, AgentState};
 use mesoform_errors::cause;
-use mesoform_gateway::views::{AgentRow, AgentState};
 use mesoform_gateway::{AgentDirectory, client};
 use mesoform_streams::agent::{
     EXEC_PATH, Exec, FoundTask, MAX_WAIT, READ_PATH, Read, SEARCH_PATH, Search, TaskOutput,
@@ -35,7 +35,9 @@ struct ErrorBody {
 impl Agents {
     pub fn new(directory: AgentDirectory, tls: &rustls::ClientConfig) -> reqwest::Result<Self> {
         // A search opens a connection to each agent, and few of them are used again.
-        let client = client::builder(tls).pool_idle_timeout(REQUEST_TIMEOUT).build()?;
+        let client = mesoform_client::builder(tls, client::CONNECT_TIMEOUT)
+            .pool_idle_timeout(REQUEST_TIMEOUT)
+            .build()?;
         Ok(Self { directory, client })
     }
 

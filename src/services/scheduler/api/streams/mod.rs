@@ -9,7 +9,8 @@ use super::reply::{ErrorResponse, HandlerResult};
 use super::request::ApiRequest;
 use super::role::LeaderHandle;
 use agents::Agents;
-use http::{Method, StatusCode};
+use http::StatusCode;
+use mesoform_api::routes::{self, RouteId};
 use mesoform_gateway::AgentDirectory;
 use std::str::FromStr;
 use std::sync::Arc;
@@ -46,13 +47,11 @@ impl Streams {
         handle: &LeaderHandle,
         request: &ApiRequest,
     ) -> Option<HandlerResult> {
-        let ["mesoform", route] = request.parts()[..] else { return None };
-        Some(match (route, &request.method) {
-            ("logs", &Method::GET | &Method::POST) => logs::open(self, handle, request).await,
-            ("exec", &Method::POST) => sessions::exec(self, handle, request).await,
-            ("connect", &Method::POST) => sessions::connect(self, handle, request).await,
-            ("logs", _) => Err(ErrorResponse::method_not_allowed("GET, POST")),
-            ("exec" | "connect", _) => Err(ErrorResponse::method_not_allowed("POST")),
+        let route = routes::find(&request.method, &request.parts())?.0;
+        Some(match route.id {
+            RouteId::ReadLogs | RouteId::ResumeLogs => logs::open(self, handle, request).await,
+            RouteId::Exec => sessions::exec(self, handle, request).await,
+            RouteId::Connect => sessions::connect(self, handle, request).await,
             _ => return None,
         })
     }

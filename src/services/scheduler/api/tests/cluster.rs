@@ -32,7 +32,7 @@ impl Cluster {
     pub fn proxy(&self) -> Proxy {
         let identity = self.identity(Role::Scheduler);
         let tls = identity.client_config_to(&[Role::Scheduler], &[b"h2", b"http/1.1"]);
-        Proxy::new(&tls.unwrap()).unwrap()
+        Proxy::new(mesoform_identity::Role::Scheduler, &tls.unwrap()).unwrap()
     }
 
     /// Serves `router` with a certificate of `role`. The port also accepts plain HTTP.

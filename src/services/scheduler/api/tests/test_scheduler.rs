@@ -96,7 +96,7 @@ pub fn api_server(
         cluster: "demo".to_owned(),
         role,
         masters: watch::channel(Default::default()).1,
-        proxy: Proxy::new(&empty_tls_config()).unwrap(),
+        proxy: Proxy::new(mesoform_identity::Role::Scheduler, &empty_tls_config()).unwrap(),
         standby: Standby::default(),
         feed: EndpointFeed::default(),
         streams: None,

@@ -12,10 +12,9 @@ pub use controller::{Controller, Measurement};
 use super::{CommandResult, Core, Now, Output, Refusal};
 use crate::model::{
     AppDefinition, AppId, Instance, Metric, ScalingDecision, ScalingPolicy, ScalingRecord,
-    Timestamp,
 };
+pub use mesoform_api::scaling::Sample;
 use mesoform_sharedmap::SharedMap;
-use serde::Serialize;
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
@@ -45,15 +44,6 @@ pub struct ScaledApp {
     pub controller: Controller,
     /// The oldest first.
     pub samples: Arc<VecDeque<Sample>>,
-}
-
-/// A point of the charts.
-#[derive(Debug, Clone, Copy, PartialEq, Serialize)]
-pub struct Sample {
-    pub time: Timestamp,
-    pub demand: Option<f64>,
-    pub wanted: u32,
-    pub running: u32,
 }
 
 #[derive(Debug, Default)]

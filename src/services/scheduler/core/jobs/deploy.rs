@@ -4,7 +4,7 @@ use super::{Job, JobResult, Jobs};
 use crate::core::{Core, Now, Output, Refusal};
 use crate::model::job::{JobDefinition, JobRequest, Overlap, Schedule};
 use crate::model::{AppId, Timestamp};
-use serde::Serialize;
+pub use mesoform_api::deploy::Action as JobChange;
 use std::sync::Arc;
 
 /// The number of children that an announcement names.
@@ -18,14 +18,6 @@ pub enum DeployMode {
     DryRun,
     /// As in Chronos, the counters are replaced, and a schedule without a start begins again.
     Replace,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "lowercase")]
-pub enum JobChange {
-    Create,
-    Update,
-    None,
 }
 
 /// What a request does to a job.

@@ -103,7 +103,7 @@ impl Job {
                 _ => end.message.clone(),
             };
             let exit_code = exit_code(end);
-            let attempt = Attempt::of(run, instance);
+            let attempt = run.current_attempt(instance);
             run.add_attempt(Attempt { ended_at: Some(now), exit_code, message, ..attempt });
         }
         let was_killed = end.instance.as_ref().is_none_or(|it| it.goal != Goal::Running);
@@ -181,11 +181,11 @@ impl Job {
     }
 }
 
-impl Attempt {
-    /// The current attempt of `run`, whose task has not ended.
-    pub fn of(run: &JobRun, instance: &Instance) -> Self {
-        Self {
-            number: run.attempt + 1,
+impl JobRun {
+    /// The attempt whose task has not ended.
+    pub fn current_attempt(&self, instance: &Instance) -> Attempt {
+        Attempt {
+            number: self.attempt + 1,
             task_id: instance.task_id(),
             agent_id: instance.agent_id.clone(),
             host: instance.host.clone(),

@@ -4,9 +4,9 @@
 use super::Job;
 use super::triggers::MAX_RUNS;
 use crate::core::View;
-use crate::model::job::{JobName, JobRun, Outcome, Overlap, Phase};
+use crate::model::job::{JobRun, Outcome, Overlap, Phase};
 use crate::model::{Instance, Timestamp};
-use serde::{Serialize, Serializer};
+pub use mesoform_api::jobs::{JobProblem, JobProblemKind};
 
 /// How long a run may wait for resources or for its agent.
 const MAX_WAIT_SECONDS: f64 = 30.0;
@@ -16,44 +16,6 @@ const MAX_WAIT_SECONDS_IF_DUE: f64 = 10.0;
 const MAX_DELAY_SECONDS: f64 = 60.0;
 /// This many failed attempts are a problem, even if the run has further retries.
 const MAX_FAILED_ATTEMPTS: u32 = 3;
-
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct JobProblem {
-    pub job: JobName,
-    pub kind: JobProblemKind,
-    /// The number of the run that shows the problem.
-    pub run: u64,
-    pub cause: String,
-    pub remedy: String,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum JobProblemKind {
-    Failing,
-    Waiting,
-    Stuck,
-    Overdue,
-}
-
-impl JobProblemKind {
-    pub const ALL: [Self; 4] = [Self::Failing, Self::Waiting, Self::Stuck, Self::Overdue];
-
-    /// Completes "the job NAME is".
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Failing => "failing",
-            Self::Waiting => "waiting",
-            Self::Stuck => "stuck",
-            Self::Overdue => "overdue",
-        }
-    }
-}
-
-impl Serialize for JobProblemKind {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.serialize_str(self.as_str())
-    }
-}
 
 impl View {
     /// At most one problem for each job.
@@ -221,7 +183,7 @@ impl Check<'_> {
         remedy: String,
     ) -> JobProblem {
         let (job, run) = (self.job.name().clone(), run.number);
-        JobProblem { job, kind, run, cause: format!("run {run} {cause}"), remedy }
+        JobProblem { job: job.to_string(), kind, run, cause: format!("run {run} {cause}"), remedy }
     }
 }
 

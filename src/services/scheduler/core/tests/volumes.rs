@@ -2,7 +2,8 @@
 
 use super::simulation::{Simulation, id, update};
 use crate::core::{Change, Command, KillScope};
-use crate::model::{Claim, GroupChange, GroupId, RETENTION_LABEL, Timestamp};
+use crate::model::{Claim, GroupChange, GroupId, Timestamp};
+use mesoform_api::labels::VOLUME_RETENTION_SECONDS;
 use mesoform_mesos::{Resources, TaskState};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -22,7 +23,7 @@ fn with_paths(paths: &[&str]) -> Value {
     let mut app = database(1, 100);
     let volume = |path| json!({ "containerPath": path, "persistent": { "size": 100 } });
     app["container"]["volumes"] = paths.iter().map(volume).collect();
-    app["labels"][RETENTION_LABEL] = DAY.to_string().into();
+    app["labels"][VOLUME_RETENTION_SECONDS.name] = DAY.to_string().into();
     app
 }
 
@@ -335,7 +336,7 @@ fn of_several_former_apps_the_one_with_the_same_volumes_returns() {
 #[test]
 fn no_volume_is_deleted_while_a_rollback_can_bring_its_app_back() {
     let (mut simulation, mut app) = (Simulation::with_agents(1), database(1, 10));
-    app["labels"][RETENTION_LABEL] = json!("1");
+    app["labels"][VOLUME_RETENTION_SECONDS.name] = json!("1");
     let data = simulation.create(app).settle().mounted_volumes();
     let broken = json!({ "id": "/web", "cmd": "run", "cpus": 99, "labels": { "MESOFORM_DEADLINE_SECONDS": "40" } });
     let change = GroupChange::read(&json!({ "apps": [broken] }), &GroupId::root()).unwrap();

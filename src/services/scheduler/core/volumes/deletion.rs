@@ -1,7 +1,8 @@
 //! Data is deleted only on a request that names it: a wipe, or the label of a removed app.
 
 use crate::core::{CommandResult, Core, KillScope, Now, Output, Refusal};
-use crate::model::{Claim, Goal, Instance, InstanceId, RETENTION_LABEL};
+use crate::model::{Claim, Goal, Instance, InstanceId};
+use mesoform_api::labels::VOLUME_RETENTION_SECONDS;
 use mesoform_mesos::Resources;
 
 impl Core {
@@ -33,7 +34,7 @@ impl Core {
                 .any(|it| it.original.app == instance.app);
         match delete_at.filter(|_| applies) {
             Some(time) if time <= now.wall && !may_return => {
-                self.begin_deletion(instance, RETENTION_LABEL, output)
+                self.begin_deletion(instance, VOLUME_RETENTION_SECONDS.name, output)
             }
             delete_at => self.retain(instance, delete_at, output),
         }

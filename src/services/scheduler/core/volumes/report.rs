@@ -1,7 +1,8 @@
 //! What plans, results and `mesoform status` say about volumes.
 
 use crate::core::{AppChange, ProblemKind, State, View};
-use crate::model::{AppDefinition, AppId, Claim, Instance, LocalVolume, RETENTION_LABEL};
+use crate::model::{AppDefinition, AppId, Claim, Instance, LocalVolume};
+use mesoform_api::labels::VOLUME_RETENTION_SECONDS;
 use std::collections::BTreeSet;
 
 impl State {
@@ -50,7 +51,9 @@ impl State {
                 (Some(_), _) => "is kept, but the app starts without this data".to_owned(),
                 (None, None) => "loses its app, and is kept until it is wiped".to_owned(),
                 (None, Some(seconds)) => {
-                    format!("loses its app, and is deleted {seconds} s later ({RETENTION_LABEL})")
+                    format!(
+                        "loses its app, and is deleted {seconds} s later ({VOLUME_RETENTION_SECONDS})"
+                    )
                 }
             };
             let (path, name) = (&volume.container_path, instance.id.short_name());

@@ -1,19 +1,11 @@
 use crate::model::{AppId, Timestamp};
+pub use mesoform_api::jobs::{Attempt, Trigger};
 use serde::{Deserialize, Serialize};
 
 /// The number of ended attempts that a run keeps.
 const MAX_ATTEMPTS: usize = 5;
 /// Maximum length of the message of an attempt, in characters.
 const MAX_MESSAGE: usize = 300;
-
-/// Why a run was started.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Trigger {
-    Schedule,
-    Parents,
-    Manual,
-}
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -66,22 +58,6 @@ pub struct JobRun {
     /// The exit code that a request has reported for the current attempt of an asynchronous job.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reported_code: Option<i32>,
-}
-
-/// A task of a run.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub struct Attempt {
-    /// From 1.
-    pub number: u32,
-    pub task_id: String,
-    pub agent_id: String,
-    pub host: String,
-    pub launched_at: Timestamp,
-    pub ended_at: Option<Timestamp>,
-    /// 128 + N for the signal N, as in a shell.
-    pub exit_code: Option<i32>,
-    pub message: String,
 }
 
 impl Outcome {

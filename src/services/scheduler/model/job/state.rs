@@ -1,5 +1,6 @@
 use super::{JobName, JobRun};
 use crate::model::Timestamp;
+pub use mesoform_api::jobs::{Counters, Skip};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -34,36 +35,4 @@ pub struct JobState {
     /// Only in the record, in place of `runs`: their numbers, if each has a record of its own.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub separate_runs: Vec<u64>,
-}
-
-/// The counters of Chronos. Clients can set them.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub struct Counters {
-    pub success_count: u64,
-    pub error_count: u64,
-    pub errors_since_last_success: u64,
-    pub last_success: Option<Timestamp>,
-    pub last_error: Option<Timestamp>,
-}
-
-/// A due time without a run.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Skip {
-    pub due: Timestamp,
-    pub reason: String,
-}
-
-impl Counters {
-    pub fn add_success(&mut self, now: Timestamp) {
-        self.success_count += 1;
-        self.errors_since_last_success = 0;
-        self.last_success = Some(now);
-    }
-
-    pub fn add_error(&mut self, now: Timestamp) {
-        self.error_count += 1;
-        self.errors_since_last_success += 1;
-        self.last_error = Some(now);
-    }
 }

@@ -2,6 +2,7 @@ mod containers;
 mod ports;
 mod public_apps;
 mod records;
+mod schemas;
 pub mod shared;
 mod shown;
 

@@ -25,7 +25,7 @@ function change(method, path, force, body) {
 }
 
 /**
- * @param {AppOverview} app
+ * @param {Api.AppStatus} app
  * @param {number} [proposed]
  */
 export function scale({ id, wanted, scaling }, proposed = wanted) {
@@ -44,7 +44,7 @@ export function scale({ id, wanted, scaling }, proposed = wanted) {
   });
 }
 
-/** @param {AppOverview} app */
+/** @param {Api.AppStatus} app */
 export async function resume(app) {
   scale(app, await formerInstances(app.id).catch(() => 1));
 }
@@ -64,7 +64,7 @@ async function formerInstances(id) {
 
 /**
  * @param {string} name an app or a group
- * @param {AppOverview[]} apps
+ * @param {Api.AppStatus[]} apps
  */
 function suspend(name, apps) {
   confirmChange({
@@ -82,7 +82,7 @@ function suspend(name, apps) {
 
 /**
  * @param {string} name an app or a group
- * @param {AppOverview[]} apps
+ * @param {Api.AppStatus[]} apps
  */
 export function restart(name, apps) {
   // A second attempt skips the apps that the first has restarted.
@@ -101,7 +101,7 @@ export function restart(name, apps) {
   });
 }
 
-/** @param {AppOverview[]} apps */
+/** @param {Api.AppStatus[]} apps */
 function instancesOf(apps) {
   const total = sum(apps, (app) => app.wanted);
   return count(total, "instance") + (apps.length === 1 ? "" : ` of ${count(apps.length, "app")}`);
@@ -110,7 +110,7 @@ function instancesOf(apps) {
 /**
  * @param {"apps" | "groups"} kind
  * @param {string} id
- * @param {AppOverview[]} apps
+ * @param {Api.AppStatus[]} apps
  */
 function destroy(kind, id, apps) {
   const lost = kind === "apps" ? "the app with its versions" : "the group with all that it contains";
@@ -130,7 +130,7 @@ function destroy(kind, id, apps) {
 }
 
 /**
- * @param {AppOverview} app
+ * @param {Api.AppStatus} app
  * @returns {MenuItem[]}
  */
 export function appActions(app) {
@@ -149,11 +149,11 @@ export function appActions(app) {
 
 /**
  * @param {string} id
- * @param {AppOverview[]} apps all apps in the group and its subgroups
+ * @param {Api.AppStatus[]} apps all apps in the group and its subgroups
  * @returns {MenuItem[]}
  */
 export function groupActions(id, apps) {
-  const isSuspended = (/** @type {AppOverview} */ app) => app.wanted === 0 && app.state !== "idle";
+  const isSuspended = (/** @type {Api.AppStatus} */ app) => app.wanted === 0 && app.state !== "idle";
   const [running, suspended] = [apps.filter((app) => app.wanted > 0), apps.filter(isSuspended)];
   const ofRunning = [
     { text: "Scale", run: () => scaleGroup(id) },
@@ -184,7 +184,7 @@ function scaleGroup(id) {
 
 /**
  * @param {string} id
- * @param {AppOverview[]} apps
+ * @param {Api.AppStatus[]} apps
  */
 function resumeGroup(id, apps) {
   confirmChange({

@@ -17,7 +17,7 @@ import { appBadge, toneOf, troubleOf } from "./status.js";
 import { versions } from "./versions.js";
 import { volumeTable } from "./volumes.js";
 
-/** @type {{ part: string, title: string, view: (app: AppOverview) => View }[]} */
+/** @type {{ part: string, title: string, view: (app: Api.AppStatus) => View }[]} */
 export const APP_TABS = [
   { part: "", title: "Instances", view: instances },
   { part: "logs", title: "Logs", view: (app) => logs({ app: app.id }) },
@@ -72,7 +72,7 @@ export function appScreen(id, tab) {
   };
 }
 
-/** @param {AppOverview} app */
+/** @param {Api.AppStatus} app */
 function actions(app) {
   const all = appActions(app);
   const others = all.filter(({ text }) => !FREQUENT_ACTIONS.includes(text));
@@ -81,7 +81,7 @@ function actions(app) {
 }
 
 /**
- * @param {AppOverview} app
+ * @param {Api.AppStatus} app
  * @param {string} tab
  */
 function troubleNotice(app, tab) {
@@ -92,7 +92,7 @@ function troubleNotice(app, tab) {
   return notice(toneOf(app), title, trouble, tab === "debug" ? "" : details);
 }
 
-/** @param {AppOverview} app */
+/** @param {Api.AppStatus} app */
 function deploymentNotice(app) {
   const deployment = loadDeployments().data?.find(({ id }) => id === app.deployment);
   if (!deployment) return nothing;

@@ -14,7 +14,7 @@ const FORMATS = [
   ["json", "JSON"],
 ];
 
-/** @param {AppOverview} app */
+/** @param {Api.AppStatus} app */
 export function configuration({ id }) {
   const format = parameter("format");
   /** @param {Definition | null} app */

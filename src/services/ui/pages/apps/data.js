@@ -9,7 +9,7 @@ const LIVE = { on: ["apps", "deployments"] };
 
 /**
  * @param {string} [id] an app or a group; default: all apps
- * @returns {Resource<{ apps: AppOverview[] }>}
+ * @returns {Resource<{ apps: Api.AppStatus[] }>}
  */
 export function loadOverview(id) {
   return load(withQuery("/mesoform/overview", { id }), LIVE);
@@ -55,7 +55,7 @@ export function loadGroups() {
 
 /**
  * @param {string} id
- * @returns {Resource<Addresses>}
+ * @returns {Resource<Api.Addresses>}
  */
 export function loadAddresses(id) {
   return load(pathOf("/mesoform/addresses", id), { on: ["apps"] });
@@ -63,7 +63,7 @@ export function loadAddresses(id) {
 
 /**
  * @param {string} [app] default: all apps
- * @returns {Resource<{ volumes: Volume[] }>}
+ * @returns {Resource<{ volumes: Api.Volume[] }>}
  */
 export function loadVolumes(app) {
   // The deletion of a volume without an app is not reported as a change.

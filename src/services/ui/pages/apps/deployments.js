@@ -42,7 +42,7 @@ export function deploymentList() {
 
 /**
  * @param {Deployment} deployment
- * @param {Map<string, AppOverview>} apps
+ * @param {Map<string, Api.AppStatus>} apps
  */
 function deploymentCard(deployment, apps) {
   const describe = (/** @type {string} */ action) => ACTIONS[action.replace(/(Application|Pod)$/, "")] ?? action;
@@ -76,7 +76,7 @@ export function stepOf({ currentStep, totalSteps, version }) {
   return html`Started ${time(version)}${totalSteps > 1 ? `, step ${currentStep} of ${totalSteps}` : ""}`;
 }
 
-/** @param {AppOverview | undefined} app */
+/** @param {Api.AppStatus | undefined} app */
 export function progress(app) {
   if (!app) return "";
   const { ready, wanted, running } = app;

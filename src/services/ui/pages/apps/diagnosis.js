@@ -31,13 +31,13 @@ const REQUIREMENTS = {
   InsufficientPorts: "Has the ports",
 };
 
-/** @param {AppOverview} app */
+/** @param {Api.AppStatus} app */
 export function diagnosis(app) {
   // The scheduler's view of the offers changes without an event.
   /** @type {Resource<{ queue: QueueItem[] }>} */
   const queue = load("/v2/queue", { on: ["apps"], every: 2000 });
   const query = { app: app.id, state: "ended", sort: "-updated", limit: MAX_ENDED_TASKS };
-  /** @type {Resource<Page<Task>>} */
+  /** @type {Resource<Page<Api.TaskRow>>} */
   const ended = load(withQuery("/mesoform/tasks", query), { on: ["tasks"] });
   const item = queue.data?.queue.find((found) => (found.app ?? found.pod)?.id === app.id);
   const cards = [
@@ -82,7 +82,7 @@ async function resetDelay(id) {
   }
 }
 
-/** @param {NonNullable<AppOverview["rollback"]>} rollback */
+/** @param {NonNullable<Api.AppStatus["rollback"]>} rollback */
 function rollbackCard({ reason, timestamp }) {
   return card(
     "The last deployment was rolled back",
@@ -93,7 +93,7 @@ function rollbackCard({ reason, timestamp }) {
   );
 }
 
-/** @param {NonNullable<AppOverview["lastFailure"]>} failure */
+/** @param {NonNullable<Api.AppStatus["lastFailure"]>} failure */
 function failureCard({ message, state, host, taskId, timestamp }) {
   const log = html`<a class="button small" href=${address(["tasks", taskId, "logs"])}>Show its log</a>`;
   return card(
@@ -109,9 +109,9 @@ function failureCard({ message, state, host, taskId, timestamp }) {
   );
 }
 
-/** @param {Task[]} tasks */
+/** @param {Api.TaskRow[]} tasks */
 function endedCard(tasks) {
-  /** @type {import("../parts/table.js").Column<Task>[]} */
+  /** @type {import("../parts/table.js").Column<Api.TaskRow>[]} */
   const columns = [
     { title: "Instance", cell: ({ id }) => link(code(shortId(id)), "tasks", id) },
     { title: "State", cell: ({ state }) => taskBadge(state) },

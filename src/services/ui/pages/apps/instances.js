@@ -31,7 +31,7 @@ import { instanceBar } from "./status.js";
 /** Shorter lists need no filter. */
 const MIN_ROWS_FOR_FILTER = 10;
 
-/** @param {AppOverview} app */
+/** @param {Api.AppStatus} app */
 export function instances(app) {
   const { q, sort, offset, limit } = pageQuery();
   const path = withQuery("/mesoform/instances", { app: app.id, q, sort: sort || "id", offset, limit });
@@ -49,7 +49,7 @@ export function instances(app) {
     ${addresses(app.id)}`;
 }
 
-/** @param {AppOverview} app */
+/** @param {Api.AppStatus} app */
 function countStat(app) {
   const counts = [
     app.healthy === null ? "no health check" : `${number(app.healthy)} healthy`,
@@ -63,7 +63,7 @@ function countStat(app) {
 }
 
 /**
- * @param {AppOverview} app
+ * @param {Api.AppStatus} app
  * @param {import("../parts/usage.js").UsageHistory} usage
  * @param {boolean} isSortable false with several pages, since the pages of `usage` are sorted by id
  * @returns {Column<Instance>[]}

@@ -16,7 +16,7 @@ import { firstApp } from "./first-app.js";
 import { appBadge, instanceMeter, STATES, toneOf, troubleOf } from "./status.js";
 
 /** @import { Column } from "../parts/table.js" */
-/** @typedef {{ id: string, name: string, depth: number, apps: AppOverview[], app?: AppOverview }} Row an app or a group */
+/** @typedef {{ id: string, name: string, depth: number, apps: Api.AppStatus[], app?: Api.AppStatus }} Row an app or a group */
 
 /** @param {Row} row */
 const cpus = ({ apps }) => sum(apps, (app) => app.cpus * app.wanted);
@@ -73,7 +73,7 @@ function groupIds(group) {
 
 /**
  * @param {string} group
- * @param {AppOverview[]} apps
+ * @param {Api.AppStatus[]} apps
  * @param {string[]} subgroups
  */
 function filteredTable(group, apps, subgroups) {
@@ -104,7 +104,7 @@ function appsWithLabel(label) {
 }
 
 /**
- * @param {AppOverview[]} apps
+ * @param {Api.AppStatus[]} apps
  * @param {string} current
  */
 function stateFilter(apps, current) {
@@ -119,7 +119,7 @@ function stateFilter(apps, current) {
 }
 
 /**
- * @param {AppOverview[]} apps
+ * @param {Api.AppStatus[]} apps
  * @returns {Row[]}
  */
 function flatRows(apps) {
@@ -130,7 +130,7 @@ function flatRows(apps) {
 /**
  * Each group is followed by its own apps, and then by its subgroups.
  * @param {string} top
- * @param {AppOverview[]} apps
+ * @param {Api.AppStatus[]} apps
  * @param {string[]} subgroups
  */
 function treeRows(top, apps, subgroups) {
@@ -154,7 +154,7 @@ function treeRows(top, apps, subgroups) {
 
 /** @returns {Column<Row>[]} */
 function columns() {
-  /** @type {{ apps: Record<string, Addresses> } | undefined} */
+  /** @type {{ apps: Record<string, Api.Addresses> } | undefined} */
   const addresses = load("/mesoform/addresses", { on: ["apps"] }).data;
 
   /** @type {Column<Row>} */
@@ -177,8 +177,8 @@ function columns() {
 
 /**
  * Why the app does not run, or else where it answers.
- * @param {AppOverview} app
- * @param {Addresses | undefined} addresses
+ * @param {Api.AppStatus} app
+ * @param {Api.Addresses | undefined} addresses
  */
 function detailsCell(app, addresses) {
   const [trouble, url, name] = [troubleOf(app), addresses?.urls[0], addresses?.names[0]];

@@ -10,13 +10,13 @@ import { button, card, empty, notice, stat, time, whenLoaded } from "../parts/la
 import { table } from "../parts/table.js";
 import { html, nothing } from "../vendor/lit-html.js";
 
-/** @param {AppOverview} app */
+/** @param {Api.AppStatus} app */
 export function scaling(app) {
   if (!app.scaling) {
     const text = "The labels MESOFORM_SCALE_METRIC, MESOFORM_SCALE_MAX and MESOFORM_SCALE_TARGET switch it on.";
     return html`<div class="card">${empty("app", "This app is not autoscaled", text)}</div>`;
   }
-  /** @type {import("../core/resources.js").Resource<ScalingDetails>} */
+  /** @type {import("../core/resources.js").Resource<Api.ScalingDetails>} */
   const details = load(pathOf("/mesoform/scaling", app.id), { on: ["apps"], every: 2000 });
   return whenLoaded(details, (data) => [
     data.problem && notice("warn", "The demand is not fully known, so no instance stops", capitalize(data.problem)),
@@ -26,7 +26,7 @@ export function scaling(app) {
   ]);
 }
 
-/** @param {AppOverview} app */
+/** @param {Api.AppStatus} app */
 export function pauseNotice({ id, scaling }) {
   if (!scaling?.paused) return nothing;
   const resume = isReadOnly() ? "" : button("Resume autoscaling", () => setPaused(id, false), "small");
@@ -53,8 +53,8 @@ function setPaused(id, paused) {
 }
 
 /**
- * @param {AppOverview} app
- * @param {ScalingDetails} details
+ * @param {Api.AppStatus} app
+ * @param {Api.ScalingDetails} details
  */
 function stats(app, { metric, min, max, target, unit, demand, instances, fallsInSeconds, priority, preemptible }) {
   const limits = max === null ? "" : `, from ${number(min)} to ${number(max)}`;
@@ -71,7 +71,7 @@ function stats(app, { metric, min, max, target, unit, demand, instances, fallsIn
   ];
 }
 
-/** @param {ScalingDetails} details */
+/** @param {Api.ScalingDetails} details */
 function charts({ samples, target }) {
   const times = samples.map((sample) => sample.time);
   /** @type {import("../parts/graphics.js").Series[]} */
@@ -95,9 +95,9 @@ function charts({ samples, target }) {
   return [target === null ? nothing : chart("Demand", demand), chart("Instances", instances)];
 }
 
-/** @param {ScalingDetails} details */
+/** @param {Api.ScalingDetails} details */
 function decisions({ id, metric, paused, decisions }) {
-  /** @type {import("../parts/table.js").Column<ScalingDetails["decisions"][number]>[]} */
+  /** @type {import("../parts/table.js").Column<Api.ScalingDetails["decisions"][number]>[]} */
   const columns = [
     { title: "Instances", cell: ({ from, to }) => (from === to ? number(to) : `${number(from)} → ${number(to)}`) },
     { title: "Reason", kind: "wide", cell: ({ reason }) => capitalize(reason) },

@@ -19,12 +19,12 @@ export const STATES = new Map([
   ["removing", "idle"],
 ]);
 
-/** @param {AppOverview} app */
+/** @param {Api.AppStatus} app */
 export function toneOf(app) {
   return STATES.get(app.state) ?? "idle";
 }
 
-/** @param {AppOverview} app */
+/** @param {Api.AppStatus} app */
 export function appBadge(app) {
   return badge(
     toneOf(app),
@@ -34,13 +34,13 @@ export function appBadge(app) {
 
 /**
  * Why an app does not run as it should, if there is such a reason.
- * @param {AppOverview} app
+ * @param {Api.AppStatus} app
  */
 export function troubleOf({ state, problem, waiting }) {
   return state === "failing" || state === "waiting" ? capitalize(problem?.cause ?? waiting ?? "") : "";
 }
 
-/** @param {AppOverview[]} apps */
+/** @param {Api.AppStatus[]} apps */
 export function instanceBar(apps) {
   const unhealthy = sum(apps, (app) => app.unhealthy);
   const good = sum(apps, (app) => app.healthy ?? app.running);
@@ -55,7 +55,7 @@ export function instanceBar(apps) {
   return bar(parts, Math.max(wanted, present));
 }
 
-/** @param {AppOverview[]} apps */
+/** @param {Api.AppStatus[]} apps */
 export function instanceMeter(apps) {
   const wanted = sum(apps, (app) => app.wanted);
   const running = sum(apps, (app) => Math.min(app.running, app.wanted));

@@ -16,7 +16,7 @@ import { loadDefinition, loadVersion } from "./data.js";
 /** Each version needs a request. */
 const VERSIONS_PER_PAGE = 10;
 
-/** @param {AppOverview} app */
+/** @param {Api.AppStatus} app */
 export function versions(app) {
   /** @type {import("../core/resources.js").Resource<{ versions: string[], history?: { outcome: string }[] }>} */
   const list = load(`${pathOf("/mesoform/apps", app.id)}/versions`, { on: ["apps"] });
@@ -31,7 +31,7 @@ export function versions(app) {
 }
 
 /**
- * @param {AppOverview} app
+ * @param {Api.AppStatus} app
  * @param {string} version
  * @param {string | undefined} previous
  * @param {string | undefined} outcome

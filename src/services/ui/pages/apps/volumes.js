@@ -41,30 +41,30 @@ export function volumeTable(app) {
   const reservations = load("/mesoform/reservations", { on: ["apps"], every: USAGE_INTERVAL_MS });
   const usage = new Map(reservations.data?.agents.flatMap((agent) => agent.usage).map((entry) => [entry.id, entry]));
   const none = empty("volume", "No persistent volumes", "An app gets one with the field persistent of a volume.");
-  /** @param {{ volumes: Volume[] }} data */
+  /** @param {{ volumes: Api.Volume[] }} data */
   const table = ({ volumes }) => pagedTable("Volumes", columns(volumes, usage, !app), pageOf(volumes), none);
   return html`<section class="card">${whenLoaded(loadVolumes(app), table)}</section>`;
 }
 
 /**
- * @param {Volume[]} all
+ * @param {Api.Volume[]} all
  * @param {Map<string, Usage>} usage
  * @param {boolean} showsApp
- * @returns {Column<Volume>[]}
+ * @returns {Column<Api.Volume>[]}
  */
 function columns(all, usage, showsApp) {
-  /** @param {Volume} volume */
+  /** @param {Api.Volume} volume */
   const used = ({ id, sizeMiB }) => {
     const amount = usage.get(id)?.used_bytes;
     return typeof amount === "number" ? meter("disk", amount, sizeMiB * MEBIBYTE, bytes) : mebibytes(sizeMiB);
   };
-  /** @param {Volume} volume */
+  /** @param {Api.Volume} volume */
   const state = (volume) => {
     const name = usage.get(volume.id)?.used_bytes === null && volume.state !== "deleting" ? "missing" : volume.state;
     const until = volume.deleteAt ? html`<div class="muted">until ${fullTime(volume.deleteAt)}</div>` : nothing;
     return html`${badge(TONES[name] ?? "idle", name.replace("-", " "))}${until}`;
   };
-  /** @param {Volume} volume */
+  /** @param {Api.Volume} volume */
   const controls = (volume) => {
     const suffix = html`<span class="invisible"> ${shortId(volume.instance)}</span>`;
     const recover = html`<a class="button small" href=${address(["new"], { recover: volume.app })}>Recover${suffix}</a>`;
@@ -74,7 +74,7 @@ function columns(all, usage, showsApp) {
       ${hasNoApp(volume) ? recover : nothing}${button(html`${verb}${suffix}`, () => wipe(volume, ofInstance()), "small")}
     </div>`;
   };
-  /** @type {(Column<Volume> | false)[]} */
+  /** @type {(Column<Api.Volume> | false)[]} */
   const shown = [
     {
       title: "Volume",
@@ -94,14 +94,14 @@ function columns(all, usage, showsApp) {
   return shown.filter((column) => column !== false);
 }
 
-/** @param {Volume} volume */
+/** @param {Api.Volume} volume */
 function hasNoApp({ state, appExists }) {
   return !appExists && (state === "retained" || state === "unknown");
 }
 
 /**
- * @param {Volume} volume
- * @param {Volume[]} ofInstance all volumes of its instance, which are deleted together
+ * @param {Api.Volume} volume
+ * @param {Api.Volume[]} ofInstance all volumes of its instance, which are deleted together
  */
 function wipe({ app, instance, task, host, state }, ofInstance) {
   const names = ofInstance.map(({ containerPath }) => containerPath).join(", ");

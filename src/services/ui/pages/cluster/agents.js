@@ -14,7 +14,7 @@ import { taskTable } from "./tasks.js";
 export const AGENT_TOPICS = ["agents", "tasks"];
 
 /**
- * @param {Agent} agent
+ * @param {Api.AgentRow} agent
  * @returns {[Tone, string]}
  */
 export function agentState({ state, drained, obstacles }) {
@@ -25,10 +25,10 @@ export function agentState({ state, drained, obstacles }) {
 
 /**
  * How much of each resource tasks have reserved.
- * @param {{ used: Amounts, total: Amounts }} resources
+ * @param {{ used: Api.Amounts, total: Api.Amounts }} resources
  */
 export function resourceStats({ used, total }) {
-  /** @type {(title: string, kind: "cpu" | "memory" | "disk", name: keyof Amounts, format: (value: number) => string) => View} */
+  /** @type {(title: string, kind: "cpu" | "memory" | "disk", name: keyof Api.Amounts, format: (value: number) => string) => View} */
   const share = (title, kind, name, format) => {
     const free = format(Math.max(total[name] - used[name], 0));
 
@@ -42,7 +42,7 @@ export function resourceStats({ used, total }) {
   ];
 }
 
-/** @type {import("../parts/table.js").Column<Agent>[]} */
+/** @type {import("../parts/table.js").Column<Api.AgentRow>[]} */
 const COLUMNS = [
   { title: "Host", sort: "host", cell: ({ host, id }) => link(host, "agents", id) },
   { title: "State", sort: "state", cell: (agent) => badge(...agentState(agent)) },
@@ -54,7 +54,7 @@ const COLUMNS = [
 
 /** @returns {Content} */
 export function agentList() {
-  /** @type {Resource<AgentPage>} */
+  /** @type {Resource<Api.AgentList>} */
   const page = load(withQuery("/mesoform/agents", pageQuery()), { on: AGENT_TOPICS, slot: "agents" });
   const totals = page.data?.totals;
   const none = empty("agent", totals?.agents ? "No agent matches" : "No agent has joined yet");
@@ -70,7 +70,7 @@ export function agentList() {
 
 /**
  * @param {string} id or the name of its host
- * @returns {Resource<Agent>}
+ * @returns {Resource<Api.AgentRow>}
  */
 export function loadAgent(id) {
   return load(`/mesoform/agents/${encodeURIComponent(id)}`, { on: AGENT_TOPICS });
@@ -91,7 +91,7 @@ export function agentScreen(id) {
   };
 }
 
-/** @param {Agent} agent */
+/** @param {Api.AgentRow} agent */
 function agentDetails(agent) {
   const obstacles = agent.obstacles.map(({ blocks, reason }) =>
     notice("warn", `This agent cannot start ${blocks === "all" ? "tasks" : blocks}`, capitalize(reason)),

@@ -7,17 +7,17 @@ import { pagedTable, pageOf } from "../parts/table.js";
 import { html } from "../vendor/lit-html.js";
 import { taskTable } from "./tasks.js";
 
-/** @returns {import("../core/resources.js").Resource<{ items: Framework[] }>} */
+/** @returns {import("../core/resources.js").Resource<{ items: Api.FrameworkRow[] }>} */
 function loadFrameworks() {
   return load("/mesoform/frameworks", { on: ["frameworks", "tasks"] });
 }
 
-/** @param {Framework} framework */
+/** @param {Api.FrameworkRow} framework */
 function stateBadge({ state }) {
   return badge(state === "connected" ? "good" : state === "completed" ? "idle" : "warn", state);
 }
 
-/** @type {import("../parts/table.js").Column<Framework>[]} */
+/** @type {import("../parts/table.js").Column<Api.FrameworkRow>[]} */
 const COLUMNS = [
   { title: "Name", kind: "wide", cell: ({ name, id }) => link(name || id, "frameworks", id) },
   { title: "State", cell: stateBadge },
@@ -56,7 +56,7 @@ export function frameworkScreen(id) {
   };
 }
 
-/** @param {Framework} framework */
+/** @param {Api.FrameworkRow} framework */
 function details({ id, host, user, roles, webui_url, used, registered_at }) {
   const known = facts([
     ["ID", code(id)],

@@ -15,7 +15,7 @@ const MAX_TILES = 48;
 const MAX_SQUARES = 1000;
 const MAX_JOB_PROBLEMS = 10;
 
-/** @returns {Resource<Health>} */
+/** @returns {Resource<Api.Health>} */
 export function loadHealth() {
   return load("/mesoform/health", { on: ["health"], every: 5000 });
 }
@@ -23,7 +23,7 @@ export function loadHealth() {
 /** A line for each of the first jobs that need attention. */
 export function jobProblems() {
   const { job_problems: problems = [], jobs_with_problems: total = 0 } = loadHealth().data ?? {};
-  /** @param {JobProblem} problem */
+  /** @param {Api.JobProblem} problem */
   const line = ({ job, kind, cause, remedy }) =>
     html`The job ${link(job, "jobs", job)} is ${kind}: ${cause}. ${capitalize(remedy)}.`;
   const more = total > MAX_JOB_PROBLEMS ? [html`And ${number(total - MAX_JOB_PROBLEMS)} more`] : [];
@@ -33,7 +33,7 @@ export function jobProblems() {
 /** @returns {Content} */
 export function clusterScreen() {
   const health = loadHealth().data;
-  /** @type {Resource<AgentPage>} */
+  /** @type {Resource<Api.AgentList>} */
   const agents = load(`/mesoform/agents?sort=host&limit=${MAX_SQUARES}`, { on: AGENT_TOPICS });
   const problems = [...(health?.problems.map(capitalize) ?? []), ...jobProblems()];
   const totals = agents.data?.totals;
@@ -51,7 +51,7 @@ export function clusterScreen() {
   };
 }
 
-/** @param {AgentPage} page */
+/** @param {Api.AgentList} page */
 function resources({ totals, items }) {
   /** @type {[Tone, number][]} */
   const parts = [
@@ -69,7 +69,7 @@ function resources({ totals, items }) {
     ${card("Reserved on each agent", picture(items), legend)}`;
 }
 
-/** @param {Agent[]} agents */
+/** @param {Api.AgentRow[]} agents */
 function picture(agents) {
   if (agents.length === 0) return empty("agent", "No agent has joined yet");
   // Leave out a domain that all hosts have.
@@ -81,7 +81,7 @@ function picture(agents) {
 }
 
 /**
- * @param {Agent} agent
+ * @param {Api.AgentRow} agent
  * @param {string} suffix left out of its name
  */
 function tile(agent, suffix) {
@@ -98,7 +98,7 @@ function tile(agent, suffix) {
   </a>`;
 }
 
-/** @param {Agent} agent */
+/** @param {Api.AgentRow} agent */
 function square(agent) {
   const { id, host, used, total } = agent;
   const [tone, state] = agentState(agent);
@@ -107,7 +107,7 @@ function square(agent) {
     title="${host}, ${state}: ${cpu} % of the CPUs, ${memory} % of the memory"></a>`;
 }
 
-/** @param {Health} health */
+/** @param {Api.Health} health */
 function services({ quorum, masters, schedulers, external_etcd }) {
   return html`<div class="stats">
     ${members(external_etcd ? "External etcd" : "Quorum", quorum)}${members("Masters", masters)}
@@ -117,16 +117,16 @@ function services({ quorum, masters, schedulers, external_etcd }) {
 
 /**
  * @param {string} title
- * @param {Member[]} all
+ * @param {Api.Member[]} all
  */
 function members(title, all) {
-  /** @param {Member} member */
+  /** @param {Api.Member} member */
   const state = ({ reachable, leader, problem }) => {
     if (!reachable) return badge("bad", "unreachable");
     if (problem) return badge("warn", "not ready");
     return leader ? badge("good", "leader") : badge("idle", "follower");
   };
-  /** @param {Member} member */
+  /** @param {Api.Member} member */
   const row = (member) => html`<li>
     <span title=${member.address}>${member.host}</span><span class="muted">${member.version}</span>${state(member)}
     ${member.problem ? html`<div class="trouble bad">${capitalize(member.problem)}</div>` : nothing}

@@ -29,11 +29,11 @@ const TABS = [
  */
 export function taskScreen(id, tab) {
   const framework = parameter("framework");
-  /** @type {Resource<TaskDetails>} */
+  /** @type {Resource<Api.TaskDetails>} */
   const resource = load(withQuery(`/mesoform/tasks/${encodeURIComponent(id)}`, { framework }), { on: ["tasks"] });
   const task = resource.data;
   const instance = task?.app ? loadInstance(task.app, id) : undefined;
-  /** @param {TaskDetails} found */
+  /** @param {Api.TaskDetails} found */
   const details = (found) => (tab === "files" ? sandbox(found.agent_id, found.sandbox) : overview(found, instance));
   /** @type {[string, string][]} */
   const crumbs = task?.app
@@ -65,7 +65,7 @@ function loadInstance(app, id) {
 }
 
 /**
- * @param {TaskDetails} task
+ * @param {Api.TaskDetails} task
  * @param {Instance | undefined} instance
  */
 function overview(task, instance) {
@@ -81,7 +81,7 @@ function overview(task, instance) {
     ["Failed check", instance && healthProblem(instance)],
     ["Labels", tags(task.labels)],
   ]);
-  /** @type {import("../parts/table.js").Column<TaskDetails["statuses"][number]>[]} */
+  /** @type {import("../parts/table.js").Column<Api.TaskDetails["statuses"][number]>[]} */
   const columns = [
     { title: "State", cell: ({ state, healthy }) => taskBadge(state, healthy) },
     { title: "Message", kind: "wide", cell: ({ message }) => capitalize(message ?? "") },

@@ -16,7 +16,7 @@ const STATES = [
   ["all", "All"],
 ];
 
-/** @type {import("../parts/table.js").Column<Task>[]} */
+/** @type {import("../parts/table.js").Column<Api.TaskRow>[]} */
 const COLUMNS = [
   { title: "Task", sort: "name", kind: "wide", cell: name },
   { title: "State", sort: "state", cell: ({ state, healthy }) => taskBadge(state, healthy) },
@@ -30,7 +30,7 @@ const COLUMNS = [
   { title: "Started", sort: "-started", kind: "number", cell: (task) => time(task.started_at) },
 ];
 
-/** @param {Task} task */
+/** @param {Api.TaskRow} task */
 function name(task) {
   // The ids of other frameworks' tasks need not be unique in the cluster.
   const href = address(["tasks", task.id], { framework: !task.app && task.framework_id });
@@ -41,7 +41,7 @@ function name(task) {
 export function taskTable(scope) {
   const state = parameter("state");
   const query = { ...scope, ...pageQuery(), state: state !== "all" && (state || "active") };
-  /** @type {import("../core/resources.js").Resource<Page<Task>>} */
+  /** @type {import("../core/resources.js").Resource<Page<Api.TaskRow>>} */
   const page = load(withQuery("/mesoform/tasks", query), { on: ["tasks"], slot: withQuery("tasks", scope) });
   const columns = COLUMNS.filter(({ title }) => !(title.toLowerCase() in scope));
   const none = empty("task", query.q ? "No task matches" : `No ${query.state || "known"} tasks`);

@@ -66,7 +66,7 @@ export function errorPath(path) {
  * The fields that differ between two versions of an app.
  * @param {Definition} before
  * @param {Definition} after
- * @returns {Difference[]}
+ * @returns {Api.Difference[]}
  */
 export function differences(before, after) {
   const [old, current] = [new Map(leaves(definitionOf(before), "")), new Map(leaves(definitionOf(after), ""))];

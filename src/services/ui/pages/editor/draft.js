@@ -15,7 +15,7 @@ export class Draft {
   mode = "form";
   /** The content of the JSON editor. */
   text = "";
-  /** @type {DryRun | undefined} */
+  /** @type {Api.DeployPlan | undefined} */
   dryRun;
   /**
    * Why the scheduler has refused the draft.
@@ -140,7 +140,7 @@ export class Draft {
     this.#cancelCheck();
     const { signal } = this.#cancel;
     const { value, mistakes } = this.content();
-    /** @type {DryRun | ApiError | undefined} */
+    /** @type {Api.DeployPlan | ApiError | undefined} */
     const answer = mistakes.length > 0 ? undefined : await dryRun(value, signal);
     if (signal.aborted) return;
     this.dryRun = answer instanceof ApiError ? undefined : answer;
@@ -172,7 +172,7 @@ export class Draft {
 /**
  * @param {unknown} value
  * @param {AbortSignal} signal
- * @returns {Promise<DryRun | ApiError>}
+ * @returns {Promise<Api.DeployPlan | ApiError>}
  */
 async function dryRun(value, signal) {
   try {

@@ -46,7 +46,7 @@ export function createScreen() {
  * @returns {Content}
  */
 function recoverScreen(id) {
-  /** @param {Volume[]} kept */
+  /** @param {Api.Volume[]} kept */
   const create = (kept) => {
     const sizes = new Map(kept.map(({ containerPath, sizeMiB }) => [containerPath, sizeMiB]));
     const volumes = [...sizes].map(([containerPath, size]) => ({ containerPath, mode: "RW", persistent: { size } }));

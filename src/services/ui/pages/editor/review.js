@@ -50,7 +50,7 @@ function replacedApp(draft) {
   return !draft.original && draft.isSingleApp() && app?.action !== "create" ? app?.id : undefined;
 }
 
-/** @param {DryRun["apps"][number]} app */
+/** @param {Api.DeployPlan["apps"][number]} app */
 function appReview({ id, action, differences, fit }) {
   const fits = () => {
     if (!fit) return nothing;

@@ -16,7 +16,7 @@ const EXAMPLE = { name: "hello", schedule: "*/5 * * * *", scheduleTimeZone: "UTC
  */
 async function send(job, dryRun) {
   try {
-    /** @type {{ jobs: [JobPlan], warnings: string[] }} */
+    /** @type {{ jobs: [Api.JobPlan], warnings: string[] }} */
     const { jobs, warnings } = await request("POST", withQuery("/mesoform/jobs", { dryRun }), [job]);
     return { ...jobs[0], warnings: warnings.map((warning) => warning.replace("(0)/", "")) };
   } catch (cause) {

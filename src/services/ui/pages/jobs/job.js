@@ -95,20 +95,20 @@ function details({ job, nextRuns, awaitedParents, lastSkip }) {
 
 /**
  * @param {string} name
- * @returns {import("../parts/table.js").Column<JobRun>[]}
+ * @returns {import("../parts/table.js").Column<Api.Run>[]}
  */
 function runColumns(name) {
-  const title = (/** @type {JobRun} */ { number, attempts }) => {
+  const title = (/** @type {Api.Run} */ { number, attempts }) => {
     const href = address(["jobs", name, "logs"], { task: attempts?.at(-1)?.taskId });
     return attempts ? html`<a href=${href}>Run ${number}</a>` : `Run ${number}`;
   };
-  const remark = (/** @type {JobRun} */ { trigger, attempts, message }) => {
+  const remark = (/** @type {Api.Run} */ { trigger, attempts, message }) => {
     const tries = attempts?.at(-1)?.number ?? 0;
     return [trigger === "manual" && "by hand", tries > 1 && count(tries, "attempt"), message]
       .filter(Boolean)
       .join("; ");
   };
-  const kill = (/** @type {JobRun} */ { number, endedAt }) =>
+  const kill = (/** @type {Api.Run} */ { number, endedAt }) =>
     endedAt || isReadOnly() ? "" : button("Kill", () => killRun(name, number), "small");
   return [
     { title: "Run", cell: title },

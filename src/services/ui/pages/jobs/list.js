@@ -13,7 +13,7 @@ import { editJob } from "./actions.js";
 import { runStrip } from "./pictures.js";
 import { stateBadge, timeUntil, trigger } from "./status.js";
 
-/** @type {import("../parts/table.js").Column<JobRow>[]} */
+/** @type {import("../parts/table.js").Column<Api.JobRow>[]} */
 const COLUMNS = [
   { title: "Name", kind: "wide", sort: "name", cell: ({ name }) => link(name, "jobs", name) },
   { title: "State", sort: "state", cell: ({ state }) => stateBadge(state) },
@@ -25,7 +25,7 @@ const COLUMNS = [
 
 /** @returns {Content} */
 export function jobList() {
-  /** @type {import("../core/resources.js").Resource<Page<JobRow>>} */
+  /** @type {import("../core/resources.js").Resource<Page<Api.JobRow>>} */
   const jobs = load(withQuery("/mesoform/jobs", pageQuery()), { on: ["jobs"], slot: "jobs" });
   const none = parameter("q")
     ? empty("search", "No job matches")

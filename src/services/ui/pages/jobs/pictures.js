@@ -12,7 +12,7 @@ const MAX_NAME_LENGTH = 20;
 
 /**
  * A square for each run, the newest at the right.
- * @param {JobRun[]} runs newest first
+ * @param {Api.Run[]} runs newest first
  */
 export function runStrip(runs) {
   if (runs.length === 0) return "";
@@ -25,7 +25,7 @@ export function runStrip(runs) {
 
 /**
  * A column for each run, as high as its duration. The table of runs has the same figures.
- * @param {JobRun[]} runs newest first
+ * @param {Api.Run[]} runs newest first
  */
 export function historyChart(runs) {
   const longest = Math.max(...runs.map(secondsOf), 0.1);
@@ -42,7 +42,7 @@ export function historyChart(runs) {
 
 /**
  * Each job is right of its parents, and near their rows. The scheduler refuses cycles.
- * @param {RelatedJob[]} jobs
+ * @param {Api.RelatedJob[]} jobs
  */
 function positionsOf(jobs) {
   const byName = new Map(jobs.map((job) => [job.name, job]));
@@ -64,7 +64,7 @@ function positionsOf(jobs) {
   const rows = Math.max(...columns.map((column) => column.length));
   /** @type {Map<string, { x: number, y: number }>} */
   const positions = new Map();
-  const wanted = (/** @type {RelatedJob} */ { parents }) =>
+  const wanted = (/** @type {Api.RelatedJob} */ { parents }) =>
     parents.reduce((total, parent) => total + (positions.get(parent)?.y ?? 0), 0) / (parents.length || 1);
   for (const [depth, column] of columns.entries()) {
     const ordered = column.toSorted((a, b) => wanted(a) - wanted(b) || a.name.localeCompare(b.name));
@@ -91,7 +91,7 @@ function arrow(from, to) {
 }
 
 /**
- * @param {RelatedJob[]} jobs
+ * @param {Api.RelatedJob[]} jobs
  * @param {string} current
  */
 export function dependencyGraph(jobs, current) {

@@ -33,7 +33,7 @@ export function duration(seconds) {
 
 /**
  * How long the last attempt has taken so far.
- * @param {JobRun} run
+ * @param {Api.Run} run
  */
 export function secondsOf({ attempts }) {
   const last = attempts?.at(-1);
@@ -57,7 +57,7 @@ export function jobLinks(names) {
 
 /**
  * The schedule or the parents.
- * @param {JobRow} job
+ * @param {Api.JobRow} job
  */
 export function trigger({ schedule, timeZone, parents }) {
   return html`<span>${schedule ? html`${code(schedule)} ${timeZone}` : html`after ${jobLinks(parents)}`}</span>`;

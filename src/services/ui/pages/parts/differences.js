@@ -7,7 +7,7 @@ function text(value) {
 
 /**
  * Changed fields with their old and new values.
- * @param {Difference[]} differences
+ * @param {Api.Difference[]} differences
  */
 export function differenceList(differences) {
   const rows = differences.map(({ field, before, after }) => {

@@ -46,7 +46,7 @@ export class LogBuffer {
    * @param {AbortSignal} removed
    */
   constructor(path, removed) {
-    /** @type {import("../core/stream.js").Subscription<LogEvent>} */
+    /** @type {import("../core/stream.js").Subscription<Api.LogEvent>} */
     const subscription = {
       path,
       body: () => (this.sources.size > 0 ? { positions: this.#positions } : undefined),
@@ -60,7 +60,7 @@ export class LogBuffer {
     subscribe(subscription, AbortSignal.any([removed, this.#end.signal]));
   }
 
-  /** @param {LogEvent} event */
+  /** @param {Api.LogEvent} event */
   #receive(event) {
     this.error = undefined;
     this.state = event.type === "end" ? "ended" : "following";

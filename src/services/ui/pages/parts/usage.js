@@ -11,8 +11,8 @@ import { stat } from "./layout.js";
 const INTERVAL_MS = 2000;
 const MAX_SAMPLES = 90;
 
-/** @typedef {{ cpu: number[], memory: number[], last?: Usage }} Samples cores and MiB, oldest first */
-/** @typedef {{ tasks: Map<string, Samples>, average: Samples, page?: Page<Usage> }} UsageHistory */
+/** @typedef {{ cpu: number[], memory: number[], last?: Api.TaskUsage }} Samples cores and MiB, oldest first */
+/** @typedef {{ tasks: Map<string, Samples>, average: Samples, page?: Page<Api.TaskUsage> }} UsageHistory */
 
 /**
  * Samples the running tasks that `query` selects.
@@ -21,7 +21,7 @@ const MAX_SAMPLES = 90;
  */
 export function usageOf(name, query) {
   const slot = `usage ${name}`;
-  /** @type {Page<Usage> | undefined} */
+  /** @type {Page<Api.TaskUsage> | undefined} */
   const page = load(withQuery("/mesoform/usage", query), { every: INTERVAL_MS, slot }).data;
   /** @type {UsageHistory} */
   const history = keep(slot, () => ({ tasks: new Map(), average: { cpu: [], memory: [] } }));
@@ -31,7 +31,7 @@ export function usageOf(name, query) {
 
 /**
  * @param {UsageHistory} history
- * @param {Page<Usage>} page
+ * @param {Page<Api.TaskUsage>} page
  */
 function record(history, page) {
   history.page = page;
@@ -45,7 +45,7 @@ function record(history, page) {
 
 /**
  * @param {Samples | undefined} samples
- * @param {Usage} usage
+ * @param {Api.TaskUsage} usage
  * @returns {Samples}
  */
 function withSample(samples, usage) {

@@ -35,11 +35,11 @@ export function openFinder() {
 /** @param {string} text */
 function results(text) {
   const apps = loadOverview().data?.apps.filter((app) => matches(app.id, text)) ?? [];
-  /** @type {JobRow[]} */
+  /** @type {Api.JobRow[]} */
   const jobs = text ? search("jobs", text) : [];
-  /** @type {Agent[]} */
+  /** @type {Api.AgentRow[]} */
   const agents = text ? search("agents", text) : [];
-  /** @type {Task[]} */
+  /** @type {Api.TaskRow[]} */
   const tasks = text ? search("tasks", text) : [];
   return [
     ...apps.slice(0, MAX_OF_A_KIND).map((app) => result("app", app.id, ["apps", app.id], appBadge(app))),

@@ -12,12 +12,13 @@ use crate::engine::{Engine, EngineError, RETRY_PAUSE, SLOW_REQUEST_TIMEOUT, cont
 use bollard::Docker;
 use bollard::models::{ContainerCreateBody, ContainerInspectResponse, ContainerStateStatusEnum};
 use bollard::query_parameters::CreateContainerOptionsBuilder;
+use mesoform_backoff::Backoff;
 use std::path::Path;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// Initial backoff while the executor waits for the engine to create the container. It doubles up to `RETRY_PAUSE`.
-const INITIAL_BACKOFF: Duration = Duration::from_millis(2);
+/// While the executor waits for the engine to create the container.
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(2), RETRY_PAUSE);
 
 /// Creates the container of a task whose executor is starting. Leaves the creation to the executor
 /// if the image must be pulled, if the overlay network is not ready, or if only the executor can
@@ -74,7 +75,7 @@ pub async fn take_or_create(
     request: &ContainerCreateBody,
 ) -> Result<(), EngineError> {
     let deadline = Instant::now() + SLOW_REQUEST_TIMEOUT;
-    let mut backoff = INITIAL_BACKOFF;
+    let mut backoff = BACKOFF;
     loop {
         match engine.inspect(name).await {
             Ok(details) if was_never_started(&details) => return Ok(()),
@@ -88,8 +89,7 @@ pub async fn take_or_create(
         match create(engine, name, request.clone()).await {
             // The engine is still creating the container for the agent, so `inspect` has missed it.
             Err(EngineError::Conflict { .. }) if Instant::now() < deadline => {
-                tokio::time::sleep(backoff).await;
-                backoff = RETRY_PAUSE.min(backoff * 2);
+                tokio::time::sleep(backoff.next_pause()).await;
             }
             created => return created,
         }

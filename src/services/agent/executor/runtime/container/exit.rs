@@ -10,6 +10,7 @@ use bollard::models::{ContainerInspectResponse, ContainerState};
 use bollard::query_parameters::{EventsOptionsBuilder, WaitContainerOptionsBuilder};
 use futures::StreamExt as _;
 use jiff::Timestamp;
+use mesoform_backoff::Backoff;
 use std::collections::HashMap;
 use std::time::Duration;
 use tokio::task::JoinHandle;
@@ -18,9 +19,8 @@ use tokio::time::Instant;
 /// How long the executor waits for an engine that may be restarting: before the start of a container, and for the exit
 /// status after the container's processes have ended.
 pub const ENGINE_RESTART_TIMEOUT: Duration = Duration::from_secs(30);
-/// Initial backoff for retries of a request; it doubles up to `RETRY_PAUSE`. It is short because the engine's log is
-/// limited in size, and may lose output that the executor reads too late.
-const INITIAL_BACKOFF: Duration = Duration::from_millis(50);
+/// The first pause is short, since the engine's log is limited in size, and may lose output that is read too late.
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(50), RETRY_PAUSE);
 /// How long the executor waits for the rest of the output after the container has ended.
 const OUTPUT_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long the executor waits for the output stream to close. A stopping engine closes its
@@ -66,17 +66,16 @@ pub async fn wait_for_exit(
 ) -> ContainerExit {
     let mut exit_code = wait(engine, name, &output).await;
     let mut during_outage = false;
-    let mut backoff = INITIAL_BACKOFF;
+    let mut backoff = BACKOFF;
     let mut ended_at = None;
     while exit_code.is_none() {
         // The engine restarts or hangs. The container may still run, so ask until the engine answers.
-        tokio::time::sleep(backoff).await;
-        backoff = RETRY_PAUSE.min(backoff * 2);
+        tokio::time::sleep(backoff.next_pause()).await;
         match engine.inspect(name).await.map(|inspected| inspected.state.unwrap_or_default()) {
             Ok(state) if state.running != Some(false) => {
                 output = resume(engine, name, output).await;
                 exit_code = wait(engine, name, &output).await;
-                backoff = INITIAL_BACKOFF;
+                backoff.reset();
             }
             Ok(state) => {
                 output = resume(engine, name, output).await;

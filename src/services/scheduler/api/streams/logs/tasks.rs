@@ -4,9 +4,9 @@ use crate::api::streams::target::{display_name, task_of};
 use crate::core::State;
 use crate::model::Instance;
 use indexmap::IndexMap;
-use mesoform_gateway::views::AgentRow;
+use mesoform_api::agents::AgentRow;
+use mesoform_api::logs::{LogEvent, LogStream, Resume};
 use mesoform_streams::agent::{FoundTask, ReadFrom, TaskOutput, TaskRead, TaskRef};
-use mesoform_streams::logs::{LogEvent, LogStream, Resume};
 use std::collections::BTreeSet;
 
 /// The maximum number of tasks of one agent that a stream reads at the same time.

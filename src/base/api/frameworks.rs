@@ -1,13 +1,17 @@
-use super::Amounts;
+//! The frameworks that the leading master knows. Times are seconds since the Unix epoch.
+
+use crate::Amounts;
 use serde::{Deserialize, Serialize};
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct FrameworkList {
     pub items: Vec<FrameworkRow>,
 }
 
 /// A framework. The master keeps only the id of a completed one.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct FrameworkRow {
     pub id: String,
     pub name: String,
@@ -27,6 +31,7 @@ pub struct FrameworkRow {
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum FrameworkState {
     Connected,

@@ -5,6 +5,7 @@ use std::str::FromStr;
 /// A time in milliseconds, in Marathon's format: `2015-09-29T15:59:51.164Z`. The version of an app
 /// is such a timestamp, too.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
+#[cfg_attr(test, derive(schemars::JsonSchema), schemars(with = "String"))]
 pub struct Timestamp(i64);
 
 impl Timestamp {
@@ -12,7 +13,6 @@ impl Timestamp {
     pub const NEVER: Self = Self(253_370_764_800_000);
 
     /// From milliseconds since 1970.
-    #[cfg(test)]
     pub const fn from_millis(millis: i64) -> Self {
         Self(millis)
     }

@@ -1,17 +1,20 @@
-use super::{Amounts, Page};
+//! The agents that the leading master knows. Times are seconds since the Unix epoch.
+
+use crate::{Amounts, Page};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// The query of `/mesoform/agents`, besides [`super::ListQuery`].
+/// The query of `/mesoform/agents`, besides the parameters of pages.
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default)]
 pub struct AgentFilter {
     pub state: Option<AgentState>,
-    /// Saves the request to the scheduler for [`AgentRow::drained`].
+    /// Saves the request to the scheduler for `drained`.
     pub without_drained: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct AgentList {
     #[serde(flatten)]
     pub page: Page<AgentRow>,
@@ -20,6 +23,7 @@ pub struct AgentList {
 
 /// Sums for the whole cluster, whatever the filter.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct AgentTotals {
     pub agents: usize,
     pub active: usize,
@@ -31,13 +35,14 @@ pub struct AgentTotals {
 
 /// An agent. The master knows little more than id and host of one that is recovering or unreachable.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct AgentRow {
     pub id: String,
     pub host: String,
     /// `host:port` of its API, as the agent has reported it.
     pub address: Option<String>,
     pub state: AgentState,
-    /// `None` if no scheduler has answered.
+    /// Null if no scheduler has answered.
     pub drained: Option<bool>,
     pub obstacles: Vec<Obstacle>,
     pub attributes: BTreeMap<String, String>,
@@ -51,6 +56,7 @@ pub struct AgentRow {
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum AgentState {
     #[default]
@@ -64,6 +70,7 @@ pub enum AgentState {
 
 /// Why an agent cannot start a kind of task.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Obstacle {
     pub blocks: Blocked,
     pub reason: String,
@@ -71,6 +78,7 @@ pub struct Obstacle {
 
 /// The tasks that an obstacle blocks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum Blocked {
     All,

@@ -1,11 +1,13 @@
-use super::{Amounts, Page};
+//! The tasks that the leading master knows. Times are seconds since the Unix epoch.
+
+use crate::{Amounts, Page};
 use mesoform_mesos::TaskState;
 use serde::de::IntoDeserializer as _;
 use serde::de::value::{Error, StrDeserializer};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// The query of `/mesoform/tasks`, besides [`super::ListQuery`].
+/// The query of `/mesoform/tasks`, besides the parameters of pages.
 #[derive(Debug, Clone, Default, Deserialize)]
 pub struct TaskFilter {
     pub id: Option<String>,
@@ -51,15 +53,18 @@ impl TryFrom<String> for StateFilter {
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct TaskList {
     #[serde(flatten)]
     pub page: Page<TaskRow>,
     /// The number of tasks in each state that match all filters except `state`.
+    #[cfg_attr(test, schemars(with = "BTreeMap<String, usize>"))]
     pub states: BTreeMap<TaskState, usize>,
 }
 
 /// A task, without its command and environment.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct TaskRow {
     pub id: String,
     pub name: String,
@@ -68,10 +73,11 @@ pub struct TaskRow {
     pub framework_id: String,
     pub framework_name: String,
     pub agent_id: String,
-    /// `None` if the agent was removed.
+    /// Null if the agent was removed.
     pub host: Option<String>,
-    /// As [`super::AgentRow::address`].
+    /// The `address` of its agent.
     pub agent_address: Option<String>,
+    #[cfg_attr(test, schemars(with = "String"))]
     pub state: TaskState,
     /// The result of health checks that the agent runs.
     pub healthy: Option<bool>,
@@ -88,6 +94,7 @@ pub struct TaskRow {
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct TaskDetails {
     #[serde(flatten)]
     pub task: TaskRow,
@@ -99,7 +106,9 @@ pub struct TaskDetails {
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct StatusRow {
+    #[cfg_attr(test, schemars(with = "String"))]
     pub state: TaskState,
     pub timestamp: Option<f64>,
     pub healthy: Option<bool>,

@@ -1,14 +1,14 @@
-//! `/mesoform/logs` of the scheduler: server-sent events with the output of tasks.
+//! Server-sent events with the output of tasks.
 
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-pub const PATH: &str = "/mesoform/logs";
 /// After this time without events, the scheduler sends [`LogEvent::Ping`].
 pub const PING_INTERVAL: Duration = Duration::from_secs(5);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum LogStream {
     Stdout,
@@ -27,8 +27,9 @@ impl LogStream {
     }
 }
 
-/// The data of an event. Clients store each `position` for [`Resume`], and do not interpret it.
+/// The data of an event. Clients store each `position` to resume the stream, and do not interpret it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(tag = "type", rename_all = "lowercase")]
 pub enum LogEvent {
     /// Precedes the other events of a task. `name` is a short form of its id.
@@ -67,6 +68,7 @@ pub enum LogEvent {
 
 /// The body of a POST that continues an interrupted stream.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Resume {
     /// The last position of each task, by its id.
     pub positions: BTreeMap<String, String>,

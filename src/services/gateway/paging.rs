@@ -3,25 +3,15 @@
 use crate::error::ApiError;
 use axum::extract::Query;
 use http::Uri;
+use mesoform_api::{MAX_LIMIT, Page};
 use mesoform_errors::cause;
+use serde::Deserialize;
 use serde::de::DeserializeOwned;
-use serde::{Deserialize, Serialize};
 use std::cmp::Ordering;
 
 const DEFAULT_LIMIT: usize = 100;
-/// The maximum number of items on a page.
-pub const MAX_LIMIT: usize = 1000;
 /// The maximum number of words in a search. Each word is compared with each item.
 const MAX_WORDS: usize = 16;
-
-/// A part of a list.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub struct Page<T> {
-    /// The number of items that match the filter, on all pages.
-    pub total: usize,
-    pub offset: usize,
-    pub items: Vec<T>,
-}
 
 /// A value of the parameter `sort`, and its ascending order.
 pub type Order<T> = (&'static str, fn(&T, &T) -> Ordering);

@@ -1,0 +1,257 @@
+//! The state, the addresses and the versions of apps and pods.
+
+use crate::Timestamp;
+use crate::scaling::Scaling;
+use mesoform_mesos::TaskState;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+#[derive(Debug, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub struct AppList {
+    pub apps: Vec<AppStatus>,
+}
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(default, rename_all = "camelCase")]
+pub struct AppStatus {
+    pub id: String,
+    /// Null while a removed app still has instances.
+    pub version: Option<String>,
+    pub state: AppState,
+    pub wanted: usize,
+    /// The number of instances that a deployment waits for, if it may be less than `wanted`.
+    pub required: Option<usize>,
+    pub scaling: Option<Scaling>,
+    pub running: usize,
+    /// Null without health checks.
+    pub healthy: Option<usize>,
+    pub unhealthy: usize,
+    pub starting: usize,
+    pub stopping: usize,
+    /// Instances of the current configuration that run, and pass their health checks.
+    pub ready: usize,
+    pub cpus: f64,
+    pub mem: f64,
+    pub image: Option<String>,
+    /// The names of the containers of a pod.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub containers: Vec<String>,
+    pub deployment: Option<String>,
+    /// If only other apps keep the deployment from ending: the first of them.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub blocked_by: Vec<String>,
+    /// Why instances are not launched.
+    pub waiting: Option<String>,
+    pub problem: Option<AppProblem>,
+    pub last_failure: Option<TaskFailure>,
+    /// When the deployment is rolled back, unless it finishes.
+    pub deadline: Option<Timestamp>,
+    /// The rollback that has made the current version.
+    pub rollback: Option<Rollback>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub instances: Option<Vec<InstanceStatus>>,
+}
+
+impl AppStatus {
+    pub fn instances(&self) -> &[InstanceStatus] {
+        self.instances.as_deref().unwrap_or_default()
+    }
+
+    pub fn is_autoscaled(&self) -> bool {
+        self.scaling.as_ref().is_some_and(|scaling| scaling.metric.is_some())
+    }
+
+    /// Why the app does not run as it is defined.
+    pub fn trouble(&self) -> Option<&str> {
+        self.problem.as_ref().map(|problem| problem.cause.as_str()).or(self.waiting.as_deref())
+    }
+}
+
+names! {
+    AppState {
+        Running = "running",
+        Deploying = "deploying",
+        Waiting = "waiting",
+        Failing = "failing",
+        Suspended = "suspended",
+        /// Without instances, until there is demand or room.
+        Idle = "idle",
+        Removing = "removing",
+    }
+}
+
+/// Why an app does not run as it is defined.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct AppProblem {
+    pub app: String,
+    pub kind: ProblemKind,
+    pub cause: String,
+    /// The id of the deployment that cannot end because of this problem.
+    pub deployment: Option<String>,
+    /// Whether that deployment replaces an older configuration.
+    pub is_update: bool,
+    /// Set if the usual remedy for this kind would not help.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub remedy: Option<String>,
+}
+
+names! {
+    ProblemKind {
+        Crashing = "crashing",
+        Unhealthy = "unhealthy",
+        Waiting = "waiting",
+        Staging = "staging",
+        Unreachable = "unreachable",
+        Stalled = "stalled",
+    }
+}
+
+/// The same as Marathon's `lastTaskFailure`.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+pub struct TaskFailure {
+    pub app_id: String,
+    pub host: String,
+    pub message: String,
+    #[cfg_attr(test, schemars(with = "String"))]
+    pub state: TaskState,
+    pub task_id: String,
+    pub timestamp: Timestamp,
+    pub version: String,
+    pub slave_id: String,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub struct RollbackList {
+    /// Newest first.
+    pub rollbacks: Vec<Rollback>,
+}
+
+/// A deployment that has missed its deadline.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub struct Rollback {
+    /// The id of the deployment.
+    pub deployment: String,
+    /// The version that it deployed.
+    pub version: String,
+    /// The app that was not ready.
+    pub app: String,
+    pub timestamp: Timestamp,
+    pub reason: String,
+}
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct InstanceStatus {
+    /// The id of its task.
+    pub id: String,
+    pub host: String,
+    pub ports: Vec<u16>,
+    pub state: InstanceState,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub index: Option<u32>,
+    /// Whether it has an older configuration.
+    pub outdated: bool,
+    pub version: String,
+    /// The time since its start, or else since its launch.
+    pub seconds: f64,
+    /// It has not passed its start check or its readiness checks.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub unconfirmed: bool,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub containers: Vec<ContainerStatus>,
+}
+
+names! {
+    InstanceState {
+        Staging = "staging",
+        Starting = "starting",
+        /// Without health checks, or before their first result.
+        Running = "running",
+        Healthy = "healthy",
+        Unhealthy = "unhealthy",
+        Stopping = "stopping",
+        Unreachable = "unreachable",
+    }
+}
+
+/// A container in an instance of a pod.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+pub struct ContainerStatus {
+    pub name: String,
+    #[cfg_attr(test, schemars(with = "String"))]
+    pub state: TaskState,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub started_at: Option<Timestamp>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub finished_at: Option<Timestamp>,
+    /// The last result of its health check.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub healthy: Option<bool>,
+    /// Why its task has ended.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub message: String,
+}
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub struct AddressList {
+    pub apps: BTreeMap<String, Addresses>,
+}
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct Addresses {
+    /// At the load balancers.
+    pub urls: Vec<String>,
+    /// In DNS.
+    pub names: Vec<String>,
+    /// About labels without effect.
+    pub warnings: Vec<String>,
+}
+
+/// Both lists begin with the current version.
+#[derive(Debug, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub struct VersionList {
+    pub versions: Vec<String>,
+    #[serde(default)]
+    pub history: Vec<Version>,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub struct Version {
+    pub version: String,
+    pub outcome: VersionOutcome,
+    /// The fields that differ from the version before; null for the oldest one.
+    pub changed: Option<Vec<String>>,
+}
+
+names! {
+    /// Whether a version has worked. It is unknown if an earlier release has deployed it.
+    VersionOutcome {
+        /// It has reached its goal, and its configuration has had a ready instance.
+        Ready = "ready",
+        /// It has reached its goal without any instance.
+        Untested = "untested",
+        NeverReady = "neverReady",
+    }
+}
+
+impl VersionOutcome {
+    pub fn counts_as_ready(self) -> bool {
+        matches!(self, Self::Ready | Self::Unknown)
+    }
+}

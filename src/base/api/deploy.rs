@@ -1,0 +1,96 @@
+//! What a deployment changes.
+
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use std::collections::BTreeMap;
+
+#[derive(Debug, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+pub struct DeployPlan {
+    /// Null in a dry run, and if nothing changes.
+    pub deployment_id: Option<String>,
+    pub apps: Vec<AppPlan>,
+    pub changed_groups: BTreeMap<String, Action>,
+    /// The running deployments that only `force` replaces.
+    pub locked_by: Vec<String>,
+    /// The failing apps that are launched again, even if nothing changes.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub retried: Vec<String>,
+    pub warnings: Vec<String>,
+}
+
+impl DeployPlan {
+    pub fn changes(&self) -> usize {
+        self.apps.iter().filter(|app| app.action != Action::None).count()
+            + self.changed_groups.len()
+    }
+
+    pub fn unused_volumes(&self) -> impl Iterator<Item = &String> {
+        self.apps.iter().flat_map(|app| &app.unused_volumes)
+    }
+
+    pub fn fits(&self) -> bool {
+        self.apps.iter().filter_map(|app| app.fit.as_ref()).all(|fit| fit.fits)
+    }
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+pub struct AppPlan {
+    pub id: String,
+    pub action: Action,
+    pub instances: usize,
+    /// Null if the app is removed.
+    pub version: Option<String>,
+    pub differences: Vec<Difference>,
+    /// Only in a dry run.
+    pub fit: Option<Fit>,
+    /// Those of the warnings that name a volume which this change leaves without an app.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unused_volumes: Vec<String>,
+}
+
+names! {
+    Action {
+        Create = "create",
+        Update = "update",
+        Scale = "scale",
+        Remove = "remove",
+        None = "none",
+    }
+}
+
+/// Stands for a value that may be a secret.
+pub const HIDDEN: &str = "(hidden)";
+
+/// A changed field. A missing value is null, and one that may be a secret is `(hidden)`.
+#[derive(Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub struct Difference {
+    /// For example `healthChecks[0].path`.
+    pub field: String,
+    pub before: Option<Value>,
+    pub after: Option<Value>,
+}
+
+/// Whether the instances that an app lacks can be launched.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub struct Fit {
+    pub fits: bool,
+    pub needed: usize,
+    pub placed: usize,
+    /// Why the others cannot be placed.
+    pub reason: Option<String>,
+}
+
+/// Marathon's answer to a change.
+#[derive(Debug, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+pub struct Started {
+    pub version: String,
+    pub deployment_id: String,
+}

@@ -1,0 +1,249 @@
+//! The labels of apps and pods for what goes beyond Marathon.
+//!
+//! All have the same rules: blanks around a value do not count, and an empty value is none, as in
+//! packages that fill in templates. To add a label, add it to the table, and read it with [`Label::get`].
+
+use std::collections::BTreeMap;
+use std::fmt::{self, Display};
+use std::ops::RangeInclusive;
+
+pub type Labels = BTreeMap<String, String>;
+
+const PREFIX: &str = "MESOFORM_";
+/// Ten years.
+const MAX_SECONDS: u64 = 315_360_000;
+const DAY: u64 = 86_400;
+const MAX_INSTANCES: u32 = 1_000_000;
+
+#[derive(Debug)]
+pub struct Label<K: ?Sized> {
+    pub name: &'static str,
+    /// A value, or a description for users.
+    pub default: &'static str,
+    pub meaning: &'static str,
+    pub on_change: OnChange,
+    pub kind: K,
+}
+
+/// What a change of a label does to the instances of its app.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum OnChange {
+    Replace,
+    Keep,
+}
+
+/// The values of a label.
+pub trait Kind {
+    /// Completes "must be".
+    fn expected(&self) -> String;
+}
+
+pub trait Parse: Kind {
+    type Value;
+
+    fn parse(&self, text: &str) -> Option<Self::Value>;
+}
+
+macro_rules! labels {
+    ($(
+        $(#[doc = $doc:literal])*
+        $name:ident: $kind:ty = $values:expr, $default:literal, $on_change:ident;
+    )*) => {
+        $(
+            $(#[doc = $doc])*
+            pub const $name: Label<$kind> = Label {
+                name: concat!("MESOFORM_", stringify!($name)),
+                default: $default,
+                meaning: concat!($($doc),*),
+                on_change: OnChange::$on_change,
+                kind: $values,
+            };
+        )*
+
+        pub const ALL: &[&Label<dyn Kind>] = &[$(&$name),*];
+    };
+}
+
+labels! {
+    /// The time after which an unfinished deployment is rolled back.
+    DEADLINE_SECONDS: Integer<u64> = whole_number(1..=MAX_SECONDS), "no deadline", Replace;
+    /// How long an instance must run before it replaces another one.
+    MIN_RUN_SECONDS: Integer<u64> = whole_number(0..=MAX_SECONDS), "5; 0 with health or readiness checks", Replace;
+    /// Runs one instance on each agent that matches the constraints.
+    EVERY_AGENT: Flag = Flag, "false", Replace;
+    /// Numbers the instances from 0; a replacement has the number of its predecessor.
+    STABLE_INDEX: Flag = Flag, "false", Replace;
+    /// How long the persistent volumes are kept after the app was removed.
+    VOLUME_RETENTION_SECONDS: Integer<u64> = whole_number(0..=MAX_SECONDS), "until they are wiped", Replace;
+    /// The shortest time between an instance leaving DNS and the balancers, and its kill.
+    DRAIN_DELAY_SECONDS: Integer<u64> = integer(0..=DAY), "0", Replace;
+    /// The longest wait for the open requests of an instance before its kill.
+    // The default of AWS's load balancers is 300 s, and Kubernetes' grace period is 30 s.
+    DRAIN_TIMEOUT_SECONDS: Integer<u64> = integer(0..=DAY), "30", Replace;
+    /// Whether the load balancers have routes to the app. An invalid value also hides it.
+    EXPOSE: Flag = Flag, "true", Replace;
+    /// The largest body of a request at the balancers, in MiB.
+    MAX_BODY_MB: Positive = Positive, "100", Replace;
+    /// How long the balancers wait for a response, or for the next data of a connection.
+    TIMEOUT_SECONDS: Positive = Positive, "60; an hour for connections", Replace;
+    /// The demand that the number of instances follows.
+    SCALE_METRIC: Text = Text("cpu, requests, concurrency, polled, pushed or free"), "no autoscaling", Keep;
+    /// The demand that one instance should handle.
+    SCALE_TARGET: Text = Text("a number from 0.001 to 1e15"), "required, except with `free`", Keep;
+    /// The smallest number of instances.
+    SCALE_MIN: Integer<u32> = integer(0..=MAX_INSTANCES), "1; 0 with `free` or without a metric", Keep;
+    /// The largest number of instances.
+    SCALE_MAX: Integer<u32> = integer(1..=MAX_INSTANCES), "required; 1000 with `free`", Keep;
+    /// How long the demand must be lower before instances stop.
+    SCALE_DOWN_DELAY_SECONDS: Integer<u64> = integer(0..=DAY), "60", Keep;
+    /// How long a request waits for the first instance, if the minimum is 0.
+    SCALE_HOLD_SECONDS: Integer<u64> = integer(1..=600), "30", Keep;
+    /// The path at which the app serves the polled number.
+    SCALE_PATH: Text = Text("a path that begins with /"), "required with `polled`", Keep;
+    /// The app that is polled; a relative id starts at the group.
+    SCALE_APP: Text = Text("the id of an app"), "the app itself", Keep;
+    /// The index of the port that is polled.
+    SCALE_PORT_INDEX: Integer<usize> = integer(0..=999), "0", Keep;
+    /// Where the polled number is in the body.
+    SCALE_FIELD: Text = Text("a field in JSON, or a metric in Prometheus' format"), "the whole body", Keep;
+    /// Larger is more important.
+    PRIORITY: Integer<i32> = integer(-1_000_000..=1_000_000), "0; -1 with `free`", Keep;
+    /// Whether apps with a higher priority may take the instances above the minimum.
+    PREEMPTIBLE: Flag = Flag, "false; true with `free`", Keep;
+}
+
+impl<K: ?Sized> Label<K> {
+    /// The value as it is written.
+    pub fn text<'a>(&self, labels: &'a Labels) -> Option<&'a str> {
+        labels.get(self.name).map(|value| value.trim()).filter(|value| !value.is_empty())
+    }
+
+    pub fn is_set(&self, labels: &Labels) -> bool {
+        self.text(labels).is_some()
+    }
+}
+
+impl<K: Parse> Label<K> {
+    /// `None` if the label is missing or invalid.
+    pub fn get(&self, labels: &Labels) -> Option<K::Value> {
+        self.kind.parse(self.text(labels)?)
+    }
+
+    /// For a label whose default is a value.
+    pub fn get_or_default(&self, labels: &Labels) -> K::Value
+    where
+        K::Value: Default,
+    {
+        self.get(labels).or_else(|| self.kind.parse(self.default)).unwrap_or_default()
+    }
+
+    pub fn is_invalid(&self, labels: &Labels) -> bool {
+        self.is_set(labels) && self.get(labels).is_none()
+    }
+}
+
+impl<K: ?Sized> Display for Label<K> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.name)
+    }
+}
+
+pub fn find(name: &str) -> Option<&'static Label<dyn Kind>> {
+    ALL.iter().copied().find(|label| label.name == name)
+}
+
+/// The label that `name` may mean, if it looks like one of ours, but is none.
+pub fn meant_by(name: &str) -> Option<&'static str> {
+    let upper = name.to_ascii_uppercase().replace(['.', '-'], "_");
+    let known = || ALL.iter().map(|label| label.name);
+    let is_similar = |known: &str| {
+        upper.len().abs_diff(known.len()) <= 2 && strsim::osa_distance(&upper, known) <= 2
+    };
+    if find(name).is_some() || !(upper.starts_with(PREFIX) || known().any(is_similar)) {
+        return None;
+    }
+    // Pairs of letters in common also find a missing word.
+    let similarity = |known: &str| {
+        strsim::sorensen_dice(upper.trim_start_matches(PREFIX), known.trim_start_matches(PREFIX))
+    };
+    known().max_by(|a, b| similarity(a).total_cmp(&similarity(b)))
+}
+
+/// True or false, in the spellings of marathon-lb.
+#[derive(Debug)]
+pub struct Flag;
+
+impl Kind for Flag {
+    fn expected(&self) -> String {
+        "true or false".to_owned()
+    }
+}
+
+impl Parse for Flag {
+    type Value = bool;
+
+    fn parse(&self, text: &str) -> Option<bool> {
+        match text.to_ascii_lowercase().as_str() {
+            "true" | "t" | "yes" | "y" | "on" | "1" => Some(true),
+            "false" | "f" | "no" | "n" | "off" | "0" => Some(false),
+            _ => None,
+        }
+    }
+}
+
+#[derive(Debug)]
+pub struct Integer<T> {
+    range: RangeInclusive<T>,
+    /// Begins the description of the values.
+    noun: &'static str,
+}
+
+const fn integer<T>(range: RangeInclusive<T>) -> Integer<T> {
+    Integer { range, noun: "an integer" }
+}
+
+const fn whole_number<T>(range: RangeInclusive<T>) -> Integer<T> {
+    Integer { range, noun: "a whole number" }
+}
+
+impl<T: Display> Kind for Integer<T> {
+    fn expected(&self) -> String {
+        format!("{} from {} to {}", self.noun, self.range.start(), self.range.end())
+    }
+}
+
+impl<T: Display + PartialOrd + TryFrom<i64>> Parse for Integer<T> {
+    type Value = T;
+
+    fn parse(&self, text: &str) -> Option<T> {
+        let number = T::try_from(text.parse::<i64>().ok()?).ok()?;
+        self.range.contains(&number).then_some(number)
+    }
+}
+
+#[derive(Debug)]
+pub struct Positive;
+
+impl Kind for Positive {
+    fn expected(&self) -> String {
+        "a positive whole number".to_owned()
+    }
+}
+
+impl Parse for Positive {
+    type Value = u64;
+
+    fn parse(&self, text: &str) -> Option<u64> {
+        integer(1..=u32::MAX.into()).parse(text)
+    }
+}
+
+/// A value whose rules depend on the rest of the app, with its description. The scheduler checks it.
+#[derive(Debug)]
+pub struct Text(&'static str);
+
+impl Kind for Text {
+    fn expected(&self) -> String {
+        self.0.to_owned()
+    }
+}

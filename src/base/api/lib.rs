@@ -1,0 +1,36 @@
+//! mesoform's own API below `/mesoform/`, and its labels of apps. No IO.
+//!
+//! Servers and the command line share these definitions. The tests of this crate write
+//! `docs/reference/openapi.json`, `docs/reference/labels.md` and the types of the web UI from them,
+//! so doc comments here are for users. Clients also read the answers of older releases: give a new
+//! field a default.
+//!
+//! The APIs of Marathon, Mesos and Chronos, and the protocols between services, are defined elsewhere.
+
+#[macro_use]
+mod names;
+
+pub mod agents;
+pub mod apps;
+mod call;
+pub mod cluster;
+pub mod deploy;
+pub mod drain;
+pub mod frameworks;
+pub mod jobs;
+pub mod labels;
+mod lists;
+pub mod logs;
+pub mod routes;
+pub mod scaling;
+pub mod status;
+pub mod tasks;
+#[cfg(test)]
+mod tests;
+mod timestamp;
+pub mod tokens;
+pub mod volumes;
+
+pub use call::{Call, Route};
+pub use lists::{Amounts, MAX_LIMIT, Page};
+pub use timestamp::Timestamp;

@@ -1,0 +1,299 @@
+//! The routes below `/mesoform/`, with the access that they need and their types.
+//!
+//! To add a route, add it to the table, and handle its [`RouteId`] in the scheduler, or its `PATH` in
+//! the router of another service. Masters relay all paths that they do not serve to a scheduler.
+
+use crate::{Page, Route, agents, apps, cluster, deploy, drain, frameworks, jobs, logs};
+use crate::{scaling, status, tasks, tokens, volumes};
+use http::Method;
+use serde_json::Value;
+
+/// Who may call a route, besides the operator with password or certificate.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Permission {
+    /// Tokens with full or read-only access.
+    Read,
+    /// The same, but read-only tokens do not see values that may be secrets.
+    ReadFiltered,
+    /// Tokens with full access, and those for the demand of this app.
+    Demand,
+    /// Tokens with full access.
+    Full,
+    /// No token.
+    Operator,
+}
+
+/// The body of a successful response.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Content {
+    Json,
+    /// Server-sent events, whose data is JSON.
+    Events,
+    Bytes,
+    Empty,
+}
+
+#[derive(Debug)]
+pub struct RouteInfo {
+    pub id: RouteId,
+    pub method: Method,
+    pub path: &'static str,
+    pub permission: Permission,
+    pub status: u16,
+    pub content: Content,
+    pub description: &'static str,
+    pub query: &'static [Parameters],
+}
+
+/// Names and meanings of parameters in a query.
+pub type Parameters = &'static [(&'static str, &'static str)];
+
+macro_rules! routes {
+    ($(
+        $(#[doc = $doc:literal])*
+        $name:ident: $method:ident $path:literal $([$($query:expr),*])?, $permission:ident,
+            $request:ty => $status:literal $content:ident $response:ty;
+    )*) => {
+        #[derive(Debug, Clone, Copy, PartialEq, Eq)]
+        pub enum RouteId { $($name),* }
+
+        /// In the order of [`RouteId`].
+        pub static ALL: &[RouteInfo] = &[$(RouteInfo {
+            id: RouteId::$name,
+            method: Method::$method,
+            path: $path,
+            permission: Permission::$permission,
+            status: $status,
+            content: Content::$content,
+            description: concat!($($doc),*),
+            query: &[$($($query),*)?],
+        }),*];
+
+        $(
+            $(#[doc = $doc])*
+            #[derive(Debug, Clone, Copy)]
+            pub struct $name;
+
+            impl Route for $name {
+                const ID: RouteId = RouteId::$name;
+                const PATH: &str = $path;
+                type Request = $request;
+                type Response = $response;
+            }
+        )*
+
+        #[cfg(test)]
+        pub(crate) fn describe_all(api: &mut crate::tests::OpenApi) {
+            $(api.add::<$name>();)*
+        }
+    };
+}
+
+const PAGE: Parameters = &[
+    ("offset", "the number of items to skip"),
+    ("limit", "the number of items: 100 by default, at most 1,000"),
+    ("q", "words that an item must all contain, in any case"),
+    ("sort", "the name of an order; `-` before it reverses the order"),
+];
+const TASK_FILTER: Parameters = &[
+    ("state", "`active`, `ended`, or one such as `TASK_FAILED`"),
+    ("app", "the id of an app"),
+    ("agent", "the id or the host name of an agent"),
+    ("framework", "the id of a framework"),
+    ("id", "the id of a task"),
+];
+const AGENT_FILTER: Parameters = &[
+    ("state", "`active`, `disconnected`, `recovering` or `unreachable`"),
+    ("without_drained", "`true`: do not ask the scheduler which agents are drained"),
+];
+const APP_FILTER: Parameters =
+    &[("id", "an app or a group; can be repeated"), ("instances", "`true` adds the instances")];
+const APP: Parameters = &[("app", "the id of an app")];
+const HOST: Parameters = &[("host", "the host name of an agent")];
+const FRAMEWORK: Parameters = &[("framework", "the id of the task's framework")];
+const FORCE: Parameters = &[("force", "`true` overrides a running deployment")];
+const WIPE: Parameters = &[("wipe", "`true` also deletes the persistent volumes")];
+const DRY_RUN: Parameters = &[("dryRun", "`true`: only say what would change")];
+const JOB: Parameters = &[("name", "the name of the job; required")];
+const RUN: Parameters = &[("run", "the number of one run")];
+const FILE: Parameters = &[("path", "begins with the `sandbox` of a task")];
+const RANGE: Parameters = &[("offset", "the first byte"), ("length", "the number of bytes")];
+const TARGET: Parameters = &[
+    ("app", "the id of an app"),
+    ("task", "the id of a task, instead of `app`"),
+    ("container", "the name of a container of a pod"),
+];
+const LOGS: Parameters = &[
+    ("follow", "`true`: wait for new lines and new instances"),
+    ("tail", "begin with this number of last lines"),
+    ("stream", "`stdout` or `stderr`"),
+    ("ended", "the number of ended instances to include"),
+];
+const COMMAND: Parameters = &[
+    ("command", "the program; repeat it for each argument"),
+    ("term", "the value of `TERM`; gives the command a terminal"),
+    ("rows", "the height of the terminal"),
+    ("columns", "the width of the terminal"),
+];
+const PORT: Parameters = &[("port", "the port in the task; required")];
+
+// The first route that matches a request counts. A `Value` is JSON of Marathon, Mesos or Chronos.
+routes! {
+    /// The state of apps and pods.
+    Overview: GET "/mesoform/overview" [APP_FILTER], ReadFiltered, () => 200 Json apps::AppList;
+    /// The instances of apps, as the tasks of `/v2/tasks`.
+    ListInstances: GET "/mesoform/instances" [APP, PAGE], ReadFiltered, () => 200 Json Page<Value>;
+    /// The URLs and DNS names of all apps.
+    ListAddresses: GET "/mesoform/addresses", Read, () => 200 Json apps::AddressList;
+    /// The URLs and DNS names of an app.
+    ShowAddresses: GET "/mesoform/addresses/{*app}", Read, () => 200 Json apps::Addresses;
+    /// Deploys a complete app, pod or group, or an array of them.
+    Deploy: POST "/mesoform/deploy" [FORCE, DRY_RUN], Full, Value => 200 Json deploy::DeployPlan;
+    /// The latest deployments that have missed their deadline.
+    ListRollbacks: GET "/mesoform/rollbacks", ReadFiltered, () => 200 Json apps::RollbackList;
+
+    /// As `/v2/apps`, with pods. The same holds for all paths below it.
+    ListApps: GET "/mesoform/apps", ReadFiltered, () => 200 Json Value;
+    /// The versions of an app or a pod, with their changes and outcomes.
+    ListVersions: GET "/mesoform/apps/{*app}/versions", ReadFiltered, () => 200 Json apps::VersionList;
+    /// The definition of one version.
+    ShowVersion: GET "/mesoform/apps/{*app}/versions/{version}", ReadFiltered, () => 200 Json Value;
+    /// Replaces all instances.
+    RestartApp: POST "/mesoform/apps/{*app}/restart" [FORCE], Full, () => 200 Json deploy::Started;
+    /// Kills a task.
+    KillTask: DELETE "/mesoform/apps/{*app}/tasks/{task}" [WIPE, FORCE], Full, () => 200 Json Value;
+    /// An app or a pod, in the format of an app.
+    ShowApp: GET "/mesoform/apps/{*app}", ReadFiltered, () => 200 Json Value;
+    /// Changes fields of an app, or `instances` and `version` of a pod.
+    ChangeApp: PATCH "/mesoform/apps/{*app}" [FORCE], Full, Value => 200 Json deploy::Started;
+    /// Removes an app or a pod.
+    RemoveApp: DELETE "/mesoform/apps/{*app}", Full, () => 200 Json deploy::Started;
+
+    /// The state and the history of an app's autoscaling.
+    ShowScaling: GET "/mesoform/scaling/{*app}", Read, () => 200 Json scaling::ScalingDetails;
+    /// Pauses or resumes autoscaling.
+    PauseScaling: PATCH "/mesoform/scaling/{*app}", Full, scaling::Pause => 200 Json scaling::ScalingDetails;
+    /// Sets the demand of an app with the metric `pushed`.
+    PutDemand: PUT "/mesoform/demand/{*app}", Demand, scaling::Demand => 200 Json scaling::DemandResult;
+    /// The same as `PUT`.
+    PostDemand: POST "/mesoform/demand/{*app}", Demand, scaling::Demand => 200 Json scaling::DemandResult;
+
+    /// The persistent volumes of all apps, and those that no app uses.
+    ListVolumes: GET "/mesoform/volumes" [APP, HOST], Read, () => 200 Json volumes::VolumeList;
+    /// Deletes the volumes of an instance without a task.
+    DeleteVolumes: DELETE "/mesoform/volumes/{instance}" [FORCE], Full, () => 202 Json volumes::VolumeList;
+    /// The reserved resources of all frameworks, and the space that their volumes use.
+    ListReservations: GET "/mesoform/reservations", Read, () => 200 Json volumes::Reservations;
+
+    /// The jobs, each with its latest runs.
+    ListJobs: GET "/mesoform/jobs" [PAGE], ReadFiltered, () => 200 Json Page<jobs::JobRow>;
+    /// Creates or updates an array of jobs together.
+    DeployJobs: POST "/mesoform/jobs" [DRY_RUN], Full, Value => 200 Json jobs::JobPlanList;
+    /// A job with its definition and its runs.
+    ShowJob: GET "/mesoform/job" [JOB], ReadFiltered, () => 200 Json jobs::JobDetails;
+    /// Removes a job. `name` can be repeated.
+    RemoveJobs: DELETE "/mesoform/job" [JOB], Full, () => 204 Empty ();
+    /// Starts a run.
+    StartRun: POST "/mesoform/job/runs" [JOB], Full, jobs::RunRequest => 200 Json jobs::RunNumbers;
+    /// Kills the runs that have not ended.
+    KillRuns: DELETE "/mesoform/job/runs" [JOB, RUN], Full, () => 200 Json jobs::RunNumbers;
+
+    /// The output of an app's instances, or of one task.
+    ReadLogs: GET "/mesoform/logs" [TARGET, LOGS], Full, () => 200 Events logs::LogEvent;
+    /// Continues an interrupted stream of output.
+    ResumeLogs: POST "/mesoform/logs" [TARGET, LOGS], Full, logs::Resume => 200 Events logs::LogEvent;
+    /// Runs a command in a task. The request needs the header `Upgrade: mesoform-exec`.
+    Exec: POST "/mesoform/exec" [TARGET, COMMAND], Full, () => 101 Empty ();
+    /// Connects to a port of a task. The request needs the header `Upgrade: mesoform-tcp`.
+    Connect: POST "/mesoform/connect" [TARGET, PORT], Full, () => 101 Empty ();
+
+    /// The hosts that are drained.
+    ListDrains: GET "/mesoform/drained", ReadFiltered, () => 200 Json drain::DrainList;
+    /// A drained host, with its remaining instances.
+    ShowDrain: GET "/mesoform/drained/{host}" [DRY_RUN], Full, () => 200 Json drain::DrainOrPreview;
+    /// Moves the instances of a host to other hosts.
+    Drain: PUT "/mesoform/drained/{host}", Full, () => 200 Json drain::Drain;
+    /// Lets instances start on a host again.
+    Undrain: DELETE "/mesoform/drained/{host}", Full, () => 204 Empty ();
+
+    /// The agents with their resources and obstacles.
+    ListAgents: GET "/mesoform/agents" [AGENT_FILTER, PAGE], ReadFiltered, () => 200 Json agents::AgentList;
+    /// An agent, by its id or its host name.
+    ShowAgent: GET "/mesoform/agents/{id}", ReadFiltered, () => 200 Json agents::AgentRow;
+    /// Lists a folder of a sandbox, as the agent's route of Mesos.
+    BrowseFiles: GET "/mesoform/agents/{id}/files/browse" [FILE], Full, () => 200 Json Value;
+    /// Reads a part of a file, as the agent's route of Mesos.
+    ReadFile: GET "/mesoform/agents/{id}/files/read" [FILE, RANGE], Full, () => 200 Json Value;
+    /// Downloads a file, as the agent's route of Mesos.
+    DownloadFile: GET "/mesoform/agents/{id}/files/download" [FILE], Full, () => 200 Bytes ();
+    /// The usage of an agent's tasks, as its route of Mesos.
+    ShowStatistics: GET "/mesoform/agents/{id}/monitor/statistics", Read, () => 200 Json Value;
+    /// The tasks of all frameworks.
+    ListTasks: GET "/mesoform/tasks" [TASK_FILTER, PAGE], ReadFiltered, () => 200 Json tasks::TaskList;
+    /// A task with its labels, ports and statuses.
+    ShowTask: GET "/mesoform/tasks/{id}" [FRAMEWORK], ReadFiltered, () => 200 Json tasks::TaskDetails;
+    /// CPU time, memory and limits of running tasks.
+    ListUsage: GET "/mesoform/usage" [TASK_FILTER, PAGE], Read, () => 200 Json cluster::UsageList;
+    /// All frameworks.
+    ListFrameworks: GET "/mesoform/frameworks", ReadFiltered, () => 200 Json frameworks::FrameworkList;
+
+    /// The voters, masters and schedulers. It needs no leader.
+    ShowHealth: GET "/mesoform/health", Read, () => 200 Json cluster::Health;
+    /// The state of the master, scheduler or agent that answers.
+    ShowStatus: GET "/mesoform/status", ReadFiltered, () => 200 Json status::ServiceStatus;
+    /// Tells a client when to read again.
+    WatchChanges: GET "/mesoform/changes", Read, () => 200 Events cluster::Change;
+
+    /// The client, and what it may do.
+    ShowSession: GET "/mesoform/session", Read, () => 200 Json tokens::Session;
+    /// All tokens.
+    ListTokens: GET "/mesoform/tokens", Operator, () => 200 Json tokens::TokenList;
+    /// Creates a token.
+    CreateToken: POST "/mesoform/tokens", Operator, tokens::NewToken => 201 Json tokens::CreatedToken;
+    /// Revokes a token.
+    RevokeToken: DELETE "/mesoform/tokens/{name}", Operator, () => 200 Json tokens::TokenInfo;
+}
+
+impl RouteId {
+    pub fn info(self) -> &'static RouteInfo {
+        &ALL[self as usize]
+    }
+}
+
+/// The route of a request, and the segments that stand for the first name in its path. `segments`
+/// are decoded, and none is empty. `HEAD` counts as `GET`.
+pub fn find<'a, 's>(
+    method: &Method,
+    segments: &'a [&'s str],
+) -> Option<(&'static RouteInfo, &'a [&'s str])> {
+    let method = if method == Method::HEAD { &Method::GET } else { method };
+    let mut routes = ALL.iter().filter(|route| route.method == method);
+    routes.find_map(|route| Some((route, first_argument(route.path, segments)?)))
+}
+
+/// The value of the header `Allow` for a path; `None` if no route has this path.
+pub fn allowed_methods(segments: &[&str]) -> Option<String> {
+    let methods =
+        [Method::GET, Method::HEAD, Method::PUT, Method::POST, Method::PATCH, Method::DELETE];
+    let allowed = methods.iter().filter(|method| find(method, segments).is_some());
+    let allowed: Vec<&str> = allowed.map(Method::as_str).collect();
+    (!allowed.is_empty()).then(|| allowed.join(", ") + ", OPTIONS")
+}
+
+/// `None` if `segments` do not match `path`.
+fn first_argument<'a, 's>(path: &str, segments: &'a [&'s str]) -> Option<&'a [&'s str]> {
+    let patterns = || path.split('/').skip(1);
+    let spare = segments.len().checked_sub(patterns().count())?;
+    let (mut rest, mut argument) = (segments, None);
+    for pattern in patterns() {
+        let length = if pattern.starts_with("{*") { 1 + spare } else { 1 };
+        let (taken, after) = rest.split_at_checked(length)?;
+        if pattern.starts_with('{') {
+            argument.get_or_insert(taken);
+        } else if taken != [pattern] {
+            return None;
+        }
+        rest = after;
+    }
+    rest.is_empty().then_some(argument.unwrap_or_default())
+}

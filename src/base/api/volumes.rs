@@ -1,0 +1,56 @@
+//! Persistent volumes.
+
+use crate::Timestamp;
+use serde::{Deserialize, Serialize};
+
+#[derive(Debug, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub struct VolumeList {
+    pub volumes: Vec<Volume>,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+pub struct Volume {
+    pub id: String,
+    pub app: String,
+    pub instance: String,
+    pub container_path: String,
+    #[serde(rename = "sizeMiB")]
+    pub size_mib: u64,
+    pub host: String,
+    pub agent_id: String,
+    /// Null while its instance is stopped.
+    pub task: Option<String>,
+    pub state: VolumeState,
+    pub delete_at: Option<Timestamp>,
+    /// How long after a removal of its app it would be deleted.
+    pub retention_seconds: Option<u64>,
+    #[serde(default)]
+    pub app_exists: bool,
+}
+
+names! {
+    /// A volume is `unknown` if its agent has it, but the scheduler has no record of it.
+    VolumeState {
+        Creating = "creating",
+        InUse = "in-use",
+        Stopped = "stopped",
+        /// Its app no longer mounts it.
+        Unused = "unused",
+        /// It has lost its app.
+        Retained = "retained",
+        Missing = "missing",
+        Deleting = "deleting",
+    }
+}
+
+/// Has `agents` with their `reserved` resources in Mesos' format, and the `usage` of their volumes.
+#[derive(Debug, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(transparent)]
+pub struct Reservations(
+    #[cfg_attr(test, schemars(with = "serde_json::Map<String, serde_json::Value>"))]
+    pub  mesoform_mesos::ReservationList,
+);

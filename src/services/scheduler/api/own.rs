@@ -1,0 +1,48 @@
+//! Finds the function that handles one of mesoform's own routes.
+
+use super::reply::{self, ErrorResponse, HandlerResult};
+use super::request::ApiRequest;
+use super::role::LeaderHandle;
+use super::server::ApiServer;
+use super::{addresses, deploy, drained, instances, jobs, overview, scaling, volumes};
+use http::Method;
+use mesoform_api::routes::{self, RouteId};
+
+pub async fn serve(api: &ApiServer, handle: &LeaderHandle, request: ApiRequest) -> HandlerResult {
+    let path = request.path.clone();
+    let segments: Vec<&str> = path.iter().map(String::as_str).collect();
+    let Some((route, argument)) = routes::find(&request.method, &segments) else {
+        return match routes::allowed_methods(&segments) {
+            Some(allowed) if request.method == Method::OPTIONS => Ok(reply::options(&allowed)),
+            Some(allowed) => Err(ErrorResponse::method_not_allowed(&allowed)),
+            None => Err(ErrorResponse::no_such_route()),
+        };
+    };
+    let (name, discovery) = (argument.first().copied().unwrap_or_default(), &api.feed.settings);
+    match route.id {
+        RouteId::Overview => overview::list(handle, request).await,
+        RouteId::ListRollbacks => Ok(overview::rollbacks(handle)),
+        RouteId::ListInstances => Ok(instances::serve(handle, request).await),
+        RouteId::ListAddresses | RouteId::ShowAddresses => {
+            addresses::serve(handle, discovery, &request, argument).await
+        }
+        RouteId::Deploy => deploy::serve(handle, &api.free_resources, discovery, request).await,
+        RouteId::ShowScaling => scaling::show(handle, argument),
+        RouteId::PauseScaling => scaling::pause(handle, &request, argument).await,
+        RouteId::PutDemand | RouteId::PostDemand => scaling::push(handle, &request, argument).await,
+        RouteId::ListVolumes => volumes::list(&handle.view(), &request),
+        RouteId::DeleteVolumes => volumes::delete(handle, &request, name).await,
+        RouteId::ListDrains => Ok(drained::list(handle)),
+        RouteId::ShowDrain => drained::show(handle, &request, name),
+        RouteId::Drain => drained::drain(handle, &request, name).await,
+        RouteId::Undrain => drained::undrain(handle, &request, name).await,
+        RouteId::ListJobs => Ok(jobs::own::list(handle, &request).await),
+        RouteId::ShowJob => jobs::own::show(handle, &request),
+        RouteId::DeployJobs => jobs::own::deploy(handle, &request).await,
+        RouteId::RemoveJobs => jobs::own::remove(handle, &request).await,
+        RouteId::StartRun => jobs::own::start(handle, &request).await,
+        RouteId::KillRuns => jobs::own::kill(handle, &request).await,
+        // Other routers have had the request before.
+        _ => Err(ErrorResponse::no_such_route()),
+    }
+}

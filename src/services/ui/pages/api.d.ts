@@ -1,0 +1,645 @@
+// The answers of the routes below /mesoform/. A test of mesoform-api writes this file.
+
+declare namespace Api {
+  type Access = "read" | "full" | "kv" | "demand";
+  type Action = "create" | "update" | "scale" | "remove" | "none" | "unknown";
+  type AddressList = {
+    apps: Record<string, Addresses>;
+  };
+  type Addresses = {
+    urls: Array<string>;
+    names: Array<string>;
+    warnings: Array<string>;
+  };
+  type AffectedApp = {
+    app: string;
+    instances: number;
+    effect: DrainEffect;
+    running_on: Array<string>;
+  };
+  type AgentEntry = {
+    id: string;
+    hostname: string;
+    registered: boolean;
+    deactivated: boolean;
+    tasks: number;
+    frameworks: Record<string, number>;
+    resources?: unknown;
+    used?: unknown;
+  };
+  type AgentError = {
+    agent_id: string;
+    message: string;
+  };
+  type AgentList = {
+    total: number;
+    offset: number;
+    items: Array<AgentRow>;
+    totals: AgentTotals;
+  };
+  type AgentRow = {
+    id: string;
+    host: string;
+    address: string | null;
+    state: AgentState;
+    drained: boolean | null;
+    obstacles: Array<Obstacle>;
+    attributes: Record<string, string>;
+    total: Amounts;
+    used: Amounts;
+    free: Amounts;
+    tasks: number;
+    registered_at: number | null;
+    unreachable_since: number | null;
+  };
+  type AgentState = "active" | "unreachable" | "disconnected" | "recovering";
+  type AgentStatus = {
+    hostname: string;
+    agent_id: string | null;
+    registered: boolean;
+    master: string | null;
+    trouble: string | null;
+    fenced: boolean;
+    seen_leadership: number;
+    seen_quorum: string | null;
+    engine: ContainerEngine | null;
+    tasks: Record<string, number>;
+    pending_updates: number;
+  };
+  type AgentTotals = {
+    agents: number;
+    active: number;
+    tasks: number;
+    total: Amounts;
+    used: Amounts;
+    free: Amounts;
+  };
+  type Amounts = {
+    cpus: number;
+    mem: number;
+    disk: number;
+    gpus: number;
+  };
+  type AnyValuePage = {
+    total: number;
+    offset: number;
+    items: Array<unknown>;
+  };
+  type AppList = {
+    apps: Array<AppStatus>;
+  };
+  type AppPlan = {
+    id: string;
+    action: Action;
+    instances: number;
+    version: string | null;
+    differences: Array<Difference>;
+    fit: Fit | null;
+    unusedVolumes?: Array<string>;
+  };
+  type AppProblem = {
+    app: string;
+    kind: ProblemKind;
+    cause: string;
+    deployment: string | null;
+    is_update: boolean;
+    remedy?: string | null;
+  };
+  type AppState = "running" | "deploying" | "waiting" | "failing" | "suspended" | "removing" | "unknown" | "idle";
+  type AppStatus = {
+    id: string;
+    version: string | null;
+    state: AppState;
+    wanted: number;
+    required: number | null;
+    scaling: Scaling | null;
+    running: number;
+    healthy: number | null;
+    unhealthy: number;
+    starting: number;
+    stopping: number;
+    ready: number;
+    cpus: number;
+    mem: number;
+    image: string | null;
+    containers?: Array<string>;
+    deployment: string | null;
+    blockedBy?: Array<string>;
+    waiting: string | null;
+    problem: AppProblem | null;
+    lastFailure: TaskFailure | null;
+    deadline: Timestamp | null;
+    rollback: Rollback | null;
+    instances?: Array<InstanceStatus> | null;
+  };
+  type Attempt = {
+    number: number;
+    taskId: string;
+    agentId: string;
+    host: string;
+    launchedAt: Timestamp;
+    endedAt: Timestamp | null;
+    exitCode: number | null;
+    message: string;
+  };
+  type Blocked = "all" | "containers";
+  type BlockedApp = {
+    app: string;
+    reason: string;
+  };
+  type Change = {
+    topics: Array<Topic>;
+  };
+  type ContainerEngine = {
+    kind: string;
+    version: string;
+    socket: string;
+  };
+  type ContainerStatus = {
+    name: string;
+    state: string;
+    startedAt?: Timestamp | null;
+    finishedAt?: Timestamp | null;
+    healthy?: boolean | null;
+    message?: string;
+  };
+  type CreatedToken = {
+    name: string;
+    access: Access;
+    prefix?: string | null;
+    created: string;
+    expires: string | null;
+    token: string;
+  };
+  type DemandResult = {
+    instances: number | null;
+    paused: boolean;
+  };
+  type DeployPlan = {
+    deploymentId: string | null;
+    apps: Array<AppPlan>;
+    changedGroups: Record<string, Action>;
+    lockedBy: Array<string>;
+    retried?: Array<string>;
+    warnings: Array<string>;
+  };
+  type Difference = {
+    field: string;
+    before: unknown;
+    after: unknown;
+  };
+  type Drain = {
+    host: string;
+    since: Timestamp;
+    instances: Array<string>;
+    waiting: Array<BlockedApp>;
+  };
+  type DrainEffect = "moves" | "stops" | "unknown" | "restarts" | "waits";
+  type DrainList = {
+    hosts: Array<Drain>;
+  };
+  type DrainOrPreview = DrainPreview | Drain;
+  type DrainPreview = {
+    host: string;
+    apps: Array<AffectedApp>;
+  };
+  type DrainedHost = {
+    host: string;
+    since: Timestamp | null;
+    instances: number;
+  };
+  type FencedEntry = {
+    id: string | null;
+    hostname: string;
+    seen_quorum: string | null;
+    seen_leadership: number;
+  };
+  type Fit = {
+    fits: boolean;
+    needed: number;
+    placed: number;
+    reason: string | null;
+  };
+  type FrameworkEntry = {
+    id: string;
+    name: string;
+    connected: boolean;
+    recovered: boolean;
+    tasks: number;
+    keeps_offers: boolean;
+    ignored: Array<string>;
+  };
+  type FrameworkList = {
+    items: Array<FrameworkRow>;
+  };
+  type FrameworkRow = {
+    id: string;
+    name: string;
+    state: FrameworkState;
+    user: string;
+    host: string | null;
+    roles: Array<string>;
+    webui_url: string | null;
+    tasks: number;
+    ended_tasks: number;
+    offers: number;
+    used: Amounts;
+    offered: Amounts;
+    registered_at: number | null;
+  };
+  type FrameworkState = "connected" | "disconnected" | "completed" | "recovered";
+  type Health = {
+    cluster: string;
+    served_by: ServedBy;
+    healthy: boolean;
+    problems: Array<string>;
+    jobs_with_problems?: number | null;
+    job_problems?: Array<JobProblem> | null;
+    external_etcd: boolean;
+    quorum: Array<Member>;
+    masters: Array<Member>;
+    schedulers: Array<Member>;
+  };
+  type InstanceCounts = {
+    wanted: number;
+    running: number;
+    staged: number;
+    total: number;
+    queued: number;
+  };
+  type InstanceState = "staging" | "starting" | "healthy" | "unhealthy" | "stopping" | "unreachable" | "unknown" | "running";
+  type InstanceStatus = {
+    id: string;
+    host: string;
+    ports: Array<number>;
+    state: InstanceState;
+    index?: number | null;
+    outdated: boolean;
+    version: string;
+    seconds: number;
+    unconfirmed?: boolean;
+    containers?: Array<ContainerStatus>;
+  };
+  type InvalidApp = {
+    app: string;
+    cause: string;
+  };
+  type JobDetails = {
+    name: string;
+    state: JobState;
+    schedule: string | null;
+    timeZone: string | null;
+    parents: Array<string>;
+    nextRun: Timestamp | null;
+    runs: Array<Run>;
+    nextRuns: Array<NextRun>;
+    awaitedParents: Array<string>;
+    children: Array<string>;
+    related: Array<RelatedJob>;
+    successCount: number;
+    errorCount: number;
+    errorsSinceLastSuccess: number;
+    lastSuccess: Timestamp | null;
+    lastError: Timestamp | null;
+    lastSkip: Skip | null;
+    job: unknown;
+  };
+  type JobPlan = {
+    name: string;
+    change: Action;
+    runsAtOnce: boolean | null;
+    announcement: string | null;
+    differences: Array<Difference>;
+  };
+  type JobPlanList = {
+    jobs: Array<JobPlan>;
+    warnings: Array<string>;
+  };
+  type JobProblem = {
+    job: string;
+    kind: JobProblemKind;
+    run: number;
+    cause: string;
+    remedy: string;
+  };
+  type JobProblemKind = "failing" | "waiting" | "stuck" | "overdue" | "unknown";
+  type JobRow = {
+    name: string;
+    state: JobState;
+    schedule: string | null;
+    timeZone: string | null;
+    parents: Array<string>;
+    nextRun: Timestamp | null;
+    runs: Array<Run>;
+  };
+  type JobRowPage = {
+    total: number;
+    offset: number;
+    items: Array<JobRow>;
+  };
+  type JobState = "starting" | "running" | "unreachable" | "retrying" | "stopping" | "succeeded" | "failed" | "timed-out" | "lost" | "killed" | "unknown" | "new" | "disabled" | "waiting" | "queued";
+  type Leader = {
+    revision?: number | null;
+    host: string;
+    http: string;
+    agents?: string | null;
+    scheme?: string | null;
+  };
+  type LogEvent = {
+    type: "instance";
+    task: string;
+    name: string;
+    host: string;
+    ended: boolean;
+    position: string;
+  } | {
+    type: "lines";
+    task: string;
+    stream: LogStream;
+    lines: Array<string>;
+    position: string;
+  } | {
+    type: "finished";
+    task: string;
+    position: string;
+  } | {
+    type: "notice";
+    message: string;
+  } | {
+    type: "ping";
+  } | {
+    type: "end";
+    complete: boolean;
+  } | {
+    type: "unknown";
+  };
+  type LogStream = "stdout" | "stderr";
+  type MasterStatus = {
+    leading: boolean;
+    leadership: number | null;
+    quorum: string | null;
+    leader: Leader | null;
+    agents: Array<AgentEntry>;
+    fenced: Array<FencedEntry>;
+    frameworks: Array<FrameworkEntry>;
+  };
+  type Member = {
+    host: string;
+    address: string;
+    leader: boolean;
+    reachable: boolean;
+    version: string | null;
+    problem: string | null;
+  };
+  type NextRun = {
+    time: Timestamp;
+    local: string;
+  };
+  type Obstacle = {
+    blocks: Blocked;
+    reason: string;
+  };
+  type ProblemKind = "crashing" | "unhealthy" | "waiting" | "staging" | "unreachable" | "stalled" | "unknown";
+  type RelatedJob = {
+    name: string;
+    state: JobState;
+    parents: Array<string>;
+  };
+  type Reservations = Record<string, unknown>;
+  type Rollback = {
+    deployment: string;
+    version: string;
+    app: string;
+    timestamp: Timestamp;
+    reason: string;
+  };
+  type RollbackList = {
+    rollbacks: Array<Rollback>;
+  };
+  type Run = {
+    number: number;
+    state: JobState;
+    trigger: Trigger;
+    due: Timestamp;
+    endedAt: Timestamp | null;
+    exitCode: number | null;
+    message: string;
+    attempts?: Array<Attempt>;
+  };
+  type RunNumbers = {
+    runs: Array<number>;
+  };
+  type Sample = {
+    time: Timestamp;
+    demand: number | null;
+    wanted: number;
+    running: number;
+  };
+  type Scaling = {
+    metric: string | null;
+    min: number;
+    max: number | null;
+    target: number | null;
+    unit: string;
+    priority: number;
+    preemptible: boolean;
+    paused: boolean;
+    demand: number | null;
+    problem: string | null;
+    fallsInSeconds: number | null;
+  };
+  type ScalingDecision = {
+    time: Timestamp;
+    from: number;
+    to: number;
+    reason: string;
+  };
+  type ScalingDetails = {
+    id: string;
+    instances: number;
+    metric: string | null;
+    min: number;
+    max: number | null;
+    target: number | null;
+    unit: string;
+    priority: number;
+    preemptible: boolean;
+    paused: boolean;
+    demand: number | null;
+    problem: string | null;
+    fallsInSeconds: number | null;
+    decisions: Array<ScalingDecision>;
+    samples: Array<Sample>;
+  };
+  type SchedulerStatus = {
+    cluster: string;
+    host: string;
+    leading: boolean;
+    leader: Leader | null;
+    framework_id: string | null;
+    connected_master: string | null;
+    refused: string | null;
+    apps: number | null;
+    instances: InstanceCounts | null;
+    deployments: number | null;
+    waiting: Array<WaitingApp>;
+    drained: Array<DrainedHost>;
+    apps_with_problems: number;
+    app_problems: Array<AppProblem>;
+    jobs_with_problems: number;
+    job_problems: Array<JobProblem>;
+    serves_endpoints: boolean;
+    unused_volume_count: number;
+    unused_volumes: Array<UnusedVolume>;
+    invalid_apps?: Array<InvalidApp>;
+  };
+  type ServedBy = {
+    service: string;
+    host: string;
+    version: string;
+  };
+  type ServiceStatus = MasterStatus | SchedulerStatus | AgentStatus;
+  type Session = {
+    name: string;
+    access: Access;
+  };
+  type Skip = {
+    due: Timestamp;
+    reason: string;
+  };
+  type Started = {
+    version: string;
+    deploymentId: string;
+  };
+  type StatusRow = {
+    state: string;
+    timestamp: number | null;
+    healthy: boolean | null;
+    message: string | null;
+    reason: string | null;
+  };
+  type TaskDetails = {
+    id: string;
+    name: string;
+    app: string | null;
+    framework_id: string;
+    framework_name: string;
+    agent_id: string;
+    host: string | null;
+    agent_address: string | null;
+    state: string;
+    healthy: boolean | null;
+    message: string | null;
+    resources: Amounts;
+    image: string | null;
+    started_at: number | null;
+    updated_at: number | null;
+    sandbox: string;
+    labels: Record<string, string>;
+    ports: string | null;
+    statuses: Array<StatusRow>;
+  };
+  type TaskFailure = {
+    appId: string;
+    host: string;
+    message: string;
+    state: string;
+    taskId: string;
+    timestamp: Timestamp;
+    version: string;
+    slaveId: string;
+  };
+  type TaskList = {
+    total: number;
+    offset: number;
+    items: Array<TaskRow>;
+    states: Record<string, number>;
+  };
+  type TaskRow = {
+    id: string;
+    name: string;
+    app: string | null;
+    framework_id: string;
+    framework_name: string;
+    agent_id: string;
+    host: string | null;
+    agent_address: string | null;
+    state: string;
+    healthy: boolean | null;
+    message: string | null;
+    resources: Amounts;
+    image: string | null;
+    started_at: number | null;
+    updated_at: number | null;
+    sandbox: string;
+  };
+  type TaskUsage = {
+    id: string;
+    agent_id: string;
+    host: string | null;
+    timestamp: number | null;
+    cpu_seconds: number | null;
+    cpus_limit: number | null;
+    mem_bytes: number | null;
+    mem_limit_bytes: number | null;
+  };
+  type Timestamp = string;
+  type TokenInfo = {
+    name: string;
+    access: Access;
+    prefix?: string | null;
+    created: string;
+    expires: string | null;
+  };
+  type TokenList = {
+    tokens: Array<TokenInfo>;
+  };
+  type Topic = "deployments" | "agents" | "tasks" | "frameworks" | "apps" | "jobs" | "health";
+  type Trigger = "schedule" | "parents" | "manual" | "unknown";
+  type UnusedVolume = {
+    app: string;
+    path: string;
+    host: string;
+    delete_at: Timestamp | null;
+  };
+  type UsageList = {
+    total: number;
+    offset: number;
+    items: Array<TaskUsage>;
+    errors: Array<AgentError>;
+  };
+  type Version = {
+    version: string;
+    outcome: VersionOutcome;
+    changed: Array<string> | null;
+  };
+  type VersionList = {
+    versions: Array<string>;
+    history: Array<Version>;
+  };
+  type VersionOutcome = "neverReady" | "unknown" | "ready" | "untested";
+  type Volume = {
+    id: string;
+    app: string;
+    instance: string;
+    containerPath: string;
+    sizeMiB: number;
+    host: string;
+    agentId: string;
+    task: string | null;
+    state: VolumeState;
+    deleteAt: Timestamp | null;
+    retentionSeconds: number | null;
+    appExists: boolean;
+  };
+  type VolumeList = {
+    volumes: Array<Volume>;
+  };
+  type VolumeState = "creating" | "in-use" | "stopped" | "missing" | "deleting" | "unknown" | "unused" | "retained";
+  type WaitingApp = {
+    app: string;
+    instances: number;
+    reason: string;
+    since: Timestamp;
+  };
+}
