@@ -142,7 +142,7 @@ fn update_command(arguments: &Arguments) -> Command {
 }
 
 /// Updates the package lists if the task requires it and they are older than `cache_valid_time`. Returns whether they
-/// were updated.
+/// have changed, which Ansible also decides by [`cache_time`].
 pub fn update_cache(arguments: &Arguments, system: &System) -> Result<bool> {
     let max_age = arguments.integer("cache_valid_time").unwrap_or(0);
     // As in Ansible, `cache_valid_time` implies `update_cache`.
@@ -151,7 +151,8 @@ pub fn update_cache(arguments: &Arguments, system: &System) -> Result<bool> {
     }
     let now =
         SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default().as_secs();
-    let age = i64::try_from(now).unwrap_or(i64::MAX) - cache_time().unwrap_or_default();
+    let previous = cache_time();
+    let age = i64::try_from(now).unwrap_or(i64::MAX) - previous.unwrap_or_default();
     // Without package lists, the folder has only `lock` and `partial`.
     let is_empty = system.names(Path::new(LISTS)).map_or(0, |names| names.len()) < 3;
     if age < max_age && !is_empty {
@@ -162,7 +163,7 @@ pub fn update_cache(arguments: &Arguments, system: &System) -> Result<bool> {
     system
         .change_packages(&command, arguments.integer("lock_timeout"))
         .map_err(|error| ModuleError::new(format!("Failed to update apt cache: {error}")))?;
-    Ok(true)
+    Ok(system.check || cache_time() != previous)
 }
 
 #[cfg(test)]
