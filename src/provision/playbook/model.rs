@@ -1,7 +1,7 @@
 use crate::python::PluginKind;
 use crate::{Dialect, SourceLocation};
 use serde::{Deserialize, Serialize};
-use serde_json::{Map, Value};
+use serde_json::{Map, Value, json};
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -137,6 +137,23 @@ impl Role {
         crate::paths::collection_of(&self.path, "roles").filter(|_| !self.name.contains('/'))
     }
 
+    /// `role_name` and the other variables about this role and its parents.
+    pub fn magic_vars<'a>(&self, parents: impl Iterator<Item = &'a Self>) -> Map<String, Value> {
+        let (names, paths): (Vec<_>, Vec<_>) =
+            parents.map(|role| (role.full_name(), role.path.display().to_string())).unzip();
+        let mut magic = json!({
+            "role_name": self.short_name(),
+            "role_path": self.path.display().to_string(),
+            "ansible_role_name": self.full_name(),
+            "ansible_collection_name": self.collection(),
+        });
+        if !names.is_empty() {
+            magic["ansible_parent_role_names"] = json!(names);
+            magic["ansible_parent_role_paths"] = json!(paths);
+        }
+        magic.as_object_mut().map(std::mem::take).unwrap_or_default()
+    }
+
     /// The name with its collection.
     pub fn full_name(&self) -> String {
         let with_collection = |collection| format!("{collection}.{}", self.short_name());
@@ -251,6 +268,9 @@ pub struct Context {
     /// The handlers to notify for tasks that have no `notify` of their own.
     pub notify: Vec<Value>,
     pub role: Option<usize>,
+    /// The variables about the role of the nearest `include_tasks` or `include_role`, for templates in tags.
+    #[serde(skip)]
+    pub including_role_vars: Vars,
     /// An enclosing block has a `rescue`.
     pub is_rescued: bool,
 }

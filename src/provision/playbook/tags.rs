@@ -16,6 +16,11 @@ pub struct Tags {
 }
 
 impl Tags {
+    /// Whether every task runs that is not tagged `never`.
+    pub(crate) fn selects_all(&self) -> bool {
+        self.skip.is_empty() && (self.only.is_empty() || self.only.iter().any(|tag| tag == "all"))
+    }
+
     /// Whether a task with these tags runs.
     pub fn selects(&self, tags: &[String]) -> bool {
         let untagged = ["untagged".to_owned()];

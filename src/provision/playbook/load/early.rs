@@ -82,16 +82,22 @@ impl Builder<'_, '_> {
     /// Renders the tags of a block, role or task with the variables that it has before the run.
     pub(super) fn render_tags_of(&self, context: &mut Context) {
         if context.tags.iter().any(|tag| is_template(tag)) {
-            context.tags = self.loader.render_tags(context.tags.clone(), &self.early_vars(context));
+            let vars = [&self.early_vars(context)[..], &[&context.including_role_vars]].concat();
+            context.tags = self.loader.render_tags(context.tags.clone(), &vars);
         }
     }
 
-    /// Names the tags of a task that could not be rendered.
+    /// Names the tags of a task that could not be rendered. They are errors if tags select the tasks.
     pub(super) fn check_tags(&mut self, tags: &[String], location: &SourceLocation) {
         for tag in tags.iter().filter(|tag| is_template(tag)) {
-            self.loader.warn_once(format!(
-                "{location}: the tag '{tag}' has no effect, since tags can only use variables of the playbook and of -e"
-            ));
+            let reason = "tags can only use variables of the playbook and of -e";
+            if self.loader.options.tags.selects_all() {
+                let text = format!("{location}: the tag '{tag}' has no effect, since {reason}");
+                self.loader.warn_once(text);
+            } else {
+                let cause = format!("the tag '{tag}' must be known to select tasks, but {reason}");
+                self.loader.report(location, cause);
+            }
         }
     }
 }

@@ -150,7 +150,7 @@ impl Builder<'_, '_> {
         let (program, custom_modules) = (self.program.clone(), self.loader.custom_modules.clone());
         let vars_plugins = self.loader.options.python.own_plugins("vars");
         let first_error = self.loader.errors.len();
-        let context = context_of_included(task, self.loader);
+        let context = context_of_included(task, &self.program, self.loader);
         match task.action.name() {
             "include_role" => self.read_role_of_task(task, &task.args, &context),
             _ => self.read_file_of_task(task, name, &context),
@@ -348,7 +348,7 @@ fn add_during_run(
     loader.find_custom_modules(&program.playbook_dir.join("library"));
     program.roles.iter().for_each(|role| loader.find_custom_modules(&role.path.join("library")));
     let including = Arc::clone(&program.tasks[task]);
-    let context = context_of_included(&including, &mut loader);
+    let context = context_of_included(&including, program, &mut loader);
     let mut builder = Builder { loader: &mut loader, program: program.clone(), depth: 0 };
     let vars_plugins = options.python.own_plugins("vars");
     let body = read(&mut builder, &including, &context);
@@ -364,13 +364,26 @@ fn add_during_run(
 }
 
 /// The keywords and variables that included tasks inherit from the including task.
-fn context_of_included(including: &Task, loader: &mut Loader<'_>) -> Context {
+fn context_of_included(including: &Task, program: &Program, loader: &mut Loader<'_>) -> Context {
     let mut context = including.outer.as_deref().cloned().unwrap_or_default();
     // The task's own variables are not rendered here, since they may refer to variables of the
     // included tasks.
     context.params.extend(including.own_vars().iter().cloned());
+    context.including_role_vars = including_role_vars(including, program);
     apply_keywords(including, &mut context, loader);
     context
+}
+
+/// Ansible renders the tags of included tasks with the variables of the including task. For
+/// `include_role`, the role of that task is also the first parent.
+fn including_role_vars(including: &Task, program: &Program) -> Vars {
+    let Some(role) = including.role.and_then(|role| program.roles.get(role)) else {
+        return Vars::default();
+    };
+    let own = including.role.iter().filter(|_| including.action.name() == "include_role");
+    let parents = own.chain(&role.parents).filter_map(|parent| program.roles.get(*parent));
+    let vars = role.magic_vars(parents.map(|parent| &**parent));
+    Arc::new(vars.into_iter().map(|(name, value)| (name, unsafe_value(value))).collect())
 }
 
 /// Adds the keywords in the argument `apply` to the context of the included tasks.

@@ -86,6 +86,7 @@ impl LocalMachine<'_> {
             "local time" => Ok(local_time(terms.first().and_then(Value::as_f64))),
             "search path" => Ok(self.search_path(task)),
             "template file" => template_file_vars(&terms_text),
+            "ansible version" => Ok(self.options.python.ansible_version(self.program.dialect)),
             "operator python" => {
                 let path = self.options.python.interpreter().unwrap_or_default();
                 Ok(path.display().to_string().into())

@@ -22,6 +22,7 @@ mod version;
 pub use actions::{ActionStep, FoundAction, ModuleKind, ModuleStep, RunningAction, SYNCHRONIZE};
 pub use modules::{FoundModule, MissingModule, ModuleQuery, PackedModule};
 pub use plugins::{PluginCall, PluginKind, PluginReply};
+pub use version::default_ansible_version;
 
 use mesoform_inventory::PluginSettings;
 use process::{Process, interpreters_in};

@@ -202,6 +202,8 @@ impl Interpreter<'_> {
         let title = stop_if_unanswered(scope.render(&json!(task.title())))?;
         let title = title.map_or_else(|_| task.title().to_owned(), |title| text_of(&title));
         let role = task.role.and_then(|role| self.segment.program.roles.get(role));
+        // As in Ansible, the title of `include_role` does not name the role that it is in.
+        let role = role.filter(|_| task.action.name() != "include_role");
         let title = role.map_or_else(|| title.clone(), |role| format!("{} : {title}", role.name));
         let (position, path) = (at.position.clone(), task.location.to_string());
         let is_handler = self.segment.state.cursor.is_in_handlers();

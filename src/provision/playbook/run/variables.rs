@@ -126,20 +126,9 @@ fn role_magic_vars(task: &Task, program: &Program) -> Vars {
         return Vars::default();
     };
     let parents = role.parents.iter().filter_map(|parent| program.roles.get(*parent));
-    let (parents, paths): (Vec<_>, Vec<_>) =
-        parents.map(|role| (role.full_name(), role.path.display().to_string())).unzip();
-    let mut magic = json!({
-        "role_name": role.short_name(),
-        "role_path": role.path.display().to_string(),
-        "role_uuid": role_uuid(role),
-        "ansible_role_name": role.full_name(),
-        "ansible_collection_name": role.collection(),
-    });
-    if !parents.is_empty() {
-        magic["ansible_parent_role_names"] = json!(parents);
-        magic["ansible_parent_role_paths"] = json!(paths);
-    }
-    Arc::new(magic.as_object().cloned().unwrap_or_default())
+    let mut magic = role.magic_vars(parents.map(|parent| &**parent));
+    magic.insert("role_uuid".to_owned(), role_uuid(role).into());
+    Arc::new(magic)
 }
 
 /// Has the form of a UUID, and is the same on the operator's machine and on hosts.

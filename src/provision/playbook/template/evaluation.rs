@@ -91,6 +91,7 @@ impl Environment for Evaluation {
     fn variable(self: Rc<Self>, name: &str) -> Result<Option<Value>> {
         match self.scope.layers.iter().find(|layer| layer.vars.contains_key(name)) {
             _ if name.starts_with(INTERNAL) => Ok(None),
+            _ if name == "ansible_version" => self.operator_value("ansible version").map(Some),
             Some(layer) => variable(&layer.vars, name, layer.is_template.then(|| self.env())),
             None => self.computed_var(name),
         }

@@ -71,7 +71,7 @@ impl Evaluation {
         }))
     }
 
-    fn operator_value(&self, plugin: &str) -> Result<Value> {
+    pub(super) fn operator_value(&self, plugin: &str) -> Result<Value> {
         Ok(Value::from_stored(&self.internal_lookup(plugin, Vec::new())?))
     }
 

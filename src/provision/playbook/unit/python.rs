@@ -1,10 +1,10 @@
 //! Modules and plugins in Python, with the ansible-core that the tests install.
 
-use super::ansible::programs;
+use super::ansible::{programs, programs_of};
 use super::harness::{Site, remote};
 use super::hosts::TestHosts;
 use crate::run::RunOptions;
-use crate::{LoadOptions, Python, load};
+use crate::{Dialect, LoadOptions, Python, load};
 
 const GREET: &str = "\
 from ansible.module_utils.basic import AnsibleModule
@@ -263,4 +263,25 @@ fn tasks_and_blocks_can_name_collections() {
         ("collections/ansible_collections/a/b/plugins/modules/own.py", module),
     ]);
     assert_eq!(site.run_with("h\n", options).normalized().text(), "task: h=ok\nblock: h=ok\n");
+}
+
+/// Playbooks refuse to run with other versions than those that they support.
+#[test]
+fn ansible_version_is_the_installed_one() {
+    let site = site(
+        "  - name: see
+    debug: {msg: '{{ ansible_version.full }} {{ hostvars.h.ansible_version.minor + 1 }}'}
+    vars: {ansible_version: ignored}
+",
+    );
+    assert_eq!(site.run("h\n").normalized().text(), "see: h=2.19.3 20\n");
+    let Some(programs) = programs_of(&["oldest"]) else { return };
+    let python = Python::in_folders(vec![programs], &[]);
+    // The modern dialect does not evaluate templates as this version does.
+    for (dialect, expected) in [(Dialect::Legacy, "2.14.18 15"), (Dialect::Modern, "2.19.3 20")] {
+        let (python, dialect) = (python.clone(), Some(dialect));
+        let load = LoadOptions { python, dialect, ..LoadOptions::default() };
+        let log = site.run_with("h\n", RunOptions { load, ..remote() }).normalized();
+        assert_eq!(log.text(), format!("see: h={expected}\n"));
+    }
 }

@@ -146,3 +146,52 @@ fn included_files_and_the_play_can_use_the_modules_of_a_role() {
         "r : include: a=ok\nr : run: a=changed\nown: a=changed\n"
     );
 }
+
+/// The role `front` of a collection includes the role `shared`, whose task has this tag.
+fn site_with_tag(tag: &str) -> Site {
+    let file =
+        |role| format!("collections/ansible_collections/own/tools/roles/{role}/tasks/main.yml");
+    let tagged = format!("- {{name: tagged, debug: {{msg: x}}, tags: ['{tag}']}}\n");
+    Site::new(&[
+        ("site.yml", "- {hosts: all, gather_facts: no, roles: [own.tools.front]}\n"),
+        (&file("front"), "- {name: load, include_role: {name: own.tools.shared}, tags: always}\n"),
+        (&file("shared"), &tagged),
+    ])
+}
+
+fn with_tags(only: &[&str], skip: &[&str]) -> RunOptions {
+    let [only, skip] = [only, skip].map(|tags| tags.iter().map(|tag| (*tag).to_owned()).collect());
+    let load = LoadOptions { tags: Tags { only, skip }, ..LoadOptions::default() };
+    RunOptions { load, ..RunOptions::default() }
+}
+
+/// As in Ansible, `role_name` in such a tag is the including role.
+#[test]
+fn tags_of_included_tasks_use_the_variables_of_the_including_task() {
+    for (template, tag) in [
+        ("{{ ansible_parent_role_names | first }}", "own.tools.front"),
+        ("{{ ansible_collection_name }}", "own.tools"),
+        ("{{ role_name }}_setup", "front_setup"),
+    ] {
+        let site = site_with_tag(template);
+        let runs = |options| site.run_with("a\n", options).text().contains("tagged");
+        assert!(runs(with_tags(&[tag], &[])), "{template}");
+        assert!(!runs(with_tags(&[], &[tag])), "{template}");
+    }
+}
+
+#[test]
+fn unknown_tags_fail_if_tags_select_the_tasks() {
+    let site = site_with_tag("{{ inventory_hostname }}");
+    assert!(site.run("a\n").text().contains("tagged"));
+    for options in [with_tags(&["a"], &[]), with_tags(&[], &["a"])] {
+        let text = site.run_with("a\n", options).text();
+        assert!(text.contains("the tag '{{ inventory_hostname }}' must be known"), "{text}");
+    }
+}
+
+#[test]
+fn titles_of_include_role_have_no_role_prefix() {
+    let text = site_with_tag("x").run("a\n").normalized().text();
+    assert!(text.starts_with("load:"), "{text}");
+}

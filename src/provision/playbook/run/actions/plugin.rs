@@ -104,6 +104,7 @@ impl Interpreter<'_> {
             let layer = if is_template { &mut templates } else { &mut data };
             layer.insert(name.clone(), value.clone());
         }
+        data.insert("ansible_version".to_owned(), scope.value("ansible_version")?);
         let (common, login) = (&self.segment.common, ConnectionKeywords::of(task, scope)?);
         let elevation = self.become_options(task, scope)?;
         let keywords = json!({

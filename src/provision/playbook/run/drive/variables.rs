@@ -3,6 +3,7 @@
 use super::Run;
 use crate::Play;
 use crate::model::Vars;
+use crate::python::default_ansible_version;
 use crate::run::variables::VARS_FILES;
 use crate::template::{MANAGED, OMIT};
 use mesoform_files::{folder_of, normalize};
@@ -129,7 +130,7 @@ impl Run<'_> {
             "ansible_forks": self.options.forks.unwrap_or(5),
             "ansible_run_tags": if tags.only.is_empty() { json!(["all"]) } else { json!(tags.only) },
             "ansible_skip_tags": tags.skip,
-            "ansible_version": { "full": "2.19.3", "major": 2, "minor": 19, "revision": 3, "string": "2.19.3" },
+            "ansible_version": default_ansible_version(),
             VARS_FILES: play.vars_files,
         });
         if let Some(pattern) = &self.options.limit_pattern {
