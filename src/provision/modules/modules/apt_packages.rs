@@ -28,14 +28,19 @@ pub fn is_minimum_available(name: &str, arguments: &Arguments, system: &System) 
     let Some((package, wanted)) = name.split_once(">=") else { return Ok(true) };
     let release = arguments.text("default_release");
     let release = release.map(|release| format!("APT::Default-Release={release}"));
-    let options = release.iter().flat_map(|release| ["-o", release.as_str()]);
-    let command = Command::new("apt-cache").args(options).args(["policy", package.trim()]);
-    let text = system.query(&command)?.text();
-    let version = text.lines().find_map(|line| line.trim().strip_prefix("Candidate: "));
-    match version.filter(|version| *version != "(none)") {
-        Some(version) => is_at_least(version, wanted.trim(), system),
+    match candidate(package.trim(), release.as_deref(), system)? {
+        Some(version) => is_at_least(&version, wanted.trim(), system),
         None => Ok(false),
     }
+}
+
+/// The version that `apt-get` would install with this setting. A virtual package has none.
+fn candidate(package: &str, setting: Option<&str>, system: &System) -> Result<Option<String>> {
+    let options = setting.into_iter().flat_map(|setting| ["-o", setting]);
+    let command = Command::new("apt-cache").args(options).args(["policy", package]);
+    let text = system.query(&command.env("LC_ALL", "C"))?.text();
+    let version = text.lines().find_map(|line| line.trim().strip_prefix("Candidate: "));
+    Ok(version.filter(|version| *version != "(none)").map(str::to_owned))
 }
 
 /// Compares versions as dpkg does.
@@ -89,7 +94,7 @@ pub fn installed_version<'a>(
 }
 
 /// The versions of the installed packages, keyed by both `name` and `name:arch`. A virtual package counts as
-/// installed if another package provides it.
+/// installed if another package provides it, unless apt offers a real package of this name.
 pub fn installed(names: &[String], system: &System) -> Result<BTreeMap<String, String>> {
     let format = "${Package}\t${Architecture}\t${Version}\t${db:Status-Status}\t${Provides}\n";
     let package_names = names.iter().map(|name| package_name(name));
@@ -120,7 +125,17 @@ pub fn installed(names: &[String], system: &System) -> Result<BTreeMap<String, S
     // A name that dpkg does not know may be a virtual package, which any installed package can provide.
     if output.code == 1 {
         let all = system.query(&Command::new("dpkg-query").args(["-W", "-f", format]))?;
-        add(&all.text(), true);
+        let all = all.text();
+        add(&all, true);
+        for name in names.iter().map(|name| package_name(name)) {
+            let is_real = |line: &str| {
+                line.split('\t').next() == Some(name) && line.contains("\tinstalled\t")
+            };
+            let is_only_provided = versions.contains_key(name) && !all.lines().any(is_real);
+            if is_only_provided && candidate(name, None, system)?.is_some() {
+                versions.retain(|key, _| package_name(key) != name);
+            }
+        }
     }
     Ok(versions)
 }

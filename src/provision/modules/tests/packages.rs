@@ -9,7 +9,7 @@ use std::fs;
 /// The name, architecture, version and state of each installed package, and the virtual packages that it provides.
 const INSTALLED: &str = "jq\tamd64\t1.9-1\tinstalled\t\n\
                          libc6\tamd64\t2.36\tinstalled\t\n\
-                         tzdata\tall\t2024a\tinstalled\t\n";
+                         tzdata\tall\t2024a\tinstalled\tgit (= 1), timezones\n";
 
 /// The version of each package that apt can install.
 const AVAILABLE: &str = "git 2.39.5\njq 1.10-1\n";
@@ -46,6 +46,13 @@ fn run_with_errors(call: Call, errors: &[&str]) -> (Map<String, Value>, String) 
     let call = Call { environment, ..call };
     let result = Worker::default().run(call, None).0;
     (result, fs::read_to_string(home.path().join("log")).unwrap_or_default())
+}
+
+/// `tzdata` provides both names.
+#[test]
+fn apt_installs_a_real_package_that_another_one_provides() {
+    assert_eq!(changes("apt", json!({ "name": "git" })), "apt-get install git\n");
+    assert_eq!(changes("apt", json!({ "name": "timezones" })), "");
 }
 
 #[test]
