@@ -122,6 +122,13 @@ impl<'a> Fields<'a> {
         }
     }
 
+    /// Reports an error if the flag `key` has another value than `supported`.
+    pub fn fixed_flag(&mut self, key: &'static str, supported: bool, remedy: &str) {
+        if self.flag(key) == Some(!supported) {
+            self.invalid(key, &format!("must be {supported}"), remedy);
+        }
+    }
+
     /// Warns if `key`, which has no effect, is set.
     pub fn ignored(&mut self, key: &'static str, remedy: &str) {
         if let Some(node) = self.node(key) {

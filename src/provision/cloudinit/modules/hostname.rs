@@ -61,7 +61,7 @@ struct SetHostname {
 pub fn read(fields: &mut Fields<'_>, names: &Names) -> Option<Box<dyn Module>> {
     let prefer_full = fields.flag("prefer_fqdn_over_hostname");
     let preserve = fields.flag("preserve_hostname").unwrap_or(false);
-    fields.unsupported("create_hostname_file", "the file is always written");
+    fields.fixed_flag("create_hostname_file", true, "the file is always written");
     if preserve || *names == Names::default() {
         return None;
     }

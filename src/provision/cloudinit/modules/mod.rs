@@ -148,6 +148,16 @@ pub fn read(fields: &mut Fields<'_>, scripts: Vec<Script>) -> Vec<Box<dyn Module
     for key in ["output", "debug"] {
         fields.ignored(key, &format!("commands write to {STATE_DIR}/output.log"));
     }
+    for key in CONSOLE_KEYS {
+        fields.ignored(key, CONSOLE_REMEDY);
+    }
+    if let Some(mut ssh) = fields.mapping("ssh") {
+        ssh.ignored("emit_keys_to_console", CONSOLE_REMEDY);
+        ssh.finish();
+    }
+    for (key, supported) in FIXED_FLAGS {
+        fields.fixed_flag(key, supported, UNSUPPORTED_REMEDY);
+    }
     for key in UNSUPPORTED {
         fields.unsupported(key, UNSUPPORTED_REMEDY);
     }
@@ -156,6 +166,24 @@ pub fn read(fields: &mut Fields<'_>, scripts: Vec<Script>) -> Vec<Box<dyn Module
     }
     all
 }
+
+/// Keys that only affect what cloud-init prints on the console.
+const CONSOLE_KEYS: [&str; 5] = [
+    "authkey_hash",
+    "no_ssh_fingerprints",
+    "ssh_fp_console_blacklist",
+    "ssh_key_console_blacklist",
+    "ssh_quiet_keygen",
+];
+
+const CONSOLE_REMEDY: &str = "no keys are printed on the console";
+
+/// Flags of which only cloud-init's default is supported.
+const FIXED_FLAGS: [(&str, bool); 3] = [
+    ("allow_public_ssh_keys", true),
+    ("disable_ec2_metadata", false),
+    ("manage_resolv_conf", false),
+];
 
 /// Keys from the `#cloud-config` dialects of other operating systems, each with its remedy.
 const OTHER_SYSTEMS: [(&str, &str); 2] = [
@@ -171,19 +199,16 @@ const OTHER_SYSTEMS: [(&str, &str); 2] = [
 
 /// Keys of cloud-init that are not supported here. They get a specific message instead of
 /// "unknown".
-const UNSUPPORTED: [&str; 46] = [
-    "allow_public_ssh_keys",
+const UNSUPPORTED: [&str; 37] = [
     "ansible",
     "apk_repos",
     "apt_pipelining",
-    "authkey_hash",
     "autoinstall",
     "byobu_by_default",
     "chef",
     "cloud_config_modules",
     "cloud_final_modules",
     "cloud_init_modules",
-    "disable_ec2_metadata",
     "drivers",
     "fan",
     "grub-dpkg",
@@ -192,10 +217,8 @@ const UNSUPPORTED: [&str; 46] = [
     "landscape",
     "launch-index",
     "lxd",
-    "manage_resolv_conf",
     "mcollective",
     "migrate",
-    "no_ssh_fingerprints",
     "phone_home",
     "puppet",
     "random_seed",
@@ -207,11 +230,7 @@ const UNSUPPORTED: [&str; 46] = [
     "salt_minion",
     "snap",
     "spacewalk",
-    "ssh",
-    "ssh_fp_console_blacklist",
-    "ssh_key_console_blacklist",
     "ssh_publish_hostkeys",
-    "ssh_quiet_keygen",
     "ubuntu_advantage",
     "ubuntu_pro",
     "updates",

@@ -34,6 +34,18 @@ fn all_errors_are_reported_together() {
 }
 
 #[test]
+fn keys_that_change_nothing_are_accepted() {
+    let defaults = "#cloud-config\ncreate_hostname_file: true\nmanage_resolv_conf: false\n";
+    assert!(parse(defaults).unwrap().warnings.is_empty());
+    let console = "#cloud-config\nssh_quiet_keygen: true\nssh: {emit_keys_to_console: false}\n";
+    assert_eq!(parse(console).unwrap().warnings.len(), 2);
+    assert_eq!(
+        errors("#cloud-config\ncreate_hostname_file: false\n"),
+        ["d.yaml:2: create_hostname_file must be true; the file is always written"]
+    );
+}
+
+#[test]
 fn remedies_list_the_characters_of_valid_names() {
     let accepted = "{hostname: a-b.c_d, users: [{name: a.b_c-d$@e}], \
                     chpasswd: {users: [{name: a.b_c-d$@e, type: text, password: x}]}}";
