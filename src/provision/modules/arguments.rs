@@ -97,6 +97,12 @@ impl Arguments {
         self.typed.get(name).map(|value| JsonStyle::default().write(value))
     }
 
+    /// Like [`Self::text`], but prints a list or mapping as Python does.
+    pub fn printed(&self, name: &str) -> Option<String> {
+        let typed = self.typed.get(name).map(mesoform_value::Value::from_stored);
+        typed.and_then(|value| value.to_text().ok()).or_else(|| self.text(name))
+    }
+
     /// The value as a string, falling back to the default.
     pub fn text(&self, name: &str) -> Option<String> {
         let from_task = self.values.get(name).map(text_of);

@@ -3,6 +3,7 @@
 use crate::ModuleError;
 use crate::error::Result;
 use fancy_regex::Regex;
+use std::borrow::Cow;
 use std::ops::Range;
 
 /// The capture groups of a match.
@@ -124,13 +125,14 @@ impl Pattern {
 /// Expands `\1`, `\g<name>` and escapes in a replacement.
 pub fn expand_replacement(captures: &Captures<'_>, replacement: &str) -> String {
     let expanded = parts(replacement).into_iter().map(|part| match part {
-        Part::Text(text) => text,
+        Part::Text(text) => Cow::Borrowed(text),
+        Part::Char(character) => Cow::Owned(character.to_string()),
         Part::Group(name) => {
             let group = match name.parse() {
                 Ok(number) => captures.get(number),
                 Err(_) => captures.name(name),
             };
-            group.map_or("", |group| group.as_str())
+            Cow::Borrowed(group.map_or("", |group| group.as_str()))
         }
     });
     expanded.collect()
@@ -139,6 +141,7 @@ pub fn expand_replacement(captures: &Captures<'_>, replacement: &str) -> String 
 /// A part of a replacement.
 enum Part<'a> {
     Text(&'a str),
+    Char(char),
     /// The name or the number of a group.
     Group(&'a str),
 }
@@ -151,10 +154,19 @@ fn parts(replacement: &str) -> Vec<Part<'_>> {
         let escape = &rest[at..];
         let after = &escape[1..];
         let digits = after.bytes().take(2).take_while(u8::is_ascii_digit).count();
+        // As in Python, a leading zero or three octal digits are the code of a character.
+        let octal = after.bytes().take(3).take_while(|digit| (b'0'..=b'7').contains(digit)).count();
+        let code = u8::from_str_radix(&after[..octal], 8).ok();
+        let code = code.filter(|_| octal == 3 || after.starts_with('0'));
         let name = after.strip_prefix("g<").and_then(|rest| rest.split_once('>'));
         let (part, length) = match (name, after.chars().next()) {
             (Some((name, _)), _) => (Part::Group(name), name.len() + 4),
+            _ if code.is_some() => (Part::Char(code.unwrap_or_default().into()), octal + 1),
             _ if digits > 0 => (Part::Group(&after[..digits]), digits + 1),
+            (_, Some('a')) => (Part::Char('\x07'), 2),
+            (_, Some('b')) => (Part::Char('\x08'), 2),
+            (_, Some('f')) => (Part::Char('\x0c'), 2),
+            (_, Some('v')) => (Part::Char('\x0b'), 2),
             (_, Some('n')) => (Part::Text("\n"), 2),
             (_, Some('t')) => (Part::Text("\t"), 2),
             (_, Some('r')) => (Part::Text("\r"), 2),

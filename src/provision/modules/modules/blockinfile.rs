@@ -17,7 +17,7 @@ impl Module for BlockInFile {
         const ALL: &[&[Argument]] = &[
             &[
                 Argument::path("path").aliases(&["dest", "destfile", "name"]).required(),
-                Argument::text("block").default("").aliases(&["content"]),
+                Argument::any("block").default("").aliases(&["content"]),
                 Argument::text("state").default("present").one_of(&["present", "absent"]),
                 Argument::text("marker").default("# {mark} ANSIBLE MANAGED BLOCK"),
                 Argument::text("marker_begin").default("BEGIN"),
@@ -52,7 +52,7 @@ impl Module for BlockInFile {
         let marker = arguments.value("marker");
         let mark = |word: &str| format!("{}\n", marker.replace("{mark}", &arguments.value(word)));
         let (begin, end) = (mark("marker_begin"), mark("marker_end"));
-        let mut block = arguments.value("block");
+        let mut block = arguments.printed("block").unwrap_or_default();
         let mut inserted = Vec::new();
         if is_wanted && !block.is_empty() {
             if !block.ends_with('\n') {

@@ -114,7 +114,14 @@ impl Module for Copy {
             true => paths_below(&source_path, arguments.flag("local_follow"), system)?,
             false => Vec::new(),
         };
-        let mut changed = system.make_folders(&target, &new_folder_attributes)?;
+        let mut changed = false;
+        // A new folder around the copy does not get the mode of the source.
+        if keeps_modes && is_folder_wanted {
+            changed = system.make_folders(&dest, &folder_attributes(arguments)?)?;
+        } else if keeps_modes && target != dest {
+            changed = system.make_folders(&dest, &Attributes::default())?;
+        }
+        changed |= system.make_folders(&target, &new_folder_attributes)?;
         let mut outcome = Outcome::default();
         for file in &files {
             let path = target.join(&file.path);
@@ -129,13 +136,17 @@ impl Module for Copy {
             changed |= write_result.changed;
             outcome = outcome.with_diff(write_result.diff);
         }
+        // As in Ansible, the attributes and the result refer to `dest` itself if it is new.
+        let is_dest_new = keeps_modes && !is_dest_folder && !is_folder_wanted;
         if keeps_modes {
-            changed |= system.set_attributes(&target, &arguments.attributes()?)?;
+            let top = if is_dest_new { &dest } else { &target };
+            changed |= system.set_attributes(top, &arguments.attributes()?)?;
         }
         outcome.changed = changed;
         // As in Ansible, `dest` in the result is the path of the copied folder only with
         // `remote_src`. Otherwise, it is the task's `dest`.
         let dest = match target == dest || !arguments.flag("remote_src") {
+            _ if is_dest_new => dest_text,
             true => format!("{}/", dest_text.trim_end_matches('/')),
             false => target.display().to_string(),
         };

@@ -17,7 +17,7 @@ impl Module for LineInFile {
         const ALL: &[&[Argument]] = &[
             &[
                 Argument::path("path").aliases(&["dest", "destfile", "name"]).required(),
-                Argument::text("line").aliases(&["value"]),
+                Argument::any("line").aliases(&["value"]),
                 Argument::text("regexp").aliases(&["regex"]),
                 Argument::text("search_string"),
                 Argument::text("state").default("present").one_of(&["present", "absent"]),
@@ -78,7 +78,7 @@ fn edit_file(arguments: &Arguments, system: &mut System) -> Result<Outcome> {
         }
         return remove_lines(&path, old, &search, arguments, system);
     }
-    let line = arguments.text("line");
+    let line = arguments.printed("line");
     let line = line.ok_or_else(|| ModuleError::new("line is required with state=present"))?;
     if arguments.flag("backrefs") && search.pattern.is_none() {
         return Err(ModuleError::new("regexp is required with backrefs=true"));
@@ -218,7 +218,7 @@ fn remove_lines(
     let Some(old) = old else {
         return Ok(Outcome::new(false).with("msg", "file not present"));
     };
-    let line = arguments.value("line");
+    let line = arguments.printed("line").unwrap_or_default();
     let is_match = |existing: &&str| match search.has_condition() {
         true => search.is_match(existing),
         false => without_newline(existing) == line,

@@ -16,7 +16,7 @@ impl Module for Replace {
             &[
                 Argument::path("path").aliases(&["dest", "destfile", "name"]).required(),
                 Argument::text("regexp").required(),
-                Argument::text("replace").default(""),
+                Argument::any("replace").default(""),
                 Argument::text("after"),
                 Argument::text("before"),
             ],
@@ -56,7 +56,7 @@ impl Module for Replace {
         };
         let pattern = Pattern::with_flags(&arguments.value("regexp"), "m")?;
         let section = &old[range.clone()];
-        let replacement = arguments.value("replace");
+        let replacement = arguments.printed("replace").unwrap_or_default();
         pattern.check_replacement(&replacement)?;
         let (replaced, count) = pattern.replace(section, &replacement, 0);
         let is_edited = count > 0 && replaced != section;

@@ -29,6 +29,8 @@ impl Attributes {
     /// # Errors
     /// The mode is invalid.
     pub fn new(owner: Option<String>, group: Option<String>, mode: Option<&Value>) -> Result<Self> {
+        // As in Ansible, an empty mode changes nothing.
+        let mode = mode.filter(|mode| *mode != "");
         Ok(Self { owner, group, mode: mode.map(Mode::parse).transpose()?, ..Self::default() })
     }
 

@@ -80,6 +80,7 @@ fn a_folder_that_is_copied_on_the_host_keeps_the_modes_of_its_files() {
     let folder = tempfile::tempdir().unwrap();
     let path = |name: &str| folder.path().join(name).display().to_string();
     fs::create_dir_all(path("app/bin")).unwrap();
+    fs::create_dir(path("new")).unwrap();
     fs::write(path("app/bin/run"), "run").unwrap();
     fs::write(path("app/key"), "key").unwrap();
     let modes = [("app/bin/run", 0o755), ("app/key", 0o600), ("app/bin", 0o700)];
