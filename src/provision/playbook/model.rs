@@ -76,9 +76,12 @@ pub struct Program {
     pub roles: Vec<Arc<Role>>,
     /// The roles of the keyword `roles`, as indices into `roles`.
     pub listed_roles: Vec<usize>,
+    /// The roles whose variables all tasks see, with those of their dependencies. Later ones have priority.
+    pub public_roles: Vec<usize>,
     /// The index of the outermost block.
     pub root: usize,
-    /// Tasks that run when they are notified, in the order of their definition.
+    /// Tasks that run when they are notified, in the order of their definition. An included handler has one entry for
+    /// each inclusion.
     pub handlers: Vec<usize>,
     /// The keyword `collections`: the collections to search for roles with unqualified names.
     pub collections: Vec<String>,
@@ -111,6 +114,8 @@ pub struct Role {
     pub vars: Vars,
     /// Parameters from the role's entry in `roles` or `dependencies`.
     pub params: Vars,
+    /// The `vars` of that entry. In the legacy dialect, they are variables of the role's tasks instead.
+    pub entry_vars: Vars,
     /// The index of the block with the role's tasks. `None` while the role is being loaded.
     pub block: Option<usize>,
     /// The roles that depend on this role or include it, the nearest first.
@@ -127,8 +132,8 @@ pub struct Role {
     /// The first role with the same `identity`, if that is another role. Only that role stores
     /// `defaults` and `vars`, so that they are sent to hosts only once.
     pub original: Option<usize>,
-    /// Whether tasks outside the role see its variables. By default, false for `include_role`.
-    pub is_public: bool,
+    /// The role with the task that has included or imported this role, or a role that depends on it.
+    pub included_by: Option<usize>,
 }
 
 impl Role {
@@ -245,6 +250,8 @@ pub struct Context {
     pub tags: Vec<String>,
     pub vars: Vec<Vars>,
     pub params: Vec<Vars>,
+    /// How many leading `params` are those of roles. The rest are those of includes.
+    pub role_param_count: usize,
     pub environment: Vec<Value>,
     pub settings: Settings,
     pub module_defaults: Vec<Vars>,

@@ -17,7 +17,7 @@ use crate::{
     Task,
 };
 use mesoform_modules::text_of;
-use serde_json::{Map, Value};
+use serde_json::{Map, Value, json};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -200,7 +200,12 @@ impl Builder<'_, '_> {
         let vars = task.own_vars().last().map(|vars| Value::Object((**vars).clone()));
         let is_public = self.loader.options.settings.explicit("DEFAULT_PRIVATE_ROLE_VARS")
             == Some(&Value::Bool(false));
-        let entry = RoleEntry::included(name, args, task.location.clone(), vars, is_public);
+        let mut entry = RoleEntry::included(name, args, task.location.clone(), vars, is_public);
+        if let Some(spec) = task.loop_spec.as_ref().filter(|_| entry.may_repeat == Some(false)) {
+            // The loop variable is part of the role's identity, so the role runs for each item.
+            entry.keywords = json!([entry.keywords, spec.items]);
+            entry.may_repeat = Some(true);
+        }
         self.read_included_role(entry, context)
     }
 
@@ -220,8 +225,17 @@ impl Builder<'_, '_> {
     /// Reads a role that a task names.
     fn read_included_role(&mut self, entry: RoleEntry, context: &Context) -> Vec<Step> {
         let parents = self.with_parents(context.role);
-        let role = self.read_role(entry, context, &parents);
-        role.and_then(|(_, step)| step).into_iter().collect()
+        let is_public = entry.is_public;
+        let mut context = context.clone();
+        // As in Ansible, the parameters of the including role have priority over the task's variables.
+        let including = context.role.filter(|_| !self.is_legacy_dialect());
+        let params = including.map(|role| Arc::clone(&self.program.roles[role].params));
+        context.params.extend(params.filter(|params| !params.is_empty()));
+        let Some((role, step)) = self.read_role(entry, &context, &parents) else {
+            return Vec::new();
+        };
+        self.program.public_roles.extend(is_public.then_some(role));
+        step.into_iter().collect()
     }
 
     /// Reads the file that a task at `location` names, from the first of these folders that has it.
@@ -245,7 +259,9 @@ impl Builder<'_, '_> {
         let roles: Vec<&Role> = roles.map(|role| &**role).collect();
         let of_play = [&self.program.vars, &self.program.file_vars];
         let defaults = roles.iter().map(|role| &role.defaults);
-        let vars = roles.iter().map(|role| &role.vars);
+        let vars = roles.iter().flat_map(|role| [&role.entry_vars, &role.vars]);
+        let own = roles.last().map(|role| &role.entry_vars);
+        let vars = vars.chain(own);
         defaults.chain(of_play).chain(vars).chain(&context.vars).chain(&context.params).collect()
     }
 

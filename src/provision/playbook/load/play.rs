@@ -360,12 +360,17 @@ impl Builder<'_, '_> {
             builder.add_task(Task::implicit(&node.location, "", "meta", args))
         };
         let pre = self.read_steps(node.get("pre_tasks"), context);
+        let of_pre_tasks = std::mem::take(&mut self.program.public_roles);
         body.extend(pre);
         body.push(flush(self));
         let (listed_roles, roles) = self.read_roles(node.get("roles"), context, &[]);
+        let are_public = !self.loader.options.settings.is_on("DEFAULT_PRIVATE_ROLE_VARS");
+        let mut of_roles = if are_public { listed_roles.clone() } else { Vec::new() };
+        of_roles.append(&mut self.program.public_roles);
         self.program.listed_roles = listed_roles;
         body.extend(roles);
         let tasks = self.read_steps(node.get("tasks"), context);
+        let of_tasks = std::mem::take(&mut self.program.public_roles);
         body.extend(tasks);
         body.push(flush(self));
         let post = self.read_steps(node.get("post_tasks"), context);
@@ -373,6 +378,9 @@ impl Builder<'_, '_> {
         body.push(flush(self));
         let handlers = self.read_steps(node.get("handlers"), context);
         self.add_handlers(&handlers);
+        // Ansible reads the sections in this order, and the role that it reads last has priority.
+        let of_post_tasks = std::mem::take(&mut self.program.public_roles);
+        self.program.public_roles = [of_roles, of_pre_tasks, of_post_tasks, of_tasks].concat();
         self.program.root = self.add_block(Block { body, ..Block::default() });
     }
 }

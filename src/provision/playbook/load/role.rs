@@ -58,7 +58,7 @@ impl Builder<'_, '_> {
         context: &Context,
         parents: &[usize],
     ) -> Option<(usize, Option<Step>)> {
-        let name = self.role_name(&entry, context)?;
+        let name = self.role_name(&entry, context, parents)?;
         if parents.len() > MAX_DEPTH {
             self.loader.report(&entry.location, format!("the role '{name}' depends on itself"));
             return None;
@@ -67,7 +67,14 @@ impl Builder<'_, '_> {
         let meta = role_file(&path.join("meta"), "main");
         let meta = meta.and_then(|file| self.loader.read_file(&file));
         let RoleEntry {
-            params, files, location, keywords, is_included, may_repeat, is_public, ..
+            params,
+            vars: entry_vars,
+            files,
+            location,
+            keywords,
+            is_included,
+            may_repeat,
+            ..
         } = entry;
         let may_repeat = may_repeat.unwrap_or_else(|| {
             let allow_duplicates = meta.as_ref().and_then(|meta| meta.get("allow_duplicates"));
@@ -97,11 +104,6 @@ impl Builder<'_, '_> {
             && parent_always_runs
             && context.when.is_empty()
             && self.loader.options.tags.selects(&context.tags);
-        // `is_public` makes the role's variables visible to tasks outside the role. That is not
-        // needed if an equal role is already public.
-        let is_public = is_public
-            && (is_included || parent.is_none_or(|parent| parent.is_public))
-            && !equal_roles.iter().any(|role| roles[*role].is_public);
         self.loader.find_extensions(&path);
         let mut vars = |folder: &str, name: &str| match original {
             // Only the first of several equal roles stores the variables.
@@ -113,6 +115,7 @@ impl Builder<'_, '_> {
             defaults: vars("defaults", &files.defaults),
             vars: vars("vars", &files.vars),
             params: Arc::new(params),
+            entry_vars,
             parents: parents.to_vec(),
             dependencies: Vec::new(),
             // The path is absolute, since tasks may use it from another working directory.
@@ -122,7 +125,7 @@ impl Builder<'_, '_> {
             may_repeat,
             always_runs,
             original,
-            is_public,
+            included_by: context.role,
         };
         self.program.roles.push(Arc::new(role));
         let role = self.program.roles.len() - 1;
@@ -133,9 +136,17 @@ impl Builder<'_, '_> {
 
     /// The name of the role in an entry, with its templates rendered. Returns `None` after
     /// reporting an error.
-    fn role_name(&mut self, entry: &RoleEntry, context: &Context) -> Option<String> {
+    fn role_name(
+        &mut self,
+        entry: &RoleEntry,
+        context: &Context,
+        parents: &[usize],
+    ) -> Option<String> {
         let RoleEntry { name, location, .. } = entry;
-        let cause = match self.loader.render_early(name, &self.early_vars(context)) {
+        let of_parents = parents.iter().rev().map(|role| &self.program.roles[*role].entry_vars);
+        let vars = self.early_vars(context).into_iter().chain(of_parents).chain([&entry.vars]);
+        let vars: Vec<&Vars> = vars.collect();
+        let cause = match self.loader.render_early(name, &vars) {
             // An empty name would resolve to the `roles` folder itself.
             Ok(rendered) if rendered.trim().is_empty() => "the role's name is empty".to_owned(),
             Ok(rendered) => return Some(rendered),
@@ -158,7 +169,15 @@ impl Builder<'_, '_> {
     ) -> usize {
         let Role { name, params, parents, .. } = (*self.program.roles[role]).clone();
         let mut context = context.clone();
-        context.params.extend((!params.is_empty()).then_some(params));
+        if !params.is_empty() {
+            // The variables of includes have priority, also those of an include around the role.
+            let at = match self.is_legacy_dialect() {
+                true => context.params.len(),
+                false => context.role_param_count,
+            };
+            context.params.insert(at, params);
+            context.role_param_count += 1;
+        }
         let dependencies = meta.and_then(|meta| meta.get("dependencies"));
         let parents_of_dependencies = [&[role], &parents[..]].concat();
         let (dependencies, mut body) =

@@ -2,7 +2,7 @@
 
 use super::{Builder, keywords};
 use crate::SourceLocation;
-use crate::model::Context;
+use crate::model::{Context, Vars};
 use crate::yaml::{Node, Yaml};
 use mesoform_modules::{text_of, to_bool};
 use serde_json::{Map, Value, json};
@@ -12,6 +12,8 @@ pub(super) struct RoleEntry {
     pub name: String,
     /// Keys of the entry that are not keywords.
     pub params: Map<String, Value>,
+    /// See [`crate::Role::entry_vars`].
+    pub vars: Vars,
     pub files: RoleFiles,
     pub location: SourceLocation,
     /// `when`, `tags` and `vars` of the entry.
@@ -21,7 +23,7 @@ pub(super) struct RoleEntry {
     /// Whether a host runs the role even if it has already run the same role with the same
     /// parameters (`allow_duplicates`). With `None`, the role's `meta/main.yml` decides.
     pub may_repeat: Option<bool>,
-    /// Whether tasks outside the role see the role's variables.
+    /// Whether tasks outside an included role see the role's variables.
     pub is_public: bool,
 }
 
@@ -32,17 +34,17 @@ impl RoleEntry {
         params: Map<String, Value>,
         keywords: [Option<Value>; 3],
         location: SourceLocation,
-        is_public: bool,
     ) -> Self {
         Self {
             name,
             params,
+            vars: Vars::default(),
             files: RoleFiles::new(&Map::new()),
             location,
             keywords: json!(keywords),
             is_included: false,
             may_repeat: None,
-            is_public,
+            is_public: false,
         }
     }
 
@@ -60,6 +62,7 @@ impl RoleEntry {
         Self {
             name,
             params: Map::new(),
+            vars: Vars::default(),
             files: RoleFiles::new(args),
             location,
             // The task's variables are part of the role's identity only if the role may not repeat.
@@ -105,13 +108,12 @@ impl Builder<'_, '_> {
         context: &Context,
     ) -> Option<(RoleEntry, Context)> {
         let location = node.location.clone();
-        let is_public = !self.loader.options.settings.is_on("DEFAULT_PRIVATE_ROLE_VARS");
         if let Some(name) = node.text() {
             // Strip the version from ansible-galaxy's `name,version` syntax.
             let name = name.split(',').next().unwrap_or(name).to_owned();
             let keywords = [None, None, None];
             return Some((
-                RoleEntry::listed(name, Map::new(), keywords, location, is_public),
+                RoleEntry::listed(name, Map::new(), keywords, location),
                 context.clone(),
             ));
         }
@@ -130,8 +132,11 @@ impl Builder<'_, '_> {
         let params = entries.iter().filter(|entry| is_param(&entry.key));
         let params = params.map(|entry| (entry.key.clone(), entry.node.value())).collect();
         let keywords = ["when", "tags", "vars"].map(|key| node.get(key).map(Node::value));
-        let entry =
-            RoleEntry::listed(text_of(&name.value()), params, keywords, location, is_public);
-        Some((entry, self.inner_context(entries, node, context)))
+        let mut entry = RoleEntry::listed(text_of(&name.value()), params, keywords, location);
+        let mut inner = self.inner_context(entries, node, context);
+        if !self.is_legacy_dialect() {
+            entry.vars = inner.vars.split_off(context.vars.len()).pop().unwrap_or_default();
+        }
+        Some((entry, inner))
     }
 }

@@ -46,6 +46,8 @@ pub enum ControllerRequest {
     Include {
         task: usize,
         args: Map<String, Value>,
+        /// The number of the host's earlier inclusions with handlers. Each inclusion gets its own copy of its handlers.
+        inclusion: usize,
     },
     Lookup {
         task: usize,
@@ -222,6 +224,8 @@ pub enum Answer {
     /// The included tasks were loaded into `Program::blocks`, at index `block`.
     Block {
         block: usize,
+        /// The handlers of this inclusion, as indices into `Program::handlers`.
+        handlers: std::ops::Range<usize>,
         /// The included file, as the output shows it.
         path: String,
         /// Warnings about the file, for the first host that includes it.

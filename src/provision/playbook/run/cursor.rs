@@ -1,10 +1,11 @@
 //! Finds the next task of a host: blocks with `rescue` and `always`, included files, and handlers.
 
 use crate::model::Vars;
-use crate::{Program, Role, Step};
+use crate::{Dialect, Program, Role, Step};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::collections::BTreeSet;
+use std::ops::Range;
 
 /// The position of a task in its play. Positions are ordered as the tasks run.
 pub type Position = Vec<u32>;
@@ -23,6 +24,8 @@ pub struct TaskPosition {
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Cursor {
     frames: Vec<Frame>,
+    /// For each inclusion that has added handlers: their indices, and the variables of the enclosing includes.
+    included_handlers: Vec<(Range<usize>, Vec<Vars>)>,
     /// A task has failed, and no block's `rescue` has handled the failure.
     pub is_failed: bool,
     /// The host has failed and runs its notified handlers: `force_handlers`.
@@ -40,7 +43,8 @@ enum Frame {
         is_failing: bool,
         params: Option<Vars>,
     },
-    /// Handlers run in the order of their definition; handlers that they notify run in another round.
+    /// Handlers run in the order of their definition. If one notifies an earlier handler, that runs at the next flush, or,
+    /// in the legacy dialect, in another round.
     Handlers { round: u32, index: usize },
     /// Files that one task has included, one for each item of its loop.
     Included { items: Vec<IncludedFile>, index: usize },
@@ -50,6 +54,8 @@ enum Frame {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct IncludedFile {
     pub block: usize,
+    /// The handlers that this inclusion has added, as indices into `Program::handlers`.
+    pub handlers: Range<usize>,
     /// The variables for its tasks.
     pub vars: Vars,
     /// The item of the task's loop, or null.
@@ -142,6 +148,7 @@ impl Cursor {
                             let task = program.handlers.get(at).copied();
                             return task.map(|task| self.position_of(task));
                         }
+                        None if program.dialect == Dialect::Modern => self.leave_frame(),
                         // Limiting the rounds breaks cycles of handlers that notify each other.
                         None if notified.is_empty() || *round as usize > program.handlers.len() => {
                             self.leave_frame();
@@ -159,12 +166,47 @@ impl Cursor {
 
     fn position_of(&self, task: usize) -> TaskPosition {
         let position = self.frames.iter().flat_map(Frame::position).collect();
-        let params = self.frames.iter().filter_map(|frame| match frame {
-            Frame::Block { params, .. } => params.clone(),
-            _ => None,
-        });
-        let params = params.collect();
-        TaskPosition { task, position, params, is_handler: self.handler().is_some() }
+        TaskPosition { task, position, params: self.params(), is_handler: self.handler().is_some() }
+    }
+
+    /// The variables of the includes around the current task, the innermost last.
+    fn params(&self) -> Vec<Vars> {
+        let mut all = Vec::new();
+        for frame in &self.frames {
+            match frame {
+                Frame::Block { params, .. } => all.extend(params.clone()),
+                // A handler sees the includes around its definition, not those around the flush.
+                Frame::Handlers { index, .. } => {
+                    all = self.params_of_handler(*index).unwrap_or_default().to_vec();
+                }
+                Frame::Included { .. } => {}
+            }
+        }
+        all
+    }
+
+    /// The variables of the includes that have added a handler. `None` if this host has not included it.
+    pub fn params_of_handler(&self, handler: usize) -> Option<&[Vars]> {
+        let found = self.included_handlers.iter().find(|(added, _)| added.contains(&handler));
+        found.map(|(_, params)| &params[..])
+    }
+
+    /// The number of this host's inclusions that have added handlers.
+    pub fn inclusions_with_handlers(&self) -> usize {
+        self.included_handlers.len()
+    }
+
+    /// The position of the block with the tasks of a role. `None` if the current task is outside this block.
+    pub fn position_of_role(&self, role: &Role) -> Option<Position> {
+        let at = self.frame_of_role(role)?;
+        Some(self.frames[..at].iter().flat_map(Frame::position).collect())
+    }
+
+    fn frame_of_role(&self, role: &Role) -> Option<usize> {
+        self.frames.iter().rposition(|frame| match frame {
+            Frame::Block { block, .. } => role.block == Some(*block),
+            _ => false,
+        })
     }
 
     /// Moves to the task after the current one.
@@ -217,6 +259,11 @@ impl Cursor {
 
     /// Schedules the included blocks, each with its variables, before the next task.
     pub fn include(&mut self, items: Vec<IncludedFile>) {
+        for file in items.iter().filter(|file| !file.handlers.is_empty()) {
+            let mut params = self.params();
+            params.push(file.vars.clone());
+            self.included_handlers.push((file.handlers.clone(), params));
+        }
         self.frames.push(Frame::Included { items, index: 0 });
     }
 
@@ -259,11 +306,7 @@ impl Cursor {
     /// Leaves the block with the tasks of a role. If the current task is outside this block, for
     /// example a handler, only moves to the next task.
     pub fn end_role(&mut self, role: &Role) {
-        let is_of_role = |frame: &Frame| match frame {
-            Frame::Block { block, .. } => role.block == Some(*block),
-            _ => false,
-        };
-        match self.frames.iter().rposition(is_of_role) {
+        match self.frame_of_role(role) {
             Some(at) => {
                 self.frames.truncate(at + 1);
                 self.leave_frame();

@@ -1,7 +1,7 @@
 //! Runs the tasks of a play on one host.
 
 use super::actions::INCLUDE_ERROR;
-use super::cursor::{AfterFailure, TaskPosition};
+use super::cursor::{AfterFailure, Position, TaskPosition};
 use super::facts::are_gathered;
 use super::report::take_warnings;
 use super::runner::{CallId, ModuleRunner, Unreachable};
@@ -11,10 +11,10 @@ use super::{
     ControllerRequest, EndReason, HostState, Permit, Report, Segment, SegmentEnd, Status,
     TaskChanges, Wait,
 };
-use crate::Task;
 use crate::model::Vars;
 use crate::template::{EvalError, Random, Scope, TaskContext, is_truthy};
 use crate::words::RAW;
+use crate::{Dialect, Task};
 use mesoform_modules::text_of;
 use serde_json::{Map, Value, json};
 use std::sync::Arc;
@@ -113,8 +113,15 @@ impl Interpreter<'_> {
         let Some(role) = program.roles.get(id).filter(|role| !role.may_repeat) else {
             return false;
         };
-        let is_equal = |other: &usize| {
-            *other != id && program.roles.get(*other).is_some_and(|it| it.identity == role.identity)
+        let position = state.cursor.position_of_role(role);
+        let is_equal = |(other, other_position): &(usize, Option<Position>)| match *other == id {
+            // The items of a loop share the roles that they include.
+            true => {
+                program.dialect == Dialect::Modern
+                    && other_position.is_some()
+                    && *other_position != position
+            }
+            false => program.roles.get(*other).is_some_and(|it| it.identity == role.identity),
         };
         // Handlers run whenever they are notified.
         !state.cursor.is_in_handlers() && state.roles.iter().any(is_equal)
@@ -259,6 +266,9 @@ impl Interpreter<'_> {
             }
             _ => false,
         };
+        if matches!(status, Status::Failed | Status::Unreachable) {
+            self.segment.state.undo_variables();
+        }
         if let Some(name) = &task.register {
             let set = Map::from_iter([(name.clone(), Value::Object(result.clone()))]);
             self.segment.state.apply(TaskChanges { set, ..TaskChanges::default() });
@@ -277,8 +287,13 @@ impl Interpreter<'_> {
         let program = Arc::clone(&self.segment.program);
         self.segment.answers.end_task();
         let state = &mut self.segment.state;
-        if !matches!(status, Status::Skipped | Status::Unreachable) {
-            state.roles.extend(task.role);
+        if !matches!(status, Status::Skipped | Status::Unreachable)
+            && let Some(id) = task.role
+        {
+            // Only the first run matters, and a role can run very often.
+            let has_run = state.roles.iter().any(|(role, at)| *role == id && at.is_some());
+            let role = program.roles.get(id).filter(|_| !has_run);
+            state.roles.extend(role.map(|role| (id, state.cursor.position_of_role(role))));
         }
         let included = std::mem::take(&mut state.progress.included);
         if let Some(handler) = state.cursor.handler().filter(|_| at.is_handler) {

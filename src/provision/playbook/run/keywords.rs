@@ -1,7 +1,7 @@
 //! Keywords of tasks that can have templates.
 
 use crate::model::outer_keyword;
-use crate::template::{EvalError, OMIT, Scope, is_template};
+use crate::template::{CONNECTION_KEYWORDS, EvalError, OMIT, Scope, is_template};
 use crate::{Loop, LoopControl, Task};
 use mesoform_modules::{text_of, to_bool};
 use serde_json::{Value, json};
@@ -11,6 +11,10 @@ impl Task {
     /// The value of a keyword. `None` if it is unset or `omit`.
     fn keyword(&self, scope: &Arc<Scope>, name: &str) -> Result<Option<Value>, EvalError> {
         let Some(value) = self.settings.get(name) else { return Ok(None) };
+        let scope = &match CONNECTION_KEYWORDS.contains(&name) {
+            true => scope.without_keywords(),
+            false => Arc::clone(scope),
+        };
         match scope.render(value)? {
             value if value == OMIT => self.keyword(scope, &outer_keyword(name)),
             value => Ok(Some(value)),

@@ -94,43 +94,52 @@ impl Interpreter<'_> {
             None => (None, name),
         };
         let mut named = Vec::new();
-        // Each `include_role` loads the role's handlers again, and only the last copy of a handler
-        // runs.
-        let mut listening: BTreeMap<&SourceLocation, usize> = BTreeMap::new();
-        for (at, id) in program.handlers.iter().enumerate() {
+        // Each inclusion of a role adds its handlers again. Of the copies with the same name, only the last runs.
+        let mut listening: BTreeMap<(&SourceLocation, Option<String>), usize> = BTreeMap::new();
+        let is_own = |at: usize| self.segment.state.cursor.params_of_handler(at).is_some();
+        let all = program.handlers.iter().enumerate();
+        let included: BTreeSet<_> = all.clone().filter(|it| is_own(it.0)).map(|it| it.1).collect();
+        // The host's own copies of a handler hide those of other hosts.
+        for (at, id) in all.filter(|(at, id)| is_own(*at) || !included.contains(id)) {
             let Some(handler) = program.tasks.get(*id) else { continue };
             let role = handler.role.and_then(|role| program.roles.get(role));
             let is_of_role = named_role.is_none_or(|name| {
                 role.is_some_and(|role| name == role.name || name == role.short_name())
             });
             let title =
-                handler.name.as_ref().map(|title| self.render_handler_name(*id, &json!(title)));
+                handler.name.as_ref().map(|title| self.render_handler_name(at, &json!(title)));
             if is_of_role && (title.as_deref() == Some(short) || title.as_deref() == Some(name)) {
+                if program.dialect == Dialect::Modern {
+                    named.retain(|earlier: &usize| program.handlers[*earlier] != *id);
+                }
                 named.push(at);
             }
             let is_topic = |topic: &Value| {
                 // Current versions of Ansible do not render topics.
                 let topic = match program.dialect {
-                    Dialect::Legacy => self.render_handler_name(*id, topic),
+                    Dialect::Legacy => self.render_handler_name(at, topic),
                     Dialect::Modern => text_of(topic),
                 };
                 topic == name || (is_of_role && topic == short)
             };
             if handler.listen.iter().any(is_topic) {
-                listening.insert(&handler.location, at);
+                listening.insert((&handler.location, title), at);
             }
         }
         program.select_handler(&named).into_iter().chain(listening.into_values()).collect()
     }
 
     /// Renders a handler's name or `listen` topic with the handler's own variables.
-    fn render_handler_name(&self, task: usize, title: &Value) -> String {
+    fn render_handler_name(&self, index: usize, title: &Value) -> String {
         let text = text_of(title);
+        let task = self.segment.program.handlers[index];
         let Some(handler) = self.segment.program.tasks.get(task).filter(|_| is_template(&text))
         else {
             return text;
         };
-        let at = TaskPosition { task, position: Vec::new(), params: Vec::new(), is_handler: true };
+        let params = self.segment.state.cursor.params_of_handler(index).unwrap_or_default();
+        let at =
+            TaskPosition { task, position: Vec::new(), params: params.to_vec(), is_handler: true };
         self.scope(handler, &at).render(title).map_or(text, |title| text_of(&title))
     }
 }

@@ -34,7 +34,7 @@ impl Interpreter<'_> {
         // The conditions read facts from the state. Other variables are stored only if the task succeeds.
         let mut changes = changes_in(task, &result);
         let facts = std::mem::take(&mut changes.facts);
-        self.segment.state.apply(TaskChanges { facts, ..TaskChanges::default() });
+        self.segment.state.apply_provisionally(TaskChanges { facts, ..TaskChanges::default() });
         if let Some(condition) = &task.changed_when {
             match self.result_condition(task, scope, &mut result, "changed_when", condition)? {
                 Some(is_changed) => drop(result.insert("changed".into(), is_changed.into())),
@@ -49,7 +49,7 @@ impl Interpreter<'_> {
             result.insert("failed_when_result".into(), is_failed.into());
         }
         if !result.get("failed").is_some_and(is_truthy) {
-            self.segment.state.apply(changes);
+            self.segment.state.apply_provisionally(changes);
         }
         Ok(result)
     }

@@ -23,8 +23,9 @@ pub struct HostState {
     pub notifications: BTreeSet<String>,
     /// The handlers to run, as indices into `Program::handlers`.
     pub notified: BTreeSet<usize>,
-    /// The indices of the roles that have run at least one task.
-    pub roles: BTreeSet<usize>,
+    /// The indices of the roles that have run at least one task, each with the position of its first run. A handler has
+    /// no position.
+    pub roles: BTreeSet<(usize, Option<Position>)>,
     /// Variables from the `vars_files` whose names depend on facts.
     pub file_vars: Vars,
     pub progress: Progress,
@@ -70,6 +71,10 @@ pub struct Progress {
     pub keywords: Vec<BTreeSet<String>>,
     /// The files that the task has included.
     pub included: Vec<IncludedFile>,
+    /// The values that the task has replaced in `facts`, `included` and `set`.
+    pub replaced: [Map<String, Value>; 3],
+    /// The names that it has added to them.
+    pub added: [BTreeSet<String>; 3],
 }
 
 /// Variables that a task has set, and handlers that it has notified.
@@ -130,6 +135,39 @@ impl HostState {
         let own = std::mem::take(&mut self.changes);
         self.apply(TaskChanges { notifications: BTreeSet::new(), ..changes.clone() });
         self.changes = own;
+    }
+
+    /// Like [`Self::apply`], for a task that can still fail. See [`Self::undo_variables`].
+    pub fn apply_provisionally(&mut self, changes: TaskChanges) {
+        let old = [&self.facts, &self.included, &self.set];
+        let new = [&changes.facts, &changes.included, &changes.set];
+        let Progress { replaced, added, .. } = &mut self.progress;
+        for (kind, names) in new.into_iter().map(Map::keys).enumerate() {
+            for name in names {
+                match old[kind].get(name) {
+                    _ if added[kind].contains(name) || replaced[kind].contains_key(name) => {}
+                    Some(value) => drop(replaced[kind].insert(name.clone(), value.clone())),
+                    None => drop(added[kind].insert(name.clone())),
+                }
+            }
+        }
+        self.apply(changes);
+    }
+
+    /// As in Ansible, a task that fails sets no facts or variables, even if some of its items succeed.
+    pub fn undo_variables(&mut self) {
+        let all = [&mut self.facts, &mut self.included, &mut self.set];
+        let changes = [&mut self.changes.facts, &mut self.changes.included, &mut self.changes.set];
+        for (kind, (vars, changes)) in all.into_iter().zip(changes).enumerate() {
+            let replaced = std::mem::take(&mut self.progress.replaced[kind]);
+            let added = std::mem::take(&mut self.progress.added[kind]);
+            if !replaced.is_empty() || !added.is_empty() {
+                let vars = Arc::make_mut(vars);
+                vars.retain(|name, _| !added.contains(name));
+                vars.extend(replaced);
+                changes.clear();
+            }
+        }
     }
 
     /// Stores the changes of a task, and records them for the other hosts of a `run_once` task.

@@ -2,7 +2,7 @@
 
 use super::{HostState, HostVars, PlayContext};
 use crate::model::Vars;
-use crate::template::{Layer, unsafe_value};
+use crate::template::{CONNECTION_KEYWORDS, KEYWORDS, Layer, unsafe_value};
 use crate::{Program, Role, Task};
 use mesoform_inventory::merged_value;
 use serde_json::{Map, Value, json};
@@ -25,7 +25,7 @@ impl HostVariables<'_> {
         let mut layers =
             vec![Layer::plain(&role_magic_vars(task, program)), Layer::plain(&common.magic)];
         layers.extend([Layer::plain(&common.shared_magic), Layer::plain(&common.connection)]);
-        layers.push(Layer::template(&common.extra));
+        layers.extend([connection_keywords(task), Layer::template(&common.extra)]);
         layers.extend(params.iter().rev().map(Layer::plain));
         layers.extend(task.params.iter().rev().map(Layer::template));
         layers.extend([Layer::plain(&state.set), Layer::template(&state.included)]);
@@ -33,19 +33,20 @@ impl HostVariables<'_> {
         let own = task.role.and_then(|role| program.roles.get(role));
         let (parents, dependencies) =
             own.map(|own| (&own.parents[..], &own.dependencies[..])).unwrap_or_default();
-        let public = (0..program.roles.len()).rev().filter(|role| program.roles[*role].is_public);
-        let public: Vec<usize> = public.collect();
-        // The role of the task, the related roles, and those whose variables all tasks see.
-        let roles = |related: [&[usize]; 2]| -> Vec<&Arc<Role>> {
-            let related = related.into_iter().flatten().chain(&public);
-            let roles = task.role.iter().chain(related);
-            roles.filter_map(|role| program.role_with_vars(*role)).collect()
+        let public = public_roles(program);
+        let roles = |roles: &[usize]| -> Vec<&Arc<Role>> {
+            roles.iter().filter_map(|role| program.role_with_vars(*role)).collect()
         };
+        let (own, public) = (roles(task.role.as_slice()), roles(&public));
+        let (parents, dependencies) = (roles(parents), roles(dependencies));
         // For `vars`, dependencies have priority over parent roles. For `defaults`, parent roles
         // have priority.
-        let vars_roles = roles([dependencies, parents]);
-        let defaults_roles = roles([parents, dependencies]);
-        layers.extend(vars_roles.iter().map(|role| Layer::template(&role.vars)));
+        let role_vars = (own.iter().flat_map(|role| [&role.entry_vars, &role.vars]))
+            .chain(dependencies.iter().map(|role| &role.vars))
+            .chain(parents.iter().flat_map(|role| [&role.vars, &role.entry_vars]))
+            .chain(public.iter().map(|role| &role.vars));
+        layers.extend(role_vars.map(Layer::template));
+        let defaults_roles = [own, parents, dependencies, public].concat();
         layers.extend([&state.file_vars, &program.file_vars].map(Layer::template));
         layers.extend([Layer::plain(&common.prompted), Layer::template(&program.vars)]);
         layers.extend([self.facts(), Layer::template(inventory), delegated_vars(task)]);
@@ -111,6 +112,29 @@ fn merged_dictionaries(layers: &[(Vars, bool)]) -> Map<String, Value> {
     merged
 }
 
+/// The roles whose variables all tasks see, the highest priority first.
+fn public_roles(program: &Program) -> Vec<usize> {
+    let mut roles = Vec::new();
+    for public in program.public_roles.iter().rev() {
+        let dependencies = program.roles.get(*public).into_iter().flat_map(|it| &it.dependencies);
+        for role in std::iter::once(public).chain(dependencies) {
+            let role = program.roles.get(*role).and_then(|it| it.original).unwrap_or(*role);
+            if !roles.contains(&role) {
+                roles.push(role);
+            }
+        }
+    }
+    roles
+}
+
+/// The internal variable [`KEYWORDS`].
+fn connection_keywords(task: &Task) -> Layer {
+    let is_wanted = |name: &str| CONNECTION_KEYWORDS.iter().any(|it| name.ends_with(it));
+    let keywords = task.settings.iter().filter(|(name, _)| is_wanted(name));
+    let keywords = keywords.map(|(name, value)| (name.clone(), value.clone())).collect();
+    Layer::plain(&Arc::new(Map::from_iter([(KEYWORDS.to_owned(), Value::Object(keywords))])))
+}
+
 /// `ansible_delegated_vars`: the variables of the host that a task is delegated to, under the name of this host.
 fn delegated_vars(task: &Task) -> Layer {
     let of_host = "{{ {ansible_delegated_host: hostvars[ansible_delegated_host] | default({})} }}";
@@ -125,7 +149,8 @@ fn role_magic_vars(task: &Task, program: &Program) -> Vars {
     let Some(role) = task.role.and_then(|role| program.roles.get(role)) else {
         return Vars::default();
     };
-    let parents = role.parents.iter().filter_map(|parent| program.roles.get(*parent));
+    let including = |role: &Role| program.roles.get(role.included_by?);
+    let parents = std::iter::successors(including(role), |role| including(role));
     let (parents, paths): (Vec<_>, Vec<_>) =
         parents.map(|role| (role.full_name(), role.path.display().to_string())).unzip();
     let mut magic = json!({

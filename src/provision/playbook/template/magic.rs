@@ -1,14 +1,17 @@
 //! Variables that Ansible computes when a template uses them: the play's hosts, defaults of the connection, and
 //! properties of the template file.
 
+use super::OMIT;
 use super::evaluation::Evaluation;
 use super::host_vars::{HostVars, Vars};
 use crate::Dialect;
+use crate::model::outer_keyword;
 use crate::request::{Answer, ControllerRequest};
-use mesoform_jinja::Environment;
-use mesoform_value::{Dict, Result, Value};
+use mesoform_jinja::{Environment, variable};
+use mesoform_value::{Dict, DictSource, ErrorKind, Result, Value};
 use serde_json::{Map, Value as Json, json};
 use std::rc::Rc;
+use std::sync::Arc;
 
 /// The pseudo host name under which `hostvars` stores `ansible_play_hosts` and similar lists. No
 /// real host has an empty name.
@@ -17,6 +20,22 @@ pub const PLAY_HOSTS: &str = "";
 pub const INTERNAL: &str = "__mesoform_";
 /// The internal variable with the defaults of a host's connection.
 pub const CONNECTION: &str = "__mesoform_connection";
+/// The internal variable with the task's [`CONNECTION_KEYWORDS`], which are not rendered yet.
+pub const KEYWORDS: &str = "__mesoform_keywords";
+/// The keywords that connection variables such as `ansible_user` depend on.
+pub const CONNECTION_KEYWORDS: &[&str] = &["connection", "delegate_to", "remote_user"];
+
+/// The names of each connection setting, the highest priority first, and its keyword.
+const CONNECTION_SETTINGS: &[(&[&str], Option<&str>)] = &[
+    (&["ansible_connection"], Some("connection")),
+    (&["ansible_ssh_host", "ansible_host"], None),
+    (&["ansible_ssh_user", "ansible_user"], Some("remote_user")),
+    (&["ansible_ssh_port", "ansible_port"], None),
+    (&["ansible_ssh_pass", "ansible_password"], None),
+    (&["ansible_ssh_pipelining", "ansible_pipelining"], None),
+    (&["ansible_ssh_private_key_file", "ansible_private_key_file"], None),
+    (&["ansible_ssh_timeout", "ansible_timeout"], None),
+];
 
 /// The internal variable with the setting `ansible_managed`.
 pub const MANAGED: &str = "__mesoform_managed";
@@ -90,6 +109,9 @@ impl Evaluation {
     /// `hostvars` does not contain these defaults.
     fn connection_var(self: Rc<Self>, name: &str) -> Result<Option<Value>> {
         let Some((defaults, _)) = self.scope.raw(CONNECTION) else { return Ok(None) };
+        if let Some(value) = self.connection_setting(name)? {
+            return Ok(Some(value));
+        }
         match name {
             "ansible_ssh_host" => self.variable("ansible_host"),
             "ansible_ssh_port" => self.variable("ansible_port"),
@@ -100,6 +122,59 @@ impl Evaluation {
                 Ok(path.is_true()?.then_some(path))
             }
             _ => Ok(defaults.get(name).filter(|value| !value.is_null()).map(Value::from_stored)),
+        }
+    }
+
+    /// A connection setting from its other name, from the host of `delegate_to`, or from its keyword.
+    fn connection_setting(&self, name: &str) -> Result<Option<Value>> {
+        let setting = CONNECTION_SETTINGS.iter().find(|(names, _)| names.contains(&name));
+        let (Some((names, keyword)), Some((Json::Object(keywords), _))) =
+            (setting, self.scope.raw(KEYWORDS))
+        else {
+            return Ok(None);
+        };
+        let keywords = Arc::new(keywords.clone());
+        let inner = self.within(self.scope.without_keywords());
+        // Old playbooks use `ansible_ssh_host` in local actions for the task's own host.
+        let delegate =
+            if self.is_legacy() { None } else { inner.keyword(&keywords, "delegate_to")? };
+        let vars = match &delegate {
+            Some(host) => HostVars(Rc::clone(&inner)).get(host)?,
+            None => None,
+        };
+        for name in *names {
+            if let Some(Value::Dict(vars)) = &vars
+                && let Some(value) = vars.get(*name)?
+            {
+                return Ok(Some(value));
+            }
+            // The variables of the play and the task also apply to a delegate, unlike those of the host.
+            let is_of_host =
+                self.scope.context.own_vars.iter().any(|it| it.vars.contains_key(*name));
+            if self.scope.raw(name).is_some() && (delegate.is_none() || !is_of_host) {
+                return inner.env().variable(name);
+            }
+        }
+        match keyword {
+            Some(keyword) => inner.keyword(&keywords, keyword),
+            None => Ok(delegate.filter(|_| names.contains(&"ansible_host"))),
+        }
+    }
+
+    /// The value of a keyword. `None` if it is empty, or undefined, as one with `item` is before the loop.
+    fn keyword(
+        self: &Rc<Self>,
+        keywords: &Arc<Map<String, Json>>,
+        name: &str,
+    ) -> Result<Option<Value>> {
+        let value = variable(keywords, name, Some(self.env()));
+        match value.and_then(|value| value.map(|value| value.to_stored()).transpose()) {
+            Ok(Some(value)) if value == OMIT => self.keyword(keywords, &outer_keyword(name)),
+            Ok(value) => {
+                Ok(value.filter(|it| !it.is_null() && it != "").as_ref().map(Value::from_stored))
+            }
+            Err(error) if error.kind == ErrorKind::Undefined => Ok(None),
+            Err(error) => Err(error),
         }
     }
 }

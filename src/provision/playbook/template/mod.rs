@@ -26,7 +26,7 @@ mod source;
 mod values;
 
 pub use conditions::is_name_or_number;
-pub use magic::{CONNECTION, MANAGED, PLAY_HOSTS, file_vars};
+pub use magic::{CONNECTION, CONNECTION_KEYWORDS, KEYWORDS, MANAGED, PLAY_HOSTS, file_vars};
 pub use mesoform_jinja::{TemplateOptions, is_template};
 pub use mesoform_value::stored::OMIT;
 pub use plugins::{is_built_in, old_filter};

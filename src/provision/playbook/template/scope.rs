@@ -1,7 +1,7 @@
 //! The variables that a template sees, and how its strings are rendered.
 
 use super::evaluation::Evaluation;
-use super::magic::INTERNAL;
+use super::magic::{INTERNAL, KEYWORDS};
 use super::random::Random;
 use super::{EvalError, OMIT, TemplateOptions, is_template};
 use crate::Dialect;
@@ -80,6 +80,12 @@ impl Scope {
     pub fn with_layer(&self, layer: Layer) -> Arc<Self> {
         let layers = std::iter::once(layer).chain(self.layers.iter().cloned()).collect();
         Self::new(layers, self.context.clone())
+    }
+
+    /// A scope in which the task's keywords do not affect connection variables. It renders these keywords.
+    #[must_use]
+    pub fn without_keywords(&self) -> Arc<Self> {
+        self.with(Map::from_iter([(KEYWORDS.to_owned(), Json::Null)]))
     }
 
     /// A scope in which equal calls of a lookup such as `password` get different answers.

@@ -31,12 +31,17 @@ impl Interpreter<'_> {
     ) -> Result<Fields> {
         // The variables of the old syntax `include: f.yml a=1`.
         let include_vars = args.get("vars").and_then(Value::as_object).cloned();
-        let answer = match self.segment.state.cursor.include_depth() < MAX_INCLUDE_DEPTH {
-            true => self.answer(ControllerRequest::Include { task: at.task, args }),
+        let state = &self.segment.state;
+        let earlier_items = state.progress.included.iter().filter(|it| !it.handlers.is_empty());
+        let inclusion = state.cursor.inclusions_with_handlers() + earlier_items.count();
+        let answer = match state.cursor.include_depth() < MAX_INCLUDE_DEPTH {
+            true => self.answer(ControllerRequest::Include { task: at.task, args, inclusion }),
             false => Err(too_deep(task, &args)),
         };
-        let (block, path, warnings) = match answer {
-            Ok(Answer::Block { block, path, warnings }) => (block, path, warnings),
+        let (block, handlers, path, warnings) = match answer {
+            Ok(Answer::Block { block, handlers, path, warnings }) => {
+                (block, handlers, path, warnings)
+            }
             Ok(other) => return Ok(unexpected(&other)),
             Err(EvalError::Failed(cause)) => {
                 let mut result = failed(cause.clone());
@@ -73,7 +78,8 @@ impl Interpreter<'_> {
                 }
             }
         }
-        let file = IncludedFile { block, vars: Arc::new(vars), item: own_item, rank: None };
+        let file =
+            IncludedFile { block, handlers, vars: Arc::new(vars), item: own_item, rank: None };
         self.segment.state.progress.included.push(file);
         let position = at.position.clone();
         for text in warnings {

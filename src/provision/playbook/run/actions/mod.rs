@@ -90,7 +90,8 @@ impl Interpreter<'_> {
                     _ => {
                         if are_facts {
                             let facts = fact_vars(&vars);
-                            self.segment.state.apply(TaskChanges { facts, ..Default::default() });
+                            let changes = TaskChanges { facts, ..Default::default() };
+                            self.segment.state.apply_provisionally(changes);
                         }
                         Ok(fields(json!({ "changed": false, "ansible_facts": vars })))
                     }

@@ -13,12 +13,18 @@ use crate::paths::expanded;
 use crate::python::MissingModule;
 use mesoform_modules::{Pattern, text_of, to_bool};
 use serde_json::{Map, Value, json};
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-/// The index of an including task, its arguments, and the index of the block with the included
-/// tasks.
-type Included = (usize, Map<String, Value>, usize);
+/// A file or role that a task has included. See [`ControllerRequest::Include`] and [`Answer::Block`].
+struct Included {
+    task: usize,
+    args: Map<String, Value>,
+    inclusion: usize,
+    block: usize,
+    handlers: Range<usize>,
+}
 
 /// The operator's machine, which answers the requests of tasks for all hosts of a play.
 pub struct Controller<'a> {
@@ -58,7 +64,9 @@ impl<'a> Controller<'a> {
             }
             ControllerRequest::Vars { task, args } => self.include_vars(*task, args),
             ControllerRequest::VarsFiles { files } => self.read_vars_files(files),
-            ControllerRequest::Include { task, args } => self.add_included(*task, args),
+            ControllerRequest::Include { task, args, inclusion } => {
+                self.add_included(*task, args, *inclusion)
+            }
             ControllerRequest::Lookup { task, plugin, terms, options } => {
                 self.local().lookup(*task, plugin, terms, options).map(Answer::Value)
             }
@@ -93,27 +101,45 @@ impl<'a> Controller<'a> {
     }
 
     /// Adds an included file or role to the program, once for all hosts.
-    fn add_included(&self, task: usize, args: &Map<String, Value>) -> Result<Answer> {
+    fn add_included(
+        &self,
+        task: usize,
+        args: &Map<String, Value>,
+        inclusion: usize,
+    ) -> Result<Answer> {
         let mut included = lock(&self.included);
         let name = args.get("file").or_else(|| args.get("name")).map(text_of).unwrap_or_default();
-        let existing =
-            included.iter().find(|(id, known_args, _)| *id == task && known_args == args);
-        if let Some((.., block)) = existing {
+        let is_same = |known: &&Included| known.task == task && known.args == *args;
+        let is_reusable =
+            |known: &&Included| known.inclusion == inclusion || known.handlers.is_empty();
+        if let Some(known) = included.iter().filter(is_same).find(is_reusable) {
+            let (block, handlers) = (known.block, known.handlers.clone());
             let (path, warnings) = (self.display_path(task, &name), Vec::new());
-            return Ok(Answer::Block { block: *block, path, warnings });
+            return Ok(Answer::Block { block, handlers, path, warnings });
         }
         let mut program = lock(&self.program);
         let mut new = (**program).clone();
         let is_role = new.tasks.get(task).is_some_and(|task| task.action.name() == "include_role");
-        let added = match is_role {
-            true => add_included_role(&mut new, task, args, self.options),
-            false => add_included_tasks(&mut new, task, name.trim(), self.options),
+        let added = match included.iter().find(is_same) {
+            Some(known) => {
+                new.handlers.extend_from_within(known.handlers.clone());
+                Ok((known.block, Vec::new()))
+            }
+            None if is_role => add_included_role(&mut new, task, args, self.options),
+            None => add_included_tasks(&mut new, task, name.trim(), self.options),
         };
         let (block, warnings) = added.map_err(|errors| errors.to_string())?;
+        let handlers = program.handlers.len()..new.handlers.len();
         *program = Arc::new(new);
         drop(program);
-        included.push((task, args.clone(), block));
-        Ok(Answer::Block { block, path: self.display_path(task, &name), warnings })
+        included.push(Included {
+            task,
+            args: args.clone(),
+            inclusion,
+            block,
+            handlers: handlers.clone(),
+        });
+        Ok(Answer::Block { block, handlers, path: self.display_path(task, &name), warnings })
     }
 
     /// The path of an included file, or the name of a role, for the output.
