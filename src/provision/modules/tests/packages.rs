@@ -9,7 +9,7 @@ use std::fs;
 /// The name, architecture, version and state of each installed package, and the virtual packages that it provides.
 const INSTALLED: &str = "jq\tamd64\t1.9-1\tinstalled\t\n\
                          libc6\tamd64\t2.36\tinstalled\t\n\
-                         tzdata\tall\t2024a\tinstalled\t\n";
+                         tzdata\tall\t2024a\tinstalled\tgit (= 1), timezones\n";
 
 /// The version of each package that apt can install.
 const AVAILABLE: &str = "git 2.39.5\njq 1.10-1\n";
@@ -46,6 +46,13 @@ fn run_with_errors(call: Call, errors: &[&str]) -> (Map<String, Value>, String) 
     let call = Call { environment, ..call };
     let result = Worker::default().run(call, None).0;
     (result, fs::read_to_string(home.path().join("log")).unwrap_or_default())
+}
+
+/// `tzdata` provides both names.
+#[test]
+fn apt_installs_a_real_package_that_another_one_provides() {
+    assert_eq!(changes("apt", json!({ "name": "git" })), "apt-get install git\n");
+    assert_eq!(changes("apt", json!({ "name": "timezones" })), "");
 }
 
 #[test]
@@ -240,6 +247,16 @@ fn wildcard_name_upgrades_packages_but_never_installs_all() {
     }
 }
 
+/// The fake `apt-get` leaves the package lists as they are.
+#[test]
+fn apt_reports_no_change_if_an_update_finds_nothing_new() {
+    let call = || super::call("apt", json!({ "update_cache": true }));
+    let (result, log) = run_call(call());
+    assert!(log.contains("apt-get update"), "{log}");
+    assert_eq!((&result["changed"], &result["cache_updated"]), (&json!(false), &json!(false)));
+    assert_eq!(run_call(Call { check: true, ..call() }).0["changed"], true);
+}
+
 const LOCKED: &str = "E: Could not get lock /var/lib/apt/lists/lock. It is held by process 7 (apt)";
 const INTERRUPTED: &str = "E: dpkg was interrupted, you must manually run 'dpkg --configure -a'";
 
@@ -251,7 +268,7 @@ fn package_managers_wait_for_locks_and_repair_dpkg() {
         ("zypper", json!({ "name": "jq", "state": "absent" }), zypper_locked, "zypper"),
     ] {
         let (result, log) = run_with_errors(super::call(module, arguments), &[error, error]);
-        assert_eq!(result["changed"], true, "{result:?}");
+        assert_ne!(result.get("failed"), Some(&json!(true)), "{result:?}");
         assert_eq!(log.matches(commands).count(), 3, "{log}");
     }
     let call = super::call("apt", json!({ "name": "git" }));

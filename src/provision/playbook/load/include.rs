@@ -17,7 +17,7 @@ use crate::{
     Task,
 };
 use mesoform_modules::text_of;
-use serde_json::{Map, Value};
+use serde_json::{Map, Value, json};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -150,7 +150,7 @@ impl Builder<'_, '_> {
         let (program, custom_modules) = (self.program.clone(), self.loader.custom_modules.clone());
         let vars_plugins = self.loader.options.python.own_plugins("vars");
         let first_error = self.loader.errors.len();
-        let context = context_of_included(task, self.loader);
+        let context = context_of_included(task, &self.program, self.loader);
         match task.action.name() {
             "include_role" => self.read_role_of_task(task, &task.args, &context),
             _ => self.read_file_of_task(task, name, &context),
@@ -200,7 +200,12 @@ impl Builder<'_, '_> {
         let vars = task.own_vars().last().map(|vars| Value::Object((**vars).clone()));
         let is_public = self.loader.options.settings.explicit("DEFAULT_PRIVATE_ROLE_VARS")
             == Some(&Value::Bool(false));
-        let entry = RoleEntry::included(name, args, task.location.clone(), vars, is_public);
+        let mut entry = RoleEntry::included(name, args, task.location.clone(), vars, is_public);
+        if let Some(spec) = task.loop_spec.as_ref().filter(|_| entry.may_repeat == Some(false)) {
+            // The loop variable is part of the role's identity, so the role runs for each item.
+            entry.keywords = json!([entry.keywords, spec.items]);
+            entry.may_repeat = Some(true);
+        }
         self.read_included_role(entry, context)
     }
 
@@ -220,8 +225,17 @@ impl Builder<'_, '_> {
     /// Reads a role that a task names.
     fn read_included_role(&mut self, entry: RoleEntry, context: &Context) -> Vec<Step> {
         let parents = self.with_parents(context.role);
-        let role = self.read_role(entry, context, &parents);
-        role.and_then(|(_, step)| step).into_iter().collect()
+        let is_public = entry.is_public;
+        let mut context = context.clone();
+        // As in Ansible, the parameters of the including role have priority over the task's variables.
+        let including = context.role.filter(|_| !self.is_legacy_dialect());
+        let params = including.map(|role| Arc::clone(&self.program.roles[role].params));
+        context.params.extend(params.filter(|params| !params.is_empty()));
+        let Some((role, step)) = self.read_role(entry, &context, &parents) else {
+            return Vec::new();
+        };
+        self.program.public_roles.extend(is_public.then_some(role));
+        step.into_iter().collect()
     }
 
     /// Reads the file that a task at `location` names, from the first of these folders that has it.
@@ -245,7 +259,9 @@ impl Builder<'_, '_> {
         let roles: Vec<&Role> = roles.map(|role| &**role).collect();
         let of_play = [&self.program.vars, &self.program.file_vars];
         let defaults = roles.iter().map(|role| &role.defaults);
-        let vars = roles.iter().map(|role| &role.vars);
+        let vars = roles.iter().flat_map(|role| [&role.entry_vars, &role.vars]);
+        let own = roles.last().map(|role| &role.entry_vars);
+        let vars = vars.chain(own);
         defaults.chain(of_play).chain(vars).chain(&context.vars).chain(&context.params).collect()
     }
 
@@ -348,7 +364,7 @@ fn add_during_run(
     loader.find_custom_modules(&program.playbook_dir.join("library"));
     program.roles.iter().for_each(|role| loader.find_custom_modules(&role.path.join("library")));
     let including = Arc::clone(&program.tasks[task]);
-    let context = context_of_included(&including, &mut loader);
+    let context = context_of_included(&including, program, &mut loader);
     let mut builder = Builder { loader: &mut loader, program: program.clone(), depth: 0 };
     let vars_plugins = options.python.own_plugins("vars");
     let body = read(&mut builder, &including, &context);
@@ -364,13 +380,25 @@ fn add_during_run(
 }
 
 /// The keywords and variables that included tasks inherit from the including task.
-fn context_of_included(including: &Task, loader: &mut Loader<'_>) -> Context {
+fn context_of_included(including: &Task, program: &Program, loader: &mut Loader<'_>) -> Context {
     let mut context = including.outer.as_deref().cloned().unwrap_or_default();
     // The task's own variables are not rendered here, since they may refer to variables of the
     // included tasks.
     context.params.extend(including.own_vars().iter().cloned());
+    context.including_role_vars = including_role_vars(including, program);
     apply_keywords(including, &mut context, loader);
     context
+}
+
+/// Ansible renders the tags of included tasks with the variables of the including task. For
+/// `include_role`, the role of that task is also the first parent.
+fn including_role_vars(including: &Task, program: &Program) -> Vars {
+    let Some(role) = including.role.and_then(|role| program.roles.get(role)) else {
+        return Vars::default();
+    };
+    let own = (including.action.name() == "include_role").then_some(&**role);
+    let vars = role.magic_vars(own.into_iter().chain(role.including_roles(program)));
+    Arc::new(vars.into_iter().map(|(name, value)| (name, unsafe_value(value))).collect())
 }
 
 /// Adds the keywords in the argument `apply` to the context of the included tasks.
