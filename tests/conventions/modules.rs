@@ -48,8 +48,10 @@ fn cycles(mut imports: Imports) -> Imports {
 /// The top-level modules of a crate, each with those that it imports. `error` is left out: each module returns the
 /// crate's error type, whose variants contain types of other modules.
 fn imports(folder: &Path) -> Imports {
-    let mut roots = ["lib.rs", "main.rs"].into_iter().map(|name| folder.join(name));
-    let root = code(&roots.find(|file| file.exists()).unwrap());
+    let mut roots =
+        ["lib.rs", "main.rs", "library/lib.rs"].into_iter().map(|name| folder.join(name));
+    let file = roots.find(|file| file.exists()).unwrap();
+    let (root, folder) = (code(&file), file.parent().unwrap());
     let words: Vec<String> = root.iter().map(TokenTree::to_string).collect();
     let declared = words.windows(3).filter(|words| words[0] == "mod" && words[2] == ";");
     let modules: BTreeSet<String> = declared.map(|words| words[1].clone()).collect();
