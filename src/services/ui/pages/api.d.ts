@@ -253,8 +253,8 @@ declare namespace Api {
     served_by: ServedBy;
     healthy: boolean;
     problems: Array<string>;
-    jobs_with_problems?: number | null;
-    job_problems?: Array<JobProblem> | null;
+    jobs_with_problems?: number;
+    job_problems?: Array<JobProblem>;
     external_etcd: boolean;
     quorum: Array<Member>;
     masters: Array<Member>;
