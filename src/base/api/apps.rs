@@ -196,7 +196,6 @@ pub struct ContainerStatus {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub finished_at: Option<Timestamp>,
     /// The last result of its health check.
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub healthy: Option<bool>,
     /// Why its task has ended.
     #[serde(default, skip_serializing_if = "String::is_empty")]

@@ -90,7 +90,7 @@ labels! {
     SCALE_METRIC: Text = Text("cpu, requests, concurrency, polled, pushed or free"), "no autoscaling", Keep;
     /// The demand that one instance should handle.
     SCALE_TARGET: Text = Text("a number from 0.001 to 1e15"), "required, except with `free`", Keep;
-    /// The smallest number of instances.
+    /// The smallest number of instances. It needs a metric, or `MESOFORM_PREEMPTIBLE`.
     SCALE_MIN: Integer<u32> = integer(0..=MAX_INSTANCES), "1; 0 with `free` or without a metric", Keep;
     /// The largest number of instances.
     SCALE_MAX: Integer<u32> = integer(1..=MAX_INSTANCES), "required; 1000 with `free`", Keep;

@@ -3,7 +3,8 @@
 //! Servers and the command line share these definitions. The tests of this crate write
 //! `docs/reference/openapi.json`, `docs/reference/labels.md` and the types of the web UI from them,
 //! so doc comments here are for users. Clients also read the answers of older releases: give a new
-//! field a default.
+//! field a default. The scheduler also stores some of these types, such as `jobs::Attempt`; the
+//! fixtures of the releases guard them.
 //!
 //! The APIs of Marathon, Mesos and Chronos, and the protocols between services, are defined elsewhere.
 
@@ -12,7 +13,6 @@ mod names;
 
 pub mod agents;
 pub mod apps;
-mod call;
 pub mod cluster;
 pub mod deploy;
 pub mod drain;
@@ -31,6 +31,6 @@ mod timestamp;
 pub mod tokens;
 pub mod volumes;
 
-pub use call::{Call, Route};
 pub use lists::{Amounts, MAX_LIMIT, Page};
+pub use routes::{Call, Route};
 pub use timestamp::Timestamp;

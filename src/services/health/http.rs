@@ -83,7 +83,8 @@ pub async fn read_page(
     let (status, head) = loop {
         let status = read_status(&mut stream, &mut received).await?;
         read_headers(&mut stream, &mut received).await?;
-        let rest = received.split_off(head_length(&received).unwrap_or(received.len()));
+        let length = head_length(&received).ok_or_else(|| invalid("the headers are incomplete"))?;
+        let rest = received.split_off(length);
         let head = std::mem::replace(&mut received, rest);
         if status >= 200 || status == 101 {
             break (status, head);
@@ -91,8 +92,12 @@ pub async fn read_page(
     };
     let is_chunked =
         header(&head, "transfer-encoding").is_some_and(|it| it.eq_ignore_ascii_case("chunked"));
-    let length = header(&head, "content-length").and_then(|it| it.parse().ok()).unwrap_or(max_body);
-    let wanted = if matches!(status, 101 | 204 | 304) { 0 } else { length.min(max_body) };
+    let length = header(&head, "content-length").and_then(|it| it.parse().ok());
+    let wanted = if matches!(status, 101 | 204 | 304) {
+        0
+    } else {
+        length.unwrap_or(max_body).min(max_body)
+    };
     let content_type = header(&head, "content-type").unwrap_or_default();
     loop {
         let (mut body, has_ended) =
@@ -101,6 +106,9 @@ pub async fn read_page(
             has_ended || body.len() >= wanted || received.len() > max_body + MAX_DRAIN_BYTES;
         // Many servers close a TLS connection without announcing it, which is an error here.
         if is_enough || !stream.read_buf(&mut received).await.is_ok_and(|length| length > 0) {
+            if !is_enough && (is_chunked || length.is_some()) {
+                return Err(invalid("the body is incomplete"));
+            }
             body.truncate(wanted);
             return Ok(Page { status, content_type, body });
         }
@@ -242,6 +250,16 @@ mod tests {
                 expected,
                 "{rest}"
             );
+        }
+    }
+
+    #[tokio::test]
+    async fn an_incomplete_response_is_an_error() {
+        for rest in ["", "Content-Length: 5\r\n\r\nhe", "Transfer-Encoding: chunked\r\n\r\n2\r\nhe"]
+        {
+            let error =
+                page(format!("HTTP/1.1 200 OK\r\n{rest}").as_bytes(), true, 9).await.unwrap_err();
+            assert!(error.to_string().ends_with("incomplete"), "{rest}: {error}");
         }
     }
 

@@ -160,7 +160,7 @@ declare namespace Api {
     state: string;
     startedAt?: Timestamp | null;
     finishedAt?: Timestamp | null;
-    healthy?: boolean | null;
+    healthy: boolean | null;
     message?: string;
   };
   type CreatedToken = {

@@ -3,7 +3,11 @@
 //! To add a route, add it to the table, and handle its [`RouteId`] in the scheduler, or its `PATH` in
 //! the router of another service. Masters relay all paths that they do not serve to a scheduler.
 
-use crate::{Page, Route, agents, apps, cluster, deploy, drain, frameworks, jobs, logs};
+mod call;
+
+pub use call::{Call, Route};
+
+use crate::{Page, agents, apps, cluster, deploy, drain, frameworks, jobs, logs};
 use crate::{scaling, status, tasks, tokens, volumes};
 use http::Method;
 use serde_json::Value;

@@ -1,6 +1,6 @@
 //! Typed requests of clients.
 
-use crate::routes::RouteId;
+use super::RouteId;
 use http::Method;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::Serialize;
