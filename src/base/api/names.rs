@@ -1,5 +1,5 @@
-/// Defines an enum whose variants are words in JSON and in messages. A word of a newer version is
-/// read as `Unknown`, so that the rest of an answer stays readable.
+/// Defines an enum that is serialised and displayed as the given strings. A string that only a newer
+/// server knows is read as `Unknown`, so that parsing the response does not fail.
 macro_rules! names {
     (
         $(#[$meta:meta])*

@@ -25,7 +25,7 @@ pub struct Volume {
     pub task: Option<String>,
     pub state: VolumeState,
     pub delete_at: Option<Timestamp>,
-    /// How long after a removal of its app it would be deleted.
+    /// The time for which the volume is kept after its app is removed. Null: until it is wiped.
     pub retention_seconds: Option<u64>,
     #[serde(default)]
     pub app_exists: bool,

@@ -1,5 +1,6 @@
 //! What a read-only token sees: the routes in `routes`, and of their responses the fields in
-//! `fields`. A new route or a new field of apps stays hidden until it is added there.
+//! `fields`. A new route or a new field of apps stays hidden until it is added there. The routes
+//! below `/mesoform/` have their permission in `mesoform_api::routes`.
 
 mod events;
 mod fields;
