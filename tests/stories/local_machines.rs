@@ -72,6 +72,8 @@ fn local_machines() {
     vagrant(&["up"]).expect_success();
     rig.log("a machine was off, and runs");
     assert_eq!(vagrant(&["ssh", "node3", "hostname"]).expect_success().text(), "node3");
+    let connections = rig.run("ss", &["-Htnp", "dport", "22"]).expect_success();
+    assert!(!connections.text().contains("slirp4netns"), "{}", connections.text());
     eventually("three instances answer again", TIMEOUT, answers);
     rig.log("the app is complete again");
 

@@ -8,6 +8,7 @@ use std::net::Ipv4Addr;
 use std::path::PathBuf;
 
 pub(crate) const IP: Program = Program { name: "ip", package: "iproute2" };
+const BRIDGE_PROGRAM: Program = Program { name: "bridge", package: "iproute2" };
 
 const BRIDGE: &str = "br0";
 /// The bridge's interface to the host.
@@ -67,9 +68,18 @@ impl Network {
     /// Connects the gateway's interface to the bridge. Fails if no gateway runs.
     pub(crate) async fn attach_gateway(&self) -> Result<(), MachineError> {
         let namespace = self.namespace_name();
-        ip(&format!("-n {namespace} link set {GATEWAY_INTERFACE} master {BRIDGE} up"))
-            .await
-            .map(drop)
+        let set = format!("-n {namespace} link set {GATEWAY_INTERFACE}");
+        ip(&format!("{set} master {BRIDGE}")).await?;
+        // slirp4netns ignores the destination of frames. If it got those for a machine that is off, it would connect to
+        // this machine itself, again and again, and use up the connections of its sshd after the boot.
+        ip(&format!("{set} type bridge_slave flood off")).await?;
+        for address in [self.gateway(), self.name_server()] {
+            let bytes = address.octets().map(|byte| format!("{byte:02x}")).join(":");
+            let entry = format!("52:55:{bytes} dev {GATEWAY_INTERFACE} master static");
+            let arguments = format!("-n {namespace} fdb replace {entry}");
+            run(BRIDGE_PROGRAM.command().args(arguments.split(' '))).await?;
+        }
+        ip(&format!("{set} up")).await.map(drop)
     }
 
     /// The name of a machine for systemd-nspawn: unique on this host, and short enough for an interface.
