@@ -122,8 +122,11 @@ pub(super) async fn make(
         write(&folder.join(name), content)?;
         names.push(name);
     }
-    let tar = ["--create", "--remove-files", "--file", BOX_FILE];
-    run_in(folder, TAR, &[&tar[..], &names].concat()).await?;
+    // The tar of macOS has no `--remove-files`.
+    run_in(folder, TAR, &[&["-c", "-f", BOX_FILE][..], &names].concat()).await?;
+    for path in names.iter().map(|name| folder.join(name)) {
+        fs::remove_file(&path).map_err(MachineError::file(&path))?;
+    }
     Ok(BOX_FILE)
 }
 

@@ -21,7 +21,8 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 const VAGRANT: Program = Program { name: "vagrant", package: "vagrant" };
-/// The provider qemu passes the addresses of the machines to cloud-init on a CD, which this program writes.
+/// The provider qemu passes the addresses of the machines to cloud-init on a CD, which this program writes. On
+/// macOS, Vagrant uses `hdiutil`.
 const MKISOFS: Program = Program { name: "mkisofs", package: "genisoimage" };
 /// The file from which the Vagrantfile reads the name of the box that was made from a cloud image.
 const CLOUD_BOX_FILE: &str = ".vagrant/cloud_box";
@@ -156,7 +157,9 @@ impl Vagrant {
 
     fn check_programs(&self) -> Result<(), MachineError> {
         match self.options.provider.as_deref() {
-            Some("qemu") => program::require(vec![MKISOFS], ALTERNATIVES),
+            Some("qemu") if mesoform_platform::IS_LINUX => {
+                program::require(vec![MKISOFS], ALTERNATIVES)
+            }
             _ => Ok(()),
         }
     }
