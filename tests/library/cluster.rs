@@ -202,6 +202,7 @@ impl<'a> Cluster<'a> {
     #[track_caller]
     pub fn run(&self, args: &[&str]) -> Run {
         let inventory = self.inventory.display().to_string();
-        self.rig.mesoform(&[args, &["-i", &inventory]].concat())
+        let (own, rest) = args.split_at(args.iter().take_while(|arg| **arg != "--").count());
+        self.rig.mesoform(&[own, &["-i", &inventory], rest].concat())
     }
 }

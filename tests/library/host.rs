@@ -2,8 +2,10 @@
 
 pub(crate) mod boot;
 pub(crate) mod containers;
+mod current;
 mod files;
 mod link;
+mod uml;
 
 use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};

@@ -178,6 +178,23 @@ impl Rig {
         self.host_on(&base::podman_image(), name).with_containers(PODMAN_STORAGE)
     }
 
+    /// Creates a host with a current Debian and Docker, without booting it. It also has the address `fd77::N`, where N
+    /// is the end of its first one. `units` are enabled, such as `firewalld`; ufw needs `ufw --force enable`.
+    pub fn current_docker_host(&self, name: &str, units: &[&str]) -> Host {
+        self.host_on(&base::output_path("tests/rig/current", &[]), name).with_current_docker(units)
+    }
+
+    /// The same with Podman.
+    pub fn current_podman_host(&self, name: &str, units: &[&str]) -> Host {
+        self.host_on(&base::output_path("tests/rig/current", &[]), name).with_current_podman(units)
+    }
+
+    /// Boots a host with Docker under User-Mode Linux. It has swap, but no NAT, so containers need the host's network.
+    /// Use [`Host::ssh`] instead of [`Host::run`].
+    pub fn uml_host(&self, name: &str) -> Host {
+        self.host_on(&base::output_path("tests/rig/uml", &[]), name).boot_with_own_kernel()
+    }
+
     /// Creates several hosts with Docker and boots them in parallel.
     #[track_caller]
     pub fn docker_hosts<const N: usize>(&self, names: [&str; N]) -> [Host; N] {

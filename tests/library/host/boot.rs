@@ -12,7 +12,7 @@ use crate::network::{BRIDGE, Network};
 use crate::wait::eventually;
 
 /// An idle machine boots a host in 3 to 5 s. Several hosts may boot at the same time.
-const BOOT_TIMEOUT: Duration = Duration::from_secs(180);
+pub(super) const BOOT_TIMEOUT: Duration = Duration::from_secs(180);
 
 /// The resources that a new host shares with its rig (the hosts and the network of a test).
 pub(crate) struct RigResources<'a> {
@@ -88,10 +88,7 @@ impl Host {
         let script = format!("{}exec \"$@\"", cgroup::join_commands(&groups));
         let console = File::create(self.dir().join("console")).unwrap();
         let mut command = self.inner.network.command("sh");
-        command.args([
-            "-c",
-            &script,
-            "sh",
+        command.args(["-c", &script, "sh"]).args(self.cgroup_wrapper()).args([
             // The lock files of nspawn would remain after a power failure.
             "env",
             "SYSTEMD_NSPAWN_LOCK=0",

@@ -1,5 +1,5 @@
 //! Prepares a host for containers: writable control groups, storage that is not an overlay, and the
-//! system calls for keyrings, which runc needs.
+//! system calls for keyrings and BPF, which runc needs.
 
 use std::fs;
 
@@ -59,7 +59,7 @@ impl Host {
         };
         vec![
             format!("--bind={}:{storage_path}", storage.display()),
-            "--system-call-filter=@keyring".to_owned(),
+            "--system-call-filter=@keyring bpf".to_owned(),
             // nspawn uses this signal by default only with `-b`, which would start systemd directly.
             "--kill-signal=SIGRTMIN+3".to_owned(),
             format!("/{INIT}"),
