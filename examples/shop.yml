@@ -13,6 +13,7 @@ apps:
     instances: 2
     cpus: 0.1
     mem: 64
+    labels: {MESOFORM_EXPOSE: "true"}
     dependencies: [/shop/api]
     env:
       API_HOST: api-shop.marathon.mesos

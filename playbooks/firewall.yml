@@ -10,6 +10,7 @@
     cluster_hosts: *cluster
     api_ports: ["{{ mesoform_master_port | default(5050) }}", "{{ mesoform_scheduler_port | default(8080) }}"]
     balancer_ports: ["{{ mesoform_balancer_http_port | default(80) }}", "{{ mesoform_balancer_https_port | default(443) }}"]
+    bridges: [mesoform0, docker0, podman0]
     is_balancer: >-
       {{ 'balancers' in group_names if 'balancers' in groups
          else mesoform_domain is defined and group_names | select('search', 'master|primaries') | list | length > 0 }}
@@ -18,7 +19,7 @@
     - name: Find the firewall
       ansible.builtin.shell: |
         if LC_ALL=C ufw status | grep -qx 'Status: active'; then echo ufw
-        elif firewall-cmd --state >/dev/null; then echo firewalld
+        elif systemctl is-active --quiet firewalld; then echo firewalld
         elif iptables -S INPUT | grep -qvx -e '-P INPUT ACCEPT'; then echo iptables
         else echo none
         fi
@@ -36,7 +37,8 @@
 
     # The hosts reach each other at all ports, since tasks and the transfer of the binary choose their own.
     # `client_networks` may use the APIs and the web UI; mesoform's command line needs only SSH.
-    # Containers ask the DNS service of their host, which refuses everyone else.
+    # Containers ask the DNS service of their host, which refuses everyone else. They also use its host ports, with
+    # their own address as the source; with firewalld, their engine allows that.
     - name: List the rules
       ansible.builtin.set_fact:
         rules: "{{ rules_in_yaml | from_yaml }}"
@@ -62,6 +64,23 @@
         {% if item.port is defined %} port {{ item.port }} proto {{ item.protocol }} {% endif %} comment mesoform
       environment: {LC_ALL: C}
       loop: "{{ rules }}"
+      when: firewall.stdout == 'ufw'
+      register: added
+      changed_when: "'Skipping' not in added.stdout"
+
+    - name: Let containers pass ufw
+      ansible.builtin.command: ufw {{ item[0] }} {{ item[1] }} comment mesoform
+      environment: {LC_ALL: C}
+      loop: "{{ ['allow in on', 'route allow in on'] | product(bridges) | list }}"
+      when: firewall.stdout == 'ufw'
+      register: added
+      changed_when: "'Skipping' not in added.stdout"
+
+    # Unlike Docker, Podman cannot open the host ports of its containers in ufw.
+    - name: Let the cluster's hosts pass ufw to containers
+      ansible.builtin.command: ufw route allow from {{ item.source }} comment mesoform
+      environment: {LC_ALL: C}
+      loop: "{{ rules | selectattr('source', 'defined') | rejectattr('port', 'defined') | list }}"
       when: firewall.stdout == 'ufw'
       register: added
       changed_when: "'Skipping' not in added.stdout"
@@ -93,6 +112,17 @@
         jump: ACCEPT
         comment: mesoform
       loop: "{{ rules }}"
+      when: firewall.stdout == 'iptables'
+      notify: Save the rules of iptables
+
+    - name: Let containers pass iptables
+      ansible.builtin.iptables:
+        chain: INPUT
+        action: insert
+        in_interface: "{{ item }}"
+        jump: ACCEPT
+        comment: mesoform
+      loop: "{{ bridges }}"
       when: firewall.stdout == 'iptables'
       notify: Save the rules of iptables
 

@@ -9,6 +9,7 @@ mod certificates;
 mod doctor;
 mod drain;
 mod hosts;
+mod init;
 mod job;
 mod login;
 mod logs;
@@ -39,6 +40,7 @@ pub use certificates::{CertificatesAction, CertificatesArgs};
 pub use doctor::DoctorArgs;
 pub use drain::{DrainArgs, DrainedAction, DrainedArgs, UndrainArgs};
 pub use hosts::{HostsAction, HostsArgs, MachineOptions, Power};
+pub use init::InitArgs;
 pub use job::{JobAction, JobArgs};
 pub use login::LoginOptions;
 pub use logs::ServiceLogsArgs;
@@ -70,6 +72,7 @@ const STYLES: Styles = Styles::styled()
 pub const EXAMPLES: &str = "\
 Examples:
   mesoform up                          start a cluster on this machine, without root
+  mesoform init root@192.0.2.11        write hosts.ini for these hosts
   mesoform up -i hosts.ini --check     show what `up` would change on the hosts of an inventory
   mesoform up -i hosts.ini             create or update the cluster on these hosts
   mesoform status -i hosts.ini         show services, leaders and problems
@@ -126,6 +129,8 @@ impl Cli {
 
 #[derive(Debug, Subcommand)]
 pub enum Command {
+    /// Write an inventory with the recommended settings; contacts no host
+    Init(InitArgs),
     /// Create or update a cluster: on the hosts of an inventory, or on this machine
     Up(UpArgs),
     /// Show the services, leaders and problems of a cluster

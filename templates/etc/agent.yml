@@ -29,3 +29,10 @@ resources: {{ settings.resources | tojson }}
 # registry_config: Docker's config.json with credentials of registries.
 # allow: extra permissions for apps: privileged, host-paths.
 containers: {{ settings.containers | tojson }}
+{% if settings.privacy is defined %}
+# The host ports of private tasks answer only the hosts that `feed` lists, containers, and `trusted_networks`.
+privacy: {{ settings.privacy | tojson }}
+{% endif %}
+{% if settings.forbids_swap %}
+forbids_swap: true
+{% endif %}

@@ -56,8 +56,18 @@ const BASE: &[&str] = &[
 /// The services. They never import each other.
 const SERVICES: &[&str] = &["agent", "balancer", "dns", "master", "overlay", "quorum", "scheduler"];
 /// The order of the other crates in `src/services`, which only services use.
-const SERVICE_PARTS: &[&str] =
-    &["gateway", "ui", "mesosapi", "kv", "access", "fetch", "health", "exposition", "sharedmap"];
+const SERVICE_PARTS: &[&str] = &[
+    "gateway",
+    "ui",
+    "mesosapi",
+    "kv",
+    "access",
+    "fetch",
+    "health",
+    "exposition",
+    "sharedmap",
+    "nftables",
+];
 
 /// A member of the workspace.
 pub struct Crate {

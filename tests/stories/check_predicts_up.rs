@@ -49,7 +49,7 @@ fn check_predicts_up() {
     assert!(
         predicted["h1"].contains("restart unit mesoform-scheduler.service (its files changed)")
     );
-    assert!(!predicted["h1"].iter().any(|change| change.contains("mesoform-agent.service")));
+    assert!(!predicted["h1"].iter().any(|change| change.contains("mesoform-quorum.service")));
     let lines = diff_of(&check, "h2", "/etc/mesoform/agent.yml");
     assert!(lines.iter().any(|line| line.starts_with('-') && line.contains("attributes:")));
     assert!(lines.iter().any(|line| line.starts_with('+') && line.contains("blue")), "{lines:#?}");

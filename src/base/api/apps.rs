@@ -154,6 +154,9 @@ pub struct InstanceStatus {
     /// The id of its task.
     pub id: String,
     pub host: String,
+    /// Where the other hosts reach the host. Its name may not resolve.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub address: Option<String>,
     pub ports: Vec<u16>,
     pub state: InstanceState,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -206,6 +209,9 @@ pub struct ContainerStatus {
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct AddressList {
     pub apps: BTreeMap<String, Addresses>,
+    /// Whether only apps with a label for it are public.
+    #[serde(default)]
+    pub is_labelled: bool,
 }
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -218,6 +224,13 @@ pub struct Addresses {
     pub names: Vec<String>,
     /// About labels without effect.
     pub warnings: Vec<String>,
+    /// Whether the app has no route, and its host ports answer only the cluster.
+    pub private: bool,
+    /// Who can reach the app, for people.
+    pub access: String,
+    /// How an app without a URL gets one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub url_hint: Option<String>,
 }
 
 /// Both lists begin with the current version.

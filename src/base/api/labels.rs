@@ -80,12 +80,13 @@ labels! {
     /// The longest wait for the open requests of an instance before its kill.
     // The default of AWS's load balancers is 300 s, and Kubernetes' grace period is 30 s.
     DRAIN_TIMEOUT_SECONDS: Integer<u64> = integer(0..=DAY), "30", Replace;
-    /// Whether the load balancers have routes to the app. An invalid value also hides it.
-    EXPOSE: Flag = Flag, "true", Replace;
+    /// Whether the app is public. A private one has no route, and its host ports answer only the cluster. An invalid
+    /// value makes it private.
+    EXPOSE: Flag = Flag, "true; with `mesoform_expose=labelled`, false unless other labels ask for a route", Keep;
     /// The largest body of a request at the balancers, in MiB.
-    MAX_BODY_MB: Positive = Positive, "100", Replace;
+    MAX_BODY_MB: Positive = Positive, "100", Keep;
     /// How long the balancers wait for a response, or for the next data of a connection.
-    TIMEOUT_SECONDS: Positive = Positive, "60; an hour for connections", Replace;
+    TIMEOUT_SECONDS: Positive = Positive, "60; an hour for connections", Keep;
     /// The demand that the number of instances follows.
     SCALE_METRIC: Text = Text("cpu, requests, concurrency, polled, pushed or free"), "no autoscaling", Keep;
     /// The demand that one instance should handle.
@@ -161,6 +162,9 @@ pub fn meant_by(name: &str) -> Option<&'static str> {
     };
     if find(name).is_some() || !(upper.starts_with(PREFIX) || known().any(is_similar)) {
         return None;
+    }
+    if resembles_expose(name) {
+        return Some(EXPOSE.name);
     }
     // Pairs of letters in common also find a missing word.
     let similarity = |known: &str| {
@@ -246,4 +250,13 @@ impl Kind for Text {
     fn expected(&self) -> String {
         self.0.to_owned()
     }
+}
+
+/// Whether `name` is [`EXPOSE`], has a typo in it, or has another word for it.
+pub fn resembles_expose(name: &str) -> bool {
+    let upper = name.to_ascii_uppercase().replace(['.', '-'], "_");
+    let word = upper.strip_prefix(PREFIX).unwrap_or_default();
+    ["PRIVATE", "PUBLIC", "INTERNAL"].contains(&word)
+        || upper.len().abs_diff(EXPOSE.name.len()) <= 2
+            && strsim::osa_distance(&upper, EXPOSE.name) <= 2
 }

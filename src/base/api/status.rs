@@ -130,6 +130,19 @@ pub struct SchedulerStatus {
     pub unused_volumes: Vec<UnusedVolume>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub invalid_apps: Vec<InvalidApp>,
+    /// The apps with ports that are not private.
+    pub public_apps: AppSample,
+    /// The apps whose labels ask for privacy, which an upgraded cluster enforces only with `mesoform_expose`.
+    pub unprotected_apps: AppSample,
+}
+
+/// The number of some apps, and the first ones.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct AppSample {
+    pub count: usize,
+    pub ids: Vec<String>,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -210,6 +223,12 @@ pub struct AgentStatus {
     pub tasks: BTreeMap<String, usize>,
     /// The number of status updates that frameworks have not acknowledged.
     pub pending_updates: usize,
+    /// Why the ports of private tasks do not answer exactly the cluster, as `cause; cure`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub privacy_problem: Option<String>,
+    /// The host ports of the tasks whose labels ask for privacy, with the id of each task.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub private_ports: Vec<(u16, String)>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

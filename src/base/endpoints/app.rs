@@ -13,6 +13,19 @@ pub struct App {
     pub ports: Vec<Port>,
     pub naming: Naming,
     pub has_health_checks: bool,
+    pub privacy: Privacy,
+}
+
+/// The scheduler's decision by [`crate::routes::PrivacyRules`].
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Privacy {
+    #[default]
+    Public,
+    /// It has no route, and its host ports answer only the cluster.
+    Private,
+    /// Its labels ask for privacy, but the cluster was upgraded, and treats it as before.
+    Unprotected,
 }
 
 /// A port of an app.

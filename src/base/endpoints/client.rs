@@ -1,5 +1,6 @@
 //! Finds the leading scheduler, and follows its table.
 
+use crate::interfaces::own_addresses;
 use crate::protocol::{NotLeading, POLL_PATH, POLL_TIME, Poll, REPORT_PATH, Report, Update};
 use crate::traffic::Traffic;
 use crate::{Acknowledgement, FeedStatus, Table, replica};
@@ -9,6 +10,7 @@ use reqwest::{Response, StatusCode};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
+use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
@@ -16,6 +18,7 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(3);
 /// Time for the body of a response, which may be a snapshot of some megabytes.
 const BODY_TIMEOUT: Duration = Duration::from_secs(60);
+const ADDRESS_INTERVAL: Duration = Duration::from_secs(10);
 /// After all schedulers have failed.
 const BACKOFF: Backoff = Backoff::from_millis(25, 1000);
 
@@ -23,7 +26,7 @@ pub(crate) struct Client {
     pub tls: Arc<rustls::ClientConfig>,
     pub schedulers: Vec<String>,
     /// Without an acknowledgement and traffic.
-    pub report: Report,
+    pub report: watch::Sender<Report>,
     pub acknowledgement: watch::Receiver<Option<Acknowledgement>>,
     pub traffic: watch::Receiver<Traffic>,
     pub tables: watch::Sender<Option<Arc<Table>>>,
@@ -53,6 +56,27 @@ impl From<reqwest::Error> for Failure {
 impl Client {
     /// Never returns.
     pub async fn run(self) {
+        let read_addresses = async {
+            loop {
+                self.report.send_modify(|report| report.sources = own_addresses());
+                sleep(ADDRESS_INTERVAL).await;
+            }
+        };
+        tokio::join!(biased; read_addresses, self.follow_leaders());
+    }
+
+    /// Tells all schedulers that the service is being removed. Only the leader cares.
+    pub async fn leave(self) {
+        let Ok(http) = mesoform_client::builder(&self.tls, CONNECT_TIMEOUT).build() else { return };
+        let report = Report { is_leaving: true, ..self.report.borrow().clone() };
+        let send = |scheduler| {
+            let request = http.post(format!("https://{scheduler}{REPORT_PATH}"));
+            request.json(&report).timeout(RESPONSE_TIMEOUT).send()
+        };
+        self.schedulers.iter().map(send).collect::<JoinSet<_>>().join_all().await;
+    }
+
+    async fn follow_leaders(&self) {
         let mut backoff = BACKOFF;
         loop {
             let mut causes = Vec::new();
@@ -153,7 +177,7 @@ impl Client {
     fn report(&self) -> Report {
         let acknowledgement = self.acknowledgement.borrow().clone();
         let traffic = Some(self.traffic.borrow().clone());
-        Report { acknowledgement, traffic, ..self.report.clone() }
+        Report { acknowledgement, traffic, ..self.report.borrow().clone() }
     }
 }
 

@@ -28,6 +28,8 @@ pub struct Feed {
     pub warnings: watch::Sender<Vec<String>>,
     /// The name of this host.
     pub host: Arc<str>,
+    /// Whether a scheduler sends the table, or why not.
+    pub status: watch::Receiver<FeedStatus>,
 }
 
 /// A service cannot follow the table.
@@ -47,37 +49,68 @@ impl Feed {
         role: Role,
         shutdown: &CancellationToken,
     ) -> Result<Self, FeedError> {
+        let (feed, client) = Self::new(settings, role, copy::load(&settings.data_dir))?;
+        let mut statuses = feed.status.clone();
+        feed.spawn_copying(settings, client.status.clone(), shutdown);
+        feed.spawn_status_socket(settings, statuses.clone(), shutdown);
+        tokio::spawn(shutdown.clone().run_until_cancelled_owned(client.run()));
+        let has_tried = |status: &FeedStatus| status.scheduler.is_some() || status.error.is_some();
+        let _ = tokio::time::timeout(FIRST_TABLE_TIMEOUT, statuses.wait_for(has_tried)).await;
+        Ok(feed)
+    }
+
+    /// Like [`Self::start`], without the copy and the status socket. Returns at once.
+    ///
+    /// # Errors
+    /// The certificate is unusable.
+    pub fn start_in_memory(
+        settings: &FeedSettings,
+        role: Role,
+        shutdown: &CancellationToken,
+    ) -> Result<Self, FeedError> {
+        let (feed, client) = Self::new(settings, role, None)?;
+        tokio::spawn(shutdown.clone().run_until_cancelled_owned(client.run()));
+        Ok(feed)
+    }
+
+    /// Announces that the stopped service is being removed, if a scheduler answers.
+    pub async fn leave(settings: &FeedSettings, role: Role) {
+        if let Ok((_, client)) = Self::new(settings, role, None) {
+            client.leave().await;
+        }
+    }
+
+    fn new(
+        settings: &FeedSettings,
+        role: Role,
+        table: Option<Table>,
+    ) -> Result<(Self, Client), FeedError> {
         let identity = Identity::load(&settings.pki)?.require(role, &settings.cluster)?;
-        let (table_sender, tables) = watch::channel(copy::load(&settings.data_dir).map(Arc::new));
-        let (status, mut statuses) = watch::channel(FeedStatus::default());
+        let (table_sender, tables) = watch::channel(table.map(Arc::new));
+        let (status_sender, status) = watch::channel(FeedStatus::default());
         let feed = Self {
             tables,
             acknowledgement: watch::Sender::default(),
             traffic: watch::Sender::default(),
             warnings: watch::Sender::default(),
             host: identity.host().into(),
+            status,
         };
         let client = Client {
             tls: identity.client_config_to(&[Role::Scheduler], &[b"h2"])?,
             schedulers: settings.schedulers.clone(),
-            report: Report {
+            report: watch::Sender::new(Report {
                 process: rand::random(),
                 address: settings.address.clone(),
                 services: settings.services.clone(),
-                acknowledgement: None,
-                traffic: None,
-            },
+                ..Report::default()
+            }),
             acknowledgement: feed.acknowledgement.subscribe(),
             traffic: feed.traffic.subscribe(),
             tables: table_sender,
-            status: status.clone(),
+            status: status_sender,
         };
-        feed.spawn_copying(settings, status, shutdown);
-        feed.spawn_status_socket(settings, statuses.clone(), shutdown);
-        tokio::spawn(shutdown.clone().run_until_cancelled_owned(client.run()));
-        let has_tried = |status: &FeedStatus| status.scheduler.is_some() || status.error.is_some();
-        let _ = tokio::time::timeout(FIRST_TABLE_TIMEOUT, statuses.wait_for(has_tried)).await;
-        Ok(feed)
+        Ok((feed, client))
     }
 
     fn spawn_copying(

@@ -1,7 +1,7 @@
 //! The table of endpoints: the apps of a cluster, and where their instances run.
 //!
 //! The leading scheduler keeps the [`Table`] in a [`History`], and sends it as a snapshot and
-//! numbered changes (`protocol`). DNS and balancer follow it with a [`Feed`], which also keeps a
+//! numbered changes (`protocol`). DNS, balancer and agent follow it with a [`Feed`], which can keep a
 //! copy on disk. [`names`] and [`routes`] are the rules that give an app its DNS names and URLs.
 //! `docs/design/endpoints.md` has the reasons.
 
@@ -11,6 +11,7 @@ mod client;
 mod copy;
 mod feed;
 mod history;
+mod interfaces;
 pub mod names;
 mod protocol;
 mod replica;
@@ -19,9 +20,10 @@ mod status;
 mod table;
 pub mod traffic;
 
-pub use app::{App, Port, Protocol};
+pub use app::{App, Port, Privacy, Protocol};
 pub use feed::{Feed, FeedError};
 pub use history::History;
+pub use interfaces::container_interfaces;
 pub use mesoform_identity::Role;
 pub use protocol::{Acknowledgement, NotLeading, POLL_PATH, POLL_TIME, Poll, REPORT_PATH, Report};
 pub use status::FeedStatus;

@@ -6,9 +6,11 @@
 
 use crate::Position;
 use crate::changes::Changes;
+use crate::interfaces::MAX_ADDRESSES;
 use crate::traffic::Traffic;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -18,6 +20,7 @@ pub const POLL_PATH: &str = "/mesoform/endpoints";
 pub const REPORT_PATH: &str = "/mesoform/endpoints/report";
 /// How long the leader holds a poll while nothing changes.
 pub const POLL_TIME: Duration = Duration::from_secs(2);
+const MAX_ANNOUNCEMENT_BYTES: usize = 512;
 
 /// Asks for the changes after `position`.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -27,7 +30,7 @@ pub struct Poll {
 }
 
 /// What a follower tells the leader. Its role and the name of its host are in its certificate.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Report {
     /// A random number for each process. While a balancer restarts, its host has two.
     pub process: u64,
@@ -38,6 +41,20 @@ pub struct Report {
     pub acknowledgement: Option<Acknowledgement>,
     /// `None`: the follower has an older version.
     pub traffic: Option<Traffic>,
+    /// See [`crate::Host::sources`]. `None`: the follower does not know them.
+    pub sources: Option<BTreeSet<IpAddr>>,
+    /// See [`crate::Host::is_leaving`].
+    #[serde(default)]
+    pub is_leaving: bool,
+}
+
+impl Report {
+    /// Every host receives what a follower announces, so its size is limited.
+    pub fn is_too_large(&self) -> bool {
+        let services: usize = self.services.keys().map(|name| name.len() + size_of::<u16>()).sum();
+        self.address.len() + services > MAX_ANNOUNCEMENT_BYTES
+            || self.sources.as_ref().is_some_and(|all| all.len() > MAX_ADDRESSES)
+    }
 }
 
 /// A balancer's statement that it routes by the table at `position`.

@@ -2,8 +2,9 @@
 
 use crate::App;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
+use std::ops::Bound;
 use std::sync::Arc;
 
 /// The apps of a cluster with their running instances, and the cluster's own hosts.
@@ -87,6 +88,18 @@ pub struct Host {
     pub address: IpAddr,
     /// The ports of its services: `quorum`, `master`, `scheduler`, `agent` and `balancer`.
     pub services: BTreeMap<String, u16>,
+    /// The addresses of its interfaces.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub sources: BTreeSet<IpAddr>,
+    /// A service is being removed there. If no other one follows the table, the host has left the cluster.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_leaving: bool,
+}
+
+impl Host {
+    pub fn new(address: IpAddr, services: BTreeMap<String, u16>) -> Self {
+        Self { address, services, sources: BTreeSet::new(), is_leaving: false }
+    }
 }
 
 /// The addresses of the leaders' APIs (5050 and 8080), and the names of their hosts.
@@ -101,6 +114,18 @@ pub struct Leaders {
 pub struct Leader {
     pub host: String,
     pub address: SocketAddr,
+}
+
+impl Table {
+    /// The app of a task such as `shop_web.instance-UUID.CONTAINER.1`, and whether it lists the task's instance.
+    pub fn app_of_task(&self, task_id: &str) -> Option<(&App, bool)> {
+        let (app, rest) = task_id.rsplit_once(".instance-")?;
+        let entry = self.apps.get(format!("/{}", app.replace('_', "/")).as_str())?;
+        let instance = format!("{app}.instance-{}.", rest.split('.').next()?);
+        let from = (Bound::Included(instance.as_str()), Bound::Unbounded);
+        let next = entry.instances.range::<str, _>(from).next();
+        Some((&entry.app, next.is_some_and(|(id, _)| id.starts_with(&instance))))
+    }
 }
 
 impl Instance {

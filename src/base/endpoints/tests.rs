@@ -23,7 +23,7 @@ fn app(id: &str, instances: impl IntoIterator<Item = Instance>) -> AppEntry {
 }
 
 fn with_host(mut table: Table, name: &str) -> Table {
-    let host = Host { address: [10, 0, 0, 1].into(), services: [("agent".into(), 5051)].into() };
+    let host = Host::new([10, 0, 0, 1].into(), [("agent".into(), 5051)].into());
     table.hosts.insert(name.into(), Arc::new(host));
     table
 }

@@ -23,6 +23,7 @@ mod reload;
 mod reloaded_files;
 mod renewal;
 mod role;
+mod service_names;
 mod tls;
 mod verifier;
 mod x509;

@@ -5,6 +5,9 @@ use crate::{
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
+/// A field of mesoform in `TaskInfo`.
+const PRIVATE: &str = "mesoform_private";
+
 /// `TaskInfo`: a task that a framework launches.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct TaskInfo {
@@ -48,6 +51,15 @@ pub struct KillPolicy {
 }
 
 impl TaskInfo {
+    /// Whether the agent must close the task's host ports to all but the cluster, before it starts the task.
+    pub fn is_private(&self) -> bool {
+        self.extra.get(PRIVATE).is_some_and(|value| value == true)
+    }
+
+    pub fn set_private(&mut self, is_private: bool) {
+        self.extra.extend(is_private.then(|| (PRIVATE.to_owned(), true.into())));
+    }
+
     /// How long the task may run.
     pub fn max_completion_time(&self) -> Option<DurationInfo> {
         DurationInfo::deserialize(self.extra.get("max_completion_time")?).ok()

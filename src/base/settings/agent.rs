@@ -1,4 +1,5 @@
-use crate::{ContainerDns, HttpSettings, PkiPaths, Settings};
+use crate::{ContainerDns, FeedSettings, HttpSettings, PkiPaths, Settings};
+use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
 use std::path::PathBuf;
 
@@ -66,6 +67,18 @@ pub struct ContainerSettings {
     pub overlay: Option<PathBuf>,
 }
 
+/// How the agent closes the host ports of private tasks.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct PrivacySettings {
+    /// The table of endpoints lists the cluster's hosts, and says which apps are private.
+    pub feed: FeedSettings,
+    /// Clients outside the cluster that may use these ports.
+    pub trusted_networks: Vec<IpNet>,
+    /// The ports of the cluster's services, which no task may close. The agent adds those of sshd.
+    pub spared_ports: Vec<u16>,
+}
+
 /// `agent.yml`.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -101,6 +114,12 @@ pub struct AgentSettings {
     pub resources: ResourceSettings,
     #[serde(default)]
     pub containers: ContainerSettings,
+    /// `None`: the agent does not change the packet filter.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub privacy: Option<PrivacySettings>,
+    /// Whether tasks must not use swap in addition to their `mem`.
+    #[serde(default)]
+    pub forbids_swap: bool,
 }
 
 /// The same default as in Mesos' logrotate module.

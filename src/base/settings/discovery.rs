@@ -1,5 +1,5 @@
 use crate::{NameSettings, RouteSettings};
-use ipnet::Ipv4Net;
+use ipnet::{IpNet, Ipv4Net};
 use serde::{Deserialize, Serialize};
 
 /// Tells the scheduler which of the services DNS, balancer and overlay the cluster has.
@@ -17,4 +17,22 @@ pub struct DiscoverySettings {
     /// The range of the overlay network's addresses.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub overlay: Option<Ipv4Net>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub expose: Option<Expose>,
+    /// As in [`crate::PrivacySettings`], to tell users who can reach an app.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub trusted_networks: Vec<IpNet>,
+    /// The cluster runs on one machine, and does not change its packet filter.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_local: bool,
+}
+
+/// Which apps are public (`mesoform_expose`).
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Expose {
+    /// All but those whose labels restrict access.
+    All,
+    /// Only those whose labels ask for a route.
+    Labelled,
 }

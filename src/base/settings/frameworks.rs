@@ -34,6 +34,9 @@ pub struct LibmesosSettings {
     pub listen: Option<SocketAddr>,
     /// Required unless the port is on a loopback address.
     pub credentials: Option<PathBuf>,
+    /// The address at which drivers outside reach this host, if a router may translate it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub public_address: Option<std::net::IpAddr>,
 }
 
 impl LibmesosSettings {

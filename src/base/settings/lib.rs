@@ -20,14 +20,15 @@ mod scheduler;
 
 pub use accepted_quorum::AcceptedQuorum;
 pub use agent::{
-    AgentSettings, Attribute, ContainerPermission, ContainerSettings, Launcher, ResourceSettings,
+    AgentSettings, Attribute, ContainerPermission, ContainerSettings, Launcher, PrivacySettings,
+    ResourceSettings,
 };
 pub use balancer::{AcmeSettings, BalancerSettings, RouteSettings};
 pub use certificates::{CertificatesSettings, RenewalSettings};
 pub use common::{
     EtcdClient, EtcdSettings, EtcdTls, FORMAT, HttpSettings, PkiPaths, QuorumClientSettings, Scheme,
 };
-pub use discovery::DiscoverySettings;
+pub use discovery::{DiscoverySettings, Expose};
 pub use dns::{ContainerDns, DnsSettings, NameSettings};
 pub use error::SettingsError;
 pub use feed::FeedSettings;

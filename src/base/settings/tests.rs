@@ -29,6 +29,8 @@ fn agent() -> AgentSettings {
             allow: vec![ContainerPermission::HostPaths],
             ..ContainerSettings::default()
         },
+        privacy: None,
+        forbids_swap: false,
     }
 }
 

@@ -16,16 +16,16 @@ pub enum ServiceCommand {
     Scheduler(ServiceArgs),
     /// Run an agent in the foreground (used by its unit)
     #[command(hide = true)]
-    Agent(ServiceArgs),
+    Agent(RemovableArgs),
     /// Run the overlay network of a host in the foreground (used by its unit)
     #[command(hide = true)]
-    Overlay(OverlayArgs),
+    Overlay(RemovableArgs),
     /// Run the DNS service of a host in the foreground (used by its unit)
     #[command(hide = true)]
     Dns(DnsArgs),
     /// Run a load balancer in the foreground (used by its unit)
     #[command(hide = true)]
-    Balancer(ServiceArgs),
+    Balancer(RemovableArgs),
     /// Run one task (used by the agent)
     #[command(hide = true)]
     Executor {
@@ -45,10 +45,10 @@ pub struct ServiceArgs {
 }
 
 #[derive(Debug, Args)]
-pub struct OverlayArgs {
+pub struct RemovableArgs {
     #[command(flatten)]
     pub service: ServiceArgs,
-    /// Remove the network from this host instead of running the service
+    /// Remove what outlasts the service instead of running it
     #[arg(long)]
     pub tear_down: bool,
 }

@@ -1,4 +1,4 @@
-//! Lists the apps that `up` is about to expose through the load balancer.
+//! Lists the apps that `up` is about to expose, or to make private.
 
 use super::api::{ApiClient, ErrorResponse};
 use crate::cli::{ApiOptions, UpArgs};
@@ -8,16 +8,19 @@ use mesoform_api::Route as _;
 use mesoform_api::apps::AddressList;
 use mesoform_api::routes::ListAddresses;
 use mesoform_cluster::{ClusterSpec, RunEvent, RunObserver};
-use mesoform_endpoints::routes::describe_all;
-use mesoform_endpoints::{App, Port, Protocol};
-use mesoform_settings::RouteSettings;
+use mesoform_endpoints::routes::{PrivacyRules, describe_all};
+use mesoform_endpoints::{App, Port, Privacy, Protocol};
+use mesoform_settings::{DiscoverySettings, Expose};
 use serde::Deserialize;
+use serde::de::IgnoredAny;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// `up` also repairs clusters whose schedulers do not answer.
 const TIMEOUT: Duration = Duration::from_secs(10);
 const OPT_OUT: &str = "the label MESOFORM_EXPOSE=false keeps an app unexposed";
+const OPT_IN: &str =
+    "the label MESOFORM_EXPOSE=true keeps an app public, unless other labels restrict access";
 
 /// `GET /v2/apps`, which schedulers of all versions answer.
 #[derive(Deserialize)]
@@ -33,6 +36,42 @@ struct Definition {
     labels: BTreeMap<String, String>,
     port_definitions: Vec<PortJson>,
     container: Option<Container>,
+    /// The remaining fields are those of pods.
+    scaling: Scaling,
+    containers: Vec<PodContainer>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Scaling {
+    instances: u32,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct PodContainer {
+    endpoints: Vec<Endpoint>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Endpoint {
+    protocol: Vec<String>,
+    labels: BTreeMap<String, String>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+struct Job {
+    id: String,
+    active_runs: Vec<IgnoredAny>,
+}
+
+/// The cluster before `up`.
+struct Before {
+    definitions: Vec<Definition>,
+    addresses: AddressList,
+    jobs: Vec<Job>,
 }
 
 #[derive(Default, Deserialize)]
@@ -47,14 +86,16 @@ struct PortJson {
     #[serde(alias = "port")]
     service_port: u16,
     protocol: Protocol,
+    labels: BTreeMap<String, String>,
 }
 
-/// Reports each running app that gets a URL which it does not have yet.
+/// Reports each running app that gets a URL which it does not have yet, or whose privacy changes.
 pub async fn report(args: &UpArgs, spec: &ClusterSpec, observer: &dyn RunObserver) {
-    let Some(routes) = spec.discovery().routes else { return };
+    let settings = spec.discovery();
     let asked = tokio::time::timeout(TIMEOUT, ask(args)).await;
     let messages = match asked.unwrap_or_else(|_| Err(anyhow::anyhow!("no scheduler answers"))) {
-        Ok((definitions, current)) => messages(&definitions.apps, &current, &routes, args.check),
+        Ok(before) => messages(&before, &settings, args.check),
+        Err(_) if settings.routes.is_none() => Vec::new(),
         Err(error) => {
             vec![format!(
                 "the apps that the balancer exposes cannot be listed: {error:#}; {OPT_OUT}"
@@ -66,7 +107,7 @@ pub async fn report(args: &UpArgs, spec: &ClusterSpec, observer: &dyn RunObserve
     }
 }
 
-async fn ask(args: &UpArgs) -> anyhow::Result<(Definitions, AddressList)> {
+async fn ask(args: &UpArgs) -> anyhow::Result<Before> {
     let options = ApiOptions {
         output: args.output,
         inventory: args.hosts.inventory.clone(),
@@ -80,38 +121,68 @@ async fn ask(args: &UpArgs) -> anyhow::Result<(Definitions, AddressList)> {
         ask_pass: false,
     };
     let client = ApiClient::new(&options).await?;
-    let definitions = client.get("/v2/apps").await?;
-    let is_unknown_route = |error: &anyhow::Error| {
-        error.downcast_ref().is_some_and(|e: &ErrorResponse| e.status == StatusCode::NOT_FOUND)
-    };
-    match client.ask(ListAddresses.call()).await {
-        // A version without this route has no balancer.
-        Err(error) if is_unknown_route(&error) => Ok((definitions, AddressList::default())),
-        current => Ok((definitions, current?)),
+    let Definitions { apps } = client.get("/v2/apps").await?;
+    let pods: Vec<Definition> = if_offered(client.get("/v2/pods").await)?;
+    Ok(Before {
+        definitions: apps.into_iter().chain(pods).collect(),
+        addresses: if_offered(client.ask(ListAddresses.call()).await)?,
+        jobs: if_offered(client.get("/v1/jobs?embed=activeRuns").await)?,
+    })
+}
+
+/// Earlier versions lack some routes.
+fn if_offered<T: Default>(answer: anyhow::Result<T>) -> anyhow::Result<T> {
+    let is_unknown = |e: &ErrorResponse| e.status == StatusCode::NOT_FOUND;
+    match answer {
+        Err(error) if error.downcast_ref().is_some_and(is_unknown) => Ok(T::default()),
+        answer => answer,
     }
 }
 
-fn messages(
-    definitions: &[Definition],
-    current: &AddressList,
-    routes: &RouteSettings,
-    is_check: bool,
-) -> Vec<String> {
-    let apps: Vec<App> = definitions.iter().map(Definition::to_app).collect();
-    let exposures = describe_all(&Vec::from_iter(&apps), Some(routes));
+fn messages(before: &Before, settings: &DiscoverySettings, is_check: bool) -> Vec<String> {
+    let Before { definitions, addresses: current, jobs } = before;
+    let was_private = |id: &str| current.apps.get(id).is_some_and(|known| known.private);
+    // Without the variable, only a cluster that has always enforced privacy has private apps.
+    let rules = PrivacyRules::new(settings, current.apps.values().any(|known| known.private));
+    let apps: Vec<App> = definitions.iter().map(|it| rules.apply(it.to_app())).collect();
+    let exposures = describe_all(&Vec::from_iter(&apps), settings.routes.as_ref());
     let verb = if is_check { "would be" } else { "will be" };
-    let running = definitions.iter().zip(exposures).filter(|(app, _)| app.instances > 0);
-    let lines = running.filter_map(|(app, mut exposure)| {
-        let known = current.apps.get(&app.id);
+    let (mut exposed, mut closed) = (Vec::new(), Vec::new());
+    for ((definition, app), mut exposure) in definitions.iter().zip(&apps).zip(exposures) {
+        let (id, known) = (&definition.id, current.apps.get(&definition.id));
         exposure.urls.retain(|url| known.is_none_or(|known| !known.urls.contains(url)));
         let urls = exposure.urls.join(", ");
-        (!urls.is_empty()).then(|| format!("the app {} {verb} exposed at {urls}", app.id))
-    });
-    let mut messages: Vec<String> = lines.collect();
-    if !messages.is_empty() {
-        messages.push(OPT_OUT.to_owned());
+        match (was_private(id), app.privacy == Privacy::Private) {
+            _ if definition.instances.max(definition.scaling.instances) == 0
+                || app.ports.is_empty() => {}
+            _ if !urls.is_empty() => exposed.push(format!("the app {id} {verb} exposed at {urls}")),
+            (true, false) => exposed.push(format!("the app {id} {verb} exposed at its host ports")),
+            (false, true) => {
+                let lost = known.and_then(|known| known.urls.first());
+                let lost = lost.map(|url| format!(", without {url}")).unwrap_or_default();
+                closed.push(format!("the app {id} {verb} private{lost}"));
+            }
+            _ => {}
+        }
     }
-    messages
+    exposed.extend((!exposed.is_empty()).then(|| OPT_OUT.to_owned()));
+    closed.extend((!closed.is_empty()).then(|| OPT_IN.to_owned()));
+    let unprotected = apps.iter().filter(|app| app.privacy == Privacy::Unprotected);
+    let unprotected = unprotected.map(|app| {
+        format!(
+            "the host ports of the app {} answer everyone until you set mesoform_expose",
+            app.id
+        )
+    });
+    // No table of endpoints tells the agents about runs.
+    let is_change = settings.expose == Some(Expose::Labelled) && !current.is_labelled;
+    let running = jobs.iter().filter(|job| is_change && !job.active_runs.is_empty()).map(|job| {
+        format!(
+            "the job {} is private from its next run on; the current one keeps its open ports",
+            job.id
+        )
+    });
+    exposed.into_iter().chain(closed).chain(unprotected).chain(running).collect()
 }
 
 impl Definition {
@@ -120,8 +191,15 @@ impl Definition {
         let ports = self.port_definitions.iter().chain(mappings).map(|port| Port {
             service_port: port.service_port,
             protocol: port.protocol,
+            labels: port.labels.clone(),
             ..Port::default()
         });
+        let endpoints = self.containers.iter().flat_map(|container| &container.endpoints);
+        let ports = ports.chain(endpoints.map(|endpoint| Port {
+            protocol: if endpoint.protocol == ["udp"] { Protocol::Udp } else { Protocol::Tcp },
+            labels: endpoint.labels.clone(),
+            ..Port::default()
+        }));
         let (id, labels) = (self.id.as_str().into(), self.labels.clone());
         App { id, labels, ports: ports.collect(), ..App::default() }
     }
@@ -130,6 +208,7 @@ impl Definition {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use mesoform_settings::RouteSettings;
     use serde_json::json;
 
     #[test]
@@ -142,14 +221,39 @@ mod tests {
             { "id": "/stopped", "instances": 0, "portDefinitions": ports },
             { "id": "/worker", "instances": 1, "portDefinitions": [] },
             { "id": "/db", "instances": 1, "portDefinitions": ports, "labels": { "MESOFORM_EXPOSE": "false" } },
+            { "id": "/pod", "scaling": { "instances": 1 }, "containers": [{ "endpoints": [{ "protocol": ["tcp"] }] }] },
         ]);
         let current = json!({ "apps": { "/known": { "urls": ["http://known.example.com"] } } });
         let domain = Some("example.com".to_owned());
         let routes = RouteSettings { domain, groups: Vec::new(), http_port: 80, https_port: None };
-        let apps: Vec<Definition> = serde_json::from_value(apps).unwrap();
+        let jobs =
+            json!([{ "id": "dump", "activeRuns": [{}] }, { "id": "idle", "activeRuns": [] }]);
+        let before = Before {
+            definitions: serde_json::from_value(apps).unwrap(),
+            addresses: serde_json::from_value(current).unwrap(),
+            jobs: serde_json::from_value(jobs).unwrap(),
+        };
+        let mut settings = DiscoverySettings { routes: Some(routes), ..Default::default() };
         assert_eq!(
-            messages(&apps, &serde_json::from_value(current).unwrap(), &routes, true),
-            ["the app /shop/web would be exposed at http://web-shop.example.com", OPT_OUT]
+            messages(&before, &settings, true),
+            [
+                "the app /shop/web would be exposed at http://web-shop.example.com",
+                "the app /pod would be exposed at http://pod.example.com",
+                OPT_OUT,
+                "the host ports of the app /db answer everyone until you set mesoform_expose"
+            ]
+        );
+        settings.expose = Some(Expose::Labelled);
+        assert_eq!(
+            messages(&before, &settings, false),
+            [
+                "the app /shop/web will be private",
+                "the app /known will be private, without http://known.example.com",
+                "the app /db will be private",
+                "the app /pod will be private",
+                OPT_IN,
+                "the job dump is private from its next run on; the current one keeps its open ports",
+            ]
         );
     }
 }

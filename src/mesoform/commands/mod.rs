@@ -20,6 +20,7 @@ mod find_cluster;
 mod first_steps;
 mod hello;
 mod hosts;
+mod init;
 mod inventory;
 mod job;
 mod join;
@@ -63,6 +64,7 @@ pub fn run(cli: Cli) -> anyhow::Result<Exit> {
             run_async(local::run(args))
         }
         Command::Up(args) => run_async(up::run(args)),
+        Command::Init(args) => init::run(&args),
         Command::Status(args) => run_async(status::run(args)),
         Command::Doctor(args) => run_async(doctor::run(args)),
         Command::Logs(args) => run_async(logs::run(args)),

@@ -1,9 +1,10 @@
 //! Runs the services in the foreground, as their units do.
 
-use crate::cli::service::{DnsArgs, OverlayArgs, ServiceArgs};
+use crate::cli::service::{DnsArgs, RemovableArgs, ServiceArgs};
 use crate::exit::Exit;
 use crate::log;
-use mesoform_settings::{Settings, load};
+use mesoform_endpoints::{Feed, Role};
+use mesoform_settings::{BalancerSettings, Settings, load};
 use mesoform_supervise::SUPERVISOR_FD;
 use std::fs::File;
 use std::io::{ErrorKind, Read};
@@ -29,13 +30,16 @@ pub async fn scheduler(args: ServiceArgs) -> anyhow::Result<Exit> {
     Ok(Exit::Success)
 }
 
-pub async fn agent(args: ServiceArgs) -> anyhow::Result<Exit> {
-    let (settings, shutdown) = init(&args.config)?;
-    mesoform_agent::run(settings, shutdown).await?;
+pub async fn agent(args: RemovableArgs) -> anyhow::Result<Exit> {
+    let (settings, shutdown) = init(&args.service.config)?;
+    match args.tear_down {
+        true => mesoform_agent::tear_down(settings).await?,
+        false => mesoform_agent::run(settings, shutdown).await?,
+    }
     Ok(Exit::Success)
 }
 
-pub async fn overlay(args: OverlayArgs) -> anyhow::Result<Exit> {
+pub async fn overlay(args: RemovableArgs) -> anyhow::Result<Exit> {
     let (settings, shutdown) = init(&args.service.config)?;
     match args.tear_down {
         true => mesoform_overlay::tear_down(settings).await?,
@@ -56,9 +60,12 @@ pub async fn dns(args: DnsArgs) -> anyhow::Result<Exit> {
     Ok(Exit::Success)
 }
 
-pub async fn balancer(args: ServiceArgs) -> anyhow::Result<Exit> {
-    let (settings, shutdown) = init(&args.config)?;
-    mesoform_balancer::run(settings, shutdown).await?;
+pub async fn balancer(args: RemovableArgs) -> anyhow::Result<Exit> {
+    let (settings, shutdown): (BalancerSettings, _) = init(&args.service.config)?;
+    match args.tear_down {
+        true => Feed::leave(&settings.feed, Role::Balancer).await,
+        false => mesoform_balancer::run(settings, shutdown).await?,
+    }
     Ok(Exit::Success)
 }
 

@@ -6,7 +6,8 @@ use crate::cli::{OutputFormat, OutputOptions, UpArgs};
 use crate::exit::Exit;
 use crate::render::{self, Style, count, seconds};
 use mesoform_artifact::ExplicitBinaries;
-use mesoform_cluster::{ClusterSpec, RunObserver, RunSummary, Service, up};
+use mesoform_cluster::{ClusterSpec, HostSpec, RunObserver, RunSummary, Service, up};
+use mesoform_settings::Expose;
 use serde::Serialize;
 use serde_json::json;
 use std::sync::Arc;
@@ -155,6 +156,7 @@ struct Endpoints {
     quorum: Vec<String>,
     masters: Vec<String>,
     schedulers: Vec<String>,
+    balancers: Vec<String>,
 }
 
 impl<'a> Summary<'a> {
@@ -167,7 +169,7 @@ impl<'a> Summary<'a> {
             hosts: summary.hosts,
             unreachable: &summary.unreachable,
             millis: summary.millis(),
-            endpoints: Endpoints::of(spec),
+            endpoints: Endpoints::of(spec, HostSpec::at),
             state_dir: spec.state_dir.display().to_string(),
             health: &summary.health,
             warnings: warnings::of(spec),
@@ -176,11 +178,11 @@ impl<'a> Summary<'a> {
 }
 
 impl Endpoints {
-    fn of(spec: &ClusterSpec) -> Self {
+    fn of(spec: &ClusterSpec, endpoint: fn(&HostSpec, u16) -> String) -> Self {
         let scheme = spec.options.scheme.as_str();
         let ports = spec.options.ports;
         let urls = |service, scheme: &str, port| {
-            spec.hosts_with(service).map(|h| format!("{scheme}://{}", h.at(port))).collect()
+            spec.hosts_with(service).map(|h| format!("{scheme}://{}", endpoint(h, port))).collect()
         };
         Self {
             quorum: match &spec.etcd {
@@ -189,6 +191,7 @@ impl Endpoints {
             },
             masters: urls(Service::Master, scheme, ports.master),
             schedulers: urls(Service::Scheduler, scheme, ports.scheduler),
+            balancers: urls(Service::Balancer, "http", spec.options.balancer.http_port),
         }
     }
 }
@@ -212,10 +215,10 @@ fn check_text(summary: &RunSummary, to_create: usize) -> String {
 }
 
 fn success_text(spec: &ClusterSpec, summary: &RunSummary, style: Style) -> String {
-    let endpoints = Endpoints::of(spec);
+    let endpoints = Endpoints::of(spec, HostSpec::outer_endpoint);
     format!(
         "{}: {} on {} in {}\n  apps (Marathon)   {}\n  masters (Mesos)   {}\n  quorum (etcd v3)  \
-         {}\n  CA and password   {}\n",
+         {}\n{}  CA and password   {}\n{}",
         style.good(&format!("the cluster {:?} is running", spec.name)),
         count(summary.changed, "change"),
         count(summary.hosts, "host"),
@@ -223,6 +226,30 @@ fn success_text(spec: &ClusterSpec, summary: &RunSummary, style: Style) -> Strin
         endpoints.schedulers.join("  "),
         endpoints.masters.join("  "),
         endpoints.quorum.join("  "),
-        spec.state_dir.display()
+        balancer_line(spec, &endpoints),
+        spec.state_dir.display(),
+        public_apps_line(spec, summary)
     )
+}
+
+fn balancer_line(spec: &ClusterSpec, endpoints: &Endpoints) -> String {
+    if endpoints.balancers.is_empty() {
+        return String::new();
+    }
+    let domain = spec.options.balancer.domain.as_ref();
+    let names = domain.map(|domain| format!("  (for *.{domain})")).unwrap_or_default();
+    format!("  load balancers    {}{names}\n", endpoints.balancers.join("  "))
+}
+
+fn public_apps_line(spec: &ClusterSpec, summary: &RunSummary) -> String {
+    let apps = summary.health.as_ref().and_then(|health| health.public_apps.as_deref());
+    let text = match (apps.map(render::one_line), spec.options.privacy.expose) {
+        (Some(apps), Some(Expose::Labelled)) => apps,
+        (None, Some(Expose::Labelled)) => "only apps whose labels ask for it".to_owned(),
+        (apps, _) => format!(
+            "{}the URL and the host ports of each new app; mesoform_expose=labelled makes apps private",
+            apps.map(|apps| apps + ", and ").unwrap_or_default()
+        ),
+    };
+    format!("  open to everyone  {text}\n")
 }

@@ -18,6 +18,7 @@ mod masters;
 mod members;
 mod obstacles;
 mod partitions;
+mod privacy;
 mod unfinished;
 
 pub(crate) use baseline::HealthBaseline;
@@ -138,6 +139,9 @@ pub struct Health {
     /// Remarks that need no action yet.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub notes: Vec<String>,
+    /// The ids of the apps whose ports answer everyone, for people.
+    #[serde(skip)]
+    pub public_apps: Option<String>,
 }
 
 impl Health {
@@ -212,6 +216,7 @@ impl Health {
         self.check_connections(spec, reports);
         self.check_standbys(spec, &views);
         self.check_obstacles(spec, &views);
+        self.check_privacy(spec, &views);
         self
     }
 

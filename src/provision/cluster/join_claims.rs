@@ -61,7 +61,9 @@ pub fn join_claims(
         claims.host.clone_from(host);
         // The certificate of a master's CA has no subject alternative names.
         if role != Role::Issuer {
-            claims.dns.clone_from(dns);
+            let new: Vec<_> =
+                dns.iter().filter(|name| !claims.dns.contains(name)).cloned().collect();
+            claims.dns.extend(new);
             claims.ips.clone_from(ips);
         }
     }
@@ -94,7 +96,7 @@ mod tests {
         let plan = builder.host(&spec.hosts[1], &binary).unwrap();
         let [one, other] =
             [1, 2].map(|expires_at| join_claims(&plan, JoinServer::Operator, expires_at).unwrap());
-        assert_eq!((one.host.as_str(), one.dns.join(" ")), ("h2", "h2 localhost".to_owned()));
+        assert_eq!((one.host.as_str(), one.dns[..2].join(" ")), ("h2", "h2 localhost".to_owned()));
         let roles =
             [Role::Quorum, Role::Master, Role::Scheduler, Role::Agent, Role::Dns, Role::Issuer]
                 .to_vec();

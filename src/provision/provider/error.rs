@@ -100,6 +100,11 @@ pub enum FleetError {
     Ended { host: String, end: jiff::Timestamp },
     #[error("{service} does not offer {subject}; set {variable} to one of: {choices}")]
     NotOffered { service: &'static str, subject: String, variable: &'static str, choices: String },
+    #[error(
+        "the cluster has a private network, which not all hosts can join, since {cause}; undo that, or set \
+         mesoform_network=public, and delete the cluster's firewall at the provider"
+    )]
+    OutsidePerimeter { cause: String },
     /// The user-data with which hosts set themselves up cannot be created, so nothing was ordered.
     #[error("mesoform_bootstrap=user-data: {0}")]
     Setup(String),

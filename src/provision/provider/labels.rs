@@ -11,6 +11,8 @@ pub struct Labels {
     /// The host's name in the inventory.
     pub host: String,
     pub keys: HostKeys,
+    /// Whether the machine was created inside the cluster's [`crate::Perimeter`].
+    pub is_inside: bool,
     /// Number of host keys that the machine reported before its last reinstallation.
     pub old_reports: usize,
     /// Number of user-data failures that the machine reported before its last reinstallation.
@@ -55,6 +57,7 @@ impl Labels {
             ("cluster", self.cluster.clone()),
             ("cluster-id", self.cluster_id.clone()),
             ("host", self.host.clone()),
+            ("network", if self.is_inside { "private".to_owned() } else { String::new() }),
             ("one-time-key", key(self.keys.one_time)),
             ("next-key", key(self.keys.next)),
             ("host-key", key(self.keys.permanent)),
@@ -71,6 +74,7 @@ impl Labels {
             "cluster" => value.clone_into(&mut self.cluster),
             "cluster-id" => value.clone_into(&mut self.cluster_id),
             "host" => value.clone_into(&mut self.host),
+            "network" => self.is_inside = value == "private",
             "one-time-key" => self.keys.one_time = key,
             "next-key" => self.keys.next = key,
             "host-key" => self.keys.permanent = key,

@@ -1,4 +1,7 @@
-use crate::{Action, Device, Event, Labels, NewDevice, NotOffered, ProviderError, QueuedOrder};
+use crate::{
+    Action, Device, Event, Labels, NewDevice, NotOffered, Perimeter, Protection, ProviderError,
+    QueuedOrder,
+};
 use futures::future::BoxFuture;
 use std::time::Duration;
 
@@ -36,6 +39,16 @@ pub trait Provider: Send + Sync {
         _devices: &'a [&'a NewDevice],
     ) -> ProviderFuture<'a, Option<NotOffered>> {
         Box::pin(async { Ok(None) })
+    }
+
+    /// Creates or updates the network and the firewall that machines with [`Labels::is_inside`] join.
+    fn protect<'a>(&'a self, _: &'a Perimeter, _is_check: bool) -> ProviderFuture<'a, Protection> {
+        Box::pin(async { Ok(Protection::Unsupported) })
+    }
+
+    /// Deletes what [`Self::protect`] has created for a cluster without machines.
+    fn delete_perimeter<'a>(&'a self, _cluster_id: &'a str) -> ProviderFuture<'a, ()> {
+        Box::pin(async { Ok(()) })
     }
 
     /// Orders machines, if possible in one request, and does not wait until they are running. Calls

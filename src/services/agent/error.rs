@@ -9,6 +9,8 @@ use thiserror::Error;
 /// Why an agent has stopped.
 #[derive(Debug, Error)]
 pub enum AgentError {
+    #[error("the table {table} of nftables cannot be removed: {error}")]
+    Filter { table: &'static str, error: std::io::Error },
     #[error(transparent)]
     Disk(#[from] DiskError),
     #[error(transparent)]

@@ -1,5 +1,6 @@
 use crate::core::{ExecutorEvent, TaskKey};
 use crate::engine::containers::AgentContainer;
+use crate::live_task::LiveTask;
 use crate::view::View;
 use mesoform_mesos::VolumeUsage;
 use mesoform_mesos::agent_protocol::{MasterMessage, Subscribe};
@@ -23,6 +24,8 @@ pub enum Event {
     BuildSubscribeRequest(oneshot::Sender<Subscribe>),
     /// Asks for the latest [`TaskKey::run`] of each task; 0 for an unknown one.
     LatestRuns(Vec<TaskKey>, oneshot::Sender<Vec<u32>>),
+    /// Asks for the tasks that have not ended, without the owners of groups.
+    LiveTasks(oneshot::Sender<Vec<LiveTask>>),
     /// Asks for a snapshot of the agent's state, for the HTTP API.
     View(oneshot::Sender<View>),
 }

@@ -6,6 +6,7 @@
 //! - `launcher`: starts executors. `prepare`: builds their settings.
 //! - `engine`: clients of Docker and Podman. `container`: requests for containers.
 //! - `condition`: what keeps the host from starting tasks, such as a full disk.
+//! - `privacy`: closes the host ports of private tasks.
 //! - `store`: the state on the disk. `gc`: when old tasks are removed. `cgroup`: finds cgroups.
 //! - `volumes`: the folders of persistent volumes, and the stored reservations.
 //! - `api`: the agent's HTTP API.
@@ -25,10 +26,12 @@ mod formats;
 mod gc;
 mod host;
 mod launcher;
+mod live_task;
 mod master_connection;
 mod path_handle;
 mod paths;
 mod prepare;
+mod privacy;
 mod run;
 mod store;
 mod view;
@@ -40,4 +43,5 @@ pub use error::AgentError;
 pub use formats::{FILE_FORMATS, files_with_format};
 pub use launcher::ExecutorCommand;
 pub use master_connection::ConnectionError;
+pub use privacy::tear_down;
 pub use run::{run, run_with};

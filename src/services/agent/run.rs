@@ -4,6 +4,7 @@ use crate::core::{Core, Host};
 use crate::launcher::{self, ExecutorCommand};
 use crate::master_connection::{ConnectionState, MasterConnection};
 use crate::prepare::TaskDefaults;
+use crate::privacy::{Guard, Updater};
 use crate::store::{AgentState, Store};
 use crate::{AgentError, DiskError, api, engine, host, volumes};
 use async_recursion::async_recursion as boxed;
@@ -86,7 +87,11 @@ pub async fn run_with(
         connection_sender,
         condition.clone(),
     )?;
+    let guard = Guard::new(&settings, &store.paths.work_dir);
+    let mut privacy = Updater::new(guard.clone(), &settings, events.clone(), &shutdown)?;
+    let task_changes = core.changes();
     let router = api::router(api::Api {
+        guard: guard.clone(),
         events: events.clone(),
         info: info.clone(),
         connection: connection_state.clone(),
@@ -103,6 +108,7 @@ pub async fn run_with(
         store,
         stored,
         defaults: TaskDefaults::of(&settings, port)?,
+        guard,
         launcher: launcher::of(&settings, command),
         condition: monitor.condition.clone(),
         engine_used: monitor.engine_used.clone(),
@@ -119,6 +125,9 @@ pub async fn run_with(
     // Wait for the executors before the agent registers, so that the registration contains the
     // present states of the tasks.
     wait_for_executors(checks, &notifier, &shutdown).await;
+    // A launch replaces the rules, so the guard must know the running tasks before the first one.
+    privacy.update().await;
+    tokio::spawn(shutdown.clone().run_until_cancelled_owned(privacy.run(task_changes)));
     tokio::spawn(monitor.run(shutdown.clone()));
     tokio::spawn(master_connection.run(shutdown.clone()));
     tokio::spawn(show_status(connection_state, condition, notifier.clone(), shutdown.clone()));

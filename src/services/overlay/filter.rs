@@ -1,11 +1,14 @@
 //! The overlay network's own packet filter. `nft list table inet mesoform` shows it.
 
-use crate::nftables::{Chain, Expression, Hook, Meta, Table};
-use crate::topology::{Topology, octets};
+use crate::topology::Topology;
 use Expression::{
-    Accept, DestinationPort, Differs, Drop, Equals, InSet, Mask, Network, NotInSet, SourceNat,
-    Value,
+    Accept, DestinationPort, Differs, Drop, Equals, InSet, Mask, NotInSet, SourceNat, Value,
 };
+use mesoform_nftables::matches::{
+    DESTINATION_V4 as DESTINATION, SOURCE_V4 as SOURCE, SOURCE_V6, UDP, has_protocol, interface,
+    is_ipv4, is_ipv6, octets,
+};
+use mesoform_nftables::{Chain, Expression, Hook, Key, Meta, Set, Table};
 use mesoform_subnets::{BRIDGE_INTERFACE, VXLAN_INTERFACE};
 
 pub const TABLE: &str = "mesoform";
@@ -15,11 +18,7 @@ pub const TABLE: &str = "mesoform";
 const TRUSTED_INTERFACES: [&str; 5] =
     [VXLAN_INTERFACE, BRIDGE_INTERFACE, "lo", "docker0", "podman0"];
 
-const IPV4: u8 = 2;
-const IPV6: u8 = 10;
-const UDP: u8 = 17;
-const SOURCE: Expression = Network { offset: 12, length: 4 };
-const DESTINATION: Expression = Network { offset: 16, length: 4 };
+const PEERS: &str = "peers";
 
 /// Before destination NAT, which gives packets for published ports the address of a container.
 const BEFORE_NAT: i32 = -310;
@@ -30,9 +29,11 @@ pub fn table(topology: &Topology) -> Table {
     let chain = |name, kind, hook, priority, rules| Chain { name, kind, hook, priority, rules };
     Table {
         name: TABLE,
-        set_name: "peers",
-        set_is_ipv4: topology.underlay.address.is_ipv4(),
-        set: topology.peers.values().copied().map(octets).collect(),
+        sets: vec![Set {
+            name: PEERS,
+            key: if topology.underlay.address.is_ipv4() { Key::Ipv4 } else { Key::Ipv6 },
+            elements: topology.peers.values().copied().map(octets).collect(),
+        }],
         chains: vec![
             chain("input", "filter", Hook::Input, 0, vec![only_peers_send_vxlan(topology)]),
             chain("prerouting", "filter", Hook::Prerouting, BEFORE_NAT, access_rules(topology)),
@@ -43,10 +44,10 @@ pub fn table(topology: &Topology) -> Table {
 
 fn only_peers_send_vxlan(topology: &Topology) -> Vec<Expression> {
     let (family, source) = match topology.underlay.address.is_ipv4() {
-        true => (IPV4, SOURCE),
-        false => (IPV6, Network { offset: 8, length: 16 }),
+        true => (is_ipv4(), SOURCE),
+        false => (is_ipv6(), SOURCE_V6),
     };
-    [is_family(family), is_vxlan(topology), vec![source, NotInSet, Drop]].concat()
+    [family, is_vxlan(topology), vec![source, NotInSet(PEERS), Drop]].concat()
 }
 
 fn access_rules(topology: &Topology) -> Vec<Vec<Expression>> {
@@ -54,19 +55,19 @@ fn access_rules(topology: &Topology) -> Vec<Vec<Expression>> {
     let mut rules = Vec::new();
     if topology.underlay.address.is_ipv4() {
         // After NAT, a container's own VXLAN packets would have the address of its host.
-        let to_peer = vec![DESTINATION, InSet, Drop];
-        rules.push([from(BRIDGE_INTERFACE), is_family(IPV4), is_vxlan(topology), to_peer].concat());
+        let to_peer = vec![DESTINATION, InSet(PEERS), Drop];
+        rules.push([from(BRIDGE_INTERFACE), is_ipv4(), is_vxlan(topology), to_peer].concat());
     }
     rules.extend(TRUSTED_INTERFACES.map(|name| [from(name), vec![Accept]].concat()));
     // Other machines of the hosts' network could otherwise use a host as their gateway to all containers.
-    rules.push([is_family(IPV4), in_range(DESTINATION, Equals, topology), vec![Drop]].concat());
+    rules.push([is_ipv4(), in_range(DESTINATION, Equals, topology), vec![Drop]].concat());
     rules
 }
 
 /// Containers keep their source address, which their engine would replace. Other sources get the host's address in the
 /// overlay network, so that replies take the same path, as the reverse path filter requires.
 fn nat_rules(topology: &Topology) -> Vec<Vec<Expression>> {
-    let outgoing = [interface(Meta::OutputInterface, VXLAN_INTERFACE), is_family(IPV4)].concat();
+    let outgoing = [interface(Meta::OutputInterface, VXLAN_INTERFACE), is_ipv4()].concat();
     let host = Value(topology.subnet.gateway().octets().to_vec());
     vec![
         [outgoing.clone(), in_range(SOURCE, Equals, topology), vec![SOURCE, SourceNat]].concat(),
@@ -74,19 +75,9 @@ fn nat_rules(topology: &Topology) -> Vec<Vec<Expression>> {
     ]
 }
 
-fn is_family(family: u8) -> Vec<Expression> {
-    vec![Expression::Meta(Meta::Family), Equals(vec![family])]
-}
-
 fn is_vxlan(topology: &Topology) -> Vec<Expression> {
     let port = Equals(topology.port.to_be_bytes().to_vec());
-    vec![Expression::Meta(Meta::Protocol), Equals(vec![UDP]), DestinationPort, port]
-}
-
-fn interface(direction: Meta, name: &str) -> Vec<Expression> {
-    let mut padded = name.as_bytes().to_vec();
-    padded.resize(nix::libc::IFNAMSIZ, 0);
-    vec![Expression::Meta(direction), Equals(padded)]
+    [has_protocol(UDP), vec![DestinationPort, port]].concat()
 }
 
 fn in_range(

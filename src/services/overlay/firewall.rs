@@ -2,8 +2,10 @@
 //! cannot do that, since a packet must be accepted by all tables. Hosts without these programs need no rules.
 
 use crate::error::{OverlayError, Result};
-use mesoform_subnets::{BRIDGE_INTERFACE as BRIDGE, VXLAN_INTERFACE as VXLAN};
+use mesoform_subnets::{BRIDGE_INTERFACE as BRIDGE, Subnet, VXLAN_INTERFACE as VXLAN};
+use std::collections::BTreeMap;
 use std::io::ErrorKind;
+use std::path::Path;
 use std::process::{Output, Stdio};
 use std::time::Duration;
 use tokio::process::Command;
@@ -33,15 +35,26 @@ pub async fn open_iptables() -> Result<()> {
 }
 
 /// Puts the VXLAN interface into the zone `trusted`, if firewalld runs. A reload of firewalld keeps this setting.
-pub async fn open_firewalld() -> Result<()> {
-    if is_trusted().await? == Some(false) {
-        firewall_cmd("--change-interface").await?;
+///
+/// Docker puts its bridge into a zone only if firewalld answers when Docker starts. Otherwise this trusts the bridge's
+/// `subnet`: with the bridge itself in a zone of ours, Docker's next start would fail.
+pub async fn open_firewalld(subnet: Subnet) -> Result<()> {
+    let Some(zones) = active_zones().await? else { return Ok(()) };
+    if !zones.is_trusted(VXLAN) {
+        firewall_cmd(&format!("--change-interface={VXLAN}")).await?;
+    }
+    let subnet = subnet.to_string();
+    if Path::new("/sys/class/net").join(BRIDGE).exists()
+        && !zones.has(BRIDGE)
+        && !zones.has(&subnet)
+    {
+        firewall_cmd(&format!("--add-source={subnet}")).await?;
     }
     Ok(())
 }
 
 /// Removes all that the other functions have added.
-pub async fn close() -> Result<()> {
+pub async fn close(subnet: Option<Subnet>) -> Result<()> {
     for table in TABLES {
         let listing = list(table).await?;
         let own = own_rules(table);
@@ -49,8 +62,12 @@ pub async fn close() -> Result<()> {
             iptables(table, "-D", rule).await?;
         }
     }
-    if is_trusted().await? == Some(true) {
-        firewall_cmd("--remove-interface").await?;
+    let Some(zones) = active_zones().await? else { return Ok(()) };
+    if zones.is_trusted(VXLAN) {
+        firewall_cmd(&format!("--remove-interface={VXLAN}")).await?;
+    }
+    if let Some(subnet) = subnet.filter(|subnet| zones.is_trusted(&subnet.to_string())) {
+        firewall_cmd(&format!("--remove-source={subnet}")).await?;
     }
     Ok(())
 }
@@ -96,18 +113,47 @@ async fn iptables(table: &str, action: &str, rule: &str) -> Result<()> {
     run_checked("iptables", &format!("-w 10 -t {table} {action} {rule}")).await
 }
 
+/// The zone of each interface and source.
+struct Zones(BTreeMap<String, String>);
+
+impl Zones {
+    /// Reads the output of `--get-active-zones`.
+    fn parse(text: &str) -> Self {
+        let (mut zones, mut zone) = (BTreeMap::new(), "");
+        for line in text.lines() {
+            let mut words = line.split_whitespace();
+            match words.next() {
+                Some("interfaces:" | "sources:") => {
+                    zones.extend(words.map(|word| (word.to_owned(), zone.to_owned())));
+                }
+                first => zone = first.unwrap_or_default(),
+            }
+        }
+        Self(zones)
+    }
+
+    fn has(&self, member: &str) -> bool {
+        self.0.contains_key(member)
+    }
+
+    fn is_trusted(&self, member: &str) -> bool {
+        self.0.get(member).is_some_and(|zone| zone == "trusted")
+    }
+}
+
 /// `None`: firewalld does not run.
-async fn is_trusted() -> Result<Option<bool>> {
-    let output = run("firewall-cmd", &format!("--zone=trusted --query-interface={VXLAN}")).await?;
-    Ok(output.and_then(|output| match output.stdout.trim_ascii() {
-        b"yes" => Some(true),
-        b"no" => Some(false),
-        _ => None,
-    }))
+async fn active_zones() -> Result<Option<Zones>> {
+    // Its own client would try for ten seconds to reach it.
+    let state = run("systemctl", "is-active --quiet firewalld").await?;
+    if !state.is_some_and(|output| output.status.success()) {
+        return Ok(None);
+    }
+    let output = run("firewall-cmd", "--get-active-zones").await?.filter(|it| it.status.success());
+    Ok(output.map(|output| Zones::parse(&String::from_utf8_lossy(&output.stdout))))
 }
 
 async fn firewall_cmd(option: &str) -> Result<()> {
-    run_checked("firewall-cmd", &format!("--zone=trusted {option}={VXLAN}")).await
+    run_checked("firewall-cmd", &format!("--zone=trusted {option}")).await
 }
 
 async fn run_checked(program: &str, arguments: &str) -> Result<()> {
@@ -142,6 +188,15 @@ fn failure(program: &str, arguments: &str, cause: &str) -> OverlayError {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn zones_of_firewalld_are_read() {
+        let text = "docker\n  interfaces: docker0 mesoform0\npublic (default)\n  interfaces: eth0\n\
+            trusted\n  interfaces: mesoform-vxlan\n  sources: 10.32.7.0/24\n";
+        let zones = Zones::parse(text);
+        assert!(zones.has(BRIDGE) && !zones.is_trusted(BRIDGE) && !zones.has("podman0"));
+        assert!(zones.is_trusted(VXLAN) && zones.is_trusted("10.32.7.0/24"));
+    }
 
     #[test]
     fn rules_are_added_only_where_packets_can_be_dropped() {

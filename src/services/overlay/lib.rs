@@ -10,7 +10,7 @@ mod leasing;
 mod masters;
 mod netlink;
 mod network;
-mod nftables;
+mod offload;
 mod run;
 #[cfg(test)]
 mod tests;

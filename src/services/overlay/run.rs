@@ -9,7 +9,7 @@ use async_recursion::async_recursion as boxed;
 use mesoform_identity::{Identity, Role};
 use mesoform_notify::Notifier;
 use mesoform_settings::OverlaySettings;
-use mesoform_subnets::{Claim, HostNetwork, Leases, OverlayRange};
+use mesoform_subnets::{BRIDGE_INTERFACE, Claim, HostNetwork, Leases, OverlayRange, Subnet};
 use std::convert::Infallible;
 use std::io;
 use std::net::IpAddr;
@@ -45,9 +45,11 @@ pub async fn run(settings: OverlaySettings, shutdown: CancellationToken) -> Resu
 /// The kernel or a firewall refuses.
 #[boxed]
 pub async fn tear_down(settings: OverlaySettings) -> Result<()> {
+    let published = std::fs::read(&settings.network_file).unwrap_or_default();
+    let subnet = serde_json::from_slice(&published).ok().map(|it: HostNetwork| it.subnet);
     withdraw(&settings.network_file)?;
     Network::connect()?.remove().await?;
-    firewall::close().await?;
+    firewall::close(subnet).await?;
     if let Ok(identity) = identity(&settings) {
         let (range, missing) = (settings.range.try_into()?, Leases::default());
         let claim = Claim { range, address: None, subnet: None, digest: None, missing };
@@ -86,6 +88,7 @@ async fn serve(settings: &OverlaySettings, notifier: Notifier) -> Result<Infalli
         notifier,
         is_ready: false,
         next_firewalld_check: Instant::now(),
+        had_bridge: false,
     };
     tokio::select! {
         never = leasing.run(sender) => Ok(never),
@@ -103,6 +106,7 @@ struct Service<'a> {
     notifier: Notifier,
     is_ready: bool,
     next_firewalld_check: Instant,
+    had_bridge: bool,
 }
 
 impl Service<'_> {
@@ -135,7 +139,7 @@ impl Service<'_> {
         let (range, port) = (self.range, self.settings.port);
         let topology = Topology { range, port, subnet, underlay, peers };
         self.network.apply(&topology).await?;
-        self.open_firewalls().await?;
+        self.open_firewalls(subnet).await?;
         publish(&self.settings.network_file, HostNetwork { subnet, mtu: topology.mtu() })?;
         if !std::mem::replace(&mut self.is_ready, true) {
             self.notifier.ready();
@@ -150,10 +154,13 @@ impl Service<'_> {
         })
     }
 
-    async fn open_firewalls(&mut self) -> Result<()> {
-        if Instant::now() >= self.next_firewalld_check {
-            firewall::open_firewalld().await?;
+    async fn open_firewalls(&mut self, subnet: Subnet) -> Result<()> {
+        // The engine creates the bridge for the first container.
+        let has_bridge = Path::new("/sys/class/net").join(BRIDGE_INTERFACE).exists();
+        if Instant::now() >= self.next_firewalld_check || has_bridge != self.had_bridge {
+            firewall::open_firewalld(subnet).await?;
             self.next_firewalld_check = Instant::now() + FIREWALLD_INTERVAL;
+            self.had_bridge = has_bridge;
         }
         firewall::open_iptables().await
     }

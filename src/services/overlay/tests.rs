@@ -1,10 +1,11 @@
 //! Tests with the real kernel. Each host is a thread in a network namespace of its own.
 
 use crate::OverlayError;
+use crate::filter;
 use crate::network::Network;
 use crate::topology::Topology;
 use crate::underlay::{Underlay, own_address};
-use crate::{filter, nftables};
+use mesoform_nftables::Connection;
 use mesoform_subnets::{Ipv4Net, Subnet};
 use nix::sched::{CloneFlags, unshare};
 use std::net::{IpAddr, Ipv4Addr, UdpSocket};
@@ -155,7 +156,7 @@ fn only_peers_are_accepted() {
         assert_eq!(b.ip("route show dev mesoform-vxlan").lines().count(), 1, "only the range");
         assert_eq!(b.ip("neighbour show dev mesoform-vxlan nud permanent"), "");
 
-        b.run(async |_| nftables::remove_table(filter::TABLE).unwrap());
+        b.run(async |_| Connection::open().unwrap().remove(filter::TABLE).unwrap());
         assert!(a.send(&b, "10.32.2.1").is_some(), "it was the filter that dropped the packets");
         b.apply(2, addresses[1], &[]).unwrap();
         assert_eq!(a.send(&b, "10.32.2.1"), None);
@@ -188,14 +189,25 @@ fn many_peers_are_added_and_removal_leaves_nothing() {
         let topology = Topology { range, port: PORT, subnet: subnet(0), underlay, peers };
         network.apply(&topology).await.unwrap();
         network.apply(&topology).await.unwrap();
-        assert!(filter::table(&topology).is_complete());
+        assert!(Connection::open().unwrap().is_complete(&filter::table(&topology)));
     });
     assert_eq!(host.ip("route").lines().count(), 1500);
     for _ in 0..2 {
         host.run(async |_| Network::connect().unwrap().remove().await.unwrap());
     }
     assert_eq!(host.ip("-4 route show table all"), before);
-    assert_eq!(host.run(async |_| nftables::count_rules(filter::TABLE).unwrap()), 0);
+    assert_eq!(
+        host.run(async |_| Connection::open().unwrap().count_rules(filter::TABLE).unwrap()),
+        0
+    );
+}
+
+#[test]
+fn checksum_offload_of_the_interface_can_be_switched_off() {
+    let Some(host) = Host::new() else { return };
+    assert!(host.run(async |_| crate::offload::switch_off()).is_err(), "there is no interface");
+    host.apply(1, IPV4[0], &[]).unwrap();
+    host.run(async |_| crate::offload::switch_off()).unwrap();
 }
 
 #[test]
@@ -208,7 +220,10 @@ fn used_range_or_port_is_refused_before_anything_changes() {
     let error = host.apply(1, IPV4[0], &[]).unwrap_err().to_string();
     assert!(error.contains("overlaps this host's route to 10.0.0.0/8"), "{error}");
     assert!(!host.ip("link").contains("mesoform"));
-    assert_eq!(host.run(async |_| nftables::count_rules(filter::TABLE).unwrap()), 0);
+    assert_eq!(
+        host.run(async |_| Connection::open().unwrap().count_rules(filter::TABLE).unwrap()),
+        0
+    );
 }
 
 #[test]

@@ -25,11 +25,3 @@ impl Topology {
         self.underlay.mtu.saturating_sub(overhead)
     }
 }
-
-/// An address in network byte order.
-pub fn octets(address: IpAddr) -> Vec<u8> {
-    match address {
-        IpAddr::V4(address) => address.octets().to_vec(),
-        IpAddr::V6(address) => address.octets().to_vec(),
-    }
-}

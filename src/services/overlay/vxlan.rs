@@ -6,8 +6,9 @@
 
 use crate::error::{OverlayError, Result};
 use crate::netlink::{self, destination_of, has_errno, interface_of, request};
-use crate::topology::{Topology, octets};
+use crate::topology::Topology;
 use futures::TryStreamExt;
+use mesoform_nftables::matches::octets;
 use mesoform_subnets::{BRIDGE_INTERFACE, Ipv4Net, Subnet, VXLAN_INTERFACE};
 use nix::errno::Errno;
 use rtnetlink::packet_route::AddressFamily;

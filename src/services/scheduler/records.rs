@@ -23,6 +23,8 @@ pub const PREFIX: &str = "/mesoform/scheduler/";
 pub const FRAMEWORK: &str = "/mesoform/scheduler/framework";
 /// Shows whether the records come from a backup. Earlier versions of mesoform ignore this record.
 pub const QUORUM: &str = "/mesoform/scheduler/quorum";
+/// Exists if the cluster has enforced the privacy of apps from its start. Earlier versions of mesoform ignore it.
+pub const PRIVACY: &str = "/mesoform/scheduler/privacy";
 /// The current versions of all apps.
 pub const APPS: &str = "/mesoform/scheduler/apps/";
 /// The stored versions of all apps.

@@ -34,7 +34,8 @@ impl PlannedFaults {
     pub fn answer(&self, request: &Request, answer: impl FnOnce() -> Reply) -> Reply {
         let fault = {
             let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-            let next = all.iter().position(|(method, _)| *method == request.method);
+            let line = format!("{} {}", request.method, request.path);
+            let next = all.iter().position(|(start, _)| line.starts_with(start));
             next.and_then(|index| all.remove(index))
         };
         match fault {

@@ -2,6 +2,7 @@
 //! clients hcloud-go and hcloud-python.
 
 mod catalog;
+mod networking;
 mod objects;
 
 use super::fault::{ApiFault, PlannedFaults};
@@ -31,6 +32,7 @@ struct Inner {
 struct State {
     servers: Vec<Server>,
     keys: Vec<Value>,
+    networking: networking::Networking,
     actions: Vec<Action>,
     /// The last id that was assigned to a server, key or action.
     id: u64,
@@ -109,7 +111,7 @@ impl Hetzner {
         format!("http://{}", self.address)
     }
 
-    /// Injects an error into the next request with this HTTP method.
+    /// Injects an error into the next request with this HTTP method, which the start of a path may follow.
     pub fn inject(&self, method: &'static str, fault: ApiFault) {
         self.inner.faults.add(method, fault);
     }
@@ -154,6 +156,19 @@ impl Hetzner {
     /// The body of the request that created a server.
     pub fn order(&self, name: &str) -> Value {
         self.inner.state().servers.iter().find(|one| one.name() == name).unwrap().order.clone()
+    }
+
+    /// The networks and the firewalls of the project.
+    pub fn networks_and_firewalls(&self) -> (Vec<Value>, Vec<Value>) {
+        let networking = &self.inner.state().networking;
+        (networking.networks.clone(), networking.firewalls.clone())
+    }
+
+    /// Adds a rule to all firewalls, as an operator does in the web console.
+    pub fn add_rule(&self, rule: &Value) {
+        for firewall in &mut self.inner.state().networking.firewalls {
+            firewall["rules"].as_array_mut().unwrap().push(rule.clone());
+        }
     }
 
     /// Adds a public key to the project, as if it had been uploaded before the test.
@@ -210,6 +225,14 @@ impl Inner {
                 state.keys.push(key.clone());
                 Reply::Json(201, json!({ "ssh_key": key }))
             }
+            (_, [kind @ ("networks" | "firewalls"), rest @ ..]) => {
+                self.networking(kind, rest, request)
+            }
+            ("GET", ["locations"]) => page(
+                request,
+                "locations",
+                ["fsn1", "nbg1", "ash"].map(|it| objects::location(&json!(it))).into(),
+            ),
             ("GET", ["server_types"]) => page(request, "server_types", catalog::server_types()),
             ("GET", ["images"]) => page(request, "images", catalog::listed_images(request)),
             ("GET", ["pricing"]) => Reply::Json(200, json!({ "pricing": objects::pricing() })),
@@ -249,7 +272,9 @@ impl Inner {
         if keys.any(|key| catalog::find(&state.keys, key).is_none()) {
             return error(404, "not_found", "SSH key not found");
         }
-        if let Err((field, message)) = catalog::check_order(body) {
+        let zone = &objects::location(&body["location"])["network_zone"];
+        let checked = catalog::check_order(body).and(state.networking.check_order(body, zone));
+        if let Err((field, message)) = checked {
             return invalid_input(field, message);
         }
         let name = body["name"].as_str().unwrap_or_default();
@@ -307,7 +332,8 @@ impl Inner {
                 let (id, name) = (server.id, server.name());
                 if state.failing_command != Some("delete_server") {
                     self.machines.stop(&name);
-                    state.servers.remove(index);
+                    let order = state.servers.remove(index).order;
+                    state.networking.detaching.extend(networking::firewalls_of(&order));
                 }
                 Reply::Json(200, json!({ "action": state.start_action("delete_server", id) }))
             }

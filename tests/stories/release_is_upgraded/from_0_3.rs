@@ -3,7 +3,7 @@
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 
-use mesoform_tests::{Cluster, Host, Request, Rig, Run, eventually};
+use mesoform_tests::{App, Cluster, Host, Request, Rig, Run, eventually};
 use serde_json::{Value, json};
 
 use super::{Mesoform, TIMEOUT, Workload, get};
@@ -34,6 +34,9 @@ impl Workload for AllKinds<'_> {
         eventually("the release has started a timer", TIMEOUT, || {
             volume_of(cluster, "/removed")["deleteAt"].is_string()
         });
+        let mut hidden = App::web("/hidden", 1);
+        hidden["labels"] = json!({ "MESOFORM_EXPOSE": "false" });
+        self.deploy(release, "app", &hidden);
         self.deploy(release, "job", &jobs("old"));
         release(&["job", "run", "backup", "--wait"]).expect_success();
         let token = release(&["token", "create", "grafana", "--access", "read"]).expect_success();
@@ -41,6 +44,8 @@ impl Workload for AllKinds<'_> {
     }
 
     fn check(&self, cluster: &Cluster<'_>, _: Run) {
+        cluster.expect_healthy().expect_output("their host ports answer everyone: /hidden");
+        cluster.app("/hidden").expect_responding(1);
         self.expect_starts(&[("db", 1), ("suspended", 1), ("removed", 1), ("pod", 1)]);
         let kept = volume_of(cluster, "/removed");
         assert!(kept["state"] == "retained" && kept["deleteAt"].is_null(), "{kept}");
@@ -78,6 +83,13 @@ impl Workload for AllKinds<'_> {
         eventually("the dependent job has run", TIMEOUT, || {
             current(&["job", "logs", "report"]).has_output("new report")
         });
+
+        let tasks = cluster.app("/hidden").expect_responding(1);
+        current(&["doctor"]).expect_output("of /hidden should be private");
+        let up = current(&["up", "-e", "mesoform_expose=all"]).expect_success();
+        up.expect_output("the app /hidden will be private");
+        eventually("the port is closed", TIMEOUT, || current(&["doctor"]).has_output("1 closed"));
+        assert_eq!(cluster.app("/hidden").expect_running(1), tasks);
     }
 }
 

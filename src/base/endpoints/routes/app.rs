@@ -3,7 +3,7 @@
 use super::labels::{Labels, is_host_name, items, parse_network};
 use super::{AppRoutes, Balance, HttpRoute, PortRoutes, RouteOptions, ServicePort};
 use crate::names::app_label;
-use crate::{App, Port, traffic};
+use crate::{App, Port, Privacy, traffic};
 use mesoform_api::labels::{
     EXPOSE, Flag, Kind as _, Label, MAX_BODY_MB, Parse as _, Positive, TIMEOUT_SECONDS,
 };
@@ -31,11 +31,11 @@ pub(super) fn routes(settings: &RouteSettings, app: &App) -> AppRoutes {
         ports.extend(reader.read(port, group, default_host, limits.clone()));
     }
     labels.report_unread(app.ports.len());
-    if labels.must_hide_app {
+    if labels.must_hide_app || app.privacy == Privacy::Private {
         ports.clear();
     }
     labels.warnings.dedup();
-    AppRoutes { ports, warnings: labels.warnings }
+    AppRoutes { ports, warnings: labels.warnings, is_hidden: labels.must_hide_app }
 }
 
 /// The options that apply to all ports of an app.

@@ -61,7 +61,7 @@ pub(super) fn resolve(apps: &[&App], routes: &mut [AppRoutes]) {
             }
         }
     }
-    for (app, AppRoutes { ports, warnings }) in apps.iter().zip(routes) {
+    for (app, AppRoutes { ports, warnings, .. }) in apps.iter().zip(routes) {
         for port in ports.iter_mut() {
             let own = (&*app.id, port.index);
             let mut wins = |claim: Claim| match winners.get(&claim) {

@@ -99,7 +99,7 @@ impl<'a> Labels<'a> {
     }
 }
 
-fn is_misspelt_expose(upper_name: &str) -> bool {
+pub(super) fn is_misspelt_expose(upper_name: &str) -> bool {
     upper_name.replace(['.', '-'], "_").starts_with(EXPOSE.name)
 }
 

@@ -7,6 +7,8 @@
 mod app;
 mod conflicts;
 mod labels;
+mod privacy;
+mod traefik;
 
 use crate::App;
 use ipnet::IpNet;
@@ -14,12 +16,15 @@ use mesoform_settings::RouteSettings;
 use std::time::Duration;
 
 pub use labels::{is_host_name, parse_network};
+pub use privacy::{PrivacyRules, Reason};
 
 /// What users see of an app's routes.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Exposure {
     /// Empty if the app is not exposed.
     pub urls: Vec<String>,
+    /// Whether each route serves only certain networks.
+    pub is_restricted: bool,
     pub warnings: Vec<String>,
 }
 
@@ -29,6 +34,8 @@ pub struct AppRoutes {
     pub ports: Vec<PortRoutes>,
     /// Labels without effect, and the reasons why a route is missing.
     pub warnings: Vec<String>,
+    /// A label restricts access in a way that the balancer cannot enforce, so there are no routes.
+    pub is_hidden: bool,
 }
 
 /// The routes to one port of an app.
@@ -98,8 +105,11 @@ pub fn assign(apps: &[&App], settings: &RouteSettings) -> Vec<AppRoutes> {
 /// Describes each app, in the same order. Without `settings`, the cluster has no balancer.
 pub fn describe_all(apps: &[&App], settings: Option<&RouteSettings>) -> Vec<Exposure> {
     let Some(settings) = settings else { return apps.iter().map(|app| unexposed(app)).collect() };
-    let describe =
-        |routes: AppRoutes| Exposure { urls: urls(&routes, settings), warnings: routes.warnings };
+    let describe = |routes: AppRoutes| Exposure {
+        urls: urls(&routes, settings),
+        is_restricted: routes.ports.iter().all(|port| port.options.allowed_networks.is_some()),
+        warnings: routes.warnings,
+    };
     assign(apps, settings).into_iter().map(describe).collect()
 }
 
@@ -113,8 +123,8 @@ fn unexposed(app: &App) -> Exposure {
     let warning = "the labels HAPROXY_* have no effect in mesoform: the cluster has no load \
         balancer; set mesoform_domain, or add hosts to the group balancers";
     Exposure {
-        urls: Vec::new(),
         warnings: has_labels.then(|| warning.into()).into_iter().collect(),
+        ..Exposure::default()
     }
 }
 

@@ -62,7 +62,8 @@ impl AccessPolicy {
 
     /// The kind of client, by its certificate, for the assignment of connection slots.
     pub(crate) fn client_kind(&self, peer: Option<&Peer>) -> ClientKind {
-        match peer.filter(|peer| self.check_peer(peer).is_ok()) {
+        let may_follow = |peer: &Peer| peer.role == Role::Agent && matches!(self, Self::Api { .. });
+        match peer.filter(|peer| may_follow(peer) || self.check_peer(peer).is_ok()) {
             None => ClientKind::Anonymous,
             Some(peer) => {
                 let is_limited = matches!(peer.role, Role::Agent | Role::Dns | Role::Balancer);
@@ -95,6 +96,12 @@ impl AccessPolicy {
         }
         match (peer, self) {
             (Some(peer), Self::MutualTls { .. }) => self.authorize_peer(peer),
+            // The only route for the agents of other hosts.
+            (Some(peer), Self::Api { .. })
+                if peer.role == Role::Agent && is_feed(parts.uri.path()) =>
+            {
+                Ok(Caller::Peer(peer))
+            }
             // The servers of the quorum (the key-value store) do not use these APIs: they are
             // treated as clients without a certificate, and need a password.
             (Some(peer), Self::Api { .. }) if peer.role != Role::Quorum => {
@@ -188,13 +195,16 @@ fn reject_credentials(parts: &Parts, message: &str) -> Box<Response> {
 /// DNS, balancer and overlay handle the packets of untrusted clients, so their keys open only the
 /// routes that these services need.
 fn may_call(role: Role, path: &str) -> bool {
-    let is_feed = || matches!(path, "/mesoform/endpoints" | "/mesoform/endpoints/report");
     match role {
-        Role::Dns => is_feed(),
-        Role::Balancer => is_feed() || path.starts_with("/mesoform/balancer/"),
+        Role::Dns => is_feed(path),
+        Role::Balancer => is_feed(path) || path.starts_with("/mesoform/balancer/"),
         Role::Overlay => false,
         _ => true,
     }
+}
+
+fn is_feed(path: &str) -> bool {
+    matches!(path, "/mesoform/endpoints" | "/mesoform/endpoints/report")
 }
 
 /// An attacker who breaks out of a task may get the key of the host's agent. That key must not give

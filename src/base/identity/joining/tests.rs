@@ -327,3 +327,16 @@ fn used_tokens_of_the_release_are_read_whole() {
     let used: UsedTokens = serde_json::from_str(stored).unwrap();
     assert_eq!(serde_json::to_string(&used).unwrap(), stored);
 }
+
+#[test]
+fn service_gets_only_its_own_names() {
+    let root = Authority::create("c").unwrap();
+    let (of_host, roles) = (vec!["h1.example".to_owned()], [Role::Master, Role::Agent]);
+    let names = roles.map(|role| role.names_in_dns("h1"));
+    let dns = [of_host.clone(), names.concat()].concat();
+    let claims = JoinClaims { roles: roles.into(), dns, ..claims() };
+    let join = verifier(&root).verify(&request(&root, &claims, &roles), now()).unwrap();
+    for (role, own) in roles.iter().zip(names) {
+        assert_eq!(join.approved[role].grant.dns, [of_host.clone(), own].concat());
+    }
+}

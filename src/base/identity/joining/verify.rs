@@ -154,7 +154,16 @@ impl JoinClaims {
         let grant = CertificateSpec::new(role, &request.host);
         match role == Role::Issuer || self.unlisted_hosts.is_some() {
             true => grant,
-            false => CertificateSpec { dns: self.dns.clone(), ips: self.ips.clone(), ..grant },
+            false => CertificateSpec { dns: self.names_for(role), ips: self.ips.clone(), ..grant },
         }
+    }
+
+    /// `dns` has the names of the host and those of all its services. A service gets no name of another one.
+    fn names_for(&self, role: Role) -> Vec<String> {
+        let of_services: Vec<String> =
+            self.roles.iter().flat_map(|role| role.names_in_dns(&self.host)).collect();
+        let of_host = self.dns.iter().filter(|name| !of_services.contains(name)).cloned();
+        let own = role.names_in_dns(&self.host).into_iter().filter(|name| self.dns.contains(name));
+        of_host.chain(own).collect()
     }
 }

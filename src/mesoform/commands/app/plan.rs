@@ -32,6 +32,12 @@ pub fn text(plan: &DeployPlan, style: Style, is_check: bool) -> String {
         let action = match app.action {
             Action::Create => style.changed(&format!("create with {instances}")),
             Action::Update => style.changed("update, and replace all instances"),
+            Action::Scale
+                if app.differences.iter().all(|it| it.field.starts_with("labels"))
+                    && !app.differences.is_empty() =>
+            {
+                style.changed("update, and keep the instances")
+            }
             Action::Scale => style.changed(&format!("scale to {instances}")),
             Action::Remove => style.bad("remove"),
             Action::None => "unchanged".to_owned(),

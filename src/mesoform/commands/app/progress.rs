@@ -1,7 +1,7 @@
 //! Displays the progress of apps and their instances.
 
 use super::session::{Session, print_event};
-use super::status::{address, readiness, short_name};
+use super::status::{readiness, short_name};
 use crate::render::{self, count, one_line};
 use mesoform_api::apps::{AppStatus, InstanceState, InstanceStatus};
 use mesoform_cluster::{RunEvent, RunObserver};
@@ -100,7 +100,7 @@ impl Progress {
             return print_event("instance", fields);
         };
         let message = message.map(|message| format!(": {message}")).unwrap_or_default();
-        let text = format!("{state:<9} {app} on {}{message}", address(instance));
+        let text = format!("{state:<9} {app} on {host}{message}");
         observer.on_event(RunEvent::Host { host: short_name(id), text });
     }
 }

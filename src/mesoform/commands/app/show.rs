@@ -129,13 +129,14 @@ fn describe_container(container: &Value) -> String {
 }
 
 fn instances(app: &AppStatus) -> Table {
-    let mut table = Table::new(&["INSTANCE", "ADDRESS", "STATE", "AGE", "VERSION"]);
+    let mut table = Table::new(&["INSTANCE", "HOST", "ADDRESS", "STATE", "AGE", "VERSION"]);
     for instance in app.instances() {
         let outdated = if instance.outdated { " (outdated)" } else { "" };
         table.row(vec![
             short_name(&instance.id)
                 + &instance.index.map(|it| format!(" (#{it})")).unwrap_or_default(),
-            address(instance),
+            instance.host.clone(),
+            if instance.ports.is_empty() { String::new() } else { address(instance) },
             instance.state.to_string(),
             age(instance.seconds as u64),
             format!("{}{outdated}", instance.version),
@@ -144,6 +145,7 @@ fn instances(app: &AppStatus) -> Table {
             let name = format!("  {}", container.name);
             table.row(vec![
                 name,
+                String::new(),
                 String::new(),
                 condition(container),
                 String::new(),

@@ -50,12 +50,13 @@ pub fn readiness(app: &AppStatus) -> String {
     format!("{} of {} {state}", app.ready, count(app.wanted, "instance"))
 }
 
-/// The host, with the ports if there are any.
+/// The host. With ports, its address, since only the cluster may know its name.
 pub fn address(instance: &InstanceStatus) -> String {
     let ports: Vec<String> = instance.ports.iter().map(u16::to_string).collect();
-    match ports.is_empty() {
-        true => instance.host.clone(),
-        false => format!("{}:{}", instance.host, ports.join(",")),
+    match instance.address.as_ref().unwrap_or(&instance.host) {
+        _ if ports.is_empty() => instance.host.clone(),
+        host if host.contains(':') => format!("[{host}]:{}", ports.join(",")),
+        host => format!("{host}:{}", ports.join(",")),
     }
 }
 
@@ -85,5 +86,8 @@ pub fn remarks<'a>(
 }
 
 pub fn address_fields(addresses: &Addresses) -> String {
-    field("URL", &addresses.urls.join("  ")) + &field("names", &addresses.names.join("  "))
+    let hint = addresses.url_hint.as_ref().map(|hint| format!("none; {hint}"));
+    field("URL", &hint.unwrap_or_else(|| addresses.urls.join("  ")))
+        + &field("names", &addresses.names.join("  "))
+        + &field("reachable by", &addresses.access)
 }

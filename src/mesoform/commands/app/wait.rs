@@ -183,7 +183,7 @@ impl Wait<'_> {
             text += &result_lines(session, id, app, &addresses);
             objects.push(json!({
                 "id": id, "version": version, "ready": app.map_or(0, |app| app.ready),
-                "urls": addresses.urls, "names": addresses.names,
+                "urls": addresses.urls, "names": addresses.names, "private": addresses.private,
             }));
         }
         if session.is_json() {

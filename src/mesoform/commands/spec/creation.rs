@@ -143,6 +143,7 @@ impl Machines {
         let hosts: Vec<&str> =
             self.found.missing().iter().chain(replaced).map(String::as_str).collect();
         let estimates = self.fleet.estimates(&hosts).await.map_err(to_run_error)?;
+        self.fleet.protect(&self.found, true, observer).await.map_err(to_run_error)?;
         let to_create = estimates.len();
         for Estimate { host, text } in estimates {
             let change = match replaced.contains(&host) {

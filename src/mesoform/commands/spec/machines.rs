@@ -101,15 +101,16 @@ impl Machines {
     /// There is such a host. The error names all of them.
     pub fn check_private_addresses(&self, inventory: &Inventory) -> anyhow::Result<()> {
         let hosts = self.found.hosts().filter(|(_, _, device)| device.private.is_none());
-        let hosts = hosts.map(|(_, host, _)| host);
-        let hosts: Vec<&str> =
-            hosts.filter(|host| inventory.host(host).is_some_and(uses_private_address)).collect();
+        let hosts = hosts.filter(|(_, name, device)| {
+            inventory.host(name).is_some_and(|host| uses_private_address(host, device))
+        });
+        let hosts: Vec<&str> = hosts.map(|(_, host, _)| host).collect();
         if hosts.is_empty() {
             return Ok(());
         }
         bail!(
             "mesoform_network is private, but these machines have no private address: {}; attach them to a private network \
-             at the provider, or remove mesoform_network",
+             at the provider, or set mesoform_network=public",
             hosts.join(", ")
         )
     }
@@ -134,16 +135,17 @@ fn variables(host: &Host, device: &Device) -> String {
     if ["ansible_user", "ansible_ssh_user"].iter().all(|name| host.var(name).is_none()) {
         text.push_str(" ansible_user=root");
     }
-    if let (true, Some(address)) = (uses_private_address(host), device.private) {
+    if let (true, Some(address)) = (uses_private_address(host, device), device.private) {
         text.push_str(&format!(" mesoform_address={address}"));
     }
     text
 }
 
 /// Whether the other hosts reach this one at the private address of its machine.
-fn uses_private_address(host: &Host) -> bool {
+fn uses_private_address(host: &Host, device: &Device) -> bool {
     let network = host.var("mesoform_network").and_then(|var| var.as_text());
-    network.is_some_and(|word| word == "private") && host.var("mesoform_address").is_none()
+    network.map_or(device.labels.is_inside, |word| word == "private")
+        && host.var("mesoform_address").is_none()
 }
 
 /// Converts an error to `Failed` if machines may have changed, and to `Refused` otherwise. The two

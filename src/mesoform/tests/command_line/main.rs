@@ -9,6 +9,7 @@ mod cloud_hosts;
 mod fetching;
 mod finding_the_cluster;
 mod hosts;
+mod init;
 mod input;
 mod joining;
 mod kit;

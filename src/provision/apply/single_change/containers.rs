@@ -2,7 +2,7 @@ use crate::commands::{CommandLine, run_checked};
 use crate::{ApplyError, Host, Result};
 use std::time::Duration;
 
-/// The systemd slice of all tasks. Containers run outside of it, so they keep running when the
+/// The systemd slice of all tasks. Containers may run outside of it, and then keep running when the
 /// slice is stopped.
 pub const SLICE: &str = "mesoform-tasks.slice";
 /// Label with the name of the cluster, on all containers that agents start.

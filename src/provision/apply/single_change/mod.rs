@@ -7,6 +7,7 @@ mod files;
 mod images;
 mod overlay;
 mod packages;
+mod tear_down;
 mod units;
 mod users;
 
@@ -53,6 +54,7 @@ pub fn make_change(
             if name == overlay::UNIT {
                 overlay::remove(host, &plan.cluster)?;
             }
+            tear_down::before_removal(host, name)?;
             units::remove(host, name)?;
             // Containers run outside the slice of the tasks, so they are removed separately.
             if name == containers::SLICE {

@@ -16,15 +16,18 @@ pub enum Check {
     Names,
     Ports,
     Firewall,
+    Containers,
+    Privacy,
     Mtu,
     Clocks,
     Disks,
+    Memory,
     Selinux,
     Engine,
 }
 
 impl Check {
-    pub const OF_HOSTS: [Self; 10] = [
+    pub const OF_HOSTS: [Self; 11] = [
         Self::Login,
         Self::System,
         Self::Names,
@@ -33,6 +36,7 @@ impl Check {
         Self::Mtu,
         Self::Clocks,
         Self::Disks,
+        Self::Memory,
         Self::Selinux,
         Self::Engine,
     ];
@@ -46,6 +50,9 @@ impl Check {
             Self::Names => "names",
             Self::Ports => "ports",
             Self::Firewall => "firewalls",
+            Self::Containers => "containers",
+            Self::Privacy => "private ports",
+            Self::Memory => "memory limits",
             Self::Mtu => "MTU",
             Self::Clocks => "clocks",
             Self::Disks => "disks",

@@ -1,10 +1,10 @@
-//! The checks that concern one host: firewall, clock, disks, SELinux and the container engine.
+//! The checks that concern one host: firewall, clock, disks, memory, SELinux and the container engine.
 
 use super::Severity::{Problem, Warning};
 use super::system::{Disk, Engine};
 use super::{Check, Diagnosis, ExaminedHost};
 use crate::preflight::VAR_FREE_MIN_MIB;
-use crate::{PreflightProblem, Service, clock};
+use crate::{ClusterSpec, PreflightProblem, Service, clock};
 use mesoform_transport::shell_word;
 use std::collections::BTreeMap;
 
@@ -15,13 +15,33 @@ const MIN_FREE_INODES: u64 = 1000;
 const AMPLE_FREE_MIB: u64 = 5 * 1024;
 const QUORUM_FOLDER: &str = "/var/lib/mesoform/quorum";
 
-pub(super) fn check(diagnosis: &mut Diagnosis, host: &ExaminedHost) {
+pub(super) fn check(diagnosis: &mut Diagnosis, spec: &ClusterSpec, host: &ExaminedHost) {
     check_firewall(diagnosis, host);
     check_clock(diagnosis, host);
     check_disks(diagnosis, host);
     check_selinux(diagnosis, host);
     if host.spec.runs(Service::Agent) {
+        check_memory(diagnosis, spec, host);
         check_engine(diagnosis, host);
+    }
+}
+
+fn check_memory(diagnosis: &mut Diagnosis, spec: &ClusterSpec, host: &ExaminedHost) {
+    const ARGUMENT: &str = "cgroup_enable=memory";
+    if host.system.lacks_memory_controller {
+        let message = format!(
+            "the kernel has no memory controller, so `mem` limits no task; boot it with {ARGUMENT}"
+        );
+        let command = match &host.system.kernel_arguments {
+            Some(file) => format!("sed -i '1s/$/ {ARGUMENT}/' {} && reboot", shell_word(file)),
+            None => "${EDITOR:-vi} /etc/default/grub".to_owned(),
+        };
+        diagnosis.add(host.finding(Check::Memory, Warning, message, command));
+    } else if host.system.has_swap && spec.options.task_swap.is_none() {
+        let message = "tasks can use swap beyond their `mem`; set mesoform_task_swap to yes, or to no, which \
+            ends new tasks at their limit";
+        let command = diagnosis.edit_command();
+        diagnosis.add(host.finding(Check::Memory, Warning, message, command).cured_here());
     }
 }
 

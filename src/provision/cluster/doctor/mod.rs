@@ -3,6 +3,7 @@
 //! To add a check, let `system.sh` print the state, read it in `system.rs`, and add a rule to `host.rs`.
 
 mod addresses;
+mod apps;
 mod diagnosis;
 mod firewall;
 mod host;
@@ -46,10 +47,11 @@ pub(crate) fn evaluate(
     Check::OF_HOSTS.into_iter().for_each(|check| diagnosis.mark_as_done(check));
     for host in hosts.values() {
         requirements::check(diagnosis, host);
-        host::check(diagnosis, host);
+        host::check(diagnosis, spec, host);
     }
     addresses::check(diagnosis, spec, hosts, survey);
     ports::check(diagnosis, hosts, survey);
+    apps::check(diagnosis, spec, hosts, survey);
 }
 
 impl ExaminedHost<'_> {

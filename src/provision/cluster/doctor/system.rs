@@ -1,6 +1,7 @@
 //! Reads the output of `system.sh`.
 
 use super::firewall::Firewall;
+use crate::network::Container;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
@@ -31,6 +32,12 @@ pub(crate) struct SystemState {
     pub engine: Engine,
     /// Whether the host's agent misses Docker's firewall rules.
     pub has_lost_engine_rules: bool,
+    /// Some running containers of the cluster that have their own network.
+    pub containers: Vec<Container>,
+    pub lacks_memory_controller: bool,
+    /// The file with the kernel's arguments, on a Raspberry Pi that lacks that controller.
+    pub kernel_arguments: Option<String>,
+    pub has_swap: bool,
 }
 
 #[derive(Debug, Clone, PartialEq)]
@@ -56,6 +63,12 @@ pub(crate) enum Engine {
     Running(String),
 }
 
+impl Engine {
+    pub fn is_docker(&self) -> bool {
+        matches!(self, Self::Running(name) if name.starts_with("Docker"))
+    }
+}
+
 impl SystemState {
     pub const SCRIPT: &str = include_str!("system.sh");
 
@@ -69,6 +82,12 @@ impl SystemState {
                     state.package_manager = Some(program.to_owned())
                 }
                 ["@overlay", address] => state.overlay_address = address.parse().ok(),
+                ["@container", ref words @ ..] => state.containers.extend(Container::parse(words)),
+                ["@no-memory-controller", ref file @ ..] => {
+                    state.lacks_memory_controller = true;
+                    state.kernel_arguments = file.first().map(|it| (*it).to_owned());
+                }
+                ["@swap"] => state.has_swap = true,
                 ["@time-source"] => state.has_time_source = true,
                 ["@incoming", ref words @ ..] => state.incoming.extend(Firewall::parse(words)),
                 ["@outgoing", ref words @ ..] => state.outgoing.extend(Firewall::parse(words)),

@@ -12,6 +12,12 @@ system() {
     command -v $program >/dev/null && echo "@packages $program" && break
   done
   ip -4 route show dev mesoform-vxlan | sed -n '1s/.* src \([0-9.]*\).*/@overlay \1/p'
+  if [ -e /sys/fs/cgroup/cgroup.controllers ]; then
+    grep -qw memory /sys/fs/cgroup/cgroup.controllers
+  else
+    [ -e /sys/fs/cgroup/memory/memory.limit_in_bytes ]
+  fi || echo "@no-memory-controller $(ls /boot/cmdline.txt /boot/firmware/cmdline.txt | tail -n 1)"
+  awk '$1 == "SwapTotal:" && $2 > 0 { print "@swap" }' /proc/meminfo
   # A container has the clock of its machine.
   if systemd-detect-virt --container --quiet ||
     is_active chronyd chrony systemd-timesyncd ntpd ntp ntpsec openntpd ntpd-rs phc2sys; then
@@ -27,7 +33,7 @@ filter() {
     nft list chains | awk -v direction="$1" -v hook="type filter hook $2 " -v own="$3" '
       $1 == "table" { family = $2; table = $3 }
       $1 == "chain" { chain = $2 }
-      index($0, hook) && chain != own && table !~ /^(mesoform|firewalld|netavark)$/ { print "@" direction, "nftables", family, table, chain }'
+      index($0, hook) && chain != own && table !~ /^(mesoform|mesoform-private|firewalld|netavark)$/ { print "@" direction, "nftables", family, table, chain }'
   fi
 }
 
@@ -36,7 +42,8 @@ firewall() {
   filter outgoing output OUTPUT
   if grep -qix 'ENABLED=yes' /etc/ufw/ufw.conf; then
     echo @incoming ufw
-    grep -qi '^DEFAULT_INPUT_POLICY=.\?ACCEPT' /etc/default/ufw || grep -Eq '169\.254\.53\.53|--dport 53 ' /etc/ufw/user.rules ||
+    grep -qi '^DEFAULT_INPUT_POLICY=.\?ACCEPT' /etc/default/ufw && return
+    grep -Eq '169\.254\.53\.53|--dport 53 |-input -i (mesoform|docker|podman)0 -j ACCEPT' /etc/ufw/user.rules ||
       echo @dns-closed
   elif is_active firewalld; then
     echo @incoming firewalld
@@ -62,19 +69,32 @@ disk() {
   echo "@disk $1 $(timeout 5 stat -f -c '%S %b %a %c %d' "$path") $(findmnt -rn -o FSTYPE,OPTIONS,TARGET -T "$path" | tail -n 1)"
 }
 
+# containers ENGINE: the cluster's running containers that have an address, with their bridges and host ports of TCP.
+containers() {
+  ids=$(timeout 10 "$1" ps --quiet --filter label=mesoform.cluster | head -n 20)
+  [ -n "$ids" ] || return
+  timeout 10 "$1" inspect --format '{{.State.Pid}} {{range .NetworkSettings.Networks}}{{.IPAddress}} {{end}}
+    {{- range $port, $all := .NetworkSettings.Ports}}{{range $all}} {{$port}}={{.HostPort}}{{end}}{{end}}' $ids |
+    while read -r pid address ports; do
+      bridge=$(ip -4 route get "$address" | sed -n '1s/.* dev \([^ ]*\).*/\1/p')
+      [ -z "$bridge" ] || echo "@container $pid $address $bridge $ports"
+    done
+}
+
 engine() {
   is_active mesoform-agent && systemctl show -p StatusText mesoform-agent | grep -q "Docker's firewall rules are gone" &&
     echo @engine-rules-lost
   if is_active docker.service snap.docker.dockerd.service; then
     version=$(timeout 10 docker version --format '{{.Server.Version}}')
     case $? in
-    0 | 127) echo "@engine running Docker $version" ;;
+    0 | 127) echo "@engine running Docker $version" && containers docker ;;
     *) echo @engine silent ;;
     esac
   elif is_active docker.socket; then
     echo @engine running Docker
   elif is_active podman.socket podman.service; then
     echo @engine running Podman
+    ! pgrep -x conmon >/dev/null || containers podman
   elif command -v dockerd >/dev/null; then
     echo @engine stopped docker.service
   elif command -v podman >/dev/null; then

@@ -125,3 +125,22 @@ proptest! {
         prop_assert!(text.lines().step_by(2).all(|line| line.contains(" h1: ")), "{text}");
     }
 }
+
+#[test]
+fn faults_that_only_apps_notice_have_commands() {
+    let path = |target: &str, goal| crate::network::BlockedPath {
+        source: "h1".into(),
+        bridge: "mesoform0".into(),
+        target: target.into(),
+        goal,
+    };
+    let (port, container) = (crate::network::Goal::HostPort, crate::network::Goal::Container);
+    let mut survey = working_network();
+    survey.from_containers = (9, vec![path("h1", port), path("h2", container), path("h3", port)]);
+    survey.outside.open.push(("h2".into(), 31005, "shop_db.instance-1._app.1".into()));
+    let ufw =
+        findings("@incoming ufw\n@no-memory-controller /boot/firmware/cmdline.txt\n", &survey);
+    survey.outside.open.clear();
+    let firewalld = findings("@incoming firewalld\n@engine running Docker 28\n@swap\n", &survey);
+    insta::assert_snapshot!(format!("{ufw}\n{firewalld}"));
+}

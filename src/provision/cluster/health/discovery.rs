@@ -53,7 +53,7 @@ impl Health {
 }
 
 /// A problem that a service has described as "cause; cure".
-fn from_text(host: &HostSpec, service: Service, text: &str) -> HealthProblem {
+pub(super) fn from_text(host: &HostSpec, service: Service, text: &str) -> HealthProblem {
     let text = excerpt(text);
     let logs = format!("see `journalctl -u {}` there", service.unit());
     let (cause, remedy) = text.split_once("; ").unwrap_or((&text, &logs));

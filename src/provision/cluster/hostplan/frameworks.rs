@@ -23,9 +23,15 @@ pub(super) fn settings(host_context: &HostContext) -> FrameworkSettings {
         Launcher::Systemd => spec.options.libmesos_port.map(|port| LibmesosSettings {
             listen: Some((host_context.bind, port).into()),
             credentials: Some(credentials_file(host_context.host_paths)),
+            public_address: host_context.host.outer_address().or(host_context
+                .host
+                .address
+                .parse()
+                .ok()),
         }),
         Launcher::Process => Some(LibmesosSettings {
             listen: None,
+            public_address: None,
             credentials: spec.frameworks.credentials.as_ref().map(|(path, _)| path.clone()),
         }),
     };

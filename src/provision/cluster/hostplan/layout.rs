@@ -103,7 +103,7 @@ pub(super) fn identity(
             owner: accounts.user_of(*service).into(),
             // The master compares this name with the name that the agent reports.
             host: host_context.host.hostname.clone(),
-            dns: dns.clone(),
+            dns: [dns.clone(), service.role().names_in_dns(&host_context.host.hostname)].concat(),
             ips: ips.clone(),
             ca_fingerprint: builder.ca_fingerprint.to_owned(),
             renew_before_s: RENEW_BEFORE.as_secs(),

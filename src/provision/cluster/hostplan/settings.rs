@@ -5,9 +5,9 @@ use crate::spec::ContainerOptions;
 use crate::{Auth, ClusterSpec, HostPaths, HostSpec, Service};
 use mesoform_identity::Role;
 use mesoform_settings::{
-    AgentSettings, CertificatesSettings, ContainerSettings, FORMAT, FeedSettings, HttpSettings,
-    Launcher, MasterSettings, PkiPaths, QuorumClientSettings, QuorumSettings, RenewalSettings,
-    SchedulerSettings, Voter,
+    AgentSettings, CertificatesSettings, ContainerSettings, DiscoverySettings, FORMAT,
+    FeedSettings, HttpSettings, Launcher, MasterSettings, PkiPaths, PrivacySettings,
+    QuorumClientSettings, QuorumSettings, RenewalSettings, SchedulerSettings, Voter,
 };
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::PathBuf;
@@ -102,7 +102,10 @@ impl HostContext<'_> {
             failover_timeout_ms: timing.failover_timeout,
             leadership_ttl_ms: timing.leadership_ttl,
             secrets: self.secrets(),
-            discovery: self.spec.discovery(),
+            discovery: DiscoverySettings {
+                is_local: self.launcher == Launcher::Process,
+                ..self.spec.discovery()
+            },
         }
     }
 
@@ -133,6 +136,18 @@ impl HostContext<'_> {
             attributes: self.host.attributes.clone(),
             resources: self.host.resources.clone(),
             containers: self.containers(),
+            privacy: has_systemd.then(|| self.privacy()),
+            forbids_swap: self.spec.options.task_swap == Some(false),
+        }
+    }
+
+    fn privacy(&self) -> PrivacySettings {
+        let all = self.spec.options.ports_of_services().into_iter();
+        let own = all.filter(|(_, service, _)| self.host.runs(*service)).map(|(port, ..)| port);
+        PrivacySettings {
+            feed: self.feed(Service::Agent),
+            trusted_networks: self.spec.options.privacy.trusted_networks.clone(),
+            spared_ports: own.collect(),
         }
     }
 

@@ -79,7 +79,7 @@ pub(crate) fn needs_of(spec: &ClusterSpec, source: &HostSpec) -> Vec<Need> {
         (Master, ports.master_agents, &[Agent, Scheduler, Overlay]),
         (Master, ports.master_enrolment, &Service::ALL),
         (Agent, ports.agent, &[Master, Scheduler]),
-        (Scheduler, ports.scheduler, &[Master, Scheduler, Dns, Balancer]),
+        (Scheduler, ports.scheduler, &[Master, Scheduler, Agent, Dns, Balancer]),
         (Balancer, options.balancer.api_port, &[Balancer]),
     ];
     let runs_any = |services: &[Service]| services.iter().any(|service| source.runs(*service));
@@ -137,7 +137,7 @@ pub(crate) fn needs_of(spec: &ClusterSpec, source: &HostSpec) -> Vec<Need> {
         .collect()
 }
 
-fn task_ports(agent: &HostSpec) -> impl Iterator<Item = Port> {
+pub(super) fn task_ports(agent: &HostSpec) -> impl Iterator<Item = Port> {
     let ranges = agent.resources.ports.as_deref().unwrap_or(&[ResourceSettings::DEFAULT_PORTS]);
     ranges.iter().map(|&(first, last)| Port { first, last, purpose: Purpose::Tasks })
 }

@@ -14,7 +14,7 @@ pub(super) const OPEN: &str = "open";
 pub(super) const SILENT: &str = "silent";
 const NO_ANSWER: &str = "no answer";
 const REJECTED: &str = "rejected, although the port has a listener";
-const REFUSED: &str = "Connection refused";
+pub(super) const REFUSED: &str = "Connection refused";
 
 /// A connection that cannot be opened.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -49,6 +49,12 @@ pub(crate) struct Prober {
     /// By host name.
     pub connections: BTreeMap<String, Arc<Connection>>,
     pub forks: usize,
+}
+
+#[derive(Clone, Copy)]
+pub(super) enum User {
+    Login,
+    Root,
 }
 
 /// The results for TCP connections.
@@ -117,6 +123,15 @@ impl Prober {
         items: Vec<T>,
         host_and_call: impl Fn(&T) -> (String, String),
     ) -> Vec<(T, String)> {
+        self.call_as(User::Login, items, host_and_call).await
+    }
+
+    pub(super) async fn call_as<T>(
+        &self,
+        user: User,
+        items: Vec<T>,
+        host_and_call: impl Fn(&T) -> (String, String),
+    ) -> Vec<(T, String)> {
         let mut by_host = BTreeMap::<String, Vec<(T, String)>>::new();
         for item in items {
             let (host, call) = host_and_call(&item);
@@ -127,7 +142,7 @@ impl Prober {
             let mut answers = Vec::new();
             for calls in calls.chunks(MAX_PARALLEL_CALLS) {
                 answers.extend(parse_answers(
-                    &self.run(&host, calls).await.unwrap_or_default(),
+                    &self.run(&host, user, calls).await.unwrap_or_default(),
                     calls.len(),
                 ));
             }
@@ -136,14 +151,19 @@ impl Prober {
         futures::stream::iter(hosts).buffered(self.forks).concat().await
     }
 
-    async fn run(&self, host: &str, calls: &[String]) -> Option<String> {
+    async fn run(&self, host: &str, user: User, calls: &[String]) -> Option<String> {
         let calls = calls
             .iter()
             .enumerate()
             .map(|(index, call)| format!("echo \"@{index} $({call})\" &\n"));
         // The empty line ends the output of the login shell.
         let script = format!("{SCRIPT}echo\n{}wait\n", calls.collect::<String>());
-        Some(self.connections.get(host)?.exec("sh -s", script.as_bytes()).await.ok()?.text())
+        let connection = self.connections.get(host)?;
+        let output = match user {
+            User::Login => connection.exec("sh -s", script.as_bytes()).await,
+            User::Root => connection.exec_as_root("sh -s", script.as_bytes()).await,
+        };
+        Some(output.ok()?.text())
     }
 }
 

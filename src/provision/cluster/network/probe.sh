@@ -5,11 +5,12 @@ PATH=$PATH:/usr/sbin:/usr/bin:/sbin:/bin
 export LC_ALL PATH
 nl='
 '
+enter=
 
 # with_socket PROTOCOL ADDRESS PORT [COMMAND]: runs the command with the socket as descriptor 3. Prints "open", "silent",
 # or the error.
 with_socket() {
-  error=$(timeout 2 bash --norc -c "exec 3<>\"\$0\" && { ${4:-:}; :; }" "/dev/$1/$2/$3" 2>&1)
+  error=$(timeout 2 $enter bash --norc -c "exec 3<>\"\$0\" && { ${4:-:}; :; }" "/dev/$1/$2/$3" 2>&1)
   case $? in
   0) echo open ;;
   124 | 143) echo silent ;;
@@ -19,6 +20,14 @@ with_socket() {
 }
 
 connect() { with_socket tcp "$1" "$2"; }
+
+# connect_from PID ADDRESS PORT: connects from the network of a container, as root. A lost packet gets a second chance.
+connect_from() {
+  enter="nsenter --target $1 --net --"
+  $enter true || return
+  answer=$(connect "$2" "$3")
+  if [ "$answer" = silent ]; then connect "$2" "$3"; else echo "$answer"; fi
+}
 
 # send ADDRESS PORT NUMBER: sends the number in datagrams. One may be lost.
 send() { with_socket udp "$1" "$2" "for _ in 1 2 3; do echo @received $3 >&3; done"; }

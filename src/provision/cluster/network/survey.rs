@@ -2,7 +2,7 @@
 
 use super::listeners::Listeners;
 use super::probe::{SILENT, call_at};
-use super::{Blocked, Need, Port, Prober, Purpose, Route};
+use super::{Blocked, BlockedPath, Need, Outside, Port, Prober, Purpose, Route};
 use futures::StreamExt as _;
 use mesoform_transport::shell_word;
 use std::collections::{BTreeMap, BTreeSet};
@@ -19,6 +19,9 @@ pub(crate) struct Survey {
     pub lose_large_packets: Vec<Need>,
     /// The hosts that could not try their connections.
     pub untried: BTreeSet<String>,
+    /// The number of connections that containers have tried, and the failed ones.
+    pub from_containers: (usize, Vec<BlockedPath>),
+    pub outside: Outside,
 }
 
 /// `may_listen` tells whether the port of a need may be occupied for a moment. `overlay_addresses` has the hosts whose
@@ -47,7 +50,14 @@ pub(crate) async fn survey(
     let mut blocked = results.blocked;
     blocked.extend(try_datagrams(prober, udp, listeners).await);
     blocked.extend(try_tunnels(prober, tunnels, overlay_addresses).await);
-    Survey { tried, routes, blocked, lose_large_packets, untried: results.untried }
+    Survey {
+        tried,
+        routes,
+        blocked,
+        lose_large_packets,
+        untried: results.untried,
+        ..Survey::default()
+    }
 }
 
 /// The first connection between each two different hosts.

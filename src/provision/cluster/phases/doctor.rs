@@ -1,9 +1,10 @@
 //! Collects what `doctor` evaluates. Installs and writes nothing, here or on the hosts.
 
 use super::status::WithoutFailures;
-use super::{connect, etcd, host_plans, preflight};
+use super::{connect, etcd, host_plans, host_reports, preflight};
 use crate::doctor::{self, Check, Diagnosis, ExaminedHost, SystemState};
-use crate::network::{self, Need, Purpose, Survey};
+use crate::network::{self, Need, Outside, Purpose, Survey, Target};
+use crate::report::View;
 use crate::run::{HostRun, Run, RunError};
 use crate::{Service, clock};
 use async_recursion::async_recursion as boxed;
@@ -85,5 +86,38 @@ async fn survey(run: &Run, systems: &BTreeMap<String, SystemState>) -> Survey {
     };
     let overlay =
         systems.iter().filter_map(|(name, system)| Some((name.clone(), system.overlay_address?)));
-    network::survey(&run.prober(), run.needed_connections(), may_listen, &overlay.collect()).await
+    let (prober, needs) = (run.prober(), run.needed_connections());
+    let survey = network::survey(&prober, needs, may_listen, &overlay.collect()).await;
+    let agents = run.spec.hosts_with(Service::Agent);
+    let agents: Vec<_> = agents
+        .filter_map(|host| Some((host, systems.get(&host.name)?.containers.as_slice())))
+        .collect();
+    let from_containers = network::try_from_containers(&prober, &agents, &survey.routes);
+    let (from_containers, outside) = tokio::join!(from_containers, try_private_ports(run));
+    Survey { from_containers, outside, ..survey }
+}
+
+async fn try_private_ports(run: &Run) -> Outside {
+    let unit = Service::Agent.unit();
+    let has_agent = |host: &HostRun| host.observed.units.get(&unit).is_some_and(|it| it.is_up());
+    let reports = host_reports::query_where(run, has_agent).await;
+    let targets = run.hosts.iter().map(async |host| {
+        let report = reports.get(&host.spec.name)?.as_ref().ok()?;
+        let Some(View::Agent(view)) = &report.services.get(&Service::Agent)?.view else {
+            return None;
+        };
+        let ports = Some(view.status.private_ports.as_slice()).filter(|it| !it.is_empty())?;
+        let connection = host.connection().ok()?;
+        let client = connection.exec("printenv SSH_CLIENT", b"").await.ok()?.text();
+        let client = client.lines().last().and_then(|line| line.split(' ').next()?.parse().ok());
+        // Behind a jump host, the address may be that of another machine.
+        let target = connection.target();
+        let is_direct = target.jump_hosts.is_empty() && target.proxy_command.is_none();
+        let address = is_direct.then_some(target.address.as_str())?;
+        Some(Target { host: &host.spec.name, address, client, ports })
+    });
+    let targets = futures::stream::iter(targets).buffered(run.options.forks);
+    let targets: Vec<_> = targets.filter_map(std::future::ready).collect().await;
+    let hosts: Vec<_> = run.hosts.iter().flat_map(|host| &host.facts.addresses).copied().collect();
+    network::try_from_here(&targets, &hosts, &run.spec.options.privacy.trusted_networks).await
 }

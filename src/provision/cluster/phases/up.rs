@@ -11,7 +11,7 @@ use futures::future::LocalBoxFuture;
 use std::path::Path;
 
 /// Sets up or updates the cluster. With `--check`, only reports the changes. If the run starts or
-/// reconfigures a balancer of an existing cluster, it first awaits `before_exposing`.
+/// reconfigures a balancer or a scheduler of an existing cluster, it first awaits `before_exposing`.
 ///
 /// # Errors
 /// A phase failed. The next run makes the remaining changes.
@@ -51,10 +51,11 @@ pub async fn up<'a>(
 }
 
 fn may_expose_apps(run: &Run) -> bool {
-    let settings = HostPaths::system().etc.join(format!("{}.yml", Service::Balancer));
+    let file = |service: Service| HostPaths::system().etc.join(format!("{service}.yml"));
+    let settings = [Service::Balancer, Service::Scheduler].map(file);
     let mut changes = run.hosts.iter().flat_map(|host| &host.changes);
     run.hosts.iter().any(|host| host.facts.cluster.is_some())
-        && changes.any(|change| Path::new(&change.subject) == settings)
+        && changes.any(|change| settings.iter().any(|it| it == Path::new(&change.subject)))
 }
 
 async fn compare(run: &mut Run) -> Result<(), RunError> {

@@ -71,7 +71,7 @@ pub(super) fn read(reader: &mut Reader) -> BalancerOptions {
 }
 
 /// Reads a list, or a text with commas or blanks between its items.
-fn list<T>(
+pub(super) fn list<T>(
     reader: &mut Reader,
     name: &str,
     example: &str,

@@ -71,7 +71,7 @@ impl Options {
 impl ClusterSpec {
     /// What the scheduler must know about DNS, balancer and overlay.
     pub fn discovery(&self) -> DiscoverySettings {
-        let Options { dns, balancer, overlay, .. } = &self.options;
+        let Options { dns, balancer, overlay, privacy, .. } = &self.options;
         let hosts = self.hosts_with(Service::Balancer);
         let balancers: Vec<String> = hosts.map(|host| host.hostname.clone()).collect();
         DiscoverySettings {
@@ -79,6 +79,9 @@ impl ClusterSpec {
             routes: (!balancers.is_empty()).then(|| balancer.routes()),
             balancers,
             overlay: overlay.is_on().then_some(overlay.range),
+            expose: privacy.expose,
+            trusted_networks: privacy.trusted_networks.clone(),
+            is_local: false,
         }
     }
 }

@@ -5,7 +5,7 @@ use mesoform_plan::{PackageManager, Registries};
 use mesoform_settings::{Attribute, ResourceSettings};
 use mesoform_transport::TargetOptions;
 use std::collections::BTreeSet;
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 
 /// A host of the cluster, from the inventory.
 #[derive(Debug, Clone)]
@@ -55,11 +55,24 @@ impl HostSpec {
         }
     }
 
+    /// The address at which the operator logs in, if the other hosts use another one.
+    pub fn outer_address(&self) -> Option<IpAddr> {
+        let address: IpAddr = self.connection.address.as_ref()?.parse().ok()?;
+        (!address.is_loopback() && self.address.parse() != Ok(address)).then_some(address)
+    }
+
+    /// Like [`Self::at`], for the operator.
+    pub fn outer_endpoint(&self, port: u16) -> String {
+        let outer = self.outer_address().map(|address| SocketAddr::new(address, port));
+        outer.map_or_else(|| self.at(port), |it| it.to_string())
+    }
+
     /// DNS names and addresses for the host's certificates.
     pub fn subject_names(&self) -> (Vec<String>, Vec<IpAddr>) {
         let mut dns = vec![self.hostname.clone(), "localhost".to_owned()];
         let mut ips = vec![IpAddr::from([127, 0, 0, 1])];
-        for name in [&self.name, &self.address] {
+        let outer = self.outer_address().map(|address| address.to_string());
+        for name in [&self.name, &self.address].into_iter().chain(&outer) {
             match name.parse::<IpAddr>() {
                 Ok(ip) if !ips.contains(&ip) => ips.push(ip),
                 Err(_) if !dns.contains(name) => dns.push(name.clone()),

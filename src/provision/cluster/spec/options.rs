@@ -1,4 +1,7 @@
-use super::{ArtifactUrl, BalancerOptions, ContainerOptions, DnsOptions, JoinUrl, OverlayOptions};
+use super::{
+    ArtifactUrl, BalancerOptions, ContainerOptions, DnsOptions, JoinUrl, OverlayOptions,
+    PrivacyOptions,
+};
 use crate::Service;
 use mesoform_settings::Scheme;
 use serde::Serialize;
@@ -19,6 +22,8 @@ pub struct Options {
     pub task_user: String,
     /// Maximum size of a task's log file in MiB before it is rotated (`mesoform_task_log_size`).
     pub task_log_mib: u64,
+    /// Whether tasks may use swap in addition to their `mem` (`mesoform_task_swap`). They may if it is not set.
+    pub task_swap: Option<bool>,
     /// URL from which hosts download the binary if they are set up by user data
     /// (`mesoform_artifact_url`).
     pub artifact_url: Option<ArtifactUrl>,
@@ -32,6 +37,7 @@ pub struct Options {
     pub dns: DnsOptions,
     pub balancer: BalancerOptions,
     pub overlay: OverlayOptions,
+    pub privacy: PrivacyOptions,
 }
 
 /// The default user of tasks, created by `up` on agents.
@@ -136,6 +142,7 @@ impl Default for Options {
             timing: Timing::default(),
             task_user: TASK_USER.to_owned(),
             task_log_mib: 10,
+            task_swap: None,
             artifact_url: None,
             join_url: None,
             peer_distribution: true,
@@ -143,6 +150,7 @@ impl Default for Options {
             dns: DnsOptions::default(),
             balancer: BalancerOptions::default(),
             overlay: OverlayOptions::default(),
+            privacy: PrivacyOptions::default(),
         }
     }
 }

@@ -46,6 +46,7 @@ const KNOWN_VARIABLES: &[&str] = &[
     "docker_registries",
     "domain",
     "election_timeout_ms",
+    "expose",
     "extra_cloud_config",
     "extra_files",
     "extra_units",
@@ -100,8 +101,10 @@ const KNOWN_VARIABLES: &[&str] = &[
     "scheduler_port",
     "secrets",
     "task_log_size",
+    "task_swap",
     "task_user",
     "templates",
+    "trusted_networks",
     // Additional dependencies of units (`Wants=` and `After=`).
     "unit_needs",
     "zookeeper",
@@ -154,6 +157,8 @@ pub(super) fn options(hosts: &[&Host], spec_errors: &mut SpecErrors) -> Options 
     options.balancer = balancer::read(&mut reader);
     options.libmesos_port = super::frameworks::port(&mut reader, &options);
     options.overlay = overlay::read(&mut reader);
+    options.privacy = super::privacy::read(&mut reader);
+    options.task_swap = reader.switch("mesoform_task_swap");
     options
 }
 

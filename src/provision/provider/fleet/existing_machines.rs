@@ -52,7 +52,7 @@ impl Fleet {
     }
 
     /// Deletes these machines, which [`Self::find`] found. If one cannot be deleted, still
-    /// deletes the others, since each machine costs money.
+    /// deletes the others, since each machine costs money. Network and firewall go with the last one.
     ///
     /// # Errors
     /// A provider refuses, or the machines were created from another operator's folder.
@@ -72,7 +72,8 @@ impl Fleet {
         });
         let results: Vec<Result<(), FleetError>> =
             futures::stream::iter(deletions).buffered(MAX_DELETIONS).collect().await;
-        FleetError::combine(results)
+        FleetError::combine(results)?;
+        self.delete_unused_perimeters().await
     }
 
     /// Fails if the provider may still create machines that an interrupted run has ordered.

@@ -6,6 +6,7 @@ mod estimates;
 mod existing_machines;
 mod found;
 mod new_machines;
+mod perimeter;
 mod queue;
 mod readiness;
 mod state_file;

@@ -7,7 +7,7 @@ use super::state_file::{self, FleetState};
 use super::{Fleet, FleetMachines, report};
 use crate::order::Order;
 use crate::setup::SetupDocuments;
-use crate::{FleetError, NewDevice, ProviderError, login};
+use crate::{FleetError, NewDevice, ProviderError, ProviderKind, login};
 use async_recursion::async_recursion as boxed;
 use futures::StreamExt as _;
 use mesoform_artifact::ExplicitBinaries;
@@ -42,6 +42,9 @@ impl Fleet {
         if state.id.is_empty() {
             state = FleetState { id: state_file::new_id(), ..state };
             self.file.write(&state)?;
+        }
+        if found.missing().is_empty() {
+            self.protect(found, false, observer).await?;
         }
         // An interrupted run may have ordered machines from any of the accounts.
         let interrupted = state.time_since_interruption();
@@ -108,7 +111,11 @@ impl Fleet {
                     account.check_offered(&missing).await?;
                     let setup =
                         SetupDocuments::for_orders(&self.spec, &missing, binaries, observer);
-                    let orders = account.complete(&missing, &state.id, setup.await?.as_ref())?;
+                    let mut orders =
+                        account.complete(&missing, &state.id, setup.await?.as_ref())?;
+                    let is_inside = account.kind == ProviderKind::Hetzner
+                        && self.protect(&self.find().await?, false, observer).await?;
+                    orders.iter_mut().for_each(|order| order.labels.is_inside = is_inside);
                     // Record the order first, so that after an interruption the next run waits for
                     // these machines.
                     let earlier_ids = state.begin_order();

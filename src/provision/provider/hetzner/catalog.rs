@@ -40,7 +40,12 @@ impl Catalog {
         }
         let Some(server_type) = server_types.iter().copied().find(|one| is_called(one, plan))
         else {
-            let subject = format!("the server type {plan} in {location}");
+            let listed = self.server_types.iter().filter(|one| is_called(one, plan));
+            let mut places = listed.flat_map(|one| one["locations"].as_array()).flatten();
+            let is_sold_out =
+                places.any(|at| is_called(at, location) && at["deprecation"].is_null());
+            let time = if is_sold_out { " at the moment" } else { "" };
+            let subject = format!("the server type {plan} in {location}{time}");
             return not_offered(subject, "mesoform_hetzner_type", server_types);
         };
 
@@ -54,17 +59,18 @@ impl Catalog {
         not_offered(format!("the image {image} for {plan}"), "mesoform_hetzner_image", images)
     }
 
-    /// The locations in which a server type is not withdrawn.
+    /// The locations in which a server type is neither withdrawn nor sold out.
     fn locations<'a>(&self, server_type: &'a Value) -> impl Iterator<Item = &'a Value> + use<'a> {
         let now = self.now;
         server_type["locations"].as_array().into_iter().flatten().filter(move |location| {
             let end = location["deprecation"]["unavailable_after"].as_str();
-            end.and_then(|end| end.parse::<Timestamp>().ok()).is_none_or(|end| now <= end)
+            let end = end.and_then(|end| end.parse::<Timestamp>().ok());
+            location["available"] != false && end.is_none_or(|end| now <= end)
         })
     }
 }
 
-fn is_called(resource: &Value, id_or_name: &str) -> bool {
+pub(super) fn is_called(resource: &Value, id_or_name: &str) -> bool {
     resource["name"].as_str().is_some_and(|name| name.eq_ignore_ascii_case(id_or_name))
         || id_or_name.parse::<u64>().is_ok_and(|id| resource["id"] == id)
 }

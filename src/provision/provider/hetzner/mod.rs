@@ -2,6 +2,7 @@
 
 mod catalog;
 mod keys;
+mod perimeter;
 mod read;
 mod remedies;
 mod write;
@@ -11,10 +12,11 @@ pub(crate) use remedies::REMEDIES;
 use crate::http::Call;
 use crate::{
     Action, Capabilities, Client, Device, Event, Labels, NewDevice, NotOffered, OnAccepted,
-    Provider, ProviderError, ProviderFuture, QueuedOrder,
+    Perimeter, Protection, Provider, ProviderError, ProviderFuture, QueuedOrder,
 };
 use catalog::Catalog;
 use keys::ProjectKey;
+use perimeter::Membership;
 use serde_json::{Value, json};
 use std::time::Duration;
 
@@ -55,12 +57,13 @@ impl Hetzner {
         &self,
         device: &'d NewDevice,
         key_cache: &mut (&'d [String], Vec<ProjectKey>),
+        membership: Option<&Membership>,
     ) -> Result<Value, ProviderError> {
         // Most servers have the same keys.
         if key_cache.0 != device.keys {
             *key_cache = (&device.keys, self.add_missing_keys(&device.keys).await?);
         }
-        let body = write::server(device, &key_cache.1);
+        let body = write::server(device, &key_cache.1, membership);
         self.client.call(Call::post("/servers", Some(&body))).await
     }
 
@@ -74,11 +77,11 @@ impl Hetzner {
         self.call_and_wait(Call::post(&path, body)).await
     }
 
-    /// Sends a request, and waits for the action that it starts.
+    /// Sends a request, and waits for the actions that it starts.
     async fn call_and_wait(&self, call: Call<'_>) -> Result<(), ProviderError> {
         let (service, request) = (self.client.service(), call.name());
         let response = self.client.call(call).await?;
-        let Some(cause) = self.wait_for_action(&response["action"]).await? else { return Ok(()) };
+        let Some(cause) = self.wait_for_actions(&response).await? else { return Ok(()) };
         let remedy = self.client.remedy(&cause);
         Err(ProviderError::Failed { service, request, cause, remedy })
     }
@@ -101,9 +104,11 @@ impl Hetzner {
         Ok((action["status"] == "error").then(|| read::action_error(&action)))
     }
 
-    /// Waits until a new server is installed and started. Returns the cause if this failed.
-    async fn wait_for_server(&self, response: &Value) -> Result<Option<String>, ProviderError> {
-        let later = response["next_actions"].as_array().map(Vec::as_slice).unwrap_or_default();
+    /// Waits for all actions of a response, such as the installation and the start of a server. Returns the cause if one
+    /// failed.
+    async fn wait_for_actions(&self, response: &Value) -> Result<Option<String>, ProviderError> {
+        let lists = ["actions", "next_actions"].map(|name| response[name].as_array());
+        let later: Vec<&Value> = lists.into_iter().flatten().flatten().collect();
         for action in std::iter::once(&response["action"]).chain(later) {
             if let Some(cause) = self.wait_for_action(action).await? {
                 return Ok(Some(cause));
@@ -174,6 +179,18 @@ impl Provider for Hetzner {
         })
     }
 
+    fn protect<'a>(
+        &'a self,
+        wanted: &'a Perimeter,
+        is_check: bool,
+    ) -> ProviderFuture<'a, Protection> {
+        Box::pin(self.update_perimeter(wanted, is_check))
+    }
+
+    fn delete_perimeter<'a>(&'a self, cluster_id: &'a str) -> ProviderFuture<'a, ()> {
+        Box::pin(self.remove_perimeter(cluster_id))
+    }
+
     /// Sends one request per server. Names are unique in a project, so a repeated request creates no second server.
     fn create<'a>(
         &'a self,
@@ -182,9 +199,13 @@ impl Provider for Hetzner {
     ) -> ProviderFuture<'a, ()> {
         Box::pin(async move {
             let mut keys: (&[String], Vec<ProjectKey>) = (&[], Vec::new());
+            let membership = match devices.iter().find(|device| device.labels.is_inside) {
+                Some(device) => Some(self.membership(&device.labels.cluster_id).await?),
+                None => None,
+            };
             let mut responses = Vec::new();
             for device in devices {
-                match self.create_one(device, &mut keys).await {
+                match self.create_one(device, &mut keys, membership.as_ref()).await {
                     Err(error) if !responses.is_empty() => {
                         return Err(self.client.incomplete(error));
                     }
@@ -197,7 +218,7 @@ impl Provider for Hetzner {
             }
             let mut causes = Vec::new();
             for (device, response) in devices.iter().zip(&responses) {
-                let cause = self.wait_for_server(response).await?;
+                let cause = self.wait_for_actions(response).await?;
                 causes.extend(cause.map(|cause| format!("{}: {cause}", device.labels.host)));
             }
             if causes.is_empty() {

@@ -24,6 +24,10 @@ pub(crate) const REMEDIES: Remedies = &[
         "rename or delete the other server or SSH key of this name, or set another mesoform_cluster_name",
     ),
     ("(protected)", "remove the protection of the server in the web console of Hetzner"),
+    (
+        "(resource_in_use)",
+        "remove the cluster's firewall from other servers in the web console of Hetzner",
+    ),
     ("(maintenance)", "run the command again after the maintenance"),
     ("(resource_locked)", "contact the support of Hetzner"),
     (

@@ -1,6 +1,7 @@
 //! Creates the bodies of requests.
 
 use super::keys::ProjectKey;
+use super::perimeter::Membership;
 use crate::{Labels, NewDevice};
 use serde_json::{Map, Value, json};
 
@@ -22,11 +23,15 @@ fn id_or_name(text: &str) -> Value {
     text.parse::<u64>().map_or_else(|_| json!(text), Value::from)
 }
 
-pub(super) fn server(device: &NewDevice, keys: &[ProjectKey]) -> Value {
+pub(super) fn server(
+    device: &NewDevice,
+    keys: &[ProjectKey],
+    membership: Option<&Membership>,
+) -> Value {
     // Names, since the published definition allows only strings, and the API does not read an id
     // from a string.
     let keys: Vec<&str> = keys.iter().map(|key| key.name.as_str()).collect();
-    json!({
+    let mut body = json!({
         "name": device.hostname,
         "server_type": id_or_name(&device.plan),
         "location": device.location,
@@ -34,5 +39,10 @@ pub(super) fn server(device: &NewDevice, keys: &[ProjectKey]) -> Value {
         "labels": labels(&device.labels, &device.tags),
         "user_data": device.user_data,
         "ssh_keys": keys,
-    })
+    });
+    if let Some(Membership { network, firewall }) = membership {
+        body["networks"] = json!([network]);
+        body["firewalls"] = json!([{ "firewall": firewall }]);
+    }
+    body
 }

@@ -33,6 +33,8 @@ pub struct Order {
     /// Whether the user-data also installs mesoform on the host (`mesoform_bootstrap=user-data`).
     /// The user-data never contains mesoform's secrets and settings.
     pub sets_itself_up: bool,
+    /// `mesoform_network=public`.
+    pub is_public: bool,
     /// `mesoform_extra_cloud_config`, which is merged into the user-data.
     pub extra_cloud_config: Option<Value>,
 }
@@ -56,9 +58,9 @@ pub fn orders(inventory: &Inventory, spec: &ClusterSpec) -> Result<Vec<Order>, S
         let (Some(host_spec), false) = (spec.host(host.name()), has_address) else { continue };
         let mut variables = Variables { host, folder: &folder, errors: &mut errors };
         let Some(kind) = variables.provider() else { continue };
-        // Only validate this variable. The command line uses it to choose the addresses once the
-        // machines exist.
-        variables.choice("mesoform_network", &["public", "private"]);
+        let is_public = variables
+            .choice("mesoform_network", &["public", "private"])
+            .is_some_and(|it| it == "public");
         let bootstrap = variables.choice(BOOTSTRAP, &["ssh", "user-data"]);
         let sets_itself_up = bootstrap.is_some_and(|word| word == "user-data");
         if sets_itself_up && spec.options.artifact_url.is_none() {
@@ -93,6 +95,7 @@ pub fn orders(inventory: &Inventory, spec: &ClusterSpec) -> Result<Vec<Order>, S
             user,
             metadata,
             sets_itself_up,
+            is_public,
             extra_cloud_config,
         });
     }

@@ -2,11 +2,12 @@
 
 use super::AgentLoop;
 use crate::AgentError;
-use crate::core::{Effect, TaskKey};
+use crate::core::{Effect, ExecutorEvent, TaskKey};
 use crate::executor::protocol::ExecutorRequest;
+use crate::live_task::LiveTask;
 use crate::master_connection::Outgoing;
-use crate::prepare;
 use crate::watch::{ConnectMode, ExecutorWatch};
+use crate::{launcher, prepare};
 use std::sync::atomic::Ordering;
 use tokio::sync::oneshot;
 
@@ -67,7 +68,7 @@ impl AgentLoop {
         tracing::info!(task = %key, dir = %paths.task(&key).display(), "starting");
         let (agent, defaults) = (self.core.agent_id().cloned(), self.defaults.clone());
         let (condition, task_key) = (self.condition.borrow().clone(), key.clone());
-        let group = self.core.group_of(&task);
+        let (group, guard) = (self.core.group_of(&task), self.guard.clone());
         let has_image = task.has_image();
         self.engine_used.fetch_or(has_image, Ordering::Relaxed);
         // The framework may have accepted an offer before the master learned of the obstacle. A
@@ -76,11 +77,25 @@ impl AgentLoop {
         let prepare = move || match obstacle {
             Some(reason) => Err(format!("this host cannot start the task: {reason}")),
             None => {
+                guard.admit(LiveTask::of(&task_key, &task));
                 let (agent, engine) = (agent.as_ref(), condition.engine());
                 prepare::prepare(&task_key, &task, group.as_ref(), agent, &paths, &defaults, engine)
             }
         };
         self.watch(key, ConnectMode::Launch(Box::new(prepare)));
+    }
+
+    pub(super) fn weigh_new_container(&self, key: &TaskKey, event: &ExecutorEvent) {
+        let (Some(task), ExecutorEvent::Running(running)) = (self.core.task(key), event) else {
+            return;
+        };
+        let docker = task.info().container.iter().flat_map(|container| &container.docker);
+        let mut parameters = docker.flat_map(|docker| &docker.parameters);
+        let has_own_weight = parameters.any(|it| ["cpu-shares", "c"].contains(&it.key.as_str()));
+        if task.has_image() && task.running.is_none() && !has_own_weight {
+            let cpus = launcher::amount(&task.info().resources, "cpus");
+            tokio::spawn(launcher::set_container_weight(running.pid, cpus));
+        }
     }
 
     fn reconnect(&mut self, key: TaskKey, may_be_starting: bool) {

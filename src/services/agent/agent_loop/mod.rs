@@ -11,8 +11,10 @@ use crate::event::Event;
 use crate::executor::now_ms;
 use crate::executor::protocol::ExecutorRequest;
 use crate::launcher::Launcher;
+use crate::live_task::LiveTask;
 use crate::master_connection::Outgoing;
 use crate::prepare::TaskDefaults;
+use crate::privacy::Guard;
 use crate::store::{AgentState, Store};
 use crate::view::View;
 use crate::volumes;
@@ -51,6 +53,7 @@ pub struct AgentLoop {
     /// The agent's own state, as it is on the disk.
     stored: AgentState,
     defaults: TaskDefaults,
+    guard: Guard,
     context: WatchContext,
     /// Channels to the Tokio tasks that watch the executors.
     executor_watches: BTreeMap<TaskKey, mpsc::Sender<ExecutorRequest>>,
@@ -81,6 +84,7 @@ pub struct AgentLoopParts {
     pub store: Store,
     pub stored: AgentState,
     pub defaults: TaskDefaults,
+    pub guard: Guard,
     pub launcher: Arc<dyn Launcher>,
     pub condition: watch::Sender<HostCondition>,
     pub engine_used: Arc<AtomicBool>,
@@ -97,6 +101,7 @@ impl AgentLoop {
             store,
             stored,
             defaults,
+            guard,
             launcher,
             condition,
             engine_used,
@@ -113,6 +118,7 @@ impl AgentLoop {
             store,
             stored,
             defaults,
+            guard,
             context,
             executor_watches: BTreeMap::new(),
             outgoing,
@@ -167,6 +173,7 @@ impl AgentLoop {
             Event::Message(message) => self.handle_input(Input::Message(message)).await,
             Event::Disconnected => self.handle_input(Input::Disconnected).await,
             Event::Executor { key, executor_event } => {
+                self.weigh_new_container(&key, &executor_event);
                 self.handle_input(Input::Executor { key, executor_event }).await
             }
             Event::Containers(found) => {
@@ -188,6 +195,11 @@ impl AgentLoop {
             Event::LatestRuns(keys, reply) => {
                 let runs = keys.iter().map(|key| self.core.latest_run(key).map_or(0, |it| it.run));
                 let _ = reply.send(runs.collect());
+                Ok(())
+            }
+            Event::LiveTasks(reply) => {
+                let live = self.core.tasks().filter(|(_, it)| !it.is_ended() && !it.is_owner());
+                let _ = reply.send(live.map(|(key, task)| LiveTask::of(key, task)).collect());
                 Ok(())
             }
             Event::View(reply) => {

@@ -45,6 +45,7 @@ const STATE_TIMEOUT: Duration = Duration::from_secs(5);
 /// State of the request handlers.
 #[derive(Clone)]
 pub struct Api {
+    pub guard: crate::privacy::Guard,
     /// Requests to the main loop.
     pub events: mpsc::Sender<Event>,
     /// The description of the agent for the masters, without the attributes of `condition`.

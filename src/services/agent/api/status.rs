@@ -14,6 +14,7 @@ pub fn of(view: &View, api: &Api) -> AgentStatus {
     for task in &view.tasks {
         *tasks.entry(task.state.to_string()).or_default() += 1;
     }
+    let privacy = api.guard.status();
     AgentStatus {
         hostname: api.info.hostname.clone(),
         agent_id: view.agent_id.as_ref().map(|id| id.as_str().to_owned()),
@@ -29,6 +30,8 @@ pub fn of(view: &View, api: &Api) -> AgentStatus {
             socket: engine.socket.display().to_string(),
         }),
         tasks,
+        privacy_problem: privacy.problem,
+        private_ports: privacy.ports,
         pending_updates: view.tasks.iter().map(|task| task.pending_updates).sum(),
     }
 }

@@ -38,6 +38,7 @@ impl TestApi {
             watch::channel(ConnectionState::Searching { last_error: None });
         let (_condition, condition) = watch::channel(HostCondition::default());
         let router = router(Api {
+            guard: Default::default(),
             events: sender,
             info: AgentInfo::default(),
             connection: connected,

@@ -163,6 +163,14 @@ fn command(
     }
 }
 
+/// The host ports in the Docker `parameters`, which need not be among the task's resources.
+pub fn published_ports(info: &ContainerInfo) -> Vec<u16> {
+    let mut draft = ContainerDraft::default();
+    let all = info.docker.as_ref().map_or(&[][..], |docker| &docker.parameters);
+    parameters::apply(&mut draft, all, true);
+    draft.ports.iter().map(|port| port.host).collect()
+}
+
 fn port_mappings(info: &ContainerInfo) -> impl Iterator<Item = &PortMapping> {
     let docker = info.docker.iter().flat_map(|docker| &docker.port_mappings);
     docker.chain(info.network_infos.iter().flat_map(|network| &network.port_mappings))

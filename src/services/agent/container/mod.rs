@@ -19,7 +19,9 @@ mod tests;
 
 pub use credentials::{Credentials, credentials_in_sandbox};
 pub use external::volume_request;
-pub use from_mesos::{ContainerInputs, SecretFile, from_mesos, shared_path, volumes};
+pub use from_mesos::{
+    ContainerInputs, SecretFile, from_mesos, published_ports, shared_path, volumes,
+};
 pub use image::ImageName;
 pub use overlay::join_overlay;
 pub use paths::HostPathPolicy;
@@ -34,6 +36,8 @@ use std::path::PathBuf;
 
 /// The path of the sandbox in a container, as in Mesos.
 pub const SANDBOX: &str = "/mnt/mesos/sandbox";
+/// The slice of systemd for containers and executors.
+pub const SLICE: &str = "mesoform-tasks.slice";
 
 /// A request to create a container, as the agent prepares it. The executor adds the settings that
 /// depend on the image.

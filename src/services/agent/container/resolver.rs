@@ -55,6 +55,16 @@ impl<'a> HostResolver<'a> {
         Ok(())
     }
 
+    /// The host's settings, with the service in front. Its zone comes last, so that short names keep their meaning.
+    pub fn for_commands(&self) -> ResolvConf {
+        let ResolvConf { search, options, .. } = &self.resolv_conf;
+        let zone = &self.service.zone;
+        let search =
+            search.iter().filter(|domain| *domain != zone).chain([zone]).cloned().collect();
+        let options = options.iter().filter(|option| *option != "rotate").cloned().collect();
+        ResolvConf { servers: self.servers(true), search, options }
+    }
+
     /// Fills in the request, and returns the same settings as a file. `None` if the container does not use the service.
     fn complete(&self, host: &mut HostConfig) -> Option<ResolvConf> {
         let mode = host.network_mode.as_deref().unwrap_or_default();

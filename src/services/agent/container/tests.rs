@@ -15,6 +15,7 @@ fn engine() -> EngineInfo {
         version: "20".into(),
         data_dirs: Vec::new(),
         selinux: false,
+        uses_system_slices: false,
     }
 }
 

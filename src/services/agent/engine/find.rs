@@ -2,6 +2,7 @@
 
 use super::{Engine, EngineError, EngineInfo, REQUEST_TIMEOUT, SocketState};
 use bollard::models::{SystemInfo, SystemVersion};
+use bollard::models::{SystemInfoCgroupDriverEnum, SystemInfoCgroupVersionEnum};
 use std::path::{Path, PathBuf};
 
 /// The settings of the host's containerd, and its default folder.
@@ -85,6 +86,9 @@ fn describe(socket: &Path, version: SystemVersion, system: SystemInfo) -> Engine
         version: version.version.unwrap_or_default(),
         data_dirs,
         selinux: options.iter().any(|option| option.contains("selinux")),
+        uses_system_slices: system.cgroup_driver == Some(SystemInfoCgroupDriverEnum::SYSTEMD)
+            && system.cgroup_version == Some(SystemInfoCgroupVersionEnum::_2)
+            && !options.iter().any(|option| option.contains("rootless")),
     }
 }
 

@@ -46,6 +46,8 @@ pub struct EngineInfo {
     pub data_dirs: Vec<PathBuf>,
     /// Whether SELinux is active, so that mounted files need a label that containers may read.
     pub selinux: bool,
+    /// Whether containers are units of the host's systemd, in cgroup v2.
+    pub uses_system_slices: bool,
 }
 
 impl EngineInfo {

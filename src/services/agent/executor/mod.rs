@@ -11,6 +11,7 @@ mod background;
 pub(crate) mod check;
 mod client;
 mod error;
+pub(crate) mod etc_files;
 mod events;
 mod executor_loop;
 mod exit;

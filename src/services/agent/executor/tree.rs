@@ -16,6 +16,23 @@ pub(crate) fn descendants_of(pid: i32) -> Vec<i32> {
     descendants(&parents(), pid)
 }
 
+/// The parent of each process at one time, for several questions.
+pub(crate) struct Processes(BTreeMap<i32, i32>);
+
+impl Processes {
+    pub fn read() -> Self {
+        Self(parents())
+    }
+
+    pub fn parent_of(&self, pid: i32) -> Option<i32> {
+        self.0.get(&pid).copied()
+    }
+
+    pub fn descendants_of(&self, pid: i32) -> Vec<i32> {
+        descendants(&self.0, pid)
+    }
+}
+
 /// Sends a signal to a command that leads a session, to the other processes of its session, and to
 /// its descendants.
 pub(crate) fn signal_command(command: Pid, signal: Signal) {

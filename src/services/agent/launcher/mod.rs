@@ -15,6 +15,7 @@ mod systemd;
 
 pub use process::ProcessLauncher;
 pub use systemd::{SystemdLauncher, unit_name};
+pub use systemd::{set_container_weight, stop_all_tasks};
 
 use futures::future::BoxFuture;
 use mesoform_mesos::Resource;
@@ -37,6 +38,7 @@ pub struct LaunchSettings {
     pub cpu_limit: Option<f64>,
     /// Memory limit in MiB; 0: unlimited.
     pub mem: f64,
+    pub forbids_swap: bool,
     /// Time between SIGTERM and SIGKILL.
     pub grace: Duration,
     /// Bind mounts for host paths that the executor needs, and that its unit would otherwise hide.

@@ -1,4 +1,5 @@
 use super::{Bind, ExecutorCommand, LaunchError, LaunchSettings, Launcher};
+use crate::container::SLICE;
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use std::ffi::OsString;
@@ -45,7 +46,7 @@ impl SystemdLauncher {
             .map(OsString::from)
             .into_iter()
             .chain([format!("--unit={}", unit_name(&settings.short_name)).into()])
-            .chain(["--slice=mesoform-tasks.slice".into()])
+            .chain([format!("--slice={SLICE}").into()])
             .chain([format!("--description=mesoform task {}", settings.short_name).into()])
             .collect();
         let mounts =
@@ -97,6 +98,33 @@ impl Launcher for SystemdLauncher {
     }
 }
 
+/// Waits until the executors have ended their tasks. systemd limits the time for each.
+pub async fn stop_all_tasks() {
+    let mut command = Command::new("systemctl");
+    command.args(["stop", "mesoform-task-*.service"]).stdin(Stdio::null()).kill_on_drop(true);
+    let _ = command.output().await;
+}
+
+/// Gives a container in the slice of the tasks the same weight as a command. Engines convert their `cpu-shares` by
+/// other formulas, which also differ between versions.
+pub async fn set_container_weight(pid: i32, cpus: f64) {
+    let groups = tokio::fs::read_to_string(format!("/proc/{pid}/cgroup")).await.unwrap_or_default();
+    let mut path =
+        groups.lines().filter_map(|line| line.strip_prefix("0::")).flat_map(|it| it.split('/'));
+    let scope = path.find(|name| *name == SLICE).and_then(|_| path.next());
+    let Some(scope) = scope.filter(|name| name.ends_with(".scope") && cpus > 0.0) else { return };
+    let mut command = Command::new("systemctl");
+    command.args(["set-property", "--runtime", scope, &format!("CPUWeight={}", cpu_weight(cpus))]);
+    command.stdin(Stdio::null()).env_remove("NOTIFY_SOCKET").kill_on_drop(true);
+    // This fails if the container has ended.
+    let _ = tokio::time::timeout(START_TIMEOUT, command.output()).await;
+}
+
+/// One core corresponds to systemd's default weight of 100.
+fn cpu_weight(cpus: f64) -> u64 {
+    (cpus * 100.0).round().clamp(1.0, 10_000.0) as u64
+}
+
 async fn systemd_version() -> Option<u32> {
     let mut command = Command::new("systemd-run");
     command.arg("--version").stdin(Stdio::null()).env_remove("NOTIFY_SOCKET").kill_on_drop(true);
@@ -140,11 +168,10 @@ fn properties(settings: &LaunchSettings) -> Vec<String> {
     if settings.mem > 0.0 {
         let bytes = (settings.mem + OVERHEAD_MIB) * 1024.0 * 1024.0;
         properties.push(format!("MemoryMax={}", bytes as u64));
+        properties.extend(settings.forbids_swap.then(|| "MemorySwapMax=0".to_owned()));
     }
     if settings.cpus > 0.0 {
-        // One core corresponds to systemd's default weight of 100.
-        let weight = (settings.cpus * 100.0).round().clamp(1.0, 10_000.0);
-        properties.push(format!("CPUWeight={}", weight as u64));
+        properties.push(format!("CPUWeight={}", cpu_weight(settings.cpus)));
     }
     if let Some(cores) = settings.cpu_limit {
         properties.push(format!("CPUQuota={}%", (cores * 100.0).ceil().max(1.0) as u64));
@@ -207,6 +234,7 @@ mod tests {
             cpus: 0.5,
             cpu_limit: Some(1.5),
             mem: 96.0,
+            forbids_swap: false,
             grace: Duration::from_secs(3),
             binds: vec![
                 Bind { source: "/srv/a b".into(), target: "/data".into(), read_only: true },
@@ -287,6 +315,7 @@ mod tests {
             cpus: 0.0,
             cpu_limit: None,
             mem: 0.0,
+            forbids_swap: false,
             grace: Duration::ZERO,
             binds: Vec::new(),
             needs_engine: false,

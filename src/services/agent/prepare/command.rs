@@ -60,6 +60,7 @@ pub fn launch_settings(key: &TaskKey, task: &Task, paths: &AgentPaths) -> Launch
         cpus: amount(resources, "cpus"),
         cpu_limit: limits.get("cpus").and_then(|limit| limit.amount()),
         mem: mem.unwrap_or(0.0),
+        forbids_swap: false,
         grace: task.grace(None),
         binds: Vec::new(),
         needs_engine: false,

@@ -1,7 +1,9 @@
 //! The container of a task with an image.
 
 use super::defaults::ContainerDefaults;
-use crate::container::{self, Container, ContainerInputs, HostResolver, SANDBOX, SecretFile};
+use crate::container::{
+    self, Container, ContainerInputs, HostResolver, SANDBOX, SLICE, SecretFile,
+};
 use crate::core::{Task, TaskKey};
 use crate::engine::EngineInfo;
 use crate::engine::containers::container_name;
@@ -50,6 +52,18 @@ pub fn build_container(
         host_paths: containers.host_path_policy(Some(engine)),
         agent_registry_config: containers.registry_config.as_deref(),
     })?;
+    let host = container.body.host_config.get_or_insert_default();
+    if launch.forbids_swap {
+        // The sum of memory and swap.
+        host.memory_swap = host.memory_swap.or(host.memory);
+    }
+    // Weights count only among the units of one slice.
+    if engine.uses_system_slices
+        && containers.supports_command_volumes
+        && host.cgroup_parent.is_none()
+    {
+        host.cgroup_parent = Some(SLICE.to_owned());
+    }
     if let Some(network_file) = &containers.overlay {
         container::join_overlay(&mut container, network_file);
     }

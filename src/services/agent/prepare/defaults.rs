@@ -7,6 +7,7 @@ use crate::engine::containers::Labels;
 use crate::executor::Account;
 use mesoform_fetch::Proxies;
 use mesoform_settings::{AgentSettings, ContainerDns, ContainerPermission, Launcher};
+use std::net::{IpAddr, ToSocketAddrs as _};
 use std::path::PathBuf;
 
 /// Settings that all tasks of an agent share.
@@ -27,6 +28,11 @@ pub struct TaskDefaults {
     pub log_bytes: u64,
     /// The HTTP proxies for fetching files.
     pub proxies: Proxies,
+    pub forbids_swap: bool,
+    /// The certificate of the cluster's CA.
+    pub ca: Option<PathBuf>,
+    /// The name of this host, and its address. `None` if the name is in DNS, or the cluster is local.
+    pub own_host: Option<(String, IpAddr)>,
     pub containers: ContainerDefaults,
 }
 
@@ -73,9 +79,21 @@ impl TaskDefaults {
             task_user,
             log_bytes,
             proxies,
+            forbids_swap: settings.forbids_swap,
+            ca: Some(settings.pki.ca.clone()),
+            own_host: own_host(settings),
             containers,
         })
     }
+}
+
+fn own_host(settings: &AgentSettings) -> Option<(String, IpAddr)> {
+    let (name, address) = (&settings.hostname, &settings.address);
+    if settings.launcher != Launcher::Systemd || name == address || name.parse::<IpAddr>().is_ok() {
+        return None;
+    }
+    let found = (address.as_str(), 0).to_socket_addrs().ok()?.map(|it| it.ip());
+    Some((name.clone(), found.min_by_key(|it| (it.is_loopback(), it.is_ipv6()))?))
 }
 
 impl ContainerDefaults {

@@ -112,7 +112,7 @@ fn join_container(container: &mut Container, owner: &str, owner_dir: &Path) {
     let host = container.body.host_config.get_or_insert_default();
     host.network_mode = Some(format!("container:{owner}"));
     // Engines refuse these settings, and use the owner's.
-    (host.dns, host.dns_search, host.dns_options) = (None, None, None);
+    (host.dns, host.dns_search, host.dns_options, host.extra_hosts) = (None, None, None, None);
     container.body.hostname = None;
     let resolv_conf = owner_dir.join("resolv.conf");
     if resolv_conf.exists() && container.mounts.iter().all(|mount| mount.target != RESOLV_CONF) {

@@ -5,6 +5,7 @@ mod container;
 mod defaults;
 mod folders;
 mod group;
+mod names;
 #[cfg(test)]
 mod tests;
 mod volumes;
@@ -48,6 +49,7 @@ pub fn prepare(
     if task.launch.group.is_some() {
         prepared.file.format = TaskFile::FORMAT_WITH_VOLUMES;
     }
+    names::provide(&mut prepared, defaults)?;
     if task.is_owner() {
         return group::complete_owner(&mut prepared, defaults).map(|()| prepared);
     }
@@ -71,6 +73,7 @@ fn prepare_program(
 ) -> Result<Prepared, String> {
     let mut file = task_file(key, task, agent, paths, defaults);
     let mut launch = launch_settings(key, task, paths);
+    launch.forbids_swap = defaults.forbids_swap;
     if file.uris.iter().any(|uri| uri.cache == Some(true)) {
         let cache = paths.fetch_cache();
         disk::create_directory(&cache, 0o700).map_err(|error| error.to_string())?;

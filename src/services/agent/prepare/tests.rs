@@ -57,6 +57,9 @@ fn unprivileged() -> TaskDefaults {
     };
     let proxies = Proxies::default();
     TaskDefaults {
+        forbids_swap: false,
+        ca: None,
+        own_host: None,
         agent_address: "10.0.0.1".into(),
         agent_port: 5051,
         path: None,
@@ -145,6 +148,7 @@ fn the_agents_files_are_hidden_from_commands_and_downloads() {
         version: "20.10".into(),
         data_dirs: Vec::new(),
         selinux: false,
+        uses_system_slices: false,
     };
     let hides_agent_files = |image: Option<&str>, uris: Vec<CommandUri>| {
         let command = CommandInfo { uris, ..CommandInfo::shell("true") };

@@ -262,7 +262,8 @@ async fn folders_in_the_sandbox_are_not_mounted_by_their_path() {
     let sandbox = harness.agent.sandboxes().remove(0);
     assert!(sandbox.join("data").is_dir());
     let host = &request["HostConfig"];
-    assert_eq!(host["Binds"], json!([format!("{}:/mnt/mesos/sandbox:rw", sandbox.display())]));
+    let ca = format!("{}:/mnt/mesos/ca.crt:ro", sandbox.with_file_name("ca.crt").display());
+    assert_eq!(host["Binds"], json!([format!("{}:/mnt/mesos/sandbox:rw", sandbox.display()), ca]));
     assert_eq!(host["Mounts"][0]["Target"], "/data");
     let source = host["Mounts"][0]["Source"].as_str().unwrap();
     assert!(!Path::new(source).starts_with(&sandbox), "{source}");

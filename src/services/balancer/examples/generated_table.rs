@@ -35,7 +35,8 @@ async fn main() -> Result<(), Box<dyn Error>> {
     let table: Table = (0..apps).map(|number| app(number, instances, backend_port)).collect();
     let (_tables, tables) = watch::channel(Some(Arc::new(table)));
     let (acknowledgement, traffic, warnings) = Default::default();
-    let feed = Feed { tables, acknowledgement, traffic, warnings, host: "bench".into() };
+    let status = tokio::sync::watch::Sender::default().subscribe();
+    let feed = Feed { tables, acknowledgement, traffic, warnings, status, host: "bench".into() };
     let limits = Limits { threads: threads.into(), ..Limits::default() };
     Balancer::start(settings, limits, feed, Vec::new())?.serve(CancellationToken::new()).await;
     Ok(())

@@ -86,7 +86,15 @@ impl TestBalancer {
         let limits = Limits { threads: 2, tick: Duration::from_millis(20), ..Limits::default() };
         let (tables, receiver) = watch::channel(None);
         let (acknowledgement, traffic, warnings) = Default::default();
-        let feed = Feed { tables: receiver, acknowledgement, traffic, warnings, host: "h1".into() };
+        let status = tokio::sync::watch::Sender::default().subscribe();
+        let feed = Feed {
+            tables: receiver,
+            acknowledgement,
+            traffic,
+            warnings,
+            status,
+            host: "h1".into(),
+        };
         let stop = CancellationToken::new();
         Self { settings, limits, dir, http, https, api, stop, serving: None, tables, feed }
     }

@@ -8,7 +8,7 @@ use mesoform_endpoints::names::label;
 use std::net::{IpAddr, SocketAddr};
 
 /// A service of the cluster, one of its names in Consul's zone, and the rank of this name.
-const SERVICES: [(&str, &str, Rank); 9] = [
+const SERVICES: [(&str, &str, Rank); 10] = [
     ("quorum", "quorum", Rank::Cluster),
     ("quorum", "zookeeper", Rank::Alias),
     ("quorum", "zookeeper-2181", Rank::Alias),
@@ -16,13 +16,19 @@ const SERVICES: [(&str, &str, Rank); 9] = [
     ("master", "mesos", Rank::Cluster),
     ("scheduler", "scheduler", Rank::Cluster),
     ("scheduler", "marathon", Rank::Cluster),
+    ("scheduler", "consul", Rank::Alias),
     ("agent", "agent", Rank::Cluster),
     ("balancer", "balancer", Rank::Cluster),
 ];
 
 /// `own_address` is the address of this server.
-pub fn entries(table: &Table, own_address: IpAddr) -> Vec<Entry> {
+pub fn entries(table: &Table, own_address: IpAddr, container_zone: &str) -> Vec<Entry> {
     let mut entries = vec![address_entry(NAME_SERVER, [own_address])];
+    // Tasks search this zone, so they resolve the names of hosts that the APIs show.
+    entries.extend(table.hosts.iter().map(|(name, host)| {
+        let name = format!("{}.{container_zone}", name.to_ascii_lowercase());
+        Entry::new(name, Rank::Alias, &Records::of_addresses([host.address]))
+    }));
     entries.extend(mesos_entries(table));
     entries.extend(consul_entries(table));
     entries
@@ -96,4 +102,35 @@ fn leader(table: &Table, service: &str) -> Option<SocketAddr> {
 
 fn address_entry(name: &str, addresses: impl IntoIterator<Item = IpAddr>) -> Entry {
     Entry::new(name, Rank::Cluster, &Records::of_addresses(addresses))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use mesoform_endpoints::{Host, Leader, Leaders, Role};
+
+    #[test]
+    fn certificates_have_the_names_of_their_services() {
+        let (name, address) = ("Db_1.example.com", IpAddr::from([10, 0, 0, 1]));
+        let names_of = |services: &[&str]| {
+            let leader = Leader { host: name.into(), address: (address, 1).into() };
+            let leader = |service| services.contains(&service).then(|| leader.clone());
+            let host = Host::new(address, services.iter().map(|it| ((*it).into(), 1)).collect());
+            let table = Table {
+                hosts: [(name.into(), host.into())].into(),
+                leaders: Leaders { master: leader("master"), scheduler: leader("scheduler") },
+                ..Table::default()
+            };
+            let mut all = entries(&table, [10, 0, 0, 2].into(), "zone");
+            all.retain(|it| it.records.ipv4() == [address] && !it.name.starts_with('_'));
+            all.retain(|it| !it.name.ends_with(".zone") && !it.name.contains("._"));
+            all.into_iter().map(|it| it.name.to_string()).collect::<Vec<_>>()
+        };
+        for role in [Role::Quorum, Role::Master, Role::Scheduler, Role::Agent, Role::Balancer] {
+            let (served, certified) = (names_of(&[role.as_str()]), role.names_in_dns(name));
+            assert!(served.len() > 1, "{served:?}");
+            let missing: Vec<_> = served.iter().filter(|it| !certified.contains(it)).collect();
+            assert!(missing.is_empty(), "{role}: {missing:?}");
+        }
+    }
 }

@@ -31,7 +31,7 @@ impl Indexer {
             }
         }
         if previous.is_none_or(|old| old.hosts != table.hosts || old.leaders != table.leaders) {
-            added.push((None, cluster::entries(&table, self.own_address)));
+            added.push((None, cluster::entries(&table, self.own_address, &self.container_zone)));
         }
         let deleted = previous.into_iter().flat_map(|previous| previous.apps.keys());
         let deleted = deleted.filter(|id| !table.apps.contains_key(*id)).map(|id| Some(id.clone()));

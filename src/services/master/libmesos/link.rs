@@ -33,6 +33,16 @@ impl Peer {
         is_valid.then(|| Self { name: name.to_owned(), address, master })
     }
 
+    /// A driver with a public address cannot have called a private one. It has called `public`, which a router
+    /// translates. Its messages do not say so.
+    pub fn through_nat(mut self, public: Option<IpAddr>) -> Self {
+        let is_translated = is_private(self.master.ip()) && !is_private(self.address.ip());
+        if let Some(public) = public.filter(|it| is_translated && !is_private(*it)) {
+            self.master.set_ip(public);
+        }
+        self
+    }
+
     pub async fn connect(&self) -> io::Result<Link> {
         let stream = timeout(TIMEOUT, TcpStream::connect(self.address)).await??;
         stream.set_nodelay(true)?;
@@ -50,6 +60,13 @@ impl Peer {
         tracing::warn!(driver = %self.address, cause = message, "stopping the driver of a framework");
         self.connect().await?.finish("FrameworkError", &json!({ "message": message })).await
     }
+}
+
+/// Includes 100.64.0.0/10, which providers and VPNs use. IPv6 needs no NAT.
+fn is_private(address: IpAddr) -> bool {
+    let IpAddr::V4(address) = address else { return true };
+    let is_shared = matches!(address.octets(), [100, 64..128, ..]);
+    address.is_private() || address.is_loopback() || is_shared
 }
 
 pub struct Link {
@@ -85,6 +102,17 @@ impl Link {
 
 #[cfg(test)]
 mod tests {
+    #[test]
+    fn behind_nat_the_master_has_the_address_that_the_driver_has_called() {
+        let master = |driver: [u8; 4], local: [u8; 4]| {
+            let peer = super::Peer::new("a@0.0.0.0:7", driver.into(), (local, 5050).into());
+            peer.unwrap().through_nat(Some([192, 0, 2, 1].into())).master.to_string()
+        };
+        assert_eq!(master([198, 51, 100, 7], [10, 0, 0, 1]), "192.0.2.1:5050");
+        assert_eq!(master([10, 9, 0, 7], [10, 0, 0, 1]), "10.0.0.1:5050");
+        assert_eq!(master([198, 51, 100, 7], [192, 0, 2, 9]), "192.0.2.9:5050");
+    }
+
     #[test]
     fn a_sender_chooses_neither_the_host_nor_the_path() {
         let peer =

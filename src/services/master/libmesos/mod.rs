@@ -21,7 +21,7 @@ use mesoform_http::{Caller, HttpServer, Limits, LocalAddress};
 use mesoform_mesosapi::Rejection;
 use mesoform_settings::{HttpSettings, LibmesosSettings, MasterSettings, Scheme};
 use std::collections::HashMap;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -54,6 +54,7 @@ struct Mailbox {
 struct Adapter {
     lookup: LeaderLookup,
     credentials: Option<PathBuf>,
+    public_address: Option<IpAddr>,
     mailboxes: Mutex<HashMap<Peer, Mailbox>>,
 }
 
@@ -77,8 +78,12 @@ pub async fn bind(master: &MasterSettings) -> Result<Option<HttpServer>, MasterE
 
 pub fn router(settings: Option<&LibmesosSettings>, lookup: LeaderLookup) -> Router {
     let Some(settings) = settings else { return Router::new() };
-    let adapter =
-        Adapter { lookup, credentials: settings.credentials.clone(), mailboxes: Mutex::default() };
+    let adapter = Adapter {
+        lookup,
+        credentials: settings.credentials.clone(),
+        public_address: settings.public_address,
+        mailboxes: Mutex::default(),
+    };
     Router::new().route("/master/mesos.{kind}", post(receive)).with_state(Arc::new(adapter))
 }
 
@@ -99,6 +104,7 @@ async fn receive(
     }
     let pid = headers.get("libprocess-from").and_then(|value| value.to_str().ok());
     let peer = pid.and_then(|pid| Peer::new(pid, from.ip(), local));
+    let peer = peer.map(|peer| peer.through_nat(adapter.public_address));
     let peer = peer
         .ok_or_else(|| Rejection::bad_request("Expecting 'Libprocess-From' with NAME@IP:PORT"))?;
     let unavailable = |cause: &str| Rejection(StatusCode::SERVICE_UNAVAILABLE, cause.to_owned());

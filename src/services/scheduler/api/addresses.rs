@@ -1,18 +1,19 @@
 //! `/mesoform/addresses`: the URLs and DNS names of apps, and the warnings about their labels. They
 //! are not part of `/v2/apps`, since some Marathon clients refuse unknown fields.
 
+use super::access::Access;
 use super::reply::{self, ErrorResponse, HandlerResult};
 use super::request::{ApiRequest, app_id};
 use super::role::LeaderHandle;
 use crate::core::State;
-use crate::feed::{DrainLimits, app_of};
+use crate::feed::DrainLimits;
 use crate::model::{AppId, Metric, ScalingPolicy};
 use axum::response::IntoResponse;
 use mesoform_api::apps::{AddressList, Addresses};
 use mesoform_api::routes::{ListAddresses, ShowAddresses};
-use mesoform_endpoints::App;
 use mesoform_endpoints::routes::{self, Exposure};
-use mesoform_settings::DiscoverySettings;
+use mesoform_endpoints::{App, Privacy};
+use mesoform_settings::{DiscoverySettings, Expose};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -27,7 +28,10 @@ pub async fn serve(
     // The routes of an app depend on all other apps, which may claim the same ones.
     let build = move |()| {
         let mut all = of_all(&reader.view().state, &settings);
-        let Some(id) = id else { return reply::answer(ListAddresses, AddressList { apps: all }) };
+        let is_labelled = settings.expose == Some(Expose::Labelled);
+        let Some(id) = id else {
+            return reply::answer(ListAddresses, AddressList { apps: all, is_labelled });
+        };
         match all.remove(id.as_str()) {
             Some(addresses) => reply::answer(ShowAddresses, addresses),
             None => ErrorResponse::no_such_app(&id).into_response(),
@@ -37,10 +41,14 @@ pub async fn serve(
 }
 
 pub fn of_all(state: &State, settings: &DiscoverySettings) -> BTreeMap<String, Addresses> {
-    let apps: Vec<App> = state.apps.values().map(|definition| app_of(definition)).collect();
+    let access = Access::new(state, settings);
+    let apps: Vec<App> = state.apps.values().map(|definition| access.app(definition)).collect();
     let exposures = routes::describe_all(&Vec::from_iter(&apps), settings.routes.as_ref());
     let all = state.apps.values().zip(&apps).zip(exposures);
-    let addresses = all.map(|((definition, app), Exposure { urls, mut warnings })| {
+    let addresses = all.map(|((definition, app), exposure)| {
+        let (access_text, url_hint) = (access.describe(app, &exposure), access.url_hint(app, &exposure));
+        let Exposure { urls, mut warnings, .. } = exposure;
+        warnings.extend(access.lack_of_protection(app));
         let policy = ScalingPolicy::of(definition);
         if urls.is_empty() && matches!(policy.metric(), Some(Metric::Requests | Metric::Concurrency)) {
             let warning = "the app scales by requests, but has no route at a load balancer; set \
@@ -49,7 +57,9 @@ pub fn of_all(state: &State, settings: &DiscoverySettings) -> BTreeMap<String, A
         }
         warnings.extend(DrainLimits::of(&app.labels).warnings);
         let names = settings.names.as_ref().map(|names| app.named().names(&names.zone));
-        Addresses { urls, names: names.unwrap_or_default(), warnings }
+        let private = app.privacy == Privacy::Private && !settings.is_local;
+        let names = names.unwrap_or_default();
+        Addresses { urls, names, warnings, private, access: access_text, url_hint }
     });
     state.apps.keys().map(AppId::to_string).zip(addresses).collect()
 }

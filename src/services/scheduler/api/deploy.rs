@@ -1,6 +1,7 @@
 //! `POST /mesoform/deploy`: deploys complete definitions of apps and groups together. With `dryRun`,
 //! it only says what would change, and whether that fits on the agents.
 
+use super::access::Access;
 use super::addresses;
 use super::apps::internal_error;
 use super::differences::differences;
@@ -70,8 +71,8 @@ pub async fn serve(
     spawn_blocking(respond).await.map_err(|_| internal_error())
 }
 
-/// The labels of the defined apps that have no effect. This depends on all apps, since they may
-/// claim the same routes.
+/// The labels of the defined apps that have no effect, and the apps that may become public by mistake. This depends
+/// on all apps, since they may claim the same routes.
 fn label_warnings(
     state: &State,
     changes: &[AppChange],
@@ -84,11 +85,17 @@ fn label_warnings(
             None => changed.apps.remove(app),
         };
     }
+    // The warnings are about the end of the deployment, when no old instance runs.
+    changed.instances = Default::default();
     let all = addresses::of_all(&changed, discovery);
-    let of_apps = changes.iter().filter_map(|change| all.get_key_value(change.app.as_str()));
-    of_apps
-        .flat_map(|(id, it)| it.warnings.iter().map(move |text| format!("{id}: {text}")))
-        .collect()
+    let access = Access::new(state, discovery);
+    let mut warnings = Vec::new();
+    for AppChange { app, before, after, .. } in changes {
+        let (Some(found), Some(after)) = (all.get(app.as_str()), after) else { continue };
+        let surprise = access.surprise(before.as_deref(), after, &found.urls);
+        warnings.extend(found.warnings.iter().chain(&surprise).map(|it| format!("{app}: {it}")));
+    }
+    warnings
 }
 
 fn answer(

@@ -1,4 +1,4 @@
-//! `/mesoform/endpoints`: the feed of the table of endpoints, for DNS and balancers.
+//! `/mesoform/endpoints`: the feed of the table of endpoints, for DNS, balancers and agents.
 
 use super::reply::{ErrorResponse, HandlerResult};
 use super::request::ApiRequest;
@@ -11,9 +11,6 @@ use mesoform_http::Caller;
 use mesoform_identity::Role;
 use serde::de::DeserializeOwned;
 
-/// Every host receives what a follower announces, so its size is limited.
-const MAX_ANNOUNCEMENT_BYTES: usize = 512;
-
 pub fn is_for_feed(request: &ApiRequest) -> bool {
     [POLL_PATH, REPORT_PATH].contains(&request.uri.path())
 }
@@ -21,9 +18,14 @@ pub fn is_for_feed(request: &ApiRequest) -> bool {
 /// Requests are never forwarded, since the leader needs the certificate of the follower.
 pub async fn serve(api: &ApiServer, caller: Option<Caller>, request: &ApiRequest) -> HandlerResult {
     let follower = match caller {
-        Some(Caller::Peer(peer)) if matches!(peer.role, Role::Dns | Role::Balancer) => peer,
+        Some(Caller::Peer(peer))
+            if matches!(peer.role, Role::Dns | Role::Balancer | Role::Agent) =>
+        {
+            peer
+        }
         _ => {
-            let message = "this path requires the certificate of a DNS service or a balancer";
+            let message =
+                "this path requires the certificate of a DNS service, a balancer or an agent";
             return Err(ErrorResponse::new(StatusCode::FORBIDDEN, message));
         }
     };
@@ -48,9 +50,8 @@ fn parse<T: DeserializeOwned>(request: &ApiRequest) -> Result<T, ErrorResponse> 
 }
 
 fn check_size(report: &Report) -> Result<(), ErrorResponse> {
-    let services: usize = report.services.keys().map(|name| name.len() + size_of::<u16>()).sum();
-    if report.address.len() + services > MAX_ANNOUNCEMENT_BYTES {
-        let message = format!("address and services exceed {MAX_ANNOUNCEMENT_BYTES} bytes");
+    if report.is_too_large() {
+        let message = "the addresses and services of the host exceed their limits";
         return Err(ErrorResponse::new(StatusCode::BAD_REQUEST, message));
     }
     Ok(())

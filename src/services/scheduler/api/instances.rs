@@ -43,13 +43,14 @@ fn list(view: &View, request: &ApiRequest) -> HandlerResult {
     Ok(reply::answer(ListInstances, page))
 }
 
-/// Marathon's task, and for a pod its containers.
+/// Marathon's task with the address of its host, and for a pod its containers.
 fn instance_json(view: &View, instance: &Instance) -> Value {
     let mut task = task_json(view, instance);
     let container = |it: &Task| {
         let id = instance.task_id_of(&it.name);
         json!({ "id": id, "name": it.name, "state": it.state, "healthy": it.healthy })
     };
+    task["address"] = json!(instance.address);
     if !instance.tasks.is_empty() {
         task["containers"] = instance.tasks.iter().map(container).collect();
     }

@@ -2,6 +2,7 @@
 //! engine (the leading scheduler's event loop). The API has its own router: app ids contain
 //! slashes, and clients send these slashes doubled or escaped, or add a trailing slash.
 
+mod access;
 mod addresses;
 mod app_json;
 mod app_list;

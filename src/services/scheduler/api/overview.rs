@@ -175,6 +175,7 @@ fn instance_status(
     InstanceStatus {
         id: instance.task_id(),
         host: instance.host.clone(),
+        address: instance.address.clone(),
         ports: instance.ports.clone(),
         state,
         index: instance.index,

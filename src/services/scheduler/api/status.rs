@@ -7,9 +7,11 @@ use crate::model::Timestamp;
 use axum::response::Response;
 use mesoform_api::routes::ShowStatus;
 use mesoform_api::status::{
-    DrainedHost, InstanceCounts, InvalidApp, Leader, SchedulerStatus, ServiceStatus, UnusedVolume,
-    WaitingApp,
+    AppSample, DrainedHost, InstanceCounts, InvalidApp, Leader, SchedulerStatus, ServiceStatus,
+    UnusedVolume, WaitingApp,
 };
+use mesoform_endpoints::{App, Privacy};
+use std::sync::Arc;
 
 /// Maximum length of each list of apps or jobs.
 const MAX_APPS: usize = 100;
@@ -23,13 +25,22 @@ pub fn show(api: &ApiServer) -> Response {
     };
     let leader =
         |Candidate { host, http, scheme }| Leader { host, http, scheme, ..Leader::default() };
+    let apps = api.feed.apps();
     let status = SchedulerStatus {
         cluster: api.cluster.clone(),
         host: api.own_candidate.host.clone(),
         leader: api.leader().map(leader),
+        public_apps: sample(&apps, |app| app.privacy == Privacy::Public && !app.ports.is_empty()),
+        unprotected_apps: sample(&apps, |app| app.privacy == Privacy::Unprotected),
         ..of_role
     };
     reply::answer(ShowStatus, ServiceStatus::Scheduler(status.into()))
+}
+
+fn sample(apps: &[Arc<App>], is_wanted: fn(&App) -> bool) -> AppSample {
+    let wanted = || apps.iter().filter(|app| is_wanted(app));
+    let ids = wanted().take(MAX_APPS).map(|app| app.id.to_string()).collect();
+    AppSample { count: wanted().count(), ids }
 }
 
 fn of_leader(handle: &LeaderHandle) -> SchedulerStatus {

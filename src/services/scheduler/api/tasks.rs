@@ -57,6 +57,11 @@ pub fn list_of_app(handle: &LeaderHandle, request: &ApiRequest, path: &[&str]) -
     Ok(reply::list("tasks", instances.map(|i| task_json(&view, i))))
 }
 
+/// The name in the inventory need not resolve. The format has no place for addresses of IPv6.
+fn reachable_host(instance: &Instance) -> &str {
+    instance.address.as_deref().filter(|address| !address.contains(':')).unwrap_or(&instance.host)
+}
+
 /// A line for each service port, in the format of Marathon's old HAProxy bridge: app, port, and the
 /// addresses of the tasks.
 fn list_as_text<'a>(
@@ -75,7 +80,7 @@ fn list_as_text<'a>(
         }
         for (index, port) in ports.into_iter().enumerate() {
             let host_port = |i: &Instance| app.assigned_ports(i).get(index)?.host;
-            let addresses = running.iter().filter_map(|i| Some((&i.host, host_port(i)?)));
+            let addresses = running.iter().filter_map(|i| Some((reachable_host(i), host_port(i)?)));
             let addresses: String =
                 addresses.map(|(host, port)| format!("{host}:{port}\t")).collect();
             let _ = writeln!(text, "{name}\t{port}\t{addresses}");

@@ -41,6 +41,8 @@ impl State {
             self.framework_id = Some(read(key, value)?);
         } else if key == crate::records::QUORUM {
             self.quorum = read(key, value)?;
+        } else if key == crate::records::PRIVACY {
+            self.enforces_privacy = true;
         } else if key.starts_with(APPS) {
             let app: AppDefinition = read(key, value)?;
             self.apps.insert(app.id.clone(), Arc::new(app));

@@ -3,6 +3,9 @@ use crate::model::{
     AppDefinition, AppId, Deployment, DrainedHost, Goal, Group, GroupId, GroupVersion, Instance,
     InstanceId, OriginalApp, Outcomes, Rollback, Target, TaskFailure, TaskId, Timestamp,
 };
+use mesoform_endpoints::Privacy;
+use mesoform_endpoints::routes::PrivacyRules;
+use mesoform_mesos::TaskState;
 use mesoform_sharedmap::SharedMap;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -21,6 +24,8 @@ pub struct State {
     pub quorum_id: u64,
     pub quorum: crate::model::QuorumRecord,
     pub framework_id: Option<String>,
+    /// Even without `mesoform_expose`. False in a cluster that an earlier version has set up.
+    pub enforces_privacy: bool,
     /// Apps and pods.
     pub apps: SharedMap<AppId, Arc<AppDefinition>>,
     pub versions: SharedMap<AppId, Arc<Versions>>,
@@ -243,6 +248,25 @@ impl State {
         let has_same_config =
             |app: &Arc<AppDefinition>| app.config_version() == instance.config_version;
         launched.or_else(|| self.definition(&instance.app).cloned().filter(has_same_config))
+    }
+
+    /// Whether instances run that `definition` replaces, and that were private. They may lack the login that
+    /// `definition` adds, so the app stays private until they have ended.
+    pub fn replaces_private_instances(
+        &self,
+        definition: &AppDefinition,
+        rules: &PrivacyRules,
+    ) -> bool {
+        let running = self.instances_of(&definition.id).filter(|it| it.state == TaskState::Running);
+        let mut replaced: BTreeSet<Timestamp> = running.map(|it| it.config_version).collect();
+        replaced.remove(&definition.config_version());
+        let versions = self.versions.get(&definition.id);
+        replaced.into_iter().any(|config| {
+            // The last labels of a configuration apply to all its instances.
+            let mut newest_first = versions.iter().flat_map(|all| all.values().rev());
+            let last = newest_first.find(|version| version.config_version() == config);
+            last.is_some_and(|last| rules.apply(last.published()).privacy == Privacy::Private)
+        })
     }
 
     /// Whether the task of `instance` has been ready at some time.

@@ -210,8 +210,9 @@ impl Core {
         let current = self.app_that_may_take(id)?;
         let stored =
             self.state.versions.get(&id.app).into_iter().flat_map(|all| all.values().rev());
-        let is_same =
-            |app: &&Arc<AppDefinition>| first.fingerprint == Some(app.fingerprint(&id.instance));
+        let is_same = |app: &&Arc<AppDefinition>| {
+            first.fingerprint.as_ref().is_some_and(|it| app.has_fingerprint(&id.instance, it))
+        };
         let launched = [&current].into_iter().chain(stored.take(MAX_VERSIONS)).find(is_same);
         let app = launched.unwrap_or(&current);
         let ports: Vec<_> = tasks.iter().flat_map(|(_, task)| &task.ports).collect();

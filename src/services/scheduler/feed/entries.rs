@@ -2,10 +2,10 @@
 
 use super::addresses::Addresses;
 use crate::core::{CheckResult, Instances, Results, View};
-use crate::model::{self, AppDefinition, AppId, Goal, HealthProtocol};
+use crate::model::{self, AppDefinition, AppId, Goal};
 use ipnet::Ipv4Net;
-use mesoform_endpoints::names::Naming;
-use mesoform_endpoints::{App, AppEntry, Health, Instance, InstancePort, Port, Protocol};
+use mesoform_endpoints::routes::PrivacyRules;
+use mesoform_endpoints::{App, AppEntry, Health, Instance, InstancePort, Privacy};
 use mesoform_mesos::TaskState;
 use mesoform_sharedmap::SharedMap;
 use std::collections::BTreeMap;
@@ -16,6 +16,7 @@ use std::sync::Arc;
 #[derive(Debug, Default)]
 pub struct Entries {
     overlay: Option<Ipv4Net>,
+    privacy: PrivacyRules,
     by_app: BTreeMap<AppId, Converted>,
     are_most_agents_silent: bool,
 }
@@ -26,12 +27,13 @@ struct Converted {
     definition: Arc<AppDefinition>,
     instances: Option<Instances>,
     health: Option<Results>,
+    stays_private: bool,
     entry: Arc<AppEntry>,
 }
 
 impl Entries {
-    pub fn new(overlay: Option<Ipv4Net>) -> Self {
-        Self { overlay, ..Self::default() }
+    pub fn new(overlay: Option<Ipv4Net>, privacy: PrivacyRules) -> Self {
+        Self { overlay, privacy, ..Self::default() }
     }
 
     /// Makes the next call of [`Self::of`] convert all instances.
@@ -110,7 +112,14 @@ impl Entries {
             }
             Some(Candidate { instance, may_serve, is_unreachable })
         });
-        let app = old.map_or_else(|| Arc::new(app_of(&definition)), |old| old.entry.app.clone());
+        let stays_private = state.replaces_private_instances(&definition, &self.privacy);
+        let app = match old {
+            Some(old) if old.stays_private == stays_private => old.entry.app.clone(),
+            _ if stays_private => {
+                Arc::new(App { privacy: Privacy::Private, ..definition.published() })
+            }
+            _ => Arc::new(self.privacy.apply(definition.published())),
+        };
         let entry = AppEntry { app, instances: keep_last_instances(converted.collect()) };
         // Most changes are only the times of health checks.
         let unchanged = old.map(|old| old.entry.clone()).filter(|old| **old == entry);
@@ -119,6 +128,7 @@ impl Entries {
             definition,
             instances: instances.cloned(),
             health: health.cloned(),
+            stays_private,
             entry,
         })
     }
@@ -199,40 +209,5 @@ fn health_of(launched: &AppDefinition, results: Option<&[CheckResult]>) -> Healt
         Some(all) if all.iter().any(|check| check.alive == Some(false)) => Health::Unhealthy,
         Some(all) if all.iter().all(|check| check.alive == Some(true)) => Health::Healthy,
         _ => Health::Pending,
-    }
-}
-
-/// The parts of `definition` that every host may know.
-pub fn app_of(definition: &AppDefinition) -> App {
-    let docker = definition.container.as_ref().and_then(|container| container.docker.as_ref());
-    let parameters = docker.iter().flat_map(|docker| &docker.parameters);
-    let env =
-        definition.env.iter().filter_map(|(name, value)| Some((name.as_str(), value.text()?)));
-    let port = |(index, port): (usize, model::AppPort)| Port {
-        name: port.name.map(str::to_owned),
-        protocol: match port.protocol {
-            model::Protocol::Tcp => Protocol::Tcp,
-            model::Protocol::Udp => Protocol::Udp,
-            model::Protocol::Both => Protocol::Both,
-        },
-        service_port: port.service_port,
-        container_port: port.mapping.map(|m| m.container_port).filter(|port| *port != 0),
-        labels: port.labels.clone(),
-        has_http_check: definition.health_checks.iter().any(|check| {
-            matches!(check.protocol, HealthProtocol::Http | HealthProtocol::MesosHttp)
-                && check.port.is_none()
-                && usize::from(check.port_index.unwrap_or(0)) == index
-        }),
-    };
-    App {
-        id: definition.id.as_str().into(),
-        labels: definition.labels.clone(),
-        ports: definition.ports().enumerate().map(port).collect(),
-        naming: Naming::new(
-            docker.map(|docker| docker.image.as_str()),
-            parameters.map(|parameter| (parameter.key.as_str(), parameter.value.as_str())),
-            env,
-        ),
-        has_health_checks: !definition.health_checks.is_empty(),
     }
 }

@@ -17,7 +17,6 @@ mod term;
 
 pub use balancers::Balancers;
 pub use drain_limits::DrainLimits;
-pub use entries::app_of;
 pub use term::{EndpointFeed, TermInputs};
 
 #[cfg(test)]

@@ -5,7 +5,8 @@ use super::entries::Entries;
 use super::hosts::Hosts;
 use crate::core::View;
 use ipnet::Ipv4Net;
-use mesoform_endpoints::{History, Host, Leader, Leaders, Position, Table};
+use mesoform_endpoints::routes::PrivacyRules;
+use mesoform_endpoints::{History, Leader, Leaders, Position, Table};
 use serde::Deserialize;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -30,6 +31,7 @@ pub struct Publisher {
     pub scheduler: (String, String),
     pub hosts: watch::Sender<Hosts>,
     pub overlay: Option<Ipv4Net>,
+    pub privacy: PrivacyRules,
     pub history: watch::Sender<Option<History>>,
     pub is_current: watch::Sender<bool>,
 }
@@ -44,7 +46,8 @@ struct MasterRecord {
 impl Publisher {
     /// Runs until the end of the term.
     pub async fn run(mut self) {
-        let (mut entries, mut addresses) = (Entries::new(self.overlay), Addresses::default());
+        let (mut entries, mut addresses) =
+            (Entries::new(self.overlay, self.privacy.clone()), Addresses::default());
         let mut hosts = self.hosts.subscribe();
         if self.view.borrow().is_restoring {
             // The gate passes no call on without a table.
@@ -94,7 +97,7 @@ impl Publisher {
             let hosts = self.hosts.borrow();
             let with_address = hosts.iter().filter_map(|(name, host)| {
                 let address = addresses.get(&host.address)?;
-                Some((name.clone(), Arc::new(Host { address, services: host.services.clone() })))
+                Some((name.clone(), Arc::new(host.at(address))))
             });
             let with_address = with_address.collect();
             drop(hosts);

@@ -7,7 +7,8 @@ use super::publisher::Publisher;
 use crate::core::{Effect, View};
 use bytes::Bytes;
 use mesoform_coordination::Leader;
-use mesoform_endpoints::{History, POLL_TIME, Poll, Report};
+use mesoform_endpoints::routes::PrivacyRules;
+use mesoform_endpoints::{App, History, POLL_TIME, Poll, Report};
 use mesoform_identity::{Peer, Role};
 use mesoform_settings::DiscoverySettings;
 use std::sync::Arc;
@@ -39,6 +40,7 @@ pub struct TermInputs {
     pub masters: watch::Receiver<Option<Leader>>,
     /// The name of this scheduler's host, and the `host:port` of its API.
     pub scheduler: (String, String),
+    pub privacy: PrivacyRules,
     /// The engine's calls to the master, which the feed passes on to `calls`.
     pub effects: mpsc::Receiver<Effect>,
     pub calls: mpsc::Sender<Effect>,
@@ -51,7 +53,7 @@ impl EndpointFeed {
 
     /// Publishes tables and passes calls on, until `end_of_term`.
     pub async fn lead(self, inputs: TermInputs, end_of_term: CancellationToken) {
-        let TermInputs { view, masters, scheduler, effects, calls } = inputs;
+        let TermInputs { view, masters, scheduler, privacy, effects, calls } = inputs;
         let (history, tables) = watch::channel(None);
         let hosts = watch::Sender::new(Hosts::default());
         let balancers =
@@ -66,6 +68,7 @@ impl EndpointFeed {
             scheduler,
             hosts: hosts.clone(),
             overlay,
+            privacy,
             history,
             is_current: current,
         };
@@ -85,12 +88,19 @@ impl EndpointFeed {
         Some(term.as_ref()?.balancers.subscribe())
     }
 
+    /// The apps in the current table.
+    pub fn apps(&self) -> Vec<Arc<App>> {
+        let Some(term) = self.term.borrow().clone() else { return Vec::new() };
+        let history = term.history.borrow();
+        history.iter().flat_map(|it| it.table().apps.values()).map(|it| it.app.clone()).collect()
+    }
+
     /// Records what a follower has sent. Returns false if this scheduler does not lead.
     pub fn record(&self, follower: &Peer, report: &Report) -> bool {
         let Some(term) = self.term.borrow().clone() else { return false };
         let now = Instant::now();
         term.hosts.send_if_modified(|hosts| hosts.record(&follower.host, report, now));
-        if follower.role == Role::Balancer {
+        if follower.role == Role::Balancer && !report.is_leaving {
             term.balancers.send_modify(|balancers| balancers.record(&follower.host, report, now));
         }
         true

@@ -75,13 +75,7 @@ impl Drain {
         let busy = is_busy.then(|| self.instance.task_id.clone()).into_iter().collect();
         let acknowledgement =
             Some(Acknowledgement { position: Position { epoch: EPOCH, number }, busy });
-        let report = Report {
-            process,
-            address: host.into(),
-            services: [].into(),
-            acknowledgement,
-            traffic: None,
-        };
+        let report = Report { process, address: host.into(), acknowledgement, ..Report::default() };
         self.balancers.record(host, &report, self.now);
     }
 
@@ -164,7 +158,7 @@ fn requests_are_added_up_and_incomplete_while_a_balancer_is_silent_or_old() {
         let web = |requests_per_second| AppTraffic { requests_per_second, open_requests: 1.0 };
         let traffic = rate.map(|rate| [("/web".into(), web(rate))].into());
         let (address, services) = (host.to_owned(), [].into());
-        let report = Report { process: 1, address, services, acknowledgement: None, traffic };
+        let report = Report { process: 1, address, services, traffic, ..Report::default() };
         balancers.record(host, &report, at);
         let sum = balancers.traffic("/web", at).unwrap().requests_per_second;
         (sum, balancers.missing_traffic(at).unwrap_or_default())

@@ -2,6 +2,8 @@ use super::secrets::SecretFiles;
 use super::task::task_info;
 use super::task_group::launch_group;
 use crate::core::{Effect, StatusUpdate, TaskRef};
+use mesoform_endpoints::Privacy;
+use mesoform_endpoints::routes::PrivacyRules;
 use mesoform_mesos::scheduler::{
     Accept, Acknowledge, CallBody, Decline, Kill, Reconcile, ReconcileTask, Revive, Suppress,
 };
@@ -13,6 +15,7 @@ use std::time::Duration;
 pub fn call(
     effect: Effect,
     secrets: &SecretFiles,
+    privacy: &PrivacyRules,
     failed: &mut Vec<StatusUpdate>,
 ) -> Option<CallBody> {
     let body = match effect {
@@ -20,11 +23,14 @@ pub fn call(
         Effect::Accept { offer_id, mut operations, launches, refuse } => {
             let mut tasks = Vec::new();
             for launch in &launches {
+                let is_private = privacy.apply(launch.app.published()).privacy == Privacy::Private;
                 let built = match launch.app.pod() {
-                    Some(pod) => {
-                        launch_group(launch, pod, secrets).map(|group| operations.push(group))
-                    }
-                    None => task_info(launch, secrets).map(|task| tasks.push(task)),
+                    Some(pod) => launch_group(launch, pod, secrets, is_private)
+                        .map(|group| operations.push(group)),
+                    None => task_info(launch, secrets).map(|mut task| {
+                        task.set_private(is_private);
+                        tasks.push(task);
+                    }),
                 };
                 if let Err(cause) = built {
                     let ids = launch.instance.live_task_ids().into_iter();

@@ -6,6 +6,7 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use mesoform_backoff::Backoff;
 use mesoform_coordination::Leader;
+use mesoform_endpoints::routes::PrivacyRules;
 use mesoform_mesos::client::{CallSender, MAX_LISTED_CALLS, Subscription};
 use mesoform_mesos::scheduler::{CallBody, Event};
 use mesoform_mesos::{ClientError, ClientEvent, FrameworkId, FrameworkInfo, SchedulerClient};
@@ -31,6 +32,7 @@ pub struct FrameworkConnection {
     pub view: watch::Receiver<Arc<View>>,
     pub list_reservations: ListReservations,
     pub secrets: SecretFiles,
+    pub privacy: PrivacyRules,
     /// The leading master according to the election in the key-value store. If the master's host
     /// crashes, the subscription's TCP connection is not closed, so the scheduler also watches the
     /// election.
@@ -48,6 +50,7 @@ struct MasterRecord {
 /// Sends the calls of the core (the scheduler's state machine) to the master.
 struct CallQueue {
     secrets: SecretFiles,
+    privacy: PrivacyRules,
     inputs: mpsc::Sender<Input>,
     /// Sends calls for the current subscription. Without a subscription, calls are dropped.
     caller: watch::Sender<Option<CallSender>>,
@@ -61,6 +64,7 @@ impl FrameworkConnection {
     pub async fn run(self, calls: mpsc::Receiver<Effect>) {
         let call_queue = CallQueue {
             secrets: self.secrets.clone(),
+            privacy: self.privacy.clone(),
             inputs: self.inputs.clone(),
             caller: watch::Sender::default(),
             call_failed: Notify::new(),
@@ -222,7 +226,7 @@ impl CallQueue {
             tracing::info!(task = task.task_id, "killing a task");
         }
         let mut failed = Vec::new();
-        let body = call(effect, &self.secrets, &mut failed);
+        let body = call(effect, &self.secrets, &self.privacy, &mut failed);
         for update in failed {
             tracing::warn!(
                 task = update.task_id,

@@ -23,6 +23,7 @@ pub fn launch_group(
     launch: &Launch,
     pod: &Pod,
     secrets: &SecretFiles,
+    is_private: bool,
 ) -> Result<Operation, String> {
     let (common, instance) = (&*launch.app, &*launch.instance);
     let builder = TaskBuilder { common, pod, instance, secrets: secrets.of(common) };
@@ -32,7 +33,8 @@ pub fn launch_group(
         let own = amounts.flat_map(|(name, milli)| take(&mut resources, name, milli)).collect();
         builder.task(container, own)
     });
-    let tasks = tasks.collect::<Result<_, _>>()?;
+    let mut tasks: Vec<TaskInfo> = tasks.collect::<Result<_, _>>()?;
+    tasks.iter_mut().for_each(|task| task.set_private(is_private));
     let network_infos = container::network_infos(common, &common.assigned_ports(instance));
     let executor = ExecutorInfo {
         executor_id: executor_id(instance),

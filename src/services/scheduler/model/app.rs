@@ -4,6 +4,7 @@ use super::{
     NetworkMode, PortDefinition, ReadinessCheck, ResourceLimits, RunKind, SecretSource, Timestamp,
     UnreachableStrategy, UpgradeStrategy,
 };
+use mesoform_api::labels::{EXPOSE, MAX_BODY_MB, TIMEOUT_SECONDS};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
@@ -151,11 +152,23 @@ impl AppDefinition {
     /// A hash that is equal for the [same configuration](Self::same_configuration). The instance
     /// is its salt, since variables may be secret.
     pub fn fingerprint(&self, instance: &super::InstanceId) -> String {
+        self.hash_with(instance, other_labels(&self.labels).collect())
+    }
+
+    /// Also accepts the fingerprints of version 0.3, which cover the labels for routes.
+    pub fn has_fingerprint(&self, instance: &super::InstanceId, fingerprint: &str) -> bool {
+        let for_routes = [EXPOSE.name, MAX_BODY_MB.name, TIMEOUT_SECONDS.name];
+        let for_routes = for_routes.into_iter().filter_map(|name| self.labels.get_key_value(name));
+        let earlier: BTreeMap<_, _> = other_labels(&self.labels).chain(for_routes).collect();
+        fingerprint == self.fingerprint(instance)
+            || fingerprint == self.hash_with(instance, Vec::from_iter(earlier))
+    }
+
+    fn hash_with(&self, instance: &super::InstanceId, hashed: Vec<(&String, &String)>) -> String {
         let (instances, labels, version, version_info) = Default::default();
         let comparable = Self { instances, labels, version, version_info, ..self.clone() };
-        let labels = Vec::from_iter(other_labels(&self.labels));
         let hash =
-            Sha256::digest(serde_json::to_vec(&(instance, comparable, labels)).unwrap_or_default());
+            Sha256::digest(serde_json::to_vec(&(instance, comparable, hashed)).unwrap_or_default());
         hash.iter().take(8).map(|byte| format!("{byte:02x}")).collect()
     }
 

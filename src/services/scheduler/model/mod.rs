@@ -30,6 +30,7 @@ mod port_mapping;
 mod port_matching;
 mod ports;
 mod problems;
+mod published;
 mod quorum_record;
 mod read;
 mod readiness_check;

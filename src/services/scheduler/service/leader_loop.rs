@@ -8,7 +8,8 @@ use crate::feed::{EndpointFeed, TermInputs};
 use crate::mesos::{FrameworkConnection, SecretFiles};
 use crate::records;
 use crate::records_copy::RecordsCopy;
-use mesoform_coordination::{Coordination, Leader, Leadership, WriteError};
+use mesoform_coordination::{Coordination, Leader, Leadership, Op, WriteError};
+use mesoform_endpoints::routes::PrivacyRules;
 use mesoform_http::SharedResponses;
 use mesoform_identity::Identity;
 use mesoform_mesos::agent_protocol::QuorumId;
@@ -221,6 +222,15 @@ impl LeaderLoop {
                     continue;
                 }
             };
+            if entries.is_empty() {
+                let mark = Op::put(records::PRIVACY, records::encode(&"enforced"));
+                match leadership.write(vec![mark]).await {
+                    Ok(_) => {}
+                    Err(error) if error.is_temporary() => tokio::time::sleep(RETRY_DELAY).await,
+                    Err(_) => return None,
+                }
+                continue;
+            }
             let records = entries.iter().map(|entry| (entry.key.as_str(), entry.value.as_slice()));
             let records: Vec<(&str, &[u8])> = records.collect();
             match journal::recover(leadership, &records).await {
@@ -271,6 +281,7 @@ impl LeaderLoop {
         let end_of_term = stop.child_token();
         let (lost, quorum) = (leadership.lost(), QuorumId(leadership.quorum_id()));
         state.quorum_id = quorum.0;
+        let privacy = PrivacyRules::new(&self.settings.discovery, state.enforces_privacy);
         let (commands, command_queue) = mpsc::channel(CHANNEL_CAPACITY);
         let (inputs, input_queue) = mpsc::channel(CHANNEL_CAPACITY);
         let (effects, effect_queue) = mpsc::channel(CHANNEL_CAPACITY);
@@ -305,6 +316,7 @@ impl LeaderLoop {
             view: view.clone(),
             list_reservations: master_views::reservations(&self.identity)?,
             secrets: SecretFiles::new(self.settings.secrets.clone()),
+            privacy: privacy.clone(),
             masters: self.coordination.observe(MASTER_ELECTION),
             stop: end_of_term.clone(),
         };
@@ -312,6 +324,7 @@ impl LeaderLoop {
             view: view.clone(),
             masters: connection.masters.clone(),
             scheduler: (self.own_candidate.host.clone(), self.own_candidate.http.clone()),
+            privacy,
             effects: effect_queue,
             calls,
         };

@@ -5,11 +5,15 @@ declare namespace Api {
   type Action = "create" | "update" | "scale" | "remove" | "none" | "unknown";
   type AddressList = {
     apps: Record<string, Addresses>;
+    is_labelled: boolean;
   };
   type Addresses = {
     urls: Array<string>;
     names: Array<string>;
     warnings: Array<string>;
+    private: boolean;
+    access: string;
+    url_hint?: string | null;
   };
   type AffectedApp = {
     app: string;
@@ -65,6 +69,8 @@ declare namespace Api {
     engine: ContainerEngine | null;
     tasks: Record<string, number>;
     pending_updates: number;
+    privacy_problem?: string | null;
+    private_ports?: Array<Array<unknown>>;
   };
   type AgentTotals = {
     agents: number;
@@ -104,6 +110,10 @@ declare namespace Api {
     deployment: string | null;
     is_update: boolean;
     remedy?: string | null;
+  };
+  type AppSample = {
+    count: number;
+    ids: Array<string>;
   };
   type AppState = "running" | "deploying" | "waiting" | "failing" | "suspended" | "removing" | "unknown" | "idle";
   type AppStatus = {
@@ -271,6 +281,7 @@ declare namespace Api {
   type InstanceStatus = {
     id: string;
     host: string;
+    address?: string | null;
     ports: Array<number>;
     state: InstanceState;
     index?: number | null;
@@ -492,6 +503,8 @@ declare namespace Api {
     unused_volume_count: number;
     unused_volumes: Array<UnusedVolume>;
     invalid_apps?: Array<InvalidApp>;
+    public_apps: AppSample;
+    unprotected_apps: AppSample;
   };
   type ServedBy = {
     service: string;

@@ -39,6 +39,8 @@ interface Instance {
   id: string;
   appId: string;
   host: string;
+  /** Where the host is reached. Its name may not resolve. */
+  address?: string | null;
   slaveId: string;
   ports: number[];
   ipAddresses: { ipAddress: string }[];

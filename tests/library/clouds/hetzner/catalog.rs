@@ -10,17 +10,20 @@ pub(super) fn find<'a>(resources: &'a [Value], id_or_name: &Value) -> Option<&'a
     resources.iter().find(|resource| resource[field] == *id_or_name)
 }
 
-/// `cx22` is not listed, and `cpx11` is withdrawn in `fsn1` only.
+/// `cx22` is not listed, `cpx11` is withdrawn in `fsn1` only, and `cx33` is sold out.
 pub(super) fn server_types() -> Vec<Value> {
-    let location = |id: u64, name: &str, deprecation: Value| json!({ "id": id, "name": name, "deprecation": deprecation });
+    let location = |id: u64, name: &str, deprecation: Value| json!({ "id": id, "name": name, "deprecation": deprecation, "available": true });
     let fsn1 = json!([location(1, "fsn1", Value::Null)]);
     let withdrawn =
         json!({ "announced": "2025-10-16T00:00:00Z", "unavailable_after": "2025-12-31T23:59:59Z" });
     let only_ash = json!([location(1, "fsn1", withdrawn), location(4, "ash", Value::Null)]);
+    let mut sold_out = fsn1.clone();
+    sold_out[0]["available"] = json!(false);
     vec![
         objects::server_type(22, "cpx11", "x86", &only_ash),
         objects::server_type(45, "cax11", "arm", &fsn1),
         objects::server_type(114, "cx23", "x86", &fsn1),
+        objects::server_type(115, "cx33", "x86", &sold_out),
     ]
 }
 

@@ -16,6 +16,15 @@ pub(super) fn server(
     address: Ipv4Addr,
 ) -> Value {
     let location = location(&order["location"]);
+    // Test hosts have only one interface.
+    let private = if address.is_documentation() {
+        [10, 0, 0, address.octets()[3] + 1].into()
+    } else {
+        address
+    };
+    let attach = |network| json!({ "network": network, "ip": private, "alias_ips": [], "mac_address": "86:00:ff:2a:7d:e1" });
+    let private_net: Value =
+        order["networks"].as_array().into_iter().flatten().map(attach).collect();
     json!({
         "id": id, "name": order["name"], "status": status, "labels": order["labels"], "created": CREATED,
         "image": image, "server_type": server_type,
@@ -24,7 +33,7 @@ pub(super) fn server(
             "id": 4, "name": "fsn1-dc14", "description": "Falkenstein 1 virtual DC 14", "location": location,
             "server_types": { "supported": [1], "available": [1], "available_for_migration": [1] },
         },
-        "location": location, "private_net": [],
+        "location": location, "private_net": private_net,
         "public_net": {
             "ipv4": { "id": 1, "ip": address, "blocked": false, "dns_ptr": "server.example.org" },
             "ipv6": null, "floating_ips": [], "firewalls": [],
@@ -67,10 +76,10 @@ pub(super) fn pricing() -> Value {
     })
 }
 
-fn location(name: &Value) -> Value {
+pub(super) fn location(name: &Value) -> Value {
     json!({
         "id": 1, "name": name, "description": "Falkenstein DC Park 1", "city": "Falkenstein", "country": "DE",
-        "latitude": 50.47612, "longitude": 12.370071, "network_zone": "eu-central",
+        "latitude": 50.47612, "longitude": 12.370071, "network_zone": if name == "ash" { "us-east" } else { "eu-central" },
     })
 }
 

@@ -73,7 +73,7 @@ fn certificate_names_match_settings() {
     let hosts = plan.steps.iter().filter_map(|step| match step {
         // The certificate of a master's CA has no subject alternative names.
         Step::Certificate { role, host, dns, .. } if role != "issuer" => {
-            Some((host.as_str(), dns.join(" ")))
+            Some((host.as_str(), dns[..2].join(" ")))
         }
         _ => None,
     });

@@ -73,15 +73,18 @@ async fn servers_are_created_once_changed_and_deleted() {
 #[tokio::test]
 async fn servers_are_created_despite_temporary_errors() {
     let hetzner = Hetzner::on_loopback();
-    // The project already has the key, so that each POST request creates a server.
     hetzner.add_key("ann's laptop", KEY);
     let operator = operator(&hetzner);
     hetzner.inject("GET", ApiFault::RateLimit);
     hetzner.inject("GET", ApiFault::BadGateway);
     hetzner.inject("GET", ApiFault::LostResponse);
-    hetzner.inject("POST", ApiFault::RateLimit);
-    hetzner.inject("POST", ApiFault::LostResponse);
+    for request in ["POST /networks", "POST /firewalls", "POST /servers"] {
+        hetzner.inject(request, ApiFault::RateLimit);
+        hetzner.inject(request, ApiFault::LostResponse);
+    }
     let found = operator.create().await.unwrap();
+    let (networks, firewalls) = hetzner.networks_and_firewalls();
+    assert_eq!((networks.len(), firewalls.len()), (1, 1));
     assert_eq!(hetzner.names(), NAMES);
     assert!(operator.events.contain("was lost"));
 
@@ -147,7 +150,7 @@ async fn refused_orders_name_a_remedy() {
             "HCLOUD_TOKEN",
         ),
     ] {
-        hetzner.inject("POST", ApiFault::Error(status, body));
+        hetzner.inject("POST /servers", ApiFault::Error(status, body));
         let error = operator.create().await.unwrap_err().to_string();
         assert!(error.contains(remedy), "{error}");
     }
@@ -273,4 +276,76 @@ async fn invalid_field_is_named() {
     for expected in ["labels: a label value is not correctly", "correct mesoform_hetzner_labels"] {
         assert!(error.contains(expected), "{error}");
     }
+}
+
+#[tokio::test]
+async fn a_new_cluster_has_a_network_and_a_firewall_until_its_last_server_is_deleted() {
+    let hetzner = Hetzner::on_loopback();
+    let prism = Prism::on_loopback(&hetzner.url(), "hetzner/hcloud.json");
+    let operator = operator_at(&prism.url());
+    assert!(operator.fleet().protect(&Default::default(), true, &operator.events).await.unwrap());
+    assert!(operator.events.contain("create a firewall with the open ports 22, 5050, 8080"));
+    assert_eq!(hetzner.networks_and_firewalls(), (vec![], vec![]));
+
+    let found = operator.create().await.unwrap();
+    let (networks, firewalls) = hetzner.networks_and_firewalls();
+    for name in NAMES {
+        let order = hetzner.order(name);
+        assert_eq!(order["networks"][0], networks[0]["id"]);
+        assert_eq!(order["firewalls"][0]["firewall"], firewalls[0]["id"]);
+    }
+    assert!(
+        found.hosts().all(|(_, _, server)| server.labels.is_inside && server.private.is_some())
+    );
+    operator.create().await.unwrap();
+    assert!(!operator.events.contain("update the firewall"));
+
+    hetzner.add_rule(&serde_json::json!({
+        "direction": "in", "protocol": "udp", "port": "51820", "source_ips": ["0.0.0.0/0"], "destination_ips": [],
+        "description": null,
+    }));
+    operator.add_variables(
+        "mesoform_domain=a.example\nmesoform_auth=none\nmesoform_trusted_networks=192.0.2.7/24",
+    );
+    operator.create().await.unwrap();
+    let rules = hetzner.networks_and_firewalls().1[0]["rules"].as_array().unwrap().clone();
+    let ports: Vec<&str> = rules.iter().filter_map(|rule| rule["port"].as_str()).collect();
+    assert_eq!(ports, ["22", "80", "1-65535", "1-65535", "51820"]);
+
+    operator.add_variables("[agents]\nown ansible_host=192.0.2.99");
+    let error = operator.create().await.unwrap_err().to_string();
+    assert!(error.contains("since own is not a server of the same project"), "{error}");
+
+    let all: Vec<_> = found.devices().map(|(_, device)| device.clone()).collect();
+    operator.fleet().delete_all(&found, &all[..2]).await.unwrap();
+    assert_eq!(hetzner.networks_and_firewalls().0, networks);
+    operator.fleet().delete_all(&found, &all).await.unwrap();
+    assert_eq!(hetzner.networks_and_firewalls(), (vec![], vec![]));
+}
+
+#[tokio::test]
+async fn servers_that_cannot_share_a_network_or_have_none_get_none() {
+    let elsewhere = "mesoform_hetzner_location=ash mesoform_hetzner_type=cpx11";
+    for (variables, note) in [(elsewhere, true), ("mesoform_network=public", false)] {
+        let hetzner = Hetzner::on_loopback();
+        let operator = operator_with(&hetzner.url(), variables);
+        operator.create().await.unwrap();
+        assert_eq!(operator.events.contain("several network zones (eu-central, us-east)"), note);
+        // As for a cluster of an earlier version.
+        operator.add_variables("[masters]\nm3 mesoform_network=private\n[agents]\na1");
+        let found = operator.create().await.unwrap();
+        assert!(found.hosts().all(|(_, _, server)| server.private.is_none()));
+        assert_eq!(hetzner.networks_and_firewalls(), (vec![], vec![]));
+    }
+}
+
+#[tokio::test]
+async fn a_server_type_that_is_sold_out_is_neither_ordered_nor_suggested() {
+    let hetzner = Hetzner::on_loopback();
+    let operator = operator_with(&hetzner.url(), "mesoform_hetzner_type=cx33");
+    let error = operator.fleet().estimates(&["m3"]).await.err().unwrap().to_string();
+    assert!(
+        error.contains("cx33 in fsn1 at the moment") && error.ends_with("cax11, cx23"),
+        "{error}"
+    );
 }

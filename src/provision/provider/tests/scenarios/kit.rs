@@ -75,6 +75,12 @@ impl Operator {
         file.unwrap().write_all(token.as_bytes()).unwrap();
     }
 
+    /// Appends lines to the inventory, whose last section is `[all:vars]` at first.
+    pub fn add_variables(&self, lines: &str) {
+        let file = std::fs::File::options().append(true).open(self.folder.path().join("cloud.ini"));
+        writeln!(file.unwrap(), "{lines}").unwrap();
+    }
+
     /// The file with the public key.
     pub fn key_file(&self) -> PathBuf {
         self.folder.path().join("key.pub")

@@ -18,6 +18,7 @@ mod shared_network;
 mod volumes;
 
 pub use container::{create_container_early, run_in_container};
+pub use volumes::{bind, enter_new_namespace};
 
 use super::TaskFile;
 use super::background::Background;

@@ -7,7 +7,7 @@ use crate::executor::account::Account;
 use crate::executor::background::Background;
 use crate::executor::events::{Execute, Spawn, Spawned, Started};
 use crate::executor::output::Output;
-use crate::executor::{Outcome, Program, TaskFile, reap_one, tree};
+use crate::executor::{Outcome, Program, TaskFile, etc_files, reap_one, tree};
 use mesoform_streams::exec;
 use nix::errno::Errno;
 use nix::fcntl::OFlag;
@@ -158,14 +158,19 @@ fn start(task: &TaskFile) -> Result<(Pid, Vec<Output>), String> {
     let (stdout, to_stdout) = output(task, "stdout", account.as_ref())?;
     let (stderr, to_stderr) = output(task, "stderr", account.as_ref())?;
     change_owner(task, account.as_ref())?;
+    let dir = mesoform_files::folder_of(&task.sandbox);
+    if let Some(network) = &task.network {
+        shared_network::enter(network, dir)?;
+    }
     // Mount the volumes after the change of owners, so that this change does not affect the host's
     // files. New folders get the sandbox's new owner.
     if let Some(volumes) = &task.volumes {
         mount_volumes(volumes, &task.sandbox)?;
     }
-    if let Some(network) = &task.network {
-        shared_network::enter(network, mesoform_files::folder_of(&task.sandbox))?;
-    }
+    let mounts = task.volumes.iter().flat_map(|volumes| &volumes.mounts);
+    let targets: Vec<&Path> = mounts.map(|mount| Path::new(&mount.target)).collect();
+    etc_files::mount(dir, &targets)
+        .map_err(|error| format!("the task's own files cannot be mounted in /etc: {error}"))?;
     let mut command = command(&task.program);
     configure_command(&mut command, task, account);
     command.stdout(to_stdout).stderr(to_stderr);
@@ -225,7 +230,12 @@ fn account(task: &TaskFile) -> Result<Option<Account>, String> {
 
 /// Sets the task's environment, working directory and user.
 fn configure_command(command: &mut Command, task: &TaskFile, account: Option<Account>) {
-    command.env_clear().envs(&task.environment).current_dir(&task.sandbox).stdin(Stdio::null());
+    // The task's own variables take precedence.
+    command
+        .env_clear()
+        .env("HOME", &task.sandbox)
+        .envs(task.user.iter().map(|user| ("USER", user)));
+    command.envs(&task.environment).current_dir(&task.sandbox).stdin(Stdio::null());
     // The executor runs without huge pages, which its children would inherit.
     let allow_huge_pages = || nix::sys::prctl::set_thp_disable(false).or(Ok(()));
     // SAFETY: the closure only makes a system call.

@@ -1,13 +1,10 @@
 //! Moves a task without an image into the network of its group.
 
-use super::volumes::{bind, enter_new_namespace};
-use crate::executor::SharedNetwork;
+use crate::executor::{SharedNetwork, etc_files};
 use nix::sched::{CloneFlags, setns};
 use std::fs::File;
 use std::io;
 use std::path::Path;
-
-const RESOLV_CONF: &str = "/etc/resolv.conf";
 
 /// Applies to this thread and all processes that it starts later. `dir` is the task's folder.
 ///
@@ -19,13 +16,7 @@ pub fn enter(network: &SharedNetwork, dir: &Path) -> Result<(), String> {
         setns(File::open(owner.join("ns/net"))?, CloneFlags::CLONE_NEWNET)?;
         // The host's name server may listen only on the host's loopback interface.
         let Ok(servers) = std::fs::read(owner.join("root/etc/resolv.conf")) else { return Ok(()) };
-        let copy = dir.join("resolv.conf");
-        mesoform_files::write_atomic(&copy, &servers, 0o644)?;
-        enter_new_namespace()?;
-        bind(&copy, Path::new(RESOLV_CONF)).or_else(|error| match error.kind() {
-            io::ErrorKind::NotFound => Ok(()),
-            _ => Err(error),
-        })
+        mesoform_files::write_atomic(&etc_files::path(dir, "resolv.conf"), &servers, 0o644)
     };
     enter().map_err(|error| match error.kind() {
         io::ErrorKind::PermissionDenied => "a command can enter the network of its pod only if \

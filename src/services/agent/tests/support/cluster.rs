@@ -85,6 +85,8 @@ impl Cluster {
         let listen = port.address();
         self.ports.lock().unwrap().push(port);
         AgentSettings {
+            privacy: None,
+            forbids_swap: false,
             format: FORMAT,
             cluster: "test".into(),
             hostname: hostname.into(),

@@ -24,10 +24,7 @@ fn named(id: &str, image: &str, parameters: &[(&str, &str)]) -> App {
 fn cluster() -> Table {
     let host = |number, services: &[(&str, u16)]| {
         let services = services.iter().map(|(name, port)| ((*name).to_owned(), *port)).collect();
-        (
-            format!("Node{number}").into(),
-            Arc::new(Host { address: [10, 1, 0, number].into(), services }),
-        )
+        (format!("Node{number}").into(), Arc::new(Host::new([10, 1, 0, number].into(), services)))
     };
     let master = [("quorum", 2379), ("master", 5050), ("scheduler", 8080)];
     let leader =

@@ -5,8 +5,8 @@ use super::test_scheduler::{TestScheduler, api_server, candidate, elected, sched
 use crate::api::Role as SchedulerRole;
 use crate::engine::tests::memory::QuorumState;
 use http::StatusCode;
-use mesoform_endpoints::{Acknowledgement, Feed, FeedStatus, Health, Role, Table};
-use mesoform_settings::{DiscoverySettings, FeedSettings, NameSettings, RouteSettings};
+use mesoform_endpoints::{Acknowledgement, App, Feed, FeedStatus, Health, Privacy, Role, Table};
+use mesoform_settings::{DiscoverySettings, Expose, FeedSettings, NameSettings, RouteSettings};
 use serde_json::json;
 use std::path::Path;
 use std::sync::Arc;
@@ -24,6 +24,7 @@ fn with_balancer() -> DiscoverySettings {
         routes: Some(RouteSettings { domain, groups: Vec::new(), http_port: 80, https_port: None }),
         balancers: vec!["h1".to_owned()],
         overlay: None,
+        ..DiscoverySettings::default()
     }
 }
 
@@ -147,7 +148,7 @@ async fn certificates_of_followers_open_only_the_feed_and_no_others_open_it() {
         (Role::Balancer, "POST", "/v2/apps"),
         (Role::Balancer, "GET", "/metrics"),
         (Role::Overlay, "POST", "/mesoform/endpoints"),
-        (Role::Agent, "POST", "/mesoform/endpoints"),
+        (Role::Quorum, "POST", "/mesoform/endpoints"),
     ] {
         let tls = cluster.identity(role).client_config(&[b"http/1.1"]).unwrap();
         let client =
@@ -157,6 +158,59 @@ async fn certificates_of_followers_open_only_the_feed_and_no_others_open_it() {
             .unwrap()
             .request(method.parse().unwrap(), format!("https://{leader}{path}"));
         assert_eq!(request.send().await.unwrap().status(), StatusCode::FORBIDDEN, "{role} {path}");
+    }
+}
+
+#[tokio::test]
+async fn app_becomes_public_only_after_its_private_instances_have_ended() {
+    let (cluster, dir) = (Cluster::new(), tempfile::tempdir().unwrap());
+    let expose = Some(Expose::Labelled);
+    let scheduler =
+        scheduler_with_feed(DiscoverySettings { expose, balancers: Vec::new(), ..with_balancer() });
+    let leader = cluster.serve(Role::Scheduler, scheduler.router.clone()).await;
+    let settings = settings(&cluster, Role::Dns, &[&leader], dir.path());
+    let mut feed = Feed::start(&settings, Role::Dns, &CancellationToken::new()).await.unwrap();
+    for (step, (path, is_labelled, expected)) in [
+        ("/1", false, Privacy::Private),
+        ("/fails", true, Privacy::Private),
+        ("/2", true, Privacy::Public),
+        ("/2", false, Privacy::Private),
+        ("/2", true, Privacy::Public),
+        ("/fails", true, Privacy::Public),
+    ]
+    .into_iter()
+    .enumerate()
+    {
+        let marker = (step + 1).to_string();
+        let labels = json!({
+            "MESOFORM_EXPOSE": if is_labelled { "true" } else { "" },
+            "MESOFORM_TIMEOUT_SECONDS": marker, "MESOFORM_MIN_RUN_SECONDS": "0",
+        });
+        let checks = json!([{ "protocol": "HTTP", "path": path, "intervalSeconds": 2, "timeoutSeconds": 1 }]);
+        let app = json!({ "cmd": "serve", "cpus": 0.1, "healthChecks": checks, "labels": labels });
+        scheduler.send("PUT", "/v2/apps/web?force=true", app).await;
+        if path != "/fails" {
+            scheduler.await_deployments().await;
+        }
+        let is_expected =
+            |app: &App| app.labels["MESOFORM_TIMEOUT_SECONDS"] == marker && app.privacy == expected;
+        table_where(&mut feed, |table| table.apps.values().any(|it| is_expected(&it.app))).await;
+        let addresses = scheduler.get("/mesoform/addresses/web").await.json();
+        assert_eq!(addresses["private"], expected == Privacy::Private, "{step}: {addresses}");
+    }
+}
+
+#[tokio::test]
+async fn label_is_proposed_only_if_it_gives_a_url() {
+    let expose = Some(Expose::Labelled);
+    let scheduler = scheduler_with_feed(DiscoverySettings { expose, ..with_balancer() });
+    for (labels, is_proposed) in
+        [(json!({}), true), (json!({ "HAPROXY_0_ENABLED": "false" }), false)]
+    {
+        let app = json!({ "cmd": "serve", "instances": 0, "labels": labels });
+        scheduler.send("PUT", "/v2/apps/web?force=true", app).await;
+        let hint = scheduler.get("/mesoform/addresses/web").await.json()["url_hint"].to_string();
+        assert_eq!(hint.contains("MESOFORM_EXPOSE=true"), is_proposed, "{hint}");
     }
 }
 
@@ -171,6 +225,6 @@ async fn api_shows_urls_names_and_warnings() {
     assert_eq!(addresses["names"][0], "web-shop.marathon.mesos");
     assert!(addresses["warnings"][0].as_str().unwrap().contains("MESOFORM_DRAIN_DELAY_SECONDS"));
     let all = scheduler.get("/mesoform/addresses").await.json();
-    assert_eq!(all, json!({ "apps": { "/shop/web": addresses } }));
+    assert_eq!(all, json!({ "apps": { "/shop/web": addresses }, "is_labelled": false }));
     assert_eq!(scheduler.get("/mesoform/addresses/shop").await.status, StatusCode::NOT_FOUND);
 }

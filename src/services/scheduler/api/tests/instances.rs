@@ -13,7 +13,8 @@ async fn instances_are_read_in_pages() {
     let app = json!({ "id": "/shop/web", "cmd": "x", "cpus": 0.1, "instances": 5 });
     scheduler.send("POST", "/v2/apps", app).await;
     scheduler.await_deployments().await;
-    let all = scheduler.get("/v2/tasks").await.json()["tasks"].take();
+    let mut all = scheduler.get("/v2/tasks").await.json()["tasks"].take();
+    all.as_array_mut().unwrap().iter_mut().for_each(|task| task["address"] = json!(null));
     let page = scheduler.get("/mesoform/instances?app=/shop/web&offset=3&limit=9").await.json();
     assert_eq!(page, json!({ "total": 5, "offset": 3, "items": [all[3], all[4]] }));
     let page = scheduler.get("/mesoform/instances?q=running+h2&sort=-id&limit=1").await.json();

@@ -13,6 +13,7 @@ use crate::feed::{EndpointFeed, TermInputs};
 use axum::Router;
 use axum::body::Body;
 use http::{HeaderMap, Request, StatusCode};
+use mesoform_endpoints::routes::PrivacyRules;
 use mesoform_http::SharedResponses;
 use mesoform_mesos::{Conversion, Resources, TaskState};
 use mesoform_settings::DiscoverySettings;
@@ -132,11 +133,13 @@ pub fn scheduler_without_offers() -> TestScheduler {
 
 /// Like [`scheduler`], with a table of endpoints.
 pub fn scheduler_with_feed(settings: DiscoverySettings) -> TestScheduler {
-    scheduler_with(Some(4000), Some(EndpointFeed::new(settings)))
+    scheduler_with(Some(4000), Some(settings))
 }
 
 /// Each offer contains `cpus` thousandths of a core.
-fn scheduler_with(cpus: Option<u64>, feed: Option<EndpointFeed>) -> TestScheduler {
+fn scheduler_with(cpus: Option<u64>, discovery: Option<DiscoverySettings>) -> TestScheduler {
+    let privacy = discovery.as_ref().map(|it| PrivacyRules::new(it, false)).unwrap_or_default();
+    let feed = discovery.map(EndpointFeed::new);
     let store = InMemoryStore::default();
     let (commands, command_queue) = mpsc::channel(64);
     let (inputs, input_queue) = mpsc::channel(64);
@@ -165,7 +168,7 @@ fn scheduler_with(cpus: Option<u64>, feed: Option<EndpointFeed>) -> TestSchedule
         let effects = std::mem::replace(&mut call_queue, passed_on);
         let (view, masters) = (view.clone(), watch::channel(None).1);
         let scheduler = ("h1".to_owned(), "127.0.0.1:8080".to_owned());
-        let inputs = TermInputs { view, masters, scheduler, effects, calls };
+        let inputs = TermInputs { view, masters, scheduler, privacy, effects, calls };
         tokio::spawn(feed.lead(inputs, abdicate.clone()));
     }
     let address = feed.is_some().then(|| "192.0.2.2".to_owned());

@@ -100,6 +100,7 @@ async fn harness() -> Harness {
         view: watch::channel(Arc::new(View::default())).1,
         list_reservations: Arc::new(|_| Box::pin(std::future::pending())),
         secrets: SecretFiles::new("/nowhere".into()),
+        privacy: Default::default(),
         masters,
         stop: stop.clone(),
     };

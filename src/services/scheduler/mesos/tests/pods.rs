@@ -16,7 +16,8 @@ fn group(pod: &Value, ports: &[u16]) -> Value {
     let instance = Instance { tasks, ports: ports.to_vec(), ..Instance::for_test(&app.id) };
     let launch = Launch { instance: Arc::new(instance), app: app.clone() };
     let secrets = SecretFiles::new(dir.path().to_owned());
-    json!(launch_group(&launch, app.pod().unwrap(), &secrets).unwrap())["launch_group"].take()
+    json!(launch_group(&launch, app.pod().unwrap(), &secrets, false).unwrap())["launch_group"]
+        .take()
 }
 
 fn variable<'a>(task: &'a Value, name: &str) -> &'a Value {

@@ -39,7 +39,10 @@ fn a_task_gets_the_values_of_its_secrets() {
     std::fs::write(dir.path().join("web/password"), "hunter2\n").unwrap();
     let files = SecretFiles::new(dir.path().to_owned());
     let mut failed = Vec::new();
-    let Some(CallBody::Accept(accept)) = call(accept(), &files, &mut failed) else { panic!() };
+    let Some(CallBody::Accept(accept)) = call(accept(), &files, &Default::default(), &mut failed)
+    else {
+        panic!()
+    };
     assert!(failed.is_empty(), "{failed:?}");
     let json = json!(accept);
     let task = &json["operations"][0]["launch"]["task_infos"][0];
@@ -56,7 +59,10 @@ fn a_task_gets_the_values_of_its_secrets() {
 fn a_secret_that_is_missing_fails_the_task_with_its_path() {
     let files = SecretFiles::new("/nowhere".into());
     let mut failed = Vec::new();
-    let Some(CallBody::Accept(accept)) = call(accept(), &files, &mut failed) else { panic!() };
+    let Some(CallBody::Accept(accept)) = call(accept(), &files, &Default::default(), &mut failed)
+    else {
+        panic!()
+    };
     assert!(accept.operations.is_empty());
     assert_eq!((failed.len(), failed[0].state), (1, TaskState::Failed));
     assert!(failed[0].message.contains("/nowhere/web/password"), "{}", failed[0].message);
@@ -73,7 +79,7 @@ fn a_secret_that_is_a_pipe_fails_the_task() {
     // The call runs on its own thread, so that the test ends even if the call blocks.
     std::thread::spawn(move || {
         let mut failed = Vec::new();
-        drop(call(accept(), &files, &mut failed));
+        drop(call(accept(), &files, &Default::default(), &mut failed));
         sender.send(failed).unwrap();
     });
     let failed = result.recv_timeout(Duration::from_secs(90)).unwrap();

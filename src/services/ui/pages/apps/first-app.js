@@ -14,6 +14,7 @@ const EXAMPLE = {
   instances: 2,
   cpus: 0.1,
   mem: 64,
+  labels: { MESOFORM_EXPOSE: "true" },
   healthChecks: [{ protocol: "HTTP", path: "/health", intervalSeconds: 2, timeoutSeconds: 1, gracePeriodSeconds: 30 }],
 };
 

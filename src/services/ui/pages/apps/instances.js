@@ -119,12 +119,13 @@ function containerList({ containers = [] }) {
 
 /** @param {string} id */
 function addresses(id) {
-  const { urls = [], names = [], warnings = [] } = loadAddresses(id).data ?? {};
-  if (urls.length + names.length + warnings.length === 0) return nothing;
+  const { urls = [], names = [], warnings = [], access, url_hint: hint } = loadAddresses(id).data ?? {};
+  if (!access && urls.length + names.length + warnings.length === 0) return nothing;
   return card(
     "Addresses",
     facts([
-      ["Load balancer", list(urls.map((url) => externalLink(url)))],
+      ["Reachable by", access],
+      ["Load balancer", hint ? `No URL; ${hint}` : list(urls.map((url) => externalLink(url)))],
       ["Names in the cluster", list(names.map((name) => html`<code class="name-chip">${name}</code>`))],
       ["Warnings", warnings.map((warning) => html`<div class="trouble warn">${warning}</div>`)],
     ]),

@@ -50,7 +50,8 @@ export function healthProblem({ healthCheckResults: results = [] }) {
  * Links that open the ports of an instance: through `mesoform ui` if it serves the page, otherwise directly.
  * @param {Instance} instance
  */
-export function portLinks({ id, host, ports, state }) {
+export function portLinks({ id, host: name, address, ports, state }) {
+  const host = address ?? name;
   if (state !== "TASK_RUNNING") return ports.map((port) => html`<span>${port}</span>`);
   return ports.map((port) => {
     const proxied = urlOf(withQuery("/mesoform/proxy/open", { task: id, port }));

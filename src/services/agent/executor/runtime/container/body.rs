@@ -4,7 +4,7 @@
 use super::checked_mounts::CheckedMounts;
 use super::image::Image;
 use super::open_files;
-use crate::container::{Container, Mount, Port, SANDBOX, Source, create_folder_in};
+use crate::container::{Container, Mount, Port, SANDBOX, SLICE, Source, create_folder_in};
 use crate::engine::{Engine, EngineError, REQUEST_TIMEOUT};
 use bollard::models::{
     ContainerCreateBody, HostConfig, ImageConfig, MountType, PortBinding, PortMap,
@@ -177,6 +177,10 @@ pub fn drop_unsupported(
     if host.cpu_shares.is_some() && has(&["controller `cpu`", "cpu.weight", "cpu.shares"]) {
         host.cpu_shares = None;
         return Some("its CPU shares");
+    }
+    // Podman can be configured to create no cgroups.
+    if has(&["cgroup parent"]) && host.cgroup_parent.take_if(|parent| parent == SLICE).is_some() {
+        return Some("the slice of tasks");
     }
     None
 }

@@ -8,6 +8,7 @@ use crate::core::{Event, View};
 use crate::feed::{Addresses, Entries};
 use crate::model::{Action, AppDefinition, AppId, Deployment, Instance, Timestamp, milli};
 use mesoform_endpoints::Health;
+use mesoform_endpoints::Privacy;
 use mesoform_mesos::obstacle;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -143,6 +144,14 @@ impl<'a> Rules<'a> {
                 it.is_servable() || is_kept && history.routed.contains(&*it.task_id)
             });
             history.routed = routed.map(|it| it.task_id.to_string()).collect();
+            let asks = |it: &AppDefinition| {
+                it.labels.get("MESOFORM_EXPOSE").is_some_and(|it| it == "false")
+            };
+            let is_public =
+                table.get(app.id.as_str()).is_some_and(|it| it.app.privacy == Privacy::Public);
+            if is_public && view.state.effective_definition(&app.id).is_some_and(|it| asks(&it)) {
+                self.report("a private app is not published as public", &app.id);
+            }
         }
     }
 

@@ -72,6 +72,7 @@ impl<'a> Scenario<'a> {
                     force: true,
                 });
             }
+            Step::Expose { app, is_public } => self.expose(app, is_public),
             Step::ScaleRootGroup => self.change_root_group(&json!({ "scaleBy": 1.5 })),
             Step::RevertRootGroup => {
                 let Some(oldest) = cluster.state().group_versions.into_keys().next() else {
@@ -222,6 +223,21 @@ impl<'a> Scenario<'a> {
     pub fn request(&mut self, command: Command) {
         let _ = self.cluster.command(command);
         self.rules.check(&self.cluster);
+    }
+
+    fn expose(&mut self, app: usize, is_public: bool) {
+        let id = &self.apps[app].id;
+        let Some(before) = self.cluster.state().apps.get(id).cloned() else { return };
+        let mut labels = before.labels.clone();
+        labels.insert("MESOFORM_EXPOSE".into(), is_public.to_string());
+        let changes =
+            vec![Change { app: id.clone(), update: update(&json!({ "labels": labels })) }];
+        self.request(Command::Update { changes, partial: true, may_create: false, force: true });
+        if self.cluster.state().apps.get(id).map(|it| it.config_version())
+            != Some(before.config_version())
+        {
+            self.rules.report("a label for routes replaces no instance", id);
+        }
     }
 
     fn deploy(&mut self, releases: &[(usize, Release)], force: bool) {

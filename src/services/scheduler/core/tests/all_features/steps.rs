@@ -17,6 +17,11 @@ pub enum Step {
         app: usize,
         instances: usize,
     },
+    /// Changes only the label `MESOFORM_EXPOSE`.
+    Expose {
+        app: usize,
+        is_public: bool,
+    },
     ScaleRootGroup,
     RevertRootGroup,
     Demand {
@@ -91,6 +96,7 @@ fn of_kind(kind: usize, apps: usize, random: &mut Random) -> Step {
             releases: (0..apps).map(|n| (n, Release::random(random))).collect(),
             force,
         },
+        3 if !force => Step::Expose { app, is_public: random.one_in(2) },
         3 => Step::Scale { app, instances: random.pick(&[0, 1, 2, 4, 12]) },
         4 if force => Step::ScaleRootGroup,
         4 => Step::RevertRootGroup,

@@ -1,0 +1,219 @@
+//! Writes the rules for the current tasks and hosts. All functions block.
+
+use super::hosts::Hosts;
+use super::listeners::Listeners;
+use super::rules::{self, Closed};
+use super::spared;
+use super::tasks::Tasks;
+use crate::core::TaskKey;
+use crate::disk::{self, Stored};
+use crate::live_task::LiveTask;
+use mesoform_endpoints::Table;
+use mesoform_nftables::Connection;
+use mesoform_settings::{AgentSettings, Launcher, PrivacySettings};
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::net::IpAddr;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+use tokio::sync::watch;
+
+/// A failover or an upgrade of the schedulers takes less.
+const MAX_FEED_OUTAGE: Duration = Duration::from_secs(60);
+const NO_SETTINGS: &str = "the ports of private apps are open, since agent.yml lacks `privacy`; copy this key \
+    from the built-in template to your own, and run `mesoform up`";
+
+#[derive(Clone, Default)]
+pub struct Guard {
+    /// `None`: this agent does not change the packet filter.
+    state: Option<Arc<Mutex<State>>>,
+    lacks_settings: bool,
+    status: watch::Sender<Status>,
+}
+
+#[derive(Debug, Clone, Default)]
+pub struct Status {
+    /// Why the ports of private tasks do not answer exactly the cluster.
+    pub problem: Option<String>,
+    /// See [`Tasks::ports_to_close`].
+    pub ports: Vec<(u16, String)>,
+}
+
+pub struct Update {
+    /// The result of [`Guard::known_tasks`] from before `live` was listed.
+    pub known: BTreeSet<TaskKey>,
+    pub live: Vec<LiveTask>,
+    pub table: Option<Arc<Table>>,
+    pub is_new_table: bool,
+    /// Why no scheduler sends changes of the table.
+    pub feed_error: Option<String>,
+    /// The time since the last update.
+    pub elapsed: Duration,
+}
+
+/// `privacy.json`: what the agent needs to write the same rules after a restart without a scheduler.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+struct PrivacyFile {
+    format: u32,
+    hosts: BTreeMap<String, BTreeSet<IpAddr>>,
+    /// Whether a task is private, by its short name, if that has changed since its launch.
+    tasks: BTreeMap<String, bool>,
+}
+
+impl Stored for PrivacyFile {
+    const FORMAT: u32 = 1;
+}
+
+struct State {
+    settings: PrivacySettings,
+    path: PathBuf,
+    stored: PrivacyFile,
+    tasks: Tasks,
+    hosts: Hosts,
+    central_hosts: BTreeMap<String, BTreeSet<IpAddr>>,
+    listeners: Listeners,
+    feed_outage: Option<(Duration, String)>,
+    /// Stays open, since it protects the table.
+    kernel: Option<Connection>,
+    /// What this process has written last. `None`: nothing yet.
+    written: Option<Option<mesoform_nftables::Table>>,
+}
+
+impl Guard {
+    pub fn new(settings: &AgentSettings, work_dir: &Path) -> Self {
+        let state = settings.privacy.clone().map(|settings| {
+            let path = work_dir.join("privacy.json");
+            let stored = disk::read(&path).inspect_err(|error| tracing::warn!("{error}"));
+            let stored: PrivacyFile = stored.ok().flatten().unwrap_or_default();
+            Arc::new(Mutex::new(State {
+                settings,
+                path,
+                tasks: Tasks::new(stored.tasks.clone()),
+                hosts: Hosts::new(stored.hosts.clone()),
+                stored,
+                central_hosts: BTreeMap::new(),
+                listeners: Listeners::default(),
+                feed_outage: None,
+                kernel: None,
+                written: None,
+            }))
+        });
+        let lacks_settings = state.is_none() && settings.launcher == Launcher::Systemd;
+        Self { state, lacks_settings, status: watch::Sender::default() }
+    }
+
+    /// Does not block.
+    pub fn status(&self) -> Status {
+        self.status.borrow().clone()
+    }
+
+    /// Closes the ports of a task that is about to start, if it is private.
+    pub fn admit(&self, task: LiveTask) {
+        if !task.is_private {
+            return;
+        }
+        if self.lacks_settings {
+            self.report(Some(NO_SETTINGS.to_owned()));
+        }
+        let Some(mut state) = self.lock() else { return };
+        state.tasks.add(task);
+        self.report(state.enforce());
+    }
+
+    pub(super) fn known_tasks(&self) -> BTreeSet<TaskKey> {
+        self.lock().map(|state| state.tasks.keys()).unwrap_or_default()
+    }
+
+    pub(super) fn set_central_host(&self, name: String, addresses: BTreeSet<IpAddr>) {
+        if let Some(mut state) = self.lock() {
+            state.central_hosts.insert(name, addresses);
+        }
+    }
+
+    pub(super) fn update(&self, update: Update) {
+        let Some(mut state) = self.lock() else { return };
+        let State { tasks, hosts, listeners, feed_outage, .. } = &mut *state;
+        tasks.replace(&update.known, update.live);
+        if let Some(table) = &update.table {
+            tasks.follow(table, update.is_new_table);
+            if update.feed_error.is_none() {
+                hosts.follow(table, update.elapsed);
+            }
+        }
+        tasks.add_ports(listeners.of(tasks.private_in_host_network()));
+        let outage = feed_outage.take().map_or(Duration::ZERO, |(time, _)| time + update.elapsed);
+        *feed_outage = update.feed_error.map(|error| (outage, error));
+        self.report(state.enforce());
+        self.status.send_modify(|status| status.ports = state.tasks.ports_to_close());
+        state.save();
+    }
+
+    fn lock(&self) -> Option<MutexGuard<'_, State>> {
+        Some(self.state.as_ref()?.lock().unwrap_or_else(PoisonError::into_inner))
+    }
+
+    fn report(&self, problem: Option<String>) {
+        if let Some(problem) = problem.as_ref().filter(|_| self.status.borrow().problem.is_none()) {
+            tracing::warn!("{problem}");
+        }
+        self.status.send_modify(|status| status.problem = problem);
+    }
+}
+
+impl State {
+    /// Returns the problem for the operator, if there is one.
+    fn enforce(&mut self) -> Option<String> {
+        let (ports, containers) = self.tasks.private_endpoints();
+        let table = (!ports.is_empty() || !containers.is_empty()).then(|| {
+            let mut spared = spared::ssh_ports();
+            spared.extend(&self.settings.spared_ports);
+            let central = self.central_hosts.values().flatten().copied();
+            let hosts = self.hosts.addresses().chain(central).collect();
+            let networks = &self.settings.trusted_networks;
+            let interfaces = mesoform_endpoints::container_interfaces();
+            rules::table(&Closed { ports, spared, containers, hosts, networks, interfaces })
+        });
+        let is_needed = table.is_some();
+        match (self.write(table), &self.feed_outage) {
+            _ if !is_needed => None,
+            (Err(error), _) => Some(format!(
+                "the ports of private apps are open, since the kernel refuses the rules for them ({error}); \
+                 the host needs nftables with the family inet, and connection tracking"
+            )),
+            (Ok(()), Some((time, error))) if *time > MAX_FEED_OUTAGE => Some(format!(
+                "it does not learn which apps are private, and which hosts may reach them ({}); check \
+                 that this host reaches the port of the schedulers",
+                error.replace("; ", ", ")
+            )),
+            (Ok(()), _) => None,
+        }
+    }
+
+    fn write(&mut self, table: Option<mesoform_nftables::Table>) -> io::Result<()> {
+        let kernel = match &self.kernel {
+            Some(kernel) => kernel,
+            None => self.kernel.insert(Connection::open()?),
+        };
+        let is_complete = table.as_ref().is_none_or(|table| kernel.is_complete(table));
+        if self.written.as_ref() != Some(&table) || !is_complete {
+            match &table {
+                Some(table) => kernel.write_protected(table)?,
+                None if kernel.count_rules(rules::TABLE)? == 0 => {}
+                None => kernel.remove(rules::TABLE)?,
+            }
+            self.written = Some(table);
+        }
+        Ok(())
+    }
+
+    /// After a failure, the next update tries again. The agent reports a full disk elsewhere.
+    fn save(&mut self) {
+        let (hosts, tasks) = (self.hosts.by_name(), self.tasks.changed());
+        let file = PrivacyFile { format: PrivacyFile::FORMAT, hosts, tasks };
+        if file != self.stored && disk::write_durably(&self.path, &file).is_ok() {
+            self.stored = file;
+        }
+    }
+}

@@ -1,0 +1,84 @@
+use crate::Table;
+use crate::encode::{self, HEADER_BYTES, NEW_RULE};
+use nix::errno::Errno;
+use nix::sys::socket::{
+    AddressFamily, MsgFlags, SockFlag, SockProtocol, SockType, recv, send, setsockopt, socket,
+    sockopt,
+};
+use std::io;
+use std::os::fd::{AsRawFd, OwnedFd};
+
+const ERROR: u16 = 2;
+/// Only the socket that has written the table can change it, and the table outlasts this socket.
+const OWNED_AND_PERSISTENT: u32 = 0x2 | 0x4;
+
+/// A socket to nftables, in the network namespace of the thread that has opened it.
+#[derive(Debug)]
+pub struct Connection(OwnedFd);
+
+impl Connection {
+    pub fn open() -> io::Result<Self> {
+        let (family, protocol) = (AddressFamily::Netlink, SockProtocol::NetlinkNetFilter);
+        Ok(Self(socket(family, SockType::Raw, SockFlag::SOCK_CLOEXEC, protocol)?))
+    }
+
+    /// Replaces the kernel's table in one transaction.
+    pub fn write(&self, table: &Table) -> io::Result<()> {
+        self.exchange(&encode::replacement(table, 0)).map(drop)
+    }
+
+    /// Like [`Self::write`]. Since Linux 6.9, `nft flush ruleset` then leaves the table alone while this connection
+    /// is open.
+    pub fn write_protected(&self, table: &Table) -> io::Result<()> {
+        let protected = self.exchange(&encode::replacement(table, OWNED_AND_PERSISTENT));
+        protected.map(drop).or_else(|_| self.write(table))
+    }
+
+    /// Whether the kernel's table has as many rules as this one. The reload of a firewall may have removed them.
+    pub fn is_complete(&self, table: &Table) -> bool {
+        self.count_rules(table.name).ok() == Some(table.rule_count())
+    }
+
+    pub fn count_rules(&self, table: &str) -> io::Result<usize> {
+        let responses = self.exchange(&encode::rule_query(table))?;
+        Ok(responses.into_iter().filter(|kind| *kind == NEW_RULE).count())
+    }
+
+    /// Removes the table, if it exists.
+    pub fn remove(&self, table: &str) -> io::Result<()> {
+        match self.exchange(&encode::removal(table)) {
+            // A kernel without such tables cannot have this one.
+            Err(_) if self.count_rules(table).unwrap_or(0) == 0 => Ok(()),
+            result => result.map(drop),
+        }
+    }
+
+    /// Sends messages, and returns the types of the responses, or the first error. The kernel queues responses during
+    /// `send` and `recv`, so there is nothing to wait for.
+    fn exchange(&self, request: &[u8]) -> io::Result<Vec<u16>> {
+        // A transaction must fit the buffer. If this fails, the default size is enough for thousands of addresses.
+        let _ = setsockopt(&self.0, sockopt::SndBufForce, &(request.len() + 4096));
+        send(self.0.as_raw_fd(), request, MsgFlags::empty())?;
+        let (mut kinds, mut error, mut buffer) = (Vec::new(), None, vec![0; 1 << 16]);
+        loop {
+            let mut rest = match recv(self.0.as_raw_fd(), &mut buffer, MsgFlags::MSG_DONTWAIT) {
+                Ok(length) => &buffer[..length],
+                Err(Errno::EAGAIN) => return error.map_or(Ok(kinds), Err),
+                // The errors did not fit the buffer. The first ones are still there.
+                Err(Errno::ENOBUFS) => continue,
+                Err(errno) => return Err(errno.into()),
+            };
+            while let Some((&[l0, l1, l2, l3, k0, k1, ..], body)) =
+                rest.split_first_chunk::<HEADER_BYTES>()
+            {
+                let kind = u16::from_ne_bytes([k0, k1]);
+                if let (ERROR, Some(code)) = (kind, body.first_chunk()) {
+                    error.get_or_insert(io::Error::from_raw_os_error(-i32::from_ne_bytes(*code)));
+                }
+                kinds.push(kind);
+                let length = u32::from_ne_bytes([l0, l1, l2, l3]) as usize;
+                rest = rest.get(length.max(HEADER_BYTES).next_multiple_of(4)..).unwrap_or_default();
+            }
+        }
+    }
+}

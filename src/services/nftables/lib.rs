@@ -1,0 +1,10 @@
+//! Writes tables of nftables over netlink, so that hosts need neither `nft` nor `iptables`. Has only the expressions
+//! that the overlay network and the agent use. The numbers are from the kernel's `linux/netfilter/nf_tables.h`.
+
+mod connection;
+mod encode;
+pub mod matches;
+mod table;
+
+pub use connection::Connection;
+pub use table::{Chain, Expression, Hook, Key, Meta, Set, Table};

@@ -1,0 +1,87 @@
+/// A table of the family `inet`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Table {
+    pub name: &'static str,
+    pub sets: Vec<Set>,
+    pub chains: Vec<Chain>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Set {
+    pub name: &'static str,
+    pub key: Key,
+    /// In network byte order.
+    pub elements: Vec<Vec<u8>>,
+}
+
+/// The type of a set's elements.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Key {
+    Ipv4,
+    Ipv6,
+    Port,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Chain {
+    pub name: &'static str,
+    /// `filter` or `nat`.
+    pub kind: &'static str,
+    pub hook: Hook,
+    /// Chains with a lower number run first.
+    pub priority: i32,
+    pub rules: Vec<Vec<Expression>>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Hook {
+    Prerouting = 0,
+    Input = 1,
+    Forward = 2,
+    Postrouting = 4,
+}
+
+/// A part of a rule. A rule ends at the first comparison that fails.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Expression {
+    /// Loads a property of the packet.
+    Meta(Meta),
+    /// Loads bytes of the IP header.
+    Network {
+        offset: u32,
+        length: u32,
+    },
+    /// Loads the destination port.
+    DestinationPort,
+    /// Loads the port to which the connection was opened, before NAT.
+    OriginalPort,
+    /// Loads 0 for a packet in the direction in which its connection was opened, and else 1.
+    Direction,
+    /// Loads the status bits of the connection, in the host's byte order.
+    Status,
+    /// Loads a constant.
+    Value(Vec<u8>),
+    Mask(Vec<u8>),
+    Equals(Vec<u8>),
+    Differs(Vec<u8>),
+    InSet(&'static str),
+    NotInSet(&'static str),
+    /// Changes the source to the loaded IPv4 address.
+    SourceNat,
+    Accept,
+    Drop,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Meta {
+    InputInterface = 6,
+    OutputInterface = 7,
+    Family = 15,
+    Protocol = 16,
+}
+
+impl Table {
+    pub fn rule_count(&self) -> usize {
+        self.chains.iter().map(|chain| chain.rules.len()).sum()
+    }
+}

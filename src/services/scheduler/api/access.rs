@@ -1,0 +1,122 @@
+//! Tells users who can reach an app, and how to change that.
+
+use crate::core::State;
+use crate::model::{AppDefinition, HealthProtocol, Volume, VolumeMode};
+use mesoform_endpoints::routes::{Exposure, PrivacyRules, Reason, describe};
+use mesoform_endpoints::{App, Privacy};
+use mesoform_settings::DiscoverySettings;
+
+pub struct Access<'a> {
+    state: &'a State,
+    rules: PrivacyRules,
+    settings: &'a DiscoverySettings,
+}
+
+impl<'a> Access<'a> {
+    pub fn new(state: &'a State, settings: &'a DiscoverySettings) -> Self {
+        Self { state, rules: PrivacyRules::new(settings, state.enforces_privacy), settings }
+    }
+
+    pub fn app(&self, definition: &AppDefinition) -> App {
+        match self.state.replaces_private_instances(definition, &self.rules) {
+            true => App { privacy: Privacy::Private, ..definition.published() },
+            false => self.rules.apply(definition.published()),
+        }
+    }
+
+    pub fn describe(&self, app: &App, exposure: &Exposure) -> String {
+        let reason = (app.privacy == Privacy::Private).then(|| match self.rules.reason(app) {
+            Some(reason) => reason.to_string(),
+            None => "instances of its private version still run".to_owned(),
+        });
+        match reason {
+            Some(reason) if self.settings.is_local => format!(
+                "everyone who reaches this machine, whose ports a local cluster does not close; no route, since {reason}"
+            ),
+            Some(reason) => {
+                let networks = self.settings.trusted_networks.iter();
+                let networks: String = networks.map(|network| format!(", {network}")).collect();
+                format!("private: the cluster's hosts and containers{networks} ({reason})")
+            }
+            None if exposure.urls.is_empty() => "everyone who reaches its host ports".to_owned(),
+            None if exposure.is_restricted => {
+                "the networks of its labels at the balancers, but everyone who reaches its host ports".to_owned()
+            }
+            None => "everyone who reaches a balancer or its host ports".to_owned(),
+        }
+    }
+
+    /// Nothing for an app that has a URL, needs none, or has a warning about it.
+    pub fn url_hint(&self, app: &App, exposure: &Exposure) -> Option<String> {
+        if !exposure.urls.is_empty() || !app.ports.iter().any(|port| port.protocol.has_tcp()) {
+            return None;
+        }
+        let has_domain = self.settings.routes.as_ref().is_some_and(|it| it.domain.is_some());
+        let are_routes_off = || {
+            let public = App { privacy: Privacy::Public, ..app.clone() };
+            describe(&public, self.settings.routes.as_ref()).urls.is_empty()
+        };
+        let hint = match (self.rules.reason(app), has_domain) {
+            (Some(Reason::NoRouteAsked), true) if are_routes_off() => {
+                "its labels for marathon-lb turn off its routes at the cluster's balancers"
+            }
+            (Some(Reason::NoRouteAsked), true) => "the label MESOFORM_EXPOSE=true gives it one",
+            (Some(Reason::NoRouteAsked), false) => {
+                "set mesoform_domain for `mesoform up`, and the label MESOFORM_EXPOSE=true"
+            }
+            (None, false) => "set mesoform_domain for `mesoform up`",
+            _ => return None,
+        };
+        Some(hint.to_owned())
+    }
+
+    pub fn lack_of_protection(&self, app: &App) -> Option<String> {
+        let reason = self.rules.reason(app).filter(|_| app.privacy == Privacy::Unprotected)?;
+        Some(format!(
+            "{reason}, but the app is not private, since the cluster is from an earlier version; set \
+             mesoform_expose to all or labelled, and run `mesoform up`"
+        ))
+    }
+
+    /// The warning for a change after which strangers reach what looks like a database.
+    pub fn surprise(
+        &self,
+        before: Option<&AppDefinition>,
+        after: &AppDefinition,
+        urls: &[String],
+    ) -> Option<String> {
+        let sign = self.sign_of_mistake(after)?;
+        if before.is_some_and(|it| self.sign_of_mistake(it).is_some()) {
+            return None;
+        }
+        let place = match urls.first() {
+            Some(url) => format!("{url} and at its host ports"),
+            None if self.settings.is_local => return None,
+            None => "its host ports".to_owned(),
+        };
+        Some(format!(
+            "it has {sign}, and will be public at {place}; the label MESOFORM_EXPOSE=false makes it \
+             private, and MESOFORM_EXPOSE=true ends this warning"
+        ))
+    }
+
+    fn sign_of_mistake(&self, definition: &AppDefinition) -> Option<&'static str> {
+        let app = self.rules.apply(definition.published());
+        if app.privacy != Privacy::Public || app.ports.is_empty() || self.rules.asks_for_route(&app)
+        {
+            return None;
+        }
+        let holds_data = |volume: &Volume| match volume {
+            Volume::Host { mode, .. } => *mode == VolumeMode::Rw,
+            Volume::Persistent { .. } | Volume::External { .. } => true,
+            Volume::Secret { .. } => false,
+        };
+        let checks = &definition.health_checks;
+        let is_tcp = |protocol| matches!(protocol, HealthProtocol::Tcp | HealthProtocol::MesosTcp);
+        if definition.container.iter().flat_map(|it| &it.volumes).any(holds_data) {
+            return Some("a volume");
+        }
+        (!checks.is_empty() && checks.iter().all(|check| is_tcp(check.protocol)))
+            .then_some("only a TCP health check")
+    }
+}
