@@ -13,7 +13,7 @@ pub struct LiveTask {
     /// As its launch says.
     pub is_private: bool,
     pub ports: BTreeSet<u16>,
-    /// Empty in the host's network, and before the start.
+    /// The IP addresses of its container. Empty if the task uses the host's network, or has not started.
     pub addresses: Vec<IpAddr>,
     pub process: Option<MainProcess>,
 }

@@ -55,7 +55,8 @@ impl<'a> HostResolver<'a> {
         Ok(())
     }
 
-    /// The host's settings, with the service in front. Its zone comes last, so that short names keep their meaning.
+    /// The host's `resolv.conf`, with the cluster's DNS service as the first name server. The cluster's zone is the
+    /// last search domain, so that short names keep their meaning.
     pub fn for_commands(&self) -> ResolvConf {
         let ResolvConf { search, options, .. } = &self.resolv_conf;
         let zone = &self.service.zone;
