@@ -12,11 +12,8 @@ use std::time::Duration;
 const DEFAULT_WAIT: Duration = Duration::from_secs(300);
 const MAX_WAIT: Duration = Duration::from_secs(600);
 
-/// Parameters of Consul that cannot be ignored, with the reason why they are refused.
-const REFUSED: [(&[&str], &str); 2] = [
-    (&["acquire", "release"], "needs sessions, which this store does not have; lock with `cas`"),
-    (&["token"], "would put the token into logs; send it in the header X-Consul-Token"),
-];
+/// Parameters of Consul that cannot be ignored.
+const SESSION_PARAMETERS: [&str; 2] = ["acquire", "release"];
 /// Parameters that choose a part of Consul, with the name of its default part.
 const SCOPES: [(&str, &str); 3] = [("dc", "dc1"), ("ns", "default"), ("partition", "default")];
 
@@ -49,10 +46,9 @@ impl Request {
             return Err(KvError::KeyTooLong(key.len()));
         }
         let request = Self { key, parameters };
-        for (names, cause) in REFUSED {
-            if let Some(name) = names.iter().find(|name| request.text(name).is_some()) {
-                return Err(invalid(name, cause));
-            }
+        if let Some(name) = SESSION_PARAMETERS.iter().find(|name| request.text(name).is_some()) {
+            let cause = "needs sessions, which this store does not have; lock with `cas`";
+            return Err(invalid(name, cause));
         }
         for (name, default) in SCOPES {
             if request.text(name).is_some_and(|value| value != default) {
@@ -166,7 +162,7 @@ mod tests {
             let read = request("a", &format!("index=7&wait={text}")).unwrap().into_read().unwrap();
             assert_eq!(read.blocking, Some((Duration::from_millis(millis), 7)), "{text}");
         }
-        for query in ["wait=5", "wait=-1s", "index=x", "dc=other", "token=t"] {
+        for query in ["wait=5", "wait=-1s", "index=x", "dc=other"] {
             assert!(request("a", query).and_then(Request::into_read).is_err(), "{query}");
         }
     }

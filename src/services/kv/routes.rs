@@ -4,7 +4,7 @@ use crate::admission::{Admission, Operation, Ticket};
 use crate::error::KvError;
 use crate::request::{Form, Read, Request};
 use crate::store::Store;
-use crate::table::{Change, Index, Item, key_names};
+use crate::table::{Change, Index, Item, Selection, key_names};
 use axum::extract::{DefaultBodyLimit, Path, Query, State};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
@@ -67,6 +67,7 @@ pub fn routes(
     let paths = ["/v1/kv", "/v1/kv/", "/v1/kv/{*key}"].into_iter();
     paths
         .fold(Router::new(), |router, path| router.route(path, methods.clone()))
+        .route("/v1/agent/self", get(describe_agent))
         .with_state(service)
 }
 
@@ -78,7 +79,10 @@ async fn serve(
     Query(parameters): Query<HashMap<String, String>>,
     body: Bytes,
 ) -> Result<Response, KvError> {
-    let request = Request::new(key.map(|Path(key)| key).unwrap_or_default(), parameters)?;
+    let is_prefix = ["recurse", "keys"].iter().any(|name| parameters.contains_key(*name));
+    let key = key.map(|Path(key)| key).unwrap_or_default();
+    let key = service.without_leading_slashes(&caller, Selection { key, is_prefix }).await?;
+    let request = Request::new(key, parameters)?;
     authorize(&caller, request.key())?;
     let ticket = service.admission.open(caller.to_string(), Instant::now())?;
     let change = match method {
@@ -115,7 +119,35 @@ async fn pace(ticket: &Ticket<'_>, operation: Operation, bytes: usize) -> Result
     Ok(())
 }
 
+/// `consul watch` needs the name of a node before it begins.
+async fn describe_agent(Extension(caller): Extension<Caller>) -> Result<Response, KvError> {
+    authorize(&caller, prefix_of(&caller).unwrap_or_default())?;
+    let config = serde_json::json!({ "Datacenter": "dc1", "NodeName": "mesoform" });
+    Ok(Json(serde_json::json!({ "Config": config })).into_response())
+}
+
+fn prefix_of(caller: &Caller) -> Option<&str> {
+    let Caller::Token(holder) = caller else { return None };
+    holder.prefix.as_deref()
+}
+
 impl Service {
+    /// Consul ignores slashes before a key. Earlier versions of mesoform kept them, so the keys and
+    /// the tokens that have them keep their meaning.
+    async fn without_leading_slashes(
+        &self,
+        caller: &Caller,
+        selection: Selection,
+    ) -> Result<String, KvError> {
+        let trimmed = selection.key.trim_start_matches('/').to_owned();
+        let is_literal = trimmed != selection.key
+            && match prefix_of(caller).filter(|prefix| !prefix.is_empty()) {
+                Some(prefix) => prefix.starts_with('/'),
+                None => !self.store.read(&selection).await?.0.is_empty(),
+            };
+        Ok(if is_literal { selection.key } else { trimmed })
+    }
+
     async fn read(
         &self,
         caller: &Caller,

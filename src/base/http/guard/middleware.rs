@@ -28,6 +28,7 @@ pub(crate) async fn access_middleware(
     next: Next,
 ) -> Response {
     let (mut parts, body) = request.into_parts();
+    super::query_token::move_to_header(&mut parts);
     let version = parts.version;
     let must_close = must_close(&parts) && !state.policy.is_libprocess_message(&parts);
     let mut response = match state.check(&mut parts).await {

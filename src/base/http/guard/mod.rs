@@ -3,6 +3,7 @@
 mod body;
 mod malformed;
 mod middleware;
+mod query_token;
 
 pub(crate) use middleware::{MiddlewareState, access_middleware};
 
