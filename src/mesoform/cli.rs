@@ -32,7 +32,8 @@ mod voter;
 pub use ad_hoc::AdHocArgs;
 pub use api::{ApiOptions, PipeArgs};
 pub use app::{
-    AppAction, AppArgs, AutoscaleArgs, ChangeOptions, DeployArgs, Example, RollbackArgs, WipeArgs,
+    AppAction, AppArgs, AutoscaleArgs, ChangeOptions, DeployArgs, Example, RollbackArgs,
+    WaitOptions, WipeArgs,
 };
 pub use binary::BinaryOptions;
 pub use bundle::BundleArgs;

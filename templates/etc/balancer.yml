@@ -11,10 +11,13 @@ feed:
     key: {{ settings.feed.pki.key | tojson }}
   data_dir: {{ settings.feed.data_dir | tojson }}
 bind: {{ settings.bind | tojson }}
+{% if settings.ipv6 is not none %}
+ipv6: {{ settings.ipv6 | tojson }}
+{% endif %}
 routes: {{ settings.routes | tojson }}
 api: {{ settings.api | tojson }}
 peers: {{ settings.peers | tojson }}
 reserved_ports: {{ settings.reserved_ports | tojson }}
-{% for key in ["trusted_proxies", "certificates", "acme"] if settings[key] %}
+{% for key in ["trusted_proxies", "proxy_protocol", "certificates", "acme"] if settings[key] %}
 {{ key }}: {{ settings[key] | tojson }}
 {% endfor %}

@@ -48,6 +48,7 @@ const BASE: &[&str] = &[
     "hostfiles",
     "errors",
     "files",
+    "crypt",
     "tlscert",
     "secret",
     "platform",

@@ -48,6 +48,9 @@ pub struct AppStatus {
     pub last_failure: Option<TaskFailure>,
     /// When the deployment is rolled back, unless it finishes.
     pub deadline: Option<Timestamp>,
+    /// While it is set, `wanted` and `ready` count the instances of the stable version.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub canary: Option<CanaryStatus>,
     /// The rollback that has made the current version.
     pub rollback: Option<Rollback>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -67,6 +70,18 @@ impl AppStatus {
     pub fn trouble(&self) -> Option<&str> {
         self.problem.as_ref().map(|problem| problem.cause.as_str()).or(self.waiting.as_deref())
     }
+}
+
+/// The app's current version gets a share of the requests, until it is promoted or rolled back.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+pub struct CanaryStatus {
+    pub percent: u8,
+    /// The version that gets the other requests.
+    pub stable_version: String,
+    pub wanted: usize,
+    pub ready: usize,
 }
 
 names! {
@@ -163,6 +178,8 @@ pub struct InstanceStatus {
     pub index: Option<u32>,
     /// Whether it has an older configuration.
     pub outdated: bool,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub canary: bool,
     pub version: String,
     /// The time since its start, or else since its launch.
     pub seconds: f64,

@@ -17,6 +17,9 @@ pub struct DeployPlan {
     /// The failing apps that are launched again, even if nothing changes.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub retried: Vec<String>,
+    /// The app that gets a canary, or whose canary gets another share.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub canary: Option<String>,
     pub warnings: Vec<String>,
 }
 

@@ -87,6 +87,14 @@ labels! {
     MAX_BODY_MB: Positive = Positive, "100", Keep;
     /// How long the balancers wait for a response, or for the next data of a connection.
     TIMEOUT_SECONDS: Positive = Positive, "60; an hour for connections", Keep;
+    /// Whether the app gets the requests that no other app has a route for.
+    DEFAULT_APP: Flag = Flag, "false", Keep;
+    /// The name to which the balancers redirect the requests for the app's other names.
+    REDIRECT_TO_HOST: Text = Text("a host name"), "no redirect", Keep;
+    /// The headers that the balancers set in requests. An empty value removes a header.
+    REQUEST_HEADERS: Text = Text("lines of the form `Name: value`"), "none", Keep;
+    /// The same for responses.
+    RESPONSE_HEADERS: Text = Text("lines of the form `Name: value`"), "none", Keep;
     /// The demand that the number of instances follows.
     SCALE_METRIC: Text = Text("cpu, requests, concurrency, polled, pushed or free"), "no autoscaling", Keep;
     /// The demand that one instance should handle.
@@ -151,6 +159,24 @@ impl<K: ?Sized> Display for Label<K> {
 
 pub fn find(name: &str) -> Option<&'static Label<dyn Kind>> {
     ALL.iter().copied().find(|label| label.name == name)
+}
+
+/// The labels that the balancers apply to requests.
+pub const FOR_ROUTES: [&str; 7] = [
+    EXPOSE.name,
+    MAX_BODY_MB.name,
+    TIMEOUT_SECONDS.name,
+    DEFAULT_APP.name,
+    REDIRECT_TO_HOST.name,
+    REQUEST_HEADERS.name,
+    RESPONSE_HEADERS.name,
+];
+
+/// Whether the label may contain a password, its hash, or a token for the app.
+pub fn may_be_secret(name: &str) -> bool {
+    let is_of_balancer = |suffix| name.starts_with("HAPROXY_") && name.ends_with(suffix);
+    name == REQUEST_HEADERS.name
+        || ["_AUTH", "_BACKEND_HTTP_OPTIONS"].into_iter().any(is_of_balancer)
 }
 
 /// The label that `name` may mean, if it looks like one of ours, but is none.

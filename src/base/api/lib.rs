@@ -21,6 +21,7 @@ pub mod jobs;
 pub mod labels;
 mod lists;
 pub mod logs;
+pub mod requests;
 pub mod routes;
 pub mod scaling;
 pub mod status;

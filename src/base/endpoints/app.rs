@@ -14,6 +14,15 @@ pub struct App {
     pub naming: Naming,
     pub has_health_checks: bool,
     pub privacy: Privacy,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub canary: Option<Canary>,
+}
+
+/// A new version that gets a share of the requests. The rest of the [`App`] is the stable version.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Canary {
+    pub version: String,
+    pub percent: u8,
 }
 
 /// The scheduler's decision by [`crate::routes::PrivacyRules`].
@@ -24,8 +33,16 @@ pub enum Privacy {
     Public,
     /// It has no route, and its host ports answer only the cluster.
     Private,
+    /// It has routes with a password, so its host ports answer only the cluster.
+    Guarded,
     /// Its labels ask for privacy, but the cluster was upgraded, and treats it as before.
     Unprotected,
+}
+
+impl Privacy {
+    pub fn closes_host_ports(self) -> bool {
+        matches!(self, Self::Private | Self::Guarded)
+    }
 }
 
 /// A port of an app.

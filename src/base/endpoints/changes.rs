@@ -13,6 +13,8 @@ pub(crate) struct Changes {
     apps: BTreeMap<Arc<str>, Option<AppChanges>>,
     hosts: BTreeMap<Arc<str>, Option<Arc<Host>>>,
     leaders: Option<Leaders>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    is_new_cluster: Option<bool>,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -40,6 +42,7 @@ impl Changes {
                 .chain(removed(&old.hosts, &new.hosts).map(|name| (name, None)))
                 .collect(),
             leaders: (old.leaders != new.leaders).then(|| new.leaders.clone()),
+            is_new_cluster: Some(new.is_new_cluster).filter(|new| *new != old.is_new_cluster),
         }
     }
 
@@ -51,7 +54,7 @@ impl Changes {
     pub fn count(&self) -> usize {
         let instances = self.apps.values().flatten().map(|a| a.instances.len() + a.removed.len());
         let others = self.apps.len() + self.hosts.len() + usize::from(self.leaders.is_some());
-        instances.sum::<usize>() + others
+        instances.sum::<usize>() + others + usize::from(self.is_new_cluster.is_some())
     }
 
     pub fn apply_to(&self, table: &mut Table) {
@@ -72,6 +75,7 @@ impl Changes {
         if let Some(leaders) = &self.leaders {
             table.leaders = leaders.clone();
         }
+        table.is_new_cluster = self.is_new_cluster.unwrap_or(table.is_new_cluster);
     }
 }
 

@@ -25,10 +25,11 @@ const BACKOFF: Backoff = Backoff::from_millis(25, 1000);
 pub(crate) struct Client {
     pub tls: Arc<rustls::ClientConfig>,
     pub schedulers: Vec<String>,
-    /// Without an acknowledgement and traffic.
+    /// Without the next three.
     pub report: watch::Sender<Report>,
     pub acknowledgement: watch::Receiver<Option<Acknowledgement>>,
     pub traffic: watch::Receiver<Traffic>,
+    pub api_port: watch::Receiver<Option<u16>>,
     pub tables: watch::Sender<Option<Arc<Table>>>,
     /// The client sets `scheduler` and `error`.
     pub status: watch::Sender<FeedStatus>,
@@ -160,12 +161,14 @@ impl Client {
     ) -> std::convert::Infallible {
         let (mut acknowledgement, mut traffic) =
             (self.acknowledgement.clone(), self.traffic.clone());
+        let mut api_port = self.api_port.clone();
         acknowledgement.mark_unchanged();
         traffic.mark_unchanged();
         loop {
             tokio::select! {
                 Ok(()) = acknowledgement.changed() => {}
                 Ok(()) = traffic.changed() => {}
+                Ok(()) = api_port.changed() => {}
                 else => break,
             }
             let request = http.post(format!("https://{scheduler}{REPORT_PATH}"));
@@ -177,7 +180,12 @@ impl Client {
     fn report(&self) -> Report {
         let acknowledgement = self.acknowledgement.borrow().clone();
         let traffic = Some(self.traffic.borrow().clone());
-        Report { acknowledgement, traffic, ..self.report.borrow().clone() }
+        Report {
+            acknowledgement,
+            traffic,
+            api_port: *self.api_port.borrow(),
+            ..self.report.borrow().clone()
+        }
     }
 }
 

@@ -24,6 +24,8 @@ pub struct Feed {
     pub acknowledgement: watch::Sender<Option<Acknowledgement>>,
     /// A balancer's requests, for the autoscaler.
     pub traffic: watch::Sender<Traffic>,
+    /// The port of a balancer's API, while it has one.
+    pub api_port: watch::Sender<Option<u16>>,
     /// For `mesoform status` and `mesoform up`. Each warning has a cause and a cure.
     pub warnings: watch::Sender<Vec<String>>,
     /// The name of this host.
@@ -92,6 +94,7 @@ impl Feed {
             tables,
             acknowledgement: watch::Sender::default(),
             traffic: watch::Sender::default(),
+            api_port: watch::Sender::default(),
             warnings: watch::Sender::default(),
             host: identity.host().into(),
             status,
@@ -107,6 +110,7 @@ impl Feed {
             }),
             acknowledgement: feed.acknowledgement.subscribe(),
             traffic: feed.traffic.subscribe(),
+            api_port: feed.api_port.subscribe(),
             tables: table_sender,
             status: status_sender,
         };

@@ -5,6 +5,7 @@
 //! copy on disk. [`names`] and [`routes`] are the rules that give an app its DNS names and URLs.
 //! `docs/design/endpoints.md` has the reasons.
 
+pub mod access_log;
 mod app;
 mod changes;
 mod client;
@@ -20,7 +21,7 @@ mod status;
 mod table;
 pub mod traffic;
 
-pub use app::{App, Port, Privacy, Protocol};
+pub use app::{App, Canary, Port, Privacy, Protocol};
 pub use feed::{Feed, FeedError};
 pub use history::History;
 pub use interfaces::container_interfaces;

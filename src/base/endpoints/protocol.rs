@@ -41,6 +41,8 @@ pub struct Report {
     pub acknowledgement: Option<Acknowledgement>,
     /// `None`: the follower has an older version.
     pub traffic: Option<Traffic>,
+    /// Where a balancer serves its [access log](crate::access_log).
+    pub api_port: Option<u16>,
     /// See [`crate::Host::sources`]. `None`: the follower does not know them.
     pub sources: Option<BTreeSet<IpAddr>>,
     /// See [`crate::Host::is_leaving`].

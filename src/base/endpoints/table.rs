@@ -16,6 +16,8 @@ pub struct Table {
     /// By host name: the hosts on which a service follows the table.
     pub hosts: BTreeMap<Arc<str>, Arc<Host>>,
     pub leaders: Leaders,
+    /// No release before 0.4.0 has set the cluster up, so it gets the newer defaults.
+    pub is_new_cluster: bool,
 }
 
 /// Identifies a version of the table.
@@ -59,6 +61,9 @@ pub struct Instance {
     /// The instance is about to be stopped, and must get no new requests.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_draining: bool,
+    /// The instance has the version of [`App::canary`].
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_canary: bool,
 }
 
 /// A port of an instance.

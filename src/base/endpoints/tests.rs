@@ -15,6 +15,7 @@ fn instance(task: u8, health: Health) -> Instance {
         health,
         index: None,
         is_draining: false,
+        is_canary: false,
     }
 }
 

@@ -9,6 +9,10 @@ pub struct HealthCheck {
     /// Seconds before the first check; 15 if absent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub delay_seconds: Option<f64>,
+    /// Not in Mesos: seconds after which further checks run in quick succession, until the first
+    /// success or the end of the grace period. Their failures do not count.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub early_checks_from_seconds: Option<f64>,
     /// Seconds between checks; 10 if absent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub interval_seconds: Option<f64>,

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use std::path::PathBuf;
 
 /// The settings that decide at which URLs an app answers.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RouteSettings {
     /// Apps answer at `<app>.<domain>`. `None`: only labels expose an app.
@@ -15,6 +15,12 @@ pub struct RouteSettings {
     pub http_port: u16,
     /// `None`: the balancers have no certificates.
     pub https_port: Option<u16>,
+    /// The balancers order a certificate for each name.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_acme: bool,
+    /// The default of the label `HAPROXY_{n}_REDIRECT_TO_HTTPS`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub redirect_to_https: bool,
 }
 
 /// `balancer.yml`.
@@ -25,6 +31,10 @@ pub struct BalancerSettings {
     pub feed: FeedSettings,
     /// The address of all ports.
     pub bind: IpAddr,
+    /// Whether the ports also take IPv6, if `bind` is an IPv4 address. `None`: unless an earlier
+    /// version has set the cluster up, or it runs on one machine.
+    #[serde(default)]
+    pub ipv6: Option<bool>,
     pub routes: RouteSettings,
     /// For metrics, and for the other balancers (5057).
     pub api: HttpSettings,
@@ -36,6 +46,9 @@ pub struct BalancerSettings {
     /// The clients whose headers `X-Forwarded-*` are believed.
     #[serde(default)]
     pub trusted_proxies: Vec<IpNet>,
+    /// Whether they may begin a connection with a header of the PROXY protocol.
+    #[serde(default)]
+    pub proxy_protocol: bool,
     /// The file with the operator's certificates and their keys.
     #[serde(default)]
     pub certificates: Option<PathBuf>,
@@ -52,6 +65,17 @@ pub struct AcmeSettings {
     pub email: Option<String>,
     /// The CA of the server's own certificate. `None`: the host's CAs.
     pub ca: Option<PathBuf>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub external_account: Option<ExternalAccount>,
+}
+
+/// The account at the CA to which a new ACME account is bound (RFC 8555, 7.3.4).
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ExternalAccount {
+    pub key_id: String,
+    /// The file with the HMAC key, in base64url.
+    pub key_file: PathBuf,
 }
 
 impl Settings for BalancerSettings {}

@@ -23,7 +23,7 @@ pub use agent::{
     AgentSettings, Attribute, ContainerPermission, ContainerSettings, Launcher, PrivacySettings,
     ResourceSettings,
 };
-pub use balancer::{AcmeSettings, BalancerSettings, RouteSettings};
+pub use balancer::{AcmeSettings, BalancerSettings, ExternalAccount, RouteSettings};
 pub use certificates::{CertificatesSettings, RenewalSettings};
 pub use common::{
     EtcdClient, EtcdSettings, EtcdTls, FORMAT, HttpSettings, PkiPaths, QuorumClientSettings, Scheme,

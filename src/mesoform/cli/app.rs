@@ -65,6 +65,15 @@ pub enum AppAction {
         #[command(flatten)]
         api: ApiOptions,
     },
+    /// Let the version of an app's canary replace all instances
+    Promote {
+        /// Id of the app
+        id: String,
+        #[command(flatten)]
+        wait: WaitOptions,
+        #[command(flatten)]
+        api: ApiOptions,
+    },
     /// Undo the running deployment of an app, or return to an earlier version
     Rollback(RollbackArgs),
     /// Stop and delete apps or groups
@@ -117,6 +126,7 @@ impl AppAction {
             | Self::Show { api, .. }
             | Self::Scale { api, .. }
             | Self::Restart { api, .. }
+            | Self::Promote { api, .. }
             | Self::Remove { api, .. }
             | Self::Volumes { api, .. }
             | Self::Events { api, .. } => api,
@@ -135,6 +145,9 @@ pub struct DeployArgs {
     /// Show the changes and whether they fit, without making them
     #[arg(long)]
     pub check: bool,
+    /// Give the new version this share of the requests, such as 10%, and wait for `app promote` or `app rollback`
+    #[arg(long, value_name = "PERCENT", value_parser = parse_percent)]
+    pub canary: Option<u8>,
     /// Do not ask before removing apps that a group's file does not contain, or leaving volumes unused
     #[arg(short, long)]
     pub yes: bool,
@@ -142,6 +155,13 @@ pub struct DeployArgs {
     pub change: ChangeOptions,
     #[command(flatten)]
     pub api: ApiOptions,
+}
+
+fn parse_percent(text: &str) -> Result<u8, &'static str> {
+    let number = text.trim().trim_end_matches('%').trim_end().parse().ok();
+    number
+        .filter(|percent| *percent <= 100)
+        .ok_or("expected a whole number from 0 to 100, such as 10%")
 }
 
 /// The files in `examples/`.
@@ -199,6 +219,12 @@ pub struct ChangeOptions {
     /// Replace a running deployment of the same apps
     #[arg(long)]
     pub force: bool,
+    #[command(flatten)]
+    pub wait: WaitOptions,
+}
+
+#[derive(Debug, Clone, Copy, Args)]
+pub struct WaitOptions {
     /// Do not wait for the end of the deployment
     #[arg(long)]
     pub no_wait: bool,

@@ -32,6 +32,12 @@ pub struct LogsArgs {
     /// Do not print the name of the instance before each line
     #[arg(long)]
     pub no_prefix: bool,
+    /// Print the access log of the load balancers instead; ID may also be a group, or / for all requests
+    #[arg(long, conflicts_with_all = ["container", "stream", "ended", "no_prefix"])]
+    pub requests: bool,
+    /// With --requests, only print those that have failed
+    #[arg(long, requires = "requests")]
+    pub errors: bool,
     /// Whether the lines of stderr are printed to standard error.
     #[arg(skip)]
     pub separates_streams: bool,

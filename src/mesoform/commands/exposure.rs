@@ -225,7 +225,7 @@ mod tests {
         ]);
         let current = json!({ "apps": { "/known": { "urls": ["http://known.example.com"] } } });
         let domain = Some("example.com".to_owned());
-        let routes = RouteSettings { domain, groups: Vec::new(), http_port: 80, https_port: None };
+        let routes = RouteSettings { domain, http_port: 80, ..RouteSettings::default() };
         let jobs =
             json!([{ "id": "dump", "activeRuns": [{}] }, { "id": "idle", "activeRuns": [] }]);
         let before = Before {

@@ -29,9 +29,8 @@ impl Secrets {
         for (name, secret) in spec.secrets.iter().flat_map(|folder| &folder.files) {
             all.insert(format!("{APP_SECRET}{name}"), secret.clone());
         }
-        if let Some(bundle) = spec.options.balancer.tls.as_ref().and_then(|tls| tls.bundle.clone())
-        {
-            all.insert(crate::hostplan::balancer::certificates_secret(), bundle);
+        for (name, secret) in crate::hostplan::balancer::secrets(spec).into_iter().flatten() {
+            all.insert(name, secret.clone());
         }
         if let Some((_, content)) = &spec.frameworks.credentials {
             all.insert(crate::hostplan::frameworks::credentials_secret(), content.clone());

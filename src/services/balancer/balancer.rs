@@ -1,5 +1,6 @@
 use crate::certificates::OperatorFile;
-use crate::ports::{Acceptor, Ports, WantedPort};
+use crate::health::Health;
+use crate::ports::{Acceptor, Ipv6, Ports, WantedPort};
 use crate::proxy::{HttpProtocols, PortKind, close_idle_connections};
 use crate::routing::Routing;
 use crate::state::{State, lock};
@@ -14,6 +15,7 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 use tokio::time::{MissedTickBehavior, interval, sleep};
 use tokio_util::sync::CancellationToken;
+use tokio_util::task::AbortOnDropHandle;
 
 /// How often the balancer checks whether draining instances, or its own connections, are done.
 const DRAIN_INTERVAL: Duration = Duration::from_millis(20);
@@ -23,9 +25,10 @@ const DRAIN_INTERVAL: Duration = Duration::from_millis(20);
 pub struct Balancer {
     pub(crate) state: Arc<State>,
     settings: BalancerSettings,
-    feed: Feed,
+    pub(crate) feed: Feed,
     routing: Routing,
     position: Option<Position>,
+    is_new_cluster: bool,
     ports: Ports,
     certificates: Option<OperatorFile>,
 }
@@ -47,6 +50,8 @@ impl Balancer {
             limits,
             https_port: settings.routes.https_port,
             trusted_proxies: settings.trusted_proxies.clone(),
+            proxy_protocol: settings.proxy_protocol,
+            health: Health::new(feed.status.clone()),
             ..State::default()
         });
         if let Some(store) = acme::Store::of(&settings) {
@@ -58,6 +63,7 @@ impl Balancer {
             feed,
             routing: Routing::new(settings.routes.clone()),
             position: None,
+            is_new_cluster: false,
             ports: Ports::new(settings.bind, settings.reserved_ports.clone(), acceptor, inherited),
             certificates: settings.certificates.clone().map(OperatorFile::new),
             settings,
@@ -74,6 +80,10 @@ impl Balancer {
         let mut ticks = interval(self.state.limits.tick);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let (state, mut is_stopping) = (self.state.clone(), false);
+        let collector = state.clone();
+        let _collecting = AbortOnDropHandle::new(tokio::spawn(async move {
+            collector.access_log.keep_collecting().await
+        }));
         while !is_stopping || self.state.totals.open_connections.get() > 0 {
             tokio::select! {
                 Ok(()) = self.feed.tables.changed() => {
@@ -104,7 +114,9 @@ impl Balancer {
     fn apply_table(&mut self) -> bool {
         let Some(table) = self.feed.tables.borrow_and_update().clone() else { return false };
         self.position = Some(table.position);
+        self.is_new_cluster = table.is_new_cluster;
         let Some(router) = self.routing.apply(&table) else { return false };
+        self.state.access_log.follow(&table);
         self.state.router.store(Some(Arc::new(router)));
         true
     }
@@ -126,7 +138,8 @@ impl Balancer {
         let file = self.certificates.as_mut();
         let mut warnings =
             file.map(|file| file.refresh(&self.state.certificates)).unwrap_or_default();
-        warnings.extend(self.ports.update(&self.wanted_ports()));
+        warnings.extend(self.ports.update(&self.wanted_ports(), self.ipv6()));
+        self.state.health.set_has_http_port(self.ports.is_open(self.settings.routes.http_port));
         warnings.extend(lock(&self.state.warnings).values().cloned());
         self.feed.warnings.send_if_modified(|known| {
             warnings
@@ -135,6 +148,15 @@ impl Balancer {
                 .for_each(|new| tracing::warn!("{new}"));
             std::mem::replace(known, warnings) != *known
         });
+    }
+
+    /// The firewalls of an upgraded cluster may cover only IPv4.
+    fn ipv6(&self) -> Ipv6 {
+        match self.settings.ipv6 {
+            Some(true) => Ipv6::Required,
+            None if self.is_new_cluster && self.settings.bind.is_unspecified() => Ipv6::IfAvailable,
+            Some(false) | None => Ipv6::Off,
+        }
     }
 
     fn wanted_ports(&self) -> BTreeMap<u16, WantedPort> {

@@ -4,13 +4,16 @@
 //! Modules, from top to bottom: `run` is the service, and `launcher` lets two of its processes
 //! overlap during a restart. [`Balancer`] follows the table: it updates `routing`, opens `ports`,
 //! and reports which draining instances still have requests. `proxy` serves the connections on the
-//! threads of `workers`. `certificates` and `acme` provide TLS; `api` serves the `metrics`.
+//! threads of `workers`. `certificates` and `acme` provide TLS; `api` serves the `metrics`, the
+//! `access_log` and the balancer's `health`.
 
+mod access_log;
 mod acme;
 mod api;
 mod balancer;
 mod certificates;
 mod error;
+mod health;
 mod launcher;
 mod limits;
 mod metrics;

@@ -10,6 +10,7 @@ const MAX_THREADS: usize = 16;
 pub struct Limits {
     pub threads: usize,
     pub connections: usize,
+    /// The further streams of an HTTP/2 connection count, too.
     pub connections_per_client: usize,
     /// Bytes in the request line and the headers.
     pub head_size: u32,
@@ -23,12 +24,19 @@ pub struct Limits {
     pub last_keep_alive: Duration,
     /// The longest pause in a request's body.
     pub body_pause: Duration,
+    /// The longest pause in a request whose client has closed its side of the connection. Such a
+    /// client has usually left, but a few, like `nc`, still read.
+    pub half_closed: Duration,
+    /// For one attempt to connect to an instance.
     pub connect: Duration,
+    /// How long an instance has to accept or refuse a body that waits for `100 Continue`.
+    pub continuation: Duration,
     /// For the head of a response and each pause in its body, unless a label sets another limit.
     pub response: Duration,
     /// The longest pause in a WebSocket, a gRPC call or a TCP connection.
     pub stream_pause: Duration,
-    /// How long a request waits for a new instance that does not listen yet.
+    /// How long a request waits for a new instance that does not listen yet, or for a silent one
+    /// whose listen queue may be full.
     pub instance_start: Duration,
     /// The number of requests that may wait for one app that starts from zero instances.
     pub held_requests: u64,
@@ -53,7 +61,9 @@ impl Default for Limits {
             keep_alive: Duration::from_secs(60),
             last_keep_alive: Duration::from_secs(2),
             body_pause: Duration::from_secs(30),
+            half_closed: Duration::from_secs(3),
             connect: Duration::from_secs(2),
+            continuation: Duration::from_millis(500),
             response: Duration::from_secs(60),
             stream_pause: Duration::from_secs(3600),
             instance_start: Duration::from_secs(10),

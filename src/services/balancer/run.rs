@@ -54,6 +54,7 @@ pub(crate) fn spawn_api_and_acme(
         identity,
         state.clone(),
         store,
+        balancer.feed.clone(),
         shutdown.clone(),
     ));
     Ok(())

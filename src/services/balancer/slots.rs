@@ -18,6 +18,8 @@ pub(crate) struct ConnectionSlots {
 pub(crate) struct ConnectionSlot {
     slots: Arc<ConnectionSlots>,
     client: ClientNetwork,
+    /// Otherwise it is a stream, which counts only for its client.
+    is_connection: bool,
 }
 
 impl ConnectionSlots {
@@ -26,17 +28,36 @@ impl ConnectionSlots {
     }
 
     pub fn acquire(self: &Arc<Self>, address: IpAddr) -> Option<ConnectionSlot> {
-        let (State { limits, totals, .. }, client) = (&*self.state, ClientNetwork::from(address));
-        let mut by_client = lock(&self.by_client);
-        let has_enough =
-            by_client.get(&client).is_some_and(|n| *n >= limits.connections_per_client);
-        let is_full = totals.open_connections.get() >= limits.connections as u64;
-        if is_full || (has_enough && !self.state.trusts(address)) {
+        let State { limits, totals, .. } = &*self.state;
+        let has_room = totals.open_connections.get() < limits.connections as u64;
+        let slot = has_room.then(|| self.count(address, true)).flatten();
+        let counter =
+            if slot.is_some() { &totals.open_connections } else { &totals.refused_connections };
+        counter.add(1);
+        slot
+    }
+
+    fn count(self: &Arc<Self>, address: IpAddr, is_connection: bool) -> Option<ConnectionSlot> {
+        let (client, mut by_client) = (ClientNetwork::from(address), lock(&self.by_client));
+        let count = by_client.entry(client).or_default();
+        if *count >= self.state.limits.connections_per_client.max(1) && !self.state.trusts(address)
+        {
             return None;
         }
-        *by_client.entry(client).or_default() += 1;
-        totals.open_connections.add(1);
-        Some(ConnectionSlot { slots: self.clone(), client })
+        *count += 1;
+        Some(ConnectionSlot { slots: self.clone(), client, is_connection })
+    }
+}
+
+impl ConnectionSlot {
+    /// The slot for the client that a proxy has named.
+    pub fn transfer_to(self, address: IpAddr) -> Option<Self> {
+        self.slots.acquire(address)
+    }
+
+    /// A slot for a further stream of HTTP/2, which needs a connection to an instance, too.
+    pub fn for_stream(&self, address: IpAddr) -> Option<Self> {
+        self.slots.count(address, false)
     }
 }
 
@@ -48,6 +69,8 @@ impl Drop for ConnectionSlot {
                 count.remove();
             }
         }
-        self.slots.state.totals.open_connections.decrement();
+        if self.is_connection {
+            self.slots.state.totals.open_connections.decrement();
+        }
     }
 }

@@ -1,8 +1,11 @@
 use crate::Limits;
+use crate::access_log::AccessLog;
 use crate::certificates::Certificates;
+use crate::health::Health;
 use crate::metrics::Totals;
 use crate::routing::Router;
 use arc_swap::ArcSwapOption;
+use http::StatusCode;
 use ipnet::IpNet;
 use std::collections::{BTreeMap, HashMap};
 use std::net::IpAddr;
@@ -20,11 +23,14 @@ pub(crate) struct State {
     pub limits: Limits,
     pub https_port: Option<u16>,
     pub trusted_proxies: Vec<IpNet>,
+    pub proxy_protocol: bool,
     /// `None` until the first table arrives.
     pub router: ArcSwapOption<Router>,
     pub certificates: Arc<Certificates>,
     pub challenges: Challenges,
     pub totals: Totals,
+    pub access_log: AccessLog,
+    pub health: Health,
     /// The warnings of tasks that run beside the proxy, by their subject.
     pub warnings: Mutex<BTreeMap<String, String>>,
     pub stopping: AtomicBool,
@@ -42,6 +48,14 @@ impl State {
             Some(warning) => lock(&self.warnings).insert(subject.into(), warning),
             None => lock(&self.warnings).remove(subject),
         };
+    }
+
+    /// The answer of the health route.
+    pub async fn check_health(&self) -> (StatusCode, String) {
+        match self.health.check(self.router.load_full().as_deref()).await {
+            Ok(()) => (StatusCode::OK, "ok\n".to_owned()),
+            Err(cause) => (StatusCode::SERVICE_UNAVAILABLE, format!("{cause}\n")),
+        }
     }
 
     pub fn trusts(&self, address: IpAddr) -> bool {

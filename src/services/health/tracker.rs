@@ -4,6 +4,8 @@ use std::time::Duration;
 const MIN_PAUSE: Duration = Duration::from_millis(100);
 /// The pause before a recheck is a quarter of the time since the first failure, and at least this.
 const MIN_RECHECK_PAUSE: Duration = Duration::from_secs(1);
+/// The pause before an early probe is a tenth of the time since the first one, and at least this.
+const MIN_EARLY_PAUSE: Duration = Duration::from_millis(40);
 
 /// The schedule of a health check, and the number of failures that it tolerates.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -104,6 +106,14 @@ impl Tracker {
         let pause = (now.saturating_sub(self.unhealthy_since?) / 4).max(MIN_RECHECK_PAUSE);
         let at = now.saturating_add(pause);
         (at.saturating_add(now.saturating_sub(began)) < regular).then_some(at)
+    }
+
+    /// When to probe a starting task in addition, from the time `from`. `None` once it has a result,
+    /// and if the regular probe or the end of the grace period comes first.
+    pub fn next_early_probe(&self, from: Duration, now: Duration) -> Option<Duration> {
+        let pause = (now.saturating_sub(from) / 10).max(MIN_EARLY_PAUSE);
+        let at = from.max(now.saturating_add(pause));
+        (self.healthy.is_none() && at < self.next_probe.min(self.grace_ends)).then_some(at)
     }
 
     fn schedule_next(&mut self, now: Duration) {

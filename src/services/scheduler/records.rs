@@ -198,7 +198,10 @@ impl Record for Deployment {
         let by_version = self.originals.iter().any(|original| original.version.is_some());
         let definitions = self.originals.iter().filter_map(|original| original.definition.as_ref());
         let has_pod = self.targets.iter().any(|target| target.is_pod);
-        let oldest = if has_pod {
+        // They would also promote a canary.
+        let oldest = if self.canary_percent.is_some() {
+            4
+        } else if has_pod {
             3
         } else if by_version {
             2

@@ -13,6 +13,7 @@ macro_rules! embed {
 pub const FILES: &[(&str, &str)] = embed![
     "apps/actions.js",
     "apps/app.js",
+    "apps/canary.js",
     "apps/configuration.js",
     "apps/data.js",
     "apps/deployments.js",
@@ -20,6 +21,7 @@ pub const FILES: &[(&str, &str)] = embed![
     "apps/first-app.js",
     "apps/instances.js",
     "apps/list.js",
+    "apps/requests.js",
     "apps/scaling.js",
     "apps/status.js",
     "apps/versions.js",

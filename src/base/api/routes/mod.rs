@@ -8,7 +8,7 @@ mod call;
 pub use call::{Call, Route};
 
 use crate::{Page, agents, apps, cluster, deploy, drain, frameworks, jobs, logs};
-use crate::{scaling, status, tasks, tokens, volumes};
+use crate::{requests, scaling, status, tasks, tokens, volumes};
 use http::Method;
 use serde_json::Value;
 
@@ -118,6 +118,14 @@ const FRAMEWORK: Parameters = &[("framework", "the id of the task's framework")]
 const FORCE: Parameters = &[("force", "`true` overrides a running deployment")];
 const WIPE: Parameters = &[("wipe", "`true` also deletes the persistent volumes")];
 const DRY_RUN: Parameters = &[("dryRun", "`true`: only say what would change")];
+const CANARY: Parameters =
+    &[("canary", "the percentage of requests that the new version gets until it is promoted")];
+const REQUESTS: Parameters = &[
+    ("app", "the id of an app or a group; `/` includes the requests for no app"),
+    ("tail", "the number of last requests: 100 by default, at most 5,000"),
+    ("errors", "`true`: only those with a cause, or with a status from 500"),
+    ("after", "the `position` of an earlier answer"),
+];
 const JOB: Parameters = &[("name", "the name of the job; required")];
 const RUN: Parameters = &[("run", "the number of one run")];
 const FILE: Parameters = &[("path", "begins with the `sandbox` of a task")];
@@ -152,7 +160,11 @@ routes! {
     /// The URLs and DNS names of an app.
     ShowAddresses: GET "/mesoform/addresses/{*app}", Read, () => 200 Json apps::Addresses;
     /// Deploys a complete app, pod or group, or an array of them.
-    Deploy: POST "/mesoform/deploy" [FORCE, DRY_RUN], Full, Value => 200 Json deploy::DeployPlan;
+    Deploy: POST "/mesoform/deploy" [FORCE, DRY_RUN, CANARY], Full, Value => 200 Json deploy::DeployPlan;
+    /// The errors and response times of an app's canary, and of its stable version.
+    ShowCanary: GET "/mesoform/canary/{*app}", Read, () => 200 Json requests::CanaryFigures;
+    /// Lets the canary's version replace all instances.
+    PromoteCanary: POST "/mesoform/promote/{*app}", Full, () => 200 Json deploy::Started;
     /// The latest deployments that have missed their deadline.
     ListRollbacks: GET "/mesoform/rollbacks", ReadFiltered, () => 200 Json apps::RollbackList;
 
@@ -206,6 +218,8 @@ routes! {
     ReadLogs: GET "/mesoform/logs" [TARGET, LOGS], Full, () => 200 Events logs::LogEvent;
     /// Continues an interrupted stream of output.
     ResumeLogs: POST "/mesoform/logs" [TARGET, LOGS], Full, logs::Resume => 200 Events logs::LogEvent;
+    /// The latest requests at all load balancers.
+    ReadRequests: GET "/mesoform/requests" [REQUESTS], Full, () => 200 Json requests::RequestLog;
     /// Runs a command in a task. The request needs the header `Upgrade: mesoform-exec`.
     Exec: POST "/mesoform/exec" [TARGET, COMMAND], Full, () => 101 Empty ();
     /// Connects to a port of a task. The request needs the header `Upgrade: mesoform-tcp`.

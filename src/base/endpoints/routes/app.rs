@@ -1,52 +1,67 @@
 //! The routes that one app asks for. The labels `HAPROXY_*` are those of marathon-lb.
 
-use super::labels::{Labels, is_host_name, items, parse_network};
-use super::{AppRoutes, Balance, HttpRoute, PortRoutes, RouteOptions, ServicePort};
+use super::labels::{FLAG, Labels, MAX_ITEMS, items, parse_host};
+use super::options::{self, PortUse};
+use super::{ANY_HOST, AppRoutes, HttpRoute, PortRoutes, RouteOptions, ServicePort, hidden};
 use crate::names::app_label;
-use crate::{App, Port, Privacy, traffic};
-use mesoform_api::labels::{
-    EXPOSE, Flag, Kind as _, Label, MAX_BODY_MB, Parse as _, Positive, TIMEOUT_SECONDS,
-};
+use crate::{App, Port, Privacy};
+use mesoform_api::labels::{DEFAULT_APP, EXPOSE, Flag, Parse as _};
 use mesoform_settings::RouteSettings;
-use std::time::Duration;
-
-const FLAG: &str = "true or false";
-/// Limit for the items in a label. A port has a route for each pair of host and path.
-const MAX_ITEMS: usize = 100;
 
 pub(super) fn routes(settings: &RouteSettings, app: &App) -> AppRoutes {
+    let first_tcp_port = app.ports.iter().position(|port| port.protocol.has_tcp());
+    let default_host =
+        settings.domain.as_ref().map(|domain| format!("{}.{domain}", app_label(&app.id)));
+    let default_host = |index| default_host.as_deref().filter(|_| first_tcp_port == Some(index));
+    let mut routes = exposed(settings, app, default_host);
+    let is_exposed = |index: &usize| routes.ports.iter().any(|port| port.index == *index);
+    let others = (0..app.ports.len()).filter(|index| !is_exposed(index));
+    routes.hidden =
+        others.flat_map(|it| hidden::routes(&app.labels, it, default_host(it))).collect();
+    routes
+}
+
+fn exposed<'a>(
+    settings: &RouteSettings,
+    app: &App,
+    default_host: impl Fn(usize) -> Option<&'a str>,
+) -> AppRoutes {
     let mut labels = Labels::new(&app.labels);
     if labels.parse_restriction(EXPOSE.name, FLAG, |it| Flag.parse(it)) == Some(false) {
         return AppRoutes::default();
     }
     let group = labels.get("HAPROXY_GROUP");
-    let limits = RouteOptions { hold: traffic::hold_time(&app.labels), ..limits(&mut labels) };
-    let first_tcp_port = app.ports.iter().position(|port| port.protocol.has_tcp());
-    let default_host =
-        settings.domain.as_ref().map(|domain| format!("{}.{domain}", app_label(&app.id)));
+    // `conflicts` reads the first one. The others are notes of marathon-lb's script for deployments.
+    for suffix in ["GROUP", "COLOUR", "ALT_PORT", "STARTED_AT", "TARGET_INSTANCES", "NEW_INSTANCES"]
+    {
+        labels.get(&format!("HAPROXY_DEPLOYMENT_{suffix}"));
+    }
+    let common = options::of_app(&mut labels, app);
+    let mut is_default_app =
+        labels.parse(DEFAULT_APP.name, FLAG, |it| Flag.parse(it)) == Some(true);
     let mut ports = Vec::new();
     for (index, port) in app.ports.iter().enumerate() {
-        let default_host = default_host.as_deref().filter(|_| first_tcp_port == Some(index));
-        let mut reader = PortReader { settings, labels: &mut labels, index };
-        ports.extend(reader.read(port, group, default_host, limits.clone()));
+        let mut reader = PortReader { settings, labels: &mut labels, index, is_default_app };
+        let routes = reader.read(port, group, default_host(index), common.clone());
+        is_default_app &= routes.as_ref().is_none_or(|routes| routes.http.is_empty());
+        ports.extend(routes);
     }
+    if is_default_app {
+        labels
+            .warnings
+            .push(format!("label {DEFAULT_APP} has no effect: no port is exposed for HTTP"));
+    }
+    options::redirect_to_host(&mut labels, &mut ports);
     labels.report_unread(app.ports.len());
     if labels.must_hide_app || app.privacy == Privacy::Private {
         ports.clear();
     }
     labels.warnings.dedup();
-    AppRoutes { ports, warnings: labels.warnings, is_hidden: labels.must_hide_app }
-}
-
-/// The options that apply to all ports of an app.
-fn limits(labels: &mut Labels) -> RouteOptions {
-    let mut number = |label: Label<Positive>| {
-        labels.parse(label.name, &label.kind.expected(), |it| label.kind.parse(it))
-    };
-    RouteOptions {
-        max_body: number(MAX_BODY_MB).map(|mib| mib << 20),
-        timeout: number(TIMEOUT_SECONDS).map(Duration::from_secs),
-        ..RouteOptions::default()
+    AppRoutes {
+        ports,
+        hidden: Vec::new(),
+        warnings: labels.warnings,
+        is_hidden: labels.must_hide_app,
     }
 }
 
@@ -54,6 +69,7 @@ struct PortReader<'r, 'a> {
     settings: &'r RouteSettings,
     labels: &'r mut Labels<'a>,
     index: usize,
+    is_default_app: bool,
 }
 
 impl PortReader<'_, '_> {
@@ -62,7 +78,7 @@ impl PortReader<'_, '_> {
         port: &Port,
         app_group: Option<&str>,
         default_host: Option<&str>,
-        limits: RouteOptions,
+        common: RouteOptions,
     ) -> Option<PortRoutes> {
         let group = self.labels.get(&self.name("GROUP")).or(app_group);
         let enabled =
@@ -81,9 +97,17 @@ impl PortReader<'_, '_> {
         let mode = self.labels.parse(&self.name("MODE"), "http or tcp", parse_is_http);
         let is_http = mode.unwrap_or(hosts.is_some() || port.has_http_check);
         let default_host = default_host.filter(|_| mode != Some(false));
-        let http = self.http_routes(hosts.unwrap_or_default(), default_host);
-        let service_port = self.service_port(port, group.is_some(), is_http);
-        let options = self.options(limits, !http.is_empty(), is_http);
+        let mut hosts = hosts.unwrap_or_default();
+        hosts.extend((self.is_default_app && mode != Some(false)).then(|| ANY_HOST.to_owned()));
+        let http = self.http_routes(hosts, default_host);
+        let mut service_port = self.service_port(port, group.is_some(), is_http);
+        let port_use = PortUse { index: self.index, has_host: !http.is_empty(), is_http };
+        let options = options::of_port(self.labels, self.settings, port_use, common);
+        if let Some(port) = service_port.take_if(|port| !port.is_http && options.login.is_some()) {
+            let (login, mode) = (self.name("AUTH"), self.name("MODE"));
+            let cause = format!("label {login} needs {mode}=http");
+            self.warn(format!("service port {} is not exposed: {cause}", port.number));
+        }
         let is_exposed = !http.is_empty() || service_port.is_some();
         is_exposed.then_some(PortRoutes { index: self.index, http, service_port, options })
     }
@@ -157,57 +181,12 @@ impl PortReader<'_, '_> {
         self.warn(format!("service port {number} is not exposed: {obstacle}"));
         None
     }
-
-    fn options(
-        &mut self,
-        mut options: RouteOptions,
-        has_host: bool,
-        is_http: bool,
-    ) -> RouteOptions {
-        let name = self.name("BACKEND_NETWORK_ALLOWED_ACL");
-        let networks = |text: &str| items(text).map(parse_network).collect();
-        options.allowed_networks =
-            self.labels.parse_restriction(&name, "a list of networks", networks);
-        let all_addresses = |text: &str| matches!(text, "*" | "0.0.0.0").then_some(());
-        self.labels.parse_restriction(&self.name("BIND_ADDR"), "supported", all_addresses);
-        let expected = "roundrobin, leastconn or source";
-        let balance = self.labels.parse(&self.name("BALANCE"), expected, parse_balance);
-        options.balance = balance.unwrap_or_default();
-        let weight =
-            self.labels.parse(&self.name("BACKEND_WEIGHT"), "a number", |n| n.parse().ok());
-        options.weight = weight.unwrap_or_default();
-        options.sticky = self.http_flag("STICKY", has_host || is_http);
-        options.redirect_to_https = self.http_flag("REDIRECT_TO_HTTPS", has_host);
-        options.hsts = self.http_flag("USE_HSTS", has_host);
-        if self.settings.https_port.is_none() {
-            let remedy = "set mesoform_balancer_certificates or mesoform_acme";
-            if options.redirect_to_https {
-                let name = self.name("REDIRECT_TO_HTTPS");
-                self.warn(format!("label {name} redirects to HTTPS, which is off; {remedy}"));
-            }
-            if options.hsts {
-                self.report_if_set("USE_HSTS", &format!("HTTPS is off; {remedy}"));
-            }
-        }
-        options
-    }
-
-    fn http_flag(&mut self, suffix: &str, applies: bool) -> bool {
-        let is_set = self.labels.parse(&self.name(suffix), FLAG, |it| Flag.parse(it)) == Some(true);
-        if is_set && !applies {
-            self.report_if_set(suffix, &format!("the port has no {}", self.name("VHOST")));
-        }
-        is_set && applies
-    }
 }
 
 fn parse_hosts(text: &str) -> Option<Vec<String>> {
     let mut hosts = Vec::new();
     for item in items(text) {
-        let host = item.trim_end_matches('.').to_ascii_lowercase();
-        if !is_host_name(host.strip_prefix("*.").unwrap_or(&host)) || hosts.len() == MAX_ITEMS {
-            return None;
-        }
+        let host = parse_host(item).filter(|_| hosts.len() < MAX_ITEMS)?;
         if !hosts.contains(&host) {
             hosts.push(host);
         }
@@ -231,15 +210,6 @@ fn parse_is_http(text: &str) -> Option<bool> {
     match text.to_ascii_lowercase().as_str() {
         "http" => Some(true),
         "tcp" => Some(false),
-        _ => None,
-    }
-}
-
-fn parse_balance(text: &str) -> Option<Balance> {
-    match text {
-        "roundrobin" | "static-rr" => Some(Balance::RoundRobin),
-        "leastconn" => Some(Balance::LeastConnections),
-        "source" => Some(Balance::Source),
         _ => None,
     }
 }

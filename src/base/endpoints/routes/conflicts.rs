@@ -1,7 +1,11 @@
 //! Gives a route that several apps claim to one of them: the larger weight wins, then a label over
 //! `APP.DOMAIN`, then the first id in alphabetical order. The order of the apps does not matter, so
 //! all balancers decide alike.
+//!
+//! The apps of the winner's deployment group keep the route, too, if they have the same weight. One
+//! that restricts access shares no route with one that does not, whose instances would serve anyone.
 
+use super::labels::DEPLOYMENT_GROUP;
 use super::{AppRoutes, HttpRoute, PortRoutes};
 use crate::App;
 use std::cmp::Reverse;
@@ -37,41 +41,79 @@ fn http_claim(route: &HttpRoute) -> Claim {
     Claim::Http(format!("{}{}", route.host, route.path))
 }
 
-fn label_rank<'a>(app: &'a App, port: &PortRoutes) -> Rank<'a> {
-    Rank {
-        weight: Reverse(port.options.weight),
-        is_default: false,
-        app: &app.id,
-        port_index: port.index,
+/// A port that claims a route.
+#[derive(Clone, Copy)]
+struct Claimant<'a> {
+    rank: Rank<'a>,
+    group: Option<&'a str>,
+    is_restricted: bool,
+}
+
+fn claimant<'a>(app: &'a App, port: &PortRoutes, is_default: bool) -> Claimant<'a> {
+    let group = app.labels.get(DEPLOYMENT_GROUP).map(|name| name.trim().trim_start_matches('/'));
+    Claimant {
+        rank: Rank {
+            weight: Reverse(port.options.weight),
+            is_default,
+            app: &app.id,
+            port_index: port.index,
+        },
+        group: group.filter(|name| !name.is_empty()),
+        is_restricted: port.options.is_restricted(),
+    }
+}
+
+/// The claimants of a route, and the best one of them.
+struct Contest<'a> {
+    best: Claimant<'a>,
+    restricted: Vec<Claimant<'a>>,
+}
+
+impl<'a> Contest<'a> {
+    fn add(&mut self, claimant: Claimant<'a>) {
+        self.best = std::cmp::min_by_key(self.best, claimant, |it| it.rank);
+        self.restricted.extend(claimant.is_restricted.then_some(claimant));
+    }
+
+    /// Why `own` does not get the route.
+    fn objection(&self, own: &Claimant<'_>) -> Option<String> {
+        let Claimant { rank: Rank { app, port_index, weight, .. }, group, .. } = self.best;
+        let shares = |it: &Claimant<'_>| match it.rank.app == app {
+            true => it.rank.port_index == port_index,
+            false => group.is_some() && (it.group, it.rank.weight) == (group, weight),
+        };
+        if !shares(own) {
+            return Some(format!(
+                "port {port_index} of {app}, which also claims it; change one of the two"
+            ));
+        }
+        let restricted = self.restricted.iter().filter(|it| shares(it) && !own.is_restricted);
+        let app = restricted.map(|it| it.rank.app).min()?;
+        Some(format!("{app} alone, which restricts access; give both apps the same restrictions"))
     }
 }
 
 pub(super) fn resolve(apps: &[&App], routes: &mut [AppRoutes]) {
-    let mut winners: HashMap<Claim, Rank> = HashMap::new();
+    let mut contests: HashMap<Claim, Contest> = HashMap::new();
     for (app, routes) in apps.iter().zip(routes.iter()) {
         for port in &routes.ports {
-            let rank = label_rank(app, port);
-            let http = port
-                .http
-                .iter()
-                .map(|r| (http_claim(r), Rank { is_default: r.is_default, ..rank }));
-            let service_port = port.service_port.map(|port| (Claim::Port(port.number), rank));
-            for (claim, rank) in http.chain(service_port) {
-                winners.entry(claim).and_modify(|best| *best = rank.min(*best)).or_insert(rank);
+            let http = port.http.iter().map(|route| (http_claim(route), route.is_default));
+            let service_port = port.service_port.map(|port| (Claim::Port(port.number), false));
+            for (claim, is_default) in http.chain(service_port) {
+                let claimant = claimant(app, port, is_default);
+                let new = || Contest { best: claimant, restricted: Vec::new() };
+                contests.entry(claim).or_insert_with(new).add(claimant);
             }
         }
     }
     for (app, AppRoutes { ports, warnings, .. }) in apps.iter().zip(routes) {
         for port in ports.iter_mut() {
-            let own = (&*app.id, port.index);
-            let mut wins = |claim: Claim| match winners.get(&claim) {
-                Some(Rank { app, port_index, .. }) if (*app, *port_index) != own => {
-                    warnings.push(format!(
-                        "{claim} leads to port {port_index} of {app}, which also claims it; change one of the two"
-                    ));
-                    false
-                }
-                _ => true,
+            let own = claimant(app, port, false);
+            let mut wins = |claim: Claim| {
+                let objection = contests.get(&claim).and_then(|contest| contest.objection(&own));
+                warnings
+                    .extend(objection.as_ref().map(|other| format!("{claim} leads to {other}")));
+                objection.is_none()
             };
             port.http.retain(|route| wins(http_claim(route)));
             port.service_port = port.service_port.filter(|port| wins(Claim::Port(port.number)));

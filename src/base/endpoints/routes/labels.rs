@@ -1,10 +1,14 @@
 //! Reads an app's labels, and finds those that nothing has read.
 
 use ipnet::IpNet;
-use mesoform_api::labels::{EXPOSE, Flag, Parse as _};
+use mesoform_api::labels::{EXPOSE, Flag, Parse as _, may_be_secret};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
+pub(super) const FLAG: &str = "true or false";
+/// Limit for the items in a label. A port has a route for each pair of host and path.
+pub(super) const MAX_ITEMS: usize = 100;
+pub(super) const DEPLOYMENT_GROUP: &str = "HAPROXY_DEPLOYMENT_GROUP";
 /// Words in the name of a label of marathon-lb that restricts access.
 const RESTRICTING_NAMES: [&str; 4] = ["AUTH", "ACL", "BIND_", "USERLIST"];
 /// Keywords of HAProxy that restrict access, in labels with raw configuration.
@@ -41,7 +45,8 @@ impl<'a> Labels<'a> {
         let value = self.get(name)?;
         let parsed = parse(value);
         if parsed.is_none() {
-            self.warnings.push(format!("label {name} has no effect: {value:?} is not {expected}"));
+            let value = shown(name, value);
+            self.warnings.push(format!("label {name} has no effect: {value} is not {expected}"));
         }
         parsed
     }
@@ -56,9 +61,22 @@ impl<'a> Labels<'a> {
         let value = self.get(name)?;
         let parsed = parse(value);
         if parsed.is_none() {
-            self.hide_app(&format!("label {name} is {value:?}, which is not {expected}"));
+            self.hide_app(&format!(
+                "label {name} is {}, which is not {expected}",
+                shown(name, value)
+            ));
         }
         parsed
+    }
+
+    /// Reads a label only if `parse` understands it. Otherwise it counts as unsupported.
+    pub fn parse_if_supported<T>(
+        &mut self,
+        name: &str,
+        parse: impl Fn(&str) -> Option<T>,
+    ) -> Option<T> {
+        let parsed = parse(self.all.get(name)?)?;
+        self.get(name).map(|_| parsed)
     }
 
     fn hide_app(&mut self, reason: &str) {
@@ -99,6 +117,10 @@ impl<'a> Labels<'a> {
     }
 }
 
+fn shown(name: &str, value: &str) -> String {
+    if may_be_secret(name) { "a text".to_owned() } else { format!("{value:?}") }
+}
+
 pub(super) fn is_misspelt_expose(upper_name: &str) -> bool {
     upper_name.replace(['.', '-'], "_").starts_with(EXPOSE.name)
 }
@@ -120,6 +142,12 @@ pub(super) fn items(text: &str) -> impl Iterator<Item = &str> {
 /// Parses `10.0.0.0/8`, or a single address.
 pub fn parse_network(text: &str) -> Option<IpNet> {
     text.parse().ok().or_else(|| text.parse::<IpAddr>().ok().map(IpNet::from))
+}
+
+/// A host name or a wildcard, as routes have it.
+pub(super) fn parse_host(text: &str) -> Option<String> {
+    let host = text.trim_end_matches('.').to_ascii_lowercase();
+    is_host_name(host.strip_prefix("*.").unwrap_or(&host)).then_some(host)
 }
 
 /// Whether `name` is a DNS name or an IPv4 address, without a trailing dot.

@@ -1,22 +1,31 @@
 //! Decides at which host names, paths and ports the load balancer exposes an app. No IO: the
 //! balancer, the scheduler and `up` apply the same rules.
 //!
-//! To add a label, read it in `app` with `Labels::get`. Each label that nothing reads is
+//! To add a label, read it in `app` or `options` with `Labels::get`. Each label that nothing reads is
 //! reported as having no effect.
 
 mod app;
 mod conflicts;
+mod headers;
+mod hidden;
 mod labels;
+mod options;
 mod privacy;
 mod traefik;
 
 use crate::App;
 use ipnet::IpNet;
+use mesoform_crypt::Hash;
 use mesoform_settings::RouteSettings;
+use std::net::IpAddr;
 use std::time::Duration;
 
+pub use headers::{HeaderAction, HeaderRule};
 pub use labels::{is_host_name, parse_network};
 pub use privacy::{PrivacyRules, Reason};
+
+/// The host in the routes of the default app.
+pub const ANY_HOST: &str = "*";
 
 /// What users see of an app's routes.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -25,6 +34,7 @@ pub struct Exposure {
     pub urls: Vec<String>,
     /// Whether each route serves only certain networks.
     pub is_restricted: bool,
+    pub needs_password: bool,
     pub warnings: Vec<String>,
 }
 
@@ -32,6 +42,8 @@ pub struct Exposure {
 pub struct AppRoutes {
     /// Only the exposed ports.
     pub ports: Vec<PortRoutes>,
+    /// The routes that the other ports would have. Their requests must not reach another app.
+    pub hidden: Vec<HttpRoute>,
     /// Labels without effect, and the reasons why a route is missing.
     pub warnings: Vec<String>,
     /// A label restricts access in a way that the balancer cannot enforce, so there are no routes.
@@ -50,7 +62,7 @@ pub struct PortRoutes {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct HttpRoute {
-    /// In lower case. `*.example.com` matches one more label.
+    /// In lower case. `*.example.com` matches one more label, and [`ANY_HOST`] all names.
     pub host: String,
     /// A prefix of the request's path.
     pub path: String,
@@ -75,6 +87,17 @@ pub struct RouteOptions {
     pub hsts: bool,
     /// If set, only clients in these networks are served.
     pub allowed_networks: Option<Vec<IpNet>>,
+    pub login: Option<Login>,
+    /// Requests for other names are redirected to this one.
+    pub redirect_to_host: Option<String>,
+    /// Where requests for the path `/` are redirected to.
+    pub redirect_root: Option<String>,
+    /// Is removed from the paths of requests. It has no final slash.
+    pub request_prefix: Option<String>,
+    /// Is added to the paths in the app's redirects. It has no final slash.
+    pub location_prefix: Option<String>,
+    pub request_headers: Vec<HeaderRule>,
+    pub response_headers: Vec<HeaderRule>,
     /// Of two apps that claim the same route, the one with the larger weight gets it.
     pub weight: i64,
     /// In bytes. Replaces the balancer's limit for request bodies.
@@ -83,6 +106,21 @@ pub struct RouteOptions {
     pub timeout: Option<Duration>,
     /// See [`crate::traffic::hold_time`].
     pub hold: Option<Duration>,
+}
+
+impl RouteOptions {
+    pub fn is_restricted(&self) -> bool {
+        self.allowed_networks.is_some() || self.login.is_some()
+    }
+}
+
+/// The user who may pass HTTP's basic authentication.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Login {
+    /// Printable ASCII, without quotation marks and backslashes.
+    pub realm: String,
+    pub user: String,
+    pub password: Hash,
 }
 
 /// How the balancer selects an instance.
@@ -95,7 +133,7 @@ pub enum Balance {
     Source,
 }
 
-/// The routes of each app, in the same order. No two apps have the same route.
+/// The routes of each app, in the same order. Only the apps of a deployment group share routes.
 pub fn assign(apps: &[&App], settings: &RouteSettings) -> Vec<AppRoutes> {
     let mut routes: Vec<_> = apps.iter().map(|app| app::routes(settings, app)).collect();
     conflicts::resolve(apps, &mut routes);
@@ -108,6 +146,7 @@ pub fn describe_all(apps: &[&App], settings: Option<&RouteSettings>) -> Vec<Expo
     let describe = |routes: AppRoutes| Exposure {
         urls: urls(&routes, settings),
         is_restricted: routes.ports.iter().all(|port| port.options.allowed_networks.is_some()),
+        needs_password: routes.ports.iter().all(|port| port.options.login.is_some()),
         warnings: routes.warnings,
     };
     assign(apps, settings).into_iter().map(describe).collect()
@@ -116,6 +155,11 @@ pub fn describe_all(apps: &[&App], settings: Option<&RouteSettings>) -> Vec<Expo
 /// Describes an app as if no other app claimed its routes.
 pub fn describe(app: &App, settings: Option<&RouteSettings>) -> Exposure {
     describe_all(&[app], settings).pop().unwrap_or_default()
+}
+
+/// ACME's HTTP challenge works only for names with a domain, and not for wildcards.
+pub fn can_get_certificate(host: &str) -> bool {
+    host.contains('.') && !host.starts_with('*') && host.parse::<IpAddr>().is_err()
 }
 
 fn unexposed(app: &App) -> Exposure {
@@ -131,12 +175,15 @@ fn unexposed(app: &App) -> Exposure {
 fn urls(routes: &AppRoutes, settings: &RouteSettings) -> Vec<String> {
     let mut urls = Vec::new();
     for port in &routes.ports {
-        let (scheme, number, usual) = match settings.https_port {
-            Some(number) if port.options.redirect_to_https => ("https", number, 443),
-            _ => ("http", settings.http_port, 80),
-        };
-        let suffix = if number == usual { String::new() } else { format!(":{number}") };
         for HttpRoute { host, path, .. } in &port.http {
+            let has_certificate = settings.has_acme && can_get_certificate(host);
+            let (scheme, number, usual) = match settings.https_port {
+                Some(number) if port.options.redirect_to_https || has_certificate => {
+                    ("https", number, 443)
+                }
+                _ => ("http", settings.http_port, 80),
+            };
+            let suffix = if number == usual { String::new() } else { format!(":{number}") };
             let path = if path == "/" { "" } else { path };
             urls.push(format!("{scheme}://{host}{suffix}{path}"));
         }

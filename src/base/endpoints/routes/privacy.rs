@@ -3,7 +3,7 @@
 use super::labels::is_misspelt_expose;
 use super::{app, traefik};
 use crate::{App, Privacy};
-use mesoform_api::labels::{EXPOSE, Flag, Parse as _, resembles_expose};
+use mesoform_api::labels::{DEFAULT_APP, EXPOSE, Flag, Parse as _, resembles_expose};
 use mesoform_settings::{DiscoverySettings, Expose, RouteSettings};
 use std::fmt;
 
@@ -36,11 +36,18 @@ impl PrivacyRules {
     /// Sets [`App::privacy`].
     pub fn apply(&self, app: App) -> App {
         let privacy = match (self.reason(&app), self.expose) {
+            (None, Some(_)) if self.has_password(&app) => Privacy::Guarded,
             (None, _) => Privacy::Public,
             (Some(_), Some(_)) => Privacy::Private,
             (Some(_), None) => Privacy::Unprotected,
         };
         App { privacy, ..app }
+    }
+
+    fn has_password(&self, app: &App) -> bool {
+        let ports = || self.routes.iter().flat_map(|settings| app::routes(settings, app).ports);
+        app.labels.keys().any(|name| name.ends_with("_AUTH"))
+            && ports().any(|port| port.options.login.is_some())
     }
 
     pub fn reason(&self, app: &App) -> Option<Reason> {
@@ -87,6 +94,7 @@ impl PrivacyRules {
             !app::routes(settings, &public).ports.is_empty()
         };
         EXPOSE.get(&app.labels) == Some(true)
+            || DEFAULT_APP.get(&app.labels) == Some(true)
             || app.labels.iter().any(is_request) && self.routes.as_ref().is_none_or(is_served)
     }
 }
@@ -111,11 +119,17 @@ mod tests {
     use super::*;
     use crate::Port;
     use crate::routes::describe;
-    use Privacy::{Private, Public, Unprotected};
+    use Privacy::{Guarded, Private, Public, Unprotected};
 
     fn settings(expose: Option<Expose>) -> DiscoverySettings {
         let (domain, groups) = (Some("example.com".into()), vec!["external".into()]);
-        let routes = Some(RouteSettings { domain, groups, http_port: 80, https_port: None });
+        let routes = Some(RouteSettings {
+            domain,
+            groups,
+            http_port: 80,
+            https_port: None,
+            ..RouteSettings::default()
+        });
         DiscoverySettings { routes, expose, ..DiscoverySettings::default() }
     }
 
@@ -157,6 +171,11 @@ mod tests {
             ("MESOFORM_EXPOSE=flase", restricted),
             ("mesoform.expose=true", restricted),
             ("MESOFORM_EXPOSE=true HAPROXY_0_AUTH=a:b", restricted),
+            ("MESOFORM_DEFAULT_APP=true", asked),
+            (
+                "HAPROXY_0_VHOST=a.example HAPROXY_0_AUTH=a:b:$1$saltsalt$9xy1btjgzLYfb7hivXtC//",
+                [Public, Guarded, Guarded],
+            ),
             ("Traefik.Enable=False", restricted),
             ("traefik.frontend.auth.basic.users=a:b", restricted),
             ("traefik.admin.frontend.whiteList.sourceRange=10.0.0.0/8", restricted),

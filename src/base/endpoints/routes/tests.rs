@@ -7,7 +7,13 @@ type Definition<'a> = (&'a str, &'a [(&'a str, &'a str)]);
 
 fn settings() -> RouteSettings {
     let (domain, groups) = (Some("example.com".into()), vec!["external".into()]);
-    RouteSettings { domain, groups, http_port: 80, https_port: Some(8443) }
+    RouteSettings {
+        domain,
+        groups,
+        http_port: 80,
+        https_port: Some(8443),
+        ..RouteSettings::default()
+    }
 }
 
 /// Each app has two ports. Its service ports begin at 10000, plus 10 for each app before it.

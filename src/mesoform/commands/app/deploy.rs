@@ -22,6 +22,7 @@ pub struct Mode {
     pub check: bool,
     /// Whether apps may be removed without a question.
     pub is_confirmed: bool,
+    pub canary_percent: Option<u8>,
     pub change: ChangeOptions,
 }
 
@@ -46,13 +47,18 @@ pub async fn run(args: DeployArgs) -> anyhow::Result<Exit> {
         // The scheduler finds the mistakes in the readable files, if it can be reached.
         if !definitions.is_empty()
             && let Ok(session) = Session::new(&args.api).await
-            && let Ok(Err(others)) = dry_run(&session, &definitions).await
+            && let Ok(Err(others)) = dry_run(&session, &definitions, None).await
         {
             mistakes.extend(others);
         }
         return Err(report(args.api.output, mistakes));
     }
-    let mode = Mode { check: args.check, is_confirmed: args.yes, change: args.change };
+    let mode = Mode {
+        check: args.check,
+        is_confirmed: args.yes,
+        canary_percent: args.canary,
+        change: args.change,
+    };
     apply(&Session::new(&args.api).await?, &definitions, mode).await
 }
 
@@ -62,10 +68,16 @@ pub async fn apply(
     definitions: &[Definition],
     mode: Mode,
 ) -> anyhow::Result<Exit> {
-    let plan = dry_run(session, definitions).await?.map_err(|all| report(session.output, all))?;
+    let plan = dry_run(session, definitions, mode.canary_percent).await?;
+    let plan = plan.map_err(|all| report(session.output, all))?;
+    if mode.canary_percent.is_some() && plan.canary.is_none() {
+        bail!(
+            "the cluster's scheduler is too old for --canary; nothing was changed; run `mesoform up`"
+        );
+    }
     match session.is_json() {
         true => plan.apps.iter().for_each(|app| print_event("change", app)),
-        false => render::print_result(&plan::text(&plan, session.style, mode.check))?,
+        false => render::print_result(&plan::text(&plan, session.style, mode))?,
     }
     let is_locked = !plan.locked_by.is_empty() && !mode.change.force;
     if mode.check {
@@ -89,15 +101,19 @@ pub async fn apply(
     {
         bail!("not confirmed; nothing was changed");
     }
-    let call = Deploy.call().with("force", mode.change.force || is_locked);
+    let call = Deploy
+        .call()
+        .with("force", mode.change.force || is_locked)
+        .with_each("canary", mode.canary_percent);
     let plan = match plan.changes() {
-        0 if plan.retried.is_empty() => plan,
+        0 if plan.retried.is_empty() && plan.canary.is_none() => plan,
         _ => session.change(call.body(&body(definitions))).await?,
     };
     for app in plan.retried.iter().filter(|_| !session.is_json()) {
         render::print_result(&format!("{}: its tasks have failed; trying again\n", one_line(app)))?;
     }
-    wait::finish(session, plan.deployment_id.as_deref(), &plan::goals(&plan), mode.change).await
+    wait::finish(session, plan.deployment_id.as_deref(), &plan::goals(&plan), mode.change.wait)
+        .await
 }
 
 /// Refuses a change of locked apps, unless it corrects a failing one and the user confirms that.
@@ -138,8 +154,13 @@ pub fn body(definitions: &[Definition]) -> Value {
 async fn dry_run(
     session: &Session,
     definitions: &[Definition],
+    canary_percent: Option<u8>,
 ) -> anyhow::Result<Result<DeployPlan, Vec<Mistake>>> {
-    match session.client.dry_run(Deploy.call().body(&body(definitions))).await {
+    match session
+        .client
+        .dry_run(Deploy.call().with_each("canary", canary_percent).body(&body(definitions)))
+        .await
+    {
         Ok(plan) => {
             // The plan shows those about volumes beside their apps.
             let mut warnings = plan.warnings.clone();

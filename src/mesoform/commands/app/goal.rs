@@ -21,6 +21,8 @@ pub struct Goal {
 pub enum Verdict {
     Reached,
     Pending,
+    /// The app's canary is ready, and waits for its promotion.
+    Undecided,
     /// With the cause.
     Failed(String),
     /// Another change has replaced this one.
@@ -59,6 +61,8 @@ impl Goal {
         let stable = confirmed.filter(|it| it.seconds >= MIN_RUN_SECONDS).count();
         let is_stable = app.healthy.is_some() || stable >= awaited.min(app.instances().len());
         let is_ready = is_deployed && is_stable && app.ready >= app.required.unwrap_or(app.wanted);
+        let is_canary_ready =
+            app.canary.as_ref().is_some_and(|canary| canary.ready >= canary.wanted);
         // During a deployment, a problem that does not block it is one of the old instances.
         let problem = app.problem.as_ref().filter(|it| it.deployment.is_some() || is_deployed);
         let is_final = |kind| match kind {
@@ -71,6 +75,7 @@ impl Goal {
         match problem.filter(|problem| is_final(problem.kind)) {
             Some(problem) => Verdict::Failed(problem.cause.clone()),
             None if is_ready => Verdict::Reached,
+            None if is_canary_ready => Verdict::Undecided,
             None => Verdict::Pending,
         }
     }
@@ -99,9 +104,12 @@ mod tests {
             let instance = InstanceStatus { seconds, unconfirmed, ..Default::default() };
             json!({ "healthy": null, "instances": [instance] })
         };
+        let canary = |ready: u8| json!({ "percent": 10, "stableVersion": "v1", "wanted": 1, "ready": ready });
         for (fields, expected) in [
             (json!({}), Reached),
             (json!({ "deployment": "d" }), Pending),
+            (json!({ "deployment": "d", "canary": canary(0) }), Pending),
+            (json!({ "deployment": "d", "canary": canary(1) }), Verdict::Undecided),
             (json!({ "version": "v3" }), Replaced),
             (unchecked(0.2, false), Pending),
             (unchecked(3.0, false), Reached),

@@ -7,6 +7,7 @@
 //! | `wait.rs`, `goal.rs`, `progress.rs` | follow a deployment; decide when it is over; display it |
 
 mod autoscale;
+mod canary;
 pub mod definitions;
 pub mod deploy;
 mod events;
@@ -19,6 +20,7 @@ pub mod lookup;
 pub mod plan;
 mod progress;
 mod remove;
+mod requests;
 mod rollback;
 mod scale;
 pub mod session;
@@ -44,12 +46,18 @@ pub async fn run(action: AppAction) -> anyhow::Result<Exit> {
         AppAction::Restart { id, change, api } => {
             scale::restart(&Session::new(&api).await?, &id, change).await
         }
+        AppAction::Promote { id, wait, api } => {
+            canary::promote(&Session::new(&api).await?, &id, wait).await
+        }
         AppAction::Rollback(args) => rollback::run(&Session::new(&args.api).await?, &args).await,
         AppAction::Remove { ids, yes, change, api } => {
             remove::run(&Session::new(&api).await?, &ids, yes, change).await
         }
         AppAction::Volumes { id, api } => volumes::run(&Session::new(&api).await?, id).await,
         AppAction::Wipe(args) => wipe::run(&Session::new(&args.api).await?, &args).await,
+        AppAction::Logs(args) if args.requests => {
+            requests::run(&Session::new(&args.api).await?, &args).await
+        }
         AppAction::Logs(args) => logs::run(&Session::new(&args.api).await?, &args).await,
         AppAction::Exec(args) => exec::run(&Session::new(&args.api).await?, &args).await,
         AppAction::Events { id, api } => events::run(&Session::new(&api).await?, id).await,

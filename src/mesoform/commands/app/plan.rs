@@ -1,5 +1,6 @@
 //! What a deployment changes, as the scheduler computes it.
 
+use super::deploy::Mode;
 use super::goal::Goal;
 use crate::render::{Style, count, one_line};
 use mesoform_api::deploy::{Action, AppPlan, DeployPlan, Difference, HIDDEN};
@@ -16,7 +17,8 @@ pub fn goals(plan: &DeployPlan) -> Vec<Goal> {
 }
 
 /// Only a check shows the fields of new apps, and says that an app fits.
-pub fn text(plan: &DeployPlan, style: Style, is_check: bool) -> String {
+pub fn text(plan: &DeployPlan, style: Style, mode: Mode) -> String {
+    let is_check = mode.check;
     let name = |id: &str| style.strong(&one_line(&format!("{id}:")));
     let group = |(id, action): (&String, &Action)| {
         let action = match action {
@@ -29,7 +31,11 @@ pub fn text(plan: &DeployPlan, style: Style, is_check: bool) -> String {
     let mut text: String = plan.changed_groups.iter().map(group).collect();
     for app in &plan.apps {
         let instances = count(app.instances, "instance");
+        let share = mode.canary_percent.filter(|_| plan.canary.as_ref() == Some(&app.id));
+        let share = share.map(|percent| format!("{percent}% of the requests")).unwrap_or_default();
         let action = match app.action {
+            Action::None if !share.is_empty() => style.changed(&format!("give the canary {share}")),
+            _ if !share.is_empty() => style.changed(&format!("start a canary with {share}")),
             Action::Create => style.changed(&format!("create with {instances}")),
             Action::Update => style.changed("update, and replace all instances"),
             Action::Scale

@@ -68,7 +68,7 @@ pub async fn run(
         };
         deployment = Some(started.deployment_id);
     }
-    wait::finish(session, deployment.as_deref(), &goals, options).await
+    wait::finish(session, deployment.as_deref(), &goals, options.wait).await
 }
 
 async fn check_group(client: &ApiClient, path: &str) -> anyhow::Result<()> {

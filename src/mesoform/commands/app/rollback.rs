@@ -71,7 +71,8 @@ pub async fn run(session: &Session, args: &RollbackArgs) -> anyhow::Result<Exit>
     if !session.is_json() {
         render::print_result(&format!("returning to the version {}\n", one_line(version)))?;
     }
-    let mode = Mode { check: false, is_confirmed: args.yes, change: args.change };
+    let mode =
+        Mode { check: false, is_confirmed: args.yes, canary_percent: None, change: args.change };
     deploy::apply(session, &[Definition::new(version, earlier)], mode).await
 }
 
@@ -160,5 +161,5 @@ async fn undo_deployment(
         false => Goal::running(app, &started.version),
     };
     let goals: Vec<Goal> = affected.iter().map(goal).collect();
-    wait::finish(session, Some(&started.deployment_id), &goals, args.change).await
+    wait::finish(session, Some(&started.deployment_id), &goals, args.change.wait).await
 }

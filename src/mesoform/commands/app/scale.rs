@@ -23,7 +23,7 @@ pub async fn run(
     let awaits_agent = app.wanted == 0 && app.waiting.is_some();
     if app.wanted == instances as usize && !is_autoscaled && !awaits_agent {
         let goal = Goal::running(&app.id, &app.version.unwrap_or_default());
-        return wait::finish(session, None, &[goal], options).await;
+        return wait::finish(session, None, &[goal], options.wait).await;
     }
     let call = ChangeApp.at(&[&app.id]).with("force", options.force);
     let mut started = session.change(call.body(&json!({ "instances": instances }))).await?;
@@ -37,12 +37,12 @@ pub async fn run(
     // A scale that replaces another deployment also has to finish that one's work.
     let only_stops = (instances as usize) < app.wanted && app.deployment.is_none();
     let goal = Goal { only_stops, ..Goal::running(&app.id, &started.version) };
-    wait::finish(session, Some(&started.deployment_id), &[goal], options).await
+    wait::finish(session, Some(&started.deployment_id), &[goal], options.wait).await
 }
 
 pub async fn restart(session: &Session, id: &str, options: ChangeOptions) -> anyhow::Result<Exit> {
     let app = find_app(&session.client, id).await?;
     let started = session.change(RestartApp.at(&[&app.id]).with("force", options.force)).await?;
     let goal = Goal::running(&app.id, &started.version);
-    wait::finish(session, Some(&started.deployment_id), &[goal], options).await
+    wait::finish(session, Some(&started.deployment_id), &[goal], options.wait).await
 }

@@ -137,6 +137,10 @@ impl Session {
             let cause = app.trouble().map_or_else(|| readiness(app), str::to_owned);
             text += &format!("\n  it waits for {}", one_line(&format!("{}: {cause}", app.id)));
         }
+        if let Some(app) = blockers.iter().find(|app| app.canary.is_some()) {
+            let choice = super::canary::choice(self, &one_line(&app.id));
+            return format!("{text}\n{choice}, or add --force to replace the canary");
+        }
         text += "\nadd --force to make this change anyway";
         if let Some(app) = blockers.iter().find(|app| app.version.is_some()) {
             let undo = self.command(&format!("rollback {}", one_line(&app.id)));

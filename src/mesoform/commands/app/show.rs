@@ -1,5 +1,6 @@
 //! `mesoform app show`.
 
+use super::canary;
 use super::history::{self, History};
 use super::lookup::find_app;
 use super::session::{Session, print_event};
@@ -7,7 +8,10 @@ use super::status::{self, address, address_fields, field, readiness, short_name}
 use super::volumes::{self, MeasuredVolume};
 use crate::exit::Exit;
 use crate::render::{self, Table, one_line};
-use mesoform_api::apps::{Addresses, AppStatus, ContainerStatus};
+use mesoform_api::apps::{Addresses, AppStatus, ContainerStatus, InstanceStatus};
+use mesoform_api::deploy::HIDDEN;
+use mesoform_api::labels::may_be_secret;
+use mesoform_api::requests::CanaryFigures;
 use mesoform_mesos::TaskState;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -26,6 +30,8 @@ struct Details {
     history: History,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     volumes: Vec<MeasuredVolume>,
+    #[serde(rename = "canaryFigures", skip_serializing_if = "Option::is_none")]
+    figures: Option<CanaryFigures>,
     /// The definition, under the same name as in Marathon's API, so that `deploy` accepts this object.
     app: Value,
 }
@@ -54,6 +60,10 @@ pub async fn run(session: &Session, id: &str) -> anyhow::Result<Exit> {
         volumes: volumes::with_usage(client, volumes::read_if_supported(client, &status.id).await?)
             .await,
         addresses: status::addresses(client).await?.remove(&status.id).unwrap_or_default(),
+        figures: match status.canary {
+            Some(_) => canary::figures(client, &status.id).await,
+            None => None,
+        },
         status,
     };
     match session.is_json() {
@@ -70,7 +80,10 @@ fn text(session: &Session, details: &Details) -> String {
     let title = one_line(&format!("{} is {}", app.id, app.state));
     let title = if app.trouble().is_some() { style.bad(&title) } else { style.good(&title) };
     let join = |words: Vec<String>| words.join("  ");
-    let labels = definition.labels.iter().map(|(name, value)| format!("{name}={value}"));
+    let labels = definition.labels.iter();
+    let labels = labels.map(|(name, value)| {
+        format!("{name}={}", if may_be_secret(name) { HIDDEN } else { value })
+    });
     let failure = app.last_failure.as_ref().map(|failure| {
         let name = short_name(&failure.task_id);
         format!("{} {name} on {}: {}", failure.timestamp, failure.host, failure.message)
@@ -107,6 +120,10 @@ fn text(session: &Session, details: &Details) -> String {
     if !app.instances().is_empty() {
         text += &format!("\n{}", instances(app).text(render::width()));
     }
+    text.extend(details.figures.iter().map(|figures| format!("\n{}", canary::text(figures))));
+    if app.canary.is_some() {
+        text += &format!("{}\n", canary::choice(session, &one_line(&app.id)));
+    }
     if !details.volumes.is_empty() {
         let table = volumes::table(&details.volumes).text(render::width());
         text += &format!("\n{table}{}", volumes::remarks(session, &details.volumes));
@@ -131,7 +148,11 @@ fn describe_container(container: &Value) -> String {
 fn instances(app: &AppStatus) -> Table {
     let mut table = Table::new(&["INSTANCE", "HOST", "ADDRESS", "STATE", "AGE", "VERSION"]);
     for instance in app.instances() {
-        let outdated = if instance.outdated { " (outdated)" } else { "" };
+        let remark = match instance {
+            InstanceStatus { outdated: true, .. } => " (outdated)",
+            InstanceStatus { canary: true, .. } => " (canary)",
+            _ => "",
+        };
         table.row(vec![
             short_name(&instance.id)
                 + &instance.index.map(|it| format!(" (#{it})")).unwrap_or_default(),
@@ -139,7 +160,7 @@ fn instances(app: &AppStatus) -> Table {
             if instance.ports.is_empty() { String::new() } else { address(instance) },
             instance.state.to_string(),
             age(instance.seconds as u64),
-            format!("{}{outdated}", instance.version),
+            format!("{}{remark}", instance.version),
         ]);
         for container in &instance.containers {
             let name = format!("  {}", container.name);

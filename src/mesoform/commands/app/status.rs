@@ -3,7 +3,7 @@
 use crate::commands::api::{ApiClient, ErrorResponse};
 use crate::render::{count, one_line};
 use mesoform_api::Route as _;
-use mesoform_api::apps::{Addresses, AppStatus, InstanceStatus};
+use mesoform_api::apps::{Addresses, AppStatus, CanaryStatus, InstanceStatus};
 use mesoform_api::routes::{ListAddresses, ListRollbacks, Overview};
 use std::collections::BTreeMap;
 
@@ -47,7 +47,18 @@ pub async fn addresses(client: &ApiClient) -> anyhow::Result<BTreeMap<String, Ad
 /// For example `2 of 3 instances healthy`.
 pub fn readiness(app: &AppStatus) -> String {
     let state = if app.healthy.is_some() { "healthy" } else { "running" };
-    format!("{} of {} {state}", app.ready, count(app.wanted, "instance"))
+    let canary = app.canary.as_ref().map(|CanaryStatus { percent, wanted, ready, .. }| {
+        format!(
+            "; a canary gets {percent}% of the requests, with {ready} of {} ready",
+            count(*wanted, "instance")
+        )
+    });
+    format!(
+        "{} of {} {state}{}",
+        app.ready,
+        count(app.wanted, "instance"),
+        canary.unwrap_or_default()
+    )
 }
 
 /// The host. With ports, its address, since only the cluster may know its name.
@@ -64,6 +75,15 @@ pub fn address(instance: &InstanceStatus) -> String {
 pub fn short_name(task: &str) -> String {
     let uuid = task.rsplit_once(".instance-").map_or(task, |(_, uuid)| uuid);
     one_line(uuid).chars().take(8).collect()
+}
+
+/// A time with two or three digits.
+pub fn duration(millis: f64) -> String {
+    match millis {
+        ..10.0 => format!("{millis:.1} ms"),
+        ..1000.0 => format!("{millis:.0} ms"),
+        _ => format!("{:.1} s", millis / 1e3),
+    }
 }
 
 /// An indented line with a name and a value; nothing for an empty value.

@@ -1,11 +1,12 @@
 //! Follows a deployment to its end, and reports the result. It polls the state, since the stream of
 //! events ends with each leader.
 
+use super::canary;
 use super::goal::{Goal, Verdict};
 use super::progress::Progress;
 use super::session::{Session, print_event};
 use super::status::{self, Detail, address, address_fields, field, readiness, short_name};
-use crate::cli::ChangeOptions;
+use crate::cli::WaitOptions;
 use crate::commands::api::ApiClient;
 use crate::exit::{CommandError, Exit};
 use crate::render::{self, one_line, seconds};
@@ -40,9 +41,9 @@ pub async fn finish(
     session: &Session,
     deployment: Option<&str>,
     goals: &[Goal],
-    options: ChangeOptions,
+    options: WaitOptions,
 ) -> anyhow::Result<Exit> {
-    let started = Instant::now();
+    let mut started = Instant::now();
     let show = match goals {
         [Goal { app, version: Some(_), .. }] => session.command(&format!("show {app}")),
         _ => session.command("list"),
@@ -57,12 +58,19 @@ pub async fn finish(
         return Ok(Exit::Success);
     }
     let mut wait = Wait { session, goals, apps: BTreeMap::new(), unreachable: None };
-    let is_late = tokio::select! {
-        result = wait.poll_until_decided() => result.map(|()| false)?,
-        () = sleep_until(started + Duration::from_secs(options.timeout)) => true,
-        _ = tokio::signal::ctrl_c() => bail!(CommandError::Interrupted(format!(
-            "interrupted; the deployment continues in the cluster; {show} shows its state"
-        ))),
+    let is_late = loop {
+        let is_late = tokio::select! {
+            result = wait.poll_until_decided() => result.map(|()| false)?,
+            () = sleep_until(started + Duration::from_secs(options.timeout)) => true,
+            _ = tokio::signal::ctrl_c() => bail!(CommandError::Interrupted(format!(
+                "interrupted; the deployment continues in the cluster; {show} shows its state"
+            ))),
+        };
+        let Some(goal) = wait.ready_canary().filter(|_| wait.failure(None).is_none()) else {
+            break is_late;
+        };
+        canary::await_decision(session, goal).await?;
+        started = Instant::now();
     };
     if is_late && let Some(cause) = &wait.unreachable {
         bail!(RunError::Unreachable(format!("the result of the deployment is unknown: {cause}")));
@@ -108,7 +116,7 @@ impl Wait<'_> {
             if !is_reached || progress.has_begun() {
                 ids.iter().for_each(|id| progress.update(id, self.apps.get(*id)));
             }
-            if is_reached || self.failure(None).is_some() {
+            if is_reached || self.failure(None).is_some() || self.ready_canary().is_some() {
                 return Ok(());
             }
             // Large answers are requested less often.
@@ -120,11 +128,15 @@ impl Wait<'_> {
         goal.verdict(self.apps.get(&goal.app))
     }
 
+    fn ready_canary(&self) -> Option<&Goal> {
+        self.goals.iter().find(|goal| self.verdict(goal) == Verdict::Undecided)
+    }
+
     /// The first app that has failed, and the cause. After a time `limit`, pending apps count, too.
     fn failure(&self, limit: Option<u64>) -> Option<(&Goal, String)> {
         self.goals.iter().find_map(|goal| {
             let cause = match self.verdict(goal) {
-                Verdict::Reached => return None,
+                Verdict::Reached | Verdict::Undecided => return None,
                 Verdict::Failed(cause) => cause,
                 Verdict::Replaced => "another change has replaced this one".to_owned(),
                 Verdict::Pending => {
@@ -164,6 +176,12 @@ impl Wait<'_> {
         if let Some(deadline) = &app.deadline {
             return format!(
                 "{text}\nthe cluster keeps trying until {deadline}, and then rolls back"
+            );
+        }
+        if app.canary.is_some() {
+            let undo = session.command(&format!("rollback {id}"));
+            return format!(
+                "{text}\nthe stable version keeps serving; deploy a correction with --canary and --force, or run {undo}"
             );
         }
         let force = if app.deployment.is_some() { " with --force" } else { "" };
@@ -225,7 +243,8 @@ fn result_lines(session: &Session, id: &str, app: Option<&AppStatus>, known: &Ad
 
 /// The task whose log most likely explains why the app is not ready.
 fn suspect(app: &AppStatus) -> Option<&str> {
-    let current = || app.instances().iter().filter(|instance| !instance.outdated);
+    let current =
+        || app.instances().iter().filter(|it| !it.outdated && it.canary == app.canary.is_some());
     let in_state = |state| current().find(|it| it.state == state).map(|it| it.id.as_str());
     let is_crashing =
         app.problem.as_ref().is_some_and(|problem| problem.kind == ProblemKind::Crashing);

@@ -156,6 +156,8 @@ impl Printer<'_> {
             stream: None,
             ended: 1,
             no_prefix: true,
+            requests: false,
+            errors: false,
             separates_streams: true,
             api: self.api.clone(),
         };

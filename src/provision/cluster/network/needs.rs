@@ -80,7 +80,7 @@ pub(crate) fn needs_of(spec: &ClusterSpec, source: &HostSpec) -> Vec<Need> {
         (Master, ports.master_enrolment, &Service::ALL),
         (Agent, ports.agent, &[Master, Scheduler]),
         (Scheduler, ports.scheduler, &[Master, Scheduler, Agent, Dns, Balancer]),
-        (Balancer, options.balancer.api_port, &[Balancer]),
+        (Balancer, options.balancer.api_port, &[Balancer, Scheduler]),
     ];
     let runs_any = |services: &[Service]| services.iter().any(|service| source.runs(*service));
     let mut targets: Vec<(&HostSpec, Port)> = Vec::new();

@@ -1,11 +1,13 @@
 //! The variables of the load balancer.
 
-use super::balancer_tls::BalancerTls;
+use super::balancer_tls::{ACME, BalancerTls, CERTIFICATES, report_unused};
 use super::reader::Reader;
 use ipnet::IpNet;
 use mesoform_endpoints::routes::parse_network;
 use mesoform_settings::RouteSettings;
 use serde::Serialize;
+
+const PROXIES: &str = "mesoform_balancer_trusted_proxies";
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct BalancerOptions {
@@ -17,6 +19,10 @@ pub struct BalancerOptions {
     /// The values of the label `HAPROXY_GROUP` that the balancers serve.
     pub groups: Vec<String>,
     pub trusted_proxies: Vec<IpNet>,
+    pub proxy_protocol: bool,
+    pub redirect_to_https: bool,
+    /// `None`: only in new clusters.
+    pub ipv6: Option<bool>,
     /// `None`: no HTTPS.
     #[serde(skip)]
     pub tls: Option<BalancerTls>,
@@ -30,6 +36,9 @@ impl Default for BalancerOptions {
             api_port: 5057,
             groups: vec!["external".to_owned()],
             trusted_proxies: Vec::new(),
+            proxy_protocol: false,
+            redirect_to_https: false,
+            ipv6: None,
             tls: None,
         }
     }
@@ -42,6 +51,8 @@ impl BalancerOptions {
             groups: self.groups.clone(),
             http_port: self.http_port,
             https_port: self.tls.as_ref().map(|tls| tls.port),
+            has_acme: self.tls.as_ref().is_some_and(|tls| tls.acme.is_some()),
+            redirect_to_https: self.redirect_to_https,
         }
     }
 
@@ -64,10 +75,26 @@ pub(super) fn read(reader: &mut Reader) -> BalancerOptions {
     if let Some(groups) = list(reader, "mesoform_balancer_groups", "external,internal", group) {
         options.groups = groups;
     }
-    let proxies =
-        list(reader, "mesoform_balancer_trusted_proxies", "10.0.0.0/24,10.1.0.7", parse_network);
+    let proxies = list(reader, PROXIES, "10.0.0.0/24,10.1.0.7", parse_network);
     options.trusted_proxies = proxies.unwrap_or_default();
+    options.ipv6 = reader.switch("mesoform_balancer_ipv6");
+    options.proxy_protocol =
+        flag_that_needs(reader, "mesoform_balancer_proxy_protocol", &[PROXIES]);
+    // A proxy in front may end TLS.
+    let sources_of_tls = [CERTIFICATES, ACME, PROXIES];
+    options.redirect_to_https =
+        flag_that_needs(reader, "mesoform_balancer_redirect_to_https", &sources_of_tls);
     options
+}
+
+/// Reads a flag that works only with one of the variables `needed`.
+fn flag_that_needs(reader: &mut Reader, name: &str, needed: &[&str]) -> bool {
+    let is_on = reader.switch(name) == Some(true);
+    let mut others = needed.iter().filter_map(|name| reader.get(name));
+    if is_on && !others.any(|var| var.as_bool() != Some(false)) {
+        report_unused(reader, name, &needed.join(" or "));
+    }
+    is_on
 }
 
 /// Reads a list, or a text with commas or blanks between its items.

@@ -8,11 +8,13 @@ use std::io;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
-const CERTIFICATES: &str = "mesoform_balancer_certificates";
+pub(super) const CERTIFICATES: &str = "mesoform_balancer_certificates";
 const HTTPS_PORT: &str = "mesoform_balancer_https_port";
-const ACME: &str = "mesoform_acme";
+pub(super) const ACME: &str = "mesoform_acme";
 const ACME_EMAIL: &str = "mesoform_acme_email";
 const ACME_CA: &str = "mesoform_acme_ca_file";
+const EAB_KEY_ID: &str = "mesoform_acme_eab_key_id";
+const EAB_KEY_FILE: &str = "mesoform_acme_eab_key_file";
 const LETS_ENCRYPT: &str = "https://acme-v02.api.letsencrypt.org/directory";
 const LETS_ENCRYPT_STAGING: &str = "https://acme-staging-v02.api.letsencrypt.org/directory";
 const MAX_FILES: usize = 1000;
@@ -34,6 +36,8 @@ pub struct AcmeOptions {
     pub email: Option<String>,
     /// The content of the CA's file.
     pub ca: Option<String>,
+    /// The id and the HMAC key of an account at the CA.
+    pub external_account: Option<(String, Secret)>,
 }
 
 /// Paths may be relative to `folder`, the inventory's folder.
@@ -49,7 +53,7 @@ pub(super) fn read(reader: &mut Reader, folder: &Path) -> Option<BalancerTls> {
     is_on.then_some(tls)
 }
 
-fn report_unused(reader: &mut Reader, name: &str, needed: &str) {
+pub(super) fn report_unused(reader: &mut Reader, name: &str, needed: &str) {
     if let Some(var) = reader.get(name) {
         let cause = format!("{name} has no effect without {needed}");
         reader.spec_errors.add(&var.origin, cause, format!("remove it, or set {needed}"));
@@ -58,8 +62,9 @@ fn report_unused(reader: &mut Reader, name: &str, needed: &str) {
 
 fn acme(reader: &mut Reader, folder: &Path) -> Option<AcmeOptions> {
     let Some(var) = reader.get(ACME) else {
-        report_unused(reader, ACME_EMAIL, ACME);
-        report_unused(reader, ACME_CA, ACME);
+        for name in [ACME_EMAIL, ACME_CA, EAB_KEY_ID, EAB_KEY_FILE] {
+            report_unused(reader, name, ACME);
+        }
         return None;
     };
     let directory = match var.as_text().as_deref() {
@@ -88,7 +93,30 @@ fn acme(reader: &mut Reader, folder: &Path) -> Option<AcmeOptions> {
         }
         Some(text.trim_start_matches('\u{feff}').to_owned())
     });
-    Some(AcmeOptions { directory, email, ca })
+    Some(AcmeOptions { directory, email, ca, external_account: external_account(reader, folder) })
+}
+
+fn external_account(reader: &mut Reader, folder: &Path) -> Option<(String, Secret)> {
+    let (Some(id), Some(file)) = (reader.get(EAB_KEY_ID), reader.get(EAB_KEY_FILE)) else {
+        report_unused(reader, EAB_KEY_ID, EAB_KEY_FILE);
+        report_unused(reader, EAB_KEY_FILE, EAB_KEY_ID);
+        return None;
+    };
+    let key_id = id.as_text().filter(|text| is_one_word(text));
+    if key_id.is_none() {
+        reader.report_invalid(EAB_KEY_ID, id, "the id of the key, as the CA shows it");
+    }
+    let named = NamedFile::new(&file.as_text().unwrap_or_default(), folder, &file.origin);
+    let text = named.read_key(reader.spec_errors)?;
+    // Some CAs show the key in standard base64.
+    let key = text.expose().trim_start_matches('\u{feff}').trim().trim_end_matches('=');
+    let key = key.replace('+', "-").replace('/', "_");
+    if key.len() < 2
+        || !key.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte))
+    {
+        reader.report_invalid(EAB_KEY_FILE, file, "a file with only the HMAC key, in base64url");
+    }
+    Some((key_id?, Secret::new(key)))
 }
 
 fn is_one_word(text: &str) -> bool {

@@ -15,6 +15,8 @@ const YEAR_MS: u64 = 365 * 24 * 3600 * 1000;
 const KNOWN_VARIABLES: &[&str] = &[
     "acme",
     "acme_ca_file",
+    "acme_eab_key_file",
+    "acme_eab_key_id",
     "acme_email",
     "address",
     "agent_ping_misses",
@@ -31,6 +33,9 @@ const KNOWN_VARIABLES: &[&str] = &[
     "balancer_groups",
     "balancer_http_port",
     "balancer_https_port",
+    "balancer_ipv6",
+    "balancer_proxy_protocol",
+    "balancer_redirect_to_https",
     "balancer_trusted_proxies",
     "bootstrap",
     "cluster_name",

@@ -1,10 +1,10 @@
 use crate::argument::FILE_ATTRIBUTES;
 use crate::error::Result;
-use crate::password_hash::DIGITS;
 use crate::system::Attributes;
 use crate::{Argument, Arguments, Module, ModuleError, Outcome, Rule, System, password_hash};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use mesoform_crypt::{DIGITS, md5_crypt};
 use mesoform_value::text::to_bytes;
 use ring::rand::{SecureRandom as _, SystemRandom};
 use std::path::Path;
@@ -101,14 +101,14 @@ fn new_hash(password: &str, scheme: &str) -> Result<String> {
         "sha256_crypt" | "sha512_crypt" => {
             password_hash(password, scheme, &random_salt(16)?, None).map_err(ModuleError::new)?
         }
-        _ => apr1_hash(&to_bytes(password), random_salt(8)?.as_bytes()),
+        _ => md5_crypt("apr1", &to_bytes(password), random_salt(8)?.as_bytes()),
     })
 }
 
 fn is_hash_of(hash: &str, password: &str) -> bool {
     let fields: Vec<&str> = hash.split('$').collect();
     match fields[..] {
-        ["", "apr1", salt, _] => apr1_hash(&to_bytes(password), salt.as_bytes()) == hash,
+        ["", "apr1", salt, _] => md5_crypt("apr1", &to_bytes(password), salt.as_bytes()) == hash,
         ["", kind @ ("5" | "6"), ref rest @ ..] => {
             let scheme = if kind == "5" { "sha256_crypt" } else { "sha512_crypt" };
             let (rounds, salt) = match rest {
@@ -136,44 +136,6 @@ fn random_salt(length: usize) -> Result<String> {
     Ok(bytes.iter().map(|byte| char::from(DIGITS[usize::from(byte % 64)])).collect())
 }
 
-/// Apache's variant of the MD5-based `crypt` by Poul-Henning Kamp: `$apr1$salt$hash`.
-fn apr1_hash(password: &[u8], salt: &[u8]) -> String {
-    let inner = md5::compute([password, salt, password].concat()).0;
-    let mut text = [password, b"$apr1$", salt].concat();
-    text.extend(inner.iter().cycle().take(password.len()));
-    let mut length = password.len();
-    while length > 0 {
-        text.push(if length & 1 == 1 { 0 } else { password[0] });
-        length >>= 1;
-    }
-    let mut hash = md5::compute(text).0;
-    for round in 0..1000 {
-        let is_odd = round % 2 == 1;
-        let mut text = if is_odd { password.to_vec() } else { hash.to_vec() };
-        if round % 3 != 0 {
-            text.extend(salt);
-        }
-        if round % 7 != 0 {
-            text.extend(password);
-        }
-        text.extend(if is_odd { &hash[..] } else { password });
-        hash = md5::compute(text).0;
-    }
-    let mut encoded = String::new();
-    let mut encode = |value: usize, digits: u32| {
-        for digit in 0..digits {
-            encoded.push(char::from(DIGITS[(value >> (6 * digit)) & 63]));
-        }
-    };
-    // The order in which `crypt` encodes the bytes, as groups of three.
-    for [a, b, c] in [[0, 6, 12], [1, 7, 13], [2, 8, 14], [3, 9, 15], [4, 10, 5]] {
-        let byte = |at: usize| usize::from(hash[at]);
-        encode((byte(a) << 16) | (byte(b) << 8) | byte(c), 4);
-    }
-    encode(usize::from(hash[11]), 2);
-    format!("$apr1${}${encoded}", String::from_utf8_lossy(salt))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -181,7 +143,10 @@ mod tests {
     /// The expected hashes come from Apache's documentation and from `openssl passwd`.
     #[test]
     fn passwords_match_their_hashes() {
-        assert_eq!(apr1_hash(b"myPassword", b"r31....."), "$apr1$r31.....$HqJZimcKQFAMYayBlzkrA/");
+        assert_eq!(
+            md5_crypt("apr1", b"myPassword", b"r31....."),
+            "$apr1$r31.....$HqJZimcKQFAMYayBlzkrA/"
+        );
         for hash in ["{SHA}VBPuJHI7uixaa6LQGWx4s+5GKNE=", "myPassword"] {
             assert!(is_hash_of(hash, "myPassword") && !is_hash_of(hash, "other"), "{hash}");
         }

@@ -2,8 +2,9 @@
 
 use super::mysql_client::{Client, quoted};
 use crate::error::Result;
-use crate::password_hash::sha256_crypt_digest;
 use crate::{Arguments, ModuleError};
+use mesoform_crypt::sha256_crypt;
+use mesoform_value::text::to_bytes;
 use ring::digest::{SHA1_FOR_LEGACY_USE_ONLY, digest};
 
 const NATIVE: &str = "mysql_native_password";
@@ -57,7 +58,7 @@ impl Authentication {
                     return Err(ModuleError::new("salt must be 20 characters long"));
                 }
                 // `005` means 5000 rounds.
-                let digest = sha256_crypt_digest(&password, salt.as_bytes(), 5000);
+                let digest = sha256_crypt(&to_bytes(&password), salt.as_bytes(), 5000);
                 AuthString::Hash(format!("$A$005${salt}{digest}"))
             }
             (AuthString::Text(password), _) if plugin == NATIVE => {
@@ -141,7 +142,7 @@ fn is_sha2_hash_of(hash: &str, password: &str) -> bool {
         (None, None) => return false,
     };
     let Some((salt, digest)) = rest.split_at_checked(SALT_LENGTH) else { return false };
-    digest.trim_start_matches('$') == sha256_crypt_digest(password, salt.as_bytes(), rounds)
+    digest.trim_start_matches('$') == sha256_crypt(&to_bytes(password), salt.as_bytes(), rounds)
 }
 
 #[cfg(test)]

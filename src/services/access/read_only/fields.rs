@@ -2,6 +2,7 @@
 //! can still parse the document.
 
 use mesoform_api::deploy::HIDDEN;
+use mesoform_api::labels::may_be_secret;
 use serde_json::{Map, Value};
 
 /// The fields of an app whose texts are shown. All others are hidden, among them `env`, `secrets`,
@@ -95,7 +96,7 @@ fn filter_object(object: &mut Map<String, Value>) {
     for (name, value) in object {
         match name.as_str() {
             // Users choose the keys of these, so the keys are no fields.
-            "labels" | "attributes" => {}
+            "labels" | "attributes" => hide_secret_labels(value),
             // These are fields of jobs.
             "arguments" | "environmentVariables" | "secrets" => hide(value),
             // The options of `docker run`, such as `env`.
@@ -113,6 +114,23 @@ fn filter_object(object: &mut Map<String, Value>) {
     }
 }
 
+/// Marathon has a map of labels, and Mesos a list of keys and values.
+fn hide_secret_labels(labels: &mut Value) {
+    match labels {
+        Value::Array(pairs) => pairs.iter_mut().for_each(hide_secret_labels),
+        Value::Object(map) => {
+            let is_secret_pair = map.get("key").and_then(Value::as_str).is_some_and(may_be_secret);
+            for (name, value) in map {
+                match may_be_secret(name) || is_secret_pair && name == "value" {
+                    true => hide(value),
+                    false => hide_secret_labels(value),
+                }
+            }
+        }
+        _ => {}
+    }
+}
+
 /// Replaces each text. Keys, numbers and booleans stay.
 fn hide(value: &mut Value) {
     match value {
@@ -126,6 +144,17 @@ fn hide(value: &mut Value) {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn passwords_in_labels_are_hidden() {
+        let document = |hash: &str| {
+            let of_task = serde_json::json!([{ "key": "HAPROXY_0_AUTH", "value": hash }]);
+            serde_json::json!([{ "labels": { "HAPROXY_0_AUTH": hash, "a": "b" } }, { "labels": of_task }])
+        };
+        let mut shown = document("realm:user:hash");
+        hide_secrets(&mut shown);
+        assert_eq!(shown, document(HIDDEN));
+    }
     use serde_json::json;
 
     fn app(secret: &str) -> Value {

@@ -48,7 +48,9 @@ pub async fn run(check: HealthCheck, task: Started, kill_grace: Duration, events
     // The agent rejects invalid checks.
     let Ok(parsed) = Check::parse(&check) else { return };
     let mut tracker = Tracker::new(timing(&check), Duration::ZERO);
-    let mut recheck = None;
+    let early = check.early_checks_from_seconds.and_then(|it| Duration::try_from_secs_f64(it).ok());
+    let early_probe = |tracker: &Tracker| tracker.next_early_probe(early?, start.elapsed());
+    let mut recheck = early_probe(&tracker);
     loop {
         sleep_until(start + recheck.unwrap_or(tracker.next_probe())).await;
         let began = start.elapsed();
@@ -63,6 +65,7 @@ pub async fn run(check: HealthCheck, task: Started, kill_grace: Duration, events
             None => tracker.record(&result, start.elapsed()),
         };
         recheck = tracker.next_recheck(began, start.elapsed(), tracker.next_probe());
+        recheck = recheck.or_else(|| early_probe(&tracker));
         let message = match &result {
             Ok(()) => "the health check succeeded".to_owned(),
             Err(cause) => format!("the health check failed: {cause}"),

@@ -55,7 +55,7 @@ impl Tasks {
             entry.is_unprotected =
                 found.is_some_and(|(app, _)| app.privacy == Privacy::Unprotected);
             match found {
-                Some((app, _)) if app.privacy == Privacy::Private => entry.is_private = true,
+                Some((app, _)) if app.privacy.closes_host_ports() => entry.is_private = true,
                 Some((_, true)) if is_new => entry.is_private = false,
                 _ => {}
             }

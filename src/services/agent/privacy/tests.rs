@@ -29,6 +29,7 @@ fn table(privacy: Privacy, ports: &[u16]) -> Table {
         health: Health::Healthy,
         index: None,
         is_draining: false,
+        is_canary: false,
     };
     let app = App { id: "/shop/db".into(), privacy, ..App::default() };
     Table::from_iter([AppEntry::new(app, ports.iter().map(instance))])

@@ -1,42 +1,40 @@
 use super::Store;
-use super::order::{Orderer, is_problem};
+use super::need::{Need, Outcome};
+use super::order::{Failure, Orderer, is_problem};
 use super::peers::Peers;
+use super::renewal::{self, Renewals};
 use crate::BalancerError;
 use crate::state::State;
+use futures::future::join_all;
 use instant_acme::Error;
 use jiff::Timestamp;
+use mesoform_endpoints::routes::can_get_certificate;
 use mesoform_identity::Identity;
 use mesoform_settings::{AcmeSettings, BalancerSettings};
 use mesoform_tlscert::ServerCertificate;
-use std::collections::{BTreeMap, BTreeSet};
-use std::net::IpAddr;
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-use tokio::time::sleep;
+use tokio::net::TcpStream;
+use tokio::time::{sleep, timeout};
 
 /// How long a balancer leaves an order to an earlier one, which may be unable to reach the server.
 const PEER_TIME: Duration = Duration::from_secs(600);
-/// The first pause after the server has refused an order. It doubles with each failure, which stays
-/// within Let's Encrypt's five failed validations an hour.
-const REFUSAL_PAUSE: Duration = Duration::from_secs(150);
-/// The first pause after the server could not be reached.
-const NETWORK_PAUSE: Duration = Duration::from_secs(2);
-const MAX_PAUSE: Duration = Duration::from_secs(6 * 3600);
+/// The smallest limit in the profiles of Let's Encrypt.
+const MAX_NAMES: usize = 25;
+/// How long a server must keep a connection open. Docker's proxy closes it if the container does not listen.
+const PROBE_TIME: Duration = Duration::from_millis(200);
+const PROBED_INSTANCES: usize = 3;
 
-/// Keeps a valid certificate for each host name that has none from the operator.
+/// Keeps a valid certificate for each host name that serves, and has none from the operator.
 pub(crate) struct Issuer {
     state: Arc<State>,
     settings: AcmeSettings,
     store: Store,
     peers: Peers,
     needs: BTreeMap<String, Need>,
-}
-
-/// The state of a host name whose certificate is missing or due.
-struct Need {
-    since: Instant,
-    next_order: Instant,
-    pause: Duration,
+    renewals: Renewals,
 }
 
 impl Issuer {
@@ -50,80 +48,175 @@ impl Issuer {
             return Ok(None);
         };
         let peers = Peers::new(settings, &store, identity)?;
-        Ok(Some(Self { state, settings: acme, store, peers, needs: BTreeMap::new() }))
+        Ok(Some(Self {
+            state,
+            settings: acme,
+            store,
+            peers,
+            needs: BTreeMap::new(),
+            renewals: Renewals::default(),
+        }))
     }
 
     pub async fn run(mut self) {
         loop {
-            let due = self.due_hosts();
-            self.needs.retain(|host, _| {
-                if !due.contains(host) {
-                    self.state.set_warning(&subject(host), None);
-                }
-                due.contains(host)
-            });
-            for host in due {
-                self.obtain(&host).await;
+            let hosts = self.hosts();
+            self.update_needs(&hosts).await;
+            let ready = self.ask_peers().await;
+            for hosts in self.orders(ready) {
+                self.order(&hosts).await;
             }
+            let in_use: Vec<_> =
+                hosts.iter().filter_map(|host| self.state.certificates.issued(host)).collect();
+            self.renewals.update(&in_use, &self.settings).await;
             sleep(self.state.limits.tick).await;
         }
     }
 
-    fn due_hosts(&self) -> BTreeSet<String> {
+    /// The names that depend on the ACME server.
+    fn hosts(&self) -> Vec<String> {
         let router = self.state.router.load();
         let hosts = router.iter().flat_map(|router| router.host_names());
-        hosts
-            .filter(|host| can_be_validated(host) && self.is_due(host))
-            .map(str::to_owned)
+        let depends = |host: &&str| {
+            can_get_certificate(host) && self.state.certificates.of_operator(host).is_none()
+        };
+        hosts.filter(depends).map(str::to_owned).collect()
+    }
+
+    async fn update_needs(&mut self, hosts: &[String]) {
+        let (state, now) = (&self.state, Instant::now());
+        let is_due = |host: &&String| {
+            state.certificates.issued(host).is_none_or(|it| self.renewals.is_due(&it))
+        };
+        let mut old = std::mem::take(&mut self.needs);
+        let need = |host: &String| (host.clone(), old.remove(host).unwrap_or(Need::new(now)));
+        self.needs = hosts.iter().filter(is_due).map(need).collect();
+        old.keys().for_each(|host| state.set_warning(&subject(host), None));
+        let unproven = self.needs.iter_mut().filter(|(_, need)| need.since.is_none());
+        join_all(
+            unproven
+                .map(async |(host, need)| need.since = serves(state, host).await.then_some(now)),
+        )
+        .await;
+    }
+
+    /// Takes the certificates that other balancers have. Returns the names that this one may order.
+    async fn ask_peers(&self) -> Vec<String> {
+        let mut ready = Vec::new();
+        for (host, since) in self.needs.iter().filter_map(|(host, need)| Some((host, need.since?)))
+        {
+            let answers = self.peers.ask_for(host).await;
+            let own_expiry = self.state.certificates.issued(host).map(|own| own.not_after);
+            match answers.newest.filter(|found| Some(found.not_after) > own_expiry) {
+                Some(newer) => self.install(std::slice::from_ref(host), newer),
+                None if answers.has_earlier_peer && since.elapsed() < PEER_TIME => {}
+                None => ready.push(host.clone()),
+            }
+        }
+        ready
+    }
+
+    /// CAs limit the certificates for a domain, and not their names. So the new names of a domain
+    /// share an order, and a certificate is renewed as a whole.
+    fn orders(&self, ready: Vec<String>) -> Vec<Vec<String>> {
+        let (mut groups, now) = (BTreeMap::<_, Vec<(&Need, String)>>::new(), Instant::now());
+        for host in ready {
+            let Some(need) = self.needs.get(&host) else { continue };
+            let key = match self.state.certificates.issued(&host) {
+                _ if need.is_alone => (1, host.clone().into_bytes()),
+                Some(certificate) => (2, renewal::der(&certificate).to_vec()),
+                None => (0, host.rsplit('.').take(2).collect::<Vec<_>>().join(".").into_bytes()),
+            };
+            if need.next_order <= now || need.awaits_limit_until(now) {
+                groups.entry(key).or_default().push((need, host));
+            }
+        }
+        let due = groups
+            .into_values()
+            .filter(|group| group.iter().any(|(need, _)| need.next_order <= now));
+        let names = due.map(|group| group.into_iter().map(|(_, host)| host).collect::<Vec<_>>());
+        names
+            .flat_map(|names| names.chunks(MAX_NAMES).map(<[String]>::to_vec).collect::<Vec<_>>())
             .collect()
     }
 
-    /// A certificate is renewed after two thirds of its lifetime.
-    fn is_due(&self, host: &str) -> bool {
-        let certificates = &self.state.certificates;
-        let is_fresh = |certificate: Arc<ServerCertificate>| {
-            let lifetime = certificate.not_after.duration_since(certificate.not_before);
-            certificate.not_after.duration_since(Timestamp::now()) > lifetime / 3
-        };
-        certificates.of_operator(host).is_none() && !certificates.issued(host).is_some_and(is_fresh)
-    }
-
-    async fn obtain(&mut self, host: &str) {
-        let answers = self.peers.ask_for(host).await;
-        let own_expiry = self.state.certificates.issued(host).map(|own| own.not_after);
-        if let Some(newer) = answers.newest.filter(|found| Some(found.not_after) > own_expiry) {
-            return self.install(host, newer);
-        }
-        let now = Instant::now();
-        let new = Need { since: now, next_order: now, pause: Duration::ZERO };
-        let need = self.needs.entry(host.to_owned()).or_insert(new);
-        if now < need.next_order || (answers.has_earlier_peer && now < need.since + PEER_TIME) {
-            return;
-        }
+    async fn order(&mut self, hosts: &[String]) {
         let Self { settings, store, peers, state, .. } = &*self;
-        let orderer = Orderer { settings, store, peers, challenges: &state.challenges };
-        let failure = orderer.order(host).await.map(|issued| self.install(host, issued)).err();
-        if let Some(error) = &failure {
-            let warning = format!(
-                "there is no new certificate for {host} from {}: {}; the name must lead to port 80 of the balancers",
-                settings.directory,
-                error.to_string().replace(char::is_control, " "),
-            );
-            state.set_warning(&subject(host), Some(warning));
-        }
-        // Also after a success: with a wrong clock, even a new certificate is due.
-        if let Some(need) = self.needs.get_mut(host) {
-            need.pause = next_pause(need.pause, failure.as_ref());
-            need.next_order = Instant::now() + need.pause;
+        // The server refuses to replace the certificate of another balancer's account.
+        let untried = hosts
+            .first()
+            .filter(|host| self.needs.get(*host).is_some_and(|need| need.last.is_none()));
+        let replaces =
+            untried.and_then(|host| self.renewals.identifier(&*state.certificates.issued(host)?));
+        let (orderer, is_replacement) =
+            (Orderer { settings, store, peers, challenges: &state.challenges }, replaces.is_some());
+        match orderer.order(hosts, replaces).await {
+            Ok(certificate) => {
+                self.install(hosts, certificate);
+                hosts.iter().for_each(|host| self.record(host, Outcome::Issued, None));
+            }
+            Err(Failure { outcome: Outcome::Refused, invalid, .. })
+                if is_replacement && invalid.is_empty() =>
+            {
+                hosts.iter().for_each(|host| self.record(host, Outcome::Transient, None));
+            }
+            Err(Failure { error, outcome, invalid }) => {
+                for host in hosts {
+                    match (invalid.get(host), self.needs.get_mut(host)) {
+                        (Some(error), _) => self.record(host, Outcome::Refused, Some(error)),
+                        // The next round orders the other names again.
+                        (None, _) if hosts.iter().any(|other| invalid.contains_key(other)) => {}
+                        (None, Some(need)) if outcome == Outcome::Refused && hosts.len() > 1 => {
+                            need.is_alone = true
+                        }
+                        (None, _) => self.record(host, outcome, Some(&error)),
+                    }
+                }
+            }
         }
     }
 
-    fn install(&self, host: &str, certificate: ServerCertificate) {
-        tracing::info!("the new certificate for {host} is valid until {}", certificate.not_after);
-        if let Err(error) = self.store.save(host, &certificate) {
-            tracing::warn!(
-                "cannot store the certificate for {host}, which a restart loses: {error}"
-            );
+    fn record(&mut self, host: &str, outcome: Outcome, error: Option<&Error>) {
+        let Some(need) = self.needs.get_mut(host) else { return };
+        let now = Instant::now();
+        need.record(outcome, now);
+        let Some(error) = error else { return };
+        let remedy = match outcome {
+            Outcome::RateLimited(_) => {
+                let next = Timestamp::now()
+                    .saturating_add(need.next_order - now)
+                    .unwrap_or(Timestamp::MAX);
+                format!(
+                    "the CA's rate limit is reached, and the next order is at {next:.0}; a wildcard in \
+                     mesoform_balancer_certificates, or a domain of your own, avoids that"
+                )
+            }
+            Outcome::Unreachable => "the balancers must be able to reach the CA".to_owned(),
+            _ if is_problem(error, "externalAccountRequired") => {
+                "set mesoform_acme_eab_key_id and mesoform_acme_eab_key_file".to_owned()
+            }
+            _ => "each address of the name, also for IPv6, must lead to port 80 of the balancers"
+                .to_owned(),
+        };
+        let (directory, cause) =
+            (&self.settings.directory, error.to_string().replace(char::is_control, " "));
+        let warning =
+            format!("there is no new certificate for {host} from {directory}: {cause}; {remedy}");
+        self.state.set_warning(&subject(host), Some(warning));
+    }
+
+    fn install(&self, hosts: &[String], certificate: ServerCertificate) {
+        tracing::info!(
+            "the new certificate for {} is valid until {}",
+            hosts.join(", "),
+            certificate.not_after
+        );
+        for host in hosts {
+            if let Err(error) = self.store.save(host, &certificate) {
+                tracing::warn!(
+                    "cannot store the certificate for {host}, which a restart loses: {error}"
+                );
+            }
         }
         self.state.certificates.add_issued([certificate]);
     }
@@ -133,36 +226,23 @@ fn subject(host: &str) -> String {
     format!("certificate {host}")
 }
 
-/// The HTTP challenge works only for names with a domain, and not for wildcards.
-fn can_be_validated(host: &str) -> bool {
-    host.contains('.') && !host.starts_with('*') && host.parse::<IpAddr>().is_err()
-}
-
-fn next_pause(last: Duration, failure: Option<&Error>) -> Duration {
-    let (shortest, longest) = match failure {
-        Some(Error::Other(_)) => (NETWORK_PAUSE, 4 * REFUSAL_PAUSE),
-        Some(error)
-            if is_problem(error, "badNonce") || is_problem(error, "accountDoesNotExist") =>
-        {
-            (NETWORK_PAUSE, MAX_PAUSE)
-        }
-        _ => (REFUSAL_PAUSE, MAX_PAUSE),
-    };
-    (2 * last).clamp(shortest, longest)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn refused_orders_stay_below_five_an_hour() {
-        let refusal = Error::Str("the order is invalid");
-        let pauses = std::iter::successors(Some(Duration::ZERO), |last| {
-            Some(next_pause(*last, Some(&refusal)))
-        });
-        let pauses: Vec<_> = pauses.take(100).collect();
-        assert!(pauses[..6].iter().sum::<Duration>() > Duration::from_secs(3600));
-        assert_eq!(pauses[99], MAX_PAUSE);
+/// Whether the name has had a certificate, or an instance behind it listens, or requests start one.
+/// With a domain, workers have names, too.
+async fn serves(state: &State, host: &str) -> bool {
+    let Some(router) = state.router.load_full() else { return false };
+    if state.certificates.issued(host).is_some()
+        || router.backends_of(host).any(|it| it.options.hold.is_some())
+    {
+        return true;
     }
+    let instances = router
+        .backends_of(host)
+        .flat_map(|it| it.pool.addresses().into_iter().take(PROBED_INSTANCES));
+    let probes: Vec<_> = instances.map(|address| listens(address, state.limits.connect)).collect();
+    join_all(probes).await.contains(&true)
+}
+
+async fn listens(address: SocketAddr, limit: Duration) -> bool {
+    let Ok(Ok(stream)) = timeout(limit, TcpStream::connect(address)).await else { return false };
+    !matches!(timeout(PROBE_TIME, stream.peek(&mut [0])).await, Ok(Ok(0) | Err(_)))
 }

@@ -1,22 +1,22 @@
 //! One order at the ACME server.
 
 use super::Store;
+use super::need::Outcome;
 use super::peers::Peers;
+use super::transport::{Transport, other};
 use crate::state::Challenges;
-use bytes::Bytes;
-use futures::future::BoxFuture;
-use http_body_util::{BodyExt as _, Limited};
+use base64::Engine as _;
+use base64::alphabet::URL_SAFE;
+use base64::engine::{GeneralPurpose, general_purpose::NO_PAD};
 use instant_acme::{
-    Account, AuthorizationStatus, BodyWrapper, BytesResponse, ChallengeType, Error, HttpClient,
+    Account, AuthorizationStatus, CertificateIdentifier, ChallengeType, Error, ExternalAccountKey,
     Identifier, NewAccount, NewOrder, Order, OrderStatus, RetryPolicy,
 };
-use mesoform_download::{ClientSettings, Proxies, Trust};
-use mesoform_settings::AcmeSettings;
+use mesoform_settings::{AcmeSettings, ExternalAccount};
 use mesoform_tlscert::ServerCertificate;
+use std::collections::BTreeMap;
 use std::time::Duration;
 
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
-const MAX_RESPONSE: usize = 1 << 20;
 const POLLING: RetryPolicy = RetryPolicy::new().backoff(1.5).timeout(Duration::from_secs(90));
 
 pub(super) struct Orderer<'a> {
@@ -26,10 +26,59 @@ pub(super) struct Orderer<'a> {
     pub challenges: &'a Challenges,
 }
 
+pub(super) struct Failure {
+    pub error: Error,
+    pub outcome: Outcome,
+    /// The names that the server could not validate, with the causes.
+    pub invalid: BTreeMap<String, Error>,
+}
+
 impl Orderer<'_> {
-    pub async fn order(&self, host: &str) -> Result<ServerCertificate, Error> {
-        let identifiers = [Identifier::Dns(host.to_owned())];
-        let order = self.account().await?.new_order(&NewOrder::new(&identifiers)).await;
+    /// Orders one certificate for all `hosts`.
+    pub async fn order(
+        &self,
+        hosts: &[String],
+        replaces: Option<CertificateIdentifier<'_>>,
+    ) -> Result<ServerCertificate, Failure> {
+        let (mut invalid, mut retry_after) = (BTreeMap::new(), None);
+        let attempt = async {
+            let transport = Transport::new(self.settings)?;
+            let result = self.attempt(&transport, hosts, replaces, &mut invalid).await;
+            retry_after = transport.retry_after();
+            result
+        };
+        let error = match attempt.await {
+            Ok(certificate) => return Ok(certificate),
+            Err(error) => error,
+        };
+        let is_any = |names: &[&str]| names.iter().any(|name| is_problem(&error, name));
+        let outcome = match &error {
+            Error::Other(_) => Outcome::Unreachable,
+            _ if is_any(&["rateLimited"]) => Outcome::RateLimited(retry_after),
+            _ if is_any(&[
+                "badNonce",
+                "accountDoesNotExist",
+                "alreadyReplaced",
+                "serverInternal",
+            ]) =>
+            {
+                Outcome::Transient
+            }
+            _ => Outcome::Refused,
+        };
+        Err(Failure { error, outcome, invalid })
+    }
+
+    async fn attempt(
+        &self,
+        transport: &Transport,
+        hosts: &[String],
+        replaces: Option<CertificateIdentifier<'_>>,
+        invalid: &mut BTreeMap<String, Error>,
+    ) -> Result<ServerCertificate, Error> {
+        let identifiers: Vec<_> = hosts.iter().cloned().map(Identifier::Dns).collect();
+        let new = replaces.into_iter().fold(NewOrder::new(&identifiers), NewOrder::replaces);
+        let order = self.account(transport).await?.new_order(&new).await;
         let mut order = order.inspect_err(|error| {
             if is_problem(error, "accountDoesNotExist") {
                 self.store.remove_account();
@@ -38,19 +87,16 @@ impl Orderer<'_> {
         self.answer_challenges(&mut order).await?;
         let status = order.poll_ready(&POLLING).await;
         if !matches!(status, Ok(OrderStatus::Ready)) {
-            let fallback = status.err().unwrap_or(Error::Str("the order is invalid"));
-            return Err(challenge_error(&mut order).await.unwrap_or(fallback));
+            *invalid = challenge_errors(&mut order).await;
+            return Err(status.err().unwrap_or(Error::Str("the order is invalid")));
         }
         let key = order.finalize().await?;
         let chain = order.poll_certificate(&POLLING).await?;
         ServerCertificate::parse(&format!("{key}\n{chain}")).map_err(other)
     }
 
-    async fn account(&self) -> Result<Account, Error> {
-        let mut client = ClientSettings::new(Proxies::of_this_process(), REQUEST_TIMEOUT);
-        client.trust = self.settings.ca.clone().map_or(Trust::Host, Trust::File);
-        let client = client.build(|client| client.timeout(REQUEST_TIMEOUT)).map_err(other)?;
-        let builder = Account::builder_with_http(Box::new(Transport(client)));
+    async fn account(&self, transport: &Transport) -> Result<Account, Error> {
+        let builder = Account::builder_with_http(Box::new(transport.clone()));
         if let Some(stored) =
             self.store.account().and_then(|json| serde_json::from_slice(&json).ok())
         {
@@ -63,8 +109,9 @@ impl Orderer<'_> {
             terms_of_service_agreed: true,
             only_return_existing: false,
         };
+        let external = self.settings.external_account.as_ref().map(read_key).transpose()?;
         let (account, credentials) =
-            builder.create(&new, self.settings.directory.clone(), None).await?;
+            builder.create(&new, self.settings.directory.clone(), external.as_ref()).await?;
         self.store.save_account(&serde_json::to_vec(&credentials)?).map_err(other)?;
         Ok(account)
     }
@@ -88,41 +135,34 @@ impl Orderer<'_> {
     }
 }
 
-/// Why the server could not validate the host name.
-async fn challenge_error(order: &mut Order) -> Option<Error> {
-    let mut authorizations = order.authorizations();
-    let mut authorization = authorizations.next().await?.ok()?;
-    let state = authorization.refresh().await.ok()?;
-    state.challenges.iter().find_map(|challenge| challenge.error.clone()).map(Error::Api)
+fn read_key(
+    ExternalAccount { key_id, key_file }: &ExternalAccount,
+) -> Result<ExternalAccountKey, Error> {
+    let unusable = |cause: String| {
+        Error::Other(format!("{} cannot be used: {cause}", key_file.display()).into())
+    };
+    let text = std::fs::read_to_string(key_file).map_err(|error| unusable(error.to_string()))?;
+    let key = GeneralPurpose::new(&URL_SAFE, NO_PAD.with_decode_allow_trailing_bits(true))
+        .decode(text.trim());
+    Ok(ExternalAccountKey::new(
+        key_id.clone(),
+        &key.map_err(|_| unusable("it is not base64url".into()))?,
+    ))
+}
+
+/// The names that the server could not validate, with the causes.
+async fn challenge_errors(order: &mut Order) -> BTreeMap<String, Error> {
+    let (mut authorizations, mut errors) = (order.authorizations(), BTreeMap::new());
+    while let Some(Ok(mut authorization)) = authorizations.next().await {
+        let Ok(state) = authorization.refresh().await else { continue };
+        let problem = state.challenges.iter().find_map(|challenge| challenge.error.clone());
+        errors.extend(problem.map(|problem| (state.identifier().to_string(), Error::Api(problem))));
+    }
+    errors
 }
 
 /// Whether the server has answered with this one of the error types of RFC 8555.
 pub(super) fn is_problem(error: &Error, name: &str) -> bool {
     let Error::Api(problem) = error else { return false };
     problem.r#type.as_ref().is_some_and(|kind| kind.rsplit(':').next() == Some(name))
-}
-
-fn other(error: impl std::error::Error + Send + Sync + 'static) -> Error {
-    Error::Other(Box::new(error))
-}
-
-struct Transport(reqwest::Client);
-
-impl HttpClient for Transport {
-    fn request(
-        &self,
-        request: http::Request<BodyWrapper<Bytes>>,
-    ) -> BoxFuture<'static, Result<BytesResponse, Error>> {
-        let client = self.0.clone();
-        Box::pin(async move {
-            let request =
-                reqwest::Request::try_from(request.map(reqwest::Body::wrap)).map_err(other)?;
-            let response = client.execute(request).await;
-            let response =
-                response.map_err(|error| Error::Other(mesoform_download::cause(&error).into()))?;
-            let (parts, body) = http::Response::from(response).into_parts();
-            let body = Limited::new(body, MAX_RESPONSE).collect().await.map_err(Error::Other)?;
-            Ok(BytesResponse { parts, body: Box::new(body.to_bytes()) })
-        })
-    }
 }

@@ -86,7 +86,7 @@ impl Peers {
             answers.iter().flatten().filter_map(|pem| ServerCertificate::parse(pem).ok());
         Answers {
             newest: certificates
-                .filter(|found| found.names == [host])
+                .filter(|found| found.names.iter().any(|name| name == host))
                 .max_by_key(|found| found.not_after),
             has_earlier_peer: answers.iter().take(self.earlier).any(Result::is_ok),
         }

@@ -1,14 +1,19 @@
-//! The balancer's own port: metrics, and the exchange between balancers for ACME.
+//! The balancer's own port: metrics, health, the access log for the schedulers, and the exchange between balancers for ACME.
 
 mod prometheus;
 
 use crate::acme::{self, Store};
 use crate::state::State;
-use axum::Router;
-use axum::routing::get;
+use axum::extract::State as Shared;
+use axum::response::IntoResponse;
+use axum::routing::{get, post};
+use axum::{Json, Router};
+use http::StatusCode;
 use http::header::CONTENT_TYPE;
-use mesoform_http::HttpServer;
-use mesoform_identity::Identity;
+use mesoform_endpoints::Feed;
+use mesoform_endpoints::access_log::{CANARY_PATH, CanaryQuery, LOG_PATH, LogQuery, Tallies};
+use mesoform_http::{HttpServer, require_roles};
+use mesoform_identity::{Identity, Role};
 use mesoform_settings::HttpSettings;
 use std::sync::Arc;
 use tokio::time::sleep;
@@ -22,6 +27,7 @@ pub(crate) async fn serve(
     identity: Identity,
     state: Arc<State>,
     store: Option<Store>,
+    feed: Feed,
     shutdown: CancellationToken,
 ) {
     let mut is_first_attempt = true;
@@ -29,7 +35,10 @@ pub(crate) async fn serve(
         match HttpServer::bind(&settings, Some(&identity)).await {
             Ok(server) => {
                 state.set_warning(SUBJECT, None);
-                return server.serve(router(state, store), shutdown).await;
+                feed.api_port.send_replace(Some(server.local_addr().port()));
+                server.serve(router(state, store, feed.host), shutdown).await;
+                feed.api_port.send_replace(None);
+                return;
             }
             Err(_) if is_first_attempt => is_first_attempt = false,
             Err(error) => {
@@ -40,14 +49,34 @@ pub(crate) async fn serve(
     }
 }
 
-fn router(state: Arc<State>, store: Option<Store>) -> Router {
+fn router(state: Arc<State>, store: Option<Store>, host: Arc<str>) -> Router {
     let between_balancers = store.map(|store| acme::peer_routes(state.clone(), store));
-    let metrics = move || {
-        let text = prometheus::render(&state);
-        async { ([(CONTENT_TYPE, mesoform_exposition::CONTENT_TYPE)], text) }
+    let read_log = move |Shared(state): Shared<Arc<State>>, Json(query): Json<LogQuery>| {
+        let page = state.access_log.read(&query, &host);
+        async { Json(page) }
     };
+    let for_schedulers =
+        Router::new().route(LOG_PATH, post(read_log)).route(CANARY_PATH, post(tallies));
     Router::new()
         .route("/ping", get(|| async { "pong" }))
+        .route("/health", get(health))
         .route("/metrics", get(metrics))
+        .with_state(state.clone())
+        .merge(require_roles(&[Role::Scheduler], for_schedulers.with_state(state)))
         .merge(between_balancers.unwrap_or_default())
+}
+
+async fn health(Shared(state): Shared<Arc<State>>) -> (StatusCode, String) {
+    state.check_health().await
+}
+
+async fn metrics(Shared(state): Shared<Arc<State>>) -> impl IntoResponse {
+    ([(CONTENT_TYPE, mesoform_exposition::CONTENT_TYPE)], prometheus::render(&state))
+}
+
+async fn tallies(
+    Shared(state): Shared<Arc<State>>,
+    Json(query): Json<CanaryQuery>,
+) -> Json<Tallies> {
+    Json(state.access_log.tallies(&query))
 }

@@ -60,6 +60,8 @@ pub(super) fn render(state: &State) -> String {
         "Requests that are invalid, or for no app.",
         unrouted,
     );
+    let dropped = state.access_log.dropped.get();
+    out.counter("balancer_unlogged_requests_total", "Requests that the access log lacks.", dropped);
     out.metric(
         "balancer_certificate_expiry_seconds",
         "gauge",

@@ -34,9 +34,10 @@ async fn main() -> Result<(), Box<dyn Error>> {
     }))?;
     let table: Table = (0..apps).map(|number| app(number, instances, backend_port)).collect();
     let (_tables, tables) = watch::channel(Some(Arc::new(table)));
-    let (acknowledgement, traffic, warnings) = Default::default();
+    let (acknowledgement, traffic, warnings, api_port) = Default::default();
     let status = tokio::sync::watch::Sender::default().subscribe();
-    let feed = Feed { tables, acknowledgement, traffic, warnings, status, host: "bench".into() };
+    let feed =
+        Feed { tables, acknowledgement, traffic, warnings, api_port, status, host: "bench".into() };
     let limits = Limits { threads: threads.into(), ..Limits::default() };
     Balancer::start(settings, limits, feed, Vec::new())?.serve(CancellationToken::new()).await;
     Ok(())
@@ -54,6 +55,7 @@ fn app(number: u16, instances: u16, port: u16) -> AppEntry {
         health: Health::Healthy,
         index: None,
         is_draining: false,
+        is_canary: false,
     };
     let (id, ports) = (format!("/app{number}").into(), vec![Port::default()]);
     AppEntry::new(

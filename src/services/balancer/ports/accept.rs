@@ -2,10 +2,12 @@ use crate::proxy::{Client, HttpProtocols, PortKind, serve};
 use crate::slots::ConnectionSlots;
 use crate::state::State;
 use crate::workers::Workers;
+use socket2::Socket;
 use std::io::ErrorKind;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::net::TcpListener;
+use tokio::io::Interest;
+use tokio::io::unix::AsyncFd;
 
 /// Pause after a failed `accept`, such as when the process has no file descriptors left.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(250);
@@ -25,9 +27,11 @@ impl Acceptor {
         Self { state, protocols: Arc::new(protocols), slots, workers }
     }
 
-    pub(super) async fn run(self: Arc<Self>, listener: TcpListener, port: u16, kind: PortKind) {
+    pub(super) async fn run(self: Arc<Self>, listener: AsyncFd<Socket>, port: u16, kind: PortKind) {
+        // Unlike a listener of tokio, this leaves it to the worker to register the connection.
+        let accept = |listener: &Socket| listener.accept4(libc::SOCK_CLOEXEC | libc::SOCK_NONBLOCK);
         loop {
-            let (stream, remote) = match listener.accept().await {
+            let (stream, remote) = match listener.async_io(Interest::READABLE, accept).await {
                 Ok(accepted) => accepted,
                 Err(error) if error.kind() == ErrorKind::ConnectionAborted => continue,
                 Err(error) => {
@@ -36,15 +40,13 @@ impl Acceptor {
                     continue;
                 }
             };
-            let address = remote.ip().to_canonical();
-            let Some(slot) = self.slots.acquire(address) else {
-                self.state.totals.refused_connections.add(1);
+            let Some(address) = remote.as_socket().map(|it| it.ip().to_canonical()) else {
                 continue;
             };
-            // The worker registers it with its own runtime.
-            let Ok(stream) = stream.into_std() else { continue };
-            let client = Client::new(self.state.clone(), address, port, kind, slot);
-            self.workers.spawn(serve(stream, client, self.protocols.clone()));
+            if let Some(slot) = self.slots.acquire(address) {
+                let client = Client::new(self.state.clone(), address, port, kind, slot);
+                self.workers.spawn(serve(stream.into(), client, self.protocols.clone()));
+            }
         }
     }
 }

@@ -9,10 +9,12 @@ use mesoform_notify::{forget_socket, keep_socket};
 use socket2::{Domain, Socket, TcpKeepalive, Type};
 use std::collections::BTreeMap;
 use std::io::{self, ErrorKind};
-use std::net::{IpAddr, SocketAddr, TcpListener};
+use std::net::{IpAddr, Ipv6Addr, SocketAddr, TcpListener};
 use std::os::fd::AsFd as _;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
+use tokio::io::Interest;
+use tokio::io::unix::AsyncFd;
 use tokio_util::task::AbortOnDropHandle;
 
 /// Connections that may wait for `accept`, also during a restart.
@@ -29,6 +31,14 @@ pub(crate) struct WantedPort {
     pub setting: &'static str,
 }
 
+/// Whether a balancer with an IPv4 address has a second socket for each port.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Ipv6 {
+    Off,
+    IfAvailable,
+    Required,
+}
+
 #[derive(Debug)]
 pub(crate) struct Ports {
     address: IpAddr,
@@ -38,9 +48,9 @@ pub(crate) struct Ports {
     acceptor: Arc<Acceptor>,
     /// The sockets of the previous process.
     inherited: Vec<TcpListener>,
-    open: BTreeMap<u16, AbortOnDropHandle<()>>,
+    open: BTreeMap<SocketAddr, AbortOnDropHandle<()>>,
     /// The ports that were in use, and since when they have been free.
-    busy: BTreeMap<u16, Option<Instant>>,
+    busy: BTreeMap<SocketAddr, Option<Instant>>,
 }
 
 impl Ports {
@@ -56,67 +66,94 @@ impl Ports {
     }
 
     /// Listens on exactly the `wanted` ports. Returns a warning for each one that stays closed.
-    pub fn update(&mut self, wanted: &BTreeMap<u16, WantedPort>) -> Vec<String> {
-        self.busy.retain(|number, _| wanted.contains_key(number));
-        self.open.retain(|number, _| {
-            let is_wanted = wanted.contains_key(number);
+    pub fn update(&mut self, wanted: &BTreeMap<u16, WantedPort>, ipv6: Ipv6) -> Vec<String> {
+        let own = self.address;
+        let second = if own.is_loopback() { Ipv6Addr::LOCALHOST } else { Ipv6Addr::UNSPECIFIED };
+        let second = (own.is_ipv4() && ipv6 != Ipv6::Off).then_some(IpAddr::from(second));
+        let find = |address: &SocketAddr| {
+            wanted
+                .get(&address.port())
+                .filter(|_| address.ip() == own || Some(address.ip()) == second)
+        };
+        self.busy.retain(|address, _| find(address).is_some());
+        self.open.retain(|address, _| {
+            let is_wanted = find(address).is_some();
             if !is_wanted {
-                forget_socket(&socket_name(*number));
+                forget_socket(&socket_name(*address, own));
             }
             is_wanted
         });
         for listener in std::mem::take(&mut self.inherited) {
             let Ok(address) = listener.local_addr() else { continue };
-            let port = wanted.get(&address.port()).filter(|_| address.ip() == self.address);
-            if port.is_none_or(|port| self.accept(address.port(), port.kind, listener).is_err()) {
-                forget_socket(&socket_name(address.port()));
+            if find(&address).is_none_or(|port| self.accept(address, port.kind, listener).is_err())
+            {
+                forget_socket(&socket_name(address, own));
             }
         }
         let mut warnings = Vec::new();
         for (&number, WantedPort { kind, purpose, setting }) in wanted {
-            if self.open.contains_key(&number) {
-                continue;
-            }
-            let cause = match self.open_port(number, *kind) {
-                Ok(()) => continue,
-                Err(_) if self.reserved.contains(&number) => {
+            let mut addresses =
+                [own].into_iter().chain(second).map(|ip| SocketAddr::new(ip, number));
+            let failure =
+                addresses.find_map(|it| Some((it.ip() == own, self.open_port(it, *kind).err()?)));
+            let Some((is_first, error)) = failure else { continue };
+            let cause = match error.kind() {
+                _ if self.reserved.contains(&number) => {
                     "belongs to a service of the cluster; ".into()
                 }
-                Err(error) if error.kind() == ErrorKind::AddrInUse => {
-                    "is in use; stop the program that uses it, or ".into()
-                }
-                Err(error) => format!("cannot be opened: {error}; "),
+                ErrorKind::AddrInUse => "is in use; stop the program that uses it, or ".into(),
+                _ if !is_first && ipv6 == Ipv6::IfAvailable => continue,
+                _ => format!("cannot be opened: {error}; "),
             };
-            warnings.push(format!(
-                "port {number} for {purpose} {cause}select another port with {setting}"
-            ));
+            warnings.push(match is_first {
+                true => {
+                    format!("port {number} for {purpose} {cause}select another port with {setting}")
+                }
+                false => format!(
+                    "port {number} for {purpose} over IPv6 {cause}set mesoform_balancer_ipv6=no"
+                ),
+            });
         }
         warnings
     }
 
-    fn open_port(&mut self, number: u16, kind: PortKind) -> io::Result<()> {
-        if self.reserved.contains(&number) {
+    pub fn is_open(&self, number: u16) -> bool {
+        self.open.contains_key(&SocketAddr::new(self.address, number))
+    }
+
+    fn open_port(&mut self, address: SocketAddr, kind: PortKind) -> io::Result<()> {
+        if self.open.contains_key(&address) {
+            return Ok(());
+        }
+        if self.reserved.contains(&address.port()) {
             return Err(ErrorKind::AddrInUse.into());
         }
-        let socket = bind(SocketAddr::new(self.address, number)).inspect_err(|_| {
-            self.busy.insert(number, None);
+        let socket = bind(address, address.ip() != self.address).inspect_err(|_| {
+            self.busy.insert(address, None);
         })?;
-        if let Some(free_since) = self.busy.get_mut(&number)
+        if let Some(free_since) = self.busy.get_mut(&address)
             && free_since.get_or_insert_with(Instant::now).elapsed() < self.required_free_time
         {
             return Err(ErrorKind::AddrInUse.into());
         }
         socket.listen(BACKLOG)?;
-        self.busy.remove(&number);
-        keep_socket(&socket_name(number), socket.as_fd());
-        self.accept(number, kind, socket.into())
+        self.busy.remove(&address);
+        keep_socket(&socket_name(address, self.address), socket.as_fd());
+        self.accept(address, kind, socket.into())
     }
 
-    fn accept(&mut self, number: u16, kind: PortKind, listener: TcpListener) -> io::Result<()> {
+    fn accept(
+        &mut self,
+        address: SocketAddr,
+        kind: PortKind,
+        listener: TcpListener,
+    ) -> io::Result<()> {
         listener.set_nonblocking(true)?;
-        let listener = tokio::net::TcpListener::from_std(listener)?;
-        let accepting = self.acceptor.clone().run(listener, number, kind);
-        self.open.insert(number, AbortOnDropHandle::new(tokio::spawn(accepting)));
+        // SAFETY: the socket owns its descriptor, which stays the same until it is dropped.
+        let listener =
+            unsafe { AsyncFd::register_with_interest(Socket::from(listener), Interest::READABLE) }?;
+        let accepting = self.acceptor.clone().run(listener, address.port(), kind);
+        self.open.insert(address, AbortOnDropHandle::new(tokio::spawn(accepting)));
         Ok(())
     }
 
@@ -129,14 +166,19 @@ impl Ports {
     }
 }
 
-fn socket_name(port: u16) -> String {
-    format!("port-{port}")
+/// `own` is the address in the settings.
+fn socket_name(address: SocketAddr, own: IpAddr) -> String {
+    let is_second = address.is_ipv6() && own.is_ipv4();
+    format!("port-{}{}", address.port(), if is_second { "-ipv6" } else { "" })
 }
 
 /// Binds without listening, which keeps no other server from the port.
-fn bind(address: SocketAddr) -> io::Result<Socket> {
+fn bind(address: SocketAddr, is_only_ipv6: bool) -> io::Result<Socket> {
     let socket = Socket::new(Domain::for_address(address), Type::STREAM, None)?;
     socket.set_reuse_address(true)?;
+    if is_only_ipv6 {
+        socket.set_only_v6(true)?;
+    }
     // Accepted connections inherit these options.
     socket.set_tcp_nodelay(true)?;
     socket.set_tcp_keepalive(&TcpKeepalive::new().with_time(KEEPALIVE_TIME))?;

@@ -2,21 +2,28 @@
 //! idempotent and has no body.
 
 use super::attempts::Attempts;
+use super::client::OpenRequest;
 use super::headers::{self, Exchange, Sender};
+use super::idle::{self, Reuse};
 use super::refusal::Refusal;
-use super::request_body::{BodyLimits, RequestBody, Upload, discard};
-use super::response_body::{ForwardedBody, ResponseBody};
+use super::request_body::{BodyLimits, RequestBody, Upload, pass_expectation_on};
+use super::response_body::ResponseBody;
 use super::sticky::Session;
-use super::upstream::{Reuse, Upstream};
-use super::{Client, hold, tunnel};
+use super::tunnel::{self, Upgrade};
+use super::upstream::{Loan, Protocol, Upstream};
+use super::{Client, hold, rewrite};
+use crate::access_log::Entry;
 use crate::metrics::InFlight;
-use crate::routing::{Backend, Lease, Preference};
-use http::header::{HOST, TRANSFER_ENCODING};
+use crate::routing::{Backend, Member, Preference, Route};
+use http::header::{AUTHORIZATION, HOST, TRANSFER_ENCODING, WWW_AUTHENTICATE};
 use http::request::Parts;
 use http::uri::{PathAndQuery, Scheme};
 use http::{HeaderValue, Request, Response, StatusCode, Uri, Version};
 use hyper::body::{Body as _, Incoming};
 use hyper::upgrade::OnUpgrade;
+use mesoform_endpoints::routes::RouteOptions;
+use std::io;
+use std::net::IpAddr;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -28,91 +35,90 @@ const MAX_DELIVERIES: usize = 3;
 const SMALL_BODY: u64 = 32 << 10;
 
 pub(super) async fn forward(
-    client: &Arc<Client>,
-    backend: &Backend,
+    OpenRequest { client, entry, .. }: &mut OpenRequest,
+    route: &Route,
     sender: Sender,
     mut head: Parts,
-    body: Incoming,
+    mut body: RequestBody,
 ) -> Result<Response<ResponseBody>, Refusal> {
-    let (limits, options) = (&client.state.limits, &backend.options);
+    let (limits, Backend { options, pool, metrics, .. }) = (&client.state.limits, &*route.backend);
     let exchange = Exchange::of(&head);
-    let (timeout, body_limits) = match exchange {
-        Exchange::Grpc => (options.timeout.unwrap_or(limits.stream_pause), None),
+    let timeout = match exchange {
+        Exchange::Grpc => options.timeout.unwrap_or(limits.stream_pause),
         Exchange::Http1 | Exchange::Upgrade => {
-            let size = options.max_body.unwrap_or(limits.body_size);
-            (
-                options.timeout.unwrap_or(limits.response),
-                Some(BodyLimits { size, pause: limits.body_pause }),
-            )
+            body.limit(BodyLimits {
+                size: options.max_body.unwrap_or(limits.body_size),
+                pause: limits.body_pause,
+            })?;
+            options.timeout.unwrap_or(limits.response)
         }
     };
-    if let Some(BodyLimits { size, .. }) = body_limits
-        && body.size_hint().lower() > size
-    {
-        discard(body, &head);
-        return Err(Refusal::LargeBody(size));
-    }
-    let in_flight =
-        InFlight::begin(&backend.metrics, limits.connections).ok_or(Refusal::Overloaded)?;
+    let in_flight = InFlight::begin(metrics, limits.connections).ok_or(Refusal::Overloaded)?;
     // The margin lets the time-outs that give an answer come first.
-    let open_request = client.open_request(timeout + limits.connect);
-    if let Err(refusal) = hold::await_instance(client, backend).await {
-        discard(body, &head);
-        return Err(refusal);
-    }
+    client.allow_pause(timeout + limits.connect);
+    hold::await_instance(client, &route.backend).await?;
     let session = options.sticky.then(|| Session::of(&head.headers));
+    let logged_in_at = client.private_connections.member_in(pool, sender.address);
     let preference = Preference {
         balance: options.balance,
         client: sender.address,
-        session: session.as_ref().and_then(|session| session.member_in(&backend.pool)),
+        session: logged_in_at.or_else(|| session.as_ref()?.member_in(pool)),
     };
     let client_upgrade =
         head.extensions.remove::<OnUpgrade>().filter(|_| exchange == Exchange::Upgrade);
-    let reuse = reuse(&head, &body, exchange);
-    prepare(&mut head, &body, client, exchange)?;
-    let (body, upload) = RequestBody::new(body, client, body_limits);
-    let delivery = Delivery { client, reuse, timeout, upload };
-    let attempts = Attempts::new(client, backend, preference);
-    let (mut response, lease, upstream) =
-        delivery.run(attempts, Request::from_parts(head, body)).await?;
+    let host = options
+        .location_prefix
+        .as_ref()
+        .and_then(|_| Some(headers::host_name(&head.headers)?.into_owned()));
+    let delivery = Delivery::new(client, sender, &head, &body, exchange, timeout);
+    prepare(&mut head, &body, client, sender, options, exchange)?;
+    let mut request = Request::from_parts(head, body);
+    pass_expectation_on(&mut request);
+    let attempts = Attempts::new(client, route, preference);
+    let (mut response, connection) = delivery.run(attempts, request, entry).await?;
 
     let is_upgrade = response.status() == StatusCode::SWITCHING_PROTOCOLS;
     // An instance's HTTP/1.0 must not end the connection of the client.
     *response.version_mut() = Version::HTTP_11;
     headers::prepare_response(response.headers_mut(), is_upgrade);
+    if let Some(prefix) = &options.location_prefix {
+        rewrite::prefix_locations(response.headers_mut(), prefix, &host.unwrap_or_default());
+    }
     if let Some(session) = session {
-        session.bind_to(lease.member().id, &backend.pool, sender.uses_tls, response.headers_mut());
+        session.bind_to(
+            connection.lease.member().id,
+            pool,
+            sender.uses_tls,
+            response.headers_mut(),
+        );
     }
     client.note_progress();
     if is_upgrade {
-        let upgrades =
-            (client_upgrade.ok_or(Refusal::BadResponse)?, hyper::upgrade::on(&mut response));
-        let max_pause = tunnel::max_pause(client, backend);
-        tunnel::spawn_upgraded(upgrades, max_pause, (lease, in_flight, open_request));
-        return Ok(response.map(|_| ResponseBody::Text(None)));
+        let upgrade = Upgrade {
+            client: client_upgrade.ok_or(Refusal::BadResponse)?,
+            instance: hyper::upgrade::on(&mut response),
+            max_pause: tunnel::max_pause(client, &route.backend),
+            _guards: (connection.lease, in_flight),
+        };
+        return Ok(response.map(|_| ResponseBody::Upgrade(Some(Box::new(upgrade)))));
     }
-    Ok(response.map(|body| {
-        ResponseBody::Forwarded(ForwardedBody::new(body, upstream, lease, in_flight, open_request))
-    }))
-}
-
-fn reuse(head: &Parts, body: &Incoming, exchange: Exchange) -> Reuse {
-    match (exchange, body.size_hint().exact()) {
-        (Exchange::Grpc, _) => Reuse::Http2,
-        (Exchange::Http1, Some(0)) if head.method.is_idempotent() => Reuse::Any,
-        (Exchange::Http1, Some(..=SMALL_BODY)) => Reuse::Recent,
-        (Exchange::Http1 | Exchange::Upgrade, _) => Reuse::Never,
-    }
+    Ok(response.map(|body| ResponseBody::Forwarded { body, connection, _in_flight: in_flight }))
 }
 
 /// Turns the head of a client's request into that for an instance.
 fn prepare(
     head: &mut Parts,
-    body: &Incoming,
+    body: &RequestBody,
     client: &Client,
+    sender: Sender,
+    options: &RouteOptions,
     exchange: Exchange,
 ) -> Result<(), Refusal> {
-    headers::prepare_request(head, client, exchange);
+    headers::prepare_request(head, client, sender, exchange);
+    if let Some(prefix) = &options.request_prefix {
+        rewrite::remove_prefix(head, prefix);
+    }
+    rewrite::apply(&options.request_headers, &mut head.headers);
     let target = || head.uri.path_and_query().cloned().unwrap_or(PathAndQuery::from_static("/"));
     if exchange == Exchange::Grpc {
         let host = head.headers.remove(HOST).ok_or(Refusal::BadHost)?;
@@ -124,7 +130,7 @@ fn prepare(
         head.uri = target().into();
     }
     head.version = Version::HTTP_11;
-    // Only HTTP/1.0 on a service port comes without.
+    // Only HTTP/1.0 comes without.
     head.headers.entry(HOST).or_insert(HeaderValue::from_static("localhost"));
     // Without the header, hyper would drop the body of a GET.
     if body.size_hint().exact().is_none() {
@@ -135,63 +141,127 @@ fn prepare(
 
 struct Delivery<'a> {
     client: &'a Client,
+    sender: IpAddr,
+    protocol: Protocol,
     reuse: Reuse,
+    is_repeatable: bool,
+    may_fill_window: bool,
+    /// The request logs its connection in.
+    is_private: bool,
     timeout: Duration,
     /// `None`: the request has no body.
     upload: Option<Arc<Upload>>,
 }
 
-impl Delivery<'_> {
+/// Where a connection comes from.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Origin {
+    Private,
+    Idle,
+    New,
+}
+
+impl<'a> Delivery<'a> {
+    fn new(
+        client: &'a Client,
+        sender: Sender,
+        head: &Parts,
+        body: &RequestBody,
+        exchange: Exchange,
+        timeout: Duration,
+    ) -> Self {
+        let upload = body.upload();
+        let is_repeatable = upload.is_none() && head.method.is_idempotent();
+        let is_large = body.size_hint().exact().is_none_or(|size| size > SMALL_BODY);
+        let (protocol, reuse, may_fill_window) = match exchange {
+            // HTTP/2 has its own flow control, and announces the end of a connection.
+            Exchange::Grpc => (Protocol::Http2, Reuse::Any, false),
+            Exchange::Upgrade => (Protocol::Upgrade, Reuse::Never, true),
+            Exchange::Http1 if is_repeatable => (Protocol::Http1, Reuse::Any, false),
+            Exchange::Http1 => (Protocol::Http1, Reuse::Recent, is_large),
+        };
+        let is_private = headers::binds_connection(&head.headers, &AUTHORIZATION);
+        Self {
+            client,
+            sender: sender.address,
+            protocol,
+            reuse,
+            is_repeatable,
+            may_fill_window,
+            is_private,
+            timeout,
+            upload,
+        }
+    }
+
     async fn run(
         mut self,
         mut attempts: Attempts<'_>,
         mut request: Request<RequestBody>,
-    ) -> Result<(Response<Incoming>, Lease, Upstream), Refusal> {
-        let is_repeatable = self.upload.is_none() && request.method().is_idempotent();
+        entry: &mut Entry,
+    ) -> Result<(Response<Incoming>, Loan), Refusal> {
         let mut deliveries = 0;
         loop {
             let lease = attempts.next().await?;
-            let member = lease.member();
-            let pooled = Upstream::from_pool(member, self.reuse);
-            let was_pooled = pooled.is_some();
-            let connect = || {
-                Box::pin(Upstream::connect(member, self.reuse, self.client.state.limits.connect))
-            };
-            let mut upstream = match pooled {
-                Some(upstream) => upstream,
-                None => match connect().await {
-                    Ok(upstream) => upstream,
-                    Err(error) => {
-                        attempts.eject(member, error);
-                        continue;
-                    }
-                },
-            };
-            let copy = is_repeatable.then(|| copy_of(&request));
-            let mut error = match self.within_timeout(upstream.send(request)).await? {
-                Ok(response) => {
-                    member.record_success();
-                    return Ok((response, lease, upstream));
+            let member = entry.member.insert(lease.member().clone());
+            let (mut upstream, origin) = match self.connection_to(member).await {
+                Ok(found) => found,
+                Err(error) => {
+                    attempts.eject(member, &error);
+                    continue;
                 }
-                Err(error) => error,
             };
+            let copy = self.is_repeatable.then(|| copy_of(&request));
+            member.record_request();
+            let mut error =
+                match self.within_timeout(upstream.send(request, self.may_fill_window)).await? {
+                    Ok(response) => {
+                        member.record_success();
+                        let is_private = self.is_private
+                            || origin == Origin::Private
+                            || headers::binds_connection(response.headers(), &WWW_AUTHENTICATE);
+                        // An instance that answers without the body may take that for the next request.
+                        let is_early = self.protocol != Protocol::Http2
+                            && self.upload.as_ref().is_some_and(|it| !it.is_complete());
+                        let upstream = (!is_early || is_private).then_some(upstream);
+                        return Ok((
+                            response,
+                            Loan { upstream, lease, upload: self.upload, is_private },
+                        ));
+                    }
+                    Err(error) => error,
+                };
             if let Some(refusal) = self.upload.as_ref().and_then(|upload| upload.failure()) {
                 return Err(refusal);
             }
             let (unsent, is_malformed) = (error.take_message(), error.error().is_parse());
             // Docker's proxy accepts and closes connections while the container does not listen.
-            if unsent.is_none() && !was_pooled && !member.may_be_starting() {
+            if unsent.is_none() && origin == Origin::New && !member.may_be_starting() {
                 deliveries += 1;
             }
             let may_repeat = !is_malformed && deliveries < MAX_DELIVERIES;
             request = unsent.or(copy.filter(|_| may_repeat)).ok_or(Refusal::BadResponse)?;
-            if was_pooled {
+            match origin {
+                Origin::New => attempts.skip(member, Refusal::BadResponse),
                 // The instance may only have closed an idle connection.
-                self.reuse = self.reuse.with_new_connection();
-            } else {
-                attempts.skip(member, Refusal::BadResponse);
+                Origin::Private | Origin::Idle => self.reuse = Reuse::Never,
             }
         }
+    }
+
+    async fn connection_to(&self, member: &Arc<Member>) -> io::Result<(Upstream, Origin)> {
+        if let Some(private) =
+            self.client.private_connections.take(member, self.sender, self.protocol)
+            && let Some(upstream) = Box::pin(private.when_ready()).await
+        {
+            return Ok((upstream, Origin::Private));
+        }
+        if let Some(upstream) = idle::take(member, self.protocol, self.reuse) {
+            return Ok((upstream, Origin::Idle));
+        }
+        let new =
+            Upstream::connect(member.address, self.protocol, self.client.state.limits.connect);
+        Ok((Box::pin(new).await?, Origin::New))
     }
 
     /// The time counts from the last part of the request's body.

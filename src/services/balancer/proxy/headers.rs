@@ -58,17 +58,55 @@ impl Sender {
             return sender;
         }
         if let Some(scheme) = tokens(headers, &FORWARDED_PROTO).next_back() {
-            sender.uses_tls = scheme.eq_ignore_ascii_case("https");
+            sender.uses_tls = ["https", "wss"].iter().any(|it| scheme.eq_ignore_ascii_case(it));
         }
         // Each proxy appends the address of its client. Anything before the first one is unproven.
         for entry in tokens(headers, &FORWARDED_FOR).rev() {
             if !client.state.trusts(sender.address) {
                 break;
             }
-            sender.address = entry.parse().unwrap_or(IpAddr::from([0; 4]));
+            sender.address = parse_address(entry).unwrap_or(IpAddr::from([0; 4]));
         }
         sender
     }
+}
+
+/// Proxies also write ports, brackets, quotation marks, zones, and IPv4 addresses mapped to IPv6.
+fn parse_address(text: &str) -> Option<IpAddr> {
+    let text = text.trim_matches('"');
+    let address = match text.strip_prefix('[') {
+        Some(rest) => rest.split_once(']')?.0,
+        None => {
+            text.split_once(':').filter(|(_, port)| !port.contains(':')).map_or(text, |it| it.0)
+        }
+    };
+    address.split('%').next()?.parse().ok().map(|address: IpAddr| address.to_canonical())
+}
+
+/// The port in a value of `Host`.
+pub(super) fn port_in(host: &HeaderValue) -> Option<u16> {
+    host.to_str().ok()?.rsplit_once(':')?.1.parse().ok()
+}
+
+/// Whether the headers ask for, or carry, a login that lasts as long as their connection.
+pub(super) fn binds_connection(headers: &HeaderMap, name: &HeaderName) -> bool {
+    let schemes =
+        headers.get_all(name).into_iter().flat_map(|it| it.as_bytes().split(|byte| *byte == b','));
+    schemes.filter_map(|it| it.trim_ascii_start().split(|byte| *byte == b' ').next()).any(
+        |scheme| {
+            ["ntlm", "negotiate", "kerberos"]
+                .iter()
+                .any(|it| scheme.eq_ignore_ascii_case(it.as_bytes()))
+        },
+    )
+}
+
+/// Whether the headers or trailers have a status of gRPC that stands for a fault of the server.
+pub(super) fn is_grpc_failure(headers: &HeaderMap) -> bool {
+    // UNKNOWN, DEADLINE_EXCEEDED, UNIMPLEMENTED, INTERNAL, UNAVAILABLE and DATA_LOSS.
+    headers
+        .get("grpc-status")
+        .is_some_and(|code| ["2", "4", "12", "13", "14", "15"].iter().any(|it| code == it))
 }
 
 /// The items of a header that is a list. A value that is not ASCII counts as one invalid item.
@@ -123,10 +161,15 @@ pub(super) fn host_name(headers: &HeaderMap) -> Option<Cow<'_, str>> {
     Some(if has_upper_case { name.to_ascii_lowercase().into() } else { name.into() })
 }
 
-pub(super) fn prepare_request(head: &mut Parts, client: &Client, exchange: Exchange) {
+pub(super) fn prepare_request(
+    head: &mut Parts,
+    client: &Client,
+    sender: Sender,
+    exchange: Exchange,
+) {
     let headers = &mut head.headers;
     let accepts_trailers = has_token(headers, &TE, "trailers");
-    // hyper answers `Expect`. CGI would turn `Proxy` into the variable `HTTP_PROXY`.
+    // `forward` decides about `Expect`. CGI would turn `Proxy` into the variable `HTTP_PROXY`.
     remove_for_next_hop(headers, exchange == Exchange::Upgrade, |name| {
         name == EXPECT
             || name == "proxy"
@@ -142,11 +185,23 @@ pub(super) fn prepare_request(head: &mut Parts, client: &Client, exchange: Excha
     if headers.append(&FORWARDED_FOR, client.address_header.clone()) {
         join(headers, &FORWARDED_FOR, b", ");
     }
+    let port = match client.is_trusted_proxy && headers.contains_key(&FORWARDED_PROTO) {
+        true => port_at_proxy(headers, client, sender).into(),
+        false => client.port_header.clone(),
+    };
     headers.entry(&FORWARDED_PROTO).or_insert(HeaderValue::from_static(scheme));
-    headers.entry(&FORWARDED_PORT).or_insert_with(|| client.port_header.clone());
+    headers.entry(&FORWARDED_PORT).or_insert(port);
     if let Some(host) = headers.get(HOST).cloned() {
         headers.entry(&FORWARDED_HOST).or_insert(host);
     }
+}
+
+/// The port that the sender has used at a proxy which names only the scheme.
+fn port_at_proxy(headers: &HeaderMap, client: &Client, sender: Sender) -> u16 {
+    let is_of_other_scheme =
+        |port: &u16| *port == client.port && sender.uses_tls != (client.kind == PortKind::Https);
+    let named = headers.get(&FORWARDED_HOST).or(headers.get(HOST)).and_then(port_in);
+    named.filter(|port| !is_of_other_scheme(port)).unwrap_or(if sender.uses_tls { 443 } else { 80 })
 }
 
 pub(super) fn prepare_response(headers: &mut HeaderMap, is_upgrade: bool) {
@@ -198,5 +253,23 @@ fn join(headers: &mut HeaderMap, name: &HeaderName, separator: &[u8]) {
     let values: Vec<_> = headers.get_all(name).iter().map(HeaderValue::as_bytes).collect();
     if let Ok(joined) = HeaderValue::from_bytes(&values.join(separator)) {
         headers.insert(name, joined);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn addresses_are_read_as_proxies_write_them() {
+        for text in
+            ["10.0.0.1", "10.0.0.1:4711", "::ffff:10.0.0.1", "[::ffff:10.0.0.1]:80", "\"10.0.0.1\""]
+        {
+            assert_eq!(parse_address(text), Some([10, 0, 0, 1].into()), "{text}");
+        }
+        for text in ["fe80::1", "[fe80::1]", "[fe80::1]:443", "fe80::1%eth0"] {
+            assert_eq!(parse_address(text), "fe80::1".parse().ok(), "{text}");
+        }
+        assert_eq!(parse_address("unknown"), None);
     }
 }

@@ -4,14 +4,19 @@ use super::Client;
 use super::refusal::Refusal;
 use crate::state::lock;
 use bytes::Bytes;
+use futures::future::BoxFuture;
 use http::header::EXPECT;
 use http::request::Parts;
+use http::{HeaderValue, Request, StatusCode, Version};
 use http_body_util::BodyExt as _;
 use hyper::body::{Body, Frame, Incoming, SizeHint};
 use std::pin::Pin;
+use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex, OnceLock};
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
+use tokio::runtime::Handle;
+use tokio::sync::Notify;
 use tokio::time::{Instant, Sleep, sleep, timeout};
 
 /// Each byte gives the client this much more time: a body needs 500 bytes a second.
@@ -29,7 +34,8 @@ pub(super) struct BodyLimits {
 #[derive(Debug)]
 pub(super) struct Upload {
     last_progress: Mutex<Instant>,
-    failure: OnceLock<Refusal>,
+    /// Set when the body has ended.
+    outcome: OnceLock<Result<(), Refusal>>,
 }
 
 impl Upload {
@@ -38,19 +44,27 @@ impl Upload {
     }
 
     pub fn failure(&self) -> Option<Refusal> {
-        self.failure.get().copied()
+        self.outcome.get()?.err()
+    }
+
+    pub fn is_complete(&self) -> bool {
+        self.outcome.get() == Some(&Ok(()))
     }
 }
 
-/// Empty by default.
-#[derive(Debug, Default)]
+/// Empty by default. If it is dropped before its end, the rest is read for a while: many clients
+/// read the response only after they have sent the body, and would see nothing but a closed connection.
+#[derive(Default)]
 pub(super) struct RequestBody(Option<Box<Stream>>);
 
-#[derive(Debug)]
 struct Stream {
     body: Incoming,
     client: Arc<Client>,
     upload: Arc<Upload>,
+    /// The client waits for `100 Continue`, which hyper sends when the body is first polled.
+    awaits_continue: bool,
+    /// Ends when the instance wants the body.
+    permission: Option<BoxFuture<'static, ()>>,
     limits: Option<BodyLimits>,
     received: u64,
     /// How long the client may keep the balancer waiting. Waiting for the instance does not count.
@@ -59,34 +73,67 @@ struct Stream {
 }
 
 impl RequestBody {
-    /// An empty body has no [`Upload`].
-    pub fn new(
-        body: Incoming,
-        client: &Arc<Client>,
-        limits: Option<BodyLimits>,
-    ) -> (Self, Option<Arc<Upload>>) {
+    pub fn new(body: Incoming, head: &Parts, client: &Arc<Client>) -> Self {
         if body.is_end_stream() {
-            return (Self(None), None);
+            return Self(None);
         }
-        let upload = Arc::new(Upload {
-            last_progress: Mutex::new(Instant::now()),
-            failure: OnceLock::new(),
-        });
-        let stream = Stream {
+        client.open_bodies.fetch_add(1, Relaxed);
+        let upload = Upload { last_progress: Mutex::new(Instant::now()), outcome: OnceLock::new() };
+        let expectation = head.headers.get(EXPECT).filter(|_| head.version == Version::HTTP_11);
+        Self(Some(Box::new(Stream {
             body,
             client: client.clone(),
-            upload: upload.clone(),
-            limits,
+            upload: Arc::new(upload),
+            awaits_continue: expectation
+                .is_some_and(|it| it.as_bytes().eq_ignore_ascii_case(b"100-continue")),
+            permission: None,
+            limits: None,
             received: 0,
-            credit: limits.map(|limits| limits.pause).unwrap_or_default(),
+            credit: Duration::ZERO,
             waiting: None,
-        };
-        (Self(Some(Box::new(stream))), Some(upload))
+        })))
     }
+
+    /// `None` for an empty body.
+    pub fn upload(&self) -> Option<Arc<Upload>> {
+        self.0.as_ref().map(|stream| stream.upload.clone())
+    }
+
+    /// Fails if the announced size is too large.
+    pub fn limit(&mut self, limits: BodyLimits) -> Result<(), Refusal> {
+        let Some(stream) = &mut self.0 else { return Ok(()) };
+        (stream.limits, stream.credit) = (Some(limits), limits.pause);
+        match stream.body.size_hint().lower() > limits.size {
+            true => Err(Refusal::LargeBody(limits.size)),
+            false => Ok(()),
+        }
+    }
+}
+
+/// Lets the instance decide whether a client that waits for `100 Continue` may send its body. Some
+/// servers ignore the question, so silence counts as yes.
+pub(super) fn pass_expectation_on(request: &mut Request<RequestBody>) {
+    let Some(stream) = request.body_mut().0.as_mut().filter(|it| it.awaits_continue) else {
+        return;
+    };
+    let (wanted, patience) = (Arc::new(Notify::new()), stream.client.state.limits.continuation);
+    let signal = wanted.clone();
+    stream.permission =
+        Some(Box::pin(async move { drop(timeout(patience, wanted.notified()).await) }));
+    request.headers_mut().insert(EXPECT, HeaderValue::from_static("100-continue"));
+    hyper::ext::on_informational(request, move |response| {
+        if response.status() == StatusCode::CONTINUE {
+            signal.notify_one();
+        }
+    });
 }
 
 impl Stream {
     fn poll(&mut self, cx: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, Refusal>>> {
+        if let Some(permission) = &mut self.permission {
+            ready!(permission.as_mut().poll(cx));
+        }
+        (self.permission, self.awaits_continue) = (None, false);
         let frame = match Pin::new(&mut self.body).poll_frame(cx) {
             Poll::Ready(Some(Ok(frame))) => frame,
             Poll::Ready(Some(Err(_))) => return Poll::Ready(Some(Err(Refusal::BadBody))),
@@ -115,6 +162,21 @@ impl Stream {
         }
         Poll::Ready(Some(Ok(frame)))
     }
+
+    fn end(&self, outcome: Result<(), Refusal>) {
+        if self.upload.outcome.set(outcome).is_ok() && outcome.is_ok() {
+            self.client.open_bodies.fetch_sub(1, Relaxed);
+        }
+    }
+
+    async fn discard(mut self: Box<Self>) {
+        while let Some(frame) = self.body.frame().await {
+            if frame.is_err() {
+                return;
+            }
+        }
+        self.end(Ok(()));
+    }
 }
 
 impl Body for RequestBody {
@@ -127,8 +189,10 @@ impl Body for RequestBody {
     ) -> Poll<Option<Result<Frame<Bytes>, Refusal>>> {
         let Some(stream) = &mut self.0 else { return Poll::Ready(None) };
         let frame = ready!(stream.poll(cx));
-        if let Some(Err(refusal)) = &frame {
-            let _ = stream.upload.failure.set(*refusal);
+        match &frame {
+            Some(Ok(frame)) if frame.is_data() && !stream.body.is_end_stream() => {}
+            Some(Err(refusal)) => stream.end(Err(*refusal)),
+            Some(Ok(_)) | None => stream.end(Ok(())),
         }
         Poll::Ready(frame)
     }
@@ -142,12 +206,17 @@ impl Body for RequestBody {
     }
 }
 
-/// Reads the body of a refused request for a while. Many clients read the response only after they
-/// have sent the body, and would see nothing but a closed connection.
-pub(super) fn discard(mut body: Incoming, head: &Parts) {
-    if !body.is_end_stream() && !head.headers.contains_key(EXPECT) {
-        tokio::spawn(timeout(DISCARD_TIME, async move {
-            while let Some(Ok(_)) = body.frame().await {}
-        }));
+impl Drop for RequestBody {
+    fn drop(&mut self) {
+        let Some(stream) = self.0.take() else { return };
+        let is_coming =
+            matches!(stream.upload.outcome.get(), None | Some(Err(Refusal::LargeBody(_))));
+        if stream.body.is_end_stream() {
+            stream.end(Ok(()));
+        } else if let (true, Ok(runtime)) =
+            (is_coming && !stream.awaits_continue, Handle::try_current())
+        {
+            runtime.spawn(timeout(DISCARD_TIME, stream.discard()));
+        }
     }
 }

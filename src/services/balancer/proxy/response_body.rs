@@ -1,78 +1,98 @@
 use super::client::OpenRequest;
-use super::upstream::Upstream;
+use super::headers;
+use super::tunnel::Upgrade;
+use super::upstream::Loan;
 use crate::metrics::InFlight;
-use crate::routing::Lease;
 use bytes::Bytes;
 use hyper::body::{Body, Frame, Incoming, SizeHint};
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 
-#[derive(Debug)]
+const BROKEN: &str = "The instance closed the connection before the end of its response.";
+const ABANDONED: &str =
+    "The client closed the connection before the end of the response, or that paused for too long.";
+
 pub(super) enum ResponseBody {
     /// An answer of the balancer itself; `None` once it is sent.
     Text(Option<Bytes>),
-    Forwarded(ForwardedBody),
+    /// The request is in flight until this is dropped.
+    Forwarded { body: Incoming, connection: Loan, _in_flight: InFlight },
+    /// Empty; the handler starts the tunnel.
+    Upgrade(Option<Box<Upgrade>>),
 }
 
-/// The body of an instance's response. The request is in flight until this is dropped.
-#[derive(Debug)]
-pub(super) struct ForwardedBody {
-    body: Incoming,
-    upstream: Option<Upstream>,
-    lease: Lease,
-    request: OpenRequest,
-    _in_flight: InFlight,
+/// A body that notes in its request how it ends.
+pub(super) struct LoggedBody {
+    body: ResponseBody,
+    request: Option<OpenRequest>,
+    has_ended: bool,
 }
 
-impl ForwardedBody {
-    pub fn new(
-        body: Incoming,
-        upstream: Upstream,
-        lease: Lease,
-        in_flight: InFlight,
-        request: OpenRequest,
-    ) -> Self {
-        Self { body, upstream: Some(upstream), lease, request, _in_flight: in_flight }
+impl LoggedBody {
+    pub fn new(body: ResponseBody, request: Option<OpenRequest>) -> Self {
+        Self { body, request, has_ended: false }
     }
 }
 
-impl Drop for ForwardedBody {
-    fn drop(&mut self) {
-        if let Some(upstream) = self.upstream.take() {
-            upstream.release(self.lease.member());
-        }
-    }
-}
-
-impl Body for ResponseBody {
+impl Body for LoggedBody {
     type Data = Bytes;
     type Error = hyper::Error;
 
     fn poll_frame(
-        mut self: Pin<&mut Self>,
+        self: Pin<&mut Self>,
         cx: &mut Context<'_>,
     ) -> Poll<Option<hyper::Result<Frame<Bytes>>>> {
-        match &mut *self {
-            Self::Text(text) => Poll::Ready(text.take().map(|text| Ok(Frame::data(text)))),
-            Self::Forwarded(forwarded) => {
-                let frame = ready!(Pin::new(&mut forwarded.body).poll_frame(cx));
-                forwarded.request.0.note_progress();
-                Poll::Ready(frame)
+        let this = self.get_mut();
+        let frame = match &mut this.body {
+            ResponseBody::Text(text) => text.take().map(|text| Ok(Frame::data(text))),
+            ResponseBody::Forwarded { body, .. } => ready!(Pin::new(body).poll_frame(cx)),
+            ResponseBody::Upgrade(_) => None,
+        };
+        if let Some(OpenRequest { client, entry, .. }) = &mut this.request {
+            client.note_progress();
+            match &frame {
+                Some(Ok(frame)) => {
+                    this.has_ended = frame.is_trailers();
+                    entry.has_failed |= frame.trailers_ref().is_some_and(headers::is_grpc_failure);
+                }
+                Some(Err(_)) => (entry.cause, entry.has_failed) = (Some(BROKEN.into()), true),
+                None => this.has_ended = true,
             }
         }
+        Poll::Ready(frame)
     }
 
     fn is_end_stream(&self) -> bool {
-        match self {
-            Self::Text(text) => text.is_none(),
-            Self::Forwarded(forwarded) => forwarded.body.is_end_stream(),
+        match &self.body {
+            ResponseBody::Text(text) => text.is_none(),
+            ResponseBody::Forwarded { body, .. } => body.is_end_stream(),
+            ResponseBody::Upgrade(_) => true,
         }
     }
 
     fn size_hint(&self) -> SizeHint {
-        match self {
-            Self::Text(text) => SizeHint::with_exact(text.as_ref().map_or(0, Bytes::len) as u64),
-            Self::Forwarded(forwarded) => forwarded.body.size_hint(),
+        match &self.body {
+            ResponseBody::Text(text) => {
+                SizeHint::with_exact(text.as_ref().map_or(0, Bytes::len) as u64)
+            }
+            ResponseBody::Forwarded { body, .. } => body.size_hint(),
+            ResponseBody::Upgrade(_) => SizeHint::with_exact(0),
+        }
+    }
+}
+
+impl Drop for LoggedBody {
+    fn drop(&mut self) {
+        let is_complete = self.has_ended || self.is_end_stream();
+        let (ResponseBody::Forwarded { connection, .. }, Some(request)) =
+            (&mut self.body, &mut self.request)
+        else {
+            return;
+        };
+        if is_complete {
+            connection.give_back(request);
+        } else {
+            request.entry.cause.get_or_insert(ABANDONED.into());
         }
     }
 }

@@ -10,6 +10,10 @@ const FIRST_EJECTION: Duration = Duration::from_millis(500);
 const MAX_DOUBLINGS: u32 = 4;
 /// For this time, a member that has never answered may still be starting.
 const START_TIME: Duration = Duration::from_secs(60);
+/// Up to this number of requests in a row without an answer is no sign of a fault.
+const USUAL_UNANSWERED: u32 = 3;
+/// A member that answers nothing still gets one request in this time, to show whether it is back.
+const SILENT_PROBE_MS: u64 = 10_000;
 
 /// One port of an instance that may get requests.
 #[derive(Debug)]
@@ -18,6 +22,7 @@ pub(crate) struct Member {
     pub address: SocketAddr,
     /// A hash of the task id with 40 bits. It is the same on all balancers.
     pub id: u64,
+    pub is_canary: bool,
     added: Instant,
     /// Its app has no health check, and it has not answered yet.
     is_unproven: AtomicBool,
@@ -26,6 +31,12 @@ pub(crate) struct Member {
     failures: AtomicU32,
     /// Milliseconds after `added`; 0 if the last request has succeeded.
     ejected_until: AtomicU64,
+    /// When a success last ended an ejection, in the same unit.
+    recovered_at: AtomicU64,
+    /// The requests since the last response.
+    unanswered: AtomicU32,
+    /// When the last of them was sent, if there are more than usual.
+    last_unanswered_at: AtomicU64,
 }
 
 /// Counts as a request in flight to a member until it is dropped.
@@ -33,18 +44,22 @@ pub(crate) struct Member {
 pub(crate) struct Lease(Arc<Member>);
 
 impl Member {
-    pub fn new(task_id: Arc<str>, address: SocketAddr, is_checked: bool) -> Self {
+    pub fn new(task_id: Arc<str>, address: SocketAddr, is_checked: bool, is_canary: bool) -> Self {
         let hash = Sha256::digest(task_id.as_bytes());
         Self {
             id: hash.iter().take(5).fold(0, |id, byte| (id << 8) | u64::from(*byte)),
             task_id,
             address,
+            is_canary,
             added: Instant::now(),
             is_unproven: AtomicBool::new(!is_checked),
             is_retired: AtomicBool::new(false),
             leases: AtomicUsize::new(0),
             failures: AtomicU32::new(0),
             ejected_until: AtomicU64::new(0),
+            recovered_at: AtomicU64::new(0),
+            unanswered: AtomicU32::new(0),
+            last_unanswered_at: AtomicU64::new(0),
         }
     }
 
@@ -77,10 +92,37 @@ impl Member {
         until != 0 && self.added.elapsed() < Duration::from_millis(until)
     }
 
+    /// Whether it has answered within `time`, after a failure.
+    pub fn has_recovered_within(&self, time: Duration) -> bool {
+        let at = self.recovered_at.load(Relaxed);
+        at != 0 && self.added.elapsed() < Duration::from_millis(at) + time
+    }
+
+    /// The number of requests since its last response, if that is more than usual; otherwise 0. A
+    /// frozen process still accepts connections, so only this number gives it away.
+    pub fn silence(&self) -> u32 {
+        let count = self.unanswered.load(Relaxed);
+        let is_probe_due =
+            || self.age_ms() > self.last_unanswered_at.load(Relaxed) + SILENT_PROBE_MS;
+        if count <= USUAL_UNANSWERED || is_probe_due() { 0 } else { count }
+    }
+
+    pub fn record_request(&self) {
+        if self.unanswered.fetch_add(1, Relaxed) >= USUAL_UNANSWERED {
+            self.last_unanswered_at.store(self.age_ms(), Relaxed);
+        }
+    }
+
+    fn age_ms(&self) -> u64 {
+        u64::try_from(self.added.elapsed().as_millis()).unwrap_or_default()
+    }
+
     pub fn record_success(&self) {
+        self.unanswered.store(0, Relaxed);
         // This runs for each request. Write only after a change, since writes from several threads contend.
         if self.ejected_until.load(Relaxed) != 0 || self.is_unproven.load(Relaxed) {
             self.ejected_until.store(0, Relaxed);
+            self.recovered_at.store(self.age_ms(), Relaxed);
             self.failures.store(0, Relaxed);
             self.is_unproven.store(false, Relaxed);
         }

@@ -6,9 +6,11 @@ mod meter;
 mod path;
 mod pool;
 mod router;
+mod target;
 mod updates;
 
 pub(crate) use member::{Lease, Member};
 pub(crate) use pool::{Pool, Preference};
-pub(crate) use router::{Backend, Lookup, Router};
+pub(crate) use router::{Miss, Router};
+pub(crate) use target::{Backend, Route};
 pub(crate) use updates::Routing;

@@ -95,9 +95,16 @@ impl Routing {
                 });
                 app.pools.insert(port.index, pool.clone());
                 let (options, metrics) = (port.options, app.metrics.clone());
-                let backend = Backend { app: id.clone(), options, pool, metrics };
+                let backend = Backend {
+                    app: id.clone(),
+                    options,
+                    pool,
+                    metrics,
+                    accepted_login: None.into(),
+                };
                 router.add(port.http, port.service_port, backend);
             }
+            routes.hidden.into_iter().for_each(|route| router.hide(route, id));
             left.extend(old_pools.values().flat_map(|pool| empty(pool)));
         }
         router

@@ -73,8 +73,12 @@ impl Pebble {
         let url = format!("https://{}/roots/0", control.address());
         curl(&["--cacert", ca.to_str().unwrap(), "-o", root.to_str().unwrap(), &url]).await;
         let directory = format!("https://{}/dir", acme.address());
-        let settings =
-            AcmeSettings { directory, email: Some("admin@example.com".into()), ca: Some(ca) };
+        let settings = AcmeSettings {
+            directory,
+            email: Some("admin@example.com".into()),
+            ca: Some(ca),
+            external_account: None,
+        };
         Some(Self {
             settings,
             root,

@@ -94,6 +94,7 @@ impl TestInstance {
             health: Health::Healthy,
             index: None,
             is_draining: false,
+            is_canary: false,
         }
     }
 }

@@ -149,6 +149,7 @@ async fn the_previous_router_serves_until_that_with_moved_ports_is_in_use() {
         groups: Vec::new(),
         http_port: 80,
         https_port: None,
+        ..RouteSettings::default()
     });
     let routers = [old, new].map(|entry| routing.apply(&Table::from_iter([entry])).unwrap());
     let sizes = || routers.each_ref().map(|router| router.backends()[0].pool.size());

@@ -65,11 +65,14 @@ impl TestBalancer {
                 data_dir: dir.path().into(),
             },
             bind,
+            ipv6: None,
+            proxy_protocol: false,
             routes: RouteSettings {
                 domain: Some("example.com".into()),
                 groups: vec!["external".into()],
                 http_port: http.address().port(),
                 https_port: Some(https.address().port()),
+                ..RouteSettings::default()
             },
             api: HttpSettings {
                 listen: api.address(),
@@ -85,13 +88,14 @@ impl TestBalancer {
         };
         let limits = Limits { threads: 2, tick: Duration::from_millis(20), ..Limits::default() };
         let (tables, receiver) = watch::channel(None);
-        let (acknowledgement, traffic, warnings) = Default::default();
+        let (acknowledgement, traffic, warnings, api_port) = Default::default();
         let status = tokio::sync::watch::Sender::default().subscribe();
         let feed = Feed {
             tables: receiver,
             acknowledgement,
             traffic,
             warnings,
+            api_port,
             status,
             host: "h1".into(),
         };

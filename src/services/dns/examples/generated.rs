@@ -45,6 +45,7 @@ fn app(number: u16, instances: u16, version: u64) -> AppEntry {
             health: Health::Healthy,
             index: None,
             is_draining: false,
+            is_canary: false,
         }
     };
     let app = App {

@@ -25,7 +25,12 @@ pub fn entries(entry: &AppEntry, container_zone: &str) -> Vec<Entry> {
     let label = app_label(app.id);
     let all: Vec<NamedInstance> =
         entry.instances.values().map(|instance| NamedInstance::new(&label, instance)).collect();
-    let servable: Vec<&NamedInstance> = all.iter().filter(|i| i.instance.is_servable()).collect();
+    let mut servable: Vec<&NamedInstance> =
+        all.iter().filter(|i| i.instance.is_servable()).collect();
+    // DNS could not keep a canary to its share.
+    if servable.iter().any(|i| !i.instance.is_canary) {
+        servable.retain(|i| !i.instance.is_canary);
+    }
     // Instances may have to find each other before they can become healthy.
     let listed = match servable.is_empty() {
         true => all.iter().filter(|i| !i.instance.is_draining).collect(),

@@ -63,6 +63,7 @@ mod tests {
                 agent_id: format!("S{host}"),
                 host: format!("h{host}"),
                 index: None,
+                is_canary: false,
                 address: [10, 0, 0, host].into(),
                 container_address: None,
                 is_on_overlay: false,

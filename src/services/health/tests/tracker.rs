@@ -100,3 +100,16 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn early_probes_slow_down_and_end_with_the_first_success() {
+    let seconds = Duration::from_secs;
+    let timing = Timing { delay: seconds(15), grace: seconds(300), ..timing() };
+    let mut tracker = Tracker::new(timing, Duration::ZERO);
+    let next = |tracker: &Tracker, now| tracker.next_early_probe(Duration::ZERO, seconds(now));
+    tracker.record_uncounted(&Err("refused".into()), seconds(1));
+    let expected = [Some(Duration::from_millis(40)), Some(seconds(11)), None];
+    assert_eq!([0, 10, 14].map(|now| next(&tracker, now)), expected);
+    tracker.record_uncounted(&Ok(()), seconds(2));
+    assert_eq!((next(&tracker, 2), tracker.next_probe()), (None, seconds(15)));
+}

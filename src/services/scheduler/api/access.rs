@@ -1,7 +1,7 @@
 //! Tells users who can reach an app, and how to change that.
 
 use crate::core::State;
-use crate::model::{AppDefinition, HealthProtocol, Volume, VolumeMode};
+use crate::model::{AppDefinition, HealthProtocol};
 use mesoform_endpoints::routes::{Exposure, PrivacyRules, Reason, describe};
 use mesoform_endpoints::{App, Privacy};
 use mesoform_settings::DiscoverySettings;
@@ -37,6 +37,13 @@ impl<'a> Access<'a> {
                 let networks = self.settings.trusted_networks.iter();
                 let networks: String = networks.map(|network| format!(", {network}")).collect();
                 format!("private: the cluster's hosts and containers{networks} ({reason})")
+            }
+            None if app.privacy == Privacy::Guarded && !self.settings.is_local => {
+                let others = if exposure.needs_password { "" } else { ", and everyone at routes without one" };
+                format!("clients with the password at the balancers{others}; its host ports answer only the cluster")
+            }
+            None if exposure.needs_password && !exposure.urls.is_empty() => {
+                "clients with the password at the balancers, but everyone who reaches its host ports".to_owned()
             }
             None if exposure.urls.is_empty() => "everyone who reaches its host ports".to_owned(),
             None if exposure.is_restricted => {
@@ -106,14 +113,9 @@ impl<'a> Access<'a> {
         {
             return None;
         }
-        let holds_data = |volume: &Volume| match volume {
-            Volume::Host { mode, .. } => *mode == VolumeMode::Rw,
-            Volume::Persistent { .. } | Volume::External { .. } => true,
-            Volume::Secret { .. } => false,
-        };
         let checks = &definition.health_checks;
         let is_tcp = |protocol| matches!(protocol, HealthProtocol::Tcp | HealthProtocol::MesosTcp);
-        if definition.container.iter().flat_map(|it| &it.volumes).any(holds_data) {
+        if definition.has_data_volume() {
             return Some("a volume");
         }
         (!checks.is_empty() && checks.iter().all(|check| is_tcp(check.protocol)))

@@ -2,12 +2,12 @@
 //! it only says what would change, and whether that fits on the agents.
 
 use super::access::Access;
-use super::addresses;
 use super::apps::internal_error;
 use super::differences::differences;
 use super::reply::{self, ErrorResponse, HandlerResult};
 use super::request::ApiRequest;
 use super::role::LeaderHandle;
+use super::{addresses, canaries};
 use crate::core::{
     AppChange, Command, CommandResult, Definitions, DeployResult, FitEstimate, Offer, State,
 };
@@ -39,6 +39,7 @@ pub async fn serve(
     // Thousands of apps take long: do not block a thread that serves connections.
     let reading = spawn_blocking(move || Ok::<_, ErrorResponse>(read(&copy.json()?, stored)?));
     let (definitions, mut warnings) = reading.await.map_err(|_| internal_error())??;
+    let definitions = Definitions { canary_percent: canaries::percent(&request)?, ..definitions };
     let command = Command::Deploy { definitions, force, dry_run };
     let CommandResult::Deployed(result) = handle.execute(&request, command).await? else {
         return Err(internal_error());
@@ -59,7 +60,7 @@ pub async fn serve(
         warnings.extend(
             unused.iter().flat_map(|all| FitEstimate::warnings(&view.state, &result.apps, all)),
         );
-        warnings.extend(label_warnings(&view.state, &result.apps, &discovery));
+        warnings.extend(label_warnings(&view.state, &result, &discovery));
         let answer = answer(&view.state, result, unused, warnings);
         let deployment = answer.deployment_id.clone();
         let response = reply::answer(Deploy, answer);
@@ -75,10 +76,10 @@ pub async fn serve(
 /// on all apps, since they may claim the same routes.
 fn label_warnings(
     state: &State,
-    changes: &[AppChange],
+    result: &DeployResult,
     discovery: &DiscoverySettings,
 ) -> Vec<String> {
-    let mut changed = state.clone();
+    let (mut changed, changes) = (state.clone(), &result.apps);
     for AppChange { app, after, .. } in changes {
         match after {
             Some(after) => changed.apps.insert(app.clone(), after.clone()),
@@ -94,6 +95,11 @@ fn label_warnings(
         let (Some(found), Some(after)) = (all.get(app.as_str()), after) else { continue };
         let surprise = access.surprise(before.as_deref(), after, &found.urls);
         warnings.extend(found.warnings.iter().chain(&surprise).map(|it| format!("{app}: {it}")));
+        if result.canary.as_ref() == Some(app) && found.urls.is_empty() {
+            warnings.push(format!(
+                "{app}: the canary gets no requests, since the app has no route at a load balancer"
+            ));
+        }
     }
     warnings
 }
@@ -130,6 +136,7 @@ fn answer(
             .collect(),
         locked_by: Vec::from_iter(result.locked_by),
         retried: result.retried.iter().map(AppId::to_string).collect(),
+        canary: result.canary.as_ref().map(AppId::to_string),
         warnings,
     }
 }

@@ -52,6 +52,7 @@ pub fn changed_fields(before: &AppDefinition, after: &AppDefinition) -> BTreeSet
 fn may_be_secret(field: &str, value: &Value) -> bool {
     let has_credentials = || value.to_string().contains(['@', '?']);
     field.starts_with("env.")
+        || field.strip_prefix("labels.").is_some_and(mesoform_api::labels::may_be_secret)
         || field.contains("environment.")
         || field.starts_with("environmentVariables.")
         || field.starts_with("container.") && field.contains(".options")

@@ -3,10 +3,13 @@
 //! slashes, and clients send these slashes doubled or escaped, or add a trailing slash.
 
 mod access;
+mod access_log;
 mod addresses;
 mod app_json;
 mod app_list;
 mod apps;
+mod balancers;
+mod canaries;
 mod deploy;
 mod deployments;
 mod differences;
@@ -43,6 +46,7 @@ mod volumes;
 
 use mesoform_http::Limits;
 
+pub use balancers::BalancerClient;
 pub use deploy::FreeResources;
 pub use mesoform_gateway::Proxy;
 pub use role::{Candidate, ElectedLeader, LeaderHandle, Role};

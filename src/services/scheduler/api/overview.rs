@@ -9,12 +9,13 @@ use crate::core::View;
 use crate::model::{self, AppDefinition, AppId, Goal, Instance, Task, Timestamp};
 use axum::response::Response;
 use mesoform_api::apps::{
-    AppList, AppProblem, AppState, AppStatus, ContainerStatus, InstanceState, InstanceStatus,
-    ProblemKind, Rollback, RollbackList, TaskFailure,
+    AppList, AppProblem, AppState, AppStatus, CanaryStatus, ContainerStatus, InstanceState,
+    InstanceStatus, ProblemKind, Rollback, RollbackList, TaskFailure,
 };
 use mesoform_api::routes::{ListRollbacks, Overview};
 use mesoform_mesos::TaskState;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 const MAX_BLOCKERS: usize = 5;
 
@@ -56,14 +57,27 @@ pub fn rollbacks(handle: &LeaderHandle) -> Response {
 fn app_status(view: &View, id: &AppId, waiting: Option<String>, now: Timestamp) -> AppStatus {
     use InstanceState::{Healthy, Running, Staging, Starting, Stopping, Unhealthy};
     let app = view.state.apps.get(id).map(|app| &**app);
-    let mut instances: Vec<InstanceStatus> =
-        view.state.instances_of(id).map(|it| instance_status(view, app, it, now)).collect();
-    instances.sort_by(|a, b| (!a.outdated, &a.host).cmp(&(!b.outdated, &b.host)));
+    let canary = view.state.canary(id);
+    let stable = canary.as_ref().map(|canary| &*canary.stable).or(app);
+    let show = |instance: &Arc<Instance>| match canary.as_ref().is_some_and(|it| it.has(instance)) {
+        true => InstanceStatus { canary: true, ..instance_status(view, app, instance, now) },
+        false => instance_status(view, stable, instance, now),
+    };
+    let mut instances: Vec<InstanceStatus> = view.state.instances_of(id).map(show).collect();
+    instances
+        .sort_by(|a, b| (!a.outdated, a.canary, &a.host).cmp(&(!b.outdated, b.canary, &b.host)));
     let count = |states: &[InstanceState]| {
         instances.iter().filter(|instance| states.contains(&instance.state)).count()
     };
-    let has_checks = app.is_some_and(|app| !app.health_checks.is_empty());
-    let ready_state = if has_checks { Healthy } else { Running };
+    let has_checks =
+        |app: Option<&AppDefinition>| app.is_some_and(|app| !app.health_checks.is_empty());
+    let count_ready = |app, is_canary: bool| {
+        let state = if has_checks(app) { Healthy } else { Running };
+        instances
+            .iter()
+            .filter(|it| !it.outdated && it.canary == is_canary && it.state == state)
+            .count()
+    };
     let deployment = view.state.locks(id).next().map(|lock| lock.deployment.id.clone());
     let problem = view.app_problem(id, now);
     let is_failing = problem.as_ref().is_some_and(|problem| problem.kind != ProblemKind::Waiting);
@@ -71,7 +85,7 @@ fn app_status(view: &View, id: &AppId, waiting: Option<String>, now: Timestamp) 
         Some(AppProblem { kind: ProblemKind::Crashing, .. }) => view.last_end(id),
         _ => view.state.failures.get(id).map(|failure| &**failure),
     };
-    let wanted = app.map_or(0, |app| view.state.expected_instances(app));
+    let wanted = stable.map_or(0, |app| view.state.expected_instances(app));
     let scaling = app.and_then(|app| scaling::of(view, app));
     let is_automatic = scaling.as_ref().is_some_and(|it| it.metric.is_some() && !it.paused);
     let docker = app.and_then(|app| app.container.as_ref()?.docker.as_ref());
@@ -91,11 +105,11 @@ fn app_status(view: &View, id: &AppId, waiting: Option<String>, now: Timestamp) 
         required: app.and_then(|app| view.state.required_instances(app)),
         scaling,
         running: count(&[Running, Healthy, Unhealthy]),
-        healthy: has_checks.then(|| count(&[Healthy])),
+        healthy: has_checks(stable).then(|| count(&[Healthy])),
         unhealthy: count(&[Unhealthy]),
         starting: count(&[Staging, Starting]),
         stopping: count(&[Stopping]),
-        ready: instances.iter().filter(|it| !it.outdated && it.state == ready_state).count(),
+        ready: count_ready(stable, false),
         cpus: app.map_or(0.0, |app| app.cpus),
         mem: app.map_or(0.0, |app| app.mem),
         image: docker.map(|docker| docker.image.clone()),
@@ -106,6 +120,12 @@ fn app_status(view: &View, id: &AppId, waiting: Option<String>, now: Timestamp) 
         problem,
         last_failure: last_failure.map(show_failure),
         deadline: app.and_then(|app| deadline(view, app)),
+        canary: canary.as_ref().map(|canary| CanaryStatus {
+            percent: canary.percent,
+            stable_version: canary.stable.version.to_string(),
+            wanted: canary.wanted,
+            ready: count_ready(app, true),
+        }),
         rollback: app.and_then(|app| rollback(view, app)),
         instances: Some(instances),
     }
@@ -121,7 +141,7 @@ fn unfinished_apps(view: &View, deployment: &str) -> Vec<String> {
 }
 
 fn deadline(view: &View, app: &AppDefinition) -> Option<Timestamp> {
-    let lock = view.state.locks(&app.id).next().filter(|it| !it.deployment.is_rollback)?;
+    let lock = view.state.locks(&app.id).next().filter(|it| it.deployment.may_have_deadline())?;
     let since = lock.target.since.unwrap_or(lock.deployment.version);
     Some(since.plus_millis(app.deadline_seconds()? as i64 * 1000))
 }
@@ -180,6 +200,7 @@ fn instance_status(
         state,
         index: instance.index,
         outdated: app.is_none_or(|app| app.config_version() != instance.config_version),
+        canary: false,
         version: instance.version.to_string(),
         seconds: instance.started_at.unwrap_or(instance.staged_at).seconds_until(now),
         unconfirmed: view.readiness.get(&instance.id).is_some_and(|result| !result.ready),

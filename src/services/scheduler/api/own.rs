@@ -4,7 +4,9 @@ use super::reply::{self, ErrorResponse, HandlerResult};
 use super::request::ApiRequest;
 use super::role::LeaderHandle;
 use super::server::ApiServer;
-use super::{addresses, deploy, drained, instances, jobs, overview, scaling, volumes};
+use super::{
+    access_log, addresses, canaries, deploy, drained, instances, jobs, overview, scaling, volumes,
+};
 use http::Method;
 use mesoform_api::routes::{self, RouteId};
 
@@ -27,6 +29,9 @@ pub async fn serve(api: &ApiServer, handle: &LeaderHandle, request: ApiRequest) 
             addresses::serve(handle, discovery, &request, argument).await
         }
         RouteId::Deploy => deploy::serve(handle, &api.free_resources, discovery, request).await,
+        RouteId::ShowCanary => canaries::show(api, handle, argument).await,
+        RouteId::PromoteCanary => canaries::promote(handle, &request, argument).await,
+        RouteId::ReadRequests => access_log::serve(api, handle, &request).await,
         RouteId::ShowScaling => scaling::show(handle, argument),
         RouteId::PauseScaling => scaling::pause(handle, &request, argument).await,
         RouteId::PutDemand | RouteId::PostDemand => scaling::push(handle, &request, argument).await,

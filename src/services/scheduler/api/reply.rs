@@ -104,7 +104,9 @@ impl From<Refusal> for ErrorResponse {
             Refusal::NotAutoscaled(_) | Refusal::NotPushed(_) | Refusal::VolumesInUse(..) => {
                 Self::new(StatusCode::CONFLICT, message)
             }
-            Refusal::JobConflict(_) => Self::new(StatusCode::CONFLICT, message),
+            Refusal::JobConflict(_) | Refusal::Canary(_) => {
+                Self::new(StatusCode::CONFLICT, message)
+            }
             Refusal::TooMany { .. } | Refusal::NoSuchGroupVersion(..) => {
                 Self::new(StatusCode::UNPROCESSABLE_ENTITY, message)
             }

@@ -1,5 +1,7 @@
+use super::BalancerClient;
 use super::Proxy;
 use super::deploy::FreeResources;
+use super::reply::ErrorResponse;
 use super::role::{Candidate, Role};
 use super::standby::Standby;
 use super::streams::Streams;
@@ -24,6 +26,8 @@ pub struct ApiServer {
     pub feed: EndpointFeed,
     /// The routes that need agents; without it, they do not exist.
     pub streams: Option<Streams>,
+    /// For the routes that need balancers; without it, they do not exist.
+    pub balancers: Option<BalancerClient>,
     pub check_consensus: ConsensusCheck,
     pub free_resources: FreeResources,
     /// Whether the quorum is an etcd that mesoform does not run.
@@ -40,6 +44,10 @@ impl ApiServer {
     /// The current role of this scheduler.
     pub fn role(&self) -> Role {
         self.role.borrow().clone()
+    }
+
+    pub(super) fn balancers(&self) -> Result<&BalancerClient, ErrorResponse> {
+        self.balancers.as_ref().ok_or_else(ErrorResponse::no_such_route)
     }
 
     /// `http` or `https`: the scheme of this scheduler's URL.

@@ -30,7 +30,9 @@ pub fn show(api: &ApiServer) -> Response {
         cluster: api.cluster.clone(),
         host: api.own_candidate.host.clone(),
         leader: api.leader().map(leader),
-        public_apps: sample(&apps, |app| app.privacy == Privacy::Public && !app.ports.is_empty()),
+        public_apps: sample(&apps, |app| {
+            matches!(app.privacy, Privacy::Public | Privacy::Guarded) && !app.ports.is_empty()
+        }),
         unprotected_apps: sample(&apps, |app| app.privacy == Privacy::Unprotected),
         ..of_role
     };

@@ -2,7 +2,7 @@
 //! has no problem. To add a kind of problem, write a method of [`Check`], and list it in `problem`.
 
 use super::failure_streaks::{FailureStreak, LONG_RUN_SECONDS};
-use super::{CheckResult, View};
+use super::{Canary, CheckResult, View};
 use crate::model::{
     Action, AppDefinition, AppId, Deployment, Goal, Instance, TaskFailure, Timestamp,
 };
@@ -27,8 +27,13 @@ impl View {
     }
 
     pub fn app_problem(&self, id: &AppId, now: Timestamp) -> Option<AppProblem> {
-        let app = self.state.effective_definition(id)?;
-        Check { view: self, app: &app, now }.problem()
+        let (app, canary) = (self.state.effective_definition(id)?, self.state.canary(id));
+        let check =
+            |app: &AppDefinition| Check { view: self, app, canary: canary.as_ref(), now }.problem();
+        check(&app).or_else(|| {
+            let problem = check(&canary.as_ref()?.candidate)?;
+            Some(AppProblem { cause: format!("the canary: {}", problem.cause), ..problem })
+        })
     }
 
     /// Why the deployment of an app has not finished, even if that is no problem yet.
@@ -37,7 +42,7 @@ impl View {
             return "it waits for its dependencies".to_owned();
         }
         let app = self.state.apps.get(id);
-        app.map(|app| Check { view: self, app, now }.obstacle()).unwrap_or_default()
+        app.map(|app| Check { view: self, app, canary: None, now }.obstacle()).unwrap_or_default()
     }
 
     /// The last task that has ended unexpectedly. In a crash loop, this may be a successful one.
@@ -55,6 +60,8 @@ impl View {
 struct Check<'a> {
     view: &'a View,
     app: &'a AppDefinition,
+    /// If it is set, `app` is one of its two versions, and only the instances of that one count.
+    canary: Option<&'a Canary>,
     now: Timestamp,
 }
 
@@ -180,7 +187,8 @@ impl Check<'_> {
     }
 
     fn long_wait(&self) -> Option<String> {
-        let item = self.view.queue_item(&self.app.id)?;
+        let item = self.view.queue_item(&self.app.id);
+        let item = item.filter(|item| item.app.config_version() == self.app.config_version())?;
         // Without room, such an app is updated in steps, and each waits for the one before.
         let is_updating = self.view.state.required_instances(self.app).is_some()
             && (1..self.instances().count()).contains(&self.current().count());
@@ -229,8 +237,9 @@ impl Check<'_> {
     }
 
     fn stalled_deployment(&self) -> Option<String> {
-        let (deployment, _) = self.deployment()?;
-        let launches = self.instances().map(|instance| instance.staged_at);
+        let (deployment, _) = self.deployment().filter(|_| self.canary.is_none())?;
+        let promoted = deployment.targets.first().and_then(|target| target.since);
+        let launches = self.instances().map(|instance| instance.staged_at).chain(promoted);
         let idle = self.age(launches.chain([deployment.version, self.view.leading_since]).max()?);
         let stop_seconds = self.app.task_kill_grace_period_seconds.unwrap_or(0) as f64;
         (idle > MAX_IDLE_SECONDS + self.start_seconds() + stop_seconds)
@@ -241,7 +250,8 @@ impl Check<'_> {
     fn deployment(&self) -> Option<(&Deployment, Action)> {
         let mut locks = self.view.state.locks(&self.app.id);
         let lock = locks.find(|lock| !lock.waits_for_dependencies())?;
-        let is_unfinished = self.view.unfinished.contains_key(&self.app.id);
+        let is_unfinished = self.view.unfinished.contains_key(&self.app.id)
+            && (self.canary.is_none() || self.is_candidate());
         is_unfinished.then_some((&**lock.deployment, lock.target.action))
     }
 
@@ -280,7 +290,13 @@ impl Check<'_> {
     /// The instances that are not being killed.
     fn instances(&self) -> impl Iterator<Item = &Instance> {
         let all = self.view.state.instances_of(&self.app.id).map(|instance| &**instance);
-        all.filter(|instance| instance.goal == Goal::Running)
+        let is_own =
+            |it: &Instance| self.canary.is_none_or(|canary| canary.has(it) == self.is_candidate());
+        all.filter(move |instance| instance.goal == Goal::Running && is_own(instance))
+    }
+
+    fn is_candidate(&self) -> bool {
+        self.canary.is_some_and(|canary| canary.candidate.version == self.app.version)
     }
 
     /// Those of [`Self::instances`] with the current configuration.
@@ -302,7 +318,8 @@ impl Check<'_> {
     }
 
     fn wanted(&self) -> usize {
-        self.view.state.wanted_instances(self.app)
+        let of_canary = self.canary.filter(|_| self.is_candidate()).map(|canary| canary.wanted);
+        of_canary.unwrap_or_else(|| self.view.state.wanted_instances(self.app))
     }
 
     fn age(&self, time: Timestamp) -> f64 {

@@ -30,6 +30,7 @@ impl Core {
             Command::Deploy { definitions, force, dry_run } => {
                 self.deploy_definitions(definitions, force, dry_run, now, output)
             }
+            Command::Promote { app } => self.promote(&app, now, output),
             Command::Restart { app, force } => self.restart(&app, force, now, output),
             Command::Kill { scope, scale, force } => self.kill(&scope, scale, force, now, output),
             Command::Wipe { scope } => self.wipe(&scope, now, output),

@@ -41,6 +41,7 @@ pub struct Draft {
     /// the change are stored, so that clients can revert the group.
     pub changes_groups: bool,
     pub is_rollback: bool,
+    pub canary_percent: Option<u8>,
 }
 
 impl Draft {

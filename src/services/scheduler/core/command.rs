@@ -78,6 +78,10 @@ pub enum Command {
         force: bool,
         dry_run: bool,
     },
+    /// Let the version of the app's canary replace all instances.
+    Promote {
+        app: AppId,
+    },
     /// Deploy the same definition as a new version.
     Restart {
         app: AppId,

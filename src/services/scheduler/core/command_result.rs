@@ -48,6 +48,9 @@ pub enum Refusal {
     /// The state of a job does not allow the command.
     #[error("{0}")]
     JobConflict(String),
+    /// The app cannot have a canary, or its canary does not allow the command.
+    #[error("{0}")]
+    Canary(String),
     #[error("DeploymentPlan {0} does not exist")]
     NoSuchDeployment(String),
     #[error("Application {0} not found in tasks queue.")]

@@ -1,6 +1,6 @@
 //! Brings the instances of an app in line with its definition.
 
-use super::{Core, Now, Output, even_groups};
+use super::{Canary, Core, Now, Output, even_groups};
 use crate::model::{
     Action, AppDefinition, AppId, Goal, Instance, InstanceId, KillSelection, RestartRule,
 };
@@ -73,6 +73,7 @@ impl Core {
         if self.takeover.is_restoring {
             return;
         }
+        let canary = self.state.canary(app);
         let diff = match definition {
             Some(definition) if definition.is_resident() => {
                 self.converge_resident(&definition, output)
@@ -80,28 +81,38 @@ impl Core {
             Some(definition) if definition.restart_rule() == RestartRule::Never => {
                 InstanceDiff { missing: usize::from(instances.is_empty()), ..Default::default() }
             }
-            Some(definition) => self.diff_app(&definition),
+            Some(definition) => self.diff_app(&definition, canary.as_ref()),
             None => InstanceDiff { to_kill: ids(&instances), ..Default::default() },
         };
-        for id in BTreeSet::from_iter(diff.to_kill) {
+        let of_canary = canary.map(|canary| self.diff_canary(&canary)).unwrap_or_default();
+        for id in BTreeSet::from_iter(diff.to_kill.into_iter().chain(of_canary.to_kill)) {
             if let Some(instance) = self.state.instance(app, &id).cloned() {
                 self.stop_instance(&instance, Goal::Decommissioned, output);
             }
         }
         self.request_handover(app, diff.to_hand_over);
         self.rooms.limit(app, diff.missing, &self.state);
-        self.queue_launches(app, diff.missing, now);
+        // The stable version comes first.
+        let is_canary = diff.missing == 0 && of_canary.missing > 0;
+        self.queue_launches(
+            app,
+            if is_canary { of_canary.missing } else { diff.missing },
+            is_canary,
+            now,
+        );
     }
 
-    fn diff_app(&self, app: &AppDefinition) -> InstanceDiff {
+    fn diff_app(&self, app: &AppDefinition, canary: Option<&Canary>) -> InstanceDiff {
         let (replaced, instances): (Vec<_>, Vec<_>) = self
             .state
             .instances_of(&app.id)
+            .filter(|i| canary.is_none_or(|canary| !canary.has(i)))
             .cloned()
             .partition(|i| self.is_unreachable_too_long(i));
         let ready = instances.iter().filter(|i| self.is_ready(i)).map(|i| &i.id).collect();
         let diff = self.diff_slots(app, &instances, &ready);
-        let mut diff = diff.unwrap_or_else(|| self.diff_instances(app, &instances, &ready));
+        let wanted = self.state.wanted_instances(app);
+        let mut diff = diff.unwrap_or_else(|| self.diff_instances(app, wanted, &instances, &ready));
         // Killed instances count until they have ended, since they may still write data.
         diff.missing = diff.missing.min(self.capacity(app).saturating_sub(instances.len()));
         if self.silence.delays_replacements() && !app.runs_on_every_agent() {
@@ -112,13 +123,13 @@ impl Core {
 
     /// Compares the instances of `app` with its definition. Instances on drained hosts are replaced
     /// like outdated ones.
-    fn diff_instances(
+    pub(super) fn diff_instances(
         &self,
         app: &AppDefinition,
+        wanted: usize,
         all: &[Arc<Instance>],
         ready: &Ready<'_>,
     ) -> InstanceDiff {
-        let wanted = self.state.wanted_instances(app);
         let (old, new): (Vec<_>, Vec<_>) = all
             .iter()
             .filter(|i| i.is_active())

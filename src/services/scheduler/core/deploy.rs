@@ -2,7 +2,7 @@
 
 use super::groups::Edits;
 use super::{CommandResult, Core, Event, Now, Output, Refusal};
-use crate::model::{Action, AppDefinition, AppId, GroupId, GroupUpdate};
+use crate::model::{Action, AppDefinition, AppId, Deployment, GroupId, GroupUpdate};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -11,6 +11,8 @@ use std::sync::Arc;
 pub struct Definitions {
     pub apps: Vec<AppDefinition>,
     pub groups: Vec<GroupUpdate>,
+    /// The only app that changes gets a canary with this share of the requests.
+    pub canary_percent: Option<u8>,
 }
 
 #[derive(Debug, Clone, PartialEq)]
@@ -26,6 +28,7 @@ pub struct DeployResult {
     pub locked_by: BTreeSet<String>,
     /// The failing apps that keep their configuration, and are launched again without a delay.
     pub retried: Vec<AppId>,
+    pub canary: Option<AppId>,
     pub warnings: Vec<String>,
 }
 
@@ -69,6 +72,13 @@ impl Core {
             edits.apps.values().flatten().filter_map(|app| self.state.ignored_count(app)).collect();
         let mut draft = self.group_draft(edits, now)?;
         draft.changes_groups = !named_groups.is_empty();
+        let running =
+            apps.keys().find_map(|app| self.state.canary(app)).filter(|_| draft.apps.is_empty());
+        let canary = match (definitions.canary_percent, &running) {
+            (None, _) => None,
+            (Some(_), Some(running)) => Some(running.candidate.id.clone()),
+            (Some(percent), None) => Some(self.plan_canary(&mut draft, percent)?),
+        };
         for planned in &draft.apps {
             if let Some(change) = apps.get_mut(&planned.app) {
                 (change.action, change.after) = (Some(planned.action), planned.definition.clone());
@@ -86,6 +96,7 @@ impl Core {
         let mut result = DeployResult {
             deployment: None,
             retried: self.failing(apps.values(), now),
+            canary,
             warnings,
             apps: apps.into_values().collect(),
             groups: groups.collect(),
@@ -100,6 +111,14 @@ impl Core {
                 self.events.add(now, Event::Group { group, version });
             }
             result.deployment = Some(deployment);
+        }
+        if let Some(running) = running.filter(|_| result.canary.is_some() && !dry_run) {
+            let canary_percent = definitions.canary_percent;
+            self.update_canary(
+                Deployment { canary_percent, ..(*running.deployment).clone() },
+                output,
+            );
+            result.deployment = Some(running.deployment.id.clone());
         }
         for app in result.retried.iter().filter(|_| !dry_run) {
             self.backoffs.reset(app);

@@ -96,6 +96,7 @@ impl Core {
 
     /// Builds the deployment for `draft`.
     pub(super) fn deployment(&mut self, draft: &Draft, now: Now) -> Result<Deployment, Refusal> {
+        self.check_canaries(draft)?;
         let step_numbers = self.step_numbers(draft)?;
         let version = draft.apps.iter().find_map(|p| p.definition.as_ref().map(|d| d.version));
         let version = version.unwrap_or_else(|| self.next_version(now));
@@ -133,11 +134,12 @@ impl Core {
             // Step 1 starts immediately, as do deletions, which are in step 0.
             last_started_step: u32::from(step_numbers.iter().any(|order| *order > 0)),
             is_rollback: draft.is_rollback,
+            canary_percent: draft.canary_percent,
             inherited: Vec::new(),
             id: self.random.uuid().to_string(),
             version,
         };
-        if !draft.is_rollback {
+        if deployment.may_have_deadline() {
             self.inherit_rollback(&mut deployment, draft);
         }
         if (deployment.targets.len() > MAX_UNCHECKED_APPS || !deployment.inherited.is_empty())
@@ -149,9 +151,9 @@ impl Core {
         Ok(deployment)
     }
 
-    /// The definition that an app keeps while it waits for its dependencies. If it waits already,
+    /// The definition that an app keeps while it waits for its dependencies or a promotion. If it waits already,
     /// that is not its current one.
-    fn definition_before(&self, app: &AppId) -> Option<Arc<AppDefinition>> {
+    pub(super) fn definition_before(&self, app: &AppId) -> Option<Arc<AppDefinition>> {
         let effective = self.state.effective_definition(app).filter(|it| self.is_in_history(it));
         effective.or_else(|| self.state.apps.get(app).cloned())
     }
@@ -229,6 +231,9 @@ impl Core {
         let deployment = self.state.deployments().get(id).cloned();
         let deployment = deployment.ok_or_else(|| Refusal::NoSuchDeployment(id.to_owned()))?;
         if force {
+            if let Some(target) = deployment.canary_percent.and(deployment.targets.first()) {
+                return Err(Refusal::undecided_canary(&target.app));
+            }
             self.end_deployment(id, End::Canceled, now, output);
             return Ok(CommandResult::Done);
         }
@@ -313,6 +318,9 @@ impl Core {
         let reachable =
             || self.state.instances_of(app).filter(|i| !self.is_unreachable_too_long(i));
         let Some(wanted) = self.state.apps.get(app) else { return reachable().next().is_none() };
+        if self.state.canary(app).is_some() {
+            return false;
+        }
         if wanted.runs_on_every_agent() && self.agents.is_none() || self.may_fit_nowhere(wanted) {
             return false;
         }

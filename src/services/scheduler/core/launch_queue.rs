@@ -1,6 +1,6 @@
 use super::deadlines::Deadlines;
-use super::{Core, Now, OfferStats};
-use crate::model::{AppId, Timestamp};
+use super::{Core, Now, OfferStats, State};
+use crate::model::{AppDefinition, AppId, Timestamp};
 use mesoform_sharedmap::SharedMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,6 +9,8 @@ use std::time::Duration;
 #[derive(Debug, Clone, PartialEq)]
 pub struct PendingLaunches {
     pub missing: usize,
+    /// Whether the instances are those of a canary.
+    pub is_canary: bool,
     pub since: Timestamp,
     /// The end of the back-off delay; `None`: the instances can be launched now.
     pub delayed_until: Option<Duration>,
@@ -72,15 +74,34 @@ impl LaunchQueue {
     }
 }
 
+impl State {
+    /// The definition from which the missing instances of `app` are launched.
+    pub(super) fn definition_to_launch(
+        &self,
+        app: &AppId,
+        is_canary: bool,
+    ) -> Option<Arc<AppDefinition>> {
+        if is_canary { self.apps.get(app).cloned() } else { self.effective_definition(app) }
+    }
+}
+
 impl Core {
     /// Sets the number of missing instances of `app`.
-    pub(super) fn queue_launches(&mut self, app: &AppId, missing: usize, now: Now) {
-        let Some(definition) = self.state.effective_definition(app).filter(|_| missing > 0) else {
+    pub(super) fn queue_launches(
+        &mut self,
+        app: &AppId,
+        missing: usize,
+        is_canary: bool,
+        now: Now,
+    ) {
+        let Some(definition) =
+            self.state.definition_to_launch(app, is_canary).filter(|_| missing > 0)
+        else {
             self.launch_queue.remove(app);
             return;
         };
         let delayed_until = self.backoffs.delayed_until(&definition, now);
-        let before = self.launch_queue.get(app);
+        let before = self.launch_queue.get(app).filter(|pending| pending.is_canary == is_canary);
         // The queue is ordered by this time.
         let entered =
             if definition.is_high_priority_job() { Timestamp::default() } else { now.wall };
@@ -93,7 +114,8 @@ impl Core {
             self.subscription.request_revive();
         }
         self.request_survey();
-        self.launch_queue.set(app, PendingLaunches { missing, since, delayed_until, offers });
+        self.launch_queue
+            .set(app, PendingLaunches { missing, is_canary, since, delayed_until, offers });
     }
 
     /// Allows launches whose back-off delay has ended.

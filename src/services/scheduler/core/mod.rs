@@ -11,6 +11,7 @@ mod app_problems;
 mod apps;
 mod autoscale;
 mod backoffs;
+mod canary;
 mod changes;
 mod command;
 mod command_result;
@@ -75,6 +76,7 @@ mod waiting;
 
 pub use app_problems::Kind as ProblemKind;
 pub use autoscale::{Demand, Measurement};
+pub use canary::Canary;
 pub use command::{Change, Command, GroupOptions, KillScope, RequestSource};
 pub use command_result::{CommandResult, Refusal};
 pub use deploy::{AppChange, Definitions, DeployResult};

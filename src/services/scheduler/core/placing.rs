@@ -71,7 +71,8 @@ impl Core {
         now: Now,
         output: &mut Output,
     ) {
-        let Some(app) = self.state.effective_definition(id) else { return };
+        let is_canary = self.launch_queue.get(id).is_some_and(|pending| pending.is_canary);
+        let Some(app) = self.state.definition_to_launch(id, is_canary) else { return };
         let Some(mut pending) = self.launch_queue.remove(id) else { return };
         let rules = PlacementRules::of(&app);
         // The stopped instances that no offer has matched.

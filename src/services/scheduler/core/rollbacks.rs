@@ -26,7 +26,7 @@ pub type DeploymentDeadlines = Deadlines<(String, AppId)>;
 impl Core {
     /// Sets the deadlines of a deployment that has begun, also under an earlier leader.
     pub(super) fn start_deadlines(&mut self, deployment: &Deployment, now: Now) {
-        for target in deployment.targets.iter().filter(|_| !deployment.is_rollback) {
+        for target in deployment.targets.iter().filter(|_| deployment.may_have_deadline()) {
             let app = self.state.apps.get(&target.app);
             let Some(limit) = app.and_then(|app| app.deadline_seconds()) else { continue };
             let rest = |limit: u64, since: Timestamp| {
@@ -129,7 +129,7 @@ impl Core {
         let originals = self.rollback_originals(undone, may_remove_inherited).into_iter();
         let apps = originals.filter_map(|it| self.plan_rollback(it, version)).collect();
         let groups = undone.groups.iter().map(|it| (it.id.clone(), it.group.clone())).collect();
-        let draft = Draft { apps, groups, changes_groups: false, is_rollback: true };
+        let draft = Draft { apps, groups, is_rollback: true, ..Draft::default() };
         // The rollback changes the same apps, so it must replace this deployment by force.
         let force = true;
         let (deployment, version) = self.deploy(draft, force, now, output)?;

@@ -32,7 +32,7 @@ impl Core {
     /// Records whether instances of the app are being replaced, and some of them.
     pub(super) fn find_predecessors(&mut self, id: &AppId) {
         self.readiness.predecessors.remove(id);
-        let app = self.state.effective_definition(id);
+        let app = self.state.definition_to_launch(id, self.state.canary(id).is_some());
         let Some(app) = app.filter(|app| !id.is_job_run() && !app.min_run().is_zero()) else {
             return;
         };

@@ -229,11 +229,13 @@ impl State {
     }
 
     /// The definition that `app` should have at the moment: the old definition while the app's
-    /// deployment step waits for its dependencies, and otherwise the current one.
+    /// deployment step waits for its dependencies or for the promotion of a canary, and otherwise the current one.
     pub fn effective_definition(&self, app: &AppId) -> Option<Arc<AppDefinition>> {
         let original = self
             .locks(app)
-            .filter(|lock| lock.waits_for_dependencies())
+            .filter(|lock| {
+                lock.waits_for_dependencies() || lock.deployment.canary_percent.is_some()
+            })
             .find_map(|lock| lock.original);
         match original {
             Some(original) => self.definition_of(original),

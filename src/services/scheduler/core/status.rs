@@ -120,7 +120,7 @@ impl Core {
             // Kill the task again: the first kill may have reached the agent before the launch.
             self.kills.add(&changed.id);
         }
-        if running && let Some(app) = self.state.effective_definition(&changed.app) {
+        if running && let Some(app) = self.state.successor_definition(&changed) {
             self.backoffs.task_started(&app, now);
         }
         let changed = Arc::new(changed);
@@ -156,7 +156,7 @@ impl Core {
             // The executor kills a task after too many failed checks.
             self.record_unhealthy(instance, &update.message, now);
         }
-        let app = self.state.effective_definition(&instance.app);
+        let app = self.state.successor_definition(instance);
         if let Some(app) = app.filter(|app| app.config_version() == instance.config_version)
             && is_unexpected
             && delays_next_launch(update.state)

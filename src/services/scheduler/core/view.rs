@@ -119,7 +119,7 @@ impl View {
         let pending = self.launch_queue.get(id)?;
         let wait = pending.delayed_until.map(|until| until.saturating_sub(self.now.monotonic));
         Some(QueueItem {
-            app: self.state.effective_definition(id)?,
+            app: self.state.definition_to_launch(id, pending.is_canary)?,
             count: pending.missing,
             since: pending.since,
             delayed_until: wait.map(|wait| self.now.wall.plus_millis(wait.as_millis() as i64)),

@@ -27,6 +27,8 @@ struct Process {
     acknowledgement: Option<Acknowledgement>,
     /// `None`: the balancer has an older version.
     traffic: Option<Traffic>,
+    /// `host:port`.
+    api: Option<String>,
 }
 
 impl Balancers {
@@ -51,7 +53,11 @@ impl Balancers {
             (old, new) => new.clone().or(old),
         };
         let traffic = report.traffic.clone();
-        self.processes.insert(key, Process { seen_at: now, acknowledgement, traffic });
+        let api = report.api_port.map(|port| match report.address.contains(':') {
+            true => format!("[{}]:{port}", report.address),
+            false => format!("{}:{port}", report.address),
+        });
+        self.processes.insert(key, Process { seen_at: now, acknowledgement, traffic, api });
     }
 
     /// The sum of all balancers; `None` if none has requests for the app.
@@ -77,6 +83,19 @@ impl Balancers {
             ));
         }
         alive().next().is_none().then(|| "the cluster has no load balancer".to_owned())
+    }
+
+    /// The address of each balancer's API, by its host. `None`: it is silent, or has an older version.
+    pub fn apis(&self, now: Instant) -> BTreeMap<String, Option<String>> {
+        let mut apis: BTreeMap<_, _> =
+            self.configured.iter().map(|host| (host.clone(), None)).collect();
+        let mut alive: Vec<_> = self.processes.iter().filter(|(_, it)| it.is_alive(now)).collect();
+        // During a restart, the host has two processes.
+        alive.sort_by_key(|(_, process)| (process.api.is_some(), process.seen_at));
+        apis.extend(
+            alive.into_iter().map(|((host, _), process)| (host.clone(), process.api.clone())),
+        );
+        apis
     }
 
     /// Whether any balancer may be sending requests to instances.

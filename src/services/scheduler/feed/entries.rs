@@ -5,7 +5,7 @@ use crate::core::{CheckResult, Instances, Results, View};
 use crate::model::{self, AppDefinition, AppId, Goal};
 use ipnet::Ipv4Net;
 use mesoform_endpoints::routes::PrivacyRules;
-use mesoform_endpoints::{App, AppEntry, Health, Instance, InstancePort, Privacy};
+use mesoform_endpoints::{App, AppEntry, Canary, Health, Instance, InstancePort, Privacy};
 use mesoform_mesos::TaskState;
 use mesoform_sharedmap::SharedMap;
 use std::collections::BTreeMap;
@@ -78,7 +78,12 @@ impl Entries {
                 || state.instances_of(id).find_map(|instance| state.launched_from(instance)),
             )?;
         let (instances, health) = (state.instances.get(id), view.health.get(id));
-        let old = old.filter(|old| Arc::ptr_eq(&old.definition, &definition));
+        let canary = state.canary(id);
+        let share = (canary.as_ref())
+            .map(|it| Canary { version: it.candidate.version.to_string(), percent: it.percent });
+        let old = old.filter(|old| {
+            Arc::ptr_eq(&old.definition, &definition) && old.entry.app.canary == share
+        });
         if old.is_some_and(|old| is_same(&old.instances, instances) && is_same(&old.health, health))
         {
             return None;
@@ -106,7 +111,9 @@ impl Entries {
                 true => Health::Unhealthy,
                 false => health,
             };
-            let mut instance = self.instance(instance, &launched, health, addresses)?;
+            let is_canary = canary.as_ref().is_some_and(|canary| canary.has(instance));
+            let mut instance =
+                Instance { is_canary, ..self.instance(instance, &launched, health, addresses)? };
             if launched.config_version() != definition.config_version() {
                 reorder_ports(&mut instance, &definition.matching_ports(&launched));
             }
@@ -116,9 +123,9 @@ impl Entries {
         let app = match old {
             Some(old) if old.stays_private == stays_private => old.entry.app.clone(),
             _ if stays_private => {
-                Arc::new(App { privacy: Privacy::Private, ..definition.published() })
+                Arc::new(App { privacy: Privacy::Private, canary: share, ..definition.published() })
             }
-            _ => Arc::new(self.privacy.apply(definition.published())),
+            _ => Arc::new(App { canary: share, ..self.privacy.apply(definition.published()) }),
         };
         let entry = AppEntry { app, instances: keep_last_instances(converted.collect()) };
         // Most changes are only the times of health checks.
@@ -160,6 +167,7 @@ impl Entries {
             health,
             index: instance.index,
             is_draining: instance.goal != Goal::Running,
+            is_canary: false,
         })
     }
 }

@@ -103,6 +103,7 @@ impl Publisher {
             drop(hosts);
             let table = Table {
                 position: Position::default(),
+                is_new_cluster: view.state.enforces_privacy,
                 hosts: with_address,
                 leaders: self.leaders(addresses),
                 apps: entries.of(&view, addresses),

@@ -11,6 +11,7 @@ use mesoform_endpoints::routes::PrivacyRules;
 use mesoform_endpoints::{App, History, POLL_TIME, Poll, Report};
 use mesoform_identity::{Peer, Role};
 use mesoform_settings::DiscoverySettings;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, timeout_at};
@@ -86,6 +87,11 @@ impl EndpointFeed {
         let mut terms = self.term.subscribe();
         let term = terms.wait_for(Option::is_some).await.ok()?;
         Some(term.as_ref()?.balancers.subscribe())
+    }
+
+    /// See [`Balancers::apis`]. `None`: this scheduler does not lead.
+    pub fn balancer_apis(&self) -> Option<BTreeMap<String, Option<String>>> {
+        Some(self.term.borrow().as_ref()?.balancers.borrow().apis(Instant::now()))
     }
 
     /// The apps in the current table.

@@ -38,6 +38,7 @@ impl Drain {
             health: Health::Healthy,
             index: None,
             is_draining: false,
+            is_canary: false,
         };
         let labels = labels.iter().map(|(name, value)| ((*name).into(), (*value).into())).collect();
         let app = App { id: "/web".into(), labels, ..App::default() };

@@ -2,7 +2,6 @@ use super::secrets::SecretFiles;
 use super::task::task_info;
 use super::task_group::launch_group;
 use crate::core::{Effect, StatusUpdate, TaskRef};
-use mesoform_endpoints::Privacy;
 use mesoform_endpoints::routes::PrivacyRules;
 use mesoform_mesos::scheduler::{
     Accept, Acknowledge, CallBody, Decline, Kill, Reconcile, ReconcileTask, Revive, Suppress,
@@ -23,7 +22,7 @@ pub fn call(
         Effect::Accept { offer_id, mut operations, launches, refuse } => {
             let mut tasks = Vec::new();
             for launch in &launches {
-                let is_private = privacy.apply(launch.app.published()).privacy == Privacy::Private;
+                let is_private = privacy.apply(launch.app.published()).privacy.closes_host_ports();
                 let built = match launch.app.pod() {
                     Some(pod) => launch_group(launch, pod, secrets, is_private)
                         .map(|group| operations.push(group)),

@@ -1,6 +1,9 @@
 //! The health check that the executor runs.
 
-use crate::model::{AppDefinition, AssignedPort, HealthCheck, HealthProtocol, IpProtocol};
+use crate::model::{
+    AppDefinition, AssignedPort, DEFAULT_DELAY_SECONDS, HealthCheck, HealthProtocol, IpProtocol,
+};
+use mesoform_endpoints::traffic::is_autoscaled;
 use mesoform_mesos::{CommandInfo, Extra, HealthCheckType, HttpCheck, TcpCheck};
 
 /// Converts the first check of `app` that the executor runs. Mesos supports only one health check
@@ -10,7 +13,17 @@ pub fn health_check(
     ports: &[AssignedPort<'_>],
 ) -> Option<mesoform_mesos::HealthCheck> {
     let mut checks = app.health_checks.iter().filter(|check| check.protocol.is_run_by_executor());
-    checks.find_map(|check| convert(check, ports))
+    checks.find_map(|check| convert(check, ports)).map(|check| hurried(check, app))
+}
+
+/// Requests may wait for a new instance of an autoscaled app, so the default delay is too long.
+pub fn hurried(
+    check: mesoform_mesos::HealthCheck,
+    app: &AppDefinition,
+) -> mesoform_mesos::HealthCheck {
+    let chosen_delay = check.delay_seconds.filter(|it| *it != f64::from(DEFAULT_DELAY_SECONDS));
+    let from = is_autoscaled(&app.labels).then(|| chosen_delay.unwrap_or_default());
+    mesoform_mesos::HealthCheck { early_checks_from_seconds: from, ..check }
 }
 
 /// A check with the times of `check`.

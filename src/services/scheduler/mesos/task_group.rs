@@ -195,10 +195,11 @@ impl TaskBuilder<'_> {
     fn health_check(&self, container: &PodContainer) -> Option<mesoform_mesos::HealthCheck> {
         let index = self.pod.checked_containers().position(|it| it.name == container.name)?;
         let check = self.common.health_checks.get(index)?;
-        match &container.health_check.as_ref()?.probe {
-            PodProbe::Exec { command } => Some(health::with_command(check, program(command))),
-            _ => health::convert(check, &self.common.assigned_ports(self.instance)),
-        }
+        let converted = match &container.health_check.as_ref()?.probe {
+            PodProbe::Exec { command } => health::with_command(check, program(command)),
+            _ => health::convert(check, &self.common.assigned_ports(self.instance))?,
+        };
+        Some(health::hurried(converted, self.common))
     }
 }
 

@@ -99,12 +99,19 @@ pub struct Deployment {
     /// Whether it undoes another deployment. Then it has no deadline.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_rollback: bool,
+    /// While it is set, the only target has a canary with this share of the requests.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub canary_percent: Option<u8>,
 }
 
 /// Targets that change together, each with the action that the API shows.
 type Step<'a> = Vec<(Action, &'a Target)>;
 
 impl Deployment {
+    pub fn may_have_deadline(&self) -> bool {
+        !self.is_rollback && self.canary_percent.is_none()
+    }
+
     /// The state that the app `targets[target]` had before the deployment.
     pub fn original(&self, target: usize) -> Option<&OriginalApp> {
         self.originals.get(target)

@@ -6,6 +6,8 @@ use super::unknown_fields::warn_unknown;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+pub const DEFAULT_DELAY_SECONDS: u32 = 15;
+
 /// The protocol of a check. The protocol also decides whether the scheduler or the executor runs
 /// the check.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
@@ -92,7 +94,7 @@ impl Default for HealthCheck {
             grace_period_seconds: 300,
             interval_seconds: 60,
             timeout_seconds: 20,
-            delay_seconds: 15,
+            delay_seconds: DEFAULT_DELAY_SECONDS,
             max_consecutive_failures: 3,
         }
     }

@@ -3,15 +3,19 @@
 use super::Problems;
 use super::read::Object;
 use mesoform_api::deploy::HIDDEN;
+use mesoform_api::labels::may_be_secret;
 use serde_json::Value;
-
-/// Free text that each token sees.
-const NEVER_HIDDEN: [&str; 2] = ["labels", "description"];
 
 /// Reports each field of an app, a pod or a job that contains a hidden value.
 pub fn check(definition: &Object<'_>, problems: &mut Problems) {
-    for name in definition.names().filter(|name| !NEVER_HIDDEN.contains(name)) {
-        if definition.get(name).is_some_and(contains_hidden) {
+    for name in definition.names() {
+        let is_hidden = |value: &Value| match name {
+            "description" => false,
+            "labels" => (value.as_object().into_iter().flatten())
+                .any(|(label, value)| may_be_secret(label) && contains_hidden(value)),
+            _ => contains_hidden(value),
+        };
+        if definition.get(name).is_some_and(is_hidden) {
             let message = format!(
                 "contains '{HIDDEN}', which a read-only token sees in place of a value; \
                  save the definition again with full access"

@@ -61,7 +61,7 @@ pub use drained_host::DrainedHost;
 pub use env_value::{EnvValue, SecretSource};
 pub use failure::TaskFailure;
 pub use group::{Group, GroupChange, GroupId, GroupUpdate, GroupVersion};
-pub use health_check::{HealthCheck, HealthProtocol, IpProtocol};
+pub use health_check::{DEFAULT_DELAY_SECONDS, HealthCheck, HealthProtocol, IpProtocol};
 pub use instance::{Goal, Instance, delays_next_launch, is_active_state};
 pub use instance_id::{InstanceId, TaskId};
 pub use mesoform_api::Timestamp;

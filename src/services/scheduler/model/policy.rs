@@ -1,6 +1,6 @@
 //! The labels that change how the instances of an app are deployed.
 
-use super::{AppDefinition, Constraint, Operator, Problems, labels};
+use super::{AppDefinition, Constraint, Operator, Problems, Volume, VolumeMode, labels};
 use mesoform_api::labels::{DEADLINE_SECONDS, EVERY_AGENT, STABLE_INDEX};
 
 const SINGLE_INSTANCE: &str = "MARATHON_SINGLE_INSTANCE_APP";
@@ -24,6 +24,16 @@ impl AppDefinition {
     /// Whether a second instance must not run, even during an update.
     pub fn is_single_instance(&self) -> bool {
         self.labels.get(SINGLE_INSTANCE).is_some_and(|it| it.trim().eq_ignore_ascii_case("true"))
+    }
+
+    /// Whether an instance can write to a volume that outlasts it.
+    pub fn has_data_volume(&self) -> bool {
+        let holds_data = |volume: &Volume| match volume {
+            Volume::Host { mode, .. } => *mode == VolumeMode::Rw,
+            Volume::Persistent { .. } | Volume::External { .. } => true,
+            Volume::Secret { .. } => false,
+        };
+        self.container.iter().flat_map(|it| &it.volumes).any(holds_data)
     }
 
     pub(super) fn has_policy_labels(&self) -> bool {

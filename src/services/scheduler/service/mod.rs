@@ -123,6 +123,7 @@ fn api_server(
     // HTTP/1.1 uses one connection per concurrent request. On a shared connection, a slow client
     // would delay all others.
     let tls = identity.client_config_to(&[CertRole::Scheduler], &[b"http/1.1"])?;
+    let balancers_tls = identity.client_config_to(&[CertRole::Balancer], &[b"http/1.1"])?;
     Ok(ApiServer {
         own_candidate: candidate(settings),
         masters: elections.masters.clone(),
@@ -132,6 +133,7 @@ fn api_server(
         standby: Standby::default(),
         feed: EndpointFeed::new(settings.discovery.clone()),
         streams: None,
+        balancers: Some(api::BalancerClient::new(&balancers_tls)?),
         check_consensus: consensus_check(coordination.clone()),
         free_resources: master_views::free_resources(identity)?,
         uses_external_etcd: settings.quorum.etcd.is_some(),

@@ -157,6 +157,7 @@ pub fn instance(number: u16) -> Instance {
         health: Health::Healthy,
         index: None,
         is_draining: false,
+        is_canary: false,
     }
 }
 

@@ -21,7 +21,13 @@ fn with_balancer() -> DiscoverySettings {
     let domain = Some("example.com".to_owned());
     DiscoverySettings {
         names: Some(NameSettings { zone: "weave.local".to_owned() }),
-        routes: Some(RouteSettings { domain, groups: Vec::new(), http_port: 80, https_port: None }),
+        routes: Some(RouteSettings {
+            domain,
+            groups: Vec::new(),
+            http_port: 80,
+            https_port: None,
+            ..RouteSettings::default()
+        }),
         balancers: vec!["h1".to_owned()],
         overlay: None,
         ..DiscoverySettings::default()

@@ -204,7 +204,9 @@ impl Core {
             lowest.is_some_and(|lowest| lowest < self.priority(&app.id)) && self.claim_size(app) > 0
                 || is_changing && self.state.required_instances(app).is_some()
         };
-        let apps = self.launchable_by_priority().into_iter();
+        // A canary takes no room from other instances.
+        let is_canary = |id: &AppId| self.launch_queue.get(id).is_some_and(|it| it.is_canary);
+        let apps = self.launchable_by_priority().into_iter().filter(|id| !is_canary(id));
         apps.filter_map(|id| self.state.effective_definition(&id)).filter(is_claimant).collect()
     }
 

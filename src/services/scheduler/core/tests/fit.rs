@@ -13,7 +13,7 @@ fn estimate(simulation: &mut Simulation, apps: &[Value]) -> String {
         update(app).apply_to(defaults).unwrap()
     };
     let definitions =
-        Definitions { apps: apps.iter().map(definition).collect(), groups: Vec::new() };
+        Definitions { apps: apps.iter().map(definition).collect(), ..Definitions::default() };
     let command = Command::Deploy { definitions, force: false, dry_run: true };
     let Ok(CommandResult::Deployed(result)) = simulation.command(command) else { panic!() };
     let unused = simulation.make_offers();

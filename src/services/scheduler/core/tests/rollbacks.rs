@@ -91,7 +91,7 @@ pub(super) fn deploy(simulation: &mut Simulation, apps: &[Value], dry_run: bool)
         update(app).apply_to(AppDefinition::with_defaults(id(app["id"].as_str().unwrap()))).unwrap()
     };
     let definitions =
-        Definitions { apps: apps.iter().map(definition).collect(), groups: Vec::new() };
+        Definitions { apps: apps.iter().map(definition).collect(), ..Definitions::default() };
     match simulation.command(Command::Deploy { definitions, force: true, dry_run }) {
         Ok(CommandResult::Deployed(result)) => result,
         other => panic!("{other:?}"),

@@ -10,7 +10,7 @@ fn with_pod() -> Simulation {
     let container = |name| json!({ "name": name, "exec": { "command": { "shell": name } }, "resources": { "cpus": 0.1 } });
     let pod = json!({ "id": "/pod", "containers": (["init", "log", "web"].map(container)) });
     let apps = vec![Pod::read(&pod, "/").unwrap().0];
-    let definitions = Definitions { apps, groups: Vec::new() };
+    let definitions = Definitions { apps, ..Definitions::default() };
     let mut simulation = Simulation::with_agents(1);
     simulation.command(Command::Deploy { definitions, force: false, dry_run: false }).unwrap();
     simulation.send_offers();

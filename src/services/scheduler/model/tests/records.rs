@@ -44,6 +44,7 @@ fn apps_with_fields_that_older_versions_would_drop_have_a_newer_format() {
             version: None,
         };
         let deployment = Deployment {
+            canary_percent: None,
             is_rollback: false,
             id: "d".to_owned(),
             version: Timestamp::default(),

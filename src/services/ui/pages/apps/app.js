@@ -7,11 +7,13 @@ import { logs } from "../parts/logs.js";
 import { menu } from "../parts/menu.js";
 import { html, nothing } from "../vendor/lit-html.js";
 import { appActions } from "./actions.js";
+import { canaryCard } from "./canary.js";
 import { configuration } from "./configuration.js";
 import { loadAddresses, loadDefinition, loadDeployments, loadOverview } from "./data.js";
 import { deploymentButtons, progress, stepOf } from "./deployments.js";
 import { diagnosis } from "./diagnosis.js";
 import { instances } from "./instances.js";
+import { requests } from "./requests.js";
 import { pauseNotice, scaling } from "./scaling.js";
 import { appBadge, toneOf, troubleOf } from "./status.js";
 import { versions } from "./versions.js";
@@ -21,6 +23,7 @@ import { volumeTable } from "./volumes.js";
 export const APP_TABS = [
   { part: "", title: "Instances", view: instances },
   { part: "logs", title: "Logs", view: (app) => logs({ app: app.id }) },
+  { part: "requests", title: "Requests", view: requests },
   { part: "scaling", title: "Scaling", view: scaling },
   { part: "volumes", title: "Volumes", view: (app) => volumeTable(app.id) },
   { part: "configuration", title: "Configuration", view: configuration },
@@ -96,5 +99,6 @@ function troubleNotice(app, tab) {
 function deploymentNotice(app) {
   const deployment = loadDeployments().data?.find(({ id }) => id === app.deployment);
   if (!deployment) return nothing;
+  if (app.canary) return canaryCard(app.id, app.canary, deployment);
   return notice("busy", "A deployment is running", stepOf(deployment), [progress(app), deploymentButtons(deployment)]);
 }

@@ -7,6 +7,7 @@ import { button, card, empty, link, time, whenLoaded } from "../parts/layout.js"
 import { pageOf, pager, table } from "../parts/table.js";
 import { html, nothing } from "../vendor/lit-html.js";
 import { affectedBy, namesOf, rollBackDeployment, stopDeployment } from "./actions.js";
+import { canaryButtons } from "./canary.js";
 import { loadDeployments, loadOverview } from "./data.js";
 import { toneOf, troubleOf } from "./status.js";
 
@@ -53,6 +54,7 @@ function deploymentCard(deployment, apps) {
   /** @param {string} id */
   const activity = (id) => {
     const app = apps.get(id);
+    if (app?.canary) return `A canary gets ${app.canary.percent}% of the requests`;
     const text = actions.get(id) ?? (app && app.ready === app.wanted ? "Done" : "Waits for an earlier step");
     return html`${text}${app && troubleOf(app) ? html`<div class="trouble ${toneOf(app)}">${troubleOf(app)}</div>` : ""}`;
   };
@@ -62,12 +64,14 @@ function deploymentCard(deployment, apps) {
     { title: "Activity", kind: "wide", cell: activity },
     { title: "Progress", cell: (id) => progress(apps.get(id)) },
   ];
+  const withCanary = ids.find((id) => apps.get(id)?.canary);
+  const buttons = withCanary ? canaryButtons(withCanary, deployment) : deploymentButtons(deployment);
   const hidden = ids.length - APPS_PER_DEPLOYMENT;
   return card(
     namesOf(affectedBy(deployment)),
     html`<div class="deployment">${table(`Deployment ${deployment.id}`, columns, ids.slice(0, APPS_PER_DEPLOYMENT))}</div>
       ${hidden > 0 ? html`<footer>and ${count(hidden, "further app")}</footer>` : nothing}`,
-    html`<span class="muted">${stepOf(deployment)}</span><div class="actions">${deploymentButtons(deployment)}</div>`,
+    html`<span class="muted">${stepOf(deployment)}</span><div class="actions">${buttons}</div>`,
   );
 }
 
@@ -79,7 +83,8 @@ export function stepOf({ currentStep, totalSteps, version }) {
 /** @param {Api.AppStatus | undefined} app */
 export function progress(app) {
   if (!app) return "";
-  const { ready, wanted, running } = app;
+  const { ready, wanted } = app.canary ?? app;
+  const running = app.canary ? ready : app.running;
   if (running > wanted && ready >= wanted) return `${count(running - wanted, "instance")} left to stop`;
   return html`<span class="meter">
     <span>${number(ready)} <span class="muted">of ${number(wanted)} ready</span></span>${bar([["busy", ready]], wanted)}

@@ -72,8 +72,10 @@ function columns(app, usage, isSortable) {
   const configuredAt = loadDefinition(app.id).data?.versionInfo.lastConfigChangeAt ?? "";
   const sort = (/** @type {string} */ key) => (isSortable ? key : undefined);
   /** @param {Instance} instance */
-  const name = ({ id, version }) =>
-    html`${link(code(shortId(id)), "tasks", id)} ${version < configuredAt ? html`<span class="tag">old version</span>` : ""}`;
+  const name = ({ id, version }) => {
+    const tag = version < configuredAt ? !app.canary && "old version" : app.canary && "canary";
+    return html`${link(code(shortId(id)), "tasks", id)} ${tag ? html`<span class="tag">${tag}</span>` : ""}`;
+  };
   /** @param {Instance} instance */
   const state = (instance) => {
     const isHealthy = healthOf(instance);

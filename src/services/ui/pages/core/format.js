@@ -87,3 +87,8 @@ export function matches(text, search) {
 export function sum(items, value) {
   return items.reduce((total, item) => total + value(item), 0);
 }
+
+/** @param {number} millis */
+export function duration(millis) {
+  return millis < 1000 ? `${number(millis, millis < 10 ? 1 : 0)} ms` : `${number(millis / 1000, 1)} s`;
+}

@@ -1,0 +1,164 @@
+//! Canaries: a deployment that waits for its user, while a few instances of the new version run
+//! beside the stable ones.
+//!
+//! Until the promotion, the stable version is the app's effective definition, so it is repaired,
+//! moved and autoscaled as usual. The promotion turns the deployment into an ordinary update, in
+//! which the canary's instances count as new ones.
+
+use super::changes::{Draft, PlannedChange};
+use super::converge::InstanceDiff;
+use super::{CommandResult, Core, Now, Output, Refusal, State};
+use crate::model::{Action, AppDefinition, AppId, Deployment, Instance};
+use mesoform_api::labels;
+use std::sync::Arc;
+
+#[derive(Debug, Clone)]
+pub struct Canary {
+    pub deployment: Arc<Deployment>,
+    pub percent: u8,
+    pub stable: Arc<AppDefinition>,
+    /// The app's current definition.
+    pub candidate: Arc<AppDefinition>,
+    /// The number of instances of `candidate`.
+    pub wanted: usize,
+}
+
+impl Canary {
+    pub fn has(&self, instance: &Instance) -> bool {
+        instance.config_version == self.candidate.config_version()
+    }
+}
+
+impl State {
+    pub fn canary(&self, app: &AppId) -> Option<Canary> {
+        let lock = self.locks(app).find(|lock| lock.deployment.canary_percent.is_some())?;
+        let (percent, stable) =
+            (lock.deployment.canary_percent?, self.definition_of(lock.original?)?);
+        let (candidate, count) = (self.apps.get(app)?.clone(), self.wanted_instances(&stable));
+        let room = candidate.replacement_strategy().max_capacity(count).saturating_sub(count);
+        let wanted = (count * usize::from(percent)).div_ceil(100).min(room).max(1);
+        Some(Canary { deployment: lock.deployment.clone(), percent, stable, candidate, wanted })
+    }
+
+    /// The definition that a replacement of `instance` gets.
+    pub(super) fn successor_definition(&self, instance: &Instance) -> Option<Arc<AppDefinition>> {
+        let canary = self.canary(&instance.app).filter(|canary| canary.has(instance));
+        canary.map(|canary| canary.candidate).or_else(|| self.effective_definition(&instance.app))
+    }
+}
+
+impl Core {
+    /// Makes `draft` a canary. Returns the app, or why it cannot have one.
+    pub(super) fn plan_canary(&self, draft: &mut Draft, percent: u8) -> Result<AppId, Refusal> {
+        let refuse = |cause: String| Refusal::Canary(format!("{cause}; nothing was changed"));
+        let [PlannedChange { app, definition, action }] = &draft.apps[..] else {
+            return Err(refuse(match draft.apps.len() {
+                0 => "a canary needs a new version, and the definitions change no app".to_owned(),
+                count => format!("a canary is for one app, and the definitions change {count}"),
+            }));
+        };
+        let obstacle = match (self.definition_before(app), definition) {
+            (Some(stable), Some(new)) if *action == Action::Restart => {
+                self.canary_obstacle(&stable, new)
+            }
+            (None, _) => Some("it is new, so no other version could get the other requests".into()),
+            _ => Some("the change replaces no instance".into()),
+        };
+        if let Some(obstacle) = obstacle {
+            return Err(refuse(format!("{app} cannot have a canary: {obstacle}")));
+        }
+        draft.canary_percent = Some(percent);
+        Ok(app.clone())
+    }
+
+    fn canary_obstacle(&self, stable: &AppDefinition, new: &AppDefinition) -> Option<String> {
+        let count = self.state.wanted_instances(stable);
+        let of_version = |app: &AppDefinition| {
+            let strategy = app.replacement_strategy();
+            if app.is_resident() || app.has_data_volume() {
+                Some("it has a volume, whose data two versions must not share or split")
+            } else if app.runs_on_every_agent()
+                || app.is_single_instance()
+                || app.has_stable_index()
+            {
+                Some("its labels let an instance start only after its predecessor has ended")
+            } else if strategy.maximum_over_capacity == 0.0 || strategy.max_capacity(count) <= count
+            {
+                Some("its upgradeStrategy allows no further instance; raise maximumOverCapacity")
+            } else {
+                (count == 0 || new.instances == 0).then_some("it has no instances")
+            }
+        };
+        // The balancers apply the stable version's labels to the requests of both.
+        let is_for_routes = |name: &&String| {
+            ["HAPROXY_", "traefik."].iter().any(|start| name.starts_with(start))
+                || labels::FOR_ROUTES.contains(&name.as_str())
+        };
+        let mut names = stable.labels.keys().chain(new.labels.keys()).filter(is_for_routes);
+        let changed = names.find(|name| stable.labels.get(*name) != new.labels.get(*name));
+        let of_routes = changed.map(|name| {
+            format!(
+                "the label {} changes the routes of both versions; deploy that change first",
+                name.escape_debug()
+            )
+        });
+        of_version(stable).or_else(|| of_version(new)).map(str::to_owned).or(of_routes)
+    }
+
+    /// Refuses a change after which the version of a canary would replace all instances unasked.
+    pub(super) fn check_canaries(&self, draft: &Draft) -> Result<(), Refusal> {
+        let keeps_candidate = |planned: &&PlannedChange| {
+            let both = self.state.canary(&planned.app).zip(planned.definition.as_ref());
+            both.is_some_and(|(canary, new)| canary.candidate.same_configuration(new))
+        };
+        match draft.apps.iter().find(keeps_candidate).filter(|_| !draft.is_rollback) {
+            Some(planned) => Err(Refusal::undecided_canary(&planned.app)),
+            None => Ok(()),
+        }
+    }
+
+    pub(super) fn promote(
+        &mut self,
+        app: &AppId,
+        now: Now,
+        output: &mut Output,
+    ) -> Result<CommandResult, Refusal> {
+        self.existing_app(app)?;
+        let canary = self.state.canary(app).ok_or_else(|| Refusal::no_canary(app))?;
+        let mut deployment = Deployment { canary_percent: None, ..(*canary.deployment).clone() };
+        deployment.targets.iter_mut().for_each(|target| target.since = Some(now.wall));
+        self.start_deadlines(&deployment, now);
+        let (id, version) = (deployment.id.clone(), deployment.version);
+        self.update_canary(deployment, output);
+        Ok(CommandResult::Deploying { deployment: id, version, created: false })
+    }
+
+    pub(super) fn update_canary(&mut self, deployment: Deployment, output: &mut Output) {
+        self.dirty.extend(deployment.targets.iter().map(|target| target.app.clone()));
+        output.put_deployment(&deployment);
+        self.state.put_deployment(Arc::new(deployment));
+    }
+
+    /// The differences between the canary's instances and its definition.
+    pub(super) fn diff_canary(&self, canary: &Canary) -> InstanceDiff {
+        let all = self.state.instances_of(&canary.candidate.id);
+        let own = all.filter(|it| canary.has(it) && !self.is_unreachable_too_long(it));
+        let own: Vec<_> = own.cloned().collect();
+        let ready = own.iter().filter(|it| self.is_ready(it)).map(|it| &it.id).collect();
+        self.diff_instances(&canary.candidate, canary.wanted, &own, &ready)
+    }
+}
+
+impl Refusal {
+    pub fn no_canary(app: &AppId) -> Self {
+        Self::Canary(format!(
+            "{app} has no canary; `mesoform app deploy FILE --canary 10%` starts one"
+        ))
+    }
+
+    pub(super) fn undecided_canary(app: &AppId) -> Self {
+        Self::Canary(format!(
+            "{app} has a canary; nothing was changed. First run `mesoform app promote {app}` or `mesoform app rollback {app}`"
+        ))
+    }
+}
