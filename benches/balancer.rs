@@ -1,7 +1,7 @@
-//! Measures the load balancer beside HAProxy with wrk, and its memory with 10,000 endpoints.
+//! Measures the load balancer beside HAProxy with several kinds of traffic, and its memory with 10,000 endpoints.
 //!
-//! The balancer is the example `generated_table` of its crate. Both proxies forward to the same
-//! HAProxy, which answers by itself, and both add the same headers.
+//! The balancer is the example `generated_table` of its crate. Both proxies forward to the same server, and add the
+//! same headers. The load generator and the server take CPU time from them, so their own time is reported, too.
 
 #![allow(
     clippy::unwrap_used,
@@ -11,22 +11,50 @@
     reason = "benches print their results and stop at the first error"
 )]
 
-use mesoform_benches::{Sample, peak_memory, runs, selected};
+use mesoform_benches::{peak_memory, runs, selected};
 use mesoform_tests::eventually;
 use std::net::{TcpListener, TcpStream};
-use std::path::Path;
 use std::process::{Child, Command};
 use std::time::Duration;
 
 const INSTANCES: usize = 10;
 const DEFAULTS: &str =
     "defaults\n mode http\n timeout connect 2s\n timeout client 60s\n timeout server 60s\n";
+const ANSWER: &str = " http-request return status 200 content-type text/plain string hello\n";
+/// `/proc` counts in hundredths of a second.
+const MICROS_PER_TICK: f64 = 1e4;
+
+/// The name, the mode of the proxies, the server behind them, and the load generator.
+const TRAFFIC: [(&str, &str, Behind, &str); 9] = [
+    ("small-16", "http", Behind::Text, "wrk -c16"),
+    ("small-64", "http", Behind::Text, "wrk -c64"),
+    ("small-512", "http", Behind::Text, "wrk -c512"),
+    ("handshakes", "https", Behind::Text, "h2load -c16 --h1 -Hconnection:close"),
+    ("http2", "https", Behind::Text, "h2load -c16 -m8"),
+    ("uploads", "http", Behind::Reader, "h2load -c16 --h1 -dupload"),
+    ("downloads", "http", Behind::File, "wrk -c8"),
+    ("tcp-small", "tcp", Behind::Text, "wrk -c64"),
+    ("tcp-downloads", "tcp", Behind::File, "wrk -c8"),
+];
+
+#[derive(Clone, Copy)]
+enum Behind {
+    /// Answers with five bytes.
+    Text,
+    /// First reads the body of 100 KB.
+    Reader,
+    /// Answers with 10 MB.
+    File,
+}
 
 /// A process that listens on a port of 127.0.0.1 until it is dropped.
 struct Server {
     process: Child,
     port: u16,
 }
+
+/// Requests a second, microseconds of the proxy's CPU time for each, and the 99th percentile in milliseconds.
+type Figures = [Option<f64>; 3];
 
 impl Server {
     fn start(command: impl FnOnce(u16) -> Command) -> Self {
@@ -39,46 +67,96 @@ impl Server {
         server
     }
 
-    fn haproxy(dir: &Path, threads: usize, rules: &str) -> Self {
+    fn behind(kind: Behind) -> Self {
+        match kind {
+            Behind::Text => Self::haproxy("nbthread 1", "", ANSWER),
+            Behind::Reader => Self::haproxy(
+                "nbthread 1\n tune.bufsize 131072",
+                "",
+                &format!(" option http-buffer-request\n{ANSWER}"),
+            ),
+            Behind::File => Self::start(|port| {
+                let settings = format!(
+                    "daemon off; master_process off; pid nginx.pid; events {{}}
+                    http {{ access_log off; sendfile on; server {{ listen 127.0.0.1:{port}; root .; index download; }} }}"
+                );
+                std::fs::write("nginx.conf", settings).unwrap();
+                command("nginx -p . -e stderr -c nginx.conf")
+            }),
+        }
+    }
+
+    /// `bind` has the options of the port.
+    fn haproxy(global: &str, bind: &str, rules: &str) -> Self {
         Self::start(|port| {
-            let path = dir.join(format!("{port}.cfg"));
-            let global = format!("global\n nbthread {threads}\n maxconn 4000\n");
-            let frontend = format!("frontend all\n bind 127.0.0.1:{port}\n");
-            std::fs::write(&path, [&global, DEFAULTS, &frontend, rules].concat()).unwrap();
-            let mut command = Command::new("haproxy");
-            command.args(["-q", "-f"]).arg(path);
-            command
+            let frontend = format!("frontend all\n bind 127.0.0.1:{port} {bind}\n");
+            let settings = format!("global\n {global}\n maxconn 4000\n{DEFAULTS}{frontend}{rules}");
+            std::fs::write(format!("{port}.cfg"), settings).unwrap();
+            command(&format!("haproxy -q -f {port}.cfg"))
         })
     }
 
-    fn balancer(threads: usize, apps: usize, backend: &Self) -> Self {
+    fn haproxy_as_proxy(mode: &str, threads: usize, backend: &Self) -> Self {
+        let rules = match mode {
+            "tcp" => " mode tcp\n default_backend app0\nbackend app0\n mode tcp\n".to_owned(),
+            _ => format!(
+                " use_backend app0 if {{ hdr(host) -i app0.bench }}\n\
+                backend app0\n http-reuse always\n option forwardfor\n \
+                http-request set-header X-Forwarded-Proto {mode}\n \
+                http-request set-header X-Forwarded-Port %[dst_port]\n \
+                http-request set-header X-Forwarded-Host %[req.hdr(host)]\n"
+            ),
+        };
+        let servers =
+            (0..INSTANCES).map(|number| format!(" server s{number} 127.0.0.1:{}\n", backend.port));
+        let bind = if mode == "https" { "ssl crt site.pem alpn h2,http/1.1" } else { "" };
+        Self::haproxy(&format!("nbthread {threads}"), bind, &(rules + &servers.collect::<String>()))
+    }
+
+    fn balancer(mode: &str, threads: usize, apps: usize, backend: &Self) -> Self {
         Self::start(|port| {
             let program =
                 std::env::var_os("MESOFORM_BALANCER").expect("use `benches/run balancer`");
             let numbers = [port.into(), threads, apps, INSTANCES, backend.port.into()];
             let mut command = Command::new(program);
-            command.args(numbers.map(|number| number.to_string()));
+            command.arg(mode).args(numbers.map(|number| number.to_string()));
             command
         })
     }
 
-    /// Runs wrk. Returns the requests a second, and the 99th percentile.
-    fn load(&self, connections: usize, seconds: usize) -> (f64, Duration) {
-        let mut wrk = Command::new("wrk");
-        wrk.args(["--latency", "-t1", "-H", "Host: app0.bench"]);
-        wrk.args([
-            format!("-c{connections}"),
-            format!("-d{seconds}"),
-            format!("http://127.0.0.1:{}/", self.port),
-        ]);
-        let report =
-            String::from_utf8(wrk.output().expect("wrk must be installed").stdout).unwrap();
-        assert!(!report.contains("Non-2xx") && !report.contains("Socket errors"), "{report}");
-        let field = |name: &str| {
-            let value = report.lines().find_map(|line| line.trim().strip_prefix(name));
-            value.unwrap_or_else(|| panic!("{name} is not in:\n{report}")).trim()
+    fn load(&self, mode: &str, generator: &str, seconds: usize) -> Figures {
+        let (scheme, port) = (if mode == "https" { mode } else { "http" }, self.port);
+        let mut load = command(generator);
+        match generator.starts_with("wrk") {
+            true => load.args([
+                "--latency",
+                "-t1",
+                "-HHost: app0.bench",
+                &format!("-d{seconds}"),
+                &format!("http://127.0.0.1:{port}/"),
+            ]),
+            false => load.args([
+                format!("--connect-to=127.0.0.1:{port}"),
+                format!("-D{seconds}"),
+                format!("{scheme}://app0.bench/"),
+            ]),
         };
-        (field("Requests/sec:").parse().unwrap(), parse_duration(field("99%")))
+        let before = self.cpu_ticks();
+        let report = String::from_utf8(load.output().unwrap().stdout).unwrap();
+        let micros = (self.cpu_ticks() - before) * MICROS_PER_TICK;
+        let field = |name: &str| {
+            report.lines().find_map(|line| Some(line.trim().strip_prefix(name)?.trim()))
+        };
+        let is_clean = field("requests:").is_none_or(|counts| counts.contains(" 0 failed"));
+        assert!(is_clean && field("Non-2xx").or(field("Socket errors")).is_none(), "{report}");
+        let rate = field("Requests/sec:").or_else(|| field("finished in")?.split(' ').nth(1));
+        let rate: f64 = rate.unwrap_or_else(|| panic!("no rate is in:\n{report}")).parse().unwrap();
+        [Some(rate), Some(micros / rate / seconds as f64), field("99%").map(parse_millis)]
+    }
+
+    fn cpu_ticks(&self) -> f64 {
+        let stat = std::fs::read_to_string(format!("/proc/{}/stat", self.process.id())).unwrap();
+        stat.split(' ').skip(13).take(2).map(|ticks| ticks.parse::<f64>().unwrap()).sum()
     }
 }
 
@@ -89,64 +167,71 @@ impl Drop for Server {
     }
 }
 
-fn parse_duration(text: &str) -> Duration {
-    let parse =
-        |(unit, factor): (&str, f64)| Some(text.strip_suffix(unit)?.parse::<f64>().ok()? * factor);
-    Duration::from_secs_f64(
-        [("us", 1e-6), ("ms", 1e-3), ("s", 1.0)].into_iter().find_map(parse).unwrap(),
-    )
+fn command(line: &str) -> Command {
+    let mut words = line.split(' ');
+    let mut command = Command::new(words.next().unwrap());
+    command.args(words);
+    command
 }
 
-fn proxy_rules(backend: &Server) -> String {
-    let rules = " use_backend app0 if { hdr(host) -i app0.bench }\n\
-        backend app0\n balance roundrobin\n http-reuse always\n option forwardfor\n \
-        http-request set-header X-Forwarded-Proto http\n \
-        http-request set-header X-Forwarded-Port %[dst_port]\n \
-        http-request set-header X-Forwarded-Host %[req.hdr(host)]\n";
-    let servers =
-        (0..INSTANCES).map(|number| format!(" server s{number} 127.0.0.1:{}\n", backend.port));
-    rules.to_owned() + &servers.collect::<String>()
+fn parse_millis(text: &str) -> f64 {
+    let parse =
+        |(unit, factor): (&str, f64)| Some(text.strip_suffix(unit)?.parse::<f64>().ok()? * factor);
+    [("us", 1e-3), ("ms", 1.0), ("s", 1e3)].into_iter().find_map(parse).unwrap()
+}
+
+fn median(rounds: &[Figures], index: usize) -> Option<f64> {
+    let mut values = Vec::from_iter(rounds.iter().filter_map(|figures| figures[index]));
+    values.sort_by(f64::total_cmp);
+    values.get(values.len() / 2).copied()
+}
+
+fn create_files() {
+    std::fs::write("upload", vec![b'x'; 100_000]).unwrap();
+    std::fs::write("download", vec![b'x'; 10_000_000]).unwrap();
+    let certificate = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=bench \
+        -addext subjectAltName=DNS:app0.bench -keyout site.pem -out site.pem";
+    assert!(command(certificate).output().unwrap().status.success());
 }
 
 fn main() {
     let dir = tempfile::tempdir().unwrap();
+    std::env::set_current_dir(&dir).unwrap();
+    create_files();
     let threads = selected("THREADS", vec![std::thread::available_parallelism().unwrap().get()])[0];
     let seconds = selected("DURATION", vec![10])[0];
-    let answer = " http-request return status 200 content-type text/plain string hello\n";
-    let backend = Server::haproxy(dir.path(), 1, answer);
-    let proxies = [
-        ("mesoform", Server::balancer(threads, 1, &backend)),
-        ("HAProxy", Server::haproxy(dir.path(), threads, &proxy_rules(&backend))),
-    ];
+    let names = std::env::var("TRAFFIC").unwrap_or_default();
     println!(
-        "{threads} threads each. Goals: at least HAProxy's requests, at most its 99th percentile."
+        "{threads} threads each; mesoform / HAProxy. Goals: 1.2 times the small requests, and as many others."
     );
-    for connections in selected("CONNECTIONS", vec![16, 64, 512]) {
-        let mut results: [(Vec<f64>, Sample); 2] = Default::default();
-        for _ in 0..runs(3) {
-            for ((_, proxy), (rates, latencies)) in proxies.iter().zip(&mut results) {
-                let (rate, latency) = proxy.load(connections, seconds);
-                rates.push(rate);
-                latencies.add(latency);
+    for (name, mode, behind, generator) in TRAFFIC {
+        if !names.split(',').any(|start| name.starts_with(start)) {
+            continue;
+        }
+        let backend = Server::behind(behind);
+        let proxies = [
+            Server::balancer(mode, threads, 1, &backend),
+            Server::haproxy_as_proxy(mode, threads, &backend),
+        ];
+        let round = |_| proxies.each_ref().map(|proxy| proxy.load(mode, generator, seconds)).into();
+        let (own, other): (Vec<_>, Vec<_>) = (0..runs(3)).map::<(_, _), _>(round).unzip();
+        print!("{name:<14}");
+        for (index, (unit, digits)) in
+            [("a second", 0), ("µs CPU", 1), ("ms 99%", 2)].into_iter().enumerate()
+        {
+            if let Some((own, other)) = median(&own, index).zip(median(&other, index)) {
+                print!("  {own:>7.digits$} / {other:>7.digits$} {unit} ({:.2})", own / other);
             }
         }
-        let medians = results.map(|(mut rates, latencies)| {
-            rates.sort_by(f64::total_cmp);
-            (rates[rates.len() / 2], latencies.median().as_secs_f64() * 1e3)
-        });
-        let [_, (base_rate, base_latency)] = medians;
-        for ((name, _), (rate, latency)) in proxies.iter().zip(medians) {
-            println!(
-                "{connections:>4} connections  {name:<9} {rate:>7.0} requests/s ({:.2})  99%: {latency:>6.2} ms ({:.2})",
-                rate / base_rate,
-                latency / base_latency
-            );
-        }
+        println!();
     }
-    let large = Server::balancer(threads, 10_000 / INSTANCES, &backend);
-    large.load(64, seconds);
-    let megabytes = peak_memory(&large.process.id().to_string()) as f64 * 1024.0 / 1e6;
-    println!(
-        "Peak memory with 10,000 endpoints and 64 connections: {megabytes:.1} MB. Goal: under 50 MB."
-    );
+    if names.is_empty() {
+        let backend = Server::behind(Behind::Text);
+        let large = Server::balancer("http", threads, 10_000 / INSTANCES, &backend);
+        large.load("http", "wrk -c64", seconds);
+        let megabytes = peak_memory(&large.process.id().to_string()) as f64 * 1024.0 / 1e6;
+        println!(
+            "Peak memory with 10,000 endpoints and 64 connections: {megabytes:.1} MB. Goal: under 50 MB."
+        );
+    }
 }

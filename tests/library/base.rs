@@ -57,6 +57,11 @@ pub(crate) fn dns_packages() -> PathBuf {
     output_path("tests/rig/dns", &[])
 }
 
+/// The folder with the packages of keepalived.
+pub(crate) fn keepalived_packages() -> PathBuf {
+    output_path("tests/rig/keepalived", &[])
+}
+
 /// The folder with Debian's PostgreSQL.
 pub(crate) fn postgres() -> PathBuf {
     output_path("tests/rig/postgres", &[])

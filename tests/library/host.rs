@@ -92,6 +92,16 @@ impl Host {
         self.run("systemctl reload dbus && systemctl restart systemd-resolved").expect_success();
     }
 
+    /// Installs Debian's keepalived, which has no settings yet.
+    pub fn install_keepalived(&self) {
+        let mut copy = Command::new("cp");
+        copy.arg("-r")
+            .arg(crate::base::keepalived_packages())
+            .arg(self.root().join("var/keepalived"));
+        run(&mut copy, COMMAND_TIMEOUT).expect_success();
+        self.run("dpkg -i --force-unsafe-io /var/keepalived/*.deb").expect_success();
+    }
+
     /// Copies Debian's PostgreSQL to `/opt/postgres`, which has the folders `bin` and `libraries`.
     pub fn install_postgres(&self) {
         let mut copy = Command::new("cp");

@@ -1,6 +1,7 @@
 //! A user manages apps and looks at the cluster in a browser.
 
 mod browser;
+mod canary;
 mod jobs;
 mod scaling;
 mod variants;

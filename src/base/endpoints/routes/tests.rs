@@ -204,3 +204,39 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn a_group_shares_routes_only_with_equal_restrictions() {
+    let member = |name| [("HAPROXY_DEPLOYMENT_GROUP", "shop"), ("HAPROXY_0_VHOST", name)];
+    let office =
+        [&member("b.org")[..], &[("HAPROXY_0_BACKEND_NETWORK_ALLOWED_ACL", "10.0.0.0/8")]].concat();
+    insta::assert_snapshot!(summary(
+        &RouteSettings { domain: None, ..settings() },
+        &[
+            ("/blue", &member("a.org")),
+            ("/green", &member("a.org")),
+            ("/stranger", &[("HAPROXY_0_VHOST", "a.org")]),
+            ("/open", &member("b.org")),
+            ("/restricted", &office),
+        ]
+    ));
+}
+
+#[test]
+fn mistakes_in_passwords_headers_and_redirects_are_reported() {
+    let options = "HAPROXY_0_BACKEND_HTTP_OPTIONS";
+    insta::assert_snapshot!(summary(
+        &RouteSettings { has_acme: true, https_port: Some(443), ..settings() },
+        &[
+            ("/good", &[("HAPROXY_0_AUTH", "Staging:alice:$1$salt$qJH7.N4xYta3aEG/dfqo/0")]),
+            ("/plain-password", &[("HAPROXY_0_AUTH", "Staging:alice:secret")]),
+            ("/options", &[(options, "  option forwardfor\n  http-response del-header Server\n")]),
+            ("/expression", &[(options, "http-request set-header X-Client %[src]")]),
+            ("/framing", &[("MESOFORM_RESPONSE_HEADERS", "Content-Length: 0")]),
+            ("/no-colon", &[("MESOFORM_REQUEST_HEADERS", "X-Tenant=shop")]),
+            ("/url", &[("MESOFORM_REDIRECT_TO_HOST", "https://site.org/")]),
+            ("/default", &[("MESOFORM_DEFAULT_APP", "true")]),
+            ("/second-default", &[("MESOFORM_DEFAULT_APP", "true")]),
+        ]
+    ));
+}

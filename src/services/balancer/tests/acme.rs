@@ -6,7 +6,7 @@ use super::test_balancer::{TestBalancer, app, assert_contains};
 use super::tls::{generate, named};
 use crate::acme::Store;
 use mesoform_identity::Authority;
-use mesoform_settings::AcmeSettings;
+use mesoform_settings::{AcmeSettings, ExternalAccount};
 use mesoform_skip::Port;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::PathBuf;
@@ -14,6 +14,8 @@ use std::process::Stdio;
 use tempfile::TempDir;
 use tokio::net::TcpStream;
 use tokio::process::{Child, Command};
+
+const MAC_KEY: &str = "a-key_for-this-test-of-at-least-256-bits-00";
 
 /// pebble, and a DNS server for it that resolves all names to 127.0.0.1.
 struct Pebble {
@@ -36,13 +38,15 @@ impl Pebble {
         let dir = TempDir::new().unwrap();
         let [acme, control, dns, dns_control] = [(); 4].map(|()| Port::reserve());
         let (certificate, ca) = generate(dir.path(), named("127.0.0.1"));
-        let [own, config, root] =
-            ["own.pem", "config.json", "root.crt"].map(|name| dir.path().join(name));
+        let [own, config, root, key_file] =
+            ["own.pem", "config.json", "root.crt", "account.key"].map(|name| dir.path().join(name));
         std::fs::write(&own, certificate.pem.expose()).unwrap();
         let json = serde_json::json!({ "pebble": {
             "listenAddress": acme.address(), "managementListenAddress": control.address(),
             "certificate": own, "privateKey": own, "httpPort": http.address().port(),
+            "externalAccountBindingRequired": true, "externalAccountMACKeys": { "team": MAC_KEY },
         }});
+        std::fs::write(&key_file, MAC_KEY).unwrap();
         std::fs::write(&config, json.to_string()).unwrap();
         let spawn =
             |command: &mut Command| command.stdout(Stdio::null()).kill_on_drop(true).spawn().ok();
@@ -77,7 +81,7 @@ impl Pebble {
             directory,
             email: Some("admin@example.com".into()),
             ca: Some(ca),
-            external_account: None,
+            external_account: Some(ExternalAccount { key_id: "team".into(), key_file }),
         };
         Some(Self {
             settings,

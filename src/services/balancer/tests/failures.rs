@@ -108,3 +108,25 @@ async fn old_balancer_finishes_its_requests_beside_the_new_one() {
     assert_contains(&read_to_end(&mut busy).await, "200 OK");
     old.await.unwrap();
 }
+
+#[tokio::test]
+async fn frozen_instance_holds_only_a_few_requests() {
+    let (mut frozen, web) = (TestInstance::silent("frozen"), TestInstance::web("web").await);
+    frozen.serve(async |_open| std::future::pending().await).await;
+    let balancer = TestBalancer::serving([app("/www", &[], &[&frozen, &web])]).await;
+    let mut waiting = Vec::new();
+    for _ in 0..4 {
+        waiting.push(balancer.connect().await);
+        exchange(
+            waiting.last_mut().unwrap(),
+            "GET / HTTP/1.1\r\nHost: www.example.com\r\n\r\n",
+            "",
+        )
+        .await;
+        let in_flight = format!("in_flight{{app=\"/www\"}} {}", waiting.len());
+        eventually("the request waits", async || balancer.metrics().await.contains(&in_flight))
+            .await;
+        assert_eq!(balancer.get("www.example.com").await, "web");
+    }
+    assert_eq!(balancer.get("www.example.com/[1-9]").await, "web".repeat(9));
+}

@@ -1,10 +1,15 @@
 //! A real balancer on loopback, with a table that the test changes, and with real clients.
 
+mod access_log;
 mod acme;
+mod acme_limits;
+mod comparison;
 mod failures;
+mod front;
 mod instance;
 mod limits;
 mod protocols;
+mod releases;
 mod routes;
 mod scaling;
 mod test_balancer;

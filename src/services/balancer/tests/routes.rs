@@ -33,7 +33,7 @@ async fn errors_say_what_is_missing() {
             app("/silent", &[], &[&silent]),
             app("/slow", &[("MESOFORM_TIMEOUT_SECONDS", "1")], &[&web]),
             app("/private", &[("MESOFORM_EXPOSE", "false")], &[&web]),
-            app("/guarded", &[("HAPROXY_0_AUTH", "realm:user:hash")], &[&web]),
+            app("/guarded", &[("HAPROXY_0_AUTH", "realm:user:no hash")], &[&web]),
         ])
         .await;
     for (host, start) in [
@@ -156,4 +156,40 @@ async fn the_previous_router_serves_until_that_with_moved_ports_is_in_use() {
     assert_eq!(sizes(), [1, 1]);
     assert!(routing.busy_tasks().is_empty());
     assert_eq!(sizes(), [0, 1]);
+}
+
+#[tokio::test]
+async fn hidden_and_restricted_routes_reach_no_other_app() {
+    let (any, own) = (TestInstance::web("any").await, TestInstance::web("own").await);
+    let (private, host) = (("MESOFORM_EXPOSE", "false"), "HAPROXY_0_VHOST");
+    let balancer = TestBalancer::serving([
+        app("/any", &[(host, "*.site.org,site.org"), ("MESOFORM_DEFAULT_APP", "true")], &[&any]),
+        app("/private", &[(host, "private.site.org"), private], &[&own]),
+        app("/admin", &[(host, "site.org"), ("HAPROXY_0_PATH", "/admin"), private], &[&own]),
+        app("/typo", &[(host, "typo.site.org"), ("HAPROXY_0_AUTH", "alice")], &[&own]),
+        app(
+            "/office",
+            &[(host, "office.site.org"), ("HAPROXY_0_BACKEND_NETWORK_ALLOWED_ACL", "10.0.0.0/8")],
+            &[&own],
+        ),
+        app("/stopped", &[(host, "stopped.site.org")], &[]),
+        app("/api", &[(host, "api.site.org"), ("HAPROXY_0_PATH", "/v1")], &[&own]),
+    ])
+    .await;
+    for (url, start) in [
+        ("private.site.org", "404"),
+        ("private.example.com", "404"),
+        ("site.org/admin/users", "404"),
+        ("site.org//%61dmin", "404"),
+        ("typo.site.org", "404"),
+        ("office.site.org", "403"),
+        ("stopped.site.org", "503"),
+        ("site.org/", "any"),
+        ("api.site.org/v1", "own"),
+        ("api.site.org/v2", "any"),
+        ("other.org", "any"),
+    ] {
+        let answer = balancer.get(url).await;
+        assert!(answer.starts_with(start), "{url}: {answer}");
+    }
 }

@@ -1,6 +1,7 @@
 use super::instance::TestInstance;
 use super::{PATIENCE, eventually, read_to_end};
 use crate::run::spawn_api_and_acme;
+use crate::state::State;
 use crate::{Balancer, Limits};
 use mesoform_endpoints::traffic::Traffic;
 use mesoform_endpoints::{Acknowledgement, App, AppEntry, Feed, Position, Table};
@@ -31,6 +32,7 @@ pub struct TestBalancer {
     pub api: Port,
     pub stop: CancellationToken,
     pub serving: Option<AbortOnDropHandle<()>>,
+    pub state: Arc<State>,
     tables: watch::Sender<Option<Arc<Table>>>,
     feed: Feed,
 }
@@ -100,7 +102,8 @@ impl TestBalancer {
             host: "h1".into(),
         };
         let stop = CancellationToken::new();
-        Self { settings, limits, dir, http, https, api, stop, serving: None, tables, feed }
+        let (serving, state) = Default::default();
+        Self { settings, limits, dir, http, https, api, stop, serving, state, tables, feed }
     }
 
     pub async fn serving(apps: impl IntoIterator<Item = AppEntry>) -> Self {
@@ -114,7 +117,7 @@ impl TestBalancer {
         let (settings, limits, feed) =
             (self.settings.clone(), self.limits.clone(), self.feed.clone());
         let balancer = Balancer::start(settings, limits, feed, inherited).unwrap();
-        self.stop = CancellationToken::new();
+        (self.stop, self.state) = (CancellationToken::new(), balancer.state.clone());
         let identity = Identity::load(&self.settings.feed.pki).unwrap();
         spawn_api_and_acme(&balancer, &self.settings, identity, &self.stop).unwrap();
         self.serving =

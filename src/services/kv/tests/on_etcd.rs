@@ -128,6 +128,18 @@ async fn tokens_for_the_store_open_nothing_else() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn older_clients_and_consul_watch_are_understood() {
+    let Some(cluster) = Cluster::start().await else { return };
+    let token = cluster.token(json!({ "name": "shop", "access": "kv", "prefix": "shop/" })).await;
+    let send =
+        async |method, path| cluster.send(method, &format!("{path}token={token}"), "", "1").await;
+    assert_eq!(send(Method::PUT, "/v1/kv//shop/a?").await.1, "true");
+    assert_eq!(send(Method::GET, "/v1/kv/shop/a?raw&").await.1, "1");
+    assert_eq!(send(Method::GET, "/v1/kv/other?").await.0, StatusCode::FORBIDDEN);
+    assert!(send(Method::GET, "/v1/agent/self?").await.1.contains("\"NodeName\""));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn stale_reads_need_no_quorum() {
     let Some(mut cluster) = Cluster::start().await else { return };
     cluster.send(Method::PUT, "/v1/kv/a", "", "1").await;

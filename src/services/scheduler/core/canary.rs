@@ -57,7 +57,9 @@ impl Core {
                 count => format!("a canary is for one app, and the definitions change {count}"),
             }));
         };
+        let is_unfinished = self.state.locks(app).any(|lock| lock.deployment.canary_percent.is_none());
         let obstacle = match (self.definition_before(app), definition) {
+            _ if is_unfinished => Some("it has no stable version while its deployment runs; wait, or roll that back".into()),
             (Some(stable), Some(new)) if *action == Action::Restart => {
                 self.canary_obstacle(&stable, new)
             }
@@ -145,7 +147,12 @@ impl Core {
         let own = all.filter(|it| canary.has(it) && !self.is_unreachable_too_long(it));
         let own: Vec<_> = own.cloned().collect();
         let ready = own.iter().filter(|it| self.is_ready(it)).map(|it| &it.id).collect();
-        self.diff_instances(&canary.candidate, canary.wanted, &own, &ready)
+        let diff = self.diff_instances(&canary.candidate, canary.wanted, &own, &ready);
+        // Killed instances count until they have ended.
+        let stable_count = self.state.wanted_instances(&canary.stable);
+        let capacity = canary.candidate.replacement_strategy().max_capacity(stable_count);
+        let count = self.state.instances_of(&canary.candidate.id).filter(|it| !self.is_unreachable_too_long(it)).count();
+        InstanceDiff { missing: diff.missing.min(capacity.saturating_sub(count)), ..diff }
     }
 }
 

@@ -59,6 +59,25 @@ fn only_balancers_get_the_keys() {
 }
 
 #[test]
+fn key_of_an_external_account_is_a_secret() {
+    let key = tempfile::NamedTempFile::new().unwrap();
+    fs::write(&key, "\u{feff}c2VjcmV0+/==\r\n").unwrap();
+    let vars = format!(
+        "mesoform_domain=example.com\nmesoform_acme=letsencrypt\nmesoform_acme_eab_key_id=team\n\
+        mesoform_acme_eab_key_file={}\n",
+        key.path().display()
+    );
+    let spec = load(&vars).unwrap();
+    let wanted = plan(&spec, "m");
+    let file = settings(&wanted).acme.unwrap().external_account.unwrap().key_file;
+    let digest = mesoform_plan::sha256_hex("c2VjcmV0-_");
+    assert!(wanted.steps.iter().any(|step| {
+        matches!(step, Step::Credential { path, sha256, .. } if *path == file && *sha256 == digest)
+    }));
+    assert!(!format!("{spec:?}{}", wanted.to_json().unwrap()).contains("c2VjcmV0"));
+}
+
+#[test]
 fn tls_and_acme_are_off_by_default() {
     let settings = settings(&plan(&load("mesoform_domain=example.com\n").unwrap(), "m"));
     assert_eq!(
@@ -77,9 +96,16 @@ fn all_mistakes_are_reported() {
     let vars = format!(
         "mesoform_balancer_certificates={folder}\nmesoform_acme=yes\nmesoform_balancer_trusted_proxies=office\n"
     );
-    let errors =
-        [&*vars, "mesoform_balancer_https_port=8443\nmesoform_acme_email=me@example.com\n"]
-            .map(|vars| load(vars).unwrap_err().to_string().replace(&folder, "tls"));
+    let unused = "mesoform_balancer_proxy_protocol=yes\nmesoform_balancer_redirect_to_https=yes\n";
+    let half =
+        "mesoform_acme=letsencrypt\nmesoform_acme_eab_key_id=team\nmesoform_balancer_ipv6=both\n";
+    let errors = [
+        &*vars,
+        "mesoform_balancer_https_port=8443\nmesoform_acme_email=me@example.com\n",
+        unused,
+        half,
+    ]
+    .map(|vars| load(vars).unwrap_err().to_string().replace(&folder, "tls"));
     insta::assert_snapshot!(errors.join("\n"));
 }
 

@@ -1,6 +1,7 @@
 mod all_features;
 mod app_problems;
 mod autoscaling;
+mod canaries;
 mod capacity;
 mod commands;
 mod controller;

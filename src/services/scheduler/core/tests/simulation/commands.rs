@@ -2,8 +2,10 @@
 
 use super::{Simulation, id, update};
 use crate::core::{
-    Change, Command, CommandResult, Core, Input, KillScope, Refusal, RequestSource, State,
+    Change, Command, CommandResult, Core, Definitions, DeployResult, Input, KillScope, Refusal,
+    RequestSource, State,
 };
+use crate::model::AppDefinition;
 use serde_json::{Value, json};
 
 impl Simulation {
@@ -75,6 +77,23 @@ impl Simulation {
         self.command(Command::Update { changes, partial: true, may_create: true, force })
     }
 
+    pub fn deploy_canary(
+        &mut self,
+        app: &Value,
+        percent: u8,
+        force: bool,
+    ) -> Result<CommandResult, Refusal> {
+        let app = update(app)
+            .apply_to(AppDefinition::with_defaults(id(app["id"].as_str().unwrap())))
+            .unwrap();
+        let definitions = Definitions {
+            apps: vec![app],
+            canary_percent: Some(percent),
+            ..Definitions::default()
+        };
+        self.command(Command::Deploy { definitions, force, dry_run: false })
+    }
+
     pub fn scale(&mut self, app: &str, instances: u32) -> &mut Self {
         self.force_put(app, json!({ "instances": instances })).unwrap();
         self
@@ -105,6 +124,11 @@ impl Simulation {
         if let Ok(
             CommandResult::Created { deployment, .. } | CommandResult::Deploying { deployment, .. },
         ) = &answer
+        {
+            self.last_deployment_id.clone_from(deployment);
+        }
+        if let Ok(CommandResult::Deployed(DeployResult { deployment: Some(deployment), .. })) =
+            &answer
         {
             self.last_deployment_id.clone_from(deployment);
         }
