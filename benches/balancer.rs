@@ -24,14 +24,15 @@ const ANSWER: &str = " http-request return status 200 content-type text/plain st
 /// `/proc` counts in hundredths of a second.
 const MICROS_PER_TICK: f64 = 1e4;
 
-/// The name, the mode of the proxies, the server behind them, and the load generator.
+/// The name, the mode of the proxies, the server behind them, and the load generator. h2load gets a number
+/// of requests, since it ignores its time limit when it reconnects.
 const TRAFFIC: [(&str, &str, Behind, &str); 9] = [
     ("small-16", "http", Behind::Text, "wrk -c16"),
     ("small-64", "http", Behind::Text, "wrk -c64"),
     ("small-512", "http", Behind::Text, "wrk -c512"),
-    ("handshakes", "https", Behind::Text, "h2load -c16 --h1 -Hconnection:close"),
-    ("http2", "https", Behind::Text, "h2load -c16 -m8"),
-    ("uploads", "http", Behind::Reader, "h2load -c16 --h1 -dupload"),
+    ("handshakes", "https", Behind::Text, "h2load -c16 -n4000 --h1 -Hconnection:close"),
+    ("http2", "https", Behind::Text, "h2load -c16 -n60000 -m8"),
+    ("uploads", "http", Behind::Reader, "h2load -c16 -n12000 --h1 -dupload"),
     ("downloads", "http", Behind::File, "wrk -c8"),
     ("tcp-small", "tcp", Behind::Text, "wrk -c64"),
     ("tcp-downloads", "tcp", Behind::File, "wrk -c8"),
@@ -137,7 +138,6 @@ impl Server {
             ]),
             false => load.args([
                 format!("--connect-to=127.0.0.1:{port}"),
-                format!("-D{seconds}"),
                 format!("{scheme}://app0.bench/"),
             ]),
         };
@@ -151,7 +151,12 @@ impl Server {
         assert!(is_clean && field("Non-2xx").or(field("Socket errors")).is_none(), "{report}");
         let rate = field("Requests/sec:").or_else(|| field("finished in")?.split(' ').nth(1));
         let rate: f64 = rate.unwrap_or_else(|| panic!("no rate is in:\n{report}")).parse().unwrap();
-        [Some(rate), Some(micros / rate / seconds as f64), field("99%").map(parse_millis)]
+        let count = field("requests:").and_then(|counts| counts.split(' ').next()?.parse().ok());
+        [
+            Some(rate),
+            Some(micros / count.unwrap_or(rate * seconds as f64)),
+            field("99%").map(parse_millis),
+        ]
     }
 
     fn cpu_ticks(&self) -> f64 {

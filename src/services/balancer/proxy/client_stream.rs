@@ -15,6 +15,8 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::task::{Context, Poll, ready};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
+/// Up to this size, a copy and `send` take less time than `writev`.
+const SMALL_RESPONSE: usize = 2048;
 const HTTP2_START: &[u8] = b"PRI ";
 
 pub(super) struct ClientStream<S> {
@@ -102,6 +104,9 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for ClientStream<S> {
     ) -> Poll<io::Result<usize>> {
         match bufs {
             [only] => self.poll_write(cx, only),
+            [head, body] if head.len() + body.len() <= SMALL_RESPONSE => {
+                Pin::new(&mut self.stream).poll_write(cx, &[&**head, &**body].concat())
+            }
             _ => Pin::new(&mut self.stream).poll_write_vectored(cx, bufs),
         }
     }

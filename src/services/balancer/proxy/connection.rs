@@ -2,12 +2,10 @@ use super::client_stream::ClientStream;
 use super::refusal::Refusal;
 use super::{Client, PortKind, handler, proxy_protocol, tunnel};
 use crate::state::State;
-use futures::FutureExt as _;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use hyper_util::server::conn::auto;
 use rustls::ServerConfig;
-use std::convert::Infallible;
 use std::io::ErrorKind;
 use std::os::fd::{AsRawFd as _, RawFd};
 use std::pin::pin;
@@ -108,7 +106,7 @@ async fn serve_http<S>(
 ) where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
-    let service = service_fn(|request| handler::respond(&client, request).map(Ok::<_, Infallible>));
+    let service = service_fn(|request| handler::respond(&client, request));
     let stream = ClientStream::new(stream, client.clone());
     let mut connection =
         pin!(protocols.http.serve_connection_with_upgrades(TokioIo::new(stream), service));

@@ -23,8 +23,9 @@ use hyper::body::{Body as _, Incoming};
 use hyper::upgrade::OnUpgrade;
 use mesoform_endpoints::routes::RouteOptions;
 use std::io;
+use std::mem::take;
 use std::net::IpAddr;
-use std::pin::pin;
+use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, timeout_at};
@@ -38,11 +39,11 @@ pub(super) async fn forward(
     OpenRequest { client, entry, .. }: &mut OpenRequest,
     route: &Route,
     sender: Sender,
-    mut head: Parts,
+    head: &mut Parts,
     mut body: RequestBody,
 ) -> Result<Response<ResponseBody>, Refusal> {
     let (limits, Backend { options, pool, metrics, .. }) = (&client.state.limits, &*route.backend);
-    let exchange = Exchange::of(&head);
+    let exchange = Exchange::of(head);
     let timeout = match exchange {
         Exchange::Grpc => options.timeout.unwrap_or(limits.stream_pause),
         Exchange::Http1 | Exchange::Upgrade => {
@@ -70,12 +71,10 @@ pub(super) async fn forward(
         .location_prefix
         .as_ref()
         .and_then(|_| Some(headers::host_name(&head.headers)?.into_owned()));
-    let delivery = Delivery::new(client, sender, &head, &body, exchange, timeout);
-    prepare(&mut head, &body, client, sender, options, exchange)?;
-    let mut request = Request::from_parts(head, body);
-    pass_expectation_on(&mut request);
-    let attempts = Attempts::new(client, route, preference);
-    let (mut response, connection) = delivery.run(attempts, request, entry).await?;
+    let mut delivery = Delivery::new(client, sender, head, &body, exchange, timeout);
+    prepare(head, &body, client, sender, options, exchange)?;
+    let mut attempts = Attempts::new(client, route, preference);
+    let (mut response, connection) = delivery.run(&mut attempts, head, body, entry).await?;
 
     let is_upgrade = response.status() == StatusCode::SWITCHING_PROTOCOLS;
     // An instance's HTTP/1.0 must not end the connection of the client.
@@ -195,9 +194,10 @@ impl<'a> Delivery<'a> {
     }
 
     async fn run(
-        mut self,
-        mut attempts: Attempts<'_>,
-        mut request: Request<RequestBody>,
+        &mut self,
+        attempts: &mut Attempts<'_>,
+        head: &mut Parts,
+        mut body: RequestBody,
         entry: &mut Entry,
     ) -> Result<(Response<Incoming>, Loan), Refusal> {
         let mut deliveries = 0;
@@ -211,26 +211,25 @@ impl<'a> Delivery<'a> {
                     continue;
                 }
             };
-            let copy = self.is_repeatable.then(|| copy_of(&request));
             member.record_request();
-            let mut error =
-                match self.within_timeout(upstream.send(request, self.may_fill_window)).await? {
-                    Ok(response) => {
-                        member.record_success();
-                        let is_private = self.is_private
-                            || origin == Origin::Private
-                            || headers::binds_connection(response.headers(), &WWW_AUTHENTICATE);
-                        // An instance that answers without the body may take that for the next request.
-                        let is_early = self.protocol != Protocol::Http2
-                            && self.upload.as_ref().is_some_and(|it| !it.is_complete());
-                        let upstream = (!is_early || is_private).then_some(upstream);
-                        return Ok((
-                            response,
-                            Loan { upstream, lease, upload: self.upload, is_private },
-                        ));
-                    }
-                    Err(error) => error,
-                };
+            let response = upstream.send(self.request(head, take(&mut body)), self.may_fill_window);
+            let mut error = match self.within_timeout(pin!(response)).await? {
+                Ok(response) => {
+                    member.record_success();
+                    let is_private = self.is_private
+                        || origin == Origin::Private
+                        || headers::binds_connection(response.headers(), &WWW_AUTHENTICATE);
+                    // An instance that answers without the body may take that for the next request.
+                    let is_early = self.protocol != Protocol::Http2
+                        && self.upload.as_ref().is_some_and(|it| !it.is_complete());
+                    let upstream = (!is_early || is_private).then_some(upstream);
+                    return Ok((
+                        response,
+                        Loan { upstream, lease, upload: self.upload.take(), is_private },
+                    ));
+                }
+                Err(error) => error,
+            };
             if let Some(refusal) = self.upload.as_ref().and_then(|upload| upload.failure()) {
                 return Err(refusal);
             }
@@ -239,14 +238,29 @@ impl<'a> Delivery<'a> {
             if unsent.is_none() && origin == Origin::New && !member.may_be_starting() {
                 deliveries += 1;
             }
-            let may_repeat = !is_malformed && deliveries < MAX_DELIVERIES;
-            request = unsent.or(copy.filter(|_| may_repeat)).ok_or(Refusal::BadResponse)?;
+            match unsent {
+                Some(request) => (*head, body) = request.into_parts(),
+                None if self.is_repeatable && !is_malformed && deliveries < MAX_DELIVERIES => {}
+                None => return Err(Refusal::BadResponse),
+            }
             match origin {
                 Origin::New => attempts.skip(member, Refusal::BadResponse),
                 // The instance may only have closed an idle connection.
                 Origin::Private | Origin::Idle => self.reuse = Reuse::Never,
             }
         }
+    }
+
+    /// Leaves the headers in `head` only if they may be needed again.
+    fn request(&self, head: &mut Parts, body: RequestBody) -> Request<RequestBody> {
+        let mut request = Request::new(body);
+        *request.method_mut() = head.method.clone();
+        *request.uri_mut() = head.uri.clone();
+        *request.version_mut() = head.version;
+        *request.headers_mut() =
+            if self.is_repeatable { head.headers.clone() } else { take(&mut head.headers) };
+        pass_expectation_on(&mut request);
+        request
     }
 
     async fn connection_to(&self, member: &Arc<Member>) -> io::Result<(Upstream, Origin)> {
@@ -265,8 +279,11 @@ impl<'a> Delivery<'a> {
     }
 
     /// The time counts from the last part of the request's body.
-    async fn within_timeout<T>(&self, response: impl Future<Output = T>) -> Result<T, Refusal> {
-        let (mut response, mut deadline) = (pin!(response), Instant::now() + self.timeout);
+    async fn within_timeout<T>(
+        &self,
+        mut response: Pin<&mut impl Future<Output = T>>,
+    ) -> Result<T, Refusal> {
+        let mut deadline = Instant::now() + self.timeout;
         loop {
             if let Ok(response) = timeout_at(deadline, &mut response).await {
                 return Ok(response);
@@ -276,13 +293,4 @@ impl<'a> Delivery<'a> {
                 extended.filter(|new| *new > deadline).ok_or(Refusal::Timeout(self.timeout))?;
         }
     }
-}
-
-fn copy_of(request: &Request<RequestBody>) -> Request<RequestBody> {
-    let mut copy = Request::new(RequestBody::default());
-    *copy.method_mut() = request.method().clone();
-    *copy.uri_mut() = request.uri().clone();
-    *copy.version_mut() = request.version();
-    *copy.headers_mut() = request.headers().clone();
-    copy
 }

@@ -13,6 +13,7 @@ use http::header::{CONNECTION, HOST, STRICT_TRANSPORT_SECURITY};
 use http::request::Parts;
 use http::{HeaderValue, Method, Request, Response, StatusCode, Version};
 use hyper::body::Incoming;
+use std::convert::Infallible;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -22,35 +23,36 @@ const HEALTH_PATH: &str = "/.well-known/mesoform-health";
 const HSTS: &str = "max-age=15768000";
 const HIDDEN: &str = "The app is private, or this port of it is not exposed.";
 
-/// Notes the request and its body at once, since `client_stream` depends on that.
+/// Notes the request and its body at once, since `client_stream` depends on that. The steps borrow
+/// the request, since each `async fn` would keep a copy, and large futures miss the CPU's cache.
 pub(super) fn respond(
     client: &Arc<Client>,
     request: Request<Incoming>,
-) -> impl Future<Output = Response<LoggedBody>> + use<> {
-    let (head, body) = request.into_parts();
+) -> impl Future<Output = Result<Response<LoggedBody>, Infallible>> + use<> {
+    let (mut head, body) = request.into_parts();
     client.uses_http2.store(head.version == Version::HTTP_2, Relaxed);
-    let body = RequestBody::new(body, &head, client);
-    respond_and_record(client.open_request(), head, body)
+    let (body, request) = (RequestBody::new(body, &head, client), Box::new(client.open_request()));
+    async move { Ok(respond_and_record(request, &mut head, body).await) }
 }
 
 async fn respond_and_record(
-    mut request: OpenRequest,
-    mut head: Parts,
+    mut request: Box<OpenRequest>,
+    head: &mut Parts,
     body: RequestBody,
 ) -> Response<LoggedBody> {
     let is_http2 = head.version == Version::HTTP_2;
-    let is_grpc = is_http2 && Exchange::of(&head) == Exchange::Grpc;
+    let is_grpc = is_http2 && Exchange::of(head) == Exchange::Grpc;
     let (sender, upload) = (Sender::of(&request.client, &head.headers), body.upload());
-    let validity = validate(&mut request, &mut head);
+    let validity = validate(&mut request, head);
     let host = head.headers.get(HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
     request.entry.set_request(head.method.as_str(), host, head.uri.path());
     request.entry.client = sender.address;
 
     let mut is_hidden = false;
-    let mut response = if let Some(answer) = answer_own_path(&mut request, &head).await {
+    let mut response = if let Some(answer) = answer_own_path(&mut request, head).await {
         answer
     } else {
-        match validity.and_then(|()| find_route(&mut request, &head, sender, &mut is_hidden)) {
+        match validity.and_then(|()| find_route(&mut request, head, sender, &mut is_hidden)) {
             Ok(route) => respond_for_app(&mut request, &route, sender, head, body).await,
             Err(refusal) => {
                 request.client.state.totals.unrouted_requests.add(1);
@@ -71,7 +73,7 @@ async fn respond_and_record(
     if let ResponseBody::Upgrade(upgrade) = response.body_mut()
         && let Some(upgrade) = upgrade.take()
     {
-        tunnel::spawn_upgraded(*upgrade, request);
+        tunnel::spawn_upgraded(*upgrade, *request);
         return response.map(|body| LoggedBody::new(body, None));
     }
     // The rest of a refused body is read only for a while, so the connection may have to end.
@@ -145,12 +147,12 @@ async fn respond_for_app(
     request: &mut OpenRequest,
     route: &Route,
     sender: Sender,
-    head: Parts,
+    head: &mut Parts,
     body: RequestBody,
 ) -> Response<ResponseBody> {
     let Backend { app, options, metrics, .. } = &*route.backend;
     request.entry.app = Some(app.clone());
-    let response = match admit(&request.client, &route.backend, sender, &head).await {
+    let response = match admit(&request.client, &route.backend, sender, head).await {
         Ok(None) => forward(request, route, sender, head, body).await,
         Ok(Some(redirect)) => Ok(redirect),
         Err(refusal) => Err(refusal),

@@ -93,7 +93,11 @@ impl AsyncWrite for InstanceStream {
         cx: &mut Context<'_>,
         bufs: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        self.write(cx, |stream, cx| stream.poll_write_vectored(cx, bufs))
+        match bufs {
+            // `send` takes less time than `writev`.
+            [only] => self.poll_write(cx, only),
+            _ => self.write(cx, |stream, cx| stream.poll_write_vectored(cx, bufs)),
+        }
     }
 
     fn is_write_vectored(&self) -> bool {

@@ -24,12 +24,12 @@ pub(super) enum ResponseBody {
 /// A body that notes in its request how it ends.
 pub(super) struct LoggedBody {
     body: ResponseBody,
-    request: Option<OpenRequest>,
+    request: Option<Box<OpenRequest>>,
     has_ended: bool,
 }
 
 impl LoggedBody {
-    pub fn new(body: ResponseBody, request: Option<OpenRequest>) -> Self {
+    pub fn new(body: ResponseBody, request: Option<Box<OpenRequest>>) -> Self {
         Self { body, request, has_ended: false }
     }
 }
@@ -48,7 +48,7 @@ impl Body for LoggedBody {
             ResponseBody::Forwarded { body, .. } => ready!(Pin::new(body).poll_frame(cx)),
             ResponseBody::Upgrade(_) => None,
         };
-        if let Some(OpenRequest { client, entry, .. }) = &mut this.request {
+        if let Some(OpenRequest { client, entry, .. }) = this.request.as_deref_mut() {
             client.note_progress();
             match &frame {
                 Some(Ok(frame)) => {

@@ -6,6 +6,7 @@ use super::idle;
 use super::instance_stream::InstanceStream;
 use super::request_body::{RequestBody, Upload};
 use crate::routing::Lease;
+use futures::future::Either;
 use http::{Request, Response};
 use hyper::body::Incoming;
 use hyper::client::conn::{TrySendError, http1, http2};
@@ -87,15 +88,16 @@ impl Upstream {
 
     /// The error contains the request if none of it was sent. `may_fill_window`: the instance's
     /// kernel may be unable to hold all that follows.
-    pub async fn send(
+    pub fn send(
         &mut self,
         request: Request<RequestBody>,
         may_fill_window: bool,
-    ) -> Result<Response<Incoming>, TrySendError<Request<RequestBody>>> {
+    ) -> impl Future<Output = Result<Response<Incoming>, TrySendError<Request<RequestBody>>>> + use<>
+    {
         self.may_fill_window.store(may_fill_window, Relaxed);
         match &mut self.sender {
-            Sender::Http1(sender) => sender.try_send_request(request).await,
-            Sender::Http2(sender) => sender.try_send_request(request).await,
+            Sender::Http1(sender) => Either::Left(sender.try_send_request(request)),
+            Sender::Http2(sender) => Either::Right(sender.try_send_request(request)),
         }
     }
 
