@@ -95,6 +95,7 @@ impl Api {
 const APPS: &str = "
 - {id: web, cmd: echo hello; sleep 1000, cpus: 0.1, mem: 16, instances: 1,
    labels: {MESOFORM_SCALE_METRIC: pushed, MESOFORM_SCALE_MAX: '1', MESOFORM_SCALE_TARGET: '1'}}
+- {id: stable, cmd: sleep 1000, cpus: 0.1, mem: 16}
 - {id: db, cmd: sleep 1000, cpus: 0.1, mem: 16,
    container: {type: MESOS, volumes: [{containerPath: data, mode: RW, persistent: {size: 8}}]}}
 - {id: pod, containers: [{name: a, resources: {cpus: 0.1, mem: 16}, exec: {command: {shell: sleep 1000}}}]}
@@ -124,12 +125,14 @@ async fn the_answers_of_all_routes_match_the_openapi_document() {
         json!([{ "name": "job", "command": "sleep 1000", "schedule": "0 0 1 1 *", "mem": 16 }]);
     api.call("POST jobs", Some(job)).await;
     api.call("POST job/runs?name=job", Some(json!({ "arguments": "1" }))).await;
+    let canary = json!({ "id": "stable", "cmd": "sleep 999", "cpus": 0.1, "mem": 16 });
+    api.call("POST deploy?canary=10", Some(canary)).await;
     let reads = format!(
         "overview?instances=true instances addresses addresses/web rollbacks apps apps/pod \
          apps/web/versions/{version} scaling/web reservations jobs job?name=job logs?app=/web agents \
          agents/{agent} agents/{agent}/monitor/statistics {files}/browse?path={sandbox} \
          {files}/read?path={sandbox}/stdout&offset=0 {files}/download?path={sandbox}/stdout tasks/{id} \
-         usage frameworks health status changes session tokens drained/{host}?dryRun=true"
+         requests?app=/web canary/stable usage frameworks health status changes session tokens drained/{host}?dryRun=true"
     );
     for target in reads.split(' ') {
         api.get(target).await;
@@ -143,6 +146,7 @@ async fn the_answers_of_all_routes_match_the_openapi_document() {
     for (line, body) in [
         ("POST logs?app=/web", Some(json!({ "positions": {} }))),
         ("POST deploy?dryRun=true", Some(json!({ "id": "new", "cmd": "x", "mem": 1e9 }))),
+        ("POST promote/stable", None),
         ("PUT demand/web", Some(json!(1))),
         ("POST demand/web", Some(json!({ "value": 1 }))),
         ("PATCH scaling/web", Some(json!({ "paused": true }))),

@@ -11,14 +11,13 @@ mod rings;
 pub(crate) use entry::Entry;
 
 use crate::metrics::Counter;
-use crate::state::lock;
 use failures::Failures;
 use mesoform_api::Timestamp;
 use mesoform_endpoints::Table;
 use mesoform_endpoints::access_log::{CanaryQuery, LogPage, LogPosition, LogQuery, Tallies};
 use rings::Rings;
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 use tokio::sync::mpsc;
 
@@ -105,7 +104,7 @@ impl AccessLog {
 
     /// Empties the queue.
     fn collect(&self) -> MutexGuard<'_, Collected> {
-        let mut collected = lock(&self.collected);
+        let mut collected = self.collected.lock().unwrap_or_else(PoisonError::into_inner);
         let (now, wall) = (Instant::now(), Timestamp::now());
         for _ in 0..collected.queue.len() {
             let Ok(entry) = collected.queue.try_recv() else { break };

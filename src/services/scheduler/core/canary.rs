@@ -57,9 +57,13 @@ impl Core {
                 count => format!("a canary is for one app, and the definitions change {count}"),
             }));
         };
-        let is_unfinished = self.state.locks(app).any(|lock| lock.deployment.canary_percent.is_none());
+        let is_unfinished =
+            self.state.locks(app).any(|lock| lock.deployment.canary_percent.is_none());
         let obstacle = match (self.definition_before(app), definition) {
-            _ if is_unfinished => Some("it has no stable version while its deployment runs; wait, or roll that back".into()),
+            _ if is_unfinished => Some(
+                "it has no stable version while its deployment runs; wait, or roll that back"
+                    .into(),
+            ),
             (Some(stable), Some(new)) if *action == Action::Restart => {
                 self.canary_obstacle(&stable, new)
             }
@@ -151,7 +155,11 @@ impl Core {
         // Killed instances count until they have ended.
         let stable_count = self.state.wanted_instances(&canary.stable);
         let capacity = canary.candidate.replacement_strategy().max_capacity(stable_count);
-        let count = self.state.instances_of(&canary.candidate.id).filter(|it| !self.is_unreachable_too_long(it)).count();
+        let count = self
+            .state
+            .instances_of(&canary.candidate.id)
+            .filter(|it| !self.is_unreachable_too_long(it))
+            .count();
         InstanceDiff { missing: diff.missing.min(capacity.saturating_sub(count)), ..diff }
     }
 }

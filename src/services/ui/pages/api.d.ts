@@ -139,6 +139,7 @@ declare namespace Api {
     problem: AppProblem | null;
     lastFailure: TaskFailure | null;
     deadline: Timestamp | null;
+    canary?: CanaryStatus | null;
     rollback: Rollback | null;
     instances?: Array<InstanceStatus> | null;
   };
@@ -156,6 +157,17 @@ declare namespace Api {
   type BlockedApp = {
     app: string;
     reason: string;
+  };
+  type CanaryFigures = {
+    stable: VersionFigures;
+    canary: VersionFigures;
+    notices: Array<string>;
+  };
+  type CanaryStatus = {
+    percent: number;
+    stableVersion: string;
+    wanted: number;
+    ready: number;
   };
   type Change = {
     topics: Array<Topic>;
@@ -191,6 +203,7 @@ declare namespace Api {
     changedGroups: Record<string, Action>;
     lockedBy: Array<string>;
     retried?: Array<string>;
+    canary?: string | null;
     warnings: Array<string>;
   };
   type Difference = {
@@ -286,6 +299,7 @@ declare namespace Api {
     state: InstanceState;
     index?: number | null;
     outdated: boolean;
+    canary?: boolean;
     version: string;
     seconds: number;
     unconfirmed?: boolean;
@@ -385,6 +399,19 @@ declare namespace Api {
     type: "unknown";
   };
   type LogStream = "stdout" | "stderr";
+  type LoggedRequest = {
+    time: Timestamp;
+    balancer: string;
+    app: string | null;
+    client: string;
+    method: string;
+    target: string;
+    status: number | null;
+    millis: number;
+    instance: string | null;
+    canary: boolean;
+    cause: string | null;
+  };
   type MasterStatus = {
     leading: boolean;
     leadership: number | null;
@@ -415,6 +442,11 @@ declare namespace Api {
     name: string;
     state: JobState;
     parents: Array<string>;
+  };
+  type RequestLog = {
+    requests: Array<LoggedRequest>;
+    position: string;
+    notices: Array<string>;
   };
   type Reservations = Record<string, unknown>;
   type Rollback = {
@@ -625,6 +657,13 @@ declare namespace Api {
     version: string;
     outcome: VersionOutcome;
     changed: Array<string> | null;
+  };
+  type VersionFigures = {
+    version: string;
+    requests: number;
+    errors: number;
+    medianMillis: number | null;
+    p99Millis: number | null;
   };
   type VersionList = {
     versions: Array<string>;

@@ -12,7 +12,8 @@ import { rollBackDeployment } from "./actions.js";
 
 const REFRESH_MS = 2000;
 
-const timeOf = (/** @type {number | null | undefined} */ millis) => (typeof millis === "number" ? duration(millis) : "");
+const timeOf = (/** @type {number | null | undefined} */ millis) =>
+  typeof millis === "number" ? duration(millis) : "";
 
 /** @type {import("../parts/table.js").Column<Api.VersionFigures & { name: string }>[]} */
 const COLUMNS = [
@@ -60,7 +61,7 @@ export function canaryButtons(id, deployment) {
   if (isReadOnly()) return "";
   return [
     button("Roll back", () => rollBackDeployment(deployment), "small"),
-    button("Promote", () => promote(id), "small primary"),
+    button("Promote", () => promote(id), "small"),
   ];
 }
 

@@ -22,7 +22,10 @@ const COLUMNS = [
   { title: "Request", kind: "wide", cell: describe },
   { title: "Status", cell: statusBadge },
   { title: "Duration", kind: "number", cell: ({ millis }) => duration(millis) },
-  { title: "Time", cell: ({ time }) => html`<span title=${fullTime(time)}>${dateOf(time).toLocaleTimeString()}</span>` },
+  {
+    title: "Time",
+    cell: ({ time }) => html`<span title=${fullTime(time)}>${dateOf(time).toLocaleTimeString()}</span>`,
+  },
   { title: "Client", cell: ({ client }) => client },
   { title: "Instance", cell: instanceLink },
 ];

@@ -95,6 +95,7 @@ impl App {
         use {Feature::*, Kind::*};
         let kind = random.pick(&[
             Plain,
+            Plain,
             Volume,
             Volume,
             StableIndex,

@@ -25,6 +25,11 @@ impl Scenario<'_> {
             if view.state.apps.values().any(|app| Quality::of(app) != Quality::Good) {
                 scenario.deploy_all(Release::good(1000, 2));
             }
+            for app in 0..scenario.apps.len() {
+                if view.state.canary(&scenario.apps[app].id).is_some() {
+                    scenario.perform(&Step::Promote(app));
+                }
+            }
             // A backup may have instances whose volumes were deleted later.
             scenario.delete_volumes(|instance| view.lacks_volumes(instance));
             scenario.has_converged()

@@ -22,6 +22,7 @@ pub type Violations = BTreeMap<&'static str, String>;
 pub struct Rules<'a> {
     pub violations: Violations,
     apps: &'a [App],
+    step: Option<Step>,
     histories: BTreeMap<AppId, History>,
     /// The first tasks of the instances that have crashed, or that a user has stopped.
     may_end: BTreeSet<String>,
@@ -52,6 +53,8 @@ struct History {
     /// Of the definition at the last check.
     version: Timestamp,
     instances: u32,
+    /// The configuration of the canary at the last check.
+    canary: Option<Timestamp>,
 }
 
 impl<'a> Rules<'a> {
@@ -82,6 +85,7 @@ impl<'a> Rules<'a> {
 
     /// Gives up the expectations that `step` cancels.
     pub fn expect(&mut self, step: &Step, cluster: &Simulation) {
+        self.step = Some(step.clone());
         if !matches!(step, Step::Run { .. } | Step::Demand { .. }) {
             self.forget_rooms();
         }
@@ -116,6 +120,7 @@ impl<'a> Rules<'a> {
             self.check_room(app, &mut history, cluster, &view);
             self.check_service(app, &mut history, cluster, &view);
             self.check_uniqueness(app, cluster);
+            self.check_canary(app, &mut history, &view);
             self.check_release(app, &mut history, cluster, &view);
             self.histories.insert(app.id.clone(), history);
         }
@@ -206,6 +211,10 @@ impl<'a> Rules<'a> {
         let good = cluster
             .first_tasks(&app.id)
             .filter(|(_, it)| Quality::of(&it.definition) == Quality::Good);
+        // The stable version must not depend on a canary.
+        let canary = view.state.canary(&app.id);
+        let good =
+            good.filter(|(_, task)| !canary.as_ref().is_some_and(|it| it.has(&task.instance)));
         let serving = good.filter(|(id, _)| {
             is_live(id) && (history.routed.contains(*id) || history.serving.contains_key(*id))
         });
@@ -234,7 +243,11 @@ impl<'a> Rules<'a> {
             let is_replaced = index.is_some()
                 && history.serving.keys().any(|it| cluster.indexes.get(it) == index);
             let is_allowed = is_replaced || self.may_end.contains(task) || must_go(task, *agent);
-            if history.serving.len() < minimum && !is_allowed {
+            // A task that was given up on a silent agent serves again if it returns to its app.
+            let returned = history.routed.iter().filter(|id| self.may_end.contains(*id));
+            let returned = returned
+                .filter(|id| cluster.tasks.contains_key(*id) && !cluster.killed.contains(*id));
+            if history.serving.len() + returned.count() < minimum && !is_allowed {
                 let rule = match () {
                     () if is_restored => "a restore stops an instance",
                     () if !can_start && is_full => {
@@ -306,6 +319,39 @@ impl<'a> Rules<'a> {
         }
     }
 
+    fn check_canary(&mut self, app: &App, history: &mut History, view: &View) {
+        let canary = view.state.canary(&app.id).map(|it| it.candidate.config_version());
+        let before = std::mem::replace(&mut history.canary, canary);
+        if canary.is_some()
+            && !matches!(app.kind, Kind::Plain | Kind::Autoscaled | Kind::Preemptible)
+        {
+            self.report("an app without overlap has a canary", &app.id);
+        }
+        if before.is_none() || before == canary {
+            return;
+        }
+        let is_released =
+            view.state.effective_definition(&app.id).map(|it| it.config_version()) == before;
+        let is_asked = match self.step {
+            Some(Step::Promote(_) | Step::Restore) => true,
+            Some(
+                Step::Deploy { .. }
+                | Step::Canary { .. }
+                | Step::Remove(_)
+                | Step::CancelDeployment { .. },
+            ) => !is_released,
+            _ => false,
+        };
+        if !is_asked {
+            self.report(
+                "a canary ends without a decision",
+                format!("{} in {:?}", app.id, self.step),
+            );
+        }
+        // Its deadline begins now.
+        history.version = Timestamp::default();
+    }
+
     fn check_release(
         &mut self,
         app: &App,
@@ -318,6 +364,10 @@ impl<'a> Rules<'a> {
             (history.bad_since, history.was_good) = (None, false);
             return;
         };
+        if history.canary.is_some() {
+            (history.bad_since, history.instances) = (None, 0);
+            return;
+        }
         let is_changed =
             std::mem::replace(&mut history.version, current.version) != current.version;
         let has_shrunk =

@@ -60,6 +60,11 @@ impl<'a> Scenario<'a> {
         let host = |agent: usize| format!("h{}", agent + 1);
         match *step {
             Step::Deploy { ref releases, force } => self.deploy(releases, force),
+            Step::Canary { app, .. } if apps[app].has(Feature::Pod) => {}
+            Step::Canary { app, release, percent, force } => {
+                _ = cluster.deploy_canary(&apps[app].json(release), percent, force);
+            }
+            Step::Promote(app) => self.request(Command::Promote { app: id(app) }),
             Step::Scale { app, instances } => {
                 let changes = vec![Change {
                     app: id(app),

@@ -13,6 +13,14 @@ pub enum Step {
         releases: Vec<(usize, Release)>,
         force: bool,
     },
+    /// Most apps refuse it.
+    Canary {
+        app: usize,
+        release: Release,
+        percent: u8,
+        force: bool,
+    },
+    Promote(usize),
     Scale {
         app: usize,
         instances: usize,
@@ -75,7 +83,7 @@ pub enum Step {
 
 /// Each scenario leaves out half of the kinds of steps, so that the others meet more often.
 pub fn random(apps: usize, random: &mut Random) -> Vec<Step> {
-    let mut kinds: Vec<usize> = (0..32).filter(|_| random.one_in(2)).collect();
+    let mut kinds: Vec<usize> = (0..36).filter(|_| random.one_in(2)).collect();
     kinds.extend([0, 1]);
     let mut steps = Vec::new();
     for _ in 0..10 + random.below(20) {
@@ -122,6 +130,13 @@ fn of_kind(kind: usize, apps: usize, random: &mut Random) -> Step {
         28 => Step::CrashInLaunch { operations: random.below(4) },
         29 => Step::Backup,
         30 => Step::Restore,
+        31..=33 => Step::Canary {
+            app,
+            release: Release::random(random),
+            percent: random.pick(&[10, 100]),
+            force,
+        },
+        34 => Step::Promote(app),
         _ => Step::DaysPass,
     }
 }

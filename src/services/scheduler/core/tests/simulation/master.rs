@@ -83,7 +83,8 @@ impl Simulation {
         let reachable = state.instances_of(app).filter(|i| i.state != TaskState::Unreachable);
         // The stable version does not wait for the room of a canary.
         let canary = state.canary(app);
-        let count = reachable.filter(|it| !canary.as_ref().is_some_and(|canary| canary.has(it))).count();
+        let count =
+            reachable.filter(|it| !canary.as_ref().is_some_and(|canary| canary.has(it))).count();
         let scaling = state.locks(app).filter(|lock| lock.target.action == Action::Scale);
         let before = scaling.filter_map(|lock| state.definition_of(lock.original?));
         let capacity =
