@@ -67,6 +67,11 @@
         fail_msg: shared_address must have the IP version of the balancers, and must not be the address of one of them.
         quiet: true
 
+    - name: Let the kernel check the address and the interface, since keepalived would stop at a mistake
+      ansible.builtin.shell: ip route show match {{ shared_address | quote }} && ip link show dev {{ shared_interface | default('lo') | quote }}
+      changed_when: false
+      check_mode: false
+
     - name: Find the programs that are missing
       ansible.builtin.shell: for name in keepalived curl; do command -v $name >/dev/null || echo $name; done
       register: missing
@@ -89,6 +94,22 @@
     - name: Start keepalived
       ansible.builtin.systemd: {name: keepalived, enabled: true, state: started}
       register: service
+      when: not ansible_check_mode
+
+    - name: Apply the new settings
+      ansible.builtin.meta: flush_handlers
+
+    - name: Wait until a balancer answers at the address
+      ansible.builtin.shell: >-
+        systemctl is-active keepalived && curl -fsS -m 2 -g --noproxy '*'
+        http://{{ '[%s]' % address if ':' in address else address }}:{{ mesoform_balancer_http_port | default(80) }}/.well-known/mesoform-health
+      vars:
+        address: "{{ shared_address.split('/')[0] }}"
+      register: answer
+      until: answer.rc == 0
+      retries: 20
+      delay: 1
+      changed_when: false
       when: not ansible_check_mode
 
   handlers:

@@ -43,6 +43,10 @@ impl<'a> Release<'a> {
 
         let release = Self { cluster, get, deploy: start("new") };
         release.expect_share("new", 2);
+        cluster
+            .run(&["app", "deploy", &version(rig, "new")])
+            .expect_success()
+            .expect_output("a canary gets 20%");
         eventually("both versions have figures", PATIENCE, || {
             release
                 .deploy

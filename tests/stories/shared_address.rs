@@ -28,6 +28,13 @@ fn shared_address_and_canary_outlast_a_host() {
         || rig.mesoform(&["play", PLAYBOOK, "-i", "cluster.ini", "-e", &variable]).expect_success();
     play();
     assert_eq!(play().text().matches("changed=0").count(), 3);
+    for typo in ["shared_interface=eth7", &format!("{variable}0")] {
+        rig.mesoform(&["play", PLAYBOOK, "-i", "cluster.ini", "-e", &variable, "-e", typo])
+            .expect_problem();
+        masters
+            .iter()
+            .for_each(|host| drop(host.run("systemctl is-active keepalived").expect_success()));
+    }
     let owner_among = |hosts: &[&Host]| {
         let has_address =
             |host: &&&Host| host.run("ip -o address").has_output(&format!(" {address}/"));

@@ -152,6 +152,12 @@ impl PortReader<'_, '_> {
         let expected = "a list of paths that begin with /";
         let paths = self.labels.parse_restriction(&self.name("PATH"), expected, parse_paths);
         let (ignore_case, paths) = paths.unwrap_or_else(|| (false, vec!["/".into()]));
+        if paths.iter().any(|path| path.contains(",/") || path.ends_with(',')) {
+            self.warn(format!(
+                "the comma in {} is a part of a path; put blanks between paths",
+                self.name("PATH")
+            ));
+        }
         let mut routes = Vec::new();
         for (host, is_default) in hosts {
             let route = |path| HttpRoute { host: host.clone(), path, ignore_case, is_default };

@@ -2,14 +2,15 @@
 //! `APP.DOMAIN`, then the first id in alphabetical order. The order of the apps does not matter, so
 //! all balancers decide alike.
 //!
-//! The apps of the winner's deployment group keep the route, too, if they have the same weight. One
-//! that restricts access shares no route with one that does not, whose instances would serve anyone.
+//! The apps of the winner's deployment group keep the route, too, if they have the same weight. They
+//! must also have the same restrictions: otherwise, the best one with restrictions decides who shares the route.
 
 use super::labels::DEPLOYMENT_GROUP;
 use super::{AppRoutes, HttpRoute, PortRoutes};
 use crate::App;
+use ipnet::IpNet;
 use std::cmp::Reverse;
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::fmt;
 
 #[derive(PartialEq, Eq, Hash)]
@@ -42,11 +43,19 @@ fn http_claim(route: &HttpRoute) -> Claim {
 }
 
 /// A port that claims a route.
-#[derive(Clone, Copy)]
+#[derive(Clone)]
 struct Claimant<'a> {
     rank: Rank<'a>,
     group: Option<&'a str>,
-    is_restricted: bool,
+    restrictions: Restrictions,
+}
+
+/// Two hashes of one password differ, so only the users can be compared.
+#[derive(Clone, Default, PartialEq)]
+struct Restrictions {
+    networks: Option<BTreeSet<IpNet>>,
+    user: Option<String>,
+    needs_https: bool,
 }
 
 fn claimant<'a>(app: &'a App, port: &PortRoutes, is_default: bool) -> Claimant<'a> {
@@ -59,7 +68,15 @@ fn claimant<'a>(app: &'a App, port: &PortRoutes, is_default: bool) -> Claimant<'
             port_index: port.index,
         },
         group: group.filter(|name| !name.is_empty()),
-        is_restricted: port.options.is_restricted(),
+        restrictions: Restrictions {
+            networks: port
+                .options
+                .allowed_networks
+                .as_ref()
+                .map(|all| all.iter().copied().collect()),
+            user: port.options.login.as_ref().map(|login| login.user.clone()),
+            needs_https: port.options.redirect_to_https,
+        },
     }
 }
 
@@ -71,8 +88,11 @@ struct Contest<'a> {
 
 impl<'a> Contest<'a> {
     fn add(&mut self, claimant: Claimant<'a>) {
-        self.best = std::cmp::min_by_key(self.best, claimant, |it| it.rank);
-        self.restricted.extend(claimant.is_restricted.then_some(claimant));
+        if claimant.rank < self.best.rank {
+            self.best = claimant.clone();
+        }
+        self.restricted
+            .extend(Some(claimant).filter(|it| it.restrictions != Restrictions::default()));
     }
 
     /// Why `own` does not get the route.
@@ -87,9 +107,15 @@ impl<'a> Contest<'a> {
                 "port {port_index} of {app}, which also claims it; change one of the two"
             ));
         }
-        let restricted = self.restricted.iter().filter(|it| shares(it) && !own.is_restricted);
-        let app = restricted.map(|it| it.rank.app).min()?;
-        Some(format!("{app} alone, which restricts access; give both apps the same restrictions"))
+        let is_open = |it: &Claimant<'_>| {
+            it.restrictions.networks.is_none() && it.restrictions.user.is_none()
+        };
+        let deciding =
+            self.restricted.iter().filter(|it| shares(it)).min_by_key(|it| (is_open(it), it.rank));
+        let app = deciding.filter(|it| it.restrictions != own.restrictions)?.rank.app;
+        Some(format!(
+            "{app}, which has other restrictions; give both apps the same networks, user and redirect to HTTPS"
+        ))
     }
 }
 
@@ -101,7 +127,7 @@ pub(super) fn resolve(apps: &[&App], routes: &mut [AppRoutes]) {
             let service_port = port.service_port.map(|port| (Claim::Port(port.number), false));
             for (claim, is_default) in http.chain(service_port) {
                 let claimant = claimant(app, port, is_default);
-                let new = || Contest { best: claimant, restricted: Vec::new() };
+                let new = || Contest { best: claimant.clone(), restricted: Vec::new() };
                 contests.entry(claim).or_insert_with(new).add(claimant);
             }
         }

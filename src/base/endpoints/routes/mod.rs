@@ -108,12 +108,6 @@ pub struct RouteOptions {
     pub hold: Option<Duration>,
 }
 
-impl RouteOptions {
-    pub fn is_restricted(&self) -> bool {
-        self.allowed_networks.is_some() || self.login.is_some()
-    }
-}
-
 /// The user who may pass HTTP's basic authentication.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Login {

@@ -6,7 +6,7 @@ use crate::{App, traffic};
 use http::uri::PathAndQuery;
 use mesoform_api::labels::{
     Flag, Kind as _, Label, MAX_BODY_MB, Parse as _, Positive, REDIRECT_TO_HOST, REQUEST_HEADERS,
-    RESPONSE_HEADERS, TIMEOUT_SECONDS, Text,
+    RESPONSE_HEADERS, TIMEOUT_SECONDS,
 };
 use mesoform_crypt::Hash;
 use mesoform_settings::RouteSettings;
@@ -30,16 +30,18 @@ pub(super) fn of_app(labels: &mut Labels, app: &App) -> RouteOptions {
         labels.parse(label.name, &label.kind.expected(), |it| label.kind.parse(it))
     };
     let (max_body, timeout) = (number(MAX_BODY_MB), number(TIMEOUT_SECONDS));
-    let mut rules = |label: Label<Text>| {
-        let expected = "lines of the form `Name: value`, without those for length and connection";
-        labels.parse(label.name, expected, headers::parse_lines).unwrap_or_default()
-    };
+    let expected = "lines of the form `Name: value`, without those for length and connection";
     RouteOptions {
         max_body: max_body.map(|mib| mib << 20),
         timeout: timeout.map(Duration::from_secs),
         hold: traffic::hold_time(&app.labels),
-        request_headers: rules(REQUEST_HEADERS),
-        response_headers: rules(RESPONSE_HEADERS),
+        // The app may trust a header that the label sets or removes.
+        request_headers: labels
+            .parse_restriction(REQUEST_HEADERS.name, expected, headers::parse_lines)
+            .unwrap_or_default(),
+        response_headers: labels
+            .parse(RESPONSE_HEADERS.name, expected, headers::parse_lines)
+            .unwrap_or_default(),
         ..RouteOptions::default()
     }
 }

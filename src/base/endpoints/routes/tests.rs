@@ -218,6 +218,13 @@ fn a_group_shares_routes_only_with_equal_restrictions() {
             ("/stranger", &[("HAPROXY_0_VHOST", "a.org")]),
             ("/open", &member("b.org")),
             ("/restricted", &office),
+            ("/same", &office),
+            ("/wider", &[&office[..2], &[(office[2].0, "10.0.0.0/7")]].concat()),
+            ("/plain", &member("c.org")),
+            (
+                "/secure",
+                &[&member("c.org")[..], &[("HAPROXY_0_REDIRECT_TO_HTTPS", "true")]].concat()
+            ),
         ]
     ));
 }
@@ -234,6 +241,7 @@ fn mistakes_in_passwords_headers_and_redirects_are_reported() {
             ("/expression", &[(options, "http-request set-header X-Client %[src]")]),
             ("/framing", &[("MESOFORM_RESPONSE_HEADERS", "Content-Length: 0")]),
             ("/no-colon", &[("MESOFORM_REQUEST_HEADERS", "X-Tenant=shop")]),
+            ("/commas", &[("HAPROXY_0_PATH", "/a,/b")]),
             ("/url", &[("MESOFORM_REDIRECT_TO_HOST", "https://site.org/")]),
             ("/default", &[("MESOFORM_DEFAULT_APP", "true")]),
             ("/second-default", &[("MESOFORM_DEFAULT_APP", "true")]),

@@ -15,6 +15,8 @@ pub struct Goal {
     pub only_stops: bool,
     /// The change has created the app, so there is no version to return to.
     pub is_new: bool,
+    /// Otherwise a ready canary ends the wait.
+    pub awaits_promotion: bool,
 }
 
 #[derive(Debug, PartialEq, Eq)]
@@ -36,11 +38,18 @@ impl Goal {
             version: Some(version.to_owned()),
             only_stops: false,
             is_new: false,
+            awaits_promotion: false,
         }
     }
 
     pub fn removed(app: &str) -> Self {
-        Self { app: app.to_owned(), version: None, only_stops: true, is_new: false }
+        Self {
+            app: app.to_owned(),
+            version: None,
+            only_stops: true,
+            is_new: false,
+            awaits_promotion: false,
+        }
     }
 
     /// `app` is `None` if it has neither a definition nor instances.
@@ -75,7 +84,8 @@ impl Goal {
         match problem.filter(|problem| is_final(problem.kind)) {
             Some(problem) => Verdict::Failed(problem.cause.clone()),
             None if is_ready => Verdict::Reached,
-            None if is_canary_ready => Verdict::Undecided,
+            None if is_canary_ready && self.awaits_promotion => Verdict::Undecided,
+            None if is_canary_ready => Verdict::Reached,
             None => Verdict::Pending,
         }
     }
@@ -120,7 +130,14 @@ mod tests {
             (problem("waiting", Some("d"), 1), Pending),
             (problem("waiting", Some("d"), 0), Failed("why".into())),
         ] {
-            assert_eq!(verdict(&Goal::running("/web", "v2"), fields.clone()), expected, "{fields}");
+            assert_eq!(
+                verdict(
+                    &Goal { awaits_promotion: true, ..Goal::running("/web", "v2") },
+                    fields.clone()
+                ),
+                expected,
+                "{fields}"
+            );
         }
     }
 

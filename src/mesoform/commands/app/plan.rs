@@ -8,9 +8,11 @@ use serde_json::Value;
 
 pub fn goals(plan: &DeployPlan) -> Vec<Goal> {
     let goal = |app: &AppPlan| match &app.version {
-        Some(version) => {
-            Goal { is_new: app.action == Action::Create, ..Goal::running(&app.id, version) }
-        }
+        Some(version) => Goal {
+            is_new: app.action == Action::Create,
+            awaits_promotion: plan.canary.as_ref() == Some(&app.id),
+            ..Goal::running(&app.id, version)
+        },
         None => Goal::removed(&app.id),
     };
     plan.apps.iter().map(goal).collect()

@@ -47,10 +47,6 @@ impl Entry {
         }
     }
 
-    pub(super) fn is_error(&self) -> bool {
-        self.has_failed || self.cause.is_some()
-    }
-
     pub(super) fn show(&self, time: Timestamp, balancer: &str) -> LoggedRequest {
         let (method, target) = self.line.split_once(' ').unwrap_or((&self.line, ""));
         LoggedRequest {

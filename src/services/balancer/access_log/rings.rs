@@ -1,5 +1,5 @@
-//! Keeps the last entries of each app. Errors have a ring of their own, so that a busy app does not
-//! lose them within a second.
+//! Keeps the last entries of each app. Its failures, and the refusals of clients, each have a ring of
+//! their own, so that a busy app does not lose them within a second.
 
 use super::Entry;
 use mesoform_api::Timestamp;
@@ -12,13 +12,13 @@ use std::sync::Arc;
 const CAPACITY: usize = 50_000;
 /// With very many apps, this outranks [`CAPACITY`].
 const MIN_PER_APP: usize = 25;
-/// One in this many entries of an app is reserved for errors.
-const ERROR_SHARE: usize = 5;
+/// One in this many entries of an app is reserved for failures, and as many for refusals.
+const ERROR_SHARE: usize = 10;
 
 #[derive(Debug, Default)]
 pub(super) struct Rings {
-    /// The errors, and the other entries. `None`: requests for no app.
-    by_app: BTreeMap<Option<Arc<str>>, [Ring; 2]>,
+    /// The failures, the refusals, and the other entries. `None`: requests for no app.
+    by_app: BTreeMap<Option<Arc<str>>, [Ring; 3]>,
     count: u64,
     /// The number of the last entry after which some were dropped.
     last_loss: Option<u64>,
@@ -45,16 +45,18 @@ impl Rings {
             let rings = self.by_app.values_mut().flat_map(|rings| rings.iter_mut().zip(lengths));
             rings.for_each(|(ring, length)| ring.shrink_to(length));
         }
-        let (kind, lengths) = (usize::from(!entry.is_error()), self.lengths());
+        let kind = if entry.has_failed { 0 } else { 1 + usize::from(entry.cause.is_none()) };
+        let lengths = self.lengths();
         let Some(rings) = self.by_app.get_mut(&entry.app) else { return };
         self.count += 1;
         rings[kind].keep_last(lengths[kind] - 1);
         rings[kind].records.push_back(Record { number: self.count, time, entry });
     }
 
-    fn lengths(&self) -> [usize; 2] {
+    fn lengths(&self) -> [usize; 3] {
         let per_app = (CAPACITY / self.by_app.len().max(1)).clamp(MIN_PER_APP, MAX_REQUESTS);
-        [per_app / ERROR_SHARE, per_app - per_app / ERROR_SHARE]
+        let errors = per_app / ERROR_SHARE;
+        [errors, errors, per_app - 2 * errors]
     }
 
     pub fn count(&self) -> u64 {
@@ -76,7 +78,7 @@ impl Rings {
             let rest = app.as_deref().and_then(|app| app.strip_prefix(&query.path));
             query.path == "/" || rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
         };
-        let kinds = if query.only_errors { 1 } else { 2 };
+        let kinds = if query.only_errors { 2 } else { 3 };
         let selected = self.by_app.iter().filter(|(app, _)| is_selected(app));
         let (mut records, mut has_gap) = (Vec::new(), self.last_loss > Some(after));
         for ring in selected.flat_map(|(_, rings)| &rings[..kinds]) {
@@ -135,9 +137,21 @@ mod tests {
     }
 
     #[test]
+    fn refusals_displace_no_failure() {
+        let mut rings = Rings::default();
+        add(&mut rings, "/web", 1, true);
+        for _ in 0..2000 {
+            let mut entry = Entry::new([127, 0, 0, 1].into(), Instant::now());
+            (entry.app, entry.cause) = (Some("/web".into()), Some("No password.".into()));
+            rings.add(entry, Timestamp::default());
+        }
+        assert_eq!(read(&rings, "/web", true, 0).0, 501);
+    }
+
+    #[test]
     fn all_apps_together_have_a_limit() {
         let mut rings = Rings::default();
         (0..40).for_each(|app| add(&mut rings, &format!("/app{app}"), 2500, false));
-        assert_eq!(read(&rings, "/", false, 0).0, CAPACITY - CAPACITY / ERROR_SHARE);
+        assert_eq!(read(&rings, "/", false, 0).0, CAPACITY - 2 * CAPACITY / ERROR_SHARE);
     }
 }

@@ -117,7 +117,7 @@ fn prepare(
     if let Some(prefix) = &options.request_prefix {
         rewrite::remove_prefix(head, prefix);
     }
-    rewrite::apply(&options.request_headers, &mut head.headers);
+    rewrite::apply_to_request(&options.request_headers, &mut head.headers);
     let target = || head.uri.path_and_query().cloned().unwrap_or(PathAndQuery::from_static("/"));
     if exchange == Exchange::Grpc {
         let host = head.headers.remove(HOST).ok_or(Refusal::BadHost)?;

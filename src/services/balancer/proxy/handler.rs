@@ -81,7 +81,9 @@ async fn respond_and_record(
     if !is_http2 && (refuses_body || request.client.state.is_stopping()) {
         response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
     }
-    request.entry.has_failed |= is_grpc && headers::is_grpc_failure(response.headers());
+    if is_grpc {
+        headers::note_grpc_failure(response.headers(), &mut request.entry);
+    }
     response.map(|body| LoggedBody::new(body, Some(request)))
 }
 
@@ -129,8 +131,9 @@ fn find_route(
     }
     let may_lack_host = head.version == Version::HTTP_10 && !head.headers.contains_key(HOST);
     let host = headers::host_name(&head.headers).or(may_lack_host.then(|| "".into()));
-    let found =
-        router.find(&host.ok_or(Refusal::BadHost)?, head.uri.path(), sender.address, has_session);
+    // `OPTIONS *` is for the whole site.
+    let path = Some(head.uri.path()).filter(|path| *path != "*").unwrap_or("/");
+    let found = router.find(&host.ok_or(Refusal::BadHost)?, path, sender.address, has_session);
     found.map_err(|miss| match miss {
         Miss::UnknownHost if may_lack_host => Refusal::BadHost,
         Miss::UnknownHost => Refusal::UnknownHost,

@@ -2,6 +2,7 @@
 
 use super::refusal::Refusal;
 use super::{Client, PortKind};
+use crate::access_log::Entry;
 use http::header::{
     CONNECTION, CONTENT_LENGTH, CONTENT_TYPE, COOKIE, EXPECT, HOST, TE, TRANSFER_ENCODING, UPGRADE,
 };
@@ -101,12 +102,25 @@ pub(super) fn binds_connection(headers: &HeaderMap, name: &HeaderName) -> bool {
     )
 }
 
-/// Whether the headers or trailers have a status of gRPC that stands for a fault of the server.
-pub(super) fn is_grpc_failure(headers: &HeaderMap) -> bool {
-    // UNKNOWN, DEADLINE_EXCEEDED, UNIMPLEMENTED, INTERNAL, UNAVAILABLE and DATA_LOSS.
-    headers
-        .get("grpc-status")
-        .is_some_and(|code| ["2", "4", "12", "13", "14", "15"].iter().any(|it| code == it))
+/// Records a status of gRPC in the headers or trailers, if it stands for a fault of the server.
+pub(super) fn note_grpc_failure(headers: &HeaderMap, entry: &mut Entry) {
+    const FAULTS: [(&str, &str); 6] = [
+        ("2", "UNKNOWN"),
+        ("4", "DEADLINE_EXCEEDED"),
+        ("12", "UNIMPLEMENTED"),
+        ("13", "INTERNAL"),
+        ("14", "UNAVAILABLE"),
+        ("15", "DATA_LOSS"),
+    ];
+    let status = headers.get("grpc-status");
+    if let Some((_, name)) =
+        status.and_then(|status| FAULTS.iter().find(|(code, _)| status == code))
+    {
+        entry.has_failed = true;
+        entry.cause.get_or_insert_with(|| {
+            format!("The call has ended with the gRPC status {name}.").into()
+        });
+    }
 }
 
 /// The items of a header that is a list. A value that is not ASCII counts as one invalid item.

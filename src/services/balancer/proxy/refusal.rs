@@ -16,7 +16,7 @@ pub(super) enum Refusal {
     BadPath,
     #[error("The request's body is malformed or incomplete.")]
     BadBody,
-    #[error("The request is not valid HTTP. Escape blanks and control characters in its URL.")]
+    #[error("The request is not valid HTTP. Check its headers, and escape blanks in its URL.")]
     Malformed,
     #[error("The proxy's header of the PROXY protocol is invalid.")]
     BadProxyHeader,

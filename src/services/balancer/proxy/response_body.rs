@@ -53,7 +53,10 @@ impl Body for LoggedBody {
             match &frame {
                 Some(Ok(frame)) => {
                     this.has_ended = frame.is_trailers();
-                    entry.has_failed |= frame.trailers_ref().is_some_and(headers::is_grpc_failure);
+                    frame
+                        .trailers_ref()
+                        .iter()
+                        .for_each(|trailers| headers::note_grpc_failure(trailers, entry));
                 }
                 Some(Err(_)) => (entry.cause, entry.has_failed) = (Some(BROKEN.into()), true),
                 None => this.has_ended = true,

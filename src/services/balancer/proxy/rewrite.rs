@@ -1,5 +1,6 @@
 //! The changes that an app's labels make to requests and responses.
 
+use http::HeaderName;
 use http::header::{CONTENT_LOCATION, LOCATION};
 use http::request::Parts;
 use http::{HeaderMap, HeaderValue, Uri};
@@ -14,6 +15,20 @@ pub(super) fn apply(rules: &[HeaderRule], headers: &mut HeaderMap) {
             HeaderAction::Remove => drop(headers.remove(name)),
         }
     }
+}
+
+/// Like [`apply`]. CGI and WSGI read `_` like `-`, so the client's headers with that spelling go, too.
+pub(super) fn apply_to_request(rules: &[HeaderRule], headers: &mut HeaderMap) {
+    let as_variable = |name: &HeaderName| name.as_str().replace('_', "-");
+    for rule in rules.iter().filter(|rule| !matches!(rule.action, HeaderAction::Add(_))) {
+        let others = headers.keys().filter(|name| name.as_str().len() == rule.name.as_str().len());
+        for name in Vec::from_iter(
+            others.filter(|name| as_variable(name) == as_variable(&rule.name)).cloned(),
+        ) {
+            headers.remove(name);
+        }
+    }
+    apply(rules, headers);
 }
 
 /// Removes `prefix` from the path, and names it in `X-Forwarded-Prefix`, as Traefik does.

@@ -172,6 +172,8 @@ async fn hidden_and_restricted_routes_reach_no_other_app() {
             &[(host, "office.site.org"), ("HAPROXY_0_BACKEND_NETWORK_ALLOWED_ACL", "10.0.0.0/8")],
             &[&own],
         ),
+        app("/root", &[(host, "root.site.org")], &[&own]),
+        app("/below", &[(host, "root.site.org"), ("HAPROXY_0_PATH", "/below")], &[&own]),
         app("/stopped", &[(host, "stopped.site.org")], &[]),
         app("/api", &[(host, "api.site.org"), ("HAPROXY_0_PATH", "/v1")], &[&own]),
     ])
@@ -192,4 +194,16 @@ async fn hidden_and_restricted_routes_reach_no_other_app() {
         let answer = balancer.get(url).await;
         assert!(answer.starts_with(start), "{url}: {answer}");
     }
+    let options = balancer.curl(&["-X", "OPTIONS", "--request-target", "*", "root.site.org"]).await;
+    assert_eq!(options, "own");
+}
+
+#[tokio::test]
+async fn no_spelling_of_a_header_gets_past_its_rule() {
+    let web = TestInstance::web("web").await;
+    let labels = [("MESOFORM_REQUEST_HEADERS", "X-Admin:||X-User: anon")];
+    let balancer = TestBalancer::serving([app("/www", &labels, &[&web])]).await;
+    let answer =
+        balancer.curl(&["-H", "X_Admin: root", "-H", "X_User: root", "www.example.com/echo"]).await;
+    assert!(answer.contains("x-user: anon\n") && !answer.contains("root"), "{answer}");
 }

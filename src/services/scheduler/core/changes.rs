@@ -66,6 +66,10 @@ impl Core {
         let (mut definitions, mut problems) = (Vec::new(), Problems::default());
         let is_list = changes.len() > 1;
         for (number, Change { app, update }) in changes.into_iter().enumerate() {
+            // The fields that it leaves out would be those of the canary.
+            if partial && update.version.is_none() && self.state.canary(&app).is_some() {
+                return Err(Refusal::undecided_canary(&app));
+            }
             let is_by_hand = update.scales_by_hand();
             match self.updated_definition(&app, update, partial, may_create) {
                 Ok(definition) if is_by_hand => definitions.push((app, Some(definition))),

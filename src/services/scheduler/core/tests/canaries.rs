@@ -92,6 +92,7 @@ fn only_a_promotion_releases_the_version() {
     let deployment = simulation.state().canary(&id("/web")).unwrap().deployment.id.clone();
     for refusal in [
         simulation.force_put("/web", json!({ "instances": 9 })),
+        simulation.force_put("/web", json!({ "backoffSeconds": 2 })),
         simulation.command(Command::Cancel { deployment, force: true }),
         simulation.command(Command::Restart { app: id("/web"), force: true }),
     ] {
