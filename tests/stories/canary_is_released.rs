@@ -66,7 +66,9 @@ impl<'a> Release<'a> {
             run(&["show", "/www"]).has_output("(canary)")
         });
         self.expect_share("new", 2);
-        run(&["logs", "/www", "--requests"]).expect_output("GET www.example.com/");
+        eventually("the new leader has the access log", PATIENCE, || {
+            run(&["logs", "/www", "--requests"]).has_output("GET www.example.com/")
+        });
         run(&["promote", "/www"]).expect_success();
         self.expect_share("new", 10);
         self.deploy.wait(PATIENCE).expect_success().expect_output("the canary was promoted");

@@ -34,7 +34,7 @@ impl BalancerClient {
         path: &str,
         query: &(impl Serialize + Sync),
     ) -> Result<Answers<T>, ErrorResponse> {
-        let apis = feed.balancer_apis();
+        let apis = feed.balancer_apis().await;
         let apis =
             apis.ok_or_else(|| ErrorResponse::unavailable("no scheduler leads at the moment"))?;
         if apis.is_empty() {

@@ -117,7 +117,7 @@ impl Balancers {
         !self.is_one_expected(now) && alive.all(has_released)
     }
 
-    fn is_one_expected(&self, now: Instant) -> bool {
+    pub fn is_one_expected(&self, now: Instant) -> bool {
         !self.expected.is_empty() && now < self.leading_since + SEARCH_TIME
     }
 }

@@ -13,9 +13,13 @@ use mesoform_identity::{Peer, Role};
 use mesoform_settings::DiscoverySettings;
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, timeout_at};
 use tokio_util::sync::CancellationToken;
+
+/// After a failover, a balancer may wait this long for the former leader before it reports to the new one.
+const FIRST_REPORT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The feed of this scheduler. It answers only while the scheduler leads.
 #[derive(Debug, Clone, Default)]
@@ -90,8 +94,11 @@ impl EndpointFeed {
     }
 
     /// See [`Balancers::apis`]. `None`: this scheduler does not lead.
-    pub fn balancer_apis(&self) -> Option<BTreeMap<String, Option<String>>> {
-        Some(self.term.borrow().as_ref()?.balancers.borrow().apis(Instant::now()))
+    pub async fn balancer_apis(&self) -> Option<BTreeMap<String, Option<String>>> {
+        let mut balancers = self.term.borrow().as_ref()?.balancers.subscribe();
+        let have_reported = balancers.wait_for(|all| !all.is_one_expected(Instant::now()));
+        drop(timeout_at(Instant::now() + FIRST_REPORT_TIMEOUT, have_reported).await);
+        Some(balancers.borrow().apis(Instant::now()))
     }
 
     /// The apps in the current table.
@@ -128,5 +135,29 @@ impl EndpointFeed {
         // A clone, so that the publisher does not wait while a snapshot is encoded.
         let history = histories.borrow().clone()?;
         Some(history.update_from(poll.position))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_new_leader_waits_for_the_addresses_of_balancers() {
+        let hosts = ["late", "dead"].map(String::from);
+        let balancers = watch::Sender::new(Balancers::new(&hosts, Instant::now()));
+        let feed = EndpointFeed::default();
+        feed.term.send_replace(Some(Term {
+            history: watch::channel(None).1,
+            is_current: watch::channel(true).1,
+            hosts: watch::Sender::default(),
+            balancers: balancers.clone(),
+        }));
+        let report = Report { address: "h1".into(), api_port: Some(5057), ..Report::default() };
+        let (apis, ()) = tokio::join!(feed.balancer_apis(), async {
+            tokio::time::sleep(Duration::from_secs(2)).await;
+            balancers.send_modify(|all| all.record("late", &report, Instant::now()));
+        });
+        assert_eq!(Vec::from_iter(apis.unwrap().into_values()), [None, Some("h1:5057".into())]);
     }
 }
