@@ -91,6 +91,7 @@ fn render(inventory: &str, format: OutputFormat) -> usize {
         ca_fingerprint: &"f1".repeat(32),
         credentials: Some("admin:00:11\n"),
         etcd: None,
+        secrets_key: None,
     };
     let binary = BinaryRef { sha256: "86".repeat(32), size: 1 };
     let url = spec.options.artifact_url.as_ref().unwrap();

@@ -9,6 +9,7 @@ mod certificates;
 mod doctor;
 mod drain;
 mod hosts;
+mod image;
 mod init;
 mod job;
 mod login;
@@ -19,6 +20,7 @@ mod play;
 mod push;
 mod recovery;
 mod render;
+mod secret;
 mod serve;
 pub mod service;
 mod staging;
@@ -32,8 +34,8 @@ mod voter;
 pub use ad_hoc::AdHocArgs;
 pub use api::{ApiOptions, PipeArgs};
 pub use app::{
-    AppAction, AppArgs, AutoscaleArgs, ChangeOptions, DeployArgs, Example, RollbackArgs,
-    WaitOptions, WipeArgs,
+    AppAction, AppArgs, AutoscaleArgs, ChangeOptions, ComposeOptions, ConvertArgs, DeployArgs,
+    Example, RollbackArgs, WaitOptions, WipeArgs,
 };
 pub use binary::BinaryOptions;
 pub use bundle::BundleArgs;
@@ -41,6 +43,7 @@ pub use certificates::{CertificatesAction, CertificatesArgs};
 pub use doctor::DoctorArgs;
 pub use drain::{DrainArgs, DrainedAction, DrainedArgs, UndrainArgs};
 pub use hosts::{HostsAction, HostsArgs, MachineOptions, Power};
+pub use image::{ImageAction, ImageArgs};
 pub use init::InitArgs;
 pub use job::{JobAction, JobArgs};
 pub use login::LoginOptions;
@@ -51,6 +54,7 @@ pub use play::{DialectChoice, PlayArgs, PlayCommandArgs, PlaybookArgs};
 pub use push::{ApplyArgs, DocumentOptions, PushArgs};
 pub use recovery::{BackupArgs, RestoreArgs};
 pub use render::{EnrolAt, NewHostRole, RenderArgs};
+pub use secret::{SecretAction, SecretArgs};
 pub use serve::ServeArgs;
 pub use service::ServiceCommand;
 pub use staging::StagingOptions;
@@ -101,9 +105,11 @@ impl Cli {
             Command::Status(args) => args.output,
             Command::Doctor(args) => args.output,
             Command::Logs(args) => args.output,
-            Command::App(args) => args.action.api().output,
+            Command::App(args) => args.action.output(),
             Command::Job(args) => args.action.api().output,
             Command::Ui(args) => args.api.output,
+            Command::Image(args) => args.action.api().output,
+            Command::Secret(args) => args.action.api().output,
             Command::Token(args) => args.action.api().output,
             Command::Restart(args) => args.output,
             Command::Down(args) => args.output,
@@ -146,6 +152,12 @@ pub enum Command {
     Job(JobArgs),
     /// Open the web UI in a browser, logged in
     Ui(UiArgs),
+    /// Push images to the cluster, which then needs no registry; list, remove and prune them
+    #[command(alias = "images")]
+    Image(ImageArgs),
+    /// Set, list and remove the secrets of apps and jobs
+    #[command(alias = "secrets")]
+    Secret(SecretArgs),
     /// Create, list and revoke tokens for colleagues, pipelines and monitoring
     Token(TokenArgs),
     /// Restart a service, one voter of the quorum at a time

@@ -9,6 +9,7 @@ http:
   scheme: {{ settings.http.scheme }}
   credentials: {{ settings.http.credentials | tojson }}
 masters: {{ settings.masters | tojson }}
+schedulers: {{ settings.schedulers | tojson }}
 pki:
   ca: {{ settings.pki.ca | tojson }}
   cert: {{ settings.pki.cert | tojson }}

@@ -37,3 +37,5 @@ leadership_ttl_ms: {{ settings.leadership_ttl_ms }}
 secrets: {{ settings.secrets | tojson }}
 {% endif %}
 discovery: {{ settings.discovery | tojson }}
+# Images, files, and the keys of secrets.
+store: {{ settings.store | tojson }}

@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 const PROVISION: &[&str] = &[
     "playbook",
     "provider",
+    "compose",
     "machines",
     "cluster",
     "render",
@@ -49,6 +50,7 @@ const BASE: &[&str] = &[
     "errors",
     "files",
     "crypt",
+    "oci",
     "tlscert",
     "secret",
     "platform",
@@ -62,6 +64,7 @@ const SERVICE_PARTS: &[&str] = &[
     "ui",
     "mesosapi",
     "kv",
+    "content",
     "access",
     "fetch",
     "health",

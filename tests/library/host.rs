@@ -131,6 +131,19 @@ impl Host {
         run(nsenter.args(["sh", "-c", command]), COMMAND_TIMEOUT)
     }
 
+    /// Lets `program` (docker or podman) on the operator's machine be that of this host.
+    pub fn lend_engine(&self, home: &Path, program: &str) {
+        let (init, file) =
+            (self.init().expect("the host has no power"), home.join("bin").join(program));
+        let script = format!(
+            "#!/bin/sh\nexec nsenter -t {init} -m -u -i -n -p -C --root --wd=/ env -i HOME=/root PATH=/usr/sbin:/usr/bin {program} \"$@\"\n"
+        );
+        std::fs::create_dir_all(home.join("bin")).unwrap();
+        std::fs::write(&file, script).unwrap();
+        std::fs::set_permissions(file, std::os::unix::fs::PermissionsExt::from_mode(0o755))
+            .unwrap();
+    }
+
     /// The ids of the tasks that run a web server on the host, whether or not the cluster knows them.
     #[track_caller]
     pub fn web_server_tasks(&self) -> Vec<String> {

@@ -366,6 +366,9 @@ impl Rig {
     /// Uses a separate home folder, so that the configuration of the machine's user has no effect.
     fn use_own_home(&self, command: &mut Command) {
         command.current_dir(&self.dir).env("HOME", &self.dir).env("NO_COLOR", "1");
+        // For [`Host::lend_engine`].
+        command
+            .env("PATH", format!("{}/bin:{}", self.dir.display(), std::env::var("PATH").unwrap()));
         // All stories share the compressed binary.
         command.env("XDG_CACHE_HOME", base::store().join("cache")).env_remove("XDG_STATE_HOME");
         for variable in ["SSH_AUTH_SOCK", "ANSIBLE_HOST_KEY_CHECKING", "CI"] {

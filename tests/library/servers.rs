@@ -49,6 +49,25 @@ impl Rig {
         })
     }
 
+    /// Starts an empty registry on a host, which accepts pushes. Returns its address.
+    #[track_caller]
+    pub fn start_registry_on(&self, host: &crate::Host) -> String {
+        let (program, address) = (
+            base::containers().program("docker-registry"),
+            format!("{}:{REGISTRY_PORT}", host.address()),
+        );
+        fs::copy(program, host.root().join("usr/local/bin/registry")).unwrap();
+        let settings = format!(
+            "{{version: 0.1, storage: {{filesystem: {{rootdirectory: /var/lib/registry}}}}, http: {{addr: '{address}'}}}}"
+        );
+        fs::write(host.root().join("etc/registry.yml"), settings).unwrap();
+        host.run("systemd-run /usr/local/bin/registry serve /etc/registry.yml").expect_success();
+        eventually("the registry answers", START_TIMEOUT, || {
+            self.http(&crate::Request::get(&format!("http://{address}/v2/"))).ok()
+        });
+        address
+    }
+
     /// Serves the package archive for [`Rig::container_host`], with Docker and its dependencies.
     #[track_caller]
     pub fn serve_packages(&self) -> Server<'_> {

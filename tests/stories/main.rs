@@ -12,6 +12,7 @@
 mod agents_join_through_masters;
 mod agents_with_obstacles;
 mod ansible_suite;
+mod app_brings_everything;
 mod apps_are_checked;
 mod apps_scale;
 mod apps_through_a_bastion;
@@ -26,6 +27,7 @@ mod certificates_renew_themselves;
 mod check_predicts_up;
 mod cloud_config_is_applied_over_ssh;
 mod cluster_playbooks_run;
+mod compose_file_runs;
 mod connection_floods;
 mod connections;
 mod container_features;

@@ -84,3 +84,15 @@ pub enum Blocked {
     All,
     Containers,
 }
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+pub struct EngineReport {
+    /// Why it cannot run containers with the label `MESOFORM_NAMES`.
+    pub obstacle: Option<String>,
+    /// `Config` of `docker image inspect`. Null while the image is pulled: ask again.
+    pub image: Option<serde_json::Value>,
+    /// Why the image cannot be pulled.
+    pub error: Option<String>,
+}

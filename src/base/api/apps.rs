@@ -55,6 +55,12 @@ pub struct AppStatus {
     pub rollback: Option<Rollback>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub instances: Option<Vec<InstanceStatus>>,
+    /// The state of the command that must succeed before its new version starts.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub pre_deploy: Option<String>,
+    /// The secrets of which some instances have earlier values.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub old_secrets: Vec<String>,
 }
 
 impl AppStatus {
@@ -180,6 +186,9 @@ pub struct InstanceStatus {
     pub outdated: bool,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub canary: bool,
+    /// The secrets that have changed since its launch.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub old_secrets: Vec<String>,
     pub version: String,
     /// The time since its start, or else since its launch.
     pub seconds: f64,

@@ -33,6 +33,14 @@ impl DeployPlan {
         self.apps.iter().flat_map(|app| &app.unused_volumes)
     }
 
+    /// An app that needs instances, and could start none.
+    pub fn without_secrets(&self) -> Option<&str> {
+        self.apps
+            .iter()
+            .find(|app| app.instances > 0 && !app.missing_secrets.is_empty())
+            .map(|app| app.id.as_str())
+    }
+
     pub fn fits(&self) -> bool {
         self.apps.iter().filter_map(|app| app.fit.as_ref()).all(|fit| fit.fits)
     }
@@ -53,6 +61,15 @@ pub struct AppPlan {
     /// Those of the warnings that name a volume which this change leaves without an app.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unused_volumes: Vec<String>,
+    /// The secrets of which its instances have earlier values.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub old_secrets: Vec<String>,
+    /// Why its tasks could not get their secrets.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub missing_secrets: Vec<String>,
+    /// If a command runs before the release: the start of the id of its task.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pre_deploy_task: Option<String>,
 }
 
 names! {

@@ -188,6 +188,9 @@ pub struct JobPlanList {
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct JobPlan {
+    /// Why its runs could not get their secrets.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub missing_secrets: Vec<String>,
     pub name: String,
     pub change: Action,
     /// Whether the change causes a run that waits for neither a time nor a parent. Release 0.3.0 omits it.

@@ -69,6 +69,18 @@ labels! {
     DEADLINE_SECONDS: Integer<u64> = whole_number(1..=MAX_SECONDS), "no deadline", Replace;
     /// How long an instance must run before it replaces another one.
     MIN_RUN_SECONDS: Integer<u64> = whole_number(0..=MAX_SECONDS), "5; 0 with health or readiness checks", Replace;
+    /// Runs once with the new version's image, files, variables and secrets, before its instances start.
+    PRE_DEPLOY: Text = Text("a shell command; or `args` as a JSON list, with `[]` for the app's own command"), "none", Replace;
+    /// Whether the later steps of a deployment wait until the app is ready.
+    AWAITED: Flag = Flag, "true", Keep;
+    /// The names by which the containers of the app's group reach it on any port, if they have this label, too.
+    NAMES: Text = Text("names, with blanks between them"), "none", Replace;
+    /// Runs the container as `docker run` does: without `HOST`, `PORT` and Marathon's variables, and with secrets that all its users can read.
+    PLAIN: Flag = Flag, "false", Replace;
+    /// Runs the app on the host of others, whose persistent volumes it can name in a `hostPath`.
+    VOLUMES_OF: Text = Text("the absolute ids of apps with one instance each, with blanks between them"), "none", Replace;
+    /// Gives new folders in persistent volumes their first content, from the image or from the sandbox.
+    FILL: Text = Text("lines of the form `VOLUME/FOLDER=SOURCE`"), "none", Replace;
     /// Runs one instance on each agent that matches the constraints.
     EVERY_AGENT: Flag = Flag, "false", Replace;
     /// Numbers the instances from 0; a replacement has the number of its predecessor.

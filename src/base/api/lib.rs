@@ -17,6 +17,7 @@ pub mod cluster;
 pub mod deploy;
 pub mod drain;
 pub mod frameworks;
+pub mod images;
 pub mod jobs;
 pub mod labels;
 mod lists;
@@ -24,6 +25,7 @@ pub mod logs;
 pub mod requests;
 pub mod routes;
 pub mod scaling;
+pub mod secrets;
 pub mod status;
 pub mod tasks;
 #[cfg(test)]

@@ -134,6 +134,10 @@ pub struct SchedulerStatus {
     pub public_apps: AppSample,
     /// The apps whose labels ask for privacy, which an upgraded cluster enforces only with `mesoform_expose`.
     pub unprotected_apps: AppSample,
+    /// The apps with instances that have an earlier value of a secret.
+    pub apps_with_old_secrets: AppSample,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub content: Option<crate::images::ContentUsage>,
 }
 
 /// The number of some apps, and the first ones.

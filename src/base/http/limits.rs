@@ -21,6 +21,8 @@ pub struct Limits {
     /// that remain free, so a single client gets at most half. That half should be larger than
     /// [`Self::max_body_bytes`].
     pub max_total_body_bytes: usize,
+    /// Says for a path whether its route streams the body, and limits the size itself.
+    pub is_streamed: fn(&str) -> bool,
     /// Size of all large response bodies that are being sent, in bytes. Above this limit, the
     /// server aborts the oldest responses.
     pub max_total_response_bytes: usize,
@@ -49,6 +51,7 @@ impl Default for Limits {
             shared_connections: None,
             max_body_bytes: 4 << 20,
             max_total_body_bytes: 256 << 20,
+            is_streamed: |_| false,
             max_total_response_bytes: 64 << 20,
             handshake_timeout: Duration::from_secs(10),
             header_timeout: Duration::from_secs(10),

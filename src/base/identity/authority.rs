@@ -198,6 +198,14 @@ impl Authority {
         }
     }
 
+    /// The key that encrypts the secrets of apps. It follows from the root's key, so the operator has nothing more to save.
+    pub fn secrets_key(&self) -> Option<Secret> {
+        let Signer::Root { key_pem, .. } = &self.signer else { return None };
+        let text = Secret::new(key_pem.expose().split_whitespace().collect::<String>());
+        let key = ring::hmac::Key::new(ring::hmac::HMAC_SHA256, text.expose().as_bytes());
+        Some(Secret::new(hex::encode(ring::hmac::sign(&key, b"mesoform secrets"))))
+    }
+
     /// Creates the join token for `claims`. Anyone who has the token can use it.
     ///
     /// # Errors

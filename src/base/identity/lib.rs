@@ -42,7 +42,8 @@ pub use identity::{ClientCertificates, Identity};
 pub use joining::{
     APP_SECRET, CREDENTIALS, ETCD_KEY, JOIN_PATH, JoinClaims, JoinRateLimiter, JoinRefusal,
     JoinRequest, JoinResponse, JoinServer, JoinedHost, MAX_JOIN_REQUEST, MasterGroup,
-    REGISTRY_CONFIG, TokenUse, TokenVerifier, UsedTokens, VerifiedJoin, is_secret_allowed,
+    REGISTRY_CONFIG, SECRETS_KEY, TokenUse, TokenVerifier, UsedTokens, VerifiedJoin,
+    is_secret_allowed,
 };
 pub use key_request::KeyRequest;
 pub use master_ca::MasterCa;

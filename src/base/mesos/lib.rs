@@ -8,6 +8,7 @@
 //!
 //! The crate also has two helpers that several services share: host metrics, and the version check of stored data.
 
+mod additions;
 mod agent;
 pub mod agent_protocol;
 mod binary;
@@ -39,6 +40,7 @@ mod task;
 mod time;
 mod value;
 
+pub use additions::{Additions, CONTAINERIZERS, Fill, GroupNames};
 pub use agent::{AgentInfo, agent_capability, obstacle};
 pub use binary::Binary;
 pub use client::{ClientError, ClientEvent, ClientOptions, SchedulerClient};

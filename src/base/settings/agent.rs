@@ -93,6 +93,9 @@ pub struct AgentSettings {
     pub http: HttpSettings,
     /// `host:port` of each master's port for agents and schedulers of the cluster (5055).
     pub masters: Vec<String>,
+    /// `host:port` of each scheduler, for stored images and files.
+    #[serde(default)]
+    pub schedulers: Vec<String>,
     pub pki: PkiPaths,
     /// The folder for sandboxes, the agent's id, and unacknowledged status updates.
     pub work_dir: PathBuf,

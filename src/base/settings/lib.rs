@@ -36,7 +36,7 @@ pub use frameworks::{FrameworkSettings, LibmesosSettings, ZooKeeperSettings};
 pub use master::MasterSettings;
 pub use overlay::OverlaySettings;
 pub use quorum::{QuorumSettings, Voter};
-pub use scheduler::SchedulerSettings;
+pub use scheduler::{SchedulerSettings, StoreSettings};
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};

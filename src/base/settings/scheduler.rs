@@ -24,6 +24,21 @@ pub struct SchedulerSettings {
     pub secrets: PathBuf,
     #[serde(default)]
     pub discovery: DiscoverySettings,
+    /// `None`: the scheduler stores no images, files and secrets.
+    #[serde(default)]
+    pub store: Option<StoreSettings>,
+}
+
+/// Where a scheduler keeps images, files, and the keys of secrets.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct StoreSettings {
+    pub dir: PathBuf,
+    pub limit_mib: u64,
+    /// `host:port` of the other schedulers.
+    pub peers: Vec<String>,
+    /// The file with the key for new secrets.
+    pub secrets_key: PathBuf,
 }
 
 fn default_secrets() -> PathBuf {

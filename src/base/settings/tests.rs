@@ -31,6 +31,7 @@ fn agent() -> AgentSettings {
         },
         privacy: None,
         forbids_swap: false,
+        schedulers: Vec::new(),
     }
 }
 

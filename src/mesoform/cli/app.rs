@@ -26,6 +26,8 @@ pub enum AppAction {
     /// Create or update the apps and groups that files define
     #[command(alias = "apply")]
     Deploy(DeployArgs),
+    /// Print the definitions that a Compose file becomes; needs no cluster
+    Convert(ConvertArgs),
     /// List apps with their state and address
     #[command(aliases = ["ls", "ps"])]
     List {
@@ -114,8 +116,9 @@ pub enum AppAction {
 }
 
 impl AppAction {
-    pub fn api(&self) -> &ApiOptions {
-        match self {
+    pub fn output(&self) -> super::OutputOptions {
+        let api = match self {
+            Self::Convert(args) => return args.output,
             Self::Deploy(args) => &args.api,
             Self::Autoscale(args) => &args.api,
             Self::Rollback(args) => &args.api,
@@ -130,13 +133,14 @@ impl AppAction {
             | Self::Remove { api, .. }
             | Self::Volumes { api, .. }
             | Self::Events { api, .. } => api,
-        }
+        };
+        api.output
     }
 }
 
 #[derive(Debug, Args)]
 pub struct DeployArgs {
-    /// JSON or YAML with an app, a pod, a group, or a list of them; - is standard input
+    /// JSON or YAML with an app, a pod, a group, a job, or a list of them; or Compose files; - is standard input
     #[arg(value_name = "FILE", required_unless_present = "example")]
     pub files: Vec<PathBuf>,
     /// Deploy an example that is built into mesoform
@@ -145,6 +149,9 @@ pub struct DeployArgs {
     /// Show the changes and whether they fit, without making them
     #[arg(long)]
     pub check: bool,
+    /// First push the images of the files that Docker or Podman has on this machine
+    #[arg(long)]
+    pub push: bool,
     /// Give the new version this share of the requests, such as 10%, and wait for `app promote` or `app rollback`
     #[arg(long, value_name = "PERCENT", value_parser = parse_percent)]
     pub canary: Option<u8>,
@@ -155,6 +162,54 @@ pub struct DeployArgs {
     pub change: ChangeOptions,
     #[command(flatten)]
     pub api: ApiOptions,
+    #[command(flatten)]
+    pub compose: ComposeOptions,
+    /// Remove the project's apps whose services the files lack; their volumes stay
+    #[arg(long, help_heading = COMPOSE)]
+    pub remove_orphans: bool,
+}
+
+const COMPOSE: &str = "Compose files";
+
+#[derive(Debug, Args)]
+pub struct ConvertArgs {
+    /// A Compose file, and those that are merged into it
+    #[arg(value_name = "FILE", required = true)]
+    pub files: Vec<PathBuf>,
+    #[command(flatten)]
+    pub output: super::OutputOptions,
+    #[command(flatten)]
+    pub compose: ComposeOptions,
+}
+
+#[derive(Debug, Default, PartialEq, Eq, Args)]
+pub struct ComposeOptions {
+    /// The name of the group; by default that in the file, or that of its folder
+    #[arg(long, value_name = "NAME", help_heading = COMPOSE)]
+    pub project_name: Option<String>,
+    /// Also deploy the services of this profile
+    #[arg(long, value_name = "NAME", help_heading = COMPOSE)]
+    pub profile: Vec<String>,
+    /// Read the variables from this file instead of .env
+    #[arg(long, value_name = "FILE", help_heading = COMPOSE)]
+    pub env_file: Vec<PathBuf>,
+    /// Do not merge the compose.override.yaml beside the file
+    #[arg(long, help_heading = COMPOSE)]
+    pub no_override: bool,
+    /// Give the service a public name at the load balancer, for its first port or for this one in the container
+    #[arg(long, value_name = "SERVICE[:PORT]", value_delimiter = ',', value_parser = parse_service, help_heading = COMPOSE)]
+    pub publish: Vec<(String, Option<u16>)>,
+}
+
+fn parse_service(text: &str) -> Result<(String, Option<u16>), &'static str> {
+    let Some((name, port)) = text.split_once(':') else { return Ok((text.to_owned(), None)) };
+    Ok((
+        name.to_owned(),
+        Some(
+            port.parse()
+                .map_err(|_| "expected a service, perhaps with its port, such as web:8080")?,
+        ),
+    ))
 }
 
 fn parse_percent(text: &str) -> Result<u8, &'static str> {

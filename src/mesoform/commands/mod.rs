@@ -20,6 +20,7 @@ mod find_cluster;
 mod first_steps;
 mod hello;
 mod hosts;
+mod image;
 mod init;
 mod inventory;
 mod job;
@@ -36,6 +37,7 @@ mod report;
 mod restart;
 mod restore;
 mod run;
+mod secret;
 mod serve;
 #[cfg(target_os = "linux")]
 mod service;
@@ -71,6 +73,8 @@ pub fn run(cli: Cli) -> anyhow::Result<Exit> {
         Command::App(args) => run_async(app::run(args.action)),
         Command::Job(args) => run_async(job::run(args.action)),
         Command::Ui(args) => run_async(ui::run(args)),
+        Command::Image(args) => run_async(image::run(args.action)),
+        Command::Secret(args) => run_async(secret::run(args.action)),
         Command::Token(args) => run_async(token::run(args.action)),
         Command::Restart(args) => run_async(restart::run(args)),
         Command::Down(args) => run_async(down::run(args)),

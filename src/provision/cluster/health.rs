@@ -29,7 +29,7 @@ pub(crate) use unfinished::InspectedHost;
 
 use crate::report::{
     AgentView, HostReport, MasterStatus, QuorumView, RESTART_PENDING, Reports, SchedulerStatus,
-    ServiceReport, View, invalid_app_notes,
+    ServiceReport, View, invalid_app_notes, store_notes,
 };
 use crate::{ClusterSpec, HostSpec, RunError, Service};
 use serde::Serialize;
@@ -172,7 +172,10 @@ impl Health {
 
     /// The state of the services, which `up` and `restart` wait for.
     pub fn of(spec: &ClusterSpec, reports: &Reports) -> Self {
-        let mut health = Self { notes: invalid_app_notes(reports), ..Self::default() };
+        let mut health = Self {
+            notes: [invalid_app_notes(reports), store_notes(reports)].concat(),
+            ..Self::default()
+        };
         if !reports.is_empty() && reports.values().all(is_not_installed) {
             let message = "mesoform is not installed on any of these hosts";
             health.problems.push(HealthProblem::new(message, "`mesoform up` creates the cluster"));

@@ -55,6 +55,11 @@ impl HostPaths {
         self.etc.join(format!("{service}.credentials"))
     }
 
+    /// File with the key that encrypts the secrets of apps.
+    pub fn secrets_key(&self) -> PathBuf {
+        self.pki.join("scheduler-secrets.key")
+    }
+
     /// The binary with this SHA-256. Each version has its own folder.
     pub fn binary(&self, sha256: &str) -> PathBuf {
         let short = sha256.get(..16).unwrap_or(sha256);

@@ -91,6 +91,7 @@ mod tests {
             ca_fingerprint: "f1f2",
             credentials: None,
             etcd: None,
+            secrets_key: None,
         };
         let binary = BinaryRef { sha256: "ab".repeat(32), size: 1 };
         let plan = builder.host(&spec.hosts[1], &binary).unwrap();

@@ -136,6 +136,7 @@ impl LocalCluster {
             ca_fingerprint: &fingerprint,
             credentials: None,
             etcd: None,
+            secrets_key: operator_dir.secrets_key(),
         };
         let Some(host) = self.spec.hosts.first() else {
             return Err(LocalClusterError::Empty);

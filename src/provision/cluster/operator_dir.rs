@@ -9,7 +9,7 @@ pub(crate) use master_files::MasterFiles;
 
 use crate::report::CertificateView;
 use jiff::Timestamp;
-use mesoform_identity::{Authority, IdentityError, Role, lock_folder};
+use mesoform_identity::{Authority, IdentityError, Role, Secret, lock_folder};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use thiserror::Error;
@@ -45,6 +45,7 @@ pub struct OperatorDir {
     is_new: bool,
 }
 
+const SECRETS_KEY_FILE: &str = "secrets.key";
 /// Placeholder for the CA's fingerprint and certificate until the first `up` creates the CA.
 pub(crate) const PLACEHOLDER: &str = "(created by the first `mesoform up`)";
 const PLACEHOLDER_LINE: &str = "(created by the first `mesoform up`)\n";
@@ -116,6 +117,13 @@ impl OperatorDir {
         let operator = CertificateView::of_role(&self.dir, Role::Operator);
         let both = [operator, CertificateView::of_ca(&self.dir)];
         both.into_iter().filter(|view| view.path.exists()).collect()
+    }
+
+    /// The key for the secrets of apps. Without `ca.key`, it is the one that `adopt` has found.
+    pub fn secrets_key(&self) -> Option<Secret> {
+        self.authority.secrets_key().or_else(|| {
+            std::fs::read_to_string(self.dir.join(SECRETS_KEY_FILE)).ok().map(Secret::new)
+        })
     }
 
     /// Whether `dir` is the folder of a cluster.

@@ -20,6 +20,9 @@ impl Secrets {
         if spec.options.auth == Auth::Basic {
             all.insert(CREDENTIALS.to_owned(), Secret::new(operator_dir.credential.line()));
         }
+        all.extend(
+            operator_dir.secrets_key().map(|key| (mesoform_identity::SECRETS_KEY.to_owned(), key)),
+        );
         if let Some((_, key)) = etcd.and_then(|files| files.client.as_ref()) {
             all.insert(ETCD_KEY.to_owned(), key.clone());
         }

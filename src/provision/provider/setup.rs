@@ -74,6 +74,7 @@ impl<'a> SetupDocuments<'a> {
             ca_fingerprint: "",
             credentials: None,
             etcd: None,
+            secrets_key: None,
         };
         let mut plan = builder.host(host, binary).map_err(|error| failed(error.to_string()))?;
         // Leave out all files in the settings folder. The settings contain addresses, and the other

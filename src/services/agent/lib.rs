@@ -16,6 +16,7 @@ mod api;
 mod cgroup;
 mod condition;
 mod container;
+mod content;
 mod core;
 mod disk;
 mod engine;

@@ -1,5 +1,6 @@
 use crate::agent_loop::{AgentLoop, AgentLoopParts};
 use crate::condition::{HostCondition, Monitor};
+use crate::content::Provider;
 use crate::core::{Core, Host};
 use crate::launcher::{self, ExecutorCommand};
 use crate::master_connection::{ConnectionState, MasterConnection};
@@ -100,6 +101,8 @@ pub async fn run_with(
         condition: condition.clone(),
         changes: core.changes(),
         responses: SharedResponses::default(),
+        containers: crate::prepare::ContainerDefaults::of(&settings),
+        lookups: Default::default(),
     });
 
     let parts = AgentLoopParts {
@@ -110,6 +113,7 @@ pub async fn run_with(
         defaults: TaskDefaults::of(&settings, port)?,
         guard,
         launcher: launcher::of(&settings, command),
+        content: content_provider(&settings, &identity)?,
         condition: monitor.condition.clone(),
         engine_used: monitor.engine_used.clone(),
         events,
@@ -141,6 +145,17 @@ pub async fn run_with(
     };
     notifier.stopping();
     result
+}
+
+fn content_provider(
+    settings: &AgentSettings,
+    identity: &Identity,
+) -> Result<Arc<Provider>, AgentError> {
+    let tls = identity.client_config_to(&[Role::Scheduler], &[b"http/1.1"])?;
+    let provider = Provider::new(settings.schedulers.clone(), &tls);
+    provider
+        .map(Arc::new)
+        .map_err(|e| AgentError::Host { what: "a client for the schedulers", cause: e.to_string() })
 }
 
 /// Checks the host once, so that the first registration says what it can run.

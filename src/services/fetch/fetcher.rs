@@ -31,6 +31,8 @@ pub struct Settings {
     pub cache: Option<PathBuf>,
     /// Maximum size of the cache, in bytes.
     pub cache_bytes: u64,
+    /// The folder that has the stored files, each named by its digest in hexadecimal.
+    pub stored: PathBuf,
     pub proxies: Proxies,
     pub limits: Limits,
 }
@@ -39,6 +41,7 @@ pub struct Settings {
 pub struct Fetcher {
     downloader: Downloader,
     cache: Option<Cache>,
+    stored: PathBuf,
     limits: Limits,
 }
 
@@ -57,10 +60,10 @@ impl Fetcher {
     /// # Errors
     /// The TLS settings or the URL of a proxy are invalid.
     pub fn new(settings: Settings) -> Result<Self, FetchError> {
-        let Settings { cache, cache_bytes, proxies, limits } = settings;
+        let Settings { cache, cache_bytes, stored, proxies, limits } = settings;
         let downloader = Downloader::new(&proxies, limits.clone())?;
         let cache = cache.map(|folder| Cache::new(folder, cache_bytes));
-        Ok(Self { downloader, cache, limits })
+        Ok(Self { downloader, cache, stored, limits })
     }
 
     /// Fetches `items` into `directory`, one after the other. The directory and its new files belong to `owner` (user
@@ -100,6 +103,7 @@ impl Fetcher {
             (Source::Http(url), Some(cache_dir)) if cache => {
                 Some(cache_dir.get(&self.downloader, url, &progress).await?)
             }
+            (Source::Stored(digest), _) => File::open(self.stored.join(digest.hex())).ok(),
             _ => None,
         };
         let file = match (cached, source) {
@@ -108,6 +112,7 @@ impl Fetcher {
             (Some(file), _) => {
                 copy(Original::Cached(file), target, mode, sandbox, &self.limits).await?
             }
+            (None, Source::Stored(_)) => return Err(write_error(io::ErrorKind::NotFound.into())),
             (None, Source::File(path)) => {
                 copy(Original::OnHost(path), target, mode, sandbox, &self.limits).await?
             }

@@ -12,11 +12,16 @@ pub enum Source {
     Http(Url),
     /// A file of this host.
     File(PathBuf),
+    /// A file that the cluster stores.
+    Stored(mesoform_oci::Digest),
 }
 
 impl Source {
     /// The error is a message for users. It contains no part of the URI except the scheme.
     pub fn parse(uri: &str) -> Result<Self, String> {
+        if let Some(digest) = mesoform_oci::file_digest(uri) {
+            return Ok(Self::Stored(digest));
+        }
         let Some((scheme, rest)) = uri.split_once("://") else {
             return if uri.starts_with('/') {
                 Ok(Self::File(uri.into()))
@@ -74,7 +79,7 @@ pub fn redact(uri: &str) -> String {
     let Some((scheme, _)) = uri.split_once("://") else {
         return uri.to_owned();
     };
-    if scheme.eq_ignore_ascii_case("file") {
+    if scheme.eq_ignore_ascii_case("file") || mesoform_oci::file_digest(uri).is_some() {
         return uri.to_owned();
     }
     // Show only the scheme of an invalid URL, since it is unknown where its password ends.

@@ -12,14 +12,14 @@ use http::header::{
 };
 use http::{HeaderMap, HeaderValue, StatusCode};
 use mesoform_api::Route as _;
-use mesoform_api::routes::{BrowseFiles, DownloadFile, ReadFile, ShowStatistics};
+use mesoform_api::routes::{BrowseFiles, DownloadFile, ReadFile, ShowEngine, ShowStatistics};
 use mesoform_errors::cause;
 
 pub const STATISTICS: &str = "/monitor/statistics";
 const DOWNLOAD: &str = "/files/download";
 /// The only routes that are relayed. Each ends with the agent's path.
-pub const ROUTES: [&str; 4] =
-    [BrowseFiles::PATH, ReadFile::PATH, DownloadFile::PATH, ShowStatistics::PATH];
+pub const ROUTES: [&str; 5] =
+    [ShowEngine::PATH, BrowseFiles::PATH, ReadFile::PATH, DownloadFile::PATH, ShowStatistics::PATH];
 
 /// Sends `GET path?query` to the agent `id`, without any header of the client.
 pub async fn relay(

@@ -15,6 +15,8 @@ pub enum SchedulerError {
     #[error(transparent)]
     Coordination(#[from] CoordinationError),
     #[error(transparent)]
+    Content(#[from] mesoform_content::ContentError),
+    #[error(transparent)]
     Http(#[from] HttpError),
     #[error(transparent)]
     Gateway(#[from] GatewayError),

@@ -14,6 +14,7 @@ mod mesos;
 mod model;
 mod records;
 mod records_copy;
+mod secrets;
 mod service;
 
 pub use error::SchedulerError;

@@ -57,6 +57,11 @@ pub const SCALING: &str = "/mesoform/scheduler/scaling/";
 /// Below the name of each job: its definition, its runs, and its state.
 pub const JOBS: &str = "/mesoform/scheduler/jobs/";
 
+/// The tags of stored images. Earlier versions of mesoform ignore these records.
+pub const IMAGES: &str = "/mesoform/scheduler/images/";
+/// Encrypted secrets, and the changes of those in files. Earlier versions of mesoform ignore these records.
+pub const SECRETS: &str = "/mesoform/scheduler/secrets/";
+
 /// The journal, which holds a change that is too large for one transaction while the leader writes
 /// that change (`engine::journal`).
 pub const JOURNAL: &str = "/mesoform/scheduler/journal/";
@@ -168,6 +173,8 @@ pub trait Record: Serialize {
 
 impl Record for &str {}
 impl Record for crate::model::QuorumRecord {}
+impl Record for mesoform_api::images::StoredImage {}
+impl Record for crate::model::SecretRecord {}
 impl Record for Group {}
 impl Record for DrainedHost {}
 impl Record for Rollback {}
@@ -184,6 +191,10 @@ impl Record for Instance {
 
 impl Record for AppDefinition {
     fn format(&self) -> u32 {
+        // Earlier versions would mount an empty folder.
+        if !self.volumes_of().is_empty() {
+            return 4;
+        }
         if self.needs_format_3() {
             return 3;
         }
@@ -198,8 +209,8 @@ impl Record for Deployment {
         let by_version = self.originals.iter().any(|original| original.version.is_some());
         let definitions = self.originals.iter().filter_map(|original| original.definition.as_ref());
         let has_pod = self.targets.iter().any(|target| target.is_pod);
-        // They would also promote a canary.
-        let oldest = if self.canary_percent.is_some() {
+        // They would also promote a canary, and skip a command.
+        let oldest = if self.canary_percent.is_some() || !self.commands.is_empty() {
             4
         } else if has_pod {
             3

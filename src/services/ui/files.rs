@@ -25,6 +25,7 @@ pub const FILES: &[(&str, &str)] = embed![
     "apps/scaling.js",
     "apps/status.js",
     "apps/versions.js",
+    "apps/secrets.js",
     "apps/volumes.js",
     "cluster/agents.js",
     "cluster/frameworks.js",

@@ -27,6 +27,26 @@ impl Host {
         ));
     }
 
+    /// Limits the rate at which the host sends, such as `20mbit`.
+    pub fn slow_uplink(&self, rate: &str) {
+        let mut tc = Command::new("nsenter");
+        tc.args([
+            "-t",
+            &self.init().expect("the host has no power").to_string(),
+            "-n",
+            "tc",
+            "qdisc",
+            "replace",
+            "dev",
+            "host0",
+        ]);
+        run(
+            tc.args(["root", "tbf", "rate", rate, "burst", "64kb", "latency", "100ms"]),
+            COMMAND_TIMEOUT,
+        )
+        .expect_success();
+    }
+
     /// Runs this machine's `iptables` for the host's network. Most hosts have no such program.
     pub fn filter(&self, arguments: &str) {
         self.iptables(&arguments.split(' ').collect::<Vec<_>>(), &[]).expect_success();

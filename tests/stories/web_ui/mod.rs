@@ -4,6 +4,7 @@ mod browser;
 mod canary;
 mod jobs;
 mod scaling;
+mod secrets;
 mod variants;
 mod volumes;
 

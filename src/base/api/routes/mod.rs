@@ -7,8 +7,8 @@ mod call;
 
 pub use call::{Call, Route};
 
-use crate::{Page, agents, apps, cluster, deploy, drain, frameworks, jobs, logs};
-use crate::{requests, scaling, status, tasks, tokens, volumes};
+use crate::{Page, agents, apps, cluster, deploy, drain, frameworks, images, jobs, logs};
+use crate::{requests, scaling, secrets, status, tasks, tokens, volumes};
 use http::Method;
 use serde_json::Value;
 
@@ -120,6 +120,15 @@ const WIPE: Parameters = &[("wipe", "`true` also deletes the persistent volumes"
 const DRY_RUN: Parameters = &[("dryRun", "`true`: only say what would change")];
 const CANARY: Parameters =
     &[("canary", "the percentage of requests that the new version gets until it is promoted")];
+const ROLLBACK: Parameters = &[(
+    "rollback",
+    "`true`: these are earlier versions, which keep their images and run no command before the release",
+)];
+const IMAGE: Parameters = &[("name", "`REPOSITORY:TAG`; required")];
+const ENGINE_IMAGE: Parameters = &[("image", "the name of an image")];
+const MIN_AGE: Parameters =
+    &[("minAge", "keep what was uploaded within these seconds: 3,600 by default, at least 60")];
+const IN_USE: Parameters = &[("force", "`true`: also if a definition names it")];
 const REQUESTS: Parameters = &[
     ("app", "the id of an app or a group; `/` includes the requests for no app"),
     ("tail", "the number of last requests: 100 by default, at most 5,000"),
@@ -160,7 +169,7 @@ routes! {
     /// The URLs and DNS names of an app.
     ShowAddresses: GET "/mesoform/addresses/{*app}", Read, () => 200 Json apps::Addresses;
     /// Deploys a complete app, pod or group, or an array of them.
-    Deploy: POST "/mesoform/deploy" [FORCE, DRY_RUN, CANARY], Full, Value => 200 Json deploy::DeployPlan;
+    Deploy: POST "/mesoform/deploy" [FORCE, DRY_RUN, CANARY, ROLLBACK], Full, Value => 200 Json deploy::DeployPlan;
     /// The errors and response times of an app's canary, and of its stable version.
     ShowCanary: GET "/mesoform/canary/{*app}", Read, () => 200 Json requests::CanaryFigures;
     /// Lets the canary's version replace all instances.
@@ -200,6 +209,24 @@ routes! {
     DeleteVolumes: DELETE "/mesoform/volumes/{instance}" [FORCE], Full, () => 202 Json volumes::VolumeList;
     /// The reserved resources of all frameworks, and the space that their volumes use.
     ListReservations: GET "/mesoform/reservations", Read, () => 200 Json volumes::Reservations;
+
+    /// The tags of the stored images. The OCI distribution API below `/v2/` transfers the images.
+    ListImages: GET "/mesoform/images", Read, () => 200 Json images::ImageList;
+    /// Sets a tag without checking its content. The distribution API does both.
+    TagImage: PUT "/mesoform/images", Full, images::StoredImage => 204 Empty ();
+    /// Removes a tag. Its content stays until it is pruned.
+    RemoveImage: DELETE "/mesoform/images" [IMAGE], Full, () => 204 Empty ();
+    /// The images and files that must stay.
+    ListUsedContent: GET "/mesoform/images/used", Full, () => 200 Json images::UsedContent;
+    /// Removes all other content from the schedulers' disks.
+    PruneContent: POST "/mesoform/images/prune" [MIN_AGE, DRY_RUN], Full, () => 200 Json images::PruneResult;
+
+    /// The stored secrets, and those that definitions name.
+    ListSecrets: GET "/mesoform/secrets", Full, () => 200 Json secrets::SecretList;
+    /// Sets the value of a secret. Running instances keep the old one.
+    SetSecret: PUT "/mesoform/secrets/{*name}", Full, secrets::SecretValue => 200 Json secrets::SecretInfo;
+    /// Removes a stored secret.
+    RemoveSecret: DELETE "/mesoform/secrets/{*name}" [IN_USE], Full, () => 204 Empty ();
 
     /// The jobs, each with its latest runs.
     ListJobs: GET "/mesoform/jobs" [PAGE], ReadFiltered, () => 200 Json Page<jobs::JobRow>;
@@ -244,6 +271,8 @@ routes! {
     ReadFile: GET "/mesoform/agents/{id}/files/read" [FILE, RANGE], Full, () => 200 Json Value;
     /// Downloads a file, as the agent's route of Mesos.
     DownloadFile: GET "/mesoform/agents/{id}/files/download" [FILE], Full, () => 200 Bytes ();
+    /// What an agent's container engine can do, and the configuration of an image, which it pulls if necessary.
+    ShowEngine: GET "/mesoform/agents/{id}/engine" [ENGINE_IMAGE], Full, () => 200 Json agents::EngineReport;
     /// The usage of an agent's tasks, as its route of Mesos.
     ShowStatistics: GET "/mesoform/agents/{id}/monitor/statistics", Read, () => 200 Json Value;
     /// The tasks of all frameworks.

@@ -10,6 +10,8 @@ pub use label::{MAX_LABEL, app_label, label};
 pub use registrator::Service;
 
 use label::{domain_name, task_name};
+use mesoform_api::labels::NAMES;
+use mesoform_mesos::GroupNames;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -65,6 +67,16 @@ fn image_label(image: &str) -> Option<String> {
     Some(label(name)).filter(|name| !name.is_empty())
 }
 
+/// What the label `MESOFORM_NAMES` asks for, without invalid names.
+pub fn group_names(app_id: &str, labels: &BTreeMap<String, String>) -> Option<GroupNames> {
+    let own = NAMES.text(labels)?.split_whitespace().filter_map(domain_name).collect();
+    let group = task_name(app_id.rsplit_once('/')?.0);
+    Some(GroupNames {
+        domain: format!("{group}.marathon.mesos").trim_start_matches('.').to_owned(),
+        own,
+    })
+}
+
 /// A port of a [`NamedApp`].
 #[derive(Debug, Clone, Copy)]
 pub struct NamedPort<'a> {
@@ -116,8 +128,17 @@ impl NamedApp<'_> {
         names
     }
 
-    /// The container's names in `zone`. A short name gets the zone; names in other domains are left out.
+    /// The container's names in `zone`. A short name gets the zone; names in other domains are left out. An app with
+    /// names in its group has only these.
     pub fn container_names(&self, zone: &str) -> Vec<String> {
+        if let Some(GroupNames { domain, own }) = group_names(self.id, self.labels) {
+            let default = format!("{}.marathon.mesos", task_name(self.id));
+            return own
+                .iter()
+                .map(|name| format!("{name}.{domain}"))
+                .filter(|name| *name != default)
+                .collect();
+        }
         let suffix = format!(".{zone}");
         let in_zone = |name: &String| match name.contains('.') {
             true => name.ends_with(&suffix).then(|| name.clone()),

@@ -58,7 +58,9 @@ impl MiddlewareState {
             monitor.set_authenticated();
             parts.extensions.insert(ConnectionHandle::of(&monitor));
         }
-        if content_length(parts).is_some_and(|bytes| bytes > self.limits.max_body_bytes as u64) {
+        if content_length(parts).is_some_and(|bytes| bytes > self.limits.max_body_bytes as u64)
+            && !(self.limits.is_streamed)(parts.uri.path())
+        {
             return Err(self.too_large().into());
         }
         parts.extensions.insert(caller);
@@ -71,7 +73,7 @@ impl MiddlewareState {
         let body = Body::new(RequestBody::new(
             body,
             &self.limits,
-            reservation.clone(),
+            (!(self.limits.is_streamed)(parts.uri.path())).then(|| reservation.clone()),
             shared_outcome.clone(),
         ));
         let response = next.run(Request::from_parts(parts, body)).await;

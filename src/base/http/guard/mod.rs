@@ -97,9 +97,9 @@ impl AccessPolicy {
         }
         match (peer, self) {
             (Some(peer), Self::MutualTls { .. }) => self.authorize_peer(peer),
-            // The only route for the agents of other hosts.
+            // The only routes for the agents of other hosts.
             (Some(peer), Self::Api { .. })
-                if peer.role == Role::Agent && is_feed(parts.uri.path()) =>
+                if peer.role == Role::Agent && (is_feed(parts.uri.path()) || reads_blob(parts)) =>
             {
                 Ok(Caller::Peer(peer))
             }
@@ -206,6 +206,15 @@ fn may_call(role: Role, path: &str) -> bool {
 
 fn is_feed(path: &str) -> bool {
     matches!(path, "/mesoform/endpoints" | "/mesoform/endpoints/report")
+}
+
+fn reads_blob(parts: &Parts) -> bool {
+    parts.method.is_safe()
+        && parts
+            .uri
+            .path()
+            .strip_prefix(mesoform_oci::BLOBS)
+            .is_some_and(|rest| rest.parse::<mesoform_oci::Digest>().is_ok())
 }
 
 /// An attacker who breaks out of a task may get the key of the host's agent. That key must not give

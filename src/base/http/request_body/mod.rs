@@ -53,7 +53,8 @@ pub(crate) struct RequestBody {
     limit: usize,
     deadline: BodyDeadline,
     timer: Pin<Box<Sleep>>,
-    reservation: Arc<BodyReservation>,
+    /// `None`: the route does not keep the body in memory.
+    reservation: Option<Arc<BodyReservation>>,
     shared_outcome: SharedOutcome,
 }
 
@@ -61,7 +62,7 @@ impl RequestBody {
     pub(crate) fn new(
         body: Body,
         limits: &Limits,
-        reservation: Arc<BodyReservation>,
+        reservation: Option<Arc<BodyReservation>>,
         shared_outcome: SharedOutcome,
     ) -> Self {
         let deadline = BodyDeadline {
@@ -97,8 +98,9 @@ impl hyper::body::Body for RequestBody {
             let bytes = frame.and_then(Frame::data_ref).map_or(0, Bytes::len);
             let has_ended = frame.is_none();
             self.deadline.received(bytes, now);
+            let Some(reservation) = &self.reservation else { return Poll::Ready(next) };
             if self.deadline.received_bytes <= self.limit {
-                if self.reservation.take(bytes) {
+                if reservation.take(bytes) {
                     return Poll::Ready(next);
                 }
                 self.shared_outcome.set(BodyOutcome::OverBudget);

@@ -17,7 +17,9 @@ mod verify;
 pub use claims::{JoinClaims, JoinServer};
 pub use rate_limit::{JoinRateLimiter, MAX_JOIN_REQUEST};
 pub use refusal::JoinRefusal;
-pub use secrets::{APP_SECRET, CREDENTIALS, ETCD_KEY, REGISTRY_CONFIG, is_secret_allowed};
+pub use secrets::{
+    APP_SECRET, CREDENTIALS, ETCD_KEY, REGISTRY_CONFIG, SECRETS_KEY, is_secret_allowed,
+};
 pub use unlisted_hosts::{JoinedHost, MasterGroup};
 pub use used_tokens::{TokenUse, UsedTokens};
 pub use verify::{JoinRequest, JoinResponse, TokenVerifier, VerifiedJoin};

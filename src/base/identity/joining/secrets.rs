@@ -5,6 +5,8 @@ use crate::Role;
 
 /// The accepted user names and passwords of the HTTP API.
 pub const CREDENTIALS: &str = "credentials";
+/// The key that encrypts the secrets of apps in the quorum.
+pub const SECRETS_KEY: &str = "secrets-key";
 /// The client key for an external etcd.
 pub const ETCD_KEY: &str = "etcd-key";
 /// The credentials of private image registries.
@@ -16,6 +18,7 @@ pub const APP_SECRET: &str = "secrets/";
 pub fn is_secret_allowed(name: &str, roles: &[Role]) -> bool {
     let holders: &[Role] = match name {
         CREDENTIALS => &[Role::Master, Role::Scheduler, Role::Agent, Role::Balancer],
+        SECRETS_KEY => &[Role::Scheduler],
         ETCD_KEY => &[Role::Master, Role::Scheduler],
         // Masters need this file to send it to agents that join.
         REGISTRY_CONFIG => &[Role::Agent, Role::Master],

@@ -13,7 +13,7 @@ use mesoform_cluster::{ClusterSpec, HostPaths, RunError, RunEvent, RunObserver, 
 use mesoform_settings::{SchedulerSettings, load};
 use mesoform_transport::shell_word;
 use std::io::Write as _;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 pub struct Cluster {
     /// The name or the URL, for messages.
@@ -25,6 +25,8 @@ pub struct Cluster {
     pub access: Access,
     /// What to do if no scheduler answers.
     pub remedy: String,
+    /// The folder of `mesoform_secrets`.
+    pub secrets: Option<PathBuf>,
 }
 
 pub struct Scheduler {
@@ -77,6 +79,7 @@ pub async fn find(options: &ApiOptions) -> anyhow::Result<Cluster> {
         name: format!("{:?}", spec.name),
         schedulers,
         access: Access::stored(&spec, options)?,
+        secrets: spec.secrets.map(|folder| folder.path),
         remedy: format!("`mesoform status{}` shows the state of the hosts", hosts.for_messages()),
         options: selection,
     })
@@ -99,13 +102,15 @@ fn on_this_machine(options: &ApiOptions) -> anyhow::Result<Cluster> {
             data_dir.display()
         )));
     }
-    let port = load::<SchedulerSettings>(&settings)?.http.listen.port();
+    let settings = load::<SchedulerSettings>(&settings)?;
+    let port = settings.http.listen.port();
     let selection = as_options(options);
     Ok(Cluster {
         name: "\"local\"".to_owned(),
         schedulers: vec![Scheduler::new("localhost", "127.0.0.1", port)?],
         // A token in the environment is that of another cluster: this one needs none.
         access: Access::anonymous(),
+        secrets: Some(settings.secrets),
         remedy: format!("`mesoform status{selection}` shows its state"),
         options: selection,
     })
@@ -114,8 +119,14 @@ fn on_this_machine(options: &ApiOptions) -> anyhow::Result<Cluster> {
 async fn at_urls(options: &ApiOptions, hosts: InventoryOptions) -> anyhow::Result<Cluster> {
     let urls = options.url.iter().filter(|url| !url.is_empty());
     let urls = urls.map(|url| SchedulerUrl::parse(url)).collect::<Result<Vec<_>, _>>()?;
-    let access = if urls.iter().all(|url| url.uses_tls) {
-        match own_cluster(&urls, options, hosts).await? {
+    let uses_tls = urls.iter().all(|url| url.uses_tls);
+    let spec = match spec_in_folder(hosts).await {
+        Err(error) if uses_tls => return Err(error),
+        found => found.ok().flatten(),
+    };
+    let secrets = spec.as_ref().and_then(|spec| Some(spec.secrets.as_ref()?.path.clone()));
+    let access = if uses_tls {
+        match spec.filter(|spec| is_own_cluster(spec, &urls, options)) {
             Some(spec) => Access::stored(&spec, options)?,
             None => Access::explicit(options)?,
         }
@@ -135,35 +146,35 @@ async fn at_urls(options: &ApiOptions, hosts: InventoryOptions) -> anyhow::Resul
         options: as_options(options),
         schedulers: schedulers.collect::<anyhow::Result<_>>()?,
         access,
+        secrets,
         remedy: "check --url; with -i instead, mesoform also connects through SSH".to_owned(),
     })
 }
 
-/// The cluster of the inventory, if its stored CA and credentials are meant for `urls`. They are
-/// for its own hosts, and for ports that the operator has forwarded to this machine.
-async fn own_cluster(
-    urls: &[SchedulerUrl],
-    options: &ApiOptions,
-    mut hosts: InventoryOptions,
-) -> anyhow::Result<Option<ClusterSpec>> {
+async fn spec_in_folder(mut hosts: InventoryOptions) -> anyhow::Result<Option<ClusterSpec>> {
     let is_named = !hosts.inventory.is_empty();
     if !is_named {
         let [file] = find_cluster::inventories()[..] else { return Ok(None) };
         hosts.inventory.push(file.to_owned());
     }
-    let spec = match Scope::of(&hosts, &Silent).await {
-        Ok(scope) => scope.spec,
-        Err(error) if is_named => return Err(error),
-        Err(_) => return Ok(None),
-    };
+    match Scope::of(&hosts, &Silent).await {
+        Ok(scope) => Ok(Some(scope.spec)),
+        Err(error) if is_named => Err(error),
+        Err(_) => Ok(None),
+    }
+}
+
+/// Whether the stored CA and credentials of `spec` are meant for `urls`. They are for its own hosts, and for ports that
+/// the operator has forwarded to this machine.
+fn is_own_cluster(spec: &ClusterSpec, urls: &[SchedulerUrl], options: &ApiOptions) -> bool {
     let is_own = |url: &SchedulerUrl| {
         let mut names = spec.hosts.iter().flat_map(|h| [&h.name, &h.hostname, &h.address]);
         url.is_loopback() || names.any(|name| name.eq_ignore_ascii_case(&url.host))
     };
     let content = |path: &Path| std::fs::read(path).ok();
-    let Some(ca) = content(&spec.state_dir.join("ca.crt")) else { return Ok(None) };
+    let Some(ca) = content(&spec.state_dir.join("ca.crt")) else { return false };
     let has_same_ca = options.ca_file.as_deref().is_none_or(|file| content(file) == Some(ca));
-    Ok((has_same_ca && urls.iter().all(is_own)).then_some(spec))
+    has_same_ca && urls.iter().all(is_own)
 }
 
 fn as_options(options: &ApiOptions) -> String {

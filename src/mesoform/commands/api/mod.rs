@@ -70,6 +70,11 @@ impl ApiClient {
         &self.0.cluster.name
     }
 
+    /// The folder of `mesoform_secrets`, if an inventory names one.
+    pub fn secrets_folder(&self) -> Option<&std::path::Path> {
+        self.0.cluster.secrets.as_deref()
+    }
+
     /// The options that select this cluster, each after a space, for commands in messages.
     pub fn options(&self) -> &str {
         &self.0.cluster.options

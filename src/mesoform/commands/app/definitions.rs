@@ -28,9 +28,13 @@ const TEXT_FIELDS: [&str; 12] = [
     "parameters",
 ];
 
-/// An app, a pod or a group.
+/// An app, a pod, a group or a job.
 pub struct Definition {
     pub value: Value,
+    /// Where its relative paths begin; `None` if it is not from the user's files.
+    pub folder: Option<PathBuf>,
+    /// Whether it is the translation of a service, whose user knows neither its fields nor its sandbox.
+    pub is_translated: bool,
     file: String,
     /// The positions, relative to the line after `lines_before`.
     node: Option<Node>,
@@ -48,6 +52,18 @@ pub struct Mistake {
 impl Mistake {
     fn new(file: &str, line: Option<usize>, message: impl Into<String>) -> Self {
         Self { file: Some(file.to_owned()), line, field: None, message: message.into() }
+    }
+}
+
+impl From<mesoform_compose::Remark> for Mistake {
+    fn from(mesoform_compose::Remark { at, message }: mesoform_compose::Remark) -> Self {
+        let text = |text: &str| Some(text.to_owned()).filter(|text| !text.is_empty());
+        Self {
+            file: text(&at.file),
+            line: Some(at.line).filter(|line| *line > 0),
+            field: text(&at.key),
+            message,
+        }
     }
 }
 
@@ -72,7 +88,7 @@ fn example_file(example: Example) -> (&'static str, &'static str) {
 }
 
 /// Reads a file, or else standard input.
-fn read_text(path: Option<&Path>) -> Result<String, String> {
+pub fn read_text(path: Option<&Path>) -> Result<String, String> {
     if path.is_some_and(Path::is_dir) {
         return Err("is a folder; name the files in it".to_owned());
     }
@@ -92,6 +108,8 @@ fn read_text(path: Option<&Path>) -> Result<String, String> {
 #[derive(Default)]
 pub struct Files {
     pub definitions: Vec<Definition>,
+    /// The jobs beside apps.
+    pub jobs: Vec<Definition>,
     pub mistakes: Vec<Mistake>,
     pub warnings: Vec<Mistake>,
     has_jobs: bool,
@@ -115,16 +133,24 @@ impl Files {
             let is_stdin = path.as_os_str() == "-";
             let name =
                 if is_stdin { "standard input".to_owned() } else { path.display().to_string() };
+            let (apps, jobs) = (self.definitions.len(), self.jobs.len());
             match read_text(Some(path.as_path()).filter(|_| !is_stdin)) {
                 Ok(text) => self.add_file(&name, &text),
                 Err(message) => self.mistakes.push(Mistake::new(&name, None, message)),
+            }
+            for definition in self.definitions[apps..].iter_mut().chain(&mut self.jobs[jobs..]) {
+                definition.folder = Some(mesoform_files::folder_of(path).to_owned());
             }
         }
         self
     }
 
     fn add_file(&mut self, file: &str, text: &str) {
-        let before = (self.definitions.len(), self.mistakes.len());
+        let before = (self.definitions.len(), self.jobs.len(), self.mistakes.len());
+        if text.contains("services") && mesoform_compose::is_compose(text) {
+            let message = "is a Compose file; give it to `mesoform app deploy` as the first file, by its name, and without definitions of apps";
+            return self.mistakes.push(Mistake::new(file, None, message));
+        }
         // JSON is read as such, since YAML 1.1 differs in numbers and escapes.
         match serde_json::from_str(text) {
             Ok(value) => {
@@ -139,7 +165,7 @@ impl Files {
             }
             Err(_) => documents(text).for_each(|(lines, text)| self.add_yaml(file, text, lines)),
         }
-        if before == (self.definitions.len(), self.mistakes.len()) {
+        if before == (self.definitions.len(), self.jobs.len(), self.mistakes.len()) {
             let message =
                 if self.has_jobs { "defines no job" } else { "defines no app and no group" };
             self.mistakes.push(Mistake::new(file, None, message));
@@ -182,7 +208,17 @@ impl Files {
     }
 
     /// Unpacks lists, and saved answers of `GET /v2/apps`, `GET /v2/apps/ID` and `app show`.
-    fn add(&mut self, found: Definition) {
+    fn add(&mut self, mut found: Definition) {
+        if let (false, Some(jobs)) =
+            (self.has_jobs, found.value.get("jobs").and_then(Value::as_array))
+        {
+            let list = found.part("jobs");
+            self.jobs.extend((0..jobs.len()).map(|index| list.part(&index.to_string())));
+            found.value.as_object_mut().map(|fields| fields.shift_remove("jobs"));
+            if ["id", "apps"].iter().all(|name| found.value.get(name).is_none()) {
+                return;
+            }
+        }
         let has = |name: &str| found.value.get(name).is_some();
         let wrapper = if self.has_jobs { "job" } else { "app" };
         if found.value.get(wrapper).is_some_and(Value::is_object) {
@@ -190,17 +226,31 @@ impl Files {
         } else if has("apps") && found.value["apps"].is_array() && !has("id") && !has("groups") {
             self.add(found.part("apps"));
         } else if let Some(items) = found.value.as_array() {
-            self.definitions.extend((0..items.len()).map(|index| found.part(&index.to_string())));
+            (0..items.len()).for_each(|index| self.add_one(found.part(&index.to_string())));
         } else {
-            self.definitions.push(found);
+            self.add_one(found);
         }
+    }
+
+    fn add_one(&mut self, found: Definition) {
+        let has = |name: &str| found.value.get(name).is_some();
+        let is_job =
+            has("name") && !has("id") && ["command", "schedule", "parents"].into_iter().any(has);
+        if is_job && !self.has_jobs { self.jobs.push(found) } else { self.definitions.push(found) }
     }
 }
 
 impl Definition {
     /// `file` says where it is from.
     pub fn new(file: &str, value: Value) -> Self {
-        Self { value, file: file.to_owned(), node: None, lines_before: 0 }
+        Self {
+            value,
+            folder: None,
+            is_translated: false,
+            file: file.to_owned(),
+            node: None,
+            lines_before: 0,
+        }
     }
 
     /// The member or item `step`.
@@ -208,7 +258,27 @@ impl Definition {
         let value = self.value.pointer(&format!("/{step}")).cloned().unwrap_or_default();
         let node = self.node.as_ref().and_then(|node| child(node, step));
         let node = node.map(|(node, _)| node.clone());
-        Self { value, file: self.file.clone(), node, lines_before: self.lines_before }
+        Self {
+            value,
+            folder: None,
+            is_translated: false,
+            file: self.file.clone(),
+            node,
+            lines_before: self.lines_before,
+        }
+    }
+
+    /// `path` is a JSON pointer.
+    pub fn mistake(&self, path: &str, message: &str) -> Mistake {
+        let steps = || path.split('/').skip(1);
+        let name = |step: &str| {
+            if step.parse::<usize>().is_ok() { format!("[{step}]") } else { format!(".{step}") }
+        };
+        let field = steps().map(name).collect::<String>();
+        Mistake {
+            field: Some(field.trim_start_matches('.').to_owned()),
+            ..Mistake::new(&self.file, self.line_of(steps()), message)
+        }
     }
 
     /// The line of a field, or of the nearest field around it that the file has.

@@ -1,18 +1,22 @@
 //! `mesoform app deploy`.
 
 use super::definitions::{self, Definition, Files, Mistake};
-use super::plan;
+use super::files::LocalFiles;
 use super::session::{Session, print_event, print_warning};
 use super::wait;
-use crate::cli::{ChangeOptions, DeployArgs, OutputFormat, OutputOptions};
+use super::{plan, pre_deploy};
+use crate::cli::{ChangeOptions, ComposeOptions, DeployArgs, OutputFormat, OutputOptions};
 use crate::commands::api::ErrorResponse;
 use crate::commands::confirm::{Confirmation, confirm, confirm_on_terminal};
+use crate::commands::job;
 use crate::exit::Exit;
 use crate::render::{self, count, one_line};
 use anyhow::{anyhow, bail};
+use mesoform_api::Call;
 use mesoform_api::Route as _;
 use mesoform_api::deploy::{Action, DeployPlan};
-use mesoform_api::routes::Deploy;
+use mesoform_api::routes::{Deploy, DeployJobs};
+use mesoform_cluster::RunError;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::io::IsTerminal as _;
@@ -23,6 +27,7 @@ pub struct Mode {
     /// Whether apps may be removed without a question.
     pub is_confirmed: bool,
     pub canary_percent: Option<u8>,
+    pub is_rollback: bool,
     pub change: ChangeOptions,
 }
 
@@ -40,36 +45,106 @@ struct InvalidField {
     errors: Vec<String>,
 }
 
-pub async fn run(args: DeployArgs) -> anyhow::Result<Exit> {
-    let Files { definitions, mut mistakes, warnings, .. } = Files::read(&args.files, args.example);
-    warnings.iter().for_each(|warning| print_warning(args.api.output, &warning.to_string()));
-    if !mistakes.is_empty() {
-        // The scheduler finds the mistakes in the readable files, if it can be reached.
-        if !definitions.is_empty()
-            && let Ok(session) = Session::new(&args.api).await
-            && let Ok(Err(others)) = dry_run(&session, &definitions, None).await
-        {
-            mistakes.extend(others);
+impl Mode {
+    pub fn of(args: &DeployArgs) -> Self {
+        Self {
+            check: args.check,
+            is_confirmed: args.yes,
+            canary_percent: args.canary,
+            is_rollback: false,
+            change: args.change,
         }
-        return Err(report(args.api.output, mistakes));
     }
-    let mode = Mode {
-        check: args.check,
-        is_confirmed: args.yes,
-        canary_percent: args.canary,
-        change: args.change,
+}
+
+pub async fn run(args: DeployArgs) -> anyhow::Result<Exit> {
+    if args.compose != ComposeOptions::default() || args.remove_orphans {
+        bail!("the options for Compose files need one as the first FILE");
+    }
+    let Files { mut definitions, mut jobs, mut mistakes, warnings, .. } =
+        Files::read(&args.files, args.example);
+    warnings.iter().for_each(|warning| print_warning(args.api.output, &warning.to_string()));
+    let session = match Session::new(&args.api).await {
+        Ok(session) if mistakes.is_empty() || definitions.len() + jobs.len() > 0 => session,
+        Err(error) if mistakes.is_empty() => return Err(error),
+        _ => return Err(report(args.api.output, mistakes)),
     };
-    apply(&Session::new(&args.api).await?, &definitions, mode).await
+    let mode = Mode::of(&args);
+    let mut files = LocalFiles::default();
+    files.attach(&session, &mut definitions);
+    files.attach(&session, &mut jobs);
+    mistakes.append(&mut files.mistakes);
+    // Nothing is sent or changed while any part has a mistake.
+    if !mistakes.is_empty() || !jobs.is_empty() || args.push {
+        match find_mistakes(&session, &definitions, &jobs, mode).await {
+            Ok(others) => mistakes.extend(others),
+            Err(error) if mistakes.is_empty() => return Err(error),
+            Err(_) => {}
+        }
+        if !mistakes.is_empty() {
+            return Err(report(args.api.output, mistakes));
+        }
+    }
+    if args.push {
+        super::images::push(&session, definitions.iter_mut().chain(&mut jobs), mode.check).await?;
+    }
+    if jobs.is_empty() {
+        return apply(&session, &definitions, &files, mode).await;
+    }
+    // Jobs come last, since they may need the new version of a database.
+    let of_apps = if definitions.is_empty() {
+        Exit::Success
+    } else {
+        apply(&session, &definitions, &files, mode).await?
+    };
+    let files = if definitions.is_empty() { files } else { LocalFiles::default() };
+    let of_jobs =
+        job::deploy::apply(&session, &jobs, &files, mode.check, !mode.change.force).await?;
+    Ok(if of_apps == Exit::Success { of_jobs } else { of_apps })
+}
+
+pub async fn find_mistakes(
+    session: &Session,
+    apps: &[Definition],
+    jobs: &[Definition],
+    mode: Mode,
+) -> anyhow::Result<Vec<Mistake>> {
+    let mut mistakes = Vec::new();
+    if !apps.is_empty()
+        && let Err(error) =
+            session.client.dry_run(call(apps, Mode { canary_percent: None, ..mode })).await
+    {
+        mistakes.extend(mistakes_in(error, session, apps)?);
+    }
+    if !jobs.is_empty()
+        && let Err(error) = session.client.dry_run(DeployJobs.call().body(&body(jobs))).await
+    {
+        mistakes.extend(mistakes_in(error, session, jobs)?);
+    }
+    Ok(mistakes)
+}
+
+fn call(definitions: &[Definition], mode: Mode) -> Call<Deploy> {
+    let call = Deploy
+        .call()
+        .with_each("canary", mode.canary_percent)
+        .with_each("rollback", mode.is_rollback.then_some(true));
+    call.body(&body(definitions))
 }
 
 /// Shows what `definitions` change, and deploys them together.
 pub async fn apply(
     session: &Session,
     definitions: &[Definition],
+    files: &LocalFiles,
     mode: Mode,
 ) -> anyhow::Result<Exit> {
-    let plan = dry_run(session, definitions, mode.canary_percent).await?;
-    let plan = plan.map_err(|all| report(session.output, all))?;
+    let plan = dry_run(session, definitions, mode).await?;
+    let mut plan = plan.map_err(|all| report(session.output, all))?;
+    plan.apps.iter_mut().for_each(|app| {
+        app.missing_secrets
+            .retain(|cause| !cause.split(' ').any(|word| files.secrets.contains(word)))
+    });
     if mode.canary_percent.is_some() && plan.canary.is_none() {
         bail!(
             "the cluster's scheduler is too old for --canary; nothing was changed; run `mesoform up`"
@@ -84,7 +159,15 @@ pub async fn apply(
         if is_locked {
             session.warn("a deployment of the same apps is still running; --force replaces it");
         }
+        files.upload(session, true).await?;
         return finish_check(session, &plan);
+    }
+    if let Some(app) =
+        plan.without_secrets().filter(|_| !mode.change.force && !mode.change.wait.no_wait)
+    {
+        bail!(RunError::Failed(format!(
+            "{app} lacks a secret; nothing was changed. Set it first, or deploy with --force"
+        )));
     }
     if is_locked {
         confirm_correction(session, &plan).await?;
@@ -101,19 +184,25 @@ pub async fn apply(
     {
         bail!("not confirmed; nothing was changed");
     }
-    let call = Deploy
-        .call()
-        .with("force", mode.change.force || is_locked)
-        .with_each("canary", mode.canary_percent);
+    files.upload(session, false).await?;
     let plan = match plan.changes() {
         0 if plan.retried.is_empty() && plan.canary.is_none() => plan,
-        _ => session.change(call.body(&body(definitions))).await?,
+        _ => {
+            session
+                .change(call(definitions, mode).with("force", mode.change.force || is_locked))
+                .await?
+        }
     };
     for app in plan.retried.iter().filter(|_| !session.is_json()) {
         render::print_result(&format!("{}: its tasks have failed; trying again\n", one_line(app)))?;
     }
-    wait::finish(session, plan.deployment_id.as_deref(), &plan::goals(&plan), mode.change.wait)
-        .await
+    let goals = plan::goals(&plan);
+    let waiting = wait::finish(session, plan.deployment_id.as_deref(), &goals, mode.change.wait);
+    if mode.change.wait.no_wait {
+        waiting.await
+    } else {
+        pre_deploy::with_output(session, &plan, waiting).await
+    }
 }
 
 /// Refuses a change of locked apps, unless it corrects a failing one and the user confirms that.
@@ -143,7 +232,7 @@ fn finish_check(session: &Session, plan: &DeployPlan) -> anyhow::Result<Exit> {
         let changes = count(changed, "change");
         render::print_result(&format!("{changes} would be made; nothing was changed\n"))?;
     }
-    Ok(if fits { Exit::Success } else { Exit::HostFailed })
+    Ok(if fits && plan.without_secrets().is_none() { Exit::Success } else { Exit::HostFailed })
 }
 
 pub fn body(definitions: &[Definition]) -> Value {
@@ -154,13 +243,9 @@ pub fn body(definitions: &[Definition]) -> Value {
 async fn dry_run(
     session: &Session,
     definitions: &[Definition],
-    canary_percent: Option<u8>,
+    mode: Mode,
 ) -> anyhow::Result<Result<DeployPlan, Vec<Mistake>>> {
-    match session
-        .client
-        .dry_run(Deploy.call().with_each("canary", canary_percent).body(&body(definitions)))
-        .await
-    {
+    match session.client.dry_run(call(definitions, mode)).await {
         Ok(plan) => {
             // The plan shows those about volumes beside their apps.
             let mut warnings = plan.warnings.clone();
@@ -176,8 +261,12 @@ async fn dry_run(
 pub fn warn(session: &Session, definitions: &[Definition], warnings: &[String]) {
     for warning in warnings {
         match warning.split_once(": ").filter(|_| warning.starts_with('(')) {
+            // The plan says what becomes of each path.
+            Some((_, text))
+                if text.contains("is in the sandbox")
+                    && definitions.iter().any(|it| it.is_translated) => {}
             Some((path, text)) => {
-                session.warn(&definitions::locate(definitions, path, text).to_string());
+                session.warn_once(&definitions::locate(definitions, path, text).to_string());
             }
             None => session.warn_once(warning),
         }

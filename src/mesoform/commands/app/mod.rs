@@ -8,23 +8,27 @@
 
 mod autoscale;
 mod canary;
+mod compose;
 pub mod definitions;
 pub mod deploy;
 mod events;
 mod exec;
+pub mod files;
 mod goal;
 mod history;
+mod images;
 mod list;
 pub mod logs;
 pub mod lookup;
 pub mod plan;
+mod pre_deploy;
 mod progress;
 mod remove;
 mod requests;
 mod rollback;
 mod scale;
 pub mod session;
-mod show;
+pub mod show;
 pub mod status;
 pub mod volumes;
 mod wait;
@@ -36,7 +40,9 @@ use session::Session;
 
 pub async fn run(action: AppAction) -> anyhow::Result<Exit> {
     match action {
+        AppAction::Deploy(args) if compose::is_meant(&args.files) => compose::deploy(args).await,
         AppAction::Deploy(args) => deploy::run(args).await,
+        AppAction::Convert(args) => compose::convert(&args),
         AppAction::List { group, api } => list::run(&Session::new(&api).await?, group).await,
         AppAction::Show { id, api } => show::run(&Session::new(&api).await?, &id).await,
         AppAction::Scale { id, instances, change, api } => {

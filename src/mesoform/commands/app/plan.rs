@@ -55,6 +55,19 @@ pub fn text(plan: &DeployPlan, style: Style, mode: Mode) -> String {
         if is_check || app.action != Action::Create {
             text += &diff(&app.differences, style);
         }
+        text.extend(
+            app.old_secrets
+                .iter()
+                .map(|name| format!("  the secret {} has a new value\n", one_line(name))),
+        );
+        text.extend(
+            app.pre_deploy_task.iter().map(|_| "  its command before the release runs first\n"),
+        );
+        text.extend(
+            app.missing_secrets
+                .iter()
+                .map(|cause| format!("  {} {}\n", style.bad("cannot start:"), one_line(cause))),
+        );
         for volume in &app.unused_volumes {
             text += &format!("  {} {}\n", style.bad("warning:"), one_line(volume));
         }

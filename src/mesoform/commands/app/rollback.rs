@@ -71,9 +71,14 @@ pub async fn run(session: &Session, args: &RollbackArgs) -> anyhow::Result<Exit>
     if !session.is_json() {
         render::print_result(&format!("returning to the version {}\n", one_line(version)))?;
     }
-    let mode =
-        Mode { check: false, is_confirmed: args.yes, canary_percent: None, change: args.change };
-    deploy::apply(session, &[Definition::new(version, earlier)], mode).await
+    let mode = Mode {
+        check: false,
+        is_confirmed: args.yes,
+        canary_percent: None,
+        is_rollback: true,
+        change: args.change,
+    };
+    deploy::apply(session, &[Definition::new(version, earlier)], &Default::default(), mode).await
 }
 
 fn named<'a>(app: &str, versions: &'a [String], start: &str) -> anyhow::Result<&'a str> {

@@ -22,6 +22,7 @@ const MAX_BLOCKERS: usize = 5;
 
 pub struct Session {
     pub client: ApiClient,
+    pub options: ApiOptions,
     pub output: OutputOptions,
     /// For standard output.
     pub style: Style,
@@ -58,6 +59,7 @@ impl Session {
         let (client, output) = (ApiClient::new(options).await?, options.output);
         Ok(Self {
             client,
+            options: options.clone(),
             output,
             style: Style::of_stdout(output.color),
             printed_warnings: Mutex::default(),
@@ -71,6 +73,15 @@ impl Session {
     /// `mesoform app ARGUMENTS` for this cluster, in backticks.
     pub fn command(&self, arguments: &str) -> String {
         format!("`mesoform app {arguments}{}`", self.client.options())
+    }
+
+    /// Prints a line for people, or an event with `fields`.
+    pub fn say(&self, line: &str, event: &str, fields: impl Serialize) -> anyhow::Result<()> {
+        match self.is_json() {
+            true => print_event(event, fields),
+            false => render::print_result(&(one_line(line) + "\n"))?,
+        }
+        Ok(())
     }
 
     pub fn warn(&self, message: &str) {

@@ -151,6 +151,7 @@ fn instances(app: &AppStatus) -> Table {
         let remark = match instance {
             InstanceStatus { outdated: true, .. } => " (outdated)",
             InstanceStatus { canary: true, .. } => " (canary)",
+            InstanceStatus { old_secrets, .. } if !old_secrets.is_empty() => " (old secret)",
             _ => "",
         };
         table.row(vec![
@@ -186,7 +187,7 @@ fn condition(container: &ContainerStatus) -> String {
     }
 }
 
-fn age(seconds: u64) -> String {
+pub fn age(seconds: u64) -> String {
     match seconds {
         0..120 => format!("{seconds} s"),
         120..7200 => format!("{} min", seconds / 60),

@@ -28,9 +28,9 @@ pub async fn read(
 }
 
 /// Why the deployment of this version was rolled back, if it was.
-pub async fn rollback_reason(client: &ApiClient, version: &str) -> Option<String> {
+pub async fn rollback_reason(client: &ApiClient, deployment: &str) -> Option<String> {
     let rollbacks = client.ask(ListRollbacks.call()).await.ok()?.rollbacks;
-    rollbacks.into_iter().find(|it| it.version == version).map(|it| it.reason)
+    rollbacks.into_iter().find(|it| it.deployment == deployment).map(|it| it.reason)
 }
 
 /// By app. Empty if the scheduler's version has no addresses.
@@ -102,7 +102,16 @@ pub fn remarks<'a>(
     let label = if app.problem.is_some() { "wrong:" } else { "waiting:" };
     let warnings = addresses.warnings.iter().map(|warning| ("warning:", warning.as_str()));
     let scaling = app.scaling.as_ref().and_then(super::autoscale::remark);
-    app.trouble().map(|trouble| (label, trouble)).into_iter().chain(scaling).chain(warnings)
+    let command = app.pre_deploy.as_deref().map(|state| ("waiting:", state));
+    let old = "instances have an earlier value of a secret; `mesoform app deploy` or `mesoform app restart` replaces them";
+    let old = (!app.old_secrets.is_empty()).then_some(("warning:", old));
+    app.trouble()
+        .map(|trouble| (label, trouble))
+        .into_iter()
+        .chain(command)
+        .chain(old)
+        .chain(scaling)
+        .chain(warnings)
 }
 
 pub fn address_fields(addresses: &Addresses) -> String {

@@ -77,8 +77,8 @@ pub async fn finish(
     }
     super::volumes::report_unused(session, goals).await?;
     if let Some((goal, mut cause)) = wait.failure(is_late.then_some(options.timeout)) {
-        if let Some(version) = &goal.version
-            && let Some(reason) = status::rollback_reason(&session.client, version).await
+        if let Some(deployment) = deployment
+            && let Some(reason) = status::rollback_reason(&session.client, deployment).await
         {
             cause = format!("the deployment is rolled back, since {reason}");
         }
@@ -141,7 +141,11 @@ impl Wait<'_> {
                 Verdict::Replaced => "another change has replaced this one".to_owned(),
                 Verdict::Pending => {
                     let (limit, app) = (limit?, self.apps.get(&goal.app)?);
-                    let trouble = app.trouble().map(|it| format!("; {it}")).unwrap_or_default();
+                    let trouble = app
+                        .trouble()
+                        .or(app.pre_deploy.as_deref())
+                        .map(|it| format!("; {it}"))
+                        .unwrap_or_default();
                     format!("not finished after {limit} s (--timeout): {}{trouble}", readiness(app))
                 }
             };

@@ -4,6 +4,7 @@ use super::status;
 use crate::cli::ApiOptions;
 use crate::commands::app::definitions::{Definition, Files, Mistake};
 use crate::commands::app::deploy::{body, mistakes_in, report, warn};
+use crate::commands::app::files::LocalFiles;
 use crate::commands::app::plan::diff;
 use crate::commands::app::session::{Session, print_event, print_warning};
 use crate::exit::Exit;
@@ -19,21 +20,46 @@ use std::path::PathBuf;
 const MAX_DESCRIBED: usize = 20;
 
 pub async fn run(api: &ApiOptions, paths: &[PathBuf], check: bool) -> anyhow::Result<Exit> {
-    let Files { definitions, mut mistakes, warnings, .. } = Files::read_jobs(paths);
+    let Files { mut definitions, mut mistakes, warnings, .. } = Files::read_jobs(paths);
     warnings.iter().for_each(|warning| print_warning(api.output, &warning.to_string()));
+    let session = match Session::new(api).await {
+        Ok(session) => session,
+        Err(error) => {
+            return Err(if mistakes.is_empty() { error } else { report(api.output, mistakes) });
+        }
+    };
+    let mut files = LocalFiles::default();
+    files.attach(&session, &mut definitions);
+    mistakes.append(&mut files.mistakes);
     if !mistakes.is_empty() {
         // The scheduler finds the mistakes in the readable files, if it can be reached.
         if !definitions.is_empty()
-            && let Ok(session) = Session::new(api).await
             && let Ok(Err(others)) = send(&session, &definitions, true).await
         {
             mistakes.extend(others);
         }
         return Err(report(api.output, mistakes));
     }
-    let session = Session::new(api).await?;
+    apply(&session, &definitions, &files, check, check).await
+}
+
+pub async fn apply(
+    session: &Session,
+    definitions: &[Definition],
+    files: &LocalFiles,
+    check: bool,
+    needs_secrets: bool,
+) -> anyhow::Result<Exit> {
+    files.upload(session, check).await?;
     let changes =
-        send(&session, &definitions, check).await?.map_err(|it| report(api.output, it))?;
+        send(session, definitions, check).await?.map_err(|it| report(session.output, it))?;
+    let missing = Vec::from_iter(
+        changes
+            .iter()
+            .flat_map(|job| job.missing_secrets.iter().map(|it| format!("{}: {it}", job.name))),
+    );
+    missing.iter().for_each(|cause| session.warn(cause));
+    let exit = if needs_secrets && !missing.is_empty() { Exit::HostFailed } else { Exit::Success };
     let changed = changes.iter().filter(|job| job.change != Action::None).count();
     if changes.iter().any(|job| job.change != Action::None && job.runs_at_once.is_none()) {
         session.warn(
@@ -43,7 +69,7 @@ pub async fn run(api: &ApiOptions, paths: &[PathBuf], check: bool) -> anyhow::Re
     if session.is_json() {
         changes.iter().for_each(|job| print_event("change", job));
         print_event("summary", json!({ "check": check, "changed": changed }));
-        return Ok(Exit::Success);
+        return Ok(exit);
     }
     let mut text = String::new();
     for JobPlan { name, change, announcement, differences, .. } in &changes {
@@ -56,7 +82,7 @@ pub async fn run(api: &ApiOptions, paths: &[PathBuf], check: bool) -> anyhow::Re
         };
         let next = match check || changes.len() > MAX_DESCRIBED {
             true => None,
-            false => next_run(&session, name).await,
+            false => next_run(session, name).await,
         };
         let run = announcement.as_ref().map(|text| format!("; {text}")).unwrap_or_default();
         text += &(one_line(&format!("{name} {verb}{run}{}", next.unwrap_or_default())) + "\n");
@@ -66,7 +92,7 @@ pub async fn run(api: &ApiOptions, paths: &[PathBuf], check: bool) -> anyhow::Re
         text += &format!("{} would be made; nothing was changed\n", count(changed, "change"));
     }
     render::print_result(&text)?;
-    Ok(Exit::Success)
+    Ok(exit)
 }
 
 /// The changes, or the mistakes in the definitions. Prints the warnings.

@@ -1,6 +1,6 @@
 //! `mesoform job`. It reads files and prints logs with the code of `mesoform app`.
 
-mod deploy;
+pub mod deploy;
 mod run;
 mod show;
 mod status;

@@ -7,7 +7,7 @@ mod host;
 mod host_process;
 mod journal;
 mod list;
-pub(super) mod prompt;
+pub mod prompt;
 mod sessions;
 mod text_output;
 mod transfers;

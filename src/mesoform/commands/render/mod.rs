@@ -62,6 +62,7 @@ pub async fn run(mut args: RenderArgs) -> anyhow::Result<Exit> {
         ca_fingerprint: &fingerprint,
         credentials: (spec.options.auth == Auth::Basic).then_some(credential_line.as_str()),
         etcd: etcd.as_ref(),
+        secrets_key: operator_dir.secrets_key(),
     };
     let tokens = JoinTokens::of(&args, format, &spec, &operator_dir)?;
     if new_hosts.is_some() && tokens.is_none() {

@@ -135,6 +135,7 @@ pub fn plan(
         ca_fingerprint: &fingerprint,
         credentials: (spec.options.auth == Auth::Basic).then_some(credential_line.as_str()),
         etcd: etcd.as_ref(),
+        secrets_key: operator_dir.secrets_key(),
     };
     // A placeholder suffices: joining hosts already have the binary, so the step that installs the
     // binary is not sent to them.

@@ -2,7 +2,9 @@
 
 use crate::render::{count, one_line};
 use mesoform_cluster::Reports;
-use mesoform_cluster::report::{SchedulerStatus, UnusedVolume, View, invalid_app_notes};
+use mesoform_cluster::report::{
+    SchedulerStatus, UnusedVolume, View, invalid_app_notes, store_notes,
+};
 
 /// With more hosts than this, a note has their number instead of their names.
 const MAX_NAMES: usize = 5;
@@ -13,7 +15,12 @@ pub fn of(reports: &Reports) -> Vec<String> {
         Some(View::Scheduler(view)) => unused_volumes(view),
         _ => Vec::new(),
     });
-    unoptimised(reports).into_iter().chain(volumes).chain(invalid_app_notes(reports)).collect()
+    unoptimised(reports)
+        .into_iter()
+        .chain(volumes)
+        .chain(invalid_app_notes(reports))
+        .chain(store_notes(reports))
+        .collect()
 }
 
 fn unused_volumes(view: &SchedulerStatus) -> Vec<String> {

@@ -88,7 +88,9 @@ impl Folder {
     }
 
     pub fn write(&self, name: &str, content: &[u8]) {
-        std::fs::write(self.0.path().join(name), content).unwrap();
+        let path = self.0.path().join(name);
+        std::fs::create_dir_all(path.parent().unwrap()).unwrap();
+        std::fs::write(path, content).unwrap();
     }
 
     pub fn read(&self, name: &str) -> String {
@@ -116,6 +118,16 @@ impl CommandOutput {
     #[track_caller]
     pub fn expect_code(self, code: i32) -> Self {
         assert_eq!(self.code, code, "{self:?}");
+        self
+    }
+
+    /// Looks at both streams.
+    #[track_caller]
+    pub fn expect_text(self, text: &str) -> Self {
+        assert!(
+            self.stdout.contains(text) || self.stderr.contains(text),
+            "{text:?} is not in {self:?}"
+        );
         self
     }
 

@@ -69,6 +69,11 @@ impl Cluster {
         cluster
     }
 
+    /// For a cluster from [`Self::start`].
+    pub fn call(&self, line: &str) -> CommandOutput {
+        self.folder.call(&format!("{line} --data-dir data"))
+    }
+
     pub fn address(&self, name: &str) -> String {
         self.ports[name].address().to_string()
     }

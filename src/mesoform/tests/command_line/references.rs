@@ -127,12 +127,16 @@ async fn the_answers_of_all_routes_match_the_openapi_document() {
     api.call("POST job/runs?name=job", Some(json!({ "arguments": "1" }))).await;
     let canary = json!({ "id": "stable", "cmd": "sleep 999", "cpus": 0.1, "mem": 16 });
     api.call("POST deploy?canary=10", Some(canary)).await;
+    let digest = mesoform_oci::Digest::of(b"");
+    let image = json!({ "name": "web:1", "digest": digest, "ids": [], "architectures": [], "bytes": 0, "pushedAt": version });
+    api.call("PUT images", Some(image)).await;
+    api.call("PUT secrets/shop/password", Some(json!({ "value": "x" }))).await;
     let reads = format!(
         "overview?instances=true instances addresses addresses/web rollbacks apps apps/pod \
          apps/web/versions/{version} scaling/web reservations jobs job?name=job logs?app=/web agents \
-         agents/{agent} agents/{agent}/monitor/statistics {files}/browse?path={sandbox} \
+         agents/{agent} agents/{agent}/engine agents/{agent}/monitor/statistics {files}/browse?path={sandbox} \
          {files}/read?path={sandbox}/stdout&offset=0 {files}/download?path={sandbox}/stdout tasks/{id} \
-         requests?app=/web canary/stable usage frameworks health status changes session tokens drained/{host}?dryRun=true"
+         requests?app=/web canary/stable images images/used secrets usage frameworks health status changes session tokens drained/{host}?dryRun=true"
     );
     for target in reads.split(' ') {
         api.get(target).await;
@@ -161,6 +165,9 @@ async fn the_answers_of_all_routes_match_the_openapi_document() {
         ("GET drained", None),
         (&format!("GET drained/{host}"), None),
         (&format!("DELETE drained/{host}"), None),
+        ("DELETE images?name=web:1", None),
+        ("POST images/prune", None),
+        ("DELETE secrets/shop/password", None),
         ("DELETE tokens/reader", None),
     ] {
         api.call(line, body).await;

@@ -82,9 +82,9 @@ fn omitted_parts_are_printed() {
         folder.call_with_binaries("render --cloud-config -i hosts.ini --host m1").expect_code(0);
     assert_eq!(again.stdout, first.stdout);
     assert!(!again.stderr.contains("created the CA"), "{again:?}");
-    let expected = "not included: 6 certificates with their keys, 3 secret files";
+    let expected = "not included: 6 certificates with their keys, 4 secret files";
     assert!(again.stderr.contains(expected), "{again:?}");
-    assert!(again.stdout.contains("# Not included: 6 certificates with their keys, 3 secret"));
+    assert!(again.stdout.contains("# Not included: 6 certificates with their keys, 4 secret"));
     let plan = folder.call_with_binaries("render --plan -i hosts.ini --host m1").expect_code(0);
     assert_eq!(plan.stderr, "");
     // Hosts of another architecture get another binary.

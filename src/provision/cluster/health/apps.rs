@@ -9,6 +9,17 @@ const MAX_APPS: usize = 10;
 
 impl Health {
     pub(super) fn check_apps(&mut self, views: &Views) {
+        for (host, view) in &views.schedulers {
+            if let Some(content) = view.content.as_ref().filter(|it| !it.incomplete.is_empty()) {
+                let message = format!(
+                    "its store lacks content of: {}",
+                    excerpt(&content.incomplete.join(", "))
+                );
+                let remedy = "start the other masters, and make room; if it is lost, send it again with `mesoform app deploy FILE --push` or `mesoform image push IMAGE`";
+                self.problems
+                    .push(HealthProblem::new(message, remedy).on_host(host).made_permanent());
+            }
+        }
         let Some((_, view)) = views.schedulers.iter().find(|(_, view)| view.leading) else {
             return;
         };

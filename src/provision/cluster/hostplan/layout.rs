@@ -110,6 +110,20 @@ pub(super) fn identity(
         });
     }
     steps.extend(renewal::issuer(builder, host_context, accounts));
+    if let Some(key) =
+        builder.secrets_key.as_ref().filter(|_| host_context.host.runs(Service::Scheduler))
+    {
+        steps.push(Step::Credential {
+            path: host_context.host_paths.secrets_key(),
+            ownership: Ownership::new(
+                accounts.user_of(Service::Scheduler),
+                accounts.user_of(Service::Scheduler),
+                0o600,
+            ),
+            name: mesoform_identity::SECRETS_KEY.into(),
+            sha256: hex::encode(Sha256::digest(key.expose())),
+        });
+    }
     if let Some(credentials) = builder.credentials {
         let sha256 = hex::encode(Sha256::digest(credentials));
         for service in host_context.host.services.iter().filter(|service| service.has_api()) {

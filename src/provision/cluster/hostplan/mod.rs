@@ -28,6 +28,7 @@ pub(crate) use settings::HostContext;
 
 use crate::{ClusterSpec, EtcdFiles, HostPaths, HostPlanError, HostSpec, Service};
 use accounts::Accounts;
+use mesoform_identity::Secret;
 use mesoform_plan::{Plan, Step};
 use mesoform_settings::Launcher;
 use mesoform_template::Templates;
@@ -62,6 +63,8 @@ pub struct PlanBuilder<'a> {
     pub credentials: Option<&'a str>,
     /// Files for TLS to an external etcd. `None` without TLS, or if only units are needed.
     pub etcd: Option<&'a EtcdFiles>,
+    /// For the schedulers. The plan contains only its hash.
+    pub secrets_key: Option<Secret>,
 }
 
 impl PlanBuilder<'_> {

@@ -4,6 +4,7 @@ use super::{dns, frameworks, overlay};
 use crate::spec::ContainerOptions;
 use crate::{Auth, ClusterSpec, HostPaths, HostSpec, Service};
 use mesoform_identity::Role;
+use mesoform_settings::StoreSettings;
 use mesoform_settings::{
     AgentSettings, CertificatesSettings, ContainerSettings, DiscoverySettings, FORMAT,
     FeedSettings, HttpSettings, Launcher, MasterSettings, PkiPaths, PrivacySettings,
@@ -102,6 +103,17 @@ impl HostContext<'_> {
             failover_timeout_ms: timing.failover_timeout,
             leadership_ttl_ms: timing.leadership_ttl,
             secrets: self.secrets(),
+            store: Some(StoreSettings {
+                dir: self.host_paths.var.join("scheduler/store"),
+                limit_mib: self.spec.options.store_limit_mib,
+                peers: self
+                    .spec
+                    .hosts_with(Service::Scheduler)
+                    .filter(|it| it.name != self.host.name)
+                    .map(|it| it.at(ports.scheduler))
+                    .collect(),
+                secrets_key: self.host_paths.secrets_key(),
+            }),
             discovery: DiscoverySettings {
                 is_local: self.launcher == Launcher::Process,
                 ..self.spec.discovery()
@@ -137,6 +149,11 @@ impl HostContext<'_> {
             resources: self.host.resources.clone(),
             containers: self.containers(),
             privacy: has_systemd.then(|| self.privacy()),
+            schedulers: self
+                .spec
+                .hosts_with(Service::Scheduler)
+                .map(|it| it.at(ports.scheduler))
+                .collect(),
             forbids_swap: self.spec.options.task_swap == Some(false),
         }
     }

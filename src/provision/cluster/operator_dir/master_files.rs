@@ -1,6 +1,8 @@
 //! Credentials for a running cluster, from the files of one of its masters.
 
-use super::{AdminCredential, OperatorDir, OperatorDirError, credential_file, malformed};
+use super::{
+    AdminCredential, OperatorDir, OperatorDirError, SECRETS_KEY_FILE, credential_file, malformed,
+};
 use jiff::Timestamp;
 use mesoform_identity::{
     Authority, CaInfo, IdentityError, Secret, inspect, inspect_ca_file, lock_folder,
@@ -25,6 +27,8 @@ pub(crate) struct MasterFiles {
     /// The line `user:salt:hash` from the master's credentials file; `None` if the APIs need no
     /// password, or if the file was not read.
     pub credentials: Option<String>,
+    /// `None` if the file was not read, or an earlier version has set the host up.
+    pub secrets_key: Option<Secret>,
 }
 
 impl MasterFiles {
@@ -74,6 +78,11 @@ impl OperatorDir {
             None => existing.unwrap_or_else(AdminCredential::generate),
         };
         credential.write(&file)?;
+        if let Some(key) = &files.secrets_key {
+            let path = dir.join(SECRETS_KEY_FILE);
+            mesoform_files::write_durable(&path, key.expose().as_bytes(), 0o600)
+                .map_err(|source| IdentityError::Write { path, source })?;
+        }
         // This writes `ca.crt` and comes last: from then on, the folder belongs to this cluster.
         signer.issue_operator(dir)?;
         drop(lock);
@@ -107,7 +116,8 @@ fn move_aside(dir: &Path) -> Result<PathBuf, OperatorDirError> {
     make_folder(&backup_dir)?;
     // `ca.crt` is moved last: until then, the folder belongs to the other cluster, and a new
     // attempt moves the rest.
-    for name in ["admin.yml", "operator.crt", "operator.key", "ca.key", "ca.crt"] {
+    for name in ["admin.yml", SECRETS_KEY_FILE, "operator.crt", "operator.key", "ca.key", "ca.crt"]
+    {
         let path = dir.join(name);
         match std::fs::rename(&path, backup_dir.join(name)) {
             Err(source) if source.kind() != ErrorKind::NotFound => {
@@ -140,6 +150,7 @@ mod tests {
         MasterFiles {
             ca_pem: operator_dir.authority.certificate_pem().to_owned(),
             master_ca_pem: operator_dir.authority.sign(&request.csr_pem, &grant).unwrap(),
+            secrets_key: None,
             master_ca_key: request.key_pem,
             credentials: Some(operator_dir.credential.line()),
         }

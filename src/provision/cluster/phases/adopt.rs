@@ -7,6 +7,7 @@ use crate::operator_dir::OperatorDir;
 use crate::run::{HostRun, Run, RunError};
 use crate::{Auth, HostPaths, Service};
 use async_recursion::async_recursion as boxed;
+use mesoform_identity::Secret;
 use mesoform_plan::ClusterIdentity;
 use std::path::PathBuf;
 
@@ -67,6 +68,8 @@ async fn adopt_from(
         let credentials = HostPaths::system().credentials(Service::Master);
         master_files.credentials = Some(master_ca::read_file(host, &credentials).await?);
     }
+    master_files.secrets_key =
+        master_ca::read_file(host, &HostPaths::system().secrets_key()).await.ok().map(Secret::new);
     let (dir, cluster) = (&run.operator_dir.dir, &run.spec.name);
     let (operator_dir, replaced) = OperatorDir::adopt(dir, cluster, &master_files, new_password)
         .map_err(|error| RunError::Refused(error.to_string()))?;

@@ -87,5 +87,6 @@ fn with_plan_builder<T>(
         ca_fingerprint: &fingerprint,
         credentials: (run.spec.options.auth == Auth::Basic).then_some(line.as_str()),
         etcd: run.etcd.as_ref(),
+        secrets_key: run.operator_dir.secrets_key(),
     })
 }

@@ -52,6 +52,7 @@ pub(super) async fn read_master_files(host: &HostRun) -> Result<MasterFiles, Run
         master_ca_pem: read_file(host, &pki.cert).await?,
         master_ca_key: Secret::new(read_file(host, &pki.key).await?),
         credentials: None,
+        secrets_key: None,
     })
 }
 

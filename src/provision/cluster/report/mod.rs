@@ -9,6 +9,7 @@ mod etcd;
 mod faults;
 mod invalid_apps;
 mod renewal;
+mod store;
 
 pub use certificate::{CA, CertificateView};
 pub use drained::{ForeignTasks, drained_hosts, foreign_tasks};
@@ -23,6 +24,7 @@ pub use mesoform_api::status::{
 };
 pub use mesoform_endpoints::FeedStatus;
 pub use renewal::RenewalView;
+pub use store::store_notes;
 
 use crate::member_list::RaftMember;
 use crate::{RunError, Service};

@@ -22,6 +22,8 @@ pub struct Options {
     pub task_user: String,
     /// Maximum size of a task's log file in MiB before it is rotated (`mesoform_task_log_size`).
     pub task_log_mib: u64,
+    /// Limit for the images and files on each scheduler's disk (`mesoform_store_limit_mb`).
+    pub store_limit_mib: u64,
     /// Whether tasks may use swap in addition to their `mem` (`mesoform_task_swap`). They may if it is not set.
     pub task_swap: Option<bool>,
     /// URL from which hosts download the binary if they are set up by user data
@@ -142,6 +144,7 @@ impl Default for Options {
             timing: Timing::default(),
             task_user: TASK_USER.to_owned(),
             task_log_mib: 10,
+            store_limit_mib: 20_480,
             task_swap: None,
             artifact_url: None,
             join_url: None,

@@ -86,6 +86,7 @@ pub struct AgentLoopParts {
     pub defaults: TaskDefaults,
     pub guard: Guard,
     pub launcher: Arc<dyn Launcher>,
+    pub content: Arc<crate::content::Provider>,
     pub condition: watch::Sender<HostCondition>,
     pub engine_used: Arc<AtomicBool>,
     pub events: mpsc::Sender<Event>,
@@ -103,6 +104,7 @@ impl AgentLoop {
             defaults,
             guard,
             launcher,
+            content,
             condition,
             engine_used,
             events,
@@ -110,7 +112,8 @@ impl AgentLoop {
             shutdown,
         } = parts;
         let starts = Arc::new(Semaphore::new(MAX_STARTS));
-        let context = WatchContext { launcher, events, starts, condition: condition.subscribe() };
+        let context =
+            WatchContext { launcher, content, events, starts, condition: condition.subscribe() };
         Self {
             reserved: watch::Sender::new(core.reserved().clone()),
             core,

@@ -3,6 +3,7 @@
 //! the routes below `/mesoform/` are specific to mesoform.
 
 mod browse;
+mod engine;
 mod exec;
 mod files;
 mod logs;
@@ -60,6 +61,8 @@ pub struct Api {
     pub changes: watch::Receiver<()>,
     /// Builds large responses on other threads.
     pub responses: SharedResponses,
+    pub containers: crate::prepare::ContainerDefaults,
+    pub lookups: engine::Lookups,
 }
 
 /// The routes of the API.
@@ -98,11 +101,12 @@ pub fn router(api: Api) -> Router {
     router.with_state(api.clone()).merge(stream_routes(api))
 }
 
-/// Logs and commands in tasks. Users reach them through a scheduler, which checks and logs their
+/// Logs, commands in tasks, and pulls. Users reach them through a scheduler, which checks and logs their
 /// requests, so a password gives no access.
 fn stream_routes(api: Arc<Api>) -> Router {
     let sessions = Extension(Arc::new(Semaphore::new(exec::MAX_SESSIONS)));
     let router = Router::new()
+        .route("/engine", get(engine::report))
         .route(SEARCH_PATH, post(logs::search))
         .route(READ_PATH, post(logs::read))
         .route(EXEC_PATH, post(exec::open).layer(sessions));

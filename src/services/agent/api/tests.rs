@@ -47,6 +47,8 @@ impl TestApi {
             condition,
             changes: changed,
             responses: SharedResponses::default(),
+            containers: crate::prepare::tests::unprivileged().containers,
+            lookups: Default::default(),
         });
         Self { router, events, changes, connection, _condition }
     }

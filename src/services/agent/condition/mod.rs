@@ -12,11 +12,9 @@ mod monitor;
 pub use monitor::Monitor;
 
 use crate::engine::EngineInfo;
+use mesoform_mesos::CONTAINERIZERS;
 use mesoform_mesos::{AgentInfo, Attribute, obstacle};
 use serde::Serialize;
-
-/// The name of the attribute that lists the supported containerizers.
-const CONTAINERIZERS: &str = "containerizers";
 
 /// The errors are messages for users. They contain no changing values such as the free space, since
 /// each change makes the agent register again.

@@ -116,6 +116,9 @@ pub fn from_mesos(inputs: &ContainerInputs<'_>) -> Result<(Container, Vec<Secret
         registry_config: registry_config(info),
         credentials,
         selinux: inputs.engine.selinux,
+        group_network: None,
+        fills: Vec::new(),
+        shares_secrets: info.additions().shares_secrets,
     };
     Ok((container, secrets))
 }
@@ -263,7 +266,7 @@ pub fn volumes(
         }
         // `join` replaces the whole path if the second one is absolute.
         let target = sandbox.join(path);
-        if shared_path(volume).is_some() {
+        if shared_path(volume).is_some() || volume.as_shared().is_some() {
             continue;
         }
         match mount_source(volume, dir, index, &mut secrets) {

@@ -48,6 +48,9 @@ impl ImageName {
             ));
         }
         let registry = registry.filter(|registry| !is_docker_hub(registry));
+        // A loaded image has no digest in the engine, so its tag has that.
+        let stored = mesoform_oci::image_digest(name.trim()).map(|digest| digest.hex());
+        let (tag, digest) = (stored.as_deref().or(tag), digest.filter(|_| stored.is_none()));
         let owned = |text: Option<&str>| text.map(str::to_owned);
         Ok(Self {
             registry: owned(registry),
@@ -59,6 +62,13 @@ impl ImageName {
             tag: owned(tag),
             digest: owned(digest),
         })
+    }
+
+    /// The digest of its manifest, if it is in the cluster's store.
+    pub fn stored_digest(&self) -> Option<mesoform_oci::Digest> {
+        mesoform_oci::Digest::from_hex(
+            self.tag.as_deref().filter(|_| self.registry() == mesoform_oci::REGISTRY)?,
+        )
     }
 
     /// Registry and repository, without tag and digest.

@@ -70,6 +70,15 @@ pub struct Container {
     pub credentials: Result<Option<DockerCredentials>, String>,
     /// Whether the engine labels files for SELinux.
     pub selinux: bool,
+    /// A network of the engine that exists only while containers use it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub group_network: Option<String>,
+    /// Folders in persistent volumes, with the source of their first content.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub fills: Vec<(ManagedFolder, String)>,
+    /// Whether all its users can read its secrets.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub shares_secrets: bool,
 }
 
 impl Container {

@@ -2,7 +2,7 @@
 
 use super::account::Account;
 use super::events::{Event, EventSender};
-use super::{TaskFile, oom};
+use super::{Delivery, TaskFile, oom};
 use mesoform_fetch::{Fetcher, Item, Limits, Settings};
 use mesoform_mesos::CommandUri;
 use std::sync::Arc;
@@ -23,6 +23,12 @@ const NOBODY: (u32, u32) = (65534, 65534);
 
 /// Fetches the files, and reports progress and result.
 pub async fn run(task: Arc<TaskFile>, events: EventSender) {
+    let dir = mesoform_files::folder_of(&task.sandbox);
+    if task.stored_files().next().is_some()
+        && let Err(cause) = Delivery::wait(dir, &events).await
+    {
+        return events.send(Event::Prepared(Err(cause))).await;
+    }
     let (sender, mut latest) = watch::channel("fetching files".to_owned());
     let progress = |line| drop(sender.send(line));
     let report = async {
@@ -36,6 +42,7 @@ pub async fn run(task: Arc<TaskFile>, events: EventSender) {
         fetched = fetch(&task, &progress) => fetched,
         () = report => Err("fetching ended early".to_owned()),
     };
+    let _ = std::fs::remove_dir_all(Delivery::folder(dir));
     events.send(Event::Prepared(fetched)).await;
 }
 
@@ -68,6 +75,7 @@ async fn fetch(task: &TaskFile, progress: &(dyn Fn(String) + Sync)) -> Result<()
     let settings = Settings {
         cache: task.fetch_cache.clone(),
         cache_bytes: MAX_CACHE_BYTES,
+        stored: Delivery::folder(mesoform_files::folder_of(&task.sandbox)),
         proxies: task.proxies.clone(),
         limits,
     };

@@ -83,6 +83,16 @@ impl TaskFile {
         }
     }
 
+    /// The files from the cluster's store, with their names.
+    pub fn stored_files(&self) -> impl Iterator<Item = (mesoform_oci::Digest, &str)> {
+        self.uris.iter().filter_map(|uri| {
+            Some((
+                mesoform_oci::file_digest(&uri.value)?,
+                uri.output_file.as_deref().unwrap_or(&uri.value),
+            ))
+        })
+    }
+
     /// The path of `task.json` in a task's folder.
     pub fn path(dir: &Path) -> PathBuf {
         dir.join("task.json")

@@ -9,7 +9,10 @@ use crate::engine::EngineInfo;
 use crate::engine::containers::container_name;
 use crate::executor::TaskFile;
 use crate::launcher::LaunchSettings;
+use bollard::models::{EndpointSettings, NetworkingConfig};
+use mesoform_mesos::GroupNames;
 use mesoform_mesos::{CommandInfo, ContainerInfo, ContainerType};
+use sha2::{Digest as _, Sha256};
 
 /// The settings of the task's container, and files with its secrets.
 /// # Errors
@@ -72,10 +75,39 @@ pub fn build_container(
     if let Some(user) = command.user.as_ref().filter(|_| container.body.user == command.user) {
         container.fallback_user = fallback_user(user, info.kind);
     }
+    if let Some(names) = info.additions().names {
+        give_group_names(&mut container, names, containers)?;
+    }
     if let Some(resolver) = containers.dns.as_ref().and_then(HostResolver::read) {
         resolver.configure(&mut container, &launch.dir)?;
     }
     Ok((container, secrets))
+}
+
+/// With the overlay network, the DNS service has the names. In a local cluster, a network of the engine has them.
+fn give_group_names(
+    container: &mut Container,
+    names: GroupNames,
+    containers: &ContainerDefaults,
+) -> Result<(), String> {
+    containers.names_obstacle().map_or(Ok(()), Err)?;
+    let host = container.body.host_config.get_or_insert_default();
+    if containers.overlay.is_some() {
+        // Without the zone of all containers, in which another group may have the same name.
+        host.dns_search.get_or_insert_default().insert(0, names.domain);
+    } else if host.network_mode.as_deref() == Some("bridge") {
+        let network = format!(
+            "mesoform-{}-{}",
+            &hex::encode(Sha256::digest(&containers.labels.agent))[..8],
+            names.domain
+        );
+        let endpoint = EndpointSettings { aliases: Some(names.own), ..EndpointSettings::default() };
+        host.network_mode = Some(network.clone());
+        container.body.networking_config =
+            Some(NetworkingConfig { endpoints_config: Some([(network.clone(), endpoint)].into()) });
+        container.group_network = Some(network);
+    }
+    Ok(())
 }
 
 /// The user of the container in case the image lacks the task's user. In Mesos, the task's user is

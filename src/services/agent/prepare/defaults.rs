@@ -2,6 +2,7 @@
 
 use crate::AgentError;
 use crate::container::HostPathPolicy;
+use crate::container::HostResolver;
 use crate::engine::EngineInfo;
 use crate::engine::containers::Labels;
 use crate::executor::Account;
@@ -97,7 +98,25 @@ fn own_host(settings: &AgentSettings) -> Option<(String, IpAddr)> {
 }
 
 impl ContainerDefaults {
-    fn of(settings: &AgentSettings) -> Self {
+    /// Why containers cannot have names in their groups.
+    pub fn names_obstacle(&self) -> Option<String> {
+        let is_local = !self.supports_command_volumes;
+        let cure = match (&self.overlay, &self.dns) {
+            _ if is_local => return None,
+            (None, None) => {
+                "set mesoform_overlay=yes and mesoform_dns=yes in the inventory, and run `mesoform up`"
+            }
+            (None, _) => "set mesoform_overlay=yes in the inventory, and run `mesoform up`",
+            (_, None) => "set mesoform_dns=yes in the inventory, and run `mesoform up`",
+            (_, Some(dns)) if HostResolver::read(dns).is_none() => {
+                "its DNS service does not run; `mesoform status` says why"
+            }
+            _ => return None,
+        };
+        Some(format!("containers cannot reach each other by name: {cure}"))
+    }
+
+    pub fn of(settings: &AgentSettings) -> Self {
         let containers = &settings.containers;
         let allows = |permission| containers.allow.contains(&permission);
         let mut protected = settings.hidden.clone();

@@ -7,6 +7,7 @@ use crate::launcher::Bind;
 use crate::paths::AgentPaths;
 use crate::volumes;
 use mesoform_files::normalize;
+use mesoform_mesos::{Fill, FrameworkInfo};
 use mesoform_mesos::{PersistentVolume, Resources, TaskInfo, VolumeMode};
 use std::path::{Component, Path, PathBuf};
 
@@ -43,6 +44,64 @@ pub fn persistent_volumes(task: &TaskInfo, paths: &AgentPaths) -> Result<Vec<Tas
         })
     };
     resources.volumes().map(task_folder).collect()
+}
+
+/// The persistent volumes of another task that this one mounts.
+/// # Errors
+/// A volume is missing, or has a role that the task's framework lacks.
+pub fn shared_volumes(
+    task: &TaskInfo,
+    framework: &FrameworkInfo,
+    paths: &AgentPaths,
+) -> Result<Vec<TaskFolder>, String> {
+    let all = task.container.iter().flat_map(|container| &container.volumes);
+    let task_folder = |((role, id), path): ((&str, &str), &String)| {
+        let root = volumes::folder_by_id(paths, role, id);
+        if !framework.roles.iter().chain(&framework.role).any(|own| own == role) || !root.is_dir() {
+            return Err(format!("this host has no persistent volume '{id}' for the task's role"));
+        }
+        let folder = ManagedFolder { root, subfolder: PathBuf::new(), belongs_to_task: false };
+        Ok(TaskFolder { folder, container_path: path.into(), read_only: false })
+    };
+    all.filter_map(|volume| Some((volume.as_shared()?, &volume.container_path)))
+        .map(task_folder)
+        .collect()
+}
+
+/// Gives a container the parts of `shared` that it mounts, and the `fills` of these and of its `own` volumes.
+/// # Errors
+/// A fill names no volume.
+pub fn share_and_fill(
+    own: &[TaskFolder],
+    shared: &[TaskFolder],
+    fills: Vec<Fill>,
+    Prepared { file, launch, .. }: &mut Prepared,
+) -> Result<(), String> {
+    let Some(container) = &mut file.container else { return Ok(()) };
+    container.mounts.iter_mut().for_each(|mount| redirect(mount, shared));
+    for TaskFolder { folder, .. } in shared {
+        file.format = TaskFile::FORMAT_WITH_VOLUMES;
+        launch.binds.push(Bind {
+            source: folder.root.clone(),
+            target: folder.root.clone(),
+            read_only: false,
+        });
+    }
+    for fill in fills.into_iter().filter(Fill::is_valid) {
+        let volume =
+            own.iter().chain(shared).find(|it| it.container_path == Path::new(&fill.volume));
+        let volume = volume.ok_or_else(|| {
+            format!(
+                "MESOFORM_FILL names '{}', which is none of its persistent volumes",
+                fill.volume
+            )
+        })?;
+        container.fills.push((
+            ManagedFolder { subfolder: fill.folder.into(), ..volume.folder.clone() },
+            fill.source,
+        ));
+    }
+    Ok(())
 }
 
 /// Adds the mounts of `folders` to a task. A command of an agent without systemd gets symbolic links instead.

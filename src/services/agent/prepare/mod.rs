@@ -7,10 +7,10 @@ mod folders;
 mod group;
 mod names;
 #[cfg(test)]
-mod tests;
+pub mod tests;
 mod volumes;
 
-pub use defaults::TaskDefaults;
+pub use defaults::{ContainerDefaults, TaskDefaults};
 
 use crate::container::SecretFile;
 use crate::core::{Group, Task, TaskKey};
@@ -58,6 +58,10 @@ pub fn prepare(
     if let Some(group) = group {
         group::join_network(&mut prepared, group, paths);
     }
+    let shared = folders::shared_volumes(task.info(), &task.launch.framework, paths)?;
+    let fills =
+        task.info().container.iter().flat_map(|container| container.additions().fills).collect();
+    folders::share_and_fill(&folders, &shared, fills, &mut prepared)?;
     folders::attach(&folders, &mut prepared, defaults)?;
     Ok(prepared)
 }

@@ -44,7 +44,7 @@ fn limits_take_precedence_over_reserved_resources() {
 }
 
 /// The defaults of an agent without root.
-fn unprivileged() -> TaskDefaults {
+pub fn unprivileged() -> TaskDefaults {
     let labels = Labels { cluster: "c".into(), agent: "/w".into() };
     let containers = ContainerDefaults {
         labels,

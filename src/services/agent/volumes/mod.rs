@@ -45,10 +45,14 @@ fn destroyed_folders(paths: &AgentPaths) -> PathBuf {
 
 /// The folder with the data of a volume. Its name has no characters that engines or systemd would interpret.
 pub fn folder(paths: &AgentPaths, volume: &PersistentVolume) -> PathBuf {
+    folder_by_id(paths, volume.role(), &volume.id)
+}
+
+pub fn folder_by_id(paths: &AgentPaths, role: &str, id: &str) -> PathBuf {
     let plain = |c: char| if c.is_ascii_alphanumeric() || c == '-' { c } else { '_' };
-    let name: String = volume.id.chars().take(MAX_NAME).map(plain).collect();
+    let name: String = id.chars().take(MAX_NAME).map(plain).collect();
     // A role has no spaces.
-    let hash = Sha256::digest(format!("{} {}", volume.role(), volume.id));
+    let hash = Sha256::digest(format!("{role} {id}"));
     paths.volumes().join(format!("{name}-{}", hex::encode(&hash[..8])))
 }
 

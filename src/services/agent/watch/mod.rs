@@ -21,6 +21,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{Semaphore, mpsc, oneshot};
 use tokio::time::Instant;
+use tokio_util::task::AbortOnDropHandle;
 
 /// Time limit for a new executor to listen on its socket.
 const START_TIMEOUT: Duration = Duration::from_secs(30);
@@ -57,6 +58,7 @@ pub type Prepare = Box<dyn FnOnce() -> Result<Prepared, String> + Send>;
 #[derive(Clone)]
 pub struct WatchContext {
     pub launcher: Arc<dyn Launcher>,
+    pub content: Arc<crate::content::Provider>,
     pub events: mpsc::Sender<Event>,
     /// Limits the number of executors that start concurrently.
     pub starts: Arc<Semaphore>,
@@ -130,6 +132,9 @@ impl ExecutorWatch {
                 if may_be_starting { RECONNECT_TIMEOUT } else { Duration::ZERO }
             }
         };
+        let _providing = AbortOnDropHandle::new(tokio::spawn(
+            self.context.content.clone().provide(self.dir.clone()),
+        ));
         self.monitor(Instant::now() + time_limit, assumed, checked).await;
     }
 

@@ -7,16 +7,20 @@ use super::differences::differences;
 use super::reply::{self, ErrorResponse, HandlerResult};
 use super::request::ApiRequest;
 use super::role::LeaderHandle;
-use super::{addresses, canaries};
+use super::server::ApiServer;
+use super::{addresses, canaries, secrets};
 use crate::core::{
     AppChange, Command, CommandResult, Definitions, DeployResult, FitEstimate, Offer, State,
 };
+use crate::model::SecretSource;
 use crate::model::{
     Action, AppDefinition, AppId, AppUpdate, Extent, GroupChange, GroupId, GroupUpdate, Pod,
     Problems, StoredApps,
 };
+use crate::secrets::Secrets;
 use futures::future::BoxFuture;
 use mesoform_api::deploy::{self, AppPlan, DeployPlan};
+use mesoform_api::labels::PRE_DEPLOY;
 use mesoform_api::routes::Deploy;
 use mesoform_settings::DiscoverySettings;
 use serde_json::Value;
@@ -28,18 +32,17 @@ use tokio::task::spawn_blocking;
 pub type FreeResources =
     Arc<dyn Fn(String) -> BoxFuture<'static, Result<Vec<Offer>, String>> + Send + Sync>;
 
-pub async fn serve(
-    handle: &LeaderHandle,
-    free_resources: &FreeResources,
-    discovery: &Arc<DiscoverySettings>,
-    request: ApiRequest,
-) -> HandlerResult {
+pub async fn serve(api: &ApiServer, handle: &LeaderHandle, request: ApiRequest) -> HandlerResult {
     let (force, dry_run) = (request.flag_or("force", false), request.flag_or("dryRun", false));
     let (copy, stored) = (request.clone(), handle.view().state.apps.clone());
     // Thousands of apps take long: do not block a thread that serves connections.
     let reading = spawn_blocking(move || Ok::<_, ErrorResponse>(read(&copy.json()?, stored)?));
     let (definitions, mut warnings) = reading.await.map_err(|_| internal_error())??;
-    let definitions = Definitions { canary_percent: canaries::percent(&request)?, ..definitions };
+    let (canary_percent, is_return) =
+        (canaries::percent(&request)?, request.flag_or("rollback", false));
+    let definitions = Definitions { canary_percent, is_return, ..definitions };
+    let named = definitions.apps.iter().flat_map(|app| app.secrets.values());
+    secrets::refresh(&api.secrets, handle, named.map(SecretSource::name).collect()).await;
     let command = Command::Deploy { definitions, force, dry_run };
     let CommandResult::Deployed(result) = handle.execute(&request, command).await? else {
         return Err(internal_error());
@@ -47,21 +50,21 @@ pub async fn serve(
     let view = handle.view();
     let unused = match view.master.clone() {
         _ if !dry_run => Ok(None),
-        Some(master) => free_resources(master).await.map(Some),
+        Some(master) => (api.free_resources)(master).await.map(Some),
         None => Err("the scheduler is not connected to one".to_owned()),
     };
     let unused = unused.unwrap_or_else(|cause| {
         warnings.push(format!("whether the apps fit is unknown, since no master answers: {cause}"));
         None
     });
-    let discovery = discovery.clone();
+    let (discovery, secrets) = (api.feed.settings.clone(), api.secrets.clone());
     let respond = move || {
         warnings.extend(result.warnings.iter().cloned());
         warnings.extend(
             unused.iter().flat_map(|all| FitEstimate::warnings(&view.state, &result.apps, all)),
         );
         warnings.extend(label_warnings(&view.state, &result, &discovery));
-        let answer = answer(&view.state, result, unused, warnings);
+        let answer = answer(&view.state, &secrets, result, unused, warnings);
         let deployment = answer.deployment_id.clone();
         let response = reply::answer(Deploy, answer);
         match deployment {
@@ -95,6 +98,26 @@ fn label_warnings(
         let (Some(found), Some(after)) = (all.get(app.as_str()), after) else { continue };
         let surprise = access.surprise(before.as_deref(), after, &found.urls);
         warnings.extend(found.warnings.iter().chain(&surprise).map(|it| format!("{app}: {it}")));
+        let is_stored = |image: &String| mesoform_oci::image_digest(image).is_some();
+        for (old, new) in before
+            .iter()
+            .flat_map(|it| it.images())
+            .zip(after.images())
+            .filter(|(old, new)| is_stored(old) != is_stored(new))
+        {
+            warnings.push(match is_stored(new) {
+                true => format!("{app}: the cluster's own image replaces {old} from a registry; `mesoform image list` shows its tags"),
+                false => format!("{app}: the cluster has no tag {new}, so a registry's image replaces its own; if that is not meant, use --push"),
+            });
+        }
+        for dependency in after.dependencies.iter().filter(|it| !changed.apps.contains_key(*it)) {
+            if !changed.has_group(&GroupId::with_path_of(dependency)) {
+                warnings.push(format!(
+                    "{app}: the dependency {dependency} is neither an app nor a group, so nothing waits for it; \
+                     for a migration, use the label {PRE_DEPLOY}"
+                ));
+            }
+        }
         if result.canary.as_ref() == Some(app) && found.urls.is_empty() {
             warnings.push(format!(
                 "{app}: the canary gets no requests, since the app has no route at a load balancer"
@@ -106,7 +129,8 @@ fn label_warnings(
 
 fn answer(
     state: &State,
-    result: DeployResult,
+    secrets: &Secrets,
+    mut result: DeployResult,
     unused: Option<Vec<Offer>>,
     mut warnings: Vec<String>,
 ) -> DeployPlan {
@@ -117,6 +141,12 @@ fn answer(
     let mut fits = fits.unwrap_or_default();
     let app = |AppChange { app, action, before, after }: AppChange| AppPlan {
         action: action.map_or(deploy::Action::None, name_of),
+        old_secrets: result.old_secrets.remove(&app).unwrap_or_default(),
+        missing_secrets: after
+            .iter()
+            .flat_map(|after| secrets::missing(secrets, state, &after.secrets))
+            .collect(),
+        pre_deploy_task: result.commands.get(&app).map(|run| format!("{}.", run.safe_path())),
         instances: after.as_ref().map_or(0, |after| after.instances as usize),
         version: after.as_ref().map(|after| after.version.to_string()),
         differences: (after.filter(|_| action.is_some()))

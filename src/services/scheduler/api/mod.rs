@@ -19,6 +19,7 @@ mod endpoints;
 mod event_json;
 mod events;
 mod groups;
+mod images;
 mod info;
 mod instances;
 mod jobs;
@@ -34,6 +35,7 @@ mod request;
 mod role;
 mod route;
 mod scaling;
+mod secrets;
 mod server;
 mod standby;
 mod status;
@@ -50,13 +52,18 @@ pub use balancers::BalancerClient;
 pub use deploy::FreeResources;
 pub use mesoform_gateway::Proxy;
 pub use role::{Candidate, ElectedLeader, LeaderHandle, Role};
+pub use secrets::follow_secrets;
 pub use server::{ApiServer, ConsensusCheck};
 pub use standby::Standby;
 pub use streams::Streams;
 
 /// The limits of the HTTP server for this API. A request may contain a list of thousands of apps.
 pub fn limits() -> Limits {
-    Limits { max_body_bytes: 16 << 20, ..Limits::default() }
+    Limits {
+        max_body_bytes: 16 << 20,
+        is_streamed: mesoform_content::is_upload,
+        ..Limits::default()
+    }
 }
 
 #[cfg(test)]

@@ -91,6 +91,8 @@ fn app_status(view: &View, id: &AppId, waiting: Option<String>, now: Timestamp) 
     let docker = app.and_then(|app| app.container.as_ref()?.docker.as_ref());
     AppStatus {
         id: id.to_string(),
+        pre_deploy: view.command_state(id, now),
+        old_secrets: view.state.old_secrets_of(id),
         version: app.map(|app| app.version.to_string()),
         state: match app {
             None => AppState::Removing,
@@ -201,6 +203,7 @@ fn instance_status(
         index: instance.index,
         outdated: app.is_none_or(|app| app.config_version() != instance.config_version),
         canary: false,
+        old_secrets: view.state.old_secrets(instance),
         version: instance.version.to_string(),
         seconds: instance.started_at.unwrap_or(instance.staged_at).seconds_until(now),
         unconfirmed: view.readiness.get(&instance.id).is_some_and(|result| !result.ready),

@@ -5,7 +5,8 @@ use super::request::ApiRequest;
 use super::role::LeaderHandle;
 use super::server::ApiServer;
 use super::{
-    access_log, addresses, canaries, deploy, drained, instances, jobs, overview, scaling, volumes,
+    access_log, addresses, canaries, deploy, drained, images, instances, jobs, overview, scaling,
+    secrets, volumes,
 };
 use http::Method;
 use mesoform_api::routes::{self, RouteId};
@@ -28,7 +29,7 @@ pub async fn serve(api: &ApiServer, handle: &LeaderHandle, request: ApiRequest) 
         RouteId::ListAddresses | RouteId::ShowAddresses => {
             addresses::serve(handle, discovery, &request, argument).await
         }
-        RouteId::Deploy => deploy::serve(handle, &api.free_resources, discovery, request).await,
+        RouteId::Deploy => deploy::serve(api, handle, request).await,
         RouteId::ShowCanary => canaries::show(api, handle, argument).await,
         RouteId::PromoteCanary => canaries::promote(handle, &request, argument).await,
         RouteId::ReadRequests => access_log::serve(api, handle, &request).await,
@@ -41,9 +42,16 @@ pub async fn serve(api: &ApiServer, handle: &LeaderHandle, request: ApiRequest) 
         RouteId::ShowDrain => drained::show(handle, &request, name),
         RouteId::Drain => drained::drain(handle, &request, name).await,
         RouteId::Undrain => drained::undrain(handle, &request, name).await,
+        RouteId::ListImages => Ok(images::list(handle)),
+        RouteId::TagImage => images::tag(handle, &request).await,
+        RouteId::RemoveImage => images::remove(handle, &request).await,
+        RouteId::ListUsedContent => Ok(images::used(handle).await),
+        RouteId::ListSecrets => secrets::list(&api.secrets, handle).await,
+        RouteId::SetSecret => secrets::set(&api.secrets, handle, &request, argument).await,
+        RouteId::RemoveSecret => secrets::remove(handle, &request, argument).await,
         RouteId::ListJobs => Ok(jobs::own::list(handle, &request).await),
         RouteId::ShowJob => jobs::own::show(handle, &request),
-        RouteId::DeployJobs => jobs::own::deploy(handle, &request).await,
+        RouteId::DeployJobs => jobs::own::deploy(&api.secrets, handle, &request).await,
         RouteId::RemoveJobs => jobs::own::remove(handle, &request).await,
         RouteId::StartRun => jobs::own::start(handle, &request).await,
         RouteId::KillRuns => jobs::own::kill(handle, &request).await,

@@ -104,7 +104,8 @@ impl From<Refusal> for ErrorResponse {
             Refusal::NotAutoscaled(_) | Refusal::NotPushed(_) | Refusal::VolumesInUse(..) => {
                 Self::new(StatusCode::CONFLICT, message)
             }
-            Refusal::JobConflict(_) | Refusal::Canary(_) => {
+            Refusal::NotFound(_) => Self::not_found(message),
+            Refusal::JobConflict(_) | Refusal::Canary(_) | Refusal::Conflict(_) => {
                 Self::new(StatusCode::CONFLICT, message)
             }
             Refusal::TooMany { .. } | Refusal::NoSuchGroupVersion(..) => {

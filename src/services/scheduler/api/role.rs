@@ -77,11 +77,22 @@ impl LeaderHandle {
         request: &ApiRequest,
         command: Command,
     ) -> Result<CommandResult, ErrorResponse> {
+        self.execute_from(
+            RequestSource { client: request.remote, path: request.uri.path().to_owned() },
+            command,
+        )
+        .await
+    }
+
+    pub async fn execute_from(
+        &self,
+        source: RequestSource,
+        command: Command,
+    ) -> Result<CommandResult, ErrorResponse> {
         if let Some(cause) = &self.read_only_reason {
             return Err(CommandError::NotCommitted(cause.clone()).into());
         }
         let (reply, result) = oneshot::channel();
-        let source = RequestSource { client: request.remote, path: request.uri.path().to_owned() };
         let request = CommandRequest { command, source, reply };
         let sent = self.commands.send_timeout(request, COMMAND_TIMEOUT).await;
         if sent.is_err() {

@@ -28,6 +28,9 @@ pub struct ApiServer {
     pub streams: Option<Streams>,
     /// For the routes that need balancers; without it, they do not exist.
     pub balancers: Option<BalancerClient>,
+    pub secrets: crate::secrets::Secrets,
+    /// Of this scheduler's store of images and files.
+    pub content: watch::Receiver<Option<mesoform_api::images::ContentUsage>>,
     pub check_consensus: ConsensusCheck,
     pub free_resources: FreeResources,
     /// Whether the quorum is an etcd that mesoform does not run.

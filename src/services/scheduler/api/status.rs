@@ -34,6 +34,7 @@ pub fn show(api: &ApiServer) -> Response {
             matches!(app.privacy, Privacy::Public | Privacy::Guarded) && !app.ports.is_empty()
         }),
         unprotected_apps: sample(&apps, |app| app.privacy == Privacy::Unprotected),
+        content: api.content.borrow().clone(),
         ..of_role
     };
     reply::answer(ShowStatus, ServiceStatus::Scheduler(status.into()))
@@ -64,7 +65,14 @@ fn of_leader(handle: &LeaderHandle) -> SchedulerStatus {
     let app_problems: Vec<_> = view.app_problems(now).collect();
     let job_problems: Vec<_> = view.job_problems(now).collect();
     let unused_volumes = unused_volumes(&view);
+    let stale = Vec::from_iter(
+        view.state.apps.keys().filter(|app| !view.state.old_secrets_of(app).is_empty()),
+    );
     SchedulerStatus {
+        apps_with_old_secrets: AppSample {
+            count: stale.len(),
+            ids: stale.iter().take(MAX_APPS).map(|it| it.to_string()).collect(),
+        },
         leading: true,
         framework_id: view.state.framework_id.clone(),
         connected_master: view.master.clone(),

@@ -27,6 +27,9 @@ impl View {
     }
 
     pub fn app_problem(&self, id: &AppId, now: Timestamp) -> Option<AppProblem> {
+        if let Some(problem) = self.command_problem(id, MAX_WAIT_SECONDS, now) {
+            return Some(problem);
+        }
         let (app, canary) = (self.state.effective_definition(id)?, self.state.canary(id));
         let check =
             |app: &AppDefinition| Check { view: self, app, canary: canary.as_ref(), now }.problem();
@@ -40,6 +43,9 @@ impl View {
     pub(super) fn why_unfinished(&self, id: &AppId, now: Timestamp) -> String {
         if self.state.locks(id).any(|lock| lock.waits_for_dependencies()) {
             return "it waits for its dependencies".to_owned();
+        }
+        if let Some(state) = self.command_state(id, now) {
+            return state;
         }
         let app = self.state.apps.get(id);
         app.map(|app| Check { view: self, app, canary: None, now }.obstacle()).unwrap_or_default()
@@ -249,7 +255,8 @@ impl Check<'_> {
     /// The deployment that waits for this app.
     fn deployment(&self) -> Option<(&Deployment, Action)> {
         let mut locks = self.view.state.locks(&self.app.id);
-        let lock = locks.find(|lock| !lock.waits_for_dependencies())?;
+        let lock =
+            locks.find(|lock| !lock.waits_for_dependencies() && !lock.waits_for_command())?;
         let is_unfinished = self.view.unfinished.contains_key(&self.app.id)
             && (self.canary.is_none() || self.is_candidate());
         is_unfinished.then_some((&**lock.deployment, lock.target.action))

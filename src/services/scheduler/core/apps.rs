@@ -46,6 +46,10 @@ impl Core {
             Command::PauseAutoscaling { app, paused } => {
                 self.pause_autoscaling(&app, paused, now, output)
             }
+            Command::TagImage(image) => self.tag_image(*image, now, output),
+            Command::RemoveImage { name } => self.remove_image(&name, output),
+            Command::ChangeSecret(change) => self.change_secret(*change, now, output),
+            Command::RemoveSecret { name, force } => self.remove_secret(&name, force, output),
             Command::Drain { host } => Ok(self.drain(&host, now, output)),
             Command::Undrain { host } => Ok(self.undrain(&host, output)),
         };
@@ -107,12 +111,7 @@ impl Core {
         output: &mut Output,
     ) -> Result<CommandResult, Refusal> {
         let current = self.existing_app(app)?;
-        let version = self.next_version(now);
-        let version_info = VersionInfo { last_scaling_at: version, last_config_change_at: version };
-        let definition = AppDefinition { version, version_info, ..(*current).clone() };
-        let definition = Some(Arc::new(definition));
-        let planned = PlannedChange { app: app.clone(), definition, action: Action::Restart };
-        let draft = Draft::of_apps(vec![planned]);
+        let draft = Draft::of_apps(vec![PlannedChange::restart(&current, self.next_version(now))]);
         let (deployment, version) = self.deploy(draft, force, now, output)?;
         Ok(CommandResult::Deploying { deployment, version, created: false })
     }

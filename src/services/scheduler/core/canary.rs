@@ -135,14 +135,8 @@ impl Core {
         deployment.targets.iter_mut().for_each(|target| target.since = Some(now.wall));
         self.start_deadlines(&deployment, now);
         let (id, version) = (deployment.id.clone(), deployment.version);
-        self.update_canary(deployment, output);
+        self.update_deployment(deployment, output);
         Ok(CommandResult::Deploying { deployment: id, version, created: false })
-    }
-
-    pub(super) fn update_canary(&mut self, deployment: Deployment, output: &mut Output) {
-        self.dirty.extend(deployment.targets.iter().map(|target| target.app.clone()));
-        output.put_deployment(&deployment);
-        self.state.put_deployment(Arc::new(deployment));
     }
 
     /// The differences between the canary's instances and its definition.
@@ -160,7 +154,9 @@ impl Core {
             .instances_of(&canary.candidate.id)
             .filter(|it| !self.is_unreachable_too_long(it))
             .count();
-        InstanceDiff { missing: diff.missing.min(capacity.saturating_sub(count)), ..diff }
+        let room =
+            if canary.deployment.commands.is_empty() { capacity.saturating_sub(count) } else { 0 };
+        InstanceDiff { missing: diff.missing.min(room), ..diff }
     }
 }
 

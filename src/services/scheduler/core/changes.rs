@@ -41,7 +41,18 @@ pub struct Draft {
     /// the change are stored, so that clients can revert the group.
     pub changes_groups: bool,
     pub is_rollback: bool,
+    /// The definitions are earlier versions.
+    pub is_return: bool,
     pub canary_percent: Option<u8>,
+}
+
+impl PlannedChange {
+    /// Replaces all instances of `app` with the same configuration.
+    pub fn restart(app: &AppDefinition, version: Timestamp) -> Self {
+        let version_info = VersionInfo { last_scaling_at: version, last_config_change_at: version };
+        let definition = Some(Arc::new(AppDefinition { version, version_info, ..app.clone() }));
+        Self { app: app.id.clone(), definition, action: Action::Restart }
+    }
 }
 
 impl Draft {
@@ -64,7 +75,8 @@ impl Core {
             return Err(invalid("/", "an app is named more than once"));
         }
         let (mut definitions, mut problems) = (Vec::new(), Problems::default());
-        let is_list = changes.len() > 1;
+        let (is_list, is_return) =
+            (changes.len() > 1, changes.iter().all(|it| it.update.version.is_some()));
         for (number, Change { app, update }) in changes.into_iter().enumerate() {
             // The fields that it leaves out would be those of the canary.
             if partial && update.version.is_none() && self.state.canary(&app).is_some() {
@@ -83,7 +95,7 @@ impl Core {
             }
         }
         let definitions = problems.ok_if_empty(definitions).map_err(Refusal::Invalid)?;
-        self.draft(definitions, BTreeMap::new(), now)
+        Ok(Draft { is_return, ..self.draft(definitions, BTreeMap::new(), now)? })
     }
 
     /// Plans the change from the current apps and groups to the given ones; `None` deletes an app or
@@ -112,6 +124,7 @@ impl Core {
                 }));
                 continue;
             };
+            self.state.pin_new_images(&mut definition)?;
             let current = self.state.apps.get(&app).filter(|it| it.same_configuration(&definition));
             if current.is_some_and(|it| {
                 it.instances != definition.instances && it.instances.min(definition.instances) > 0

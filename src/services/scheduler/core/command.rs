@@ -121,6 +121,16 @@ pub enum Command {
         app: AppId,
         paused: bool,
     },
+    TagImage(Box<mesoform_api::images::StoredImage>),
+    RemoveImage {
+        name: String,
+    },
+    ChangeSecret(Box<super::SecretChange>),
+    /// With `force`, also one that a definition names.
+    RemoveSecret {
+        name: String,
+        force: bool,
+    },
     /// Replace the instances on a host, and launch no new ones there.
     Drain {
         host: String,

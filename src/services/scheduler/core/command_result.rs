@@ -51,6 +51,10 @@ pub enum Refusal {
     /// The app cannot have a canary, or its canary does not allow the command.
     #[error("{0}")]
     Canary(String),
+    #[error("{0}")]
+    Conflict(String),
+    #[error("{0}")]
+    NotFound(String),
     #[error("DeploymentPlan {0} does not exist")]
     NoSuchDeployment(String),
     #[error("Application {0} not found in tasks queue.")]

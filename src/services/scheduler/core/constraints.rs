@@ -11,6 +11,8 @@ pub struct PlacementRules<'a> {
     /// The number of instances that the app should have.
     instances: usize,
     is_one_per_host: bool,
+    /// For an app that mounts the volumes of another one: their host, once they exist.
+    volume_host: Option<Option<String>>,
 }
 
 impl<'a> PlacementRules<'a> {
@@ -24,13 +26,20 @@ impl<'a> PlacementRules<'a> {
             rules,
             instances: app.instances as usize,
             is_one_per_host: app.runs_on_every_agent(),
+            volume_host: None,
         }
+    }
+
+    /// Without a `host`, no agent is allowed.
+    pub fn only_on(self, host: Option<String>) -> Self {
+        Self { volume_host: Some(host), ..self }
     }
 
     /// Whether an instance may be placed on `offer`. `placed` are the app's instances with the same
     /// configuration.
     pub fn allow(&self, offer: &Offer, placed: &Placed) -> bool {
         !(self.is_one_per_host && placed.on_host(&offer.host) > 0)
+            && self.volume_host.as_ref().is_none_or(|host| host.as_ref() == Some(&offer.host))
             && self.check(offer, placed, None)
     }
 

@@ -13,6 +13,8 @@ pub struct Definitions {
     pub groups: Vec<GroupUpdate>,
     /// The only app that changes gets a canary with this share of the requests.
     pub canary_percent: Option<u8>,
+    /// They are earlier versions.
+    pub is_return: bool,
 }
 
 #[derive(Debug, Clone, PartialEq)]
@@ -29,6 +31,10 @@ pub struct DeployResult {
     /// The failing apps that keep their configuration, and are launched again without a delay.
     pub retried: Vec<AppId>,
     pub canary: Option<AppId>,
+    /// The apps that get new instances since these secrets have changed.
+    pub old_secrets: BTreeMap<AppId, Vec<String>>,
+    /// The runs of the commands before the release, by app. Their ids are final only after a deployment.
+    pub commands: BTreeMap<AppId, AppId>,
     pub warnings: Vec<String>,
 }
 
@@ -60,6 +66,9 @@ impl Core {
         }
         // After the groups, which remove the apps that they do not list.
         edits.apps.extend(definitions.apps.into_iter().map(|app| (app.id.clone(), Some(app))));
+        for app in edits.apps.values_mut().flatten().filter(|_| definitions.is_return) {
+            self.state.mark_as_earlier(app);
+        }
         let unchanged = |app: &AppId| {
             let before = self.state.apps.get(app).cloned();
             (
@@ -72,6 +81,8 @@ impl Core {
             edits.apps.values().flatten().filter_map(|app| self.state.ignored_count(app)).collect();
         let mut draft = self.group_draft(edits, now)?;
         draft.changes_groups = !named_groups.is_empty();
+        draft.is_return = definitions.is_return;
+        let old_secrets = self.replace_old_secrets(apps.keys(), &mut draft, version);
         let running =
             apps.keys().find_map(|app| self.state.canary(app)).filter(|_| draft.apps.is_empty());
         let canary = match (definitions.canary_percent, &running) {
@@ -97,6 +108,8 @@ impl Core {
             deployment: None,
             retried: self.failing(apps.values(), now),
             canary,
+            old_secrets,
+            commands: BTreeMap::new(),
             warnings,
             apps: apps.into_values().collect(),
             groups: groups.collect(),
@@ -104,17 +117,23 @@ impl Core {
         };
         if dry_run {
             // Finds cycles of dependencies.
-            self.deployment(&draft, now)?;
+            result.commands = runs_of(&self.deployment(&draft, now)?);
         } else if !draft.apps.is_empty() || !draft.groups.is_empty() {
             let (deployment, version) = self.deploy(draft, force, now, output)?;
             for group in named_groups {
                 self.events.add(now, Event::Group { group, version });
             }
+            result.commands = self
+                .state
+                .deployments()
+                .get(deployment.as_str())
+                .map(|it| runs_of(it))
+                .unwrap_or_default();
             result.deployment = Some(deployment);
         }
         if let Some(running) = running.filter(|_| result.canary.is_some() && !dry_run) {
             let canary_percent = definitions.canary_percent;
-            self.update_canary(
+            self.update_deployment(
                 Deployment { canary_percent, ..(*running.deployment).clone() },
                 output,
             );
@@ -139,4 +158,8 @@ impl Core {
         });
         failing.map(|app| app.id.clone()).collect()
     }
+}
+
+fn runs_of(deployment: &Deployment) -> BTreeMap<AppId, AppId> {
+    deployment.commands.iter().map(|command| (command.app.clone(), command.run.clone())).collect()
 }

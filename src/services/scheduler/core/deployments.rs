@@ -135,6 +135,7 @@ impl Core {
             last_started_step: u32::from(step_numbers.iter().any(|order| *order > 0)),
             is_rollback: draft.is_rollback,
             canary_percent: draft.canary_percent,
+            commands: self.plan_commands(draft, &step_numbers, version)?,
             inherited: Vec::new(),
             id: self.random.uuid().to_string(),
             version,
@@ -158,6 +159,13 @@ impl Core {
         effective.or_else(|| self.state.apps.get(app).cloned())
     }
 
+    /// Stores a deployment whose targets have not changed.
+    pub(super) fn update_deployment(&mut self, deployment: Deployment, output: &mut Output) {
+        self.dirty.extend(deployment.targets.iter().map(|target| target.app.clone()));
+        output.put_deployment(&deployment);
+        self.state.put_deployment(Arc::new(deployment));
+    }
+
     /// The ids of the current deployments that change any of these apps.
     pub(super) fn conflicting_deployments<'a>(
         &self,
@@ -171,7 +179,9 @@ impl Core {
         output.delete_app(app);
         if let Some(before) = self.state.apps.remove(app) {
             self.ports.remove(&before);
-            self.retain_volumes(&before, now, output);
+            if !self.state.locks(app).any(|lock| lock.waits_for_command()) {
+                self.retain_volumes(&before, now, output);
+            }
         }
         if self.state.failures.remove(app).is_some() {
             output.delete_failure(app);
@@ -201,6 +211,7 @@ impl Core {
         output.delete_deployment(id);
         self.unfinished_by_deployment.remove(id);
         self.stop_deadlines(&deployment);
+        self.stop_commands(&deployment, now, output);
         for target in &deployment.targets {
             if self.state.locks(&target.app).next().is_none() {
                 self.unfinished.remove(&target.app);
@@ -234,6 +245,9 @@ impl Core {
             if let Some(target) = deployment.canary_percent.and(deployment.targets.first()) {
                 return Err(Refusal::undecided_canary(&target.app));
             }
+            if let Some(command) = deployment.commands.first() {
+                return Err(Refusal::waits_for_command(&command.app));
+            }
             self.end_deployment(id, End::Canceled, now, output);
             return Ok(CommandResult::Done);
         }
@@ -258,13 +272,17 @@ impl Core {
         }
         for id in deployments {
             let Some(deployment) = self.state.deployments().get(&id).cloned() else { continue };
+            if self.advance_commands(&deployment, now, output) {
+                continue;
+            }
             let Some(unfinished) = self.unfinished_by_deployment.get(&id) else {
                 self.end_deployment(&id, End::Succeeded, now, output);
                 continue;
             };
             // The steps that have begun, except for deletions (step 0), which do not block later steps.
             let started_steps = (1, None::<AppId>)..(deployment.last_started_step + 1, None);
-            if unfinished.range(started_steps).next().is_some() {
+            let mut apps = unfinished.range(started_steps).filter_map(|(_, app)| app.as_ref());
+            if apps.any(|app| self.state.apps.get(app).is_none_or(|it| it.is_awaited())) {
                 continue;
             }
             let orders = deployment.targets.iter().map(|target| target.step_number);
@@ -318,7 +336,9 @@ impl Core {
         let reachable =
             || self.state.instances_of(app).filter(|i| !self.is_unreachable_too_long(i));
         let Some(wanted) = self.state.apps.get(app) else { return reachable().next().is_none() };
-        if self.state.canary(app).is_some() {
+        if self.state.canary(app).is_some()
+            || self.state.locks(app).any(|lock| lock.waits_for_command())
+        {
             return false;
         }
         if wanted.runs_on_every_agent() && self.agents.is_none() || self.may_fit_nowhere(wanted) {

@@ -23,6 +23,10 @@ impl TaskRef {
 /// A new instance, and the definition that it is launched from.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Launch {
+    /// As they were at the launch.
+    pub secrets: super::SecretRecords,
+    /// Those of another app that it mounts.
+    pub shared_volumes: Vec<crate::model::LocalVolume>,
     pub instance: Arc<Instance>,
     pub app: Arc<AppDefinition>,
 }

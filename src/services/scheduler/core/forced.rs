@@ -43,18 +43,20 @@ impl Core {
         }
     }
 
-    /// Ends the deployment `id`, which conflicts with `new`. If it has a deadline for another app, it
+    /// Ends the deployment `id`, which conflicts with `new`. If it has a deadline or a command for another app, it
     /// goes on without the apps of `new`.
     pub(super) fn give_way(&mut self, id: &str, new: &Deployment, now: Now, output: &mut Output) {
         let Some(old) = self.state.deployments().get(id).cloned() else { return };
         let changed: BTreeSet<&AppId> = new.targets.iter().map(|it| &it.app).collect();
-        if self.late_candidates(&old).all(|app| changed.contains(app)) {
+        let with_commands = old.commands.iter().map(|command| &command.app);
+        if self.late_candidates(&old).chain(with_commands).all(|app| changed.contains(app)) {
             return self.end_deployment(id, End::Canceled, now, output);
         }
         // An app that is only scaled still runs the old deployment's release.
         let scaled = new.targets.iter().filter(|it| it.action == Action::Scale);
         let scaled: BTreeSet<&AppId> = scaled.map(|it| &it.app).collect();
         let mut rest = Deployment { targets: Vec::new(), originals: Vec::new(), ..(*old).clone() };
+        rest.commands.retain(|it| !changed.contains(&it.app));
         rest.inherited.retain(|it| !changed.contains(&it.original.app));
         let originals = self.rollback_originals(&old, true).into_iter();
         let originals = originals.filter(|it| scaled.contains(&it.app));
@@ -73,6 +75,9 @@ impl Core {
         self.state.remove_deployment(id);
         output.put_deployment(&rest);
         self.state.put_deployment(Arc::new(rest));
+        for command in old.commands.iter().filter(|it| changed.contains(&it.app)) {
+            self.stop_run(&command.run, now, output);
+        }
     }
 
     /// The apps that can still miss their deadline in this deployment.

@@ -31,6 +31,7 @@ impl Core {
         }
         let version = self.next_version(now);
         let mut edits = Edits::default();
+        let is_return = matches!(change, GroupChange::Version { .. });
         match change {
             GroupChange::Update(update) => {
                 self.update_group(update, version, &mut edits);
@@ -42,7 +43,7 @@ impl Core {
                 self.bump_version(&id, version, &mut edits);
             }
         }
-        let draft = self.group_draft(edits, now)?;
+        let draft = Draft { is_return, ..self.group_draft(edits, now)? };
         if options.dry_run {
             return Ok(CommandResult::Plan(Box::new(self.deployment(&draft, now)?)));
         }

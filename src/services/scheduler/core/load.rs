@@ -78,6 +78,10 @@ impl State {
         } else if key.starts_with(crate::records::SCALING) {
             let record: crate::model::ScalingRecord = read(key, value)?;
             self.scaling.insert(record.app.clone(), Arc::new(record));
+        } else if let Some(name) = key.strip_prefix(crate::records::IMAGES) {
+            self.images.insert(name.into(), Arc::new(read(key, value)?));
+        } else if let Some(name) = key.strip_prefix(crate::records::SECRETS) {
+            self.secrets.insert(name.into(), Arc::new(read(key, value)?));
         } else if key.starts_with(DRAINED) {
             let drained: DrainedHost = read(key, value)?;
             self.drained.insert(drained.host.as_str().into(), Arc::new(drained));

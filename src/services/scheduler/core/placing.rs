@@ -1,6 +1,5 @@
 //! Launches instances on offers.
 
-use super::constraints::PlacementRules;
 use super::offer_plan::{OfferPlan, max_task_size};
 use super::offer_queue::OfferQueue;
 use super::placed::Placed;
@@ -74,7 +73,7 @@ impl Core {
         let is_canary = self.launch_queue.get(id).is_some_and(|pending| pending.is_canary);
         let Some(app) = self.state.definition_to_launch(id, is_canary) else { return };
         let Some(mut pending) = self.launch_queue.remove(id) else { return };
-        let rules = PlacementRules::of(&app);
+        let rules = self.state.rules_of(&app);
         // The stopped instances that no offer has matched.
         let mut waiting = 0;
         if app.is_resident() {
@@ -168,7 +167,7 @@ impl Core {
         let instance = Arc::new(Instance { index, ..instance });
         self.store_instance(instance.clone(), output);
         self.rooms.take(&instance);
-        Some(Launch { instance, app: app.clone() })
+        Some(self.state.launch(instance, app))
     }
 }
 

@@ -103,7 +103,7 @@ impl Core {
         created.filter_map(|original| self.state.apps.get(&original.app).cloned()).collect()
     }
 
-    fn store_rollback(&mut self, rollback: Rollback, output: &mut Output) {
+    pub(super) fn store_rollback(&mut self, rollback: Rollback, output: &mut Output) {
         output
             .ops
             .push(Op::put(records::rollback_key(rollback.version), records::encode(&rollback)));

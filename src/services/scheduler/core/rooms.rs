@@ -1,7 +1,6 @@
 //! Keeps the room of an instance for its replacement. In a full cluster, a waiting app would take it
 //! during the grace period or the back-off. Instances with volumes have reservations instead.
 
-use super::constraints::PlacementRules;
 use super::offer_plan::{OfferPlan, fixed_ports};
 use super::{Core, State};
 use crate::model::{Action, AppDefinition, AppId, Instance, InstanceId, milli};
@@ -107,7 +106,7 @@ impl Core {
         offers: &mut [OfferPlan],
         aside: &mut SetAside,
     ) {
-        let (counts, rules) = (self.rooms_of(&app.id), PlacementRules::of(app));
+        let (counts, rules) = (self.rooms_of(&app.id), self.state.rules_of(app));
         let room = app.total_resources(&Vec::from_iter(fixed_ports(app)));
         let for_rollback = self.rollback_room(app);
         for plan in offers {

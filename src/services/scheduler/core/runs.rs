@@ -65,6 +65,7 @@ impl Core {
         let Some(run) = self.state.runs.remove(id) else { return };
         let end = RunEnd { run, instance, state, message: message.to_owned() };
         self.record_run_end(&end, now, output);
+        self.record_command_end(&end, now, output);
         output.delete_run(id);
         self.dirty.insert(id.clone());
     }

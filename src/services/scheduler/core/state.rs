@@ -1,4 +1,5 @@
 use super::Jobs;
+use crate::model::Action;
 use crate::model::{
     AppDefinition, AppId, Deployment, DrainedHost, Goal, Group, GroupId, GroupVersion, Instance,
     InstanceId, OriginalApp, Outcomes, Rollback, Target, TaskFailure, TaskId, Timestamp,
@@ -54,6 +55,9 @@ pub struct State {
     pub scaling: SharedMap<AppId, Arc<crate::model::ScalingRecord>>,
     /// Drained hosts by name.
     pub drained: SharedMap<Arc<str>, Arc<DrainedHost>>,
+    /// By `REPOSITORY:TAG`.
+    pub images: SharedMap<Arc<str>, Arc<mesoform_api::images::StoredImage>>,
+    pub secrets: super::SecretRecords,
 }
 
 /// A deployment that locks an app.
@@ -69,6 +73,15 @@ impl Lock<'_> {
     /// Whether the deployment has not reached the app yet, since the app waits for its dependencies.
     pub fn waits_for_dependencies(&self) -> bool {
         self.target.step_number > self.deployment.last_started_step
+    }
+
+    /// Whether a command before the release, of this step or an earlier one, has not succeeded yet. A removal waits for all.
+    pub fn waits_for_command(&self) -> bool {
+        let is_removal = self.target.action == Action::Stop;
+        self.deployment
+            .commands
+            .iter()
+            .any(|command| is_removal || command.step <= self.target.step_number)
     }
 }
 
@@ -229,12 +242,14 @@ impl State {
     }
 
     /// The definition that `app` should have at the moment: the old definition while the app's
-    /// deployment step waits for its dependencies or for the promotion of a canary, and otherwise the current one.
+    /// deployment step waits for its dependencies, a command or the promotion of a canary, and otherwise the current one.
     pub fn effective_definition(&self, app: &AppId) -> Option<Arc<AppDefinition>> {
         let original = self
             .locks(app)
             .filter(|lock| {
-                lock.waits_for_dependencies() || lock.deployment.canary_percent.is_some()
+                lock.waits_for_dependencies()
+                    || lock.waits_for_command()
+                    || lock.deployment.canary_percent.is_some()
             })
             .find_map(|lock| lock.original);
         match original {

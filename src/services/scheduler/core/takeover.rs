@@ -163,6 +163,7 @@ impl Core {
                     self.forget_tasks(&instance.app, &instance.id);
                     // The answer has its addresses and its health.
                     self.reconciliation.add(instance.id.clone(), now);
+                    self.doubt_secrets_of(&instance, output);
                     self.store_instance(Arc::new(instance), output);
                     is_quiet = false;
                 }

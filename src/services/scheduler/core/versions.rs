@@ -58,8 +58,9 @@ impl Core {
     }
 
     fn is_referenced(&self, app: &AppId, version: Timestamp) -> bool {
-        self.state.locks(app).any(|lock| lock.original.is_some_and(|o| o.version == Some(version)))
-            || self.state.group_versions.values().any(|group| group.apps.get(app) == Some(&version))
+        self.state.locks(app).any(|lock| {
+            lock.waits_for_command() || lock.original.is_some_and(|o| o.version == Some(version))
+        }) || self.state.group_versions.values().any(|group| group.apps.get(app) == Some(&version))
     }
 }
 

@@ -106,6 +106,7 @@ impl View {
         let unfinished = deployment.targets.iter().filter(|target| {
             (1..=deployment.last_started_step).contains(&target.step_number)
                 && self.unfinished.contains_key(&target.app)
+                && self.state.apps.get(&target.app).is_none_or(|it| it.is_awaited())
         });
         let names: Vec<&str> = unfinished.map(|target| target.app.as_str()).take(5).collect();
         let reason = format!("waits for {} to run and be healthy", names.join(", "));

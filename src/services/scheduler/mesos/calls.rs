@@ -1,7 +1,7 @@
-use super::secrets::SecretFiles;
 use super::task::task_info;
 use super::task_group::launch_group;
 use crate::core::{Effect, StatusUpdate, TaskRef};
+use crate::secrets::Secrets;
 use mesoform_endpoints::routes::PrivacyRules;
 use mesoform_mesos::scheduler::{
     Accept, Acknowledge, CallBody, Decline, Kill, Reconcile, ReconcileTask, Revive, Suppress,
@@ -13,7 +13,7 @@ use std::time::Duration;
 /// master. Tasks with a secret that cannot be read are not launched, and their status is added to `failed`.
 pub fn call(
     effect: Effect,
-    secrets: &SecretFiles,
+    secrets: &Secrets,
     privacy: &PrivacyRules,
     failed: &mut Vec<StatusUpdate>,
 ) -> Option<CallBody> {

@@ -1,7 +1,7 @@
 use super::calls::call;
 use super::offers;
-use super::secrets::SecretFiles;
 use crate::core::{Effect, Input, ReservationList, View};
+use crate::secrets::Secrets;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use mesoform_backoff::Backoff;
@@ -31,7 +31,7 @@ pub struct FrameworkConnection {
     pub inputs: mpsc::Sender<Input>,
     pub view: watch::Receiver<Arc<View>>,
     pub list_reservations: ListReservations,
-    pub secrets: SecretFiles,
+    pub secrets: Secrets,
     pub privacy: PrivacyRules,
     /// The leading master according to the election in the key-value store. If the master's host
     /// crashes, the subscription's TCP connection is not closed, so the scheduler also watches the
@@ -49,7 +49,7 @@ struct MasterRecord {
 
 /// Sends the calls of the core (the scheduler's state machine) to the master.
 struct CallQueue {
-    secrets: SecretFiles,
+    secrets: Secrets,
     privacy: PrivacyRules,
     inputs: mpsc::Sender<Input>,
     /// Sends calls for the current subscription. Without a subscription, calls are dropped.

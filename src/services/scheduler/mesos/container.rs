@@ -1,10 +1,10 @@
 //! The container of a task, in the format that Marathon 1.10 sends to Mesos.
 
-use super::secrets::AppSecrets;
 use crate::model::{
     AppDefinition, AssignedPort, Container, ContainerKind, DockerImage, MESOS_BRIDGE, NO_NETWORK,
     Network, NetworkMode, Volume, VolumeMode,
 };
+use crate::secrets::AppSecrets;
 use mesoform_mesos::{
     ContainerInfo, ContainerType, DockerInfo, DockerNetwork, Extra, Image, ImageType, MesosInfo,
     NetworkInfo, Parameter, PortMapping, Secret, VolumeSource,
@@ -27,6 +27,7 @@ pub fn container(
     if app.tty == Some(true) {
         info.extra.insert("tty_info".to_owned(), serde_json::json!({}));
     }
+    info.set_additions(&app.additions());
     let volumes = container.volumes.iter().filter_map(|v| volume(v, secrets).transpose());
     info.volumes = volumes.collect::<Result<_, _>>()?;
     Ok(Some(info))

@@ -1,5 +1,5 @@
-use super::secrets::AppSecrets;
 use crate::model::{AppDefinition, AssignedPort, ContainerKind, Instance};
+use crate::secrets::AppSecrets;
 use std::collections::BTreeMap;
 
 /// A label whose variable name or value has at least this many bytes does not become a variable, as
@@ -26,7 +26,12 @@ pub fn environment(
     for (name, value) in &app.env {
         env.insert(name.clone(), secrets.value(value)?);
     }
-    if app.id.is_job_run() {
+    if app.is_plain() {
+        env.retain(|name, _| {
+            app.env.contains_key(name)
+                || ["MESOS_TASK_ID", "MESOFORM_INSTANCE_INDEX"].contains(&name.as_str())
+        });
+    } else if app.id.is_job_run() {
         // As in Chronos, a job cannot override these.
         env.retain(|name, _| app.env.contains_key(name));
         env.insert("HOST".to_owned(), instance.host.clone());

@@ -1,5 +1,6 @@
 //! The health check that the executor runs.
 
+use crate::model::exec_form;
 use crate::model::{
     AppDefinition, AssignedPort, DEFAULT_DELAY_SECONDS, HealthCheck, HealthProtocol, IpProtocol,
 };
@@ -51,7 +52,17 @@ pub fn convert(
     let protocol = (check.ip_protocol == IpProtocol::V6).then(|| "IPv6".to_owned());
     let scheme = match check.protocol {
         HealthProtocol::Command => {
-            return Some(with_command(check, CommandInfo::shell(&check.command.as_ref()?.value)));
+            let line = &check.command.as_ref()?.value;
+            let without_shell = |arguments: Vec<String>| CommandInfo {
+                shell: Some(false),
+                value: arguments.first().cloned(),
+                arguments,
+                ..CommandInfo::default()
+            };
+            return Some(with_command(
+                check,
+                exec_form(line).map_or_else(|| CommandInfo::shell(line), without_shell),
+            ));
         }
         HealthProtocol::MesosTcp => {
             info.kind = Some(HealthCheckType::Tcp);

@@ -7,14 +7,12 @@ mod container;
 mod environment;
 mod health;
 mod offers;
-mod secrets;
 mod task;
 mod task_group;
 mod task_list;
 
 pub use connection::{DescribeFramework, FrameworkConnection, ListReservations};
 pub use offers::{offer as read_offer, reservations as read_reservations};
-pub use secrets::SecretFiles;
 pub use task_list::read_task_list;
 
 #[cfg(test)]

@@ -1,9 +1,11 @@
 use super::container::container;
 use super::environment::environment;
 use super::health::health_check;
-use super::secrets::SecretFiles;
 use crate::core::Launch;
+use crate::model::ROLE;
 use crate::model::{AppDefinition, Artifact, AssignedPort, Instance, ResourceLimits};
+use crate::secrets::Secrets;
+use mesoform_mesos::Volume;
 use mesoform_mesos::{
     AgentId, CommandInfo, CommandUri, DiscoveryInfo, Environment, Extra, KillPolicy, Limit, Port,
     Ports, Resource, TaskInfo, Visibility,
@@ -14,12 +16,17 @@ use std::time::Duration;
 /// The task for the agent.
 /// # Errors
 /// A secret cannot be read.
-pub fn task_info(launch: &Launch, secrets: &SecretFiles) -> Result<TaskInfo, String> {
+pub fn task_info(launch: &Launch, secrets: &Secrets) -> Result<TaskInfo, String> {
     let (app, instance) = (&*launch.app, &*launch.instance);
-    let secrets = secrets.of(app);
+    let secrets = secrets.of(app, &launch.secrets);
     let task_id = instance.task_id();
     let ports = app.assigned_ports(instance);
-    let container = container(app, &task_id, &ports, secrets)?;
+    let mut container = container(app, &task_id, &ports, secrets)?;
+    let shared = launch
+        .shared_volumes
+        .iter()
+        .map(|it| Volume::shared(ROLE, &it.persistence_id, &it.container_path));
+    container.iter_mut().for_each(|container| container.volumes.extend(shared.clone()));
     let environment = environment(app, instance, secrets)?;
     let mut task = TaskInfo::command(
         task_id,

@@ -1,13 +1,13 @@
 //! The task group of a pod's instance, as Marathon launches it: a task for each container, and a
 //! default executor with the network, the ports and the persistent volumes.
 
-use super::secrets::{AppSecrets, SecretFiles};
 use super::{container, environment, health, task};
 use crate::core::Launch;
 use crate::model::{
     AppDefinition, DockerImage, Instance, Pod, PodCommand, PodContainer, PodImage, PodProbe,
     PodVolumeSource, VolumeMount,
 };
+use crate::secrets::{AppSecrets, Secrets};
 use mesoform_mesos::{
     AgentId, CommandInfo, ContainerInfo, ContainerType, ExecutorId, ExecutorInfo, Extra,
     KillPolicy, MesosInfo, Operation, Resource, Scalar, Secret, TaskInfo, Volume, VolumeMode,
@@ -22,11 +22,12 @@ use std::time::Duration;
 pub fn launch_group(
     launch: &Launch,
     pod: &Pod,
-    secrets: &SecretFiles,
+    secrets: &Secrets,
     is_private: bool,
 ) -> Result<Operation, String> {
     let (common, instance) = (&*launch.app, &*launch.instance);
-    let builder = TaskBuilder { common, pod, instance, secrets: secrets.of(common) };
+    let builder =
+        TaskBuilder { common, pod, instance, secrets: secrets.of(common, &launch.secrets) };
     let mut resources = task::resources(common, instance);
     let tasks = pod.containers.iter().map(|container| {
         let amounts = container.resources.amounts().into_iter();
@@ -157,7 +158,7 @@ impl TaskBuilder<'_> {
             container::image(&image, self.secrets)
         };
         let image = container.image.as_ref().map(image).transpose()?;
-        let volumes = container.volume_mounts.iter().map(|mount| self.volume(mount));
+        let volumes = container.volume_mounts.iter().map(|mount| self.volume(container, mount));
         let terminal = container.tty.filter(|tty| *tty).map(|_| ("tty_info".to_owned(), json!({})));
         Ok(ContainerInfo {
             mesos: Some(MesosInfo { image, extra: Extra::new() }),
@@ -167,7 +168,7 @@ impl TaskBuilder<'_> {
         })
     }
 
-    fn volume(&self, mount: &VolumeMount) -> Result<Volume, String> {
+    fn volume(&self, container: &PodContainer, mount: &VolumeMount) -> Result<Volume, String> {
         let mut volume = Volume {
             mode: if mount.read_only { VolumeMode::Ro } else { VolumeMode::Rw },
             container_path: mount.mount_path.clone(),
@@ -178,7 +179,11 @@ impl TaskBuilder<'_> {
         let defined = self.pod.volumes.iter().find(|defined| defined.name == mount.name);
         match defined.and_then(|defined| defined.source.as_ref()) {
             None => volume.source = Some(of_executor(&format!("volumes/{}", mount.name))),
-            Some(PodVolumeSource::Host(path)) if path.starts_with('/') => {
+            // Each container has its own copy of a stored file.
+            Some(PodVolumeSource::Host(path))
+                if path.starts_with('/')
+                    || container.artifacts.iter().any(|it| it.is_stored_at(path)) =>
+            {
                 volume.host_path = Some(path.clone());
             }
             Some(PodVolumeSource::Host(path)) => volume.source = Some(of_executor(path)),

@@ -84,6 +84,9 @@ fn check_uri(uri: &str, path: &str, problems: &mut Problems) {
 
 /// Why agents cannot fetch `uri`. They treat a string without `://` as a path on their host.
 fn fetch_problem(uri: &str) -> Option<String> {
+    if mesoform_oci::file_digest(uri).is_some() {
+        return None;
+    }
     let Some((scheme, _)) = uri.split_once("://") else {
         let message = "is neither a URL nor an absolute path; tasks will fail";
         return (!uri.starts_with('/')).then(|| message.to_owned());

@@ -88,7 +88,11 @@ impl Container {
     }
 
     /// Reads a container in the formats of Marathon 0.7 and later.
-    pub(super) fn read(object: &Object<'_>, problems: &mut Problems) -> RequestedContainer {
+    pub(super) fn read(
+        object: &Object<'_>,
+        mounts_other_app: bool,
+        problems: &mut Problems,
+    ) -> RequestedContainer {
         warn_unknown(object, &FIELDS, problems);
         if object.get("linuxInfo").is_some() {
             problems.warn(
@@ -98,7 +102,9 @@ impl Container {
         }
         let kind = object.choice("type", problems).unwrap_or_default();
         let volumes = Volume::read_all(object, problems).unwrap_or_default();
-        super::persistent::warn_lost_mounts(object, &volumes, problems);
+        if !mounts_other_app {
+            super::persistent::warn_lost_mounts(object, &volumes, problems);
+        }
         let mut port_mappings = PortMapping::read_all(object, problems);
         let docker = object.object("docker", problems);
         let mut network = None;

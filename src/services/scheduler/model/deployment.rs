@@ -1,4 +1,4 @@
-use super::{AppDefinition, AppId, Group, GroupId, Timestamp};
+use super::{AppDefinition, AppId, Group, GroupId, PendingCommand, Timestamp};
 use mesoform_sharedmap::SharedSet;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -102,6 +102,8 @@ pub struct Deployment {
     /// While it is set, the only target has a canary with this share of the requests.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub canary_percent: Option<u8>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub commands: Vec<PendingCommand>,
 }
 
 /// Targets that change together, each with the action that the API shows.

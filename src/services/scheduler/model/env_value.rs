@@ -47,7 +47,7 @@ impl EnvValue {
     }
 }
 
-/// The location of a secret: a file in the schedulers' folder for secrets.
+/// The name of a stored secret, or of a file in the schedulers' folder for secrets.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SecretSource {
     pub source: String,
@@ -63,6 +63,11 @@ impl SecretSource {
         let inside = path.components().all(|part| matches!(part, Component::Normal(_)));
         (inside && !self.source.contains('\0') && path.file_name().is_some())
             .then(|| path.to_owned())
+    }
+
+    /// The name among all secrets of the cluster.
+    pub fn name(&self) -> String {
+        Vec::from_iter(self.source.split('/').filter(|part| !matches!(*part, "" | "."))).join("/")
     }
 
     /// Reads the field `secrets`.

@@ -1,11 +1,13 @@
 //! The types of Marathon's API: apps, versions, constraints, instances, deployments.
 
+mod additions;
 mod app;
 mod app_id;
 mod artifact;
 mod constraint;
 mod container;
 mod container_2014;
+mod content;
 mod deployment;
 mod drained_host;
 mod env_value;
@@ -29,6 +31,7 @@ mod port_definition;
 mod port_mapping;
 mod port_matching;
 mod ports;
+mod pre_deploy;
 mod problems;
 mod published;
 mod quorum_record;
@@ -41,6 +44,7 @@ mod rollback;
 mod run_kind;
 mod scaling;
 mod scaling_record;
+mod secret_record;
 mod start_check;
 mod strategy;
 mod task;
@@ -73,6 +77,7 @@ pub use pod::{
 pub use port_definition::{PortDefinition, Protocol};
 pub use port_mapping::PortMapping;
 pub use ports::{AppPort, AssignedPort, HostPort};
+pub use pre_deploy::{PendingCommand, exec_form};
 pub use problems::Problems;
 pub use quorum_record::QuorumRecord;
 pub use readiness_check::{ReadinessCheck, ReadinessProtocol};
@@ -83,6 +88,7 @@ pub use rollback::Rollback;
 pub use run_kind::{RestartRule, RunKind};
 pub use scaling::{Autoscaling, Metric, PolledNumber, ScalingPolicy};
 pub use scaling_record::{ScalingDecision, ScalingRecord};
+pub use secret_record::SecretRecord;
 pub use strategy::{KillSelection, UnreachableStrategy, UpgradeStrategy};
 pub use task::Task;
 pub use update::{AppUpdate, Extent};

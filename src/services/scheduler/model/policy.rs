@@ -46,6 +46,7 @@ pub(super) fn validate(app: &AppDefinition, problems: &mut Problems) {
     labels::check(&DEADLINE_SECONDS, app, problems);
     labels::check(&EVERY_AGENT, app, problems);
     labels::check(&STABLE_INDEX, app, problems);
+    super::pre_deploy::validate(app, problems);
     let mut refuse = |message: &str| problems.add(&format!("/labels/{EVERY_AGENT}"), message);
     if app.runs_on_every_agent() {
         if app.has_stable_index() || app.is_single_instance() {

@@ -74,6 +74,7 @@ mod tests {
             quorum: QuorumClientSettings::for_cluster_quorum(Vec::new()),
             pki,
             failover_timeout_ms: 1000,
+            store: None,
             leadership_ttl_ms: 1000,
             secrets: SchedulerSettings::SECRETS.into(),
             discovery: Default::default(),

@@ -5,9 +5,10 @@ use crate::api::{Candidate, ElectedLeader, LeaderHandle, Role};
 use crate::core::{Core, Input, MAX_PROBES, State, View};
 use crate::engine::{Engine, Inbox, JournalError, StopCause, journal, write_error_message};
 use crate::feed::{EndpointFeed, TermInputs};
-use crate::mesos::{FrameworkConnection, SecretFiles};
+use crate::mesos::FrameworkConnection;
 use crate::records;
 use crate::records_copy::RecordsCopy;
+use crate::secrets::Secrets;
 use mesoform_coordination::{Coordination, Leader, Leadership, Op, WriteError};
 use mesoform_endpoints::routes::PrivacyRules;
 use mesoform_http::SharedResponses;
@@ -315,7 +316,8 @@ impl LeaderLoop {
             inputs,
             view: view.clone(),
             list_reservations: master_views::reservations(&self.identity)?,
-            secrets: SecretFiles::new(self.settings.secrets.clone()),
+            secrets: Secrets::new(self.settings.secrets.clone())
+                .with_keys(self.settings.store.as_ref()),
             privacy: privacy.clone(),
             masters: self.coordination.observe(MASTER_ELECTION),
             stop: end_of_term.clone(),

@@ -13,10 +13,12 @@ pub(crate) mod surveys;
 use crate::SchedulerError;
 use crate::api::{self, ApiServer, Candidate, ConsensusCheck, Proxy, Role, Standby, Streams};
 use crate::feed::EndpointFeed;
+use crate::secrets::Secrets;
 use async_recursion::async_recursion as boxed;
 use demand::DemandSources;
 use leader_loop::LeaderLoop;
 use mesoform_access::{TokenStore, protect, token_routes};
+use mesoform_content::Store;
 use mesoform_coordination::Coordination;
 use mesoform_gateway::{Elections, Gateway};
 use mesoform_http::HttpServer;
@@ -64,7 +66,15 @@ pub async fn run(
     )?;
     let agents_tls = identity.client_config_to(&[CertRole::Agent], &[b"http/1.1"])?;
     let streams = Some(Streams::new(gateway.agents().clone(), &agents_tls)?);
-    let api_server = ApiServer { streams, ..api_server };
+    let store = open_store(&settings, &identity)?;
+    let content = store.as_ref().map_or(api_server.content.clone(), |store| store.usage());
+    let api_server = ApiServer { streams, content, ..api_server };
+    tokio::spawn(
+        stop.clone().run_until_cancelled_owned(api::follow_secrets(
+            api_server.secrets.clone(),
+            roles.clone(),
+        )),
+    );
     let (records, feed) = (api_server.standby.records.clone(), api_server.feed.clone());
     let client =
         mesoform_client::builder(&agents_tls, mesoform_gateway::client::CONNECT_TIMEOUT).build()?;
@@ -72,7 +82,11 @@ pub async fn run(
     tokio::spawn(watch_leader(&api_server, stop.clone()));
     let tokens = TokenStore::new(coordination.clone());
     let routes = api_server.router().merge(token_routes(tokens.clone()));
-    let routes = routes.merge(gateway.scheduler_routes());
+    let mut routes = routes.merge(gateway.scheduler_routes());
+    if let Some(store) = store {
+        tokio::spawn(stop.clone().run_until_cancelled_owned(store.clone().keep_filled()));
+        routes = mesoform_content::serve(store, routes);
+    }
     let (server, routes) = protect(server, routes, tokens.clone());
     let routes = routes.merge(mesoform_kv::routes(coordination.clone(), tokens, stop.clone()));
     let serving = tokio::spawn(server.serve(routes, stop.clone()));
@@ -105,6 +119,18 @@ pub async fn run(
     served
 }
 
+fn open_store(
+    settings: &SchedulerSettings,
+    identity: &Identity,
+) -> Result<Option<Arc<Store>>, SchedulerError> {
+    let tls = identity.client_config_to(&[CertRole::Scheduler], &[b"http/1.1"])?;
+    Ok(settings
+        .store
+        .as_ref()
+        .map(|store| Store::open(store, &settings.http.advertise, &tls))
+        .transpose()?)
+}
+
 fn candidate(settings: &SchedulerSettings) -> Candidate {
     Candidate {
         host: settings.hostname.clone(),
@@ -134,6 +160,8 @@ fn api_server(
         feed: EndpointFeed::new(settings.discovery.clone()),
         streams: None,
         balancers: Some(api::BalancerClient::new(&balancers_tls)?),
+        secrets: Secrets::new(settings.secrets.clone()).with_keys(settings.store.as_ref()),
+        content: watch::Sender::default().subscribe(),
         check_consensus: consensus_check(coordination.clone()),
         free_resources: master_views::free_resources(identity)?,
         uses_external_etcd: settings.quorum.etcd.is_some(),

@@ -51,6 +51,7 @@ impl Scheduler {
             quorum: QuorumClientSettings::for_cluster_quorum(vec![etcd.address().to_string()]),
             pki,
             failover_timeout_ms: 60_000,
+            store: None,
             // Long enough that a busy machine does not cause an election.
             leadership_ttl_ms: 60_000,
             secrets: SchedulerSettings::SECRETS.into(),

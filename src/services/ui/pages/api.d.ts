@@ -102,6 +102,9 @@ declare namespace Api {
     differences: Array<Difference>;
     fit: Fit | null;
     unusedVolumes?: Array<string>;
+    oldSecrets?: Array<string>;
+    missingSecrets?: Array<string>;
+    preDeployTask?: string | null;
   };
   type AppProblem = {
     app: string;
@@ -142,6 +145,8 @@ declare namespace Api {
     canary?: CanaryStatus | null;
     rollback: Rollback | null;
     instances?: Array<InstanceStatus> | null;
+    preDeploy?: string | null;
+    oldSecrets?: Array<string>;
   };
   type Attempt = {
     number: number;
@@ -184,6 +189,13 @@ declare namespace Api {
     finishedAt?: Timestamp | null;
     healthy: boolean | null;
     message?: string;
+  };
+  type ContentUsage = {
+    bytes: number;
+    limitBytes: number;
+    unusedBytes: number;
+    missing: number;
+    incomplete: Array<string>;
   };
   type CreatedToken = {
     name: string;
@@ -230,6 +242,11 @@ declare namespace Api {
     host: string;
     since: Timestamp | null;
     instances: number;
+  };
+  type EngineReport = {
+    obstacle: string | null;
+    image: unknown;
+    error: string | null;
   };
   type FencedEntry = {
     id: string | null;
@@ -283,6 +300,9 @@ declare namespace Api {
     masters: Array<Member>;
     schedulers: Array<Member>;
   };
+  type ImageList = {
+    images: Array<StoredImage>;
+  };
   type InstanceCounts = {
     wanted: number;
     running: number;
@@ -300,6 +320,7 @@ declare namespace Api {
     index?: number | null;
     outdated: boolean;
     canary?: boolean;
+    old_secrets?: Array<string>;
     version: string;
     seconds: number;
     unconfirmed?: boolean;
@@ -330,6 +351,7 @@ declare namespace Api {
     job: unknown;
   };
   type JobPlan = {
+    missingSecrets?: Array<string>;
     name: string;
     change: Action;
     runsAtOnce: boolean | null;
@@ -438,6 +460,15 @@ declare namespace Api {
     reason: string;
   };
   type ProblemKind = "crashing" | "unhealthy" | "waiting" | "staging" | "unreachable" | "stalled" | "unknown";
+  type PruneResult = {
+    hosts: Array<PrunedHost>;
+  };
+  type PrunedHost = {
+    address: string;
+    freedBytes: number;
+    recentBytes: number;
+    error: string | null;
+  };
   type RelatedJob = {
     name: string;
     state: JobState;
@@ -537,7 +568,22 @@ declare namespace Api {
     invalid_apps?: Array<InvalidApp>;
     public_apps: AppSample;
     unprotected_apps: AppSample;
+    apps_with_old_secrets: AppSample;
+    content?: ContentUsage | null;
   };
+  type SecretInfo = {
+    name: string;
+    origin: SecretOrigin;
+    changedAt: Timestamp | null;
+    apps: Array<string>;
+    jobs: Array<string>;
+    staleApps: Array<string>;
+    problem: string | null;
+  };
+  type SecretList = {
+    secrets: Array<SecretInfo>;
+  };
+  type SecretOrigin = "missing" | "unknown" | "stored" | "file";
   type ServedBy = {
     service: string;
     host: string;
@@ -562,6 +608,14 @@ declare namespace Api {
     healthy: boolean | null;
     message: string | null;
     reason: string | null;
+  };
+  type StoredImage = {
+    name: string;
+    digest: string;
+    ids: Array<string>;
+    architectures: Array<string>;
+    bytes: number;
+    pushedAt: Timestamp;
   };
   type TaskDetails = {
     id: string;
@@ -652,6 +706,11 @@ declare namespace Api {
     offset: number;
     items: Array<TaskUsage>;
     errors: Array<AgentError>;
+  };
+  type UsedContent = {
+    images: Array<string>;
+    files: Array<string>;
+    users: Record<string, Array<string>>;
   };
   type Version = {
     version: string;

@@ -29,6 +29,7 @@ fn settings<S: Settings>(spec: &ClusterSpec, host: &str, file: &str) -> S {
         ca_fingerprint: "f1f2",
         credentials: None,
         etcd: None,
+        secrets_key: None,
     };
     let binary = BinaryRef { sha256: "ab".repeat(32), size: 1 };
     let plan = builder.host(spec.host(host).unwrap(), &binary).unwrap();

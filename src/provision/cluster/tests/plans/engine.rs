@@ -31,6 +31,7 @@ pub fn plan(spec: &ClusterSpec, host: &str) -> Plan {
         ca_fingerprint: "f1",
         credentials: None,
         etcd: None,
+        secrets_key: None,
     };
     let binary = BinaryRef { sha256: "ab".repeat(32), size: 1 };
     let plan = builder.host(spec.host(host).unwrap(), &binary).unwrap();

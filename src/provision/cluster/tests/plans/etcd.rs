@@ -214,6 +214,7 @@ fn plan(spec: &ClusterSpec, files: Option<&EtcdFiles>, host: &str) -> Plan {
         ca_fingerprint: "f1f2",
         credentials: Some("admin:00:11\n"),
         etcd: files,
+        secrets_key: None,
     };
     let binary = BinaryRef { sha256: "ab".repeat(32), size: 1 };
     let plan = builder.host(spec.host(host).unwrap(), &binary).unwrap();

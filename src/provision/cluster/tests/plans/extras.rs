@@ -32,6 +32,7 @@ fn plan(spec: &ClusterSpec, host: &str) -> Plan {
         ca_fingerprint: "f1",
         credentials: None,
         etcd: None,
+        secrets_key: None,
     };
     let plan = builder
         .host(spec.host(host).unwrap(), &BinaryRef { sha256: "ab".repeat(32), size: 1 })

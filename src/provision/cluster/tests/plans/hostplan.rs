@@ -22,6 +22,7 @@ fn plan(spec: &ClusterSpec, host: &str) -> Plan {
         ca_fingerprint: "f1f2",
         credentials: Some("admin:00:11\n"),
         etcd: None,
+        secrets_key: None,
     };
     let binary = BinaryRef { sha256: "ab".repeat(32), size: 1 };
     builder.host(spec.host(host).unwrap(), &binary).unwrap()

@@ -27,6 +27,7 @@ fn plan(spec: &ClusterSpec, ca: &Authority, host: &str) -> Plan {
         ca_fingerprint: &ca.fingerprint(),
         credentials: None,
         etcd: None,
+        secrets_key: None,
     };
     let binary = BinaryRef { sha256: "ab".repeat(32), size: 1 };
     builder.host(spec.host(host).unwrap(), &binary).unwrap()

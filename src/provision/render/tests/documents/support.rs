@@ -119,6 +119,7 @@ impl Cluster {
             ca_fingerprint: &"f1".repeat(32),
             credentials: Some("admin:00:11\n"),
             etcd: None,
+            secrets_key: None,
         };
         builder.host(host, &binary(host)).unwrap()
     }

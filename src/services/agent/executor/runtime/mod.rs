@@ -17,7 +17,7 @@ mod sandbox_files;
 mod shared_network;
 mod volumes;
 
-pub use container::{create_container_early, run_in_container};
+pub use container::{create_container_early, explain_pull, run_in_container};
 pub use volumes::{bind, enter_new_namespace};
 
 use super::TaskFile;

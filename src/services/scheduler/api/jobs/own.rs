@@ -9,6 +9,7 @@ use crate::api::role::LeaderHandle;
 use crate::core::{DeployMode, JobCommand, JobPlan, JobResult, Jobs};
 use crate::model::job::{Dialect, JobRequest, read_arguments};
 use crate::model::{Problems, Timestamp};
+use crate::secrets::Secrets;
 use axum::response::{IntoResponse, Response};
 use http::StatusCode;
 use mesoform_api::jobs::{self, JobPlanList, RunNumbers, RunRequest};
@@ -68,7 +69,11 @@ fn arguments(request: &ApiRequest) -> Result<Option<Vec<String>>, ErrorResponse>
 }
 
 /// Creates or updates a list of jobs together.
-pub async fn deploy(handle: &LeaderHandle, request: &ApiRequest) -> HandlerResult {
+pub async fn deploy(
+    secrets: &Secrets,
+    handle: &LeaderHandle,
+    request: &ApiRequest,
+) -> HandlerResult {
     let (view, copy) = (handle.view(), request.clone());
     let parse = move || read_list(copy.json()?, &view.state.jobs);
     let parsed = tokio::task::spawn_blocking(parse).await;
@@ -80,17 +85,22 @@ pub async fn deploy(handle: &LeaderHandle, request: &ApiRequest) -> HandlerResul
         JobResult::Deployed(plans) => plans,
         _ => Vec::new(),
     };
+    let (secrets, view) = (secrets.clone(), handle.view());
     let respond = move || {
-        let jobs = plans.iter().map(describe).collect();
+        let missing = |plan: &JobPlan| {
+            crate::api::secrets::missing(&secrets, &view.state, &plan.after.secrets)
+        };
+        let jobs = plans.iter().map(|plan| describe(plan, missing(plan))).collect();
         reply::answer(DeployJobs, JobPlanList { jobs, warnings })
     };
     Ok(handle.responses.build(respond).await)
 }
 
-fn describe(plan: &JobPlan) -> jobs::JobPlan {
+fn describe(plan: &JobPlan, missing_secrets: Vec<String>) -> jobs::JobPlan {
     let before = plan.before.as_ref().filter(|before| **before != plan.after);
     jobs::JobPlan {
         name: plan.after.name.to_string(),
+        missing_secrets,
         change: plan.change,
         runs_at_once: Some(plan.runs_at_once),
         announcement: plan.announcement.clone(),

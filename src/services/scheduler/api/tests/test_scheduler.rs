@@ -93,6 +93,8 @@ pub fn api_server(
         Box::pin(std::future::ready(result)) as futures::future::BoxFuture<'static, _>
     };
     ApiServer {
+        secrets: crate::secrets::Secrets::new("/nowhere".into()),
+        content: watch::Sender::default().subscribe(),
         own_candidate,
         cluster: "demo".to_owned(),
         role,

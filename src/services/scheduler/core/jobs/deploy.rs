@@ -42,7 +42,11 @@ impl Core {
     ) -> Result<JobResult, Refusal> {
         let mut problems = self.state.jobs.check_graph(requests.iter().enumerate());
         let (mut table, mut jobs) = (self.state.jobs.clone(), Vec::new());
-        for JobRequest { definition, counters, suspect_fields } in requests {
+        for JobRequest { mut definition, counters, suspect_fields } in requests {
+            definition
+                .container
+                .iter_mut()
+                .try_for_each(|container| self.state.pin(&mut container.image))?;
             let old = self.state.jobs.get(definition.name.as_str()).map(Arc::as_ref);
             let mut job = self.redefine(old, definition, mode, now.wall);
             if old.is_none() || mode == DeployMode::Replace {

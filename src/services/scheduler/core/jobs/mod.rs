@@ -90,13 +90,14 @@ impl Core {
         self.change_job(name, output, |job| job.end_attempt(end, now.wall));
     }
 
-    /// Marks the jobs whose attempts have changed, and stops attempts that belong to no job.
+    /// Marks the jobs whose attempts have changed, and stops attempts that belong to no job or deployment.
     fn check_changed_attempts(&mut self, now: Now, output: &mut Output) {
         let changed = self.dirty.iter().filter_map(|id| self.state.runs.get(id)).cloned();
         for specification in changed.collect::<Vec<_>>() {
             let job = specification.job_name().and_then(|name| self.state.jobs.get(name));
             match job.filter(|job| job.run_with_attempt(&specification.id).is_some()) {
                 Some(job) => drop(self.job_timers.dirty.insert(job.name().clone())),
+                None if self.state.deployment_of_run(&specification).is_some() => {}
                 None => self.stop_run(&specification.id, now, output),
             }
         }

@@ -278,3 +278,22 @@ fn large_groups_are_rolled_back_by_their_versions() {
     assert_eq!(simulation.state().apps.len(), 199 + 1);
     assert_eq!(simulation.state().apps[&id("/many/a1")].cmd.as_deref(), Some("two"));
 }
+
+#[test]
+fn later_steps_do_not_wait_for_an_app_that_is_not_awaited() {
+    let mut simulation = Simulation::with_agents(2);
+    let front = json!({ "id": "/front", "cmd": "x", "constraints": [["rack", "IS", "none"]], "labels": { "MESOFORM_AWAITED": "false" } });
+    simulation
+        .deploy(&[
+            front,
+            json!({ "id": "/db", "cmd": "x" }),
+            json!({ "id": "/api", "cmd": "x", "dependencies": ["/db"] }),
+        ])
+        .unwrap();
+    simulation
+        .launch()
+        .expect_running("/api", 0)
+        .launch()
+        .expect_running("/api", 1)
+        .expect_deploying();
+}

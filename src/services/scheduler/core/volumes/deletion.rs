@@ -33,7 +33,11 @@ impl Core {
                 .flat_map(|it| &it.inherited)
                 .any(|it| it.original.app == instance.app);
         match delete_at.filter(|_| applies) {
-            Some(time) if time <= now.wall && !may_return => {
+            Some(time)
+                if time <= now.wall
+                    && !may_return
+                    && self.state.check_unshared(&instance.app).is_ok() =>
+            {
                 self.begin_deletion(instance, VOLUME_RETENTION_SECONDS.name, output)
             }
             delete_at => self.retain(instance, delete_at, output),
@@ -66,6 +70,8 @@ impl Core {
             Some(claim) => claim == Claim::Held,
             None => instance.is_active(),
         });
+        let mut with_volumes = found.iter().filter(|it| it.reservation.is_some());
+        with_volumes.try_for_each(|instance| self.state.check_unshared(&instance.app))?;
         for instance in &found {
             match instance.reservation {
                 Some(_) => self.begin_deletion(instance, "a request", output),
@@ -93,6 +99,7 @@ impl Core {
         if force && instance.is_stopped() && instance.claim() == Some(Claim::Deleting) {
             self.expunge(&instance.app, &instance.id, output);
         } else {
+            self.state.check_unshared(&instance.app)?;
             self.begin_deletion(&instance, "a request", output);
         }
         Ok(CommandResult::Done)

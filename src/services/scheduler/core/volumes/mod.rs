@@ -10,5 +10,6 @@ mod deletion;
 mod listing;
 mod placing;
 mod report;
+mod sharing;
 
 pub use listing::{ReservationList, ReservationPolling};

@@ -1,10 +1,9 @@
 //! The operations on offers that create, resize and release reservations.
 
-use crate::core::constraints::PlacementRules;
 use crate::core::launch_queue::PendingLaunches;
 use crate::core::offer_plan::{OfferPlan, max_task_size};
 use crate::core::placing::new_instance;
-use crate::core::{Core, Launch, Now, Output};
+use crate::core::{Core, Now, Output};
 use crate::model::{
     AppDefinition, Claim, Instance, InstanceId, LocalVolume, Reservation, owner_of,
 };
@@ -87,7 +86,7 @@ impl Core {
         released.offer.resources.add(&usable.flatten());
         // The instance cannot move, so constraints on the distribution of instances do not apply.
         if let Some(mismatch) =
-            released.mismatch(app, &PlacementRules::of(app), &Default::default())
+            released.mismatch(app, &self.state.rules_of(app), &Default::default())
         {
             let offers = Arc::make_mut(&mut pending.offers);
             offers.agents.add(app, &released.offer, mismatch);
@@ -109,7 +108,7 @@ impl Core {
             return None;
         }
         self.store_instance(instance.clone(), output);
-        offer_plan.add(Launch { instance, app: app.clone() }, max_task_size(app));
+        offer_plan.add(self.state.launch(instance, app), max_task_size(app));
         Some(())
     }
 

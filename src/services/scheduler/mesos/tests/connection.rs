@@ -1,7 +1,8 @@
 //! The connection to a scripted master, over real sockets.
 
 use crate::core::{Effect, Input, TaskRef, View};
-use crate::mesos::{FrameworkConnection, SecretFiles};
+use crate::mesos::FrameworkConnection;
+use crate::secrets::Secrets;
 use axum::body::{Body, Bytes};
 use axum::extract::State;
 use axum::response::Response;
@@ -99,7 +100,7 @@ async fn harness() -> Harness {
         inputs: input_sender,
         view: watch::channel(Arc::new(View::default())).1,
         list_reservations: Arc::new(|_| Box::pin(std::future::pending())),
-        secrets: SecretFiles::new("/nowhere".into()),
+        secrets: Secrets::new("/nowhere".into()),
         privacy: Default::default(),
         masters,
         stop: stop.clone(),

@@ -6,10 +6,10 @@ mod secrets;
 
 use super::environment::environment;
 use super::offers::offer;
-use super::secrets::SecretFiles;
 use super::task::task_info;
 use crate::core::Launch;
 use crate::model::{AppDefinition, AppId, AppUpdate, Instance, Timestamp};
+use crate::secrets::Secrets;
 use mesoform_mesos::{TaskInfo, TaskState};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -29,16 +29,21 @@ pub fn launch(fields: Value, ports: &[u16]) -> Launch {
         staged_at: version,
         ..Instance::for_test(&id)
     };
-    Launch { instance: Arc::new(instance), app: Arc::new(app) }
+    Launch {
+        instance: Arc::new(instance),
+        app: Arc::new(app),
+        secrets: Default::default(),
+        shared_volumes: Vec::new(),
+    }
 }
 
 fn variables(launch: &Launch) -> BTreeMap<String, String> {
     let secrets = no_secrets();
-    environment(&launch.app, &launch.instance, secrets.of(&launch.app)).unwrap()
+    environment(&launch.app, &launch.instance, secrets.of(&launch.app, &launch.secrets)).unwrap()
 }
 
-fn no_secrets() -> SecretFiles {
-    SecretFiles::new("/nowhere".into())
+fn no_secrets() -> Secrets {
+    Secrets::new("/nowhere".into())
 }
 
 fn task(fields: Value, ports: &[u16]) -> TaskInfo {

@@ -1,9 +1,9 @@
 //! The task groups of pods.
 
 use crate::core::Launch;
-use crate::mesos::SecretFiles;
 use crate::mesos::task_group::launch_group;
 use crate::model::{Instance, Pod, Task};
+use crate::secrets::Secrets;
 use serde_json::{Value, json};
 use std::sync::Arc;
 
@@ -14,8 +14,13 @@ fn group(pod: &Value, ports: &[u16]) -> Value {
     let app = Arc::new(Pod::read(pod, "/").unwrap().0);
     let tasks = app.container_names().into_iter().map(Task::staging).collect();
     let instance = Instance { tasks, ports: ports.to_vec(), ..Instance::for_test(&app.id) };
-    let launch = Launch { instance: Arc::new(instance), app: app.clone() };
-    let secrets = SecretFiles::new(dir.path().to_owned());
+    let launch = Launch {
+        instance: Arc::new(instance),
+        app: app.clone(),
+        secrets: Default::default(),
+        shared_volumes: Vec::new(),
+    };
+    let secrets = Secrets::new(dir.path().to_owned());
     json!(launch_group(&launch, app.pod().unwrap(), &secrets, false).unwrap())["launch_group"]
         .take()
 }

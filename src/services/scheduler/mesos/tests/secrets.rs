@@ -2,8 +2,8 @@
 
 use super::launch;
 use crate::core::Effect;
-use crate::mesos::SecretFiles;
 use crate::mesos::calls::call;
+use crate::secrets::Secrets;
 use mesoform_mesos::TaskState;
 use mesoform_mesos::scheduler::CallBody;
 use serde_json::{Value, json};
@@ -37,7 +37,7 @@ fn a_task_gets_the_values_of_its_secrets() {
     let dir = tempfile::tempdir().unwrap();
     std::fs::create_dir(dir.path().join("web")).unwrap();
     std::fs::write(dir.path().join("web/password"), "hunter2\n").unwrap();
-    let files = SecretFiles::new(dir.path().to_owned());
+    let files = Secrets::new(dir.path().to_owned());
     let mut failed = Vec::new();
     let Some(CallBody::Accept(accept)) = call(accept(), &files, &Default::default(), &mut failed)
     else {
@@ -56,8 +56,8 @@ fn a_task_gets_the_values_of_its_secrets() {
 }
 
 #[test]
-fn a_secret_that_is_missing_fails_the_task_with_its_path() {
-    let files = SecretFiles::new("/nowhere".into());
+fn a_secret_that_is_missing_fails_the_task_with_the_cure() {
+    let files = Secrets::new("/nowhere".into());
     let mut failed = Vec::new();
     let Some(CallBody::Accept(accept)) = call(accept(), &files, &Default::default(), &mut failed)
     else {
@@ -65,7 +65,11 @@ fn a_secret_that_is_missing_fails_the_task_with_its_path() {
     };
     assert!(accept.operations.is_empty());
     assert_eq!((failed.len(), failed[0].state), (1, TaskState::Failed));
-    assert!(failed[0].message.contains("/nowhere/web/password"), "{}", failed[0].message);
+    assert!(
+        failed[0].message.contains("`mesoform secret set web/password`"),
+        "{}",
+        failed[0].message
+    );
 }
 
 #[test]
@@ -74,7 +78,7 @@ fn a_secret_that_is_a_pipe_fails_the_task() {
     std::fs::create_dir(dir.path().join("web")).unwrap();
     let pipe = dir.path().join("web/password");
     assert!(std::process::Command::new("mkfifo").arg(&pipe).status().unwrap().success());
-    let files = SecretFiles::new(dir.path().to_owned());
+    let files = Secrets::new(dir.path().to_owned());
     let (sender, result) = std::sync::mpsc::channel();
     // The call runs on its own thread, so that the test ends even if the call blocks.
     std::thread::spawn(move || {

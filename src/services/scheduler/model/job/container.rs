@@ -25,7 +25,7 @@ pub struct JobContainer {
     #[serde(rename = "type")]
     kind: ContainerKind,
     /// Empty: a plain command with volumes.
-    image: String,
+    pub image: String,
     network: DockerNetwork,
     network_infos: Vec<NetworkInfo>,
     volumes: Vec<Volume>,

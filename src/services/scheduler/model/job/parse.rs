@@ -3,6 +3,7 @@
 use super::container::JobContainer;
 use super::definition::{Variable, parse_duration};
 use super::{Counters, JobDefinition, JobName, Overlap, Schedule, cron, zone};
+use crate::model::EnvValue;
 use crate::model::read::{MAX_SECONDS, Object};
 use crate::model::unknown_fields::{find_unknown, warn_unknown};
 use crate::model::{Artifact, Constraint, Problems, SecretSource, Timestamp, hidden, unsupported};
@@ -18,7 +19,7 @@ const MAX_COUNT: u64 = 1 << 53;
 /// As in Chronos, a job with neither a schedule nor parents runs once, at once.
 const ONCE: &str = "R1//PT24H";
 
-const FIELDS: [&str; 43] = [
+const FIELDS: [&str; 44] = [
     "name",
     "schedule",
     "scheduleTimeZone",
@@ -27,6 +28,7 @@ const FIELDS: [&str; 43] = [
     "shell",
     "arguments",
     "environmentVariables",
+    "env",
     "runAsUser",
     "cpus",
     "mem",
@@ -255,7 +257,15 @@ fn read_variables(object: &Object<'_>, problems: &mut Problems) -> Vec<Variable>
             }
         })
     };
-    items.iter().filter_map(read).collect()
+    let mut variables: Vec<Variable> = items.iter().filter_map(read).collect();
+    // As in apps.
+    variables.extend(EnvValue::read_all(object, "env", problems).into_iter().flatten().map(
+        |(name, value)| match value {
+            EnvValue::Text(value) => Variable::Text { name, value },
+            EnvValue::Secret { secret } => Variable::Secret { name, secret },
+        },
+    ));
+    variables
 }
 
 fn read_overlap(object: &Object<'_>, dialect: Dialect, problems: &mut Problems) -> Overlap {

@@ -45,6 +45,7 @@ fn apps_with_fields_that_older_versions_would_drop_have_a_newer_format() {
         };
         let deployment = Deployment {
             canary_percent: None,
+            commands: Vec::new(),
             is_rollback: false,
             id: "d".to_owned(),
             version: Timestamp::default(),
@@ -70,4 +71,10 @@ fn records_of_later_versions_are_refused() {
     let later = record.replace("{\"format\":1", &format!("{{\"format\":{}", FORMAT + 1));
     let error = decode::<AppDefinition>(later.as_bytes()).unwrap_err();
     assert!(error.contains("run the version of mesoform that wrote it"), "{error}");
+}
+
+#[test]
+fn an_app_that_mounts_the_volumes_of_another_one_has_format_4() {
+    let fields = json!({ "container": { "docker": { "image": "a" } }, "labels": { "MESOFORM_VOLUMES_OF": "/other" } });
+    assert_eq!(format(&encode(&app(fields).unwrap())), 4);
 }

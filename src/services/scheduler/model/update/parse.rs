@@ -8,6 +8,7 @@ use crate::model::{
     PortMapping, Problems, ReadinessCheck, ResourceLimits, SecretSource, UnreachableStrategy,
     UpgradeStrategy, container_2014, ip_address, labels, network, unsupported,
 };
+use mesoform_api::labels::VOLUMES_OF;
 use serde_json::Value;
 
 impl AppUpdate {
@@ -108,7 +109,13 @@ fn read_container(
 ) -> (Option<Container>, Option<Vec<Network>>) {
     let requested = object.object("container", problems).and_then(|container| {
         let old = container_2014::read(&container, ports, problems);
-        old.or_else(|| Some(Container::read(&container, problems)))
+        old.or_else(|| {
+            Some(Container::read(
+                &container,
+                object.get("labels").is_some_and(|it| it.get(VOLUMES_OF.name).is_some()),
+                problems,
+            ))
+        })
     });
     let (mut container, docker_network) =
         requested.map_or((None, None), |r| (Some(r.container), r.network));

@@ -68,6 +68,7 @@ export function appScreen(id, tab) {
     body: [
       troubleNotice(app, tab),
       deploymentNotice(app),
+      secretNotice(app),
       pauseNotice(app),
       tabs(["apps", id], titles, tab),
       APP_TABS.find(({ part }) => part === tab)?.view(app),
@@ -99,6 +100,13 @@ function troubleNotice(app, tab) {
 function deploymentNotice(app) {
   const deployment = loadDeployments().data?.find(({ id }) => id === app.deployment);
   if (!deployment) return nothing;
+  if (app.preDeploy) return notice("busy", "The new version waits", app.preDeploy, deploymentButtons(deployment));
   if (app.canary) return canaryCard(app.id, app.canary, deployment);
   return notice("busy", "A deployment is running", stepOf(deployment), [progress(app), deploymentButtons(deployment)]);
+}
+
+/** @param {Api.AppStatus} app */
+function secretNotice({ oldSecrets }) {
+  if (!oldSecrets) return nothing;
+  return notice("warn", `Instances have an earlier value of ${oldSecrets.join(", ")}`, "A restart replaces them.", "");
 }

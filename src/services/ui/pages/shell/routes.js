@@ -3,6 +3,7 @@
 import { APP_TABS, appScreen } from "../apps/app.js";
 import { deploymentList } from "../apps/deployments.js";
 import { appList } from "../apps/list.js";
+import { secretList } from "../apps/secrets.js";
 import { volumeList } from "../apps/volumes.js";
 import { agentList, agentScreen } from "../cluster/agents.js";
 import { frameworkList, frameworkScreen } from "../cluster/frameworks.js";
@@ -26,6 +27,7 @@ export const SECTIONS = [
   { name: "deployments", title: "Deployments", icon: "deployment", key: "d" },
   { name: "jobs", title: "Jobs", icon: "job", key: "j" },
   { name: "volumes", title: "Volumes", icon: "volume", key: "v" },
+  { name: "secrets", title: "Secrets", icon: "lock", key: "s" },
   { name: "cluster", title: "Cluster", icon: "cluster", key: "c" },
   { name: "agents", title: "Agents", icon: "agent", key: "n" },
   { name: "tasks", title: "Tasks", icon: "task", key: "t" },
@@ -48,6 +50,7 @@ const ROUTES = [
   ["jobs", jobList],
   ...JOB_TABS.map(({ part }) => /** @type {Route} */ ([`jobs/*/${part}`, (name) => jobScreen(name, part)])),
   ["volumes", volumeList],
+  ["secrets", secretList],
   ["cluster", clusterScreen],
   ["agents", agentList],
   ["agents/*", agentScreen],

@@ -31,6 +31,8 @@ pub async fn create_container_early(container: &Container, sandbox: &Path) -> Re
     if container.force_pull
         || checked_mounts::are_needed(container)
         || container.has_external_volumes()
+        || container.group_network.is_some()
+        || !container.fills.is_empty()
     {
         return Ok(());
     }

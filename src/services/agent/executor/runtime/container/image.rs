@@ -4,8 +4,8 @@ use super::error::StartError;
 use crate::container::{Container, Credentials, ImageName, credentials_in_sandbox};
 use crate::disk;
 use crate::engine::{Engine, EngineError, PulledImage, SLOW_REQUEST_TIMEOUT};
-use crate::executor::FailureReason;
 use crate::executor::events::{Event, EventSender};
+use crate::executor::{Delivery, FailureReason};
 use bollard::auth::DockerCredentials;
 use bollard::models::{CreateImageInfo, ImageConfig};
 use bollard::query_parameters::CreateImageOptionsBuilder;
@@ -41,6 +41,13 @@ pub async fn pull(
     events: &EventSender,
 ) -> Result<Image, StartError> {
     let name = &container.image;
+    if name.stored_digest().is_some() {
+        let reason = Some(FailureReason::Image);
+        Delivery::wait(dir, events).await.map_err(|message| StartError { message, reason })?;
+        return find(engine, name)
+            .await?
+            .ok_or_else(|| failed(name, "it was removed from the engine"));
+    }
     let credentials = credentials(container, sandbox).map_err(|message| failed(name, &message))?;
     download(engine, name, credentials, events).await.map_err(|cause| failed(name, &cause))?;
     let image = find(engine, name).await?;
@@ -213,7 +220,7 @@ impl Progress {
 }
 
 /// A short message for common problems, followed by the engine's error. `anonymous`: the pull had no credentials.
-fn explain(error: &EngineError, anonymous: bool) -> String {
+pub fn explain(error: &EngineError, anonymous: bool) -> String {
     let message = error.to_string();
     let lower = message.to_lowercase();
     let has = |parts: &[&str]| parts.iter().any(|part| lower.contains(part));

@@ -5,6 +5,7 @@ use super::exit::{ContainerExit, ENGINE_RESTART_TIMEOUT, local_pid, wait_for_exi
 use super::shell::CommandShell;
 use super::streams::{OutputStream, Sinks, attach};
 use super::{DesiredState, body, checked_mounts, create, exec, image, open_files, overlay, owner};
+use super::{fill, group_network};
 use crate::container::{Container, ManagedFolder, pause};
 use crate::engine::{
     Engine, EngineError, REQUEST_TIMEOUT, RETRY_PAUSE, SLOW_REQUEST_TIMEOUT, SocketState,
@@ -86,6 +87,12 @@ impl Job {
             tokio::try_join!(self.ensure_image(&engine), self.check_network(&engine))?;
         let volumes = create::external_volumes(&engine, &self.container);
         self.unless_killed(async { volumes.await.map_err(StartError::from) }).await?;
+        let fills = fill::all(&engine, &self.container, &image, &self.task.sandbox, &self.events);
+        self.unless_killed(async { fills.await.map_err(StartError::from) }).await?;
+        if self.container.shares_secrets {
+            owner::share_secrets(&self.dir)
+                .map_err(|error| format!("its secrets cannot be shared: {error}"))?;
+        }
         // Dropped at the end of this function, when the container has its own mounts.
         let mounts = checked_mounts::create(&self.container, &self.task.sandbox).await?;
         let request = body::of(&self.container, &image, &self.task.sandbox, mounts.as_ref())?;
@@ -147,6 +154,9 @@ impl Job {
     }
 
     async fn check_network(&self, engine: &Engine) -> Result<(), StartError> {
+        if self.container.group_network.is_some() {
+            return Ok(());
+        }
         let Some(network_file) = &self.container.overlay else {
             return Ok(body::check_network(engine, &self.container).await?);
         };
@@ -203,6 +213,7 @@ impl Job {
     ) -> Result<Option<OutputStream>, EngineError> {
         let name = self.container.name.as_str();
         let create = async {
+            group_network::create(engine, &self.container).await?;
             create::take_or_create(engine, name, request).await?;
             let folders = ManagedFolder::of_task(&self.container.mounts);
             owner::change_owner(engine, name, request, image, &self.dir, folders).await;
@@ -308,7 +319,9 @@ fn killed_before_start() -> StartError {
 
 async fn remove(container: &Container) -> Result<(), EngineError> {
     let engine = Engine::connect(&container.engine).await?;
-    containers::remove(&engine, &container.name).await
+    containers::remove(&engine, &container.name).await?;
+    group_network::remove_if_unused(&engine, container).await;
+    Ok(())
 }
 
 /// Sends the stop signal: first to the processes of the `shell`, and then to the container.
@@ -405,6 +418,9 @@ mod tests {
             "sandbox": dir.path().join("sandbox"), "socket": dir.path().join("executor.sock"),
         });
         let container = Container {
+            group_network: None,
+            fills: Vec::new(),
+            shares_secrets: false,
             engine: socket,
             name: "c".into(),
             image: ImageName::parse("app").unwrap(),

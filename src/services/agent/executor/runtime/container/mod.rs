@@ -16,6 +16,8 @@ mod create;
 mod error;
 mod exec;
 mod exit;
+mod fill;
+mod group_network;
 mod image;
 mod job;
 mod open_files;
@@ -27,6 +29,7 @@ mod streams;
 mod unread_log;
 
 pub use create::create_container_early;
+pub use image::explain as explain_pull;
 pub use session::run_in_container;
 
 use super::{Runtime, StartResult};

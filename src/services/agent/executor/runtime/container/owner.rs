@@ -53,6 +53,15 @@ pub async fn change_owner(
     }
 }
 
+/// Lets all users of a container read the secrets in the task's folder `dir`, and no other user of the host.
+pub fn share_secrets(dir: &Path) -> std::io::Result<()> {
+    let Ok(files) = fs::read_dir(dir.join("secrets")) else { return Ok(()) };
+    fs::set_permissions(dir.join("secrets"), Permissions::from_mode(0o700))?;
+    files
+        .into_iter()
+        .try_for_each(|file| fs::set_permissions(file?.path(), Permissions::from_mode(0o444)))
+}
+
 /// Makes `owner` (user and group id) the owner of all files for the container. If that is not possible, gives all users
 /// the permissions of the present owner, and denies other users of the host access to the task's
 /// folder `dir`. The container does not need the folder, since it has mounts of the files.
@@ -94,7 +103,7 @@ fn grant_access_to_volume(volume: &Path, owner: Option<(u32, u32)>) -> std::io::
 
 /// Resolves `USER[:GROUP]` to a user id and a group id. Each part is a numeric id, or a name from
 /// the image's `/etc/passwd` and `/etc/group`.
-async fn resolve(engine: &Engine, container: &str, user: &str) -> Option<(u32, u32)> {
+pub async fn resolve(engine: &Engine, container: &str, user: &str) -> Option<(u32, u32)> {
     let (user, group) = match user.split_once(':') {
         Some((user, group)) => (user, Some(group)),
         None => (user, None),

@@ -34,6 +34,8 @@ pub enum Feature {
     /// A long `unreachableStrategy`.
     WaitsForAgent,
     Retention,
+    /// A command before each release, which fails for every fifth.
+    PreDeploy,
 }
 
 #[derive(Debug, Clone)]
@@ -112,6 +114,7 @@ impl App {
         }
         features.retain(|_| random.one_in(2));
         features.extend(is_pod.then_some(Pod));
+        features.extend((!is_pod && random.one_in(3)).then_some(PreDeploy));
         Self { id: id(&format!("/app{number}")), kind, features }
     }
 
@@ -167,6 +170,7 @@ impl App {
             "container": { "type": "MESOS", "volumes": volume.as_slice() },
             "healthChecks": list(Feature::HealthCheck, json!({ "intervalSeconds": 10, "gracePeriodSeconds": 30 })),
             "readinessChecks": list(Feature::ReadinessCheck, json!({ "portName": "default" })),
+            "env": { "RELEASE": release.number.to_string() }, "secrets": { "db": { "source": "password" } },
             "dependencies": list(Feature::Dependency, json!("/app0")),
         })
     }
@@ -193,9 +197,17 @@ impl App {
         if self.has(Feature::Deadline) {
             labels["MESOFORM_DEADLINE_SECONDS"] = DEADLINE_SECONDS.to_string().into();
         }
+        if self.has(Feature::PreDeploy) {
+            labels["MESOFORM_PRE_DEPLOY"] = "migrate".into();
+        }
         if self.has(Feature::Priority) {
             labels["MESOFORM_PRIORITY"] = "5".into();
         }
         labels
     }
+}
+
+/// For an instance or a command of an app. A restart or a change of routes keeps it.
+pub fn release_number(app: &AppDefinition) -> Option<usize> {
+    json!(app.env.get("RELEASE")).as_str()?.parse().ok()
 }

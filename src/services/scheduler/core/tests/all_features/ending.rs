@@ -2,8 +2,9 @@
 
 use super::apps::{Kind, Quality, Release};
 use super::scenario::Scenario;
-use super::steps::{AGENTS, Step};
+use super::steps::{AGENTS, READER, Step};
 use crate::core::Command;
+use crate::core::tests::simulation::id;
 use crate::model::Instance;
 
 /// Above the longest launch delay.
@@ -21,6 +22,7 @@ impl Scenario<'_> {
         }
         // Good releases must converge by themselves. A rollback may bring a bad one back.
         self.run_until("the cluster does not converge", |scenario| {
+            scenario.request(Command::Delete { app: id(READER), force: true });
             let view = scenario.cluster.core.view(scenario.cluster.now());
             if view.state.apps.values().any(|app| Quality::of(app) != Quality::Good) {
                 scenario.deploy_all(Release::good(1000, 2));

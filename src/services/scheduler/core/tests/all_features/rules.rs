@@ -1,9 +1,11 @@
 //! The guarantees, as checks of the tasks and volumes on the agents, and of the table of endpoints.
 //! Of the scheduler's own state, they use only what its API shows.
 
-use super::apps::{App, DEADLINE_SECONDS, Feature, Kind, Quality, RETENTION_SECONDS};
-use super::steps::Step;
-use crate::core::tests::simulation::{Simulation, Task};
+use super::apps::{
+    App, DEADLINE_SECONDS, Feature, Kind, Quality, RETENTION_SECONDS, release_number,
+};
+use super::steps::{READER, Step};
+use crate::core::tests::simulation::{Simulation, Task, id};
 use crate::core::{Event, View};
 use crate::feed::{Addresses, Entries};
 use crate::model::{Action, AppDefinition, AppId, Deployment, Instance, Timestamp, milli};
@@ -27,6 +29,10 @@ pub struct Rules<'a> {
     /// The first tasks of the instances that have crashed, or that a user has stopped.
     may_end: BTreeSet<String>,
     wiped: BTreeSet<String>,
+    /// The tasks of [`READER`] so far.
+    readers: BTreeSet<String>,
+    /// The releases whose commands have succeeded.
+    migrated: BTreeSet<(Option<AppId>, Option<usize>)>,
     entries: Entries,
     leading_since: Timestamp,
     restored_at: Timestamp,
@@ -55,6 +61,8 @@ struct History {
     instances: u32,
     /// The configuration of the canary at the last check.
     canary: Option<Timestamp>,
+    /// A failed command ends it.
+    canary_had_command: bool,
 }
 
 impl<'a> Rules<'a> {
@@ -77,6 +85,10 @@ impl<'a> Rules<'a> {
     pub fn allow_wipe(&mut self, instance: &Instance) {
         self.allow_end(instance);
         self.wiped.extend(instance.volumes().iter().map(|it| it.persistence_id.clone()));
+    }
+
+    pub fn allow_release(&mut self, command: &AppDefinition) {
+        self.migrated.insert((command.pre_deploy_of(), release_number(command)));
     }
 
     pub fn forget_rooms(&mut self) {
@@ -120,10 +132,12 @@ impl<'a> Rules<'a> {
             self.check_room(app, &mut history, cluster, &view);
             self.check_service(app, &mut history, cluster, &view);
             self.check_uniqueness(app, cluster);
+            self.check_commands(app, cluster);
             self.check_canary(app, &mut history, &view);
             self.check_release(app, &mut history, cluster, &view);
             self.histories.insert(app.id.clone(), history);
         }
+        self.check_reader(cluster);
         for (_, event) in view.events.since(self.events.1) {
             if let Event::DeploymentEnded { deployment, succeeded: true } = &**event {
                 self.check_success(deployment, &view);
@@ -319,9 +333,40 @@ impl<'a> Rules<'a> {
         }
     }
 
+    fn check_reader(&mut self, cluster: &Simulation) {
+        let (state, reader) = (cluster.state(), id(READER));
+        for (task, launched) in cluster
+            .first_tasks(&reader)
+            .filter(|(task, _)| self.readers.insert((*task).clone()))
+            .collect::<Vec<_>>()
+        {
+            let mut owners = state.with_reservation_of(&self.apps[0].id);
+            if !owners.any(|owner| owner.host == cluster.agents[launched.agent].host) {
+                self.report("an app starts away from the volumes that it mounts", task);
+            }
+        }
+    }
+
+    fn check_commands(&mut self, app: &App, cluster: &Simulation) {
+        for (id, task) in cluster.first_tasks(&app.id).filter(|_| app.has(Feature::PreDeploy)) {
+            if !self.migrated.contains(&(Some(app.id.clone()), release_number(&task.definition))) {
+                self.report("an instance starts before its command has succeeded", id);
+            }
+        }
+        let commands = cluster.tasks_where(|it| {
+            it.definition.pre_deploy_of().as_ref() == Some(&app.id)
+                && cluster.agents[it.agent].reachable
+        });
+        if commands.iter().filter(|id| !cluster.killed.contains(*id)).count() > 1 {
+            self.report("two commands of an app run at once", format!("{commands:?}"));
+        }
+    }
+
     fn check_canary(&mut self, app: &App, history: &mut History, view: &View) {
         let canary = view.state.canary(&app.id).map(|it| it.candidate.config_version());
         let before = std::mem::replace(&mut history.canary, canary);
+        let has_command = view.state.locks(&app.id).any(|lock| lock.waits_for_command());
+        let had_command = std::mem::replace(&mut history.canary_had_command, has_command);
         if canary.is_some()
             && !matches!(app.kind, Kind::Plain | Kind::Autoscaled | Kind::Preemptible)
         {
@@ -340,7 +385,7 @@ impl<'a> Rules<'a> {
                 | Step::Remove(_)
                 | Step::CancelDeployment { .. },
             ) => !is_released,
-            _ => false,
+            _ => !is_released && had_command,
         };
         if !is_asked {
             self.report(

@@ -1,10 +1,12 @@
 //! Performs steps on a simulated cluster, whose tasks behave as their release says.
 
-use super::apps::{App, Feature, Quality, Release};
+use super::apps::{App, Feature, Quality, Release, release_number};
 use super::rules::Rules;
-use super::steps::{AGENTS, Step};
+use super::steps::{AGENTS, READER, Step};
 use crate::core::tests::simulation::{Backup, Simulation, update};
-use crate::core::{Change, Command, DeployMode, GroupOptions, Input, JobResult, KillScope};
+use crate::core::{
+    Change, Command, Definitions, DeployMode, GroupOptions, Input, JobResult, KillScope,
+};
 use crate::model::{GroupChange, GroupId, Pod};
 use mesoform_mesos::{TaskState, obstacle};
 use serde_json::{Value, json};
@@ -29,18 +31,26 @@ impl<'a> Scenario<'a> {
     pub fn new(apps: &'a [App]) -> Self {
         let mut cluster = Simulation::with_agents(AGENTS);
         for (number, agent) in cluster.agents.iter_mut().enumerate() {
+            agent.attributes.insert("containerizers".into(), "docker".into());
             agent.address = Some(format!("192.0.2.{}", number + 1));
         }
         let (backup, ages, dead_hosts) = Default::default();
         let mut scenario =
             Self { apps, cluster, rules: Rules::new(apps), backup, ages, dead_hosts };
         scenario.deploy_all(Release::good(0, 2));
-        scenario.run(12);
+        scenario.run(12 + 5 * apps.iter().filter(|app| app.has(Feature::PreDeploy)).count());
         scenario.perform(&Step::Backup);
         scenario
     }
 
     pub fn deploy_all(&mut self, release: Release) {
+        // A command before a release refuses even forced changes.
+        for deployment in
+            self.cluster.state().deployments().values().filter(|it| !it.commands.is_empty())
+        {
+            self.cluster.last_deployment_id.clone_from(&deployment.id);
+            self.perform(&Step::CancelDeployment { force: false });
+        }
         let releases = (0..self.apps.len()).map(|app| (app, release)).collect();
         self.perform(&Step::Deploy { releases, force: true });
         let state = self.cluster.state();
@@ -89,6 +99,7 @@ impl<'a> Scenario<'a> {
                 self.request(Command::PushDemand { app: id(app), value: instances as f64 })
             }
             Step::Restart(app) => self.request(Command::Restart { app: id(app), force: false }),
+            Step::ChangeSecret(app) => self.change_secret(app),
             Step::Remove(app) => self.request(Command::Delete { app: id(app), force: true }),
             Step::CancelDeployment { force } => {
                 let deployment = cluster.last_deployment_id.clone();
@@ -107,6 +118,10 @@ impl<'a> Scenario<'a> {
                 let Some(instance) = all.get(number % all.len().max(1)) else { return };
                 self.rules.allow_wipe(instance);
                 self.request(Command::Wipe { scope: KillScope::Tasks(vec![instance.task_id()]) });
+            }
+            Step::ShareVolumes => {
+                let container = json!({ "docker": { "image": "x" }, "volumes": [{ "hostPath": "data", "containerPath": "/data", "mode": "RO" }] });
+                _ = cluster.force_put(READER, json!({ "cpus": 0, "mem": 1, "container": container, "labels": { "MESOFORM_VOLUMES_OF": id(0) } }));
             }
             Step::Drain(agent) => self.request(Command::Drain { host: host(agent) }),
             Step::Undrain(agent) => self.request(Command::Undrain { host: host(agent) }),
@@ -186,6 +201,15 @@ impl<'a> Scenario<'a> {
             (TaskState::Running, Quality::Broken) if !app.is_some_and(App::has_checks) => {
                 self.end_task(id, TaskState::Failed);
             }
+            (TaskState::Running, _)
+                if age == START_SECONDS && task.definition.pre_deploy_of().is_some() =>
+            {
+                if release_number(&task.definition).is_some_and(|number| number % 5 == 4) {
+                    return self.end_task(id, TaskState::Failed);
+                }
+                self.rules.allow_release(&task.definition);
+                self.end_task(id, TaskState::Finished);
+            }
             (TaskState::Running, Quality::Good) if age == START_SECONDS => match app {
                 Some(_) => _ = self.cluster.unhealthy.remove(id),
                 None => self.end_task(id, TaskState::Finished),
@@ -242,6 +266,21 @@ impl<'a> Scenario<'a> {
             != Some(before.config_version())
         {
             self.rules.report("a label for routes replaces no instance", id);
+        }
+    }
+
+    fn change_secret(&mut self, app: usize) {
+        let id = &self.apps[app].id;
+        let Some(current) = self.cluster.set_secret("password").state().apps.get(id).cloned()
+        else {
+            return;
+        };
+        let definitions = Definitions { apps: vec![(*current).clone()], ..Definitions::default() };
+        let result =
+            self.cluster.command(Command::Deploy { definitions, force: false, dry_run: false });
+        let state = self.cluster.state();
+        if result.is_ok() && state.canary(id).is_none() && !state.old_secrets_of(id).is_empty() {
+            self.rules.report("a deployment leaves an earlier value of a secret", id);
         }
     }
 

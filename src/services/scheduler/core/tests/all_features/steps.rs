@@ -4,6 +4,8 @@ use super::apps::Release;
 use crate::core::random::Random;
 
 pub const AGENTS: usize = 3;
+/// The app of [`Step::ShareVolumes`].
+pub const READER: &str = "/reader";
 
 /// Unnamed numbers are indexes of apps, tasks, volumes or agents.
 #[derive(Debug, Clone)]
@@ -37,6 +39,8 @@ pub enum Step {
         instances: usize,
     },
     Restart(usize),
+    /// And deploys the current definition of the app.
+    ChangeSecret(usize),
     Remove(usize),
     CancelDeployment {
         force: bool,
@@ -46,6 +50,8 @@ pub enum Step {
         scale: bool,
     },
     Wipe(usize),
+    /// Deploys an app that mounts the volumes of the first one.
+    ShareVolumes,
     Drain(usize),
     Undrain(usize),
     DefineJob {
@@ -109,11 +115,13 @@ fn of_kind(kind: usize, apps: usize, random: &mut Random) -> Step {
         4 if force => Step::ScaleRootGroup,
         4 => Step::RevertRootGroup,
         5..=7 => Step::Demand { app, instances: random.pick(&[1, 4, 12]) },
-        8 => Step::Restart(app),
+        8 if force => Step::Restart(app),
+        8 => Step::ChangeSecret(app),
         9 => Step::Remove(app),
         10 => Step::CancelDeployment { force: !force },
         11 => Step::Kill { task, scale: !force },
-        12 => Step::Wipe(task),
+        12 if force => Step::Wipe(task),
+        12 => Step::ShareVolumes,
         13 if random.one_in(2) => Step::Drain(agent),
         13 => Step::Undrain(agent),
         14 => Step::DefineJob { period: random.pick(&[20, 50, 7200]), disabled: !force },

@@ -3,9 +3,9 @@
 use super::{Simulation, id, update};
 use crate::core::{
     Change, Command, CommandResult, Core, Definitions, DeployResult, Input, KillScope, Refusal,
-    RequestSource, State,
+    RequestSource, SecretChange, State,
 };
-use crate::model::AppDefinition;
+use crate::model::{AppDefinition, SecretRecord};
 use serde_json::{Value, json};
 
 impl Simulation {
@@ -83,15 +83,35 @@ impl Simulation {
         percent: u8,
         force: bool,
     ) -> Result<CommandResult, Refusal> {
-        let app = update(app)
-            .apply_to(AppDefinition::with_defaults(id(app["id"].as_str().unwrap())))
-            .unwrap();
         let definitions = Definitions {
-            apps: vec![app],
+            apps: vec![definition(app)],
             canary_percent: Some(percent),
             ..Definitions::default()
         };
         self.command(Command::Deploy { definitions, force, dry_run: false })
+    }
+
+    /// Like `mesoform app deploy`.
+    pub fn deploy(&mut self, apps: &[Value]) -> Result<DeployResult, Refusal> {
+        let definitions =
+            Definitions { apps: apps.iter().map(definition).collect(), ..Definitions::default() };
+        match self.command(Command::Deploy { definitions, force: false, dry_run: false })? {
+            CommandResult::Deployed(result) => Ok(result),
+            other => panic!("{other:?}"),
+        }
+    }
+
+    pub fn set_secret(&mut self, name: &str) -> &mut Self {
+        let (key, fingerprint, sealed) = (String::new(), String::new(), Some(String::new()));
+        let after =
+            SecretRecord { name: name.to_owned(), key, sealed, fingerprint, changed_at: None };
+        let change = SecretChange {
+            before: self.state().secrets.get(name).cloned(),
+            after,
+            has_new_value: true,
+        };
+        self.command(Command::ChangeSecret(change.into())).unwrap();
+        self
     }
 
     pub fn scale(&mut self, app: &str, instances: u32) -> &mut Self {
@@ -134,4 +154,8 @@ impl Simulation {
         }
         answer
     }
+}
+
+fn definition(app: &Value) -> AppDefinition {
+    update(app).apply_to(AppDefinition::with_defaults(id(app["id"].as_str().unwrap()))).unwrap()
 }

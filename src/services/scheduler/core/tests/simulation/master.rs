@@ -37,7 +37,7 @@ impl Simulation {
 
     pub(super) fn accept(&mut self, offer_id: &str, launches: Vec<Launch>) {
         let agent = self.offered[offer_id];
-        for Launch { instance, app } in launches {
+        for Launch { instance, app, .. } in launches {
             let key = crate::records::instance_key(&instance.id);
             assert!(self.records.contains_key(&key), "{} is launched unrecorded", instance.id);
             let mut resources = instance.apply_reservation(app.task_resources(&instance.ports));

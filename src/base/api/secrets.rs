@@ -1,0 +1,46 @@
+//! The secrets of apps. No answer has a value.
+
+use crate::Timestamp;
+use serde::{Deserialize, Serialize};
+
+/// One of the two fields.
+#[derive(Default, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(default, deny_unknown_fields)]
+pub struct SecretValue {
+    pub value: Option<String>,
+    pub base64: Option<String>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+pub struct SecretInfo {
+    /// The `source` in definitions.
+    pub name: String,
+    pub origin: SecretOrigin,
+    pub changed_at: Option<Timestamp>,
+    pub apps: Vec<String>,
+    pub jobs: Vec<String>,
+    /// The apps with instances that have an earlier value.
+    pub stale_apps: Vec<String>,
+    /// Why tasks cannot get it.
+    pub problem: Option<String>,
+}
+
+names! {
+    SecretOrigin {
+        /// Encrypted in the quorum.
+        Stored = "stored",
+        /// From the folder of `mesoform_secrets`.
+        File = "file",
+        Missing = "missing",
+    }
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+pub struct SecretList {
+    pub secrets: Vec<SecretInfo>,
+}

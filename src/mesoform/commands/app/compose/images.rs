@@ -1,0 +1,162 @@
+//! Builds and pushes the images of a project, and learns which volumes and health checks all its images define.
+
+use crate::commands::app::session::Session;
+use crate::commands::image::engine;
+use crate::commands::image::push::Pusher;
+use anyhow::{Context as _, bail};
+use futures::{StreamExt as _, stream};
+use mesoform_api::agents::{AgentRow, AgentState, EngineReport};
+use mesoform_api::routes::{ListAgents, ListImages, ListTasks, ShowEngine};
+use mesoform_api::{MAX_LIMIT, Route as _};
+use mesoform_compose::{Image, ImageFacts};
+use mesoform_mesos::CONTAINERIZERS;
+use mesoform_oci::{BLOBS, Tag, architecture_of};
+use serde_json::{Value, json};
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::{Duration, Instant};
+
+const CONCURRENT_PULLS: usize = 4;
+/// Above the agent's own limit.
+const PULL_TIMEOUT: Duration = Duration::from_secs(3700);
+
+/// The agents that run containers.
+pub struct Engines<'a> {
+    session: &'a Session,
+    agents: Vec<AgentRow>,
+}
+
+impl<'a> Engines<'a> {
+    /// Fails with the setting that the cluster lacks.
+    pub async fn find(session: &'a Session) -> anyhow::Result<Self> {
+        let mut agents =
+            session.client.ask(ListAgents.call().with("limit", MAX_LIMIT)).await?.page.items;
+        agents.retain(|agent| {
+            agent.state == AgentState::Active
+                && agent.attributes.get(CONTAINERIZERS).is_some_and(|it| it.contains("docker"))
+        });
+        agents.sort_by(|a, b| a.host.cmp(&b.host));
+        let first = agents.first().context(
+            "no agent can run containers; nothing was changed. Set mesoform_docker=yes in the inventory and run `mesoform up`; for a local cluster, start Docker or Podman",
+        )?;
+        let report = session.client.ask(ShowEngine.at(&[&first.id])).await;
+        let report = report.with_context(|| {
+            format!(
+                "cannot ask the agent on {}; if its version is older, run `mesoform up`",
+                first.host
+            )
+        })?;
+        if let Some(obstacle) = report.obstacle {
+            bail!("{}: {obstacle}; nothing was changed", first.host);
+        }
+        Ok(Self { session, agents })
+    }
+
+    /// `pushes_all`: also those without `build`, if this machine has them.
+    pub async fn provide(
+        &self,
+        images: &BTreeMap<String, Image>,
+        pushes_all: bool,
+        is_check: bool,
+    ) -> anyhow::Result<BTreeMap<String, ImageFacts>> {
+        let (session, pusher, mut local) =
+            (self.session, Pusher::new(self.session, false).await?, BTreeMap::new());
+        for (name, image) in images {
+            if let Some(build) = &image.build {
+                session.say(&format!("{name}: building"), "build", json!({ "name": name }))?;
+                engine::build(
+                    name,
+                    build,
+                    self.foreign_platform(),
+                    session.client.secrets_folder(),
+                )
+                .await?;
+            }
+            if image.build.is_some() || pushes_all && Tag::parse(name).is_some() {
+                local.extend(pusher.find(name).await?.map(|found| (name, found)));
+            }
+        }
+        let stored = session.client.ask(ListImages.call()).await?.images;
+        let ask = async |(name, image): (&String, &Image)| {
+            let own = Tag::meant_by(name)
+                .and_then(|tag| stored.iter().find(|it| it.name == tag.to_string()));
+            let config = match own.and_then(|it| it.ids.first()) {
+                Some(id) => {
+                    session.client.get::<Value>(&format!("{BLOBS}{id}")).await?["config"].take()
+                }
+                None => self.ask_agent(name, image).await?,
+            };
+            anyhow::Ok((name.clone(), ImageFacts { pinned: None, config }))
+        };
+        let others = stream::iter(images.iter().filter(|(name, _)| !local.contains_key(name)))
+            .map(ask)
+            .buffered(CONCURRENT_PULLS);
+        let (mut facts, mut failures) = (BTreeMap::new(), Vec::new());
+        for result in others.collect::<Vec<_>>().await {
+            facts.extend(result.map_err(|error| failures.push(format!("{error:#}"))));
+        }
+        if !failures.is_empty() {
+            bail!(
+                "{}; nothing was changed. --push sends an image that only this machine has",
+                failures.join("; ")
+            );
+        }
+        for (name, found) in local {
+            let pinned =
+                if is_check { pusher.preview(&found)? } else { pusher.push(&found).await? };
+            facts.insert(
+                name.clone(),
+                ImageFacts { pinned: Some(pinned), config: found.config().clone() },
+            );
+        }
+        Ok(facts)
+    }
+
+    /// That of all agents, if this machine has another one.
+    fn foreign_platform(&self) -> Option<String> {
+        let all = BTreeSet::from_iter(
+            self.agents
+                .iter()
+                .filter_map(|agent| agent.attributes.get("arch"))
+                .map(|it| architecture_of(it)),
+        );
+        all.first()
+            .filter(|only| all.len() == 1 && **only != architecture_of(std::env::consts::ARCH))
+            .map(|only| format!("linux/{only}"))
+    }
+
+    /// Prefers an agent that runs the image, and so need not pull it.
+    async fn ask_agent(&self, name: &str, image: &Image) -> anyhow::Result<Value> {
+        let tasks = self
+            .session
+            .client
+            .ask(ListTasks.call().with_each("app", image.apps.first()))
+            .await
+            .map(|list| list.page.items)
+            .unwrap_or_default();
+        let running = self
+            .agents
+            .iter()
+            .find(|agent| tasks.iter().any(|task| task.host.as_ref() == Some(&agent.host)));
+        let (agent, deadline) = (
+            running.or(self.agents.first()).context("there is no agent")?,
+            Instant::now() + PULL_TIMEOUT,
+        );
+        for round in (0..).take_while(|_| Instant::now() < deadline) {
+            // The agent waits for some seconds before it answers without a result.
+            match self.session.client.ask(ShowEngine.at(&[&agent.id]).with("image", name)).await? {
+                EngineReport { image: Some(config), .. } => return Ok(config),
+                EngineReport { error: Some(cause), .. }
+                | EngineReport { obstacle: Some(cause), .. } => {
+                    bail!("{} cannot pull {name}: {cause}", agent.host)
+                }
+                _ if round == 0 => self.session.say(
+                    &format!("{name}: {} pulls it", agent.host),
+                    "pull",
+                    json!({ "name": name, "host": agent.host }),
+                )?,
+                _ => {}
+            }
+        }
+        bail!("{} has not pulled {name} in an hour", agent.host)
+    }
+}

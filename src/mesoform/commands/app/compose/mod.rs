@@ -1,0 +1,264 @@
+//! `mesoform app deploy` and `mesoform app convert` with Compose files. `mesoform-compose` translates them; this module
+//! tells it what the cluster and the images have, and sends the result.
+
+mod images;
+
+use super::definitions::{Definition, Mistake, read_text};
+use super::deploy::{self, Mode, report};
+use super::files::LocalFiles;
+use super::remove;
+use super::session::{Session, print_warning};
+use crate::cli::{
+    ChangeOptions, ComposeOptions, ConvertArgs, DeployArgs, OutputOptions, WaitOptions,
+};
+use crate::commands::confirm::{Confirmation, confirm, has_terminal};
+use crate::exit::Exit;
+use crate::render;
+use anyhow::bail;
+use base64::prelude::{BASE64_STANDARD, Engine as _};
+use mesoform_api::Route as _;
+use mesoform_api::routes::{ListVolumes, SetSecret};
+use mesoform_api::secrets::SecretValue;
+use mesoform_compose::{PathUse, Project, Remarks, Sources, Surroundings, Translation, translate};
+use serde_json::{Value, json};
+use std::path::PathBuf;
+
+pub fn is_meant(files: &[PathBuf]) -> bool {
+    files
+        .first()
+        .filter(|file| file.is_file())
+        .and_then(|file| read_text(Some(file)).ok())
+        .is_some_and(|text| mesoform_compose::is_compose(&text))
+}
+
+pub fn convert(args: &ConvertArgs) -> anyhow::Result<Exit> {
+    let remarks = Remarks::default();
+    let (project, surroundings) = read(&args.files, &args.compose, args.output, &remarks);
+    let translation = translate(&project, &surroundings, &remarks);
+    finish_reading(&remarks, args.output)?;
+    let builds = translation
+        .images
+        .iter()
+        .filter(|(_, image)| image.build.is_some())
+        .map(|(name, _)| format!("the image {name} must be built"));
+    let secrets = translation.secrets.keys().map(|name| format!("the secret {name} must be set"));
+    let images =
+        "`mesoform app deploy` also adds the volumes and health checks that the images define"
+            .to_owned();
+    for note in translation.paths.iter().map(describe).chain(builds).chain(secrets).chain([images])
+    {
+        let _ = std::io::Write::write_all(
+            &mut std::io::stderr(),
+            format!("note: {}\n", render::one_line(&note)).as_bytes(),
+        );
+    }
+    let apps = Vec::from_iter(translation.apps.into_iter().map(|app| app.definition));
+    render::print_result(&format!("{:#}\n", json!({ "id": project.group(), "apps": apps })))?;
+    Ok(Exit::Success)
+}
+
+pub async fn deploy(args: DeployArgs) -> anyhow::Result<Exit> {
+    let (remarks, output, mode) = (Remarks::default(), args.api.output, Mode::of(&args));
+    let (project, mut surroundings) = read(&args.files, &args.compose, output, &remarks);
+    surroundings.removes_orphans = args.remove_orphans;
+    let session = Session::new(&args.api).await;
+    let known = match &session {
+        Ok(session) => add_deployed(session, &project, &mut surroundings).await,
+        Err(_) => Ok(()),
+    };
+    let first = translate(&project, &surroundings, &remarks);
+    finish_reading(&remarks, output)?;
+    let session = &known.and(session)?;
+    if args.example.is_some() {
+        bail!("--example excludes a Compose file");
+    }
+    let engines = images::Engines::find(session).await?;
+    let (definitions, mut files) = definitions_of(session, &project, &first);
+    files.mistakes.extend(deploy::find_mistakes(session, &definitions, &[], mode).await?);
+    if !files.mistakes.is_empty() {
+        return Err(report(output, files.mistakes));
+    }
+
+    for (service, port) in first
+        .unpublished
+        .iter()
+        .filter(|(service, _)| !surroundings.apps.contains_key(&project.app_id(service)))
+    {
+        let question = format!(
+            "Publish {service} (HTTP on port {port}) at the load balancer, for everyone? [y/N]"
+        );
+        if has_terminal()
+            && !mode.check
+            && !args.yes
+            && !session.is_json()
+            && confirm(Confirmation { lines: Vec::new(), question, answer: "y".into() }).await
+        {
+            surroundings.published.insert(service.clone(), None);
+        }
+    }
+    surroundings.images = engines.provide(&first.images, args.push, mode.check).await?;
+    let mut translation = translate(&project, &surroundings, &remarks);
+    finish_reading(&remarks, output)?;
+    translation.paths.iter().try_for_each(|path| session.say(&describe(path), "path", path))?;
+    let (definitions, mut files) = definitions_of(session, &project, &translation);
+    if !files.mistakes.is_empty() {
+        return Err(report(output, files.mistakes));
+    }
+    explain_what_stays(session, &project, &surroundings, &translation)?;
+    files.secrets = translation.secrets.keys().cloned().collect();
+    for (name, secret) in translation.secrets.iter().filter(|_| !mode.check) {
+        let value = SecretValue { value: None, base64: Some(BASE64_STANDARD.encode(&secret.0)) };
+        session.client.ask(SetSecret.at(&[name]).body(&value)).await?;
+    }
+    if !mode.check && !translation.superseded.is_empty() {
+        let change = ChangeOptions {
+            wait: WaitOptions { no_wait: false, ..mode.change.wait },
+            ..mode.change
+        };
+        remove::run(session, &Vec::from_iter(translation.superseded.clone()), true, change).await?;
+        translation.orphans.retain(|id| !translation.superseded.contains(id));
+    }
+    let exit = deploy::apply(session, &definitions, &files, mode).await?;
+    for (service, port) in &translation.unpublished {
+        let line = format!(
+            "{service}: only the other services reach its port {port}; `--publish {service}` gives it a public name"
+        );
+        session.say(&line, "private", json!({ "service": service, "port": port }))?;
+    }
+    match (&translation.orphans[..], args.remove_orphans, mode.check) {
+        ([], ..) => {}
+        (ids, true, false) if exit == Exit::Success => {
+            return remove::run(session, ids, true, mode.change).await;
+        }
+        (ids, true, true) => session.say(
+            &format!("{} would be removed; volumes stay", ids.join(", ")),
+            "orphans",
+            json!({ "apps": ids }),
+        )?,
+        (ids, ..) => session.warn(&format!(
+            "the files have no service for {}; --remove-orphans removes such apps",
+            ids.join(", ")
+        )),
+    }
+    Ok(exit)
+}
+
+fn read(
+    files: &[PathBuf],
+    options: &ComposeOptions,
+    output: OutputOptions,
+    remarks: &Remarks,
+) -> (Project, Surroundings) {
+    let environment = std::env::vars_os()
+        .filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()))
+        .collect();
+    let (env_files, name, profiles) =
+        (options.env_file.clone(), options.project_name.clone(), options.profile.clone());
+    let mut sources = Sources { files: files.to_vec(), env_files, name, profiles, environment };
+    if let Some(file) = sources.find_override().filter(|_| !options.no_override) {
+        print_warning(
+            output,
+            &format!("{} is merged, as by Compose; --no-override leaves it out", file.display()),
+        );
+        sources.files.push(file);
+    }
+    (
+        Project::read(&sources, remarks),
+        Surroundings {
+            published: options.publish.iter().cloned().collect(),
+            ..Surroundings::default()
+        },
+    )
+}
+
+/// Prints the warnings, and fails with all errors.
+fn finish_reading(remarks: &Remarks, output: OutputOptions) -> anyhow::Result<()> {
+    remarks
+        .take_warnings()
+        .into_iter()
+        .for_each(|warning| print_warning(output, &Mistake::from(warning).to_string()));
+    let mistakes = Vec::from_iter(remarks.take_errors().into_iter().map(Mistake::from));
+    if mistakes.is_empty() { Ok(()) } else { Err(report(output, mistakes)) }
+}
+
+async fn add_deployed(
+    session: &Session,
+    project: &Project,
+    surroundings: &mut Surroundings,
+) -> anyhow::Result<()> {
+    let (group, path) = (project.group(), format!("/v2/apps?id={}/", project.group()));
+    let (mut apps, volumes) = tokio::try_join!(
+        session.client.get::<Value>(&path),
+        session.client.ask(ListVolumes.call())
+    )?;
+    let is_member = |id: &str| id.rsplit_once('/').is_some_and(|(parent, _)| parent == group);
+    let apps = apps["apps"].as_array_mut().map(std::mem::take).unwrap_or_default();
+    surroundings.apps = apps
+        .into_iter()
+        .filter_map(|app| Some((app["id"].as_str().filter(|id| is_member(id))?.to_owned(), app)))
+        .collect();
+    let volumes = volumes.volumes.into_iter().filter(|it| {
+        is_member(&it.app) && it.state != mesoform_api::volumes::VolumeState::Deleting
+    });
+    for volume in volumes {
+        surroundings.hosts.insert(volume.app.clone(), volume.host);
+        surroundings.volumes.insert((volume.app, volume.container_path));
+    }
+    Ok(())
+}
+
+fn definitions_of(
+    session: &Session,
+    project: &Project,
+    translation: &Translation,
+) -> (Vec<Definition>, LocalFiles) {
+    let here = std::env::current_dir().unwrap_or_default();
+    let folder = project
+        .folder
+        .strip_prefix(here)
+        .map_or(project.folder.clone(), |rest| PathBuf::from(".").join(rest));
+    let mut definitions = Vec::from_iter(translation.apps.iter().map(|app| {
+        let mut definition =
+            Definition::new(&format!("{}: {}", app.place, app.service), app.definition.clone());
+        (definition.folder, definition.is_translated) = (Some(folder.clone()), true);
+        definition
+    }));
+    let mut files = LocalFiles::default();
+    files.attach(session, &mut definitions);
+    (definitions, files)
+}
+
+/// Names what Compose would do again, and this deployment may not.
+fn explain_what_stays(
+    session: &Session,
+    project: &Project,
+    surroundings: &Surroundings,
+    translation: &Translation,
+) -> anyhow::Result<()> {
+    for (path, entry) in &translation.copies {
+        let name = entry["destPath"].as_str().unwrap_or_default().trim_end_matches(".tar");
+        let mut now =
+            [Definition::new(path, json!({ "fetch": [{ "uri": path, "destPath": name }] }))];
+        now[0].folder = Some(project.folder.clone());
+        LocalFiles::default().attach(session, &mut now);
+        if now[0].value["fetch"][0]["uri"] != entry["uri"] {
+            session.warn(&format!("{path} has changed since it was copied, and is not sent again, since it is data; if it is none, mount it with `:ro`"));
+        }
+    }
+    for app in translation.apps.iter().filter(|app| app.runs_once) {
+        let id = project.app_id(&app.service);
+        if surroundings.apps.contains_key(&id) {
+            let line = format!(
+                "{}: runs again only if it or a dependency has changed, or after {}",
+                app.service,
+                session.command(&format!("remove {id}"))
+            );
+            session.say(&line, "once", json!({ "service": app.service }))?;
+        }
+    }
+    Ok(())
+}
+
+fn describe(PathUse { service, path, outcome, .. }: &PathUse) -> String {
+    format!("{service}: {path} {outcome}")
+}

@@ -1,0 +1,204 @@
+//! Turns a file or a folder into a blob. Times and owners are left out, so that equal content has one digest.
+
+use crate::commands::image::upload::Blob;
+use std::fs::{self, File, Metadata};
+use std::io::{self, Read as _, Write};
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::{Component, Path, PathBuf};
+use tar::{Builder, EntryType, Header};
+
+/// The limits for one path. Folders and links count as files.
+const MAX_FILES: usize = 20_000;
+const MAX_BYTES: u64 = 1 << 30;
+const NEVER_SENT: [&str; 2] = [".git", ".mesoform"];
+
+/// The folder of a definition. Nothing outside of it is read.
+pub struct Folder {
+    /// As the user has named it.
+    shown: PathBuf,
+    root: PathBuf,
+    secrets: Option<PathBuf>,
+}
+
+pub struct Packed {
+    pub blob: Blob,
+    pub files: usize,
+    pub is_folder: bool,
+    pub is_executable: bool,
+}
+
+struct Packer<'a, W: Write> {
+    folder: &'a Folder,
+    top: &'a Path,
+    tar: Builder<W>,
+    /// The folders that are being read.
+    open: Vec<PathBuf>,
+    entries: usize,
+    files: usize,
+    bytes: u64,
+}
+
+/// `path` without `.` and doubled slashes; `None` if it is absolute or has `..`.
+pub fn relative(path: &str) -> Option<String> {
+    let parts = Vec::from_iter(path.split('/').filter(|part| !matches!(*part, "" | ".")));
+    (!path.starts_with('/') && !parts.contains(&"..")).then(|| parts.join("/"))
+}
+
+impl Folder {
+    pub fn new(path: &Path, secrets: Option<&Path>) -> Option<Self> {
+        Some(Self {
+            shown: path.to_owned(),
+            root: path.canonicalize().ok()?,
+            secrets: secrets.and_then(|it| it.canonicalize().ok()),
+        })
+    }
+
+    pub fn has(&self, path: &str) -> bool {
+        self.root.join(path).symlink_metadata().is_ok()
+    }
+
+    pub fn shown(&self, path: &str) -> PathBuf {
+        self.shown.join(path).components().collect()
+    }
+
+    /// A folder becomes a tar file in which it is `name`.
+    pub fn pack(&self, path: &str, name: &str) -> Result<Packed, String> {
+        self.try_pack(path, name)
+            .map_err(|error| format!("{} cannot be sent: {error}", self.shown(path).display()))
+    }
+
+    fn try_pack(&self, path: &str, name: &str) -> io::Result<Packed> {
+        let real = self.resolve(&self.root.join(path))?.ok_or_else(|| {
+            io::Error::other("it holds secrets or belongs to Git; use `mesoform secret set`")
+        })?;
+        let (metadata, mut files) = (real.metadata()?, 1);
+        let blob = Blob::write(|blob| {
+            if !metadata.is_dir() {
+                return io::copy(&mut open(&real, &metadata, 0)?, blob).map(drop);
+            }
+            let mut packer = Packer {
+                folder: self,
+                top: &real,
+                tar: Builder::new(blob),
+                open: Vec::new(),
+                entries: 0,
+                files: 0,
+                bytes: 0,
+            };
+            packer.add(&real, Path::new(name))?;
+            files = packer.files;
+            packer.tar.finish()
+        })?;
+        Ok(Packed {
+            blob,
+            files,
+            is_folder: metadata.is_dir(),
+            is_executable: !metadata.is_dir() && is_executable(&metadata),
+        })
+    }
+
+    /// Follows links. `None` for what never travels.
+    fn resolve(&self, path: &Path) -> io::Result<Option<PathBuf>> {
+        let shown = self
+            .shown
+            .join(path.strip_prefix(&self.root).unwrap_or(path))
+            .components()
+            .collect::<PathBuf>();
+        let real = path
+            .canonicalize()
+            .map_err(|error| io::Error::other(format!("{}: {error}", shown.display())))?;
+        let Ok(inner) = real.strip_prefix(&self.root) else {
+            return Err(io::Error::other(format!(
+                "{} leads out of the folder of the definition; copy it there",
+                shown.display()
+            )));
+        };
+        let is_secret = self.secrets.as_ref().is_some_and(|secrets| real.starts_with(secrets))
+            // The credentials of a cluster, wherever they are kept.
+            || real.ancestors().take(inner.iter().count() + 1).any(|folder| folder.join("operator.key").exists());
+        Ok((!is_secret && !inner.iter().any(is_never_sent)).then_some(real))
+    }
+}
+
+impl<W: Write> Packer<'_, W> {
+    fn add(&mut self, path: &Path, name: &Path) -> io::Result<()> {
+        let Some(real) = self.folder.resolve(path)? else { return Ok(()) };
+        self.entries += 1;
+        if self.entries > MAX_FILES {
+            return Err(io::Error::other(format!(
+                "it has more than {MAX_FILES} files; send an archive or an image"
+            )));
+        }
+        let (metadata, mut header) = (real.metadata()?, Header::new_gnu());
+        header.set_mode(if metadata.is_dir() || is_executable(&metadata) { 0o755 } else { 0o644 });
+        header.set_uid(0);
+        header.set_gid(0);
+        header.set_mtime(0);
+        header.set_size(0);
+        // A link within the sent folder stays one. Any other is replaced by its target.
+        let stays_inside = |target: &PathBuf| {
+            let ups = target.components().filter(|part| *part == Component::ParentDir).count();
+            target.is_relative()
+                && real.starts_with(self.top)
+                && path.strip_prefix(self.top).is_ok_and(|it| it.iter().count() > ups)
+        };
+        if let Some(target) = fs::read_link(path).ok().filter(stays_inside) {
+            header.set_entry_type(EntryType::Symlink);
+            return self.tar.append_link(&mut header, name, target);
+        }
+        if !metadata.is_dir() {
+            let file = open(&real, &metadata, self.bytes)?;
+            (self.files, self.bytes) = (self.files + 1, self.bytes + metadata.len());
+            header.set_size(metadata.len());
+            // The size in the header must hold even if the file shrinks meanwhile.
+            return self.tar.append_data(
+                &mut header,
+                name,
+                file.chain(io::repeat(0)).take(metadata.len()),
+            );
+        }
+        if self.open.contains(&real) {
+            return Err(io::Error::other(format!(
+                "the link {} leads to a folder that contains it",
+                name.display()
+            )));
+        }
+        if !name.as_os_str().is_empty() {
+            header.set_entry_type(EntryType::Directory);
+            self.tar.append_data(&mut header, name, io::empty())?;
+        }
+        let mut names =
+            real.read_dir()?.map(|entry| Ok(entry?.file_name())).collect::<io::Result<Vec<_>>>()?;
+        names.sort();
+        self.open.push(real.clone());
+        names
+            .iter()
+            .filter(|child| !is_never_sent(child))
+            .try_for_each(|child| self.add(&real.join(child), &name.join(child)))?;
+        self.open.pop();
+        Ok(())
+    }
+}
+
+/// `before` is the size of the earlier files.
+fn open(path: &Path, metadata: &Metadata, before: u64) -> io::Result<io::Take<File>> {
+    let failed =
+        |cause: &dyn std::fmt::Display| io::Error::other(format!("{}: {cause}", path.display()));
+    if !metadata.is_file() {
+        return Err(failed(&"it is neither a file nor a folder"));
+    }
+    if before.saturating_add(metadata.len()) > MAX_BYTES {
+        return Err(failed(
+            &"the limit is 1 GiB; put the files into an image, or fetch them from a URL",
+        ));
+    }
+    File::open(path).map(|file| file.take(metadata.len())).map_err(|error| failed(&error))
+}
+
+fn is_never_sent(name: &std::ffi::OsStr) -> bool {
+    NEVER_SENT.iter().any(|never| name.eq_ignore_ascii_case(never))
+}
+
+fn is_executable(metadata: &Metadata) -> bool {
+    metadata.permissions().mode() & 0o100 != 0
+}

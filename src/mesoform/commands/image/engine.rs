@@ -1,0 +1,149 @@
+//! Docker and Podman on this machine. Their programs know the user's context, remote host or virtual machine.
+
+use super::archive::Archive;
+use anyhow::{Context as _, bail};
+use mesoform_compose::Build;
+use serde::Deserialize;
+use std::io::{BufWriter, ErrorKind, Seek as _};
+use std::path::Path;
+use std::process::Stdio;
+use std::time::Duration;
+use tokio::process::Command;
+use tokio::time::timeout;
+
+const PROGRAMS: [&str; 2] = ["docker", "podman"];
+const INSPECT_TIMEOUT: Duration = Duration::from_secs(60);
+const BUILD_TIMEOUT: Duration = Duration::from_secs(4 * 3600);
+const SAVE_TIMEOUT: Duration = Duration::from_secs(3600);
+
+#[derive(Deserialize)]
+#[serde(rename_all = "PascalCase")]
+pub struct LocalImage {
+    /// The digest of its configuration, or with containerd's store of its index. Podman omits `sha256:`.
+    pub id: String,
+    pub architecture: String,
+    #[serde(default)]
+    pub config: serde_json::Value,
+    /// Podman has it here.
+    #[serde(default)]
+    healthcheck: serde_json::Value,
+    #[serde(skip)]
+    program: &'static str,
+}
+
+/// `None` if an engine has answered, and none has the image. `name` must not begin with a dash.
+pub async fn find(name: &str) -> anyhow::Result<Option<LocalImage>> {
+    let (mut has_answered, mut failures) = (false, Vec::new());
+    for program in PROGRAMS {
+        let inspect =
+            Command::new(program).args(["image", "inspect", name]).kill_on_drop(true).output();
+        let output = match timeout(INSPECT_TIMEOUT, inspect)
+            .await
+            .with_context(|| format!("{program} does not answer"))?
+        {
+            Err(error) if error.kind() == ErrorKind::NotFound => continue,
+            output => output.with_context(|| format!("cannot run {program}"))?,
+        };
+        if let Ok([mut image]) = serde_json::from_slice::<[LocalImage; 1]>(&output.stdout) {
+            if let Some(config) = image.config.as_object_mut() {
+                config.entry("Healthcheck").or_insert(image.healthcheck.take());
+            }
+            return Ok(Some(LocalImage { program, ..image }));
+        }
+        let message = String::from_utf8_lossy(&output.stderr).trim().to_owned();
+        has_answered |= ["no such image", "image not known"]
+            .iter()
+            .any(|text| message.to_lowercase().contains(text));
+        failures.push(format!("{program}: {message}"));
+    }
+    match failures.is_empty() {
+        _ if has_answered => Ok(None),
+        true => bail!(
+            "neither docker nor podman is installed here; `mesoform image push --archive FILE` needs neither"
+        ),
+        false => bail!("cannot look for the image {name}: {}", failures.join("; ")),
+    }
+}
+
+/// The engine's output goes to standard error. `secrets` is a folder that the build must not see.
+pub async fn build(
+    name: &str,
+    build: &Build,
+    platform: Option<String>,
+    secrets: Option<&Path>,
+) -> anyhow::Result<()> {
+    let mut working = None;
+    for program in PROGRAMS {
+        let info = Command::new(program)
+            .arg("info")
+            .stdout(Stdio::null())
+            .stderr(Stdio::null())
+            .kill_on_drop(true)
+            .status();
+        if timeout(INSPECT_TIMEOUT, info)
+            .await
+            .is_ok_and(|status| status.is_ok_and(|it| it.success()))
+        {
+            working = Some(program);
+            break;
+        }
+    }
+    let program = working.with_context(|| format!("the image {name} must be built, and neither Docker nor Podman runs on this machine; start one"))?;
+    let mut command = Command::new(program);
+    command.args(["build", &format!("--tag={name}")]).arg("--file").arg(build.dockerfile_name());
+    command
+        .args(
+            platform
+                .filter(|_| !build.options.iter().any(|it| it.starts_with("--platform=")))
+                .map(|it| format!("--platform={it}")),
+        )
+        .args(&build.options);
+    if build.is_remote() {
+        command.args(["--", &build.context]).stdin(Stdio::null());
+    } else {
+        let mut context = tempfile::tempfile()
+            .context("cannot create a temporary file; TMPDIR selects its folder")?;
+        build
+            .pack(secrets, BufWriter::new(&mut context))
+            .with_context(|| format!("cannot read the files for the image {name}"))?;
+        context.rewind()?;
+        command.arg("-").stdin(context);
+    }
+    let status = command.stdout(std::io::stderr()).kill_on_drop(true).status();
+    let status = timeout(BUILD_TIMEOUT, status)
+        .await
+        .with_context(|| format!("the build of {name} has timed out"))??;
+    anyhow::ensure!(
+        status.success(),
+        "`{program} build` has failed for the image {name}; nothing was changed"
+    );
+    Ok(())
+}
+
+impl LocalImage {
+    /// The list of an archive's parts comes last, so it goes to a temporary file.
+    pub async fn save(&self, name: &str) -> anyhow::Result<Archive> {
+        let file = tempfile::tempfile()
+            .context("cannot create a temporary file; TMPDIR selects its folder")?;
+        let mut save = Command::new(self.program);
+        let child = save
+            .args(["save", name])
+            .stdout(file.try_clone()?)
+            .stderr(Stdio::piped())
+            .kill_on_drop(true)
+            .spawn()?;
+        let output = timeout(SAVE_TIMEOUT, child.wait_with_output())
+            .await
+            .context("saving the image has timed out")??;
+        if !output.status.success() {
+            bail!(
+                "`{} save {name}` has failed: {}",
+                self.program,
+                String::from_utf8_lossy(&output.stderr).trim()
+            );
+        }
+        tokio::task::spawn_blocking(|| Archive::read(file))
+            .await?
+            .with_context(|| format!("cannot read the image {name}"))
+    }
+}

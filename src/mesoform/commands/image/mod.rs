@@ -1,0 +1,119 @@
+//! `mesoform image`.
+//!
+//! | file | job |
+//! |---|---|
+//! | `engine.rs`, `archive.rs` | get an image from Docker or Podman; read its archive |
+//! | `push.rs` | decide which layers travel, and write the manifest |
+//! | `upload.rs` | send one blob, and continue after a failure |
+
+mod archive;
+pub mod engine;
+pub mod push;
+pub mod upload;
+
+use super::app::session::{Session, print_event};
+use super::app::show::age;
+use crate::cli::ImageAction;
+use crate::exit::Exit;
+use crate::render::{self, Table};
+use archive::Archive;
+use mesoform_api::images::PrunedHost;
+use mesoform_api::routes::{ListImages, PruneContent, RemoveImage, ShowStatus};
+use mesoform_api::status::SchedulerStatus;
+use mesoform_api::{Route as _, Timestamp};
+use mesoform_oci::{Digest, Tag};
+use push::Pusher;
+use serde_json::json;
+use upload::size;
+
+pub async fn run(action: ImageAction) -> anyhow::Result<Exit> {
+    let session = &Session::new(action.api()).await?;
+    match action {
+        ImageAction::Push { names, archive, force, .. } => {
+            let pusher = Pusher::new(session, force).await?;
+            match archive {
+                Some(path) => pusher.push_archive(Archive::open(path).await?, &names).await?,
+                None => pusher.push_all(&names).await?,
+            }
+        }
+        ImageAction::List { .. } => list(session).await?,
+        ImageAction::Remove { names, .. } => {
+            for name in names {
+                session.client.ask(RemoveImage.call().with("name", &name)).await?;
+                let line = format!(
+                    "the tag {name} was removed; `mesoform image prune` deletes its layers once no app needs them"
+                );
+                session.say(&line, "removed", json!({ "name": name }))?;
+            }
+        }
+        ImageAction::Prune { older_than, check, .. } => {
+            return prune(session, older_than, check).await;
+        }
+    }
+    Ok(Exit::Success)
+}
+
+async fn list(session: &Session) -> anyhow::Result<()> {
+    let images = session.client.ask(ListImages.call()).await?.images;
+    if session.is_json() {
+        images.iter().for_each(|image| print_event("image", image));
+        return Ok(());
+    }
+    let mut table = Table::new(&["IMAGE", "DIGEST", "ARCHITECTURE", "SIZE", "PUSHED"]);
+    for image in &images {
+        table.row(vec![
+            Tag::parse(&image.name).map(|tag| tag.for_definitions()).unwrap_or_default(),
+            image.digest.parse().map(|digest: Digest| digest.short()).unwrap_or_default(),
+            image.architectures.join(", "),
+            size(image.bytes),
+            age(image.pushed_at.seconds_until(Timestamp::now()) as u64) + " ago",
+        ]);
+    }
+    let mut text = match images.is_empty() {
+        true => "there are no images; `mesoform image push IMAGE` sends one\n".to_owned(),
+        false => table.text(render::width()),
+    };
+    let status = session.client.get::<SchedulerStatus>(ShowStatus::PATH).await;
+    if let Some(content) = status.ok().and_then(|status| status.content) {
+        text.extend(
+            content
+                .incomplete
+                .iter()
+                .map(|user| format!("the content of {} is incomplete\n", render::one_line(user))),
+        );
+        text += &format!(
+            "each master keeps at most {} of images and files\n",
+            size(content.limit_bytes)
+        );
+    }
+    Ok(render::print_result(&text)?)
+}
+
+async fn prune(session: &Session, min_age: u64, is_check: bool) -> anyhow::Result<Exit> {
+    let hosts = session
+        .client
+        .ask(PruneContent.call().with("minAge", min_age).with("dryRun", is_check))
+        .await?
+        .hosts;
+    for host in &hosts {
+        let PrunedHost { address, freed_bytes, recent_bytes, error } = host;
+        let freed = format!(
+            "{address}: {} {} freed",
+            size(*freed_bytes),
+            if is_check { "would be" } else { "were" }
+        );
+        let line = match (error, recent_bytes) {
+            (Some(error), _) => format!("{address}: nothing was deleted: {error}"),
+            (None, 0) => freed,
+            (None, _) => {
+                format!("{freed}; {} are unused, but too new (--older-than)", size(*recent_bytes))
+            }
+        };
+        session.say(&line, "pruned", host)?;
+    }
+    Ok(if hosts.iter().any(|host| host.error.is_some()) {
+        Exit::Unreachable
+    } else {
+        Exit::Success
+    })
+}

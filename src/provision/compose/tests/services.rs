@@ -1,0 +1,110 @@
+use super::{Folder, Outcome, translate_text};
+use crate::{ImageFacts, Surroundings};
+use serde_json::json;
+
+#[test]
+fn the_example_becomes_these_apps() {
+    let file = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../examples/compose/compose.yaml");
+    let outcome = Outcome::of(file.as_ref(), &[], &Surroundings::default());
+    assert_eq!(outcome.warnings, [""; 0]);
+    insta::assert_snapshot!(
+        outcome.paths()
+            + &String::from_iter(outcome.definitions().iter().map(|app| format!("{app}\n")))
+    );
+}
+
+#[test]
+fn a_port_is_public_only_on_request_and_then_stays_so() {
+    let file = |more: &str| {
+        Folder::with(&[(
+            "compose.yaml",
+            &format!(
+                "services:\n  db: {{image: db, ports: [5432:5432]}}\n  web: {{image: web, ports: ['127.0.0.1:9:9', 80:8000], {more}}}"
+            ),
+        )])
+    };
+    let exposure = |outcome: &Outcome, name| {
+        (
+            outcome.app(name)["labels"]["MESOFORM_EXPOSE"] == "true",
+            outcome.app(name)["container"]["portMappings"][0]["containerPort"].as_u64(),
+        )
+    };
+    let first = file("").translate(&Surroundings::default());
+    assert_eq!(
+        (exposure(&first, "web"), &first.translation.unpublished),
+        ((false, None), &[("db".into(), 5432), ("web".into(), 8000)].into())
+    );
+    let asked = file("")
+        .translate(&Surroundings { published: [("web".into(), None)].into(), ..first.deployed() });
+    assert_eq!(
+        (exposure(&asked, "web"), exposure(&asked, "db")),
+        ((true, Some(8000)), (false, None))
+    );
+    assert_eq!(file("").translate(&asked.deployed()).definitions(), asked.definitions());
+    assert_eq!(
+        exposure(&file("x-mesoform: {publish: false}").translate(&asked.deployed()), "web"),
+        (false, None)
+    );
+
+    let without = Folder::with(&[("compose.yaml", "services: {web: {image: web, ports: [9:9]}}")])
+        .translate(&asked.deployed());
+    assert_eq!((exposure(&without, "web"), without.warnings.len()), ((false, None), 1));
+    assert_eq!(
+        file("x-mesoform: {publish: false, tcp: [9]}").translate(&first.deployed()).errors.len(),
+        1
+    );
+
+    let named =
+        file("x-mesoform: {host: example.com, tcp: [9009:9], labels: {MESOFORM_MAX_BODY_MB: 5}}")
+            .translate(&first.deployed());
+    let labels = ["HAPROXY_0_VHOST", "HAPROXY_1_PORT", "HAPROXY_1_MODE", "MESOFORM_MAX_BODY_MB"]
+        .map(|name| &named.app("web")["labels"][name]);
+    assert_eq!(labels, ["example.com", "9009", "tcp", "5"]);
+    assert_eq!(exposure(&file("").translate(&named.deployed()), "web"), (false, None));
+}
+
+#[test]
+fn an_image_adds_its_volumes_and_its_health_check() {
+    let config = json!({ "Volumes": { "/data/": {}, "/cache": {}, "/tmp": {} }, "Healthcheck": { "Test": ["CMD", "ping"], "Interval": 5_000_000_000_u64 } });
+    let surroundings = Surroundings {
+        images: [("db".into(), ImageFacts { pinned: None, config })].into(),
+        ..Surroundings::default()
+    };
+    let outcome = Folder::with(&[(
+        "compose.yaml",
+        "{services: {db: {image: db, tmpfs: /tmp, volumes: [own:/data]}}, volumes: {own: }}",
+    )])
+    .translate(&surroundings);
+    assert_eq!(
+        outcome.app("db")["labels"]["MESOFORM_FILL"],
+        "path.cache/data=/cache\nvolume.own/data=/data"
+    );
+    let check = &outcome.app("db")["healthChecks"][0];
+    assert_eq!(
+        (&check["command"]["value"], &check["intervalSeconds"]),
+        (&json!(r#"["ping"]"#), &json!(5))
+    );
+}
+
+#[test]
+fn a_service_that_keeps_addresses_is_replaced_with_its_dependency() {
+    let version = |tag| {
+        translate_text(&format!(
+            "services: {{web: {{image: 'web:{tag}'}}, proxy: {{image: nginx, depends_on: [web]}}, worker: {{image: w, depends_on: [web]}}}}"
+        ))
+    };
+    assert_ne!(version(1).app("proxy"), version(2).app("proxy"));
+    assert_eq!(version(1).app("worker"), version(2).app("worker"));
+}
+
+#[test]
+fn services_of_other_profiles_are_no_orphans() {
+    let before = translate_text("services: {web: {image: a}, debug: {image: a}, old: {image: a}}")
+        .deployed();
+    let after = Folder::with(&[(
+        "compose.yaml",
+        "services: {web: {image: a}, debug: {image: a, profiles: [x]}}",
+    )])
+    .translate(&before);
+    assert_eq!(after.translation.orphans, ["/shop/old"]);
+}

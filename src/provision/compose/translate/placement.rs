@@ -1,0 +1,114 @@
+//! `deploy` and its older forms: how many instances run, where, and with which limits.
+
+use super::draft::Draft;
+use crate::node::{Fields, Node};
+use mesoform_api::labels::EVERY_AGENT;
+use serde_json::json;
+
+/// What an instance reserves if the file says nothing.
+const CPUS: f64 = 0.05;
+const MEM: f64 = 32.0;
+const MIB: f64 = 1_048_576.0;
+
+pub fn read<'a>(draft: &mut Draft<'a>, fields: &mut Fields<'a>, deploy: &mut Fields<'a>) {
+    let remarks = draft.context.remarks;
+    draft.instances = deploy
+        .take("replicas")
+        .or(fields.take("scale"))
+        .and_then(|node| node.number(remarks))
+        .or(Some(1));
+    match deploy.take("mode").and_then(|node| Some((node.text(remarks)?, node))) {
+        Some(("global", _)) => {
+            draft.instances = None;
+            draft.label(EVERY_AGENT.name, "true");
+        }
+        Some(("replicated-job", _)) => draft.runs_once = true,
+        Some(("replicated", _)) | None => {}
+        Some((_, node)) => remarks.error(&node.at, "must be replicated, replicated-job or global"),
+    }
+    draft.set("instances", json!(draft.instances.unwrap_or(1)));
+    resources(draft, fields, deploy.inner("resources"));
+    let mut placement = deploy.inner("placement");
+    placement.items("constraints").iter().for_each(|node| constraint(draft, node));
+    if let Some(count) =
+        placement.take("max_replicas_per_node").and_then(|node| node.number::<u32>(remarks))
+    {
+        draft.add("constraints", json!(["hostname", "MAX_PER", count.to_string()]));
+    }
+    placement.ignore("preferences", "has no effect");
+    deploy.ignore("endpoint_mode labels", "has no effect");
+    deploy.ignore("restart_policy", "has no effect: a service is restarted whenever it ends");
+    deploy.ignore(
+        "update_config rollback_config",
+        "has no effect: new instances start before old ones stop, unless they keep data",
+    );
+}
+
+fn resources<'a>(draft: &mut Draft<'a>, fields: &mut Fields<'a>, mut resources: Fields<'a>) {
+    let remarks = draft.context.remarks;
+    let (mut limits, mut reservations) =
+        (resources.inner("limits"), resources.inner("reservations"));
+    // 0 is no limit.
+    let cores = |node: Option<&Node>| node?.number::<f64>(remarks).filter(|it| *it > 0.0);
+    let mib = |node: Option<&Node>| {
+        node?.bytes(remarks).filter(|it| *it > 0).map(|bytes| (bytes as f64 / MIB).ceil())
+    };
+    for (name, default, reserved, limit) in [
+        (
+            "cpus",
+            CPUS,
+            cores(reservations.take("cpus")),
+            cores(limits.take("cpus").or(fields.take("cpus"))),
+        ),
+        (
+            "mem",
+            MEM,
+            mib(reservations.take("memory").or(fields.take("mem_reservation"))),
+            mib(limits.take("memory").or(fields.take("mem_limit"))),
+        ),
+    ] {
+        draft.set(name, json!(reserved.unwrap_or(default).min(limit.unwrap_or(f64::MAX))));
+        draft.set(
+            &format!("resourceLimits/{name}"),
+            limit.map_or(json!("unlimited"), |limit| json!(limit)),
+        );
+    }
+    if let Some(count) = limits.text("pids").or(fields.text("pids_limit")) {
+        draft.parameter("pids-limit", count);
+    }
+    reservations.ignore(
+        "devices generic_resources",
+        "has no effect: the service gets no GPU or other device from it",
+    );
+}
+
+fn constraint(draft: &mut Draft, node: &Node) {
+    let remarks = draft.context.remarks;
+    let Some(text) = node.text(remarks) else { return };
+    let parts = text
+        .split_once("==")
+        .map(|parts| (parts, "LIKE"))
+        .or(text.split_once("!=").map(|parts| (parts, "UNLIKE")));
+    let Some(((name, value), operator)) =
+        remarks.check(&node.at, parts.ok_or("must have the form `node.hostname == NAME`"))
+    else {
+        return;
+    };
+    let field = match name.trim() {
+        "node.hostname" => Some("hostname"),
+        "node.platform.arch" => Some("arch"),
+        other => other.strip_prefix("node.labels."),
+    };
+    match field {
+        Some(field) => {
+            draft.add("constraints", json!([field, operator, regex::escape(value.trim())]))
+        }
+        None => remarks.warn(
+            &node.at,
+            format!(
+                "{} has no effect; node.hostname and node.labels.ATTRIBUTE have one",
+                name.trim()
+            ),
+        ),
+    }
+}

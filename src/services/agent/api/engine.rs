@@ -1,0 +1,116 @@
+//! Tells a client what it must know before it writes the definition of a container.
+
+use super::Api;
+use crate::container::{Credentials, ImageName};
+use crate::engine::Engine;
+use crate::executor::explain_pull;
+use axum::Json;
+use axum::extract::{Query, State};
+use bollard::query_parameters::CreateImageOptionsBuilder;
+use futures::future::{BoxFuture, Shared};
+use futures::{FutureExt as _, TryStreamExt as _};
+use mesoform_api::agents::EngineReport;
+use serde::Deserialize;
+use serde_json::Value;
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+use tokio::time::timeout;
+
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
+const PULL_TIMEOUT: Duration = Duration::from_secs(3600);
+const MAX_PULLS: usize = 16;
+
+type Lookup = Shared<BoxFuture<'static, Result<Value, String>>>;
+
+/// The images whose answers no client has got yet.
+#[derive(Clone, Default)]
+pub struct Lookups(Arc<Mutex<BTreeMap<String, Lookup>>>);
+
+#[derive(Deserialize)]
+pub struct Question {
+    image: Option<String>,
+}
+
+pub async fn report(
+    State(api): State<Arc<Api>>,
+    Query(question): Query<Question>,
+) -> Json<EngineReport> {
+    let socket = api.condition.borrow().engine().map(|engine| engine.socket.clone());
+    let obstacle = socket
+        .is_none()
+        .then(|| "it has no container engine that answers".to_owned())
+        .or_else(|| api.containers.names_obstacle());
+    let mut report = EngineReport { obstacle, ..EngineReport::default() };
+    let (Some(socket), Some(name)) = (socket, question.image) else { return Json(report) };
+    let all = || api.lookups.0.lock().unwrap_or_else(PoisonError::into_inner);
+    let lookup = {
+        let mut all = all();
+        all.retain(|other, lookup| *other == name || lookup.peek().is_none_or(Result::is_err));
+        if all.len() >= MAX_PULLS {
+            all.retain(|other, lookup| *other == name || lookup.peek().is_none());
+        }
+        let start = || {
+            let lookup = timeout(
+                PULL_TIMEOUT,
+                configuration(socket, name.clone(), api.containers.registry_config.clone()),
+            );
+            let lookup = lookup
+                .map(|result| result.unwrap_or(Err("the pull has taken an hour".to_owned())))
+                .boxed()
+                .shared();
+            tokio::spawn(lookup.clone());
+            lookup
+        };
+        (all.len() < MAX_PULLS || all.contains_key(&name))
+            .then(|| all.entry(name.clone()).or_insert_with(start).clone())
+    };
+    if let Ok(result) = timeout(
+        ANSWER_TIMEOUT,
+        lookup.map_or(std::future::pending().right_future(), |it| it.left_future()),
+    )
+    .await
+    {
+        all().remove(&name);
+        (report.error, report.image) = (result.clone().err(), result.ok());
+    }
+    Json(report)
+}
+
+async fn configuration(
+    socket: PathBuf,
+    name: String,
+    credentials: Option<PathBuf>,
+) -> Result<Value, String> {
+    let (name, engine) = (
+        ImageName::parse(&name)?,
+        Engine::connect(&socket).await.map_err(|error| error.to_string())?,
+    );
+    let find =
+        async || engine.find_image(&name.to_string()).await.map_err(|error| error.to_string());
+    if find().await?.is_none() {
+        let all = credentials
+            .map(|path| Credentials::load(&path))
+            .transpose()
+            .map_err(|error| error.to_string())?
+            .flatten();
+        let credentials = all
+            .map_or(Ok(None), |all| all.of(name.registry()))
+            .map_err(|error| error.to_string())?;
+        let (is_anonymous, options) = (
+            credentials.is_none(),
+            CreateImageOptionsBuilder::default()
+                .from_image(&name.base())
+                .tag(name.version())
+                .build(),
+        );
+        let steps = engine.docker().create_image(Some(options), None, credentials);
+        steps
+            .try_for_each(async |_| Ok(()))
+            .await
+            .map_err(|error| explain_pull(&engine.error(&error), is_anonymous))?;
+    }
+    let image = find().await?.ok_or("the engine does not list it after the pull")?;
+    serde_json::to_value(image.config.unwrap_or_default()).map_err(|error| error.to_string())
+}

@@ -1,0 +1,42 @@
+use super::simulation::{Simulation, id};
+use crate::core::{Command, KillScope, Refusal};
+use serde_json::json;
+
+fn run(simulation: &mut Simulation) -> &mut Simulation {
+    (0..4).for_each(|_| _ = simulation.list_agents().answer_survey().launch().wait(1.0));
+    simulation
+}
+
+#[test]
+fn an_app_runs_only_beside_the_volumes_that_it_mounts_and_keeps_them_from_deletion() {
+    let mut simulation = Simulation::with_agents(3);
+    simulation
+        .agents
+        .iter_mut()
+        .for_each(|it| drop(it.attributes.insert("containerizers".into(), "docker".into())));
+    let mount = json!({ "hostPath": "data/files", "containerPath": "/files", "mode": "RW" });
+    let container = json!({ "docker": { "image": "web" }, "volumes": [mount] });
+    simulation.create(json!({ "id": "/web", "cpus": 0.1, "instances": 3, "container": container, "labels": { "MESOFORM_VOLUMES_OF": "/store" } }));
+    run(&mut simulation).expect_running("/web", 0);
+
+    let volume = json!({ "containerPath": "data", "mode": "RW", "persistent": { "size": 1 } });
+    simulation.create(json!({ "id": "/store", "cmd": "x", "cpus": 0.1, "container": { "type": "MESOS", "volumes": [volume] } }));
+    let host = run(&mut simulation).expect_deployed().hosts("/store").remove(0);
+    assert_eq!(simulation.hosts("/web"), [host.as_str(); 3]);
+    let scope = KillScope::App { app: id("/store"), host: None };
+    assert!(
+        matches!(simulation.command(Command::Wipe { scope }), Err(Refusal::Conflict(text)) if text.ends_with("remove /web`"))
+    );
+
+    simulation.delete("/store").failover().kill("/web").unwrap();
+    assert_eq!(run(simulation.wait(10.0)).hosts("/web"), [host.as_str(); 3]);
+    let state = simulation.state();
+    let launch = state.launch(
+        state.instances_of(&id("/web")).next().unwrap().clone(),
+        state.apps.get(&id("/web")).unwrap(),
+    );
+    assert_eq!(
+        Vec::from_iter(launch.shared_volumes.into_iter().map(|it| it.persistence_id)),
+        Vec::from_iter(simulation.volumes())
+    );
+}

@@ -1,0 +1,93 @@
+//! The labels that add to what a container can do in Marathon.
+
+use super::{AppDefinition, AppId, Problems, Volume};
+use mesoform_api::labels::{AWAITED, FILL, NAMES, PLAIN, VOLUMES_OF};
+use mesoform_endpoints::names::group_names;
+use mesoform_mesos::{Additions, Fill, GroupNames};
+
+/// These labels also apply to the command before a release.
+pub(super) const LABELS: [&str; 4] = [FILL.name, NAMES.name, PLAIN.name, VOLUMES_OF.name];
+
+impl AppDefinition {
+    pub fn is_awaited(&self) -> bool {
+        AWAITED.get_or_default(&self.labels)
+    }
+
+    pub fn is_plain(&self) -> bool {
+        PLAIN.get_or_default(&self.labels)
+    }
+
+    /// The apps whose volumes it mounts.
+    pub fn volumes_of(&self) -> Vec<AppId> {
+        VOLUMES_OF
+            .text(&self.labels)
+            .unwrap_or_default()
+            .split_whitespace()
+            .filter_map(|id| AppId::parse(id).ok())
+            .collect()
+    }
+
+    /// Whether a `hostPath` begins with the name `volume`, which is none of its own persistent volumes.
+    pub fn mounts_from_other(&self, volume: &str) -> bool {
+        let is_within = |it: &Volume| matches!(it, Volume::Host { host_path, .. } if host_path.trim_start_matches("./").split('/').next() == Some(volume));
+        !self.volume_sizes().contains_key(volume)
+            && self.container.iter().flat_map(|it| &it.volumes).any(is_within)
+    }
+
+    pub fn additions(&self) -> Additions {
+        let names = match self.pre_deploy_of() {
+            Some(app) => group_names(app.as_str(), &self.labels)
+                .map(|names| GroupNames { own: Vec::new(), ..names }),
+            None => group_names(self.id.as_str(), &self.labels),
+        };
+        let fills =
+            FILL.text(&self.labels).unwrap_or_default().lines().filter_map(Fill::parse).collect();
+        Additions { names, fills, shares_secrets: self.is_plain() }
+    }
+}
+
+pub(super) fn validate(app: &AppDefinition, problems: &mut Problems) {
+    super::labels::check(&AWAITED, app, problems);
+    let mut refuse =
+        |label: &str, message: &str| problems.add(&format!("/labels/{label}"), message);
+    let given = Vec::from_iter(
+        LABELS
+            .into_iter()
+            .filter(|label| app.labels.get(*label).is_some_and(|it| !it.trim().is_empty())),
+    );
+    if given.is_empty() {
+        return;
+    }
+    if app.pod().is_some() || !app.needs_image() {
+        return given
+            .into_iter()
+            .for_each(|label| refuse(label, "works only for apps with an image"));
+    }
+    let Additions { names, fills, .. } = app.additions();
+    if names.is_some_and(|it| {
+        it.own.len() != NAMES.text(&app.labels).unwrap_or_default().split_whitespace().count()
+    }) {
+        refuse(
+            NAMES.name,
+            "must be names of letters, digits, dashes, underscores and dots, with blanks between them",
+        );
+    }
+    if fills.len() != FILL.text(&app.labels).unwrap_or_default().lines().count() {
+        refuse(
+            FILL.name,
+            "must be lines of the form `VOLUME/FOLDER=SOURCE`, where SOURCE is absolute, a name in the sandbox, or empty",
+        );
+    }
+    let is_other_app =
+        |text: &str| text.starts_with('/') && AppId::parse(text).is_ok_and(|owner| owner != app.id);
+    if VOLUMES_OF
+        .text(&app.labels)
+        .is_some_and(|text| !text.split_whitespace().all(is_other_app) || app.runs_on_every_agent())
+    {
+        refuse(
+            VOLUMES_OF.name,
+            "must have the absolute ids of other apps, and excludes MESOFORM_EVERY_AGENT",
+        );
+    }
+    super::labels::check(&PLAIN, app, problems);
+}
