@@ -59,6 +59,7 @@ pub use serve::ServeArgs;
 pub use service::ServiceCommand;
 pub use staging::StagingOptions;
 pub use streams::{ExecArgs, LogsArgs, StreamChoice, Tail, UiArgs};
+pub use time::Period;
 pub use token::{TokenAccess, TokenAction, TokenArgs};
 pub use vagrant::{VagrantAction, VagrantArgs, VagrantUpArgs};
 pub use voter::{VoterAction, VoterArgs};

@@ -1,5 +1,6 @@
 //! Server-sent events with the output of tasks.
 
+use crate::Timestamp;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -45,7 +46,15 @@ pub enum LogEvent {
         task: String,
         stream: LogStream,
         lines: Vec<String>,
+        /// When each line has begun. Empty for a task that an older version has started.
+        #[serde(default)]
+        times: Vec<Timestamp>,
         position: String,
+    },
+    /// With `ordered`: all lines before this time have been sent, so the client can sort and show them. Null after
+    /// the lines that existed at the start.
+    Reached {
+        time: Option<Timestamp>,
     },
     /// No further lines of this task follow.
     Finished {

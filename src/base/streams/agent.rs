@@ -4,6 +4,7 @@
 //! only has to repeat its request after a restart of the agent.
 
 use crate::exec::Command;
+use mesoform_api::Timestamp;
 use mesoform_api::logs::LogStream;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
@@ -90,6 +91,15 @@ pub struct TaskRead {
     pub streams: Vec<(LogStream, ReadFrom)>,
     /// Treats the present end of the streams as final, even if the task runs.
     pub stop_at_end: bool,
+    #[serde(default)]
+    pub period: Period,
+}
+
+/// Selects lines by their time, including both ends. A log without times is read whole.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Period {
+    pub since: Option<Timestamp>,
+    pub until: Option<Timestamp>,
 }
 
 /// The result for one task. Tasks without anything new are left out.
@@ -105,6 +115,9 @@ pub struct TaskOutput {
 pub struct Chunk {
     pub stream: LogStream,
     pub lines: Vec<String>,
+    /// One for each line, or none.
+    #[serde(default)]
+    pub times: Vec<Timestamp>,
     pub next: ReadFrom,
     /// Whether the file at the requested position was removed, so that lines may be missing.
     pub has_gap: bool,

@@ -1,4 +1,4 @@
-use super::ApiOptions;
+use super::{ApiOptions, Period};
 use clap::{Args, ValueEnum};
 
 const EXEC_EXAMPLES: &str = "\
@@ -18,11 +18,16 @@ pub struct LogsArgs {
     #[arg(short, long, value_name = "NAME")]
     pub container: Option<String>,
     /// Keep printing new lines, also of new instances
-    #[arg(short, long)]
+    #[arg(short, long, conflicts_with = "until")]
     pub follow: bool,
-    /// Number of last lines of each instance's stdout and stderr, or `all` [default: all; 100 with --follow]
+    /// Number of last lines of each instance's stdout and stderr, or `all` [default: all; 100 with --follow and without --since]
     #[arg(short = 'n', long, value_name = "N", value_parser = parse_tail)]
     pub tail: Option<Tail>,
+    #[command(flatten)]
+    pub period: Period,
+    /// Print the time before each line. With this, --since or --until, all lines are in the order of time
+    #[arg(short, long)]
+    pub timestamps: bool,
     /// Only print this stream
     #[arg(long)]
     pub stream: Option<StreamChoice>,

@@ -3,6 +3,33 @@
 use jiff::civil::{DateTime, Time};
 use jiff::{Span, Timestamp, ZonedDateTime};
 
+#[derive(Debug, Clone, Copy, Default, clap::Args)]
+pub struct Period {
+    /// Begin at this time: 10m, yesterday, 03:00, "2026-03-01 14:30"
+    #[arg(long, value_name = "TIME", value_parser = parse, allow_hyphen_values = true)]
+    pub since: Option<Timestamp>,
+    /// End at this time
+    #[arg(long, value_name = "TIME", value_parser = parse, allow_hyphen_values = true)]
+    pub until: Option<Timestamp>,
+}
+
+impl Period {
+    pub fn is_set(self) -> bool {
+        self.since.or(self.until).is_some()
+    }
+
+    pub fn contains(self, time: Timestamp) -> bool {
+        self.since.is_none_or(|since| since <= time) && self.until.is_none_or(|until| time <= until)
+    }
+
+    /// Why the period contains no time of the past.
+    pub fn warning(self) -> Option<String> {
+        let since = self.since?;
+        let end = if self.until.is_some_and(|until| until < since) { "after --until" } else { (since > Timestamp::now()).then_some("in the future")? };
+        Some(format!("--since is {since:.0}, which is {end}; a time without a date means today"))
+    }
+}
+
 /// A duration is in the past. A time without an offset is in this machine's time zone.
 pub fn parse(text: &str) -> Result<Timestamp, &'static str> {
     let expected = "expected a duration (10m, 2h, \"3 days ago\"), today, yesterday, or a time (14:30, \"2026-03-01 14:30\", \

@@ -149,7 +149,10 @@ const LOGS: Parameters = &[
     ("tail", "begin with this number of last lines"),
     ("stream", "`stdout` or `stderr`"),
     ("ended", "the number of ended instances to include"),
+    ("ordered", "`true`: read all instances side by side, and send the event `reached`"),
 ];
+const PERIOD: Parameters =
+    &[("since", "the earliest time, as in RFC 3339"), ("until", "the latest time")];
 const COMMAND: Parameters = &[
     ("command", "the program; repeat it for each argument"),
     ("term", "the value of `TERM`; gives the command a terminal"),
@@ -242,9 +245,9 @@ routes! {
     KillRuns: DELETE "/mesoform/job/runs" [JOB, RUN], Full, () => 200 Json jobs::RunNumbers;
 
     /// The output of an app's instances, or of one task.
-    ReadLogs: GET "/mesoform/logs" [TARGET, LOGS], Full, () => 200 Events logs::LogEvent;
+    ReadLogs: GET "/mesoform/logs" [TARGET, LOGS, PERIOD], Full, () => 200 Events logs::LogEvent;
     /// Continues an interrupted stream of output.
-    ResumeLogs: POST "/mesoform/logs" [TARGET, LOGS], Full, logs::Resume => 200 Events logs::LogEvent;
+    ResumeLogs: POST "/mesoform/logs" [TARGET, LOGS, PERIOD], Full, logs::Resume => 200 Events logs::LogEvent;
     /// The latest requests at all load balancers.
     ReadRequests: GET "/mesoform/requests" [REQUESTS], Full, () => 200 Json requests::RequestLog;
     /// Runs a command in a task. The request needs the header `Upgrade: mesoform-exec`.

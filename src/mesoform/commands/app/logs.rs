@@ -9,25 +9,32 @@ use anyhow::Context as _;
 use axum::http::{Request, header};
 use mesoform_api::logs::{LogEvent, LogStream, Resume};
 use mesoform_api::routes::ReadLogs;
-use mesoform_api::{Call, Route};
+use mesoform_api::{Call, Route, Timestamp};
 use mesoform_cluster::RunError;
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::io::{self, Write as _};
 use std::time::Duration;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, MissedTickBehavior, interval, sleep, timeout};
 
 /// The default of `--tail` with `--follow`.
 const FOLLOW_TAIL: Tail = Tail::Lines(100);
+/// How long a new line waits for earlier ones of other instances.
+const SORT_DELAY: Duration = Duration::from_millis(250);
 const RETRY_DELAY: Duration = Duration::from_millis(300);
 /// Time limit for one attempt to resume.
 const RESUME_TIMEOUT: Duration = Duration::from_secs(20);
 /// Without `--follow`, the command gives up after this time without a connection.
 const RETRY_PERIOD: Duration = Duration::from_secs(30);
+const WRITE_FAILED: &str = "cannot write to standard output";
 
 pub async fn run(session: &Session, args: &LogsArgs) -> anyhow::Result<Exit> {
+    let is_closed = |error: &io::Error| error.kind() == io::ErrorKind::BrokenPipe;
     tokio::select! {
-        result = print_logs(session, args) => result,
+        result = print_logs(session, args) => match result {
+            Err(error) if error.downcast_ref().is_some_and(is_closed) => Ok(Exit::Success),
+            result => result,
+        },
         _ = tokio::signal::ctrl_c() => Ok(Exit::Interrupted),
     }
 }
@@ -38,8 +45,12 @@ pub fn target<R: Route>(route: R, id: &str, container: Option<&str>) -> Call<R> 
     route.call().with(name, id).with_each("container", container)
 }
 
+fn is_ordered(args: &LogsArgs) -> bool {
+    args.timestamps || args.period.is_set()
+}
+
 fn path(args: &LogsArgs) -> String {
-    let tail = match args.tail.or(args.follow.then_some(FOLLOW_TAIL)) {
+    let tail = match args.tail.or((args.follow && !args.period.is_set()).then_some(FOLLOW_TAIL)) {
         Some(Tail::Lines(count)) => Some(count),
         _ => None,
     };
@@ -49,29 +60,41 @@ fn path(args: &LogsArgs) -> String {
     });
     let call = target(ReadLogs, &args.id, args.container.as_deref());
     let call = call.with("follow", args.follow).with("ended", args.ended);
+    let call = call.with_each("since", args.period.since).with_each("until", args.period.until);
+    let call = call.with_each("ordered", is_ordered(args).then_some(true));
     call.with_each("tail", tail).with_each("stream", stream).target
 }
 
 async fn print_logs(session: &Session, args: &LogsArgs) -> anyhow::Result<Exit> {
     let path = path(args);
     let mut events = session.client.events(&path).await?;
-    let mut printer = Printer { session, args, instances: BTreeMap::new(), count: 0 };
+    let mut printer = Printer { session, args, instances: BTreeMap::new(), count: 0, held: BTreeMap::new(), is_catching_up: false };
+ args.period.warning().iter().for_each(|warning| session.warn(warning));
     let mut resume = Resume::default();
+    let mut ticks = interval(SORT_DELAY / 5);
+ ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
-        let Ok(Some(event)) = events.next().await else {
+        let next = tokio::select! {
+            next = events.next() => next,
+            _ = ticks.tick(), if !printer.is_catching_up && !printer.held.is_empty() => {
+                let is_due = |arrived: &Instant| arrived.elapsed() >= SORT_DELAY;
+                let due = printer.held.iter().rfind(|(_, (arrived, _))| is_due(arrived));
+                printer.release(due.map(|(time, _)| *time).unwrap_or_default()).context(WRITE_FAILED)?;
+                continue;
+            }
+        };
+        let Ok(Some(event)) = next else {
             events = reconnect(&printer, &path, &resume).await?;
             continue;
         };
         let event =
             serde_json::from_str(&event.data).context("the scheduler sent an invalid event")?;
         if let LogEvent::End { complete } = event {
+ printer.release(Timestamp::NEVER).context(WRITE_FAILED)?;
             return Ok(if complete { Exit::Success } else { Exit::Unreachable });
         }
         resume.record(&event);
-        match printer.print(event) {
-            Err(error) if error.kind() == io::ErrorKind::BrokenPipe => return Ok(Exit::Success),
-            result => result.context("cannot write to standard output")?,
-        }
+printer.print(event).context(WRITE_FAILED)?;
     }
 }
 
@@ -124,6 +147,10 @@ struct Printer<'a> {
     instances: BTreeMap<String, Instance>,
     /// The number of instances so far, which selects the colour of the next.
     count: usize,
+    /// The text of lines that earlier ones may still follow, with its arrival.
+    held: BTreeMap<Timestamp, (Instant, String)>,
+    /// Whether the scheduler says when lines can be printed.
+    is_catching_up: bool,
 }
 
 struct Instance {
@@ -142,8 +169,12 @@ impl Printer<'_> {
             {
                 self.add_instance(task, name, host, ended);
             }
-            LogEvent::Lines { task, stream, lines, .. } if !lines.is_empty() => {
-                return self.print_lines(&task, stream, &lines);
+            LogEvent::Lines { task, stream, lines, times, .. } if !lines.is_empty() => {
+                return self.print_lines(&task, stream, &lines, &times);
+            }
+            LogEvent::Reached { time } => {
+                self.is_catching_up = time.is_some();
+                return self.release(time.unwrap_or(Timestamp::NEVER));
             }
             LogEvent::Finished { task, .. } => {
                 let finished = self.instances.remove(&task);
@@ -168,7 +199,7 @@ impl Printer<'_> {
         self.instances.insert(task, Instance { name, host, prefix, has_ended, has_lines: false });
     }
 
-    fn print_lines(&mut self, task: &str, stream: LogStream, lines: &[String]) -> io::Result<()> {
+    fn print_lines(&mut self, task: &str, stream: LogStream, lines: &[String], times: &[Timestamp]) -> io::Result<()> {
         let is_first =
             self.instances.get_mut(task).map(|it| !std::mem::replace(&mut it.has_lines, true));
         let Some(Instance { name, host, prefix, has_ended, .. }) = self.instances.get(task) else {
@@ -177,18 +208,40 @@ impl Printer<'_> {
         if is_first == Some(true) {
             self.remark(&format!("{name} on {host}{}", if *has_ended { ", ended" } else { "" }));
         }
-        let format = |line: &String| match self.session.is_json() {
+        let format = |line: &String, time: Option<&Timestamp>| match self.session.is_json() {
             true => {
-                let fields = json!({ "task": task, "instance": name, "host": host, "stream": stream, "line": line });
+                let fields = json!({ "task": task, "instance": name, "host": host, "stream": stream, "line": line, "time": time });
                 event_line("log", fields) + "\n"
             }
-            false => format!("{prefix}{}\n", plain_text(line)),
+            false => {
+                let time = time.filter(|_| self.args.timestamps).map(|time| format!("{time} "));
+                format!("{prefix}{}{}\n", time.unwrap_or_default(), plain_text(line))
+            }
         };
-        let text: String = lines.iter().map(format).collect();
+        if is_ordered(self.args) && times.len() == lines.len() {
+            for (line, time) in lines.iter().zip(times) {
+                let (_, text) = self.held.entry(*time).or_insert_with(|| (Instant::now(), String::new()));
+                text.push_str(&format(line, Some(time)));
+            }
+            return Ok(());
+        }
+        if is_ordered(self.args) {
+            self.session.warn_once(&format!(
+                "the lines of {name} have no times, so all are printed; instances that this version of mesoform starts have them"
+            ));
+        }
+        let text: String = lines.iter().enumerate().map(|(index, line)| format(line, times.get(index))).collect();
         if self.args.separates_streams && stream == LogStream::Stderr && !self.session.is_json() {
             return io::stderr().lock().write_all(text.as_bytes());
         }
         io::stdout().lock().write_all(text.as_bytes())
+    }
+
+    /// Prints the held lines up to `time`.
+    fn release(&mut self, time: Timestamp) -> io::Result<()> {
+        let later = self.held.split_off(&time.plus_millis(1));
+        let due = std::mem::replace(&mut self.held, later).into_values();
+        io::stdout().lock().write_all(String::from_iter(due.map(|(_, text)| text)).as_bytes())
     }
 
     fn remark(&self, text: &str) {

@@ -69,7 +69,7 @@ async fn print_one(session: &Session, app: &str, task: String, host: String) {
         id: task,
         follow: true,
         tail: Some(Tail::All),
-        stream: None,
+        period: Default::default(), timestamps: false, stream: None,
         ended: 1,
         no_prefix: true,
         requests: false,

@@ -31,14 +31,15 @@ async fn print_requests(session: &Session, args: &LogsArgs) -> anyhow::Result<Ex
     let id = absolute(&args.id);
     let mut tail = match args.tail {
         Some(Tail::Lines(count)) => count as usize,
-        None if args.follow => FOLLOW_TAIL,
+        None if args.follow && !args.period.is_set() => FOLLOW_TAIL,
         Some(Tail::All) | None => MAX_REQUESTS,
     };
     let (mut position, mut notices) = (None, Vec::new());
+    args.period.warning().iter().for_each(|warning| session.warn(warning));
     loop {
         let call = ReadRequests.call().with("app", &id).with("errors", args.errors);
         let log =
-            match session.client.ask(call.with("tail", tail).with_each("after", &position)).await {
+            match session.client.ask(call.with("tail", if args.period.is_set() { MAX_REQUESTS } else { tail }).with_each("after", &position)).await {
                 Ok(log) => log,
                 Err(error) if position.is_some() && error.is::<RunError>() => {
                     session.warn_once("no scheduler answers; trying again");
@@ -48,7 +49,9 @@ async fn print_requests(session: &Session, args: &LogsArgs) -> anyhow::Result<Ex
                 Err(error) => return Err(explain(session, &id, error).await),
             };
         log.notices.iter().filter(|new| !notices.contains(*new)).for_each(|new| session.warn(new));
-        let text: String = log.requests.iter().map(|request| line(session, &id, request)).collect();
+        let selected = Vec::from_iter(log.requests.iter().filter(|it| args.period.contains(it.time.into())));
+        let last = selected.iter().skip(selected.len().saturating_sub(tail));
+        let text: String = last.map(|request| line(session, &id, request)).collect();
         match io::stdout().lock().write_all(text.as_bytes()) {
             Err(error) if error.kind() == io::ErrorKind::BrokenPipe => return Ok(Exit::Success),
             result => result.context("cannot write to standard output")?,

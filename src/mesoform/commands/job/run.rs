@@ -153,7 +153,7 @@ impl Printer<'_> {
             id: attempt.task_id.clone(),
             follow,
             tail: Some(Tail::All),
-            stream: None,
+            period: Default::default(), timestamps: false, stream: None,
             ended: 1,
             no_prefix: true,
             requests: false,

@@ -2,6 +2,8 @@
 //! `stdout.5`.
 
 use super::account::Account;
+use super::log_times::IndexWriter;
+use mesoform_api::Timestamp;
 use std::fs::{File, OpenOptions, Permissions};
 use std::io::{self, Write as _};
 use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};
@@ -26,6 +28,7 @@ pub struct Log {
     line_ended: bool,
     /// Whether the loss of output was logged.
     has_warned: bool,
+    times: Option<IndexWriter>,
 }
 
 impl Log {
@@ -38,16 +41,30 @@ impl Log {
         }
         let file = create_new(&path, owner.as_ref())?;
         let limit = limit.max(1);
-        Ok(Self { path, owner, limit, file, size: 0, line_ended: false, has_warned: false })
+        Ok(Self { path, owner, limit, file, size: 0, line_ended: false, has_warned: false, times: None })
+    }
+
+    /// Also records when bytes arrive. The log must be in a task's sandbox.
+    pub fn with_times(self) -> Self {
+        let mut times = IndexWriter::new(self.path.clone(), MAX_FILES + 1);
+        let _ = times.begin(&self.file);
+        Self { times: Some(times), ..self }
     }
 
     /// Appends `bytes`. If the disk is full, they are lost: a task never waits for its log.
-    pub fn write(&mut self, mut bytes: &[u8]) {
+    pub fn write(&mut self, bytes: &[u8]) {
+        self.write_at(bytes, Timestamp::now());
+    }
+
+    pub fn write_at(&mut self, mut bytes: &[u8], now: Timestamp) {
         while !bytes.is_empty() {
             let (fitting, rest) = bytes.split_at(self.fitting_length(bytes));
             if fitting.is_empty() {
                 self.rotate();
             } else {
+                if let Some(times) = &mut self.times {
+                    let _ = times.note(&self.file, now);
+                }
                 self.append(fitting);
                 bytes = rest;
             }
@@ -92,6 +109,9 @@ impl Log {
             }
         }
         self.size = 0;
+        if let Some(times) = &mut self.times {
+            let _ = times.begin(&self.file);
+        }
     }
 
     /// Increases the number in the name of each rotated file by 1, renames the present file to

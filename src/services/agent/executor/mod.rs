@@ -20,6 +20,7 @@ mod fetch;
 pub(crate) mod health;
 mod lifecycle;
 pub(crate) mod log;
+pub(crate) mod log_times;
 mod oom;
 mod output;
 pub mod protocol;

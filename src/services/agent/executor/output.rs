@@ -32,7 +32,7 @@ impl Output {
             // Otherwise the task could not open /dev/stdout, as many programs do.
             nix::unistd::fchown(&task_end, Some(owner.uid), Some(owner.gid))?;
         }
-        let log = Log::create(path, owner.cloned(), limit)?;
+        let log = Log::create(path, owner.cloned(), limit)?.with_times();
         Ok((Self { pipe, log, ended: false }, task_end))
     }
 

@@ -1,5 +1,5 @@
 use super::reply::ErrorResponse;
-use crate::model::{AppDefinition, AppId};
+use crate::model::{AppDefinition, AppId, Timestamp};
 use axum::extract::{ConnectInfo, Query, Request};
 use bytes::Bytes;
 use http::{HeaderMap, Method, StatusCode, Uri};
@@ -48,6 +48,13 @@ impl ApiRequest {
             body,
             remote: remote.map(|ConnectInfo(address)| address.ip()),
             upgrade: parts.extensions.get().cloned(),
+        })
+    }
+
+    pub fn time(&self, name: &str) -> Result<Option<Timestamp>, ErrorResponse> {
+        self.param(name).map(str::parse).transpose().map_err(|_| {
+            let message = format!("{name}: must be a time such as 2026-03-01T14:30:00Z");
+            ErrorResponse::new(StatusCode::BAD_REQUEST, message)
         })
     }
 

@@ -3,8 +3,10 @@
 use super::lines::{self, MAX_LINE_BYTES};
 use crate::api::sandbox;
 use crate::executor::log::{MAX_FILES, numbered};
+use crate::executor::log_times::{Index, Record};
+use mesoform_api::Timestamp;
 use crate::paths::AgentPaths;
-use mesoform_streams::agent::ReadFrom;
+use mesoform_streams::agent::{Period, ReadFrom};
 use sha2::{Digest as _, Sha256};
 use std::fmt;
 use std::fs::File;
@@ -21,10 +23,12 @@ pub struct LogFiles<'a> {
     pub paths: &'a AgentPaths,
     /// The file to which the executor writes.
     pub newest: PathBuf,
+    pub period: Period,
 }
 
 pub struct Batch {
     pub lines: Vec<String>,
+    pub times: Vec<Timestamp>,
     pub next: ReadFrom,
     pub has_gap: bool,
     pub is_at_end: bool,
@@ -43,6 +47,7 @@ struct OpenFile {
     file: File,
     inode: u64,
     size: u64,
+    index: Option<Index>,
 }
 
 /// Open files, oldest first. Offsets count from the start of the first.
@@ -56,7 +61,7 @@ impl LogFiles<'_> {
             ReadFrom::Position(text) => Position::parse(text),
             ReadFrom::Start | ReadFrom::Tail(_) => None,
         };
-        let empty = |next| Batch { lines: Vec::new(), next, has_gap: false, is_at_end: true };
+        let empty = |next| Batch { lines: Vec::new(), times: Vec::new(), next, has_gap: false, is_at_end: true };
         let newest = inode_and_size(&self.newest);
         if position.is_some_and(|position| Some((position.inode, position.offset)) == newest) {
             return Some(empty(from.clone()));
@@ -65,18 +70,24 @@ impl LogFiles<'_> {
         if inode_and_size(&self.newest).map(|(inode, _)| inode) != newest.map(|(inode, _)| inode) {
             return None;
         }
+        let Period { since, until } = self.period;
+        let end = until.and_then(|time| sequence.first_line_at(time.plus_millis(1)));
+        let end = end.unwrap_or(sequence.size());
         let start = match from {
-            ReadFrom::Tail(count) => sequence.start_of_last_lines(*count),
+            ReadFrom::Tail(count) => sequence.start_of_last_lines(*count, end),
             ReadFrom::Start | ReadFrom::Position(_) => found.unwrap_or(0),
         };
-        let bytes = sequence.read(start, READ_SIZE);
+        let start = start.max(since.and_then(|time| sequence.first_line_at(time)).unwrap_or(0));
+        let bytes = sequence.read(start, end.saturating_sub(start).min(READ_SIZE as u64) as usize);
         let has_all_bytes = bytes.len() < READ_SIZE;
         let (lines, taken) = lines::split(&bytes, is_complete && has_all_bytes);
         let Some(next) = sequence.position(start + taken as u64) else {
             // There is no file yet, so all lines that appear later are new.
             return Some(empty(ReadFrom::Start));
         };
+        let starts = lines::starts(&bytes).take(lines.len()).map(|offset| start + offset as u64);
         Some(Batch {
+            times: sequence.times(&Vec::from_iter(starts)).unwrap_or_default(),
             lines,
             next: ReadFrom::Position(next.to_string()),
             has_gap: position.is_some() && found.is_none(),
@@ -107,7 +118,8 @@ impl LogFiles<'_> {
         inode_and_size(path)?;
         let file = sandbox::open(self.paths, path.to_str()?).ok()?.file;
         let metadata = file.metadata().ok()?;
-        Some(OpenFile { file, inode: metadata.ino(), size: metadata.len() })
+        let index = Index::open(&self.newest, metadata.ino());
+ Some(OpenFile { file, inode: metadata.ino(), size: metadata.len(), index })
     }
 }
 
@@ -159,8 +171,47 @@ impl Sequence {
         Some(newest.position(offset))
     }
 
-    fn start_of_last_lines(&self, count: usize) -> u64 {
-        let size = self.0.iter().fold(0u64, |size, file| size.saturating_add(file.size));
+    fn size(&self) -> u64 {
+        self.0.iter().fold(0u64, |size, file| size.saturating_add(file.size))
+    }
+
+    /// The files that have an index, each with its own offset and size.
+    fn indexes(&self) -> impl Iterator<Item = (u64, u64, &Index)> {
+        let mut end = 0u64;
+        self.0.iter().filter_map(move |file| {
+            let start = end;
+            end = end.saturating_add(file.size);
+            Some((start, end - start, file.index.as_ref()?))
+        })
+    }
+
+    /// The offset of the first line that has begun at `time` or later, or else the end. `None`: the log has no times.
+    fn first_line_at(&self, time: Timestamp) -> Option<u64> {
+        self.indexes().next()?;
+        let found = self.indexes().find_map(|(start, size, index)| Some(start + index.offset_at(time)?.min(size)));
+        let Some(before) = found.unwrap_or(self.size()).checked_sub(1) else { return Some(0) };
+        let bytes = self.read(before, MAX_LINE_BYTES);
+        let line_end = bytes.iter().position(|byte| *byte == b'\n');
+        Some(before + line_end.map_or(bytes.len(), |end| end + 1) as u64)
+    }
+
+    /// When the bytes at these ascending offsets have arrived.
+    fn times(&self, offsets: &[u64]) -> Option<Vec<Timestamp>> {
+        let (first, end) = (*offsets.first()?, offsets.last()? + 1);
+        let mut records = Vec::new();
+        for (start, size, index) in self.indexes() {
+            let own = index.between(first.saturating_sub(start), end.saturating_sub(start).min(size));
+            records.extend(own.into_iter().map(|it| Record { offset: start + it.offset, ..it }));
+        }
+        let time = |offset: &u64| {
+            let after = records.partition_point(|record| record.offset <= *offset);
+            Some(records.get(after.saturating_sub(1))?.time)
+        };
+        offsets.iter().map(time).collect()
+    }
+
+    /// Looks only at the first `size` bytes.
+    fn start_of_last_lines(&self, count: usize, size: u64) -> u64 {
         let earliest =
             size.saturating_sub((count as u64).saturating_mul(MAX_LINE_BYTES as u64 + 1));
         // The last byte belongs to the last line, even if it is a line end.
@@ -223,7 +274,7 @@ mod tests {
         }
 
         fn read(&mut self, is_complete: bool) -> Vec<String> {
-            let files = LogFiles { paths: &self.paths, newest: self.newest.clone() };
+            let files = LogFiles { paths: &self.paths, newest: self.newest.clone(), period: Period::default() };
             let batch = files.read(&self.from, is_complete).unwrap();
             self.from = batch.next;
             self.had_gap |= batch.has_gap;
@@ -232,6 +283,31 @@ mod tests {
     }
 
     proptest! {
+        #[test]
+        fn a_period_selects_the_lines_that_have_begun_in_it(
+            writes in vec("[a-z]{1,4}(\n[a-z]{0,3})?", 1..12), since in 0..12i64, until in 0..12i64, tail in 0..20usize,
+        ) {
+            let reader = Reader::new(ReadFrom::Tail(tail));
+            let (mut log, mut expected) = (reader.log(32).with_times(), Vec::<(String, Timestamp)>::new());
+            for (text, time) in writes.iter().zip((0..).map(Timestamp::from_millis)) {
+                log.write_at(text.as_bytes(), time);
+                for piece in text.split_inclusive('\n') {
+                    match expected.last_mut().filter(|(line, _)| !line.ends_with('\n')) {
+                        Some((line, _)) => line.push_str(piece),
+                        None => expected.push((piece.to_owned(), time)),
+                    }
+                }
+            }
+            expected.retain(|(_, time)| (since..=until).contains(&time.millis()));
+            let last = expected.split_off(expected.len().saturating_sub(tail));
+            let expected: (Vec<_>, Vec<_>) = last.into_iter().map(|(line, time)| (line.replace('\n', ""), time)).unzip();
+            let [since, until] = [since, until].map(|time| Some(Timestamp::from_millis(time)));
+            let files = LogFiles { paths: &reader.paths, newest: reader.newest, period: Period { since, until } };
+            let batch = files.read(&reader.from, true).unwrap();
+            prop_assert!(batch.is_at_end);
+            prop_assert_eq!((batch.lines, batch.times), expected);
+        }
+
         #[test]
         fn each_line_is_read_once_across_rotations(writes in vec("([a-z]{0,9}\n)?[a-z]{0,9}\n?", 0..30)) {
             let mut reader = Reader::new(ReadFrom::Start);
@@ -276,6 +352,14 @@ mod tests {
         assert_eq!(reader.read(false), ["0"]);
         log.write(b"1\n2\n3\n4\n5\n6\n7\n8\n9\nx");
         assert_eq!((reader.read(false).concat().as_str(), reader.had_gap), ("56789", true));
+    }
+
+    #[test]
+    fn an_index_is_deleted_with_its_file() {
+        let reader = Reader::new(ReadFrom::Start);
+        reader.log(2).with_times().write(&b"x\n".repeat(50));
+        let in_task_folder = std::fs::read_dir(reader.paths.tasks().join("a")).unwrap().flatten();
+        assert_eq!(in_task_folder.filter(|entry| entry.path().is_file()).count(), MAX_FILES + 1);
     }
 
     #[test]

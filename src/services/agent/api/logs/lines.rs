@@ -20,6 +20,12 @@ pub fn split(bytes: &[u8], is_complete: bool) -> (Vec<String>, usize) {
     (lines, bytes.len() - rest.len())
 }
 
+/// The offsets of the lines that [`split`] returns, and of further ones.
+pub fn starts(bytes: &[u8]) -> impl Iterator<Item = usize> {
+    let rests = std::iter::successors(Some(bytes), |rest| Some(first_line(rest, true)?.1));
+    rests.map(|rest| bytes.len() - rest.len())
+}
+
 fn first_line(bytes: &[u8], is_complete: bool) -> Option<(&[u8], &[u8])> {
     if let Some(end) = bytes.iter().take(MAX_LINE_BYTES + 1).position(|byte| *byte == b'\n') {
         let line = &bytes[..end];

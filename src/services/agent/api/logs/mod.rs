@@ -90,15 +90,15 @@ fn read_task(paths: &AgentPaths, read: &TaskRead) -> Option<TaskOutput> {
     let is_complete = read.stop_at_end || Exit::path(&paths.task(&key)).exists();
     let (mut chunks, mut is_finished) = (Vec::new(), is_complete);
     for (stream, from) in &read.streams {
-        let files = LogFiles { paths, newest: paths.sandbox(&key).join(stream.name()) };
+        let files = LogFiles { paths, newest: paths.sandbox(&key).join(stream.name()), period: read.period };
         let Some(batch) = files.read(from, is_complete) else {
             is_finished = false;
             continue;
         };
         is_finished &= batch.is_at_end;
         if batch.next != *from {
-            let files::Batch { lines, next, has_gap, .. } = batch;
-            chunks.push(Chunk { stream: *stream, lines, next, has_gap });
+            let files::Batch { lines, times, next, has_gap, .. } = batch;
+            chunks.push(Chunk { stream: *stream, lines, times, next, has_gap });
         }
     }
     (is_finished || !chunks.is_empty()).then_some(TaskOutput {

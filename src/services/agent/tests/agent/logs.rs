@@ -27,7 +27,7 @@ async fn an_ended_task_is_found_and_read_through_its_rotated_files() {
     let (mut from, mut lines, mut is_finished) = (ReadFrom::Start, Vec::new(), false);
     while !is_finished {
         let streams = vec![(LogStream::Stdout, from.clone())];
-        let tasks = vec![TaskRead { task: found.task.clone(), streams, stop_at_end: false }];
+        let tasks = vec![TaskRead { task: found.task.clone(), streams, stop_at_end: false, period: Default::default() }];
         let read = post(READ_PATH).json(&Read { tasks, max_bytes: 1, wait: true });
         let [output]: [TaskOutput; 1] = read.send().await.unwrap().json().await.unwrap();
         is_finished = output.is_finished;
@@ -49,7 +49,7 @@ async fn the_latest_task_with_an_id_is_read() {
     }
     let task = TaskRef { framework: "f".into(), task: "web.1".into(), run: 0 };
     let streams = vec![(LogStream::Stdout, ReadFrom::Start)];
-    let tasks = vec![TaskRead { task, streams, stop_at_end: true }];
+    let tasks = vec![TaskRead { task, streams, stop_at_end: true, period: Default::default() }];
     let post =
         cluster.client(Role::Scheduler, "s1").post(format!("https://{}{READ_PATH}", agent.api));
     let read = post.json(&Read { tasks, max_bytes: 100, wait: false });

@@ -5,7 +5,7 @@ use super::tasks::{Task, Tasks};
 use crate::api::streams::agents::Agents;
 use crate::api::streams::target::Target;
 use crate::core::{Event, View};
-use crate::model::TaskId;
+use crate::model::{TaskId, Timestamp};
 use mesoform_api::logs::LogEvent;
 use mesoform_streams::agent::{Read, TaskOutput};
 use std::collections::{BTreeMap, BTreeSet};
@@ -27,6 +27,7 @@ pub struct Feed {
     pub agents: Agents,
     pub target: Target,
     pub tasks: Tasks,
+    pub is_ordered: bool,
     pub views: watch::Receiver<Arc<View>>,
     /// The number of the scheduler's first event that was not handled.
     pub next_event: usize,
@@ -48,7 +49,7 @@ impl Feed {
     /// Returns without [`LogEvent::End`] if the leadership ends, so that the client resumes.
     pub async fn run(mut self, first_events: Vec<LogEvent>) {
         self.send(first_events).await;
-        let mut complete = self.read_in_order().await;
+        let mut complete = if self.is_ordered { self.read_by_time().await } else { self.read_in_order().await };
         if self.tasks.follow {
             let Some(has_all_lines) = self.follow().await else { return };
             complete = has_all_lines;
@@ -77,6 +78,47 @@ impl Feed {
                     }
                 }
             }
+        }
+        failed.is_empty()
+    }
+
+    /// Reads the existing lines, always from the stream that is furthest behind. So a client that sorts them holds
+    /// about one piece of each stream. Returns whether all agents answered.
+    async fn read_by_time(&mut self) -> bool {
+        let tasks = Vec::from_iter(self.tasks.unfinished().cloned());
+        let streams = tasks.iter().flat_map(|task| self.tasks.streams.iter().map(move |it| (task, *it)));
+        let mut queue = BTreeMap::from_iter((0..).map(|number| (Timestamp::default(), number)).zip(streams));
+        let (began, mut failed) = (Timestamp::now(), BTreeSet::new());
+        while let Some(((time, number), (task, stream))) = queue.pop_first() {
+            self.send([LogEvent::Reached { time: Some(time) }]).await;
+            let read = self.tasks.next_read(&task.id.task).filter(|_| !failed.contains(&task.agent_id));
+            let Some(mut read) = read else { continue };
+            read.streams.retain(|(other, _)| *other == stream);
+            let is_final = read.stop_at_end;
+            let read = Read { tasks: vec![read], max_bytes: MAX_BUFFERED_BYTES, wait: false };
+            let mut outputs = match self.agents.read(&task.agent_id, &read).await {
+                Ok(outputs) => outputs,
+                Err(cause) => {
+                    failed.insert(&task.agent_id);
+                    if !self.tasks.follow {
+                        self.report_failure(&task.host, &cause).await;
+                    }
+                    continue;
+                }
+            };
+            // The task's other stream may have further lines.
+            let is_at_end = outputs.first_mut().is_some_and(|it| std::mem::take(&mut it.is_finished));
+            let chunk = outputs.first().and_then(|output| output.chunks.first());
+            let last = chunk.and_then(|chunk| chunk.times.last().copied());
+            if !is_at_end && (is_final || last.is_some_and(|last| last < began)) {
+                queue.insert((last.unwrap_or(time), number), (task, stream));
+            }
+            self.record(&task.agent_id, outputs).await;
+        }
+        self.send([LogEvent::Reached { time: None }]).await;
+        if !self.tasks.follow {
+            let finished = self.tasks.finish_all();
+            self.send(finished).await;
         }
         failed.is_empty()
     }

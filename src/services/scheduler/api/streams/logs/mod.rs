@@ -16,7 +16,7 @@ use feed::Feed;
 use futures::stream;
 use http::header;
 use mesoform_api::logs::{LogEvent, LogStream, PING_INTERVAL, Resume};
-use mesoform_streams::agent::{ReadFrom, Search};
+use mesoform_streams::agent::{Period, ReadFrom, Search};
 use tasks::{Task, Tasks};
 use tokio::sync::mpsc;
 use tokio::time::timeout;
@@ -47,6 +47,7 @@ pub async fn open(streams: &Streams, handle: &LeaderHandle, request: &ApiRequest
         return Err(ErrorResponse::not_found(query.target.not_found() + &notice));
     }
     let mut tasks = Tasks::new(query.streams, query.follow);
+    tasks.period = Period { since: request.time("since")?, until: request.time("until")? };
     let mut first_events: Vec<_> =
         notice.map(|message| LogEvent::Notice { message }).into_iter().collect();
     first_events.extend(tasks.add_first(found, &query.from, &query.resume));
@@ -55,6 +56,7 @@ pub async fn open(streams: &Streams, handle: &LeaderHandle, request: &ApiRequest
         agents: streams.agents.clone(),
         target: query.target,
         tasks,
+        is_ordered: request.flag_or("ordered", false),
         views,
         next_event: view.events.next_number(),
         events: events.clone(),

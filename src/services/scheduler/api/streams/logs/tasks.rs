@@ -6,7 +6,7 @@ use crate::model::Instance;
 use indexmap::IndexMap;
 use mesoform_api::agents::AgentRow;
 use mesoform_api::logs::{LogEvent, LogStream, Resume};
-use mesoform_streams::agent::{FoundTask, ReadFrom, TaskOutput, TaskRead, TaskRef};
+use mesoform_streams::agent::{FoundTask, Period, ReadFrom, TaskOutput, TaskRead, TaskRef};
 use std::collections::BTreeSet;
 
 /// The maximum number of tasks of one agent that a stream reads at the same time.
@@ -32,8 +32,9 @@ pub struct Task {
 
 #[derive(Debug)]
 pub struct Tasks {
-    streams: Vec<LogStream>,
+    pub streams: Vec<LogStream>,
     pub follow: bool,
+    pub period: Period,
     /// By id, in the order in which they were added.
     tasks: IndexMap<String, Task>,
 }
@@ -82,7 +83,7 @@ impl Task {
 
 impl Tasks {
     pub fn new(streams: Vec<LogStream>, follow: bool) -> Self {
-        Self { streams, follow, tasks: IndexMap::new() }
+        Self { streams, follow, period: Period::default(), tasks: IndexMap::new() }
     }
 
     /// Adds the tasks that exist when the stream begins. If it is resumed, those that the client does
@@ -148,6 +149,7 @@ impl Tasks {
             task: task.id.clone(),
             streams: self.streams.iter().copied().zip(task.cursors.clone()?).collect(),
             stop_at_end: task.has_ended || !self.follow,
+period: self.period,
         })
     }
 
@@ -174,12 +176,16 @@ impl Tasks {
                 events.push(LogEvent::Notice { message });
             }
             let (stream, lines, position) = (chunk.stream, chunk.lines, task.position());
-            events.push(LogEvent::Lines { task: output.task.clone(), stream, lines, position });
+            events.push(LogEvent::Lines { task: output.task.clone(), stream, lines, times: chunk.times, position });
         }
         if output.is_finished || (!self.follow && task.gaps >= MAX_GAPS) {
             events.push(task.finish());
         }
         events
+    }
+
+    pub fn finish_all(&mut self) -> Vec<LogEvent> {
+        self.tasks.values_mut().filter(|task| task.cursors.is_some()).map(Task::finish).collect()
     }
 
     /// Stops reading the ended tasks of an agent that does not answer.
@@ -203,7 +209,7 @@ mod tests {
 
     fn output(task: &str, has_gap: bool, is_finished: bool) -> TaskOutput {
         let next = ReadFrom::Position("1.2.3".into());
-        let chunk = Chunk { stream: LogStream::Stderr, lines: vec!["x".into()], next, has_gap };
+        let chunk = Chunk { stream: LogStream::Stderr, lines: vec!["x".into()], times: Vec::new(), next, has_gap };
         TaskOutput { task: task.into(), chunks: vec![chunk], is_finished }
     }
 
