@@ -1,13 +1,16 @@
 //! Command-line arguments and their help.
 
 mod ad_hoc;
+mod alerts;
 mod api;
 mod app;
+mod backups;
 mod binary;
 mod bundle;
 mod certificates;
 mod doctor;
 mod drain;
+mod groups;
 mod hosts;
 mod image;
 mod init;
@@ -29,14 +32,17 @@ mod time;
 mod tips;
 mod token;
 mod vagrant;
+mod volume;
 mod voter;
 
 pub use ad_hoc::AdHocArgs;
+pub use alerts::AlertsArgs;
 pub use api::{ApiOptions, PipeArgs};
 pub use app::{
     AppAction, AppArgs, AutoscaleArgs, ChangeOptions, ComposeOptions, ConvertArgs, DeployArgs,
     Example, RollbackArgs, WaitOptions, WipeArgs,
 };
+pub use backups::{BackupAction, BackupSource, S3Options, ScheduleArgs};
 pub use binary::BinaryOptions;
 pub use bundle::BundleArgs;
 pub use certificates::{CertificatesAction, CertificatesArgs};
@@ -62,10 +68,11 @@ pub use streams::{ExecArgs, LogsArgs, StreamChoice, Tail, UiArgs};
 pub use time::Period;
 pub use token::{TokenAccess, TokenAction, TokenArgs};
 pub use vagrant::{VagrantAction, VagrantArgs, VagrantUpArgs};
+pub use volume::{ExportArgs, ImportArgs, VolumeAction, VolumeArgs};
 pub use voter::{VoterAction, VoterArgs};
 
 use clap::builder::styling::{AnsiColor, Styles};
-use clap::{Args, CommandFactory, Parser, Subcommand, ValueEnum};
+use clap::{Args, CommandFactory, FromArgMatches as _, Parser, Subcommand, ValueEnum};
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
@@ -104,6 +111,7 @@ impl Cli {
         let output = match &self.command {
             Command::Up(args) => args.output,
             Command::Status(args) => args.output,
+            Command::Alerts(args) => args.api.output,
             Command::Doctor(args) => args.output,
             Command::Logs(args) => args.output,
             Command::App(args) => args.action.output(),
@@ -111,6 +119,7 @@ impl Cli {
             Command::Ui(args) => args.api.output,
             Command::Image(args) => args.action.api().output,
             Command::Secret(args) => args.action.api().output,
+            Command::Volume(args) => args.action.api().output,
             Command::Token(args) => args.action.api().output,
             Command::Restart(args) => args.output,
             Command::Down(args) => args.output,
@@ -143,6 +152,9 @@ pub enum Command {
     Up(UpArgs),
     /// Show the services, leaders and problems of a cluster
     Status(StatusArgs),
+    /// Show the problems that the cluster sees by itself, and test its notifications
+    #[command(aliases = ["alert", "problems"])]
+    Alerts(AlertsArgs),
     /// Check this machine, the inventory, the hosts and their network, and change nothing
     Doctor(DoctorArgs),
     /// Print the log of a service from all hosts, in the order of time
@@ -159,6 +171,9 @@ pub enum Command {
     /// Set, list and remove the secrets of apps and jobs
     #[command(alias = "secrets")]
     Secret(SecretArgs),
+    /// List, export, import and move persistent volumes
+    #[command(alias = "volumes")]
+    Volume(VolumeArgs),
     /// Create, list and revoke tokens for colleagues, pipelines and monitoring
     Token(TokenArgs),
     /// Restart a service, one voter of the quorum at a time
@@ -171,15 +186,13 @@ pub enum Command {
     Drain(DrainArgs),
     /// Let instances run on drained hosts again
     Undrain(UndrainArgs),
-    /// Get credentials for a running cluster, for example after losing its folder, or as another
-    /// operator
+    /// Get credentials for a running cluster, after losing its folder or as another operator
     Adopt(AdoptArgs),
-    /// Save the data of the quorum to a file
+    /// Schedule backups of the whole cluster, or save the quorum to a file
     Backup(BackupArgs),
-    /// Restore the data of the quorum from a file
+    /// Restore the cluster from a scheduled backup, or its quorum from a file
     Restore(RestoreArgs),
-    /// Write documents (cloud-config, Ignition, units) with which machines join the cluster at
-    /// their first boot
+    /// Write cloud-config, Ignition or units, with which machines join at their first boot
     Render(RenderArgs),
     /// Serve the binary and certificates to machines with a boot document of `render`
     Serve(ServeArgs),
@@ -354,7 +367,7 @@ pub struct StatusArgs {
 pub struct RestartArgs {
     /// quorum (zookeeper, zookeeper-equivalent), master (mesos-master), scheduler (marathon) or
     /// agent (mesos-agent, mesos-slave), overlay, dns (mesos-dns), balancer (marathon-lb)
-    #[arg(value_parser = |name: &str| name.parse::<mesoform_cluster::Service>())]
+    #[arg(value_parser = tips::service_to_restart)]
     pub service: mesoform_cluster::Service,
     #[command(flatten)]
     pub hosts: InventoryOptions,
@@ -506,7 +519,13 @@ pub fn parse(args: impl Iterator<Item = OsString>) -> Result<Cli, clap::Error> {
         args.insert(1, service);
     }
     let command = args.get(1).and_then(|word| word.to_str()).map(str::to_owned);
-    Cli::try_parse_from(args).map_err(|error| tips::add(error, command.as_deref()))
+    let mut cli = groups::with_grouped_help(Cli::command());
+    let matches = cli.try_get_matches_from_mut(args);
+    matches
+        .and_then(|mut it| {
+            Cli::from_arg_matches_mut(&mut it).map_err(|error| error.format(&mut cli))
+        })
+        .map_err(|error| tips::add(error, command.as_deref()))
 }
 
 #[cfg(test)]

@@ -30,7 +30,10 @@ fn every_variable_is_documented() {
 #[test]
 fn documents_use_variables_that_exist() {
     let known = listed("mesoform_");
-    for document in Document::pages("docs").into_iter().chain([Document::read("README.md")]) {
+    // The names on this page are those of metrics.
+    let pages =
+        Document::pages("docs").into_iter().filter(|page| !page.path.ends_with("monitoring.md"));
+    for document in pages.chain([Document::read("README.md")]) {
         for name in words(&document.text).filter(|word| word.starts_with("mesoform_")) {
             let exists = known.contains(name) || EXCEPTIONS.contains(&name);
             assert!(exists, "{}: the variable {name} does not exist", document.path.display());

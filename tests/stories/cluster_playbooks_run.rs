@@ -82,7 +82,10 @@ fn hosts_are_rebooted_and_backed_up_long() {
             });
             if home == host.name() {
                 eventually("the database that waits is a problem", 2 * TIMEOUT, || {
-                    cluster.run(&["status"]).text().contains("the volume data cannot move")
+                    cluster
+                        .run(&["status"])
+                        .text()
+                        .contains("has the volume data; `mesoform volume move")
                 });
             }
             // A reboot ends systemd-nspawn, so the test has to start the host again.

@@ -42,6 +42,7 @@ mod document_adds_a_repository;
 mod down_leaves_nothing;
 mod downgrade_is_refused;
 mod external_etcd;
+mod failures_call_the_operator;
 mod faults;
 mod first_cluster;
 mod five_masters;

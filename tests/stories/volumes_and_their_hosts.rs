@@ -23,7 +23,7 @@ fn volumes_are_deleted_only_with_consent_long() {
 
     let check = cluster.run(&["drain", "h2", "--check"]).expect_success();
     check.expect_output("1 instance of /db would stop").expect_output("runs nowhere else");
-    cluster.run(&["drain", "h2"]).expect_success().expect_output(&format!("{NAMED} cannot move"));
+    cluster.run(&["drain", "h2"]).expect_success().expect_output(&format!("{NAMED} stays here"));
     cluster.run(&["undrain", "h2"]).expect_success();
     expect_starts(host, 3);
 

@@ -115,6 +115,9 @@ pub struct AppProblem {
     pub deployment: Option<String>,
     /// Whether that deployment replaces an older configuration.
     pub is_update: bool,
+    /// Set if it is a problem of the app's canary.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub canary_percent: Option<u8>,
     /// Set if the usual remedy for this kind would not help.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub remedy: Option<String>,

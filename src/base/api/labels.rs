@@ -87,6 +87,12 @@ labels! {
     STABLE_INDEX: Flag = Flag, "false", Replace;
     /// How long the persistent volumes are kept after the app was removed.
     VOLUME_RETENTION_SECONDS: Integer<u64> = whole_number(0..=MAX_SECONDS), "until they are wiped", Replace;
+    /// Puts the persistent volumes into scheduled backups: while the instance is stopped, or while they may change.
+    BACKUP: Text = Text("stop or live"), "no backup", Keep;
+    /// Runs in each instance during a scheduled backup, which saves its standard output instead of the volumes.
+    BACKUP_COMMAND: Text = Text("a shell command"), "none", Keep;
+    /// Reads that dump from standard input, in an instance with empty volumes.
+    RESTORE_COMMAND: Text = Text("a shell command"), "none", Keep;
     /// The shortest time between an instance leaving DNS and the balancers, and its kill.
     DRAIN_DELAY_SECONDS: Integer<u64> = integer(0..=DAY), "0", Replace;
     /// The longest wait for the open requests of an instance before its kill.
@@ -187,7 +193,8 @@ pub const FOR_ROUTES: [&str; 7] = [
 /// Whether the label may contain a password, its hash, or a token for the app.
 pub fn may_be_secret(name: &str) -> bool {
     let is_of_balancer = |suffix| name.starts_with("HAPROXY_") && name.ends_with(suffix);
-    name == REQUEST_HEADERS.name
+    [REQUEST_HEADERS.name, PRE_DEPLOY.name, BACKUP_COMMAND.name, RESTORE_COMMAND.name]
+        .contains(&name)
         || ["_AUTH", "_BACKEND_HTTP_OPTIONS"].into_iter().any(is_of_balancer)
 }
 

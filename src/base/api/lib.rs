@@ -13,15 +13,18 @@ mod names;
 
 pub mod agents;
 pub mod apps;
+pub mod backups;
 pub mod cluster;
 pub mod deploy;
 pub mod drain;
+mod explanations;
 pub mod frameworks;
 pub mod images;
 pub mod jobs;
 pub mod labels;
 mod lists;
 pub mod logs;
+pub mod monitoring;
 pub mod requests;
 pub mod routes;
 pub mod scaling;

@@ -124,6 +124,8 @@ pub struct SchedulerStatus {
     pub app_problems: Vec<AppProblem>,
     pub jobs_with_problems: usize,
     pub job_problems: Vec<JobProblem>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub backup_problems: Vec<crate::monitoring::Problem>,
     /// Whether DNS and balancers can read the table of endpoints.
     pub serves_endpoints: bool,
     pub unused_volume_count: usize,

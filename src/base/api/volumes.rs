@@ -29,6 +29,22 @@ pub struct Volume {
     pub retention_seconds: Option<u64>,
     #[serde(default)]
     pub app_exists: bool,
+    /// The time of its last good backup.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, schemars(with = "Timestamp"))]
+    pub backed_up_at: Option<Timestamp>,
+}
+
+impl Volume {
+    /// False for copies that no instance will ever use.
+    pub fn is_current(&self) -> bool {
+        !matches!(self.state, VolumeState::Copying | VolumeState::Replaced | VolumeState::Deleting)
+    }
+}
+
+/// The end of the id of an instance, which stays the same when its volumes are moved or imported.
+pub fn lineage(instance: &str) -> &str {
+    instance.rsplit('-').next().unwrap_or(instance)
 }
 
 names! {
@@ -43,6 +59,12 @@ names! {
         Retained = "retained",
         Missing = "missing",
         Deleting = "deleting",
+        /// A move or an import fills it.
+        Copying = "copying",
+        /// The old copy of a move or an import.
+        Replaced = "replaced",
+        /// Its instance has not read its dump completely.
+        Loading = "loading",
     }
 }
 

@@ -113,6 +113,15 @@ impl Coordination {
         compare_and_swap(&self.pool, key, value, expected, others).await
     }
 
+    /// The file that `mesoform restore` reads.
+    ///
+    /// # Errors
+    /// The quorum does not answer.
+    #[boxed]
+    pub async fn snapshot(&self) -> Result<crate::snapshot::Snapshot> {
+        crate::snapshot::read(&self.pool).await
+    }
+
     /// Becomes a candidate in `election` and waits until this candidate is elected. Keeps waiting
     /// during outages of the quorum. Dropping the future withdraws the candidacy.
     ///

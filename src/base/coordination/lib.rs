@@ -20,6 +20,7 @@ mod observe;
 mod op;
 mod pool;
 mod position;
+mod snapshot;
 mod voters;
 mod watch;
 mod write_error;

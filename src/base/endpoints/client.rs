@@ -13,6 +13,9 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
+const CERTIFICATE_INTERVAL: Duration = Duration::from_secs(600);
+/// Hosts renew their certificates 30 days before the end.
+const EXPIRY_WARNING: Duration = Duration::from_secs(20 * 24 * 3600);
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 /// Time for the head of a response, in addition to [`POLL_TIME`].
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(3);
@@ -29,6 +32,8 @@ pub(crate) struct Client {
     pub report: watch::Sender<Report>,
     pub acknowledgement: watch::Receiver<Option<Acknowledgement>>,
     pub traffic: watch::Receiver<Traffic>,
+    pub warnings: watch::Receiver<Vec<String>>,
+    pub pki: mesoform_settings::PkiPaths,
     pub api_port: watch::Receiver<Option<u16>>,
     pub tables: watch::Sender<Option<Arc<Table>>>,
     /// The client sets `scheduler` and `error`.
@@ -63,7 +68,27 @@ impl Client {
                 sleep(ADDRESS_INTERVAL).await;
             }
         };
-        tokio::join!(biased; read_addresses, self.follow_leaders());
+        let check_certificate = async {
+            loop {
+                let problem = self.expiry();
+                let pause = if problem.is_some() { ADDRESS_INTERVAL } else { CERTIFICATE_INTERVAL };
+                self.report.send_modify(|report| report.problem = problem);
+                sleep(pause).await;
+            }
+        };
+        tokio::join!(biased; read_addresses, check_certificate, self.follow_leaders());
+    }
+
+    /// The certificates of a host are renewed together, so this one stands for all.
+    fn expiry(&self) -> Option<String> {
+        let end = mesoform_identity::inspect_file(&self.pki.cert, &self.pki.ca).ok()?.not_after;
+        let is_near =
+            mesoform_api::Timestamp::now().seconds_until(end.into()) < EXPIRY_WARNING.as_secs_f64();
+        is_near.then(|| {
+            format!(
+                "its certificate was not renewed, and expires at {end}; `mesoform up` renews it"
+            )
+        })
     }
 
     /// Tells all schedulers that the service is being removed. Only the leader cares.
@@ -180,11 +205,13 @@ impl Client {
     fn report(&self) -> Report {
         let acknowledgement = self.acknowledgement.borrow().clone();
         let traffic = Some(self.traffic.borrow().clone());
+        let report = self.report.borrow().clone();
         Report {
+            problem: report.problem.clone().or_else(|| self.warnings.borrow().first().cloned()),
             acknowledgement,
             traffic,
             api_port: *self.api_port.borrow(),
-            ..self.report.borrow().clone()
+            ..report
         }
     }
 }

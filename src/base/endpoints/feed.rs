@@ -111,6 +111,8 @@ impl Feed {
             acknowledgement: feed.acknowledgement.subscribe(),
             traffic: feed.traffic.subscribe(),
             api_port: feed.api_port.subscribe(),
+            warnings: feed.warnings.subscribe(),
+            pki: settings.pki.clone(),
             tables: table_sender,
             status: status_sender,
         };

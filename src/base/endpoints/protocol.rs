@@ -48,6 +48,8 @@ pub struct Report {
     /// See [`crate::Host::is_leaving`].
     #[serde(default)]
     pub is_leaving: bool,
+    /// The first thing for which the follower needs the operator, as `cause; cure`.
+    pub problem: Option<String>,
 }
 
 impl Report {

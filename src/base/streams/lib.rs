@@ -5,4 +5,6 @@
 
 pub mod agent;
 pub mod exec;
+pub mod load;
+pub mod transfer;
 pub mod upgrade;

@@ -1,5 +1,7 @@
 //! HTTP/1.1 connections that change to another protocol, and are then relayed.
 
+use crate::exec::SILENCE_TIMEOUT;
+use crate::transfer::Channel;
 use axum::response::{IntoResponse as _, Response};
 use http::{HeaderMap, StatusCode, header};
 use hyper::upgrade::OnUpgrade;
@@ -39,6 +41,21 @@ impl Upgrade {
             )
         })?;
         Ok(Self { protocol, connection })
+    }
+
+    /// Returns the response that accepts the request, and then runs `work` with the connection to `peer`.
+    pub fn serve<F: Future<Output = ()> + Send>(
+        self,
+        peer: &'static str,
+        work: impl FnOnce(Channel) -> F + Send + 'static,
+    ) -> Response {
+        let headers = [(header::CONNECTION, "upgrade"), (header::UPGRADE, self.protocol)];
+        tokio::spawn(async move {
+            if let Ok(Ok(client)) = timeout(SILENCE_TIMEOUT, self.connection).await {
+                work(Channel::new(TokioIo::new(client), peer)).await;
+            }
+        });
+        (StatusCode::SWITCHING_PROTOCOLS, headers).into_response()
     }
 
     /// Returns the response that accepts the request, and then relays the connection to `server`.

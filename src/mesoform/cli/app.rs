@@ -106,10 +106,12 @@ pub enum AppAction {
     Logs(LogsArgs),
     /// Run a command in an instance
     Exec(ExecArgs),
-    /// Print the events of apps, instances and deployments as they happen
+    /// Print the events of apps, instances and deployments as they happen; with --since, past ones
     Events {
         /// Only print the events of this app or group
         id: Option<String>,
+        #[command(flatten)]
+        period: super::Period,
         #[command(flatten)]
         api: ApiOptions,
     },

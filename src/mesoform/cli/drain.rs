@@ -14,6 +14,9 @@ pub struct DrainArgs {
     /// Show what would happen to each app, and change nothing
     #[arg(long)]
     pub check: bool,
+    /// First move the persistent volumes of these hosts to other ones
+    #[arg(long)]
+    pub move_volumes: bool,
     /// Do not ask before an app loses its last instance (only a terminal is asked)
     #[arg(short, long)]
     pub yes: bool,

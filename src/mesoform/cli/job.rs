@@ -90,6 +90,22 @@ pub enum JobAction {
         #[command(flatten)]
         api: ApiOptions,
     },
+    /// Start no further runs of a job; a current one continues
+    #[command(aliases = ["pause", "suspend"])]
+    Disable {
+        /// Name of the job
+        name: String,
+        #[command(flatten)]
+        api: ApiOptions,
+    },
+    /// Let a disabled job run again
+    #[command(alias = "resume")]
+    Enable {
+        /// Name of the job
+        name: String,
+        #[command(flatten)]
+        api: ApiOptions,
+    },
     /// Delete jobs with their history, and stop their runs
     #[command(aliases = ["rm", "delete", "destroy"])]
     Remove {
@@ -112,6 +128,8 @@ impl JobAction {
             | Self::Show { api, .. }
             | Self::Run { api, .. }
             | Self::Logs { api, .. }
+            | Self::Disable { api, .. }
+            | Self::Enable { api, .. }
             | Self::Kill { api, .. }
             | Self::Remove { api, .. } => api,
         }

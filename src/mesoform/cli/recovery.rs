@@ -1,14 +1,20 @@
-use super::{BinaryOptions, ColorChoice, InventoryOptions, OutputFormat, OutputOptions};
+use super::{
+    BackupAction, BackupSource, BinaryOptions, ColorChoice, InventoryOptions, OutputFormat,
+    OutputOptions,
+};
 use clap::Args;
 use std::path::PathBuf;
 
 #[derive(Debug, Args)]
+#[command(args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]
 pub struct BackupArgs {
+    #[command(subcommand)]
+    pub action: Option<BackupAction>,
     #[command(flatten)]
     pub hosts: InventoryOptions,
     /// File to write the backup to; an existing one is replaced when the new one is complete
-    #[arg(short = 'o', long, value_name = "FILE")]
-    pub file: PathBuf,
+    #[arg(short = 'o', long, value_name = "FILE", required = true)]
+    pub file: Option<PathBuf>,
     // This struct cannot flatten `OutputOptions`, whose `-o` would conflict with that of `--file`.
     /// Output format; json: one object per line
     #[arg(long, value_enum, default_value_t = OutputFormat::Text)]
@@ -20,14 +26,20 @@ pub struct BackupArgs {
 
 impl BackupArgs {
     pub fn output(&self) -> OutputOptions {
-        OutputOptions { output: self.output, color: self.color }
+        let own = OutputOptions { output: self.output, color: self.color };
+        self.action.as_ref().map_or(own, |action| action.api().output)
     }
 }
 
 #[derive(Debug, Args)]
 pub struct RestoreArgs {
-    /// Backup file of `mesoform backup`
+    /// Backup file of `mesoform backup`; with --backup-key, the location of scheduled backups
     pub file: PathBuf,
+    #[command(flatten)]
+    pub backup: BackupSource,
+    /// Keep the quorum, and restore only the secrets, images, files and volumes that are missing
+    #[arg(long, requires = "backup_key")]
+    pub data_only: bool,
     #[command(flatten)]
     pub hosts: InventoryOptions,
     #[command(flatten)]

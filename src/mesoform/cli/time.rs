@@ -25,7 +25,11 @@ impl Period {
     /// Why the period contains no time of the past.
     pub fn warning(self) -> Option<String> {
         let since = self.since?;
-        let end = if self.until.is_some_and(|until| until < since) { "after --until" } else { (since > Timestamp::now()).then_some("in the future")? };
+        let end = if self.until.is_some_and(|until| until < since) {
+            "after --until"
+        } else {
+            (since > Timestamp::now()).then_some("in the future")?
+        };
         Some(format!("--since is {since:.0}, which is {end}; a time without a date means today"))
     }
 }

@@ -128,7 +128,8 @@ fn tip(word: &str, command: &str) -> Option<String> {
     match command {
         "apply" => Some(format!("use --cloud-config {word} for the document")),
         "run" => Some("put the command in quotes after -a: -a 'df -h'".to_owned()),
-        "app" | "bundle" | "completions" | "job" | "man" | "vagrant" => None,
+        "secret" => Some("send the value to standard input, or use --file".to_owned()),
+        "app" | "image" | "volume" | "bundle" | "completions" | "job" | "man" | "vagrant" => None,
         _ => Some(format!("use -i {word} for the inventory")),
     }
 }
@@ -138,4 +139,8 @@ fn text(error: &clap::Error, kind: ContextKind) -> Option<String> {
         ContextValue::String(text) => Some(text.clone()),
         _ => None,
     }
+}
+
+pub fn service_to_restart(name: &str) -> Result<mesoform_cluster::Service, String> {
+    name.parse().map_err(|error| format!("{error}; `mesoform app restart ID` restarts an app"))
 }

@@ -1,8 +1,11 @@
+use super::app::session::Session;
 use super::confirm::{confirm_on_terminal, has_terminal};
+use super::find_cluster::find_inventory;
 use super::majority::NoProgress;
 use super::report::service_client;
 use super::run::{OperatorDirUse, RunSettings, finish, until_interrupted};
 use super::spec::Scope;
+use super::volume::evacuate;
 use crate::cli::{DrainArgs, DrainedAction, DrainedArgs, OutputFormat, UndrainArgs};
 use crate::exit::Exit;
 use crate::render::{self, count, printable, seconds};
@@ -27,12 +30,25 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(50);
 const RESERVATIONS_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// `mesoform drain HOST -i INV`.
-pub async fn run(args: DrainArgs) -> anyhow::Result<Exit> {
+pub async fn run(mut args: DrainArgs) -> anyhow::Result<Exit> {
+    find_inventory(&mut args.hosts.inventory)?;
     let observer = render::observer(args.output);
     let scope = Scope::of(&args.hosts, &*observer).await?;
     if args.check {
         drop(observer);
-        return print_preview(&args, &preview(&args, scope).await?);
+        let mut apps = preview(&args, scope).await?;
+        let moved =
+            apps.iter_mut().filter(|app| args.move_volumes && app.effect == DrainEffect::Waits);
+        moved.for_each(|app| app.effect = DrainEffect::Restarts);
+        return print_preview(&args, &apps);
+    }
+    if args.move_volumes {
+        let names = args
+            .names
+            .iter()
+            .map(|name| scope.spec.host(name).map_or(name, |host| &host.hostname).clone());
+        evacuate(&Session::new(&args.hosts.api(args.output)).await?, &Vec::from_iter(names))
+            .await?;
     }
     if !args.yes && has_terminal() {
         confirm_outages(&args, scope.without_limit()).await?;
@@ -100,7 +116,9 @@ fn describe(DrainedApp { host, app, instances, effect, goes_down, .. }: &Drained
     let effect = match effect {
         DrainEffect::Moves => "move to other hosts, if they have room",
         DrainEffect::Restarts => "stop, and then start on other hosts",
-        DrainEffect::Waits => "stop until `mesoform undrain`, since persistent volumes cannot move",
+        DrainEffect::Waits => {
+            "stop until `mesoform undrain`, since persistent volumes move only with --move-volumes"
+        }
         _ => "stop",
     };
     let outage = if *goes_down { "; the app runs nowhere else" } else { "" };
@@ -114,7 +132,8 @@ pub fn by_framework(tasks: &[ForeignTasks]) -> String {
 }
 
 /// `mesoform undrain HOST -i INV`.
-pub async fn run_undrain(args: UndrainArgs) -> anyhow::Result<Exit> {
+pub async fn run_undrain(mut args: UndrainArgs) -> anyhow::Result<Exit> {
+    find_inventory(&mut args.hosts.inventory)?;
     let observer = render::observer(args.output);
     let scope = Scope::of(&args.hosts, &*observer).await?;
     let settings = RunSettings::new(OperatorDirUse::MayBeMissing);

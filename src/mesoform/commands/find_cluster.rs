@@ -1,4 +1,4 @@
-//! Finds the cluster for a command without `-i`. Only `render`, plain `restart`, the commands that
+//! Finds the cluster for a command without `-i`. Only `render`, `drain`, plain `restart`, the commands that
 //! only read and those that use the API do this: a command that can destroy a cluster never guesses.
 
 use super::local::{data_dir, is_running};
@@ -80,6 +80,13 @@ pub fn note_unused_inventories() {
     }
 }
 
+/// The question for a change of the cluster on this machine, if the folder has an inventory that may be meant.
+pub fn doubt() -> Option<String> {
+    running_local_cluster()?;
+    let options = Some(as_options(&inventories())).filter(|options| !options.is_empty())?;
+    Some(format!("This changes the cluster on this machine, not that of {options}."))
+}
+
 fn choose(sources: &mut Vec<String>, local: Option<PathBuf>) -> anyhow::Result<FoundCluster> {
     if !sources.is_empty() {
         return Ok(FoundCluster::Inventory);
@@ -91,7 +98,7 @@ fn choose(sources: &mut Vec<String>, local: Option<PathBuf>) -> anyhow::Result<F
             Ok(FoundCluster::Local(data_dir))
         }
         ([file], None) => {
-            note(&format!("using {file}; commands such as `up` and `down` need `-i {file}`"));
+            note(&format!("using {file}"));
             sources.push((*file).to_owned());
             Ok(FoundCluster::Inventory)
         }
@@ -147,6 +154,6 @@ fn as_options(files: &[&str]) -> String {
 }
 
 /// Writes to standard error, since other programs read standard output. Ignores a closed terminal.
-fn note(message: &str) {
+pub fn note(message: &str) {
     let _ = writeln!(std::io::stderr().lock(), "note: {}", printable(message));
 }

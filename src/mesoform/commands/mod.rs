@@ -1,10 +1,12 @@
 //! One file per command.
 
 mod adopt;
+mod alerts;
 mod api;
 mod app;
 mod apply;
 mod backup;
+mod backup_source;
 mod bundle;
 mod certificate_request;
 mod certificates;
@@ -48,6 +50,7 @@ mod token;
 mod ui;
 mod up;
 mod vagrant;
+mod volume;
 mod volume_guard;
 mod voter;
 mod warnings;
@@ -68,6 +71,7 @@ pub fn run(cli: Cli) -> anyhow::Result<Exit> {
         Command::Up(args) => run_async(up::run(args)),
         Command::Init(args) => init::run(&args),
         Command::Status(args) => run_async(status::run(args)),
+        Command::Alerts(args) => run_async(alerts::run(args)),
         Command::Doctor(args) => run_async(doctor::run(args)),
         Command::Logs(args) => run_async(logs::run(args)),
         Command::App(args) => run_async(app::run(args.action)),
@@ -75,6 +79,7 @@ pub fn run(cli: Cli) -> anyhow::Result<Exit> {
         Command::Ui(args) => run_async(ui::run(args)),
         Command::Image(args) => run_async(image::run(args.action)),
         Command::Secret(args) => run_async(secret::run(args.action)),
+        Command::Volume(args) => run_async(volume::run(args.action)),
         Command::Token(args) => run_async(token::run(args.action)),
         Command::Restart(args) => run_async(restart::run(args)),
         Command::Down(args) => run_async(down::run(args)),

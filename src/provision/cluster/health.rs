@@ -32,6 +32,7 @@ use crate::report::{
     ServiceReport, View, invalid_app_notes, store_notes,
 };
 use crate::{ClusterSpec, HostSpec, RunError, Service};
+use mesoform_api::monitoring::{Problem, excerpt};
 use serde::Serialize;
 use std::collections::BTreeSet;
 use std::fmt;
@@ -77,6 +78,12 @@ impl HealthProblem {
     }
 }
 
+impl From<Problem> for HealthProblem {
+    fn from(problem: Problem) -> Self {
+        Self::new(problem.cause, &problem.cure).made_permanent()
+    }
+}
+
 /// Error of a host on which mesoform is not installed.
 pub(crate) const NOT_INSTALLED: &str = "mesoform is not installed there";
 
@@ -86,14 +93,6 @@ const RESTART_QUORUM: &str = "restart it with `mesoform restart zookeeper-equiva
 
 fn is_not_installed(report: &Result<HostReport, RunError>) -> bool {
     matches!(report, Err(RunError::Failed(cause)) if cause == NOT_INSTALLED)
-}
-
-/// Text of an app or a host as part of a message: on one line, and of limited length.
-fn excerpt(text: &str) -> String {
-    const MAX_CHARS: usize = 500;
-    let line = text.split_whitespace().collect::<Vec<_>>().join(" ");
-    let end = if line.chars().count() > MAX_CHARS { "…" } else { "" };
-    line.chars().take(MAX_CHARS).chain(end.chars()).collect()
 }
 
 /// Combines the messages for several stopped services of a host.

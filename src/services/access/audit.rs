@@ -2,9 +2,9 @@
 
 use axum::extract::{ConnectInfo, Request};
 use axum::response::Response;
-use http::header::LOCATION;
+use http::header::{HeaderValue, LOCATION};
 use mesoform_api::Route as _;
-use mesoform_api::routes::{Deploy, ResumeLogs};
+use mesoform_api::routes::{Deploy, ParseYaml, ResumeLogs};
 use mesoform_http::Caller;
 use mesoform_identity::Role;
 use std::net::{IpAddr, SocketAddr};
@@ -15,6 +15,18 @@ const FRAMEWORK_PATHS: [&str; 2] = ["/api/v1/scheduler", "/master/api/v1/schedul
 const DEPLOYMENT_ID: &str = "marathon-deployment-id";
 /// The task in which a command runs.
 const TASK: &str = "x-mesoform-task";
+
+/// The header with the user or token of a request. It stays when services relay the request.
+pub const AUTHOR: &str = "x-mesoform-author";
+
+/// Replaces what a client may have sent as [`AUTHOR`].
+pub(crate) fn name_author(request: &mut Request) {
+    let name = match request.extensions().get::<Caller>() {
+        Some(Caller::Peer(peer)) if matches!(peer.role, Role::Master | Role::Scheduler) => return,
+        caller => caller.and_then(|caller| HeaderValue::try_from(caller.to_string()).ok()),
+    };
+    request.headers_mut().insert(AUTHOR, name.unwrap_or(HeaderValue::from_static("unknown")));
+}
 
 /// An extension of a response, if only the body of the request tells what it does.
 #[derive(Debug, Clone)]
@@ -48,8 +60,9 @@ impl AuditEntry {
         let target = request.uri().path_and_query().map_or("/", |target| target.as_str());
         // The editor of the web UI sends a dry run after each pause in typing.
         let is_dry_run = target.strip_prefix(Deploy::PATH) == Some("?dryRun=true");
-        let is_read =
-            request.method().is_safe() || request.uri().path() == ResumeLogs::PATH || is_dry_run;
+        let is_read = request.method().is_safe()
+            || [ResumeLogs::PATH, ParseYaml::PATH].contains(&request.uri().path())
+            || is_dry_run;
         if is_read || is_relayed || is_framework_call {
             return None;
         }
@@ -106,6 +119,15 @@ mod tests {
     fn is_logged(request: http::request::Builder) -> bool {
         let request = request.extension(Caller::User("admin".into())).body(Body::empty());
         AuditEntry::of(&request.unwrap()).is_some()
+    }
+
+    #[test]
+    fn a_client_cannot_choose_its_name() {
+        let request = Request::delete("/v2/apps/web").header(AUTHOR, "token:ci");
+        let mut request =
+            request.extension(Caller::User("admin".into())).body(Body::empty()).unwrap();
+        name_author(&mut request);
+        assert_eq!(Vec::from_iter(request.headers().get_all(AUTHOR)), ["admin"]);
     }
 
     #[test]

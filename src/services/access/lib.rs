@@ -15,7 +15,7 @@ mod remote;
 mod routes;
 mod store;
 
-pub use audit::AuditedCall;
+pub use audit::{AUTHOR, AuditedCall};
 pub use protect::protect;
 pub use read_only::{OPERATOR_PATHS, hide_secrets};
 pub use remote::{RemoteVerifier, verification_route};

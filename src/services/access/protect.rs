@@ -1,4 +1,4 @@
-use crate::audit::AuditEntry;
+use crate::audit::{AuditEntry, name_author};
 use crate::refusal::refuse;
 use crate::{demand, read_only};
 use axum::Router;
@@ -30,7 +30,8 @@ fn restrict(router: Router, verifier: Verifier) -> Router {
     router.layer(from_fn_with_state(verifier, serve))
 }
 
-async fn serve(State(verifier): State<Verifier>, request: Request, next: Next) -> Response {
+async fn serve(State(verifier): State<Verifier>, mut request: Request, next: Next) -> Response {
+    name_author(&mut request);
     let audit_entry = AuditEntry::of(&request);
     let response = match request.extensions().get::<Caller>().cloned() {
         Some(Caller::Token(holder)) => {

@@ -26,6 +26,7 @@ pub mod executor;
 mod formats;
 mod gc;
 mod host;
+mod host_problems;
 mod launcher;
 mod live_task;
 mod master_connection;

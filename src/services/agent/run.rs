@@ -91,7 +91,7 @@ pub async fn run_with(
     let guard = Guard::new(&settings, &store.paths.work_dir);
     let mut privacy = Updater::new(guard.clone(), &settings, events.clone(), &shutdown)?;
     let task_changes = core.changes();
-    let router = api::router(api::Api {
+    let api = api::Api {
         guard: guard.clone(),
         events: events.clone(),
         info: info.clone(),
@@ -103,7 +103,20 @@ pub async fn run_with(
         responses: SharedResponses::default(),
         containers: crate::prepare::ContainerDefaults::of(&settings),
         lookups: Default::default(),
-    });
+        loads: Default::default(),
+    };
+    tokio::spawn(
+        shutdown.clone().run_until_cancelled_owned(api::load::keep_measuring(api.clone())),
+    );
+    if let Some(feed) = &privacy.feed {
+        let reporting = crate::host_problems::report(
+            feed.warnings.clone(),
+            guard.clone(),
+            settings.containers.overlay.is_some(),
+        );
+        tokio::spawn(shutdown.clone().run_until_cancelled_owned(reporting));
+    }
+    let router = api::router(api);
 
     let parts = AgentLoopParts {
         core,

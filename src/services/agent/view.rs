@@ -1,7 +1,9 @@
 use crate::core::{Core, Task, TaskKey};
 use crate::paths::AgentPaths;
 use mesoform_mesos::agent_protocol::FencingToken;
-use mesoform_mesos::{AgentId, FrameworkInfo, Resources, TaskInfo, TaskState, TaskStatus};
+use mesoform_mesos::{
+    AgentId, FrameworkInfo, Resources, TaskInfo, TaskState, TaskStatus, VolumeUsage,
+};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
@@ -12,6 +14,7 @@ pub struct View {
     pub newest_leader: Option<FencingToken>,
     pub registered: bool,
     pub reserved: Resources,
+    pub volume_usage: Vec<VolumeUsage>,
     pub tasks: Vec<TaskView>,
     /// The number of tasks that have ended since the start of the agent, by final state.
     pub ended_tasks: BTreeMap<TaskState, u64>,
@@ -40,6 +43,7 @@ impl View {
             newest_leader: core.newest_leader(),
             registered: core.registered_leader().is_some(),
             reserved: core.reserved().clone(),
+            volume_usage: core.volume_usage().to_vec(),
             tasks: core
                 .tasks()
                 .filter(|(_, task)| !task.is_owner())

@@ -52,6 +52,23 @@ impl Store {
         self.measure(&used.blobs, missing.len(), incomplete.into_iter().take(MAX_NAMED).collect())
     }
 
+    /// The files of all used blobs that the cluster has, by their digests.
+    ///
+    /// # Errors
+    /// A scheduler that may have some does not answer.
+    pub async fn used_files(self: &Arc<Self>) -> Result<BTreeMap<String, std::path::PathBuf>> {
+        let (Used { blobs, doubt, .. }, mut files) = (self.used().await?, BTreeMap::new());
+        doubt.map_or(Ok(()), Err)?;
+        for digest in blobs {
+            match self.obtain(digest).await {
+                Err(ContentError::UnknownBlob(_)) => continue,
+                result => result?,
+            }
+            files.insert(digest.to_string(), self.disk.path(digest));
+        }
+        Ok(files)
+    }
+
     fn measure(
         &self,
         used: &BTreeSet<Digest>,

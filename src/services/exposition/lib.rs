@@ -1,5 +1,6 @@
 //! Writes metrics in the text format of Prometheus.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{Display, Write as _};
 
 pub const CONTENT_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
@@ -54,6 +55,32 @@ impl Exposition {
         self.line("_sum", labels, &sum).line("_count", labels, totals.last().unwrap_or(&0))
     }
 
+    /// Adds the texts of other expositions, each with its value for `label`. The samples of a metric stay together.
+    pub fn merge(&mut self, label: &str, texts: &[(String, String)]) {
+        let mut metrics = BTreeMap::<&str, (BTreeSet<&str>, String)>::new();
+        for (value, text) in texts {
+            let mut metric = "";
+            for line in text.lines() {
+                if line.starts_with('#') {
+                    metric = line.split(' ').nth(2).unwrap_or_default();
+                    metrics.entry(metric).or_default().0.insert(line);
+                } else if let Some((name, rest)) = line.split_once(['{', ' ']) {
+                    let separator = if rest.contains('}') { "," } else { "} " };
+                    let samples = &mut metrics.entry(metric).or_default().1;
+                    let _ = writeln!(
+                        samples,
+                        "{name}{{{label}=\"{}\"{separator}{rest}",
+                        escaped(value)
+                    );
+                }
+            }
+        }
+        for (comments, samples) in metrics.values() {
+            self.text
+                .extend(comments.iter().flat_map(|line| [*line, "\n"]).chain([samples.as_str()]));
+        }
+    }
+
     pub fn into_text(self) -> String {
         self.text
     }
@@ -61,7 +88,7 @@ impl Exposition {
     fn line(&mut self, suffix: &str, labels: Labels, value: &dyn Display) -> &mut Self {
         let _ = write!(self.text, "{}{suffix}", self.name);
         for (index, (name, text)) in labels.iter().enumerate() {
-            let text = text.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n");
+            let text = escaped(text);
             let _ = write!(self.text, "{}{name}=\"{text}\"", if index == 0 { '{' } else { ',' });
         }
         let _ = writeln!(self.text, "{} {value}", if labels.is_empty() { "" } else { "}" });
@@ -69,9 +96,29 @@ impl Exposition {
     }
 }
 
+fn escaped(text: &str) -> String {
+    text.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn merged_texts_describe_each_metric_once() {
+        let text = "# HELP a Text.\n# TYPE a gauge\na 1\n# TYPE b histogram\nb_sum{x=\"y z\"} 2\n";
+        let mut out = Exposition::default();
+        out.merge("host", &["h1", "h2"].map(|host| (host.to_owned(), text.to_owned())));
+        let expected = r#"# HELP a Text.
+# TYPE a gauge
+a{host="h1"} 1
+a{host="h2"} 1
+# TYPE b histogram
+b_sum{host="h1",x="y z"} 2
+b_sum{host="h2",x="y z"} 2
+"#;
+        assert_eq!(out.into_text(), expected);
+    }
 
     #[test]
     fn names_and_labels_are_escaped_and_histograms_are_complete() {

@@ -3,7 +3,7 @@
 use crate::client::get_json;
 use crate::gateway::Gateway;
 use crate::leader_client::LeaderClient;
-use futures::future::join_all;
+use futures::future::{BoxFuture, join_all};
 use mesoform_api::Route as _;
 use mesoform_api::cluster::{Health, Member, ServedBy};
 use mesoform_api::routes::ShowStatus;
@@ -19,18 +19,33 @@ const TIMEOUT: Duration = Duration::from_millis(1500);
 /// The response of a master's `/version`, or of a scheduler's `/v2/info`.
 #[derive(Deserialize)]
 struct Version {
-    /// In `/v2/info`, the version of Marathon's API.
+    /// The version of the API of Mesos or Marathon.
     version: String,
     /// `mesoform-VERSION`.
+    #[serde(alias = "git_tag")]
     buildref: Option<String>,
 }
 
 pub async fn check(gateway: &Gateway) -> Health {
-    let (voters, mut masters, mut schedulers, status) = tokio::join!(
+    let (health, status) =
+        tokio::join!(gateway.health_of_services(), leader_status(&gateway.schedulers));
+    let (jobs_with_problems, job_problems) =
+        status.map(|it| (it.jobs_with_problems, it.job_problems)).unzip();
+    Health { jobs_with_problems, job_problems, ..health }
+}
+
+impl Gateway {
+    /// Without the problems of jobs.
+    pub fn health_of_services(&self) -> BoxFuture<'_, Health> {
+        Box::pin(check_services(self))
+    }
+}
+
+async fn check_services(gateway: &Gateway) -> Health {
+    let (voters, mut masters, mut schedulers) = tokio::join!(
         gateway.coordination.voter_statuses(TIMEOUT),
         check_candidates(&gateway.masters, "/version"),
         check_candidates(&gateway.schedulers, "/v2/info"),
-        leader_status(&gateway.schedulers),
     );
     let external_etcd = gateway.coordination.is_external_etcd();
     let has_consensus =
@@ -66,8 +81,8 @@ pub async fn check(gateway: &Gateway) -> Health {
         },
         healthy: problems.is_empty(),
         problems,
-        jobs_with_problems: status.as_ref().map(|it| it.jobs_with_problems),
-        job_problems: status.map(|it| it.job_problems),
+        jobs_with_problems: None,
+        job_problems: None,
         external_etcd,
         quorum,
         masters,

@@ -185,6 +185,9 @@ impl Record for GroupVersion {}
 
 impl Record for Instance {
     fn format(&self) -> u32 {
+        if self.is_set_aside() || self.is_loading() {
+            return 4;
+        }
         if self.needs_format_3() { 3 } else { 1 }
     }
 }

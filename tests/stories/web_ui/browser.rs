@@ -139,12 +139,23 @@ impl Browser {
             self.emulate("setEmulatedMedia", json!({ "features": features }));
             assert_eq!(self.evaluate(&format!("seriousFindings({rules})")), json!([]), "{scheme}");
         }
+        self.save_picture("wide");
         let phone = json!({ "width": 375, "height": 800, "deviceScaleFactor": 1, "mobile": false });
         self.emulate("setDeviceMetricsOverride", phone);
         self.expect_true("innerWidth === 375 && document.documentElement.scrollWidth <= 375");
+        self.save_picture("phone");
         self.emulate("clearDeviceMetricsOverride", json!({}));
         assert_eq!(self.evaluate("requestsToOtherHosts()"), json!([]));
         self.expect_no_errors();
+    }
+
+    /// Into the folder `MESOFORM_PICTURES`, if that is set.
+    #[track_caller]
+    fn save_picture(&self, kind: &str) {
+        let Some(folder) = std::env::var_os("MESOFORM_PICTURES") else { return };
+        let file = Path::new(&folder)
+            .join(format!("{:02}-{kind}.png", Path::new(&folder).read_dir().unwrap().count()));
+        self.call(|driver| async move { driver.screenshot(&file).await }).unwrap();
     }
 
     /// Fails after an exception in a script, or a violation of the content security policy.

@@ -4,6 +4,7 @@ mod browser;
 mod canary;
 mod jobs;
 mod scaling;
+mod second_day;
 mod secrets;
 mod variants;
 mod volumes;
@@ -208,10 +209,10 @@ fn follow_old_bookmarks(browser: &Browser, cluster: &Cluster<'_>) {
 
 /// The master relays the change to the scheduler.
 fn destroy(browser: &Browser, cluster: &Cluster<'_>) {
-    for answer in ["Cancel", "Destroy"] {
+    for answer in ["Cancel", "Remove"] {
         cluster.call_api("GET", "/v2/apps/shop/web", None).expect_status(200);
         browser.click("Actions for /shop/web");
-        browser.click("Destroy");
+        browser.click("Remove");
         browser.expect("This stops 2 instances");
         browser.click(answer);
         browser.expect_no("This stops 2 instances");

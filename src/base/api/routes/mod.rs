@@ -8,7 +8,9 @@ mod call;
 pub use call::{Call, Route};
 
 use crate::{Page, agents, apps, cluster, deploy, drain, frameworks, images, jobs, logs};
-use crate::{requests, scaling, secrets, status, tasks, tokens, volumes};
+use crate::{
+    Timestamp, backups, monitoring, requests, scaling, secrets, status, tasks, tokens, volumes,
+};
 use http::Method;
 use serde_json::Value;
 
@@ -159,6 +161,19 @@ const COMMAND: Parameters = &[
     ("rows", "the height of the terminal"),
     ("columns", "the width of the terminal"),
 ];
+const VOLUME: Parameters = &[
+    ("path", "the `containerPath` of a volume"),
+    (
+        "mounted",
+        "`true`: if containers mount only one filled folder of it, the archive has the content of that",
+    ),
+];
+const LIVE: Parameters = &[("live", "`true`: do not stop the instance")];
+const DUMP: Parameters = &[("dump", "`true`: the data is a dump for `MESOFORM_RESTORE_COMMAND`")];
+const DESTINATION: Parameters = &[
+    ("to", "the host for the new copy"),
+    ("avoid", "a host that must not be chosen; can be repeated"),
+];
 const PORT: Parameters = &[("port", "the port in the task; required")];
 
 // The first route that matches a request counts. A `Value` is JSON of Marathon, Mesos or Chronos.
@@ -173,6 +188,8 @@ routes! {
     ShowAddresses: GET "/mesoform/addresses/{*app}", Read, () => 200 Json apps::Addresses;
     /// Deploys a complete app, pod or group, or an array of them.
     Deploy: POST "/mesoform/deploy" [FORCE, DRY_RUN, CANARY, ROLLBACK], Full, Value => 200 Json deploy::DeployPlan;
+    /// Converts a text in YAML to JSON.
+    ParseYaml: POST "/mesoform/yaml", Full, String => 200 Json Value;
     /// The errors and response times of an app's canary, and of its stable version.
     ShowCanary: GET "/mesoform/canary/{*app}", Read, () => 200 Json requests::CanaryFigures;
     /// Lets the canary's version replace all instances.
@@ -210,6 +227,20 @@ routes! {
     ListVolumes: GET "/mesoform/volumes" [APP, HOST], Read, () => 200 Json volumes::VolumeList;
     /// Deletes the volumes of an instance without a task.
     DeleteVolumes: DELETE "/mesoform/volumes/{instance}" [FORCE], Full, () => 202 Json volumes::VolumeList;
+    /// Sends a volume as a tar archive. This and the next two requests need the header `Upgrade: mesoform-volume`.
+    ExportVolume: POST "/mesoform/volumes/{instance}/export" [VOLUME, LIVE], Full, () => 101 Empty ();
+    /// Replaces the data of an instance by one archive for each `path`.
+    ImportVolumes: POST "/mesoform/volumes/{instance}/import" [VOLUME, DUMP, DESTINATION], Full, () => 101 Empty ();
+    /// Moves the volumes of an instance, and those that an app mounts together with them.
+    MoveVolumes: POST "/mesoform/volumes/{instance}/move" [DESTINATION], Full, () => 101 Empty ();
+    /// The scheduled backups.
+    ShowBackups: GET "/mesoform/backups", Read, () => 200 Json backups::BackupStatus;
+    /// Checks and stores their settings. Removing the secret `mesoform/backup` ends the schedule.
+    ScheduleBackups: PUT "/mesoform/backups", Full, backups::BackupSettings => 200 Json backups::BackupStatus;
+    /// Asks for a backup. It is over when `lastAttempt` has reached the returned time.
+    StartBackup: POST "/mesoform/backups", Full, () => 202 Json Timestamp;
+    /// Lets a restored cluster run jobs, backups and notifications.
+    ConfirmRestore: POST "/mesoform/backups/confirm", Full, () => 200 Json backups::BackupStatus;
     /// The reserved resources of all frameworks, and the space that their volumes use.
     ListReservations: GET "/mesoform/reservations", Read, () => 200 Json volumes::Reservations;
 
@@ -286,6 +317,17 @@ routes! {
     ListUsage: GET "/mesoform/usage" [TASK_FILTER, PAGE], Read, () => 200 Json cluster::UsageList;
     /// All frameworks.
     ListFrameworks: GET "/mesoform/frameworks", ReadFiltered, () => 200 Json frameworks::FrameworkList;
+
+    /// The problems that the leading scheduler sees, and the receivers of notifications.
+    ListProblems: GET "/mesoform/problems", Read, () => 200 Json monitoring::ProblemList;
+    /// Sends a test to each receiver.
+    TestReceivers: POST "/mesoform/problems/test", Full, () => 200 Json monitoring::ProblemList;
+    /// Ends the problem of an agent whose host is gone for good.
+    ForgetHost: DELETE "/mesoform/problems/agents/{host}", Full, () => 204 Empty ();
+    /// Past deployments, changes, failures and problems. `app` may be a group.
+    ListPastEvents: GET "/mesoform/history" [APP, PERIOD], Read, () => 200 Json monitoring::PastEventList;
+    /// The CPUs, memory and disk that the cluster, a host or an app really uses.
+    ShowLoad: GET "/mesoform/load" [APP, HOST], Read, () => 200 Json monitoring::LoadReport;
 
     /// The voters, masters and schedulers. It needs no leader.
     ShowHealth: GET "/mesoform/health", Read, () => 200 Json cluster::Health;

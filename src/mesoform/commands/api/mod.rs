@@ -54,7 +54,10 @@ const MAX_BODY_BYTES: usize = 256 << 20;
 
 /// Sends requests to any scheduler of a cluster. Clones share their connections.
 #[derive(Clone)]
-pub struct ApiClient(Arc<Connector>);
+pub struct ApiClient(Arc<Connector>, Arc<Doubt>);
+
+/// What a terminal is asked before the first change.
+type Doubt = tokio::sync::Mutex<Option<String>>;
 
 impl ApiClient {
     /// Finds the cluster and its credentials. The first request connects to it.
@@ -62,7 +65,11 @@ impl ApiClient {
     /// # Errors
     /// There is no cluster, or its inventory, CA or token cannot be read.
     pub async fn new(options: &ApiOptions) -> anyhow::Result<Self> {
-        Ok(Self(Arc::new(Connector::new(cluster::find(options).await?))))
+        let is_named = !options.url.concat().is_empty()
+            || !options.inventory.is_empty()
+            || options.data_dir.is_some();
+        let doubt = if is_named { None } else { super::find_cluster::doubt() };
+        Ok(Self(Arc::new(Connector::new(cluster::find(options).await?)), Arc::new(doubt.into())))
     }
 
     /// The name of the cluster, or its URL.
@@ -122,6 +129,13 @@ impl ApiClient {
         path: &str,
         body: Option<&Value>,
     ) -> anyhow::Result<T> {
+        let mut doubt = self.1.lock().await;
+        anyhow::ensure!(
+            super::confirm::confirm_on_terminal(Vec::from_iter(doubt.clone())).await,
+            "not confirmed; nothing was changed"
+        );
+        *doubt = None;
+        drop(doubt);
         let response = self.send(json_request(method, path, body)?).await?;
         read_json(self.check_status(response).await?).await
     }

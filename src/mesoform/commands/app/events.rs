@@ -1,11 +1,14 @@
-//! `mesoform app events`: prints the scheduler's events until Ctrl-C, across leader changes.
+//! `mesoform app events`: prints the scheduler's events until Ctrl-C, across leader changes; or lists past ones.
 
 use super::lookup::{absolute, is_at, not_found};
 use super::session::{Session, event_line};
 use super::status::{self, Detail, short_name};
+use crate::cli::Period;
 use crate::commands::api::EventStream;
 use crate::exit::Exit;
 use crate::render::one_line;
+use mesoform_api::Route as _;
+use mesoform_api::routes::ListPastEvents;
 use mesoform_cluster::RunError;
 use serde::{Deserialize, Serialize};
 use std::io::{ErrorKind, Write as _};
@@ -94,6 +97,30 @@ pub async fn run(session: &Session, id: Option<String>) -> anyhow::Result<Exit> 
             }
         };
         let _ = writeln!(std::io::stderr(), "note: connected again");
+    }
+    Ok(Exit::Success)
+}
+
+pub async fn list_past(
+    session: &Session,
+    id: Option<String>,
+    period: Period,
+) -> anyhow::Result<Exit> {
+    let call =
+        ListPastEvents.call().with_each("since", period.since).with_each("until", period.until);
+    let events = session.client.ask(call.with_each("app", id)).await?.events;
+    if events.is_empty() {
+        session.warn(&period.warning().unwrap_or("no events of this time are kept".to_owned()));
+    }
+    for event in events {
+        let subject =
+            if event.apps.is_empty() { "cluster".to_owned() } else { event.apps.join(", ") };
+        let author = event.author.as_ref().map(|name| format!(" (by {name})")).unwrap_or_default();
+        session.say(
+            &format!("{} {subject}: {}{author}", event.timestamp, event.message),
+            "past",
+            &event,
+        )?;
     }
     Ok(Exit::Success)
 }

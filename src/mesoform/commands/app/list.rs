@@ -46,7 +46,7 @@ fn table(rows: &[Row]) -> Table {
             app.state.to_string(),
             format!("{}/{}", app.ready, app.wanted),
             app.cpus.to_string(),
-            format!("{} MB", app.mem),
+            format!("{} MiB", app.mem),
             first(&addresses.urls),
             first(&addresses.names),
         ]);

@@ -68,11 +68,18 @@ fn path(args: &LogsArgs) -> String {
 async fn print_logs(session: &Session, args: &LogsArgs) -> anyhow::Result<Exit> {
     let path = path(args);
     let mut events = session.client.events(&path).await?;
-    let mut printer = Printer { session, args, instances: BTreeMap::new(), count: 0, held: BTreeMap::new(), is_catching_up: false };
- args.period.warning().iter().for_each(|warning| session.warn(warning));
+    let mut printer = Printer {
+        session,
+        args,
+        instances: BTreeMap::new(),
+        count: 0,
+        held: BTreeMap::new(),
+        is_catching_up: false,
+    };
+    args.period.warning().iter().for_each(|warning| session.warn(warning));
     let mut resume = Resume::default();
     let mut ticks = interval(SORT_DELAY / 5);
- ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         let next = tokio::select! {
             next = events.next() => next,
@@ -90,11 +97,11 @@ async fn print_logs(session: &Session, args: &LogsArgs) -> anyhow::Result<Exit> 
         let event =
             serde_json::from_str(&event.data).context("the scheduler sent an invalid event")?;
         if let LogEvent::End { complete } = event {
- printer.release(Timestamp::NEVER).context(WRITE_FAILED)?;
+            printer.release(Timestamp::NEVER).context(WRITE_FAILED)?;
             return Ok(if complete { Exit::Success } else { Exit::Unreachable });
         }
         resume.record(&event);
-printer.print(event).context(WRITE_FAILED)?;
+        printer.print(event).context(WRITE_FAILED)?;
     }
 }
 
@@ -199,7 +206,13 @@ impl Printer<'_> {
         self.instances.insert(task, Instance { name, host, prefix, has_ended, has_lines: false });
     }
 
-    fn print_lines(&mut self, task: &str, stream: LogStream, lines: &[String], times: &[Timestamp]) -> io::Result<()> {
+    fn print_lines(
+        &mut self,
+        task: &str,
+        stream: LogStream,
+        lines: &[String],
+        times: &[Timestamp],
+    ) -> io::Result<()> {
         let is_first =
             self.instances.get_mut(task).map(|it| !std::mem::replace(&mut it.has_lines, true));
         let Some(Instance { name, host, prefix, has_ended, .. }) = self.instances.get(task) else {
@@ -220,7 +233,8 @@ impl Printer<'_> {
         };
         if is_ordered(self.args) && times.len() == lines.len() {
             for (line, time) in lines.iter().zip(times) {
-                let (_, text) = self.held.entry(*time).or_insert_with(|| (Instant::now(), String::new()));
+                let (_, text) =
+                    self.held.entry(*time).or_insert_with(|| (Instant::now(), String::new()));
                 text.push_str(&format(line, Some(time)));
             }
             return Ok(());
@@ -230,7 +244,8 @@ impl Printer<'_> {
                 "the lines of {name} have no times, so all are printed; instances that this version of mesoform starts have them"
             ));
         }
-        let text: String = lines.iter().enumerate().map(|(index, line)| format(line, times.get(index))).collect();
+        let text: String =
+            lines.iter().enumerate().map(|(index, line)| format(line, times.get(index))).collect();
         if self.args.separates_streams && stream == LogStream::Stderr && !self.session.is_json() {
             return io::stderr().lock().write_all(text.as_bytes());
         }

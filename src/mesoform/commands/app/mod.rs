@@ -32,7 +32,7 @@ pub mod show;
 pub mod status;
 pub mod volumes;
 mod wait;
-mod wipe;
+pub mod wipe;
 
 use crate::cli::AppAction;
 use crate::exit::Exit;
@@ -66,6 +66,9 @@ pub async fn run(action: AppAction) -> anyhow::Result<Exit> {
         }
         AppAction::Logs(args) => logs::run(&Session::new(&args.api).await?, &args).await,
         AppAction::Exec(args) => exec::run(&Session::new(&args.api).await?, &args).await,
-        AppAction::Events { id, api } => events::run(&Session::new(&api).await?, id).await,
+        AppAction::Events { id, period, api } if period.is_set() => {
+            events::list_past(&Session::new(&api).await?, id, period).await
+        }
+        AppAction::Events { id, api, .. } => events::run(&Session::new(&api).await?, id).await,
     }
 }

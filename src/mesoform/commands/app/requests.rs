@@ -38,18 +38,25 @@ async fn print_requests(session: &Session, args: &LogsArgs) -> anyhow::Result<Ex
     args.period.warning().iter().for_each(|warning| session.warn(warning));
     loop {
         let call = ReadRequests.call().with("app", &id).with("errors", args.errors);
-        let log =
-            match session.client.ask(call.with("tail", if args.period.is_set() { MAX_REQUESTS } else { tail }).with_each("after", &position)).await {
-                Ok(log) => log,
-                Err(error) if position.is_some() && error.is::<RunError>() => {
-                    session.warn_once("no scheduler answers; trying again");
-                    sleep(POLL_INTERVAL).await;
-                    continue;
-                }
-                Err(error) => return Err(explain(session, &id, error).await),
-            };
+        let log = match session
+            .client
+            .ask(
+                call.with("tail", if args.period.is_set() { MAX_REQUESTS } else { tail })
+                    .with_each("after", &position),
+            )
+            .await
+        {
+            Ok(log) => log,
+            Err(error) if position.is_some() && error.is::<RunError>() => {
+                session.warn_once("no scheduler answers; trying again");
+                sleep(POLL_INTERVAL).await;
+                continue;
+            }
+            Err(error) => return Err(explain(session, &id, error).await),
+        };
         log.notices.iter().filter(|new| !notices.contains(*new)).for_each(|new| session.warn(new));
-        let selected = Vec::from_iter(log.requests.iter().filter(|it| args.period.contains(it.time.into())));
+        let selected =
+            Vec::from_iter(log.requests.iter().filter(|it| args.period.contains(it.time.into())));
         let last = selected.iter().skip(selected.len().saturating_sub(tail));
         let text: String = last.map(|request| line(session, &id, request)).collect();
         match io::stdout().lock().write_all(text.as_bytes()) {

@@ -150,7 +150,9 @@ impl Session {
         }
         if let Some(app) = blockers.iter().find(|app| app.canary.is_some()) {
             let choice = super::canary::choice(self, &one_line(&app.id));
-            return format!("{text}\n{choice}, or add --force to replace the canary");
+            return format!(
+                "{text}\n{choice}, or replace the canary with `--canary PERCENT --force`"
+            );
         }
         text += "\nadd --force to make this change anyway";
         if let Some(app) = blockers.iter().find(|app| app.version.is_some()) {

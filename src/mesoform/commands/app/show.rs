@@ -8,10 +8,13 @@ use super::status::{self, address, address_fields, field, readiness, short_name}
 use super::volumes::{self, MeasuredVolume};
 use crate::exit::Exit;
 use crate::render::{self, Table, one_line};
+use mesoform_api::Route as _;
 use mesoform_api::apps::{Addresses, AppStatus, ContainerStatus, InstanceStatus};
 use mesoform_api::deploy::HIDDEN;
 use mesoform_api::labels::may_be_secret;
+use mesoform_api::monitoring::Load;
 use mesoform_api::requests::CanaryFigures;
+use mesoform_api::routes::ShowLoad;
 use mesoform_mesos::TaskState;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -32,6 +35,8 @@ struct Details {
     volumes: Vec<MeasuredVolume>,
     #[serde(rename = "canaryFigures", skip_serializing_if = "Option::is_none")]
     figures: Option<CanaryFigures>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    load: Option<Load>,
     /// The definition, under the same name as in Marathon's API, so that `deploy` accepts this object.
     app: Value,
 }
@@ -64,6 +69,8 @@ pub async fn run(session: &Session, id: &str) -> anyhow::Result<Exit> {
             Some(_) => canary::figures(client, &status.id).await,
             None => None,
         },
+        // Older schedulers lack the route.
+        load: client.ask(ShowLoad.call().with("app", &status.id)).await.ok().and_then(|it| it.now),
         status,
     };
     match session.is_json() {
@@ -91,7 +98,8 @@ fn text(session: &Session, details: &Details) -> String {
     let fields = [
         ("image", app.image.clone().unwrap_or_default()),
         ("command", definition.cmd.clone() + &definition.args.join(" ")),
-        ("each instance", format!("{} CPUs, {} MB of memory", app.cpus, app.mem)),
+        ("each instance", format!("{} CPUs, {} MiB of memory", app.cpus, app.mem)),
+        ("all now use", details.load.map(describe_load).unwrap_or_default()),
         // The values may be secrets.
         ("variables", join(definition.env.keys().cloned().collect())),
         ("labels", join(labels.collect())),
@@ -134,6 +142,14 @@ fn text(session: &Session, details: &Details) -> String {
         remarks if remarks.is_empty() => text,
         remarks => format!("{text}\n{remarks}"),
     }
+}
+
+/// Tasks without a control group have no figure for their memory.
+fn describe_load(load: Load) -> String {
+    let sizes = [(load.memory_bytes, "of memory"), (load.disk_bytes, "in volumes")];
+    let known = sizes.iter().filter(|(bytes, _)| *bytes > 0);
+    let sizes = known.map(|(bytes, what)| format!(", {} MiB {what}", bytes.div_ceil(1 << 20)));
+    format!("{:.2} CPUs{}", load.cpus, String::from_iter(sizes))
 }
 
 /// The name of a pod's container, with its image and its command.

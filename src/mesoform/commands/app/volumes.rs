@@ -3,13 +3,14 @@
 use super::goal::Goal;
 use super::lookup::{absolute, find_app, is_at};
 use super::session::{Session, print_event};
+use super::show::age;
 use super::status::short_name;
 use crate::commands::api::{ApiClient, ErrorResponse};
 use crate::exit::Exit;
 use crate::render::{self, Table, one_line};
-use mesoform_api::Route as _;
 use mesoform_api::routes::{ListReservations, ListVolumes};
 use mesoform_api::volumes::{Reservations, Volume, VolumeState};
+use mesoform_api::{Route as _, Timestamp};
 use serde::Serialize;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -94,12 +95,7 @@ pub(super) async fn after_removal(
         };
         format!("{} loses its app, and is {fate}", describe(volume))
     };
-    Ok(of_goals(client, goals)
-        .await?
-        .iter()
-        .filter(|it| it.state != VolumeState::Deleting)
-        .map(line)
-        .collect())
+    Ok(of_goals(client, goals).await?.iter().filter(|it| it.is_current()).map(line).collect())
 }
 
 /// Names the volumes that a change has left without an app. The change is made, even if they cannot
@@ -132,7 +128,7 @@ pub async fn with_usage(client: &ApiClient, volumes: Vec<Volume>) -> Vec<Measure
     let mut usage: BTreeMap<_, _> = usage.map(|usage| (usage.id.clone(), usage)).collect();
     for MeasuredVolume { volume, path, used_bytes } in &mut volumes {
         let Some(usage) = usage.remove(&volume.id) else { continue };
-        if usage.used_bytes.is_none() && volume.state != VolumeState::Deleting {
+        if usage.used_bytes.is_none() && volume.is_current() {
             volume.state = VolumeState::Missing;
         }
         (*path, *used_bytes) = (Some(usage.path), usage.used_bytes);
@@ -141,7 +137,8 @@ pub async fn with_usage(client: &ApiClient, volumes: Vec<Volume>) -> Vec<Measure
 }
 
 pub fn table(volumes: &[MeasuredVolume]) -> Table {
-    let mut table = Table::new(&["APP", "VOLUME", "INSTANCE", "HOST", "USED", "SIZE", "STATE"]);
+    let mut table =
+        Table::new(&["APP", "VOLUME", "INSTANCE", "HOST", "USED", "SIZE", "STATE", "BACKUP"]);
     for MeasuredVolume { volume, used_bytes, .. } in volumes {
         let used = used_bytes.map(|bytes| format!("{} MiB", bytes.div_ceil(MIB)));
         table.row(vec![
@@ -152,6 +149,9 @@ pub fn table(volumes: &[MeasuredVolume]) -> Table {
             used.unwrap_or_else(|| "-".to_owned()),
             format!("{} MiB", volume.size_mib),
             volume.state.to_string(),
+            volume.backed_up_at.map_or("none".to_owned(), |at| {
+                age(at.seconds_until(Timestamp::now()) as u64) + " ago"
+            }),
         ]);
     }
     table
@@ -181,6 +181,9 @@ pub fn remarks(session: &Session, volumes: &[MeasuredVolume]) -> String {
             // A wipe would also delete the volumes that the instance uses.
             (VolumeState::Unused, _) => {
                 format!("is kept, but not mounted; to use it, add it to {app} again")
+            }
+            (VolumeState::Replaced, _) => {
+                format!("is the old copy of a move or an import; {wipe} deletes it")
             }
             (VolumeState::Deleting, _) => "is being deleted".to_owned(),
             (VolumeState::Missing, _) => {

@@ -10,7 +10,7 @@ use crate::render::{self, one_line};
 use anyhow::bail;
 use mesoform_api::Route as _;
 use mesoform_api::routes::{DeleteVolumes, KillTask};
-use mesoform_api::volumes::Volume;
+use mesoform_api::volumes::{Volume, VolumeState};
 
 pub async fn run(session: &Session, args: &WipeArgs) -> anyhow::Result<Exit> {
     let app = absolute(&args.id);
@@ -28,6 +28,12 @@ pub async fn run(session: &Session, args: &WipeArgs) -> anyhow::Result<Exit> {
     }
     if !args.instances.is_empty() {
         volumes.retain(|volume| args.instances.iter().any(|name| has_name(volume, name)));
+    } else if let Some(old) = volumes.iter().find(|volume| volume.state == VolumeState::Replaced) {
+        let only_old = session.command(&format!("wipe {app} {}", short_name(&old.instance)));
+        bail!(
+            "{app} has an old copy on {}, which {only_old} deletes; name each instance or copy to delete",
+            old.host
+        );
     }
     if !args.yes {
         let line = |volume: &Volume| match volume.task {
@@ -58,7 +64,7 @@ pub async fn run(session: &Session, args: &WipeArgs) -> anyhow::Result<Exit> {
 }
 
 /// Only whole names match, so that a typing error deletes nothing.
-fn has_name(volume: &Volume, name: &str) -> bool {
+pub fn has_name(volume: &Volume, name: &str) -> bool {
     name == volume.instance
         || name == short_name(&volume.instance)
         || Some(name) == volume.task.as_deref()

@@ -64,6 +64,9 @@ impl Archive {
         let open = move || match path.as_os_str() == "-" {
             true => Self::read(spool(io::stdin())?),
             false if path.is_file() => Self::read(File::open(path)?),
+            false if path.is_dir() => {
+                anyhow::bail!("it is a folder; pack it with `tar -cf image.tar -C FOLDER .`")
+            }
             false => Self::read(spool(File::open(path)?)?),
         };
         tokio::task::spawn_blocking(open).await?.context(context)

@@ -24,6 +24,12 @@ pub async fn run(action: JobAction) -> anyhow::Result<Exit> {
         JobAction::Kill { name, run, api } => {
             stop::kill(&Session::new(&api).await?, &name, run).await
         }
+        JobAction::Disable { name, api } => {
+            stop::set_disabled(&Session::new(&api).await?, &name, true).await
+        }
+        JobAction::Enable { name, api } => {
+            stop::set_disabled(&Session::new(&api).await?, &name, false).await
+        }
         JobAction::Remove { names, yes, api } => {
             stop::remove(&Session::new(&api).await?, &names, yes).await
         }

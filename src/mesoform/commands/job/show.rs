@@ -93,7 +93,7 @@ fn text(session: &Session, details: &JobDetails, now: Timestamp) -> String {
         ("children", details.children.join(", ")),
         ("image", definition.container.image.clone()),
         ("command", format!("{} {}", definition.command, definition.arguments.join(" "))),
-        ("each run", format!("{} CPUs, {} MB of memory", definition.cpus, definition.mem)),
+        ("each run", format!("{} CPUs, {} MiB of memory", definition.cpus, definition.mem)),
         ("variables", variables.join("  ")),
         ("retries", definition.retries.to_string()),
         ("time limit", limit.map(length).unwrap_or_default()),

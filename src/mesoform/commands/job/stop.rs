@@ -1,4 +1,4 @@
-//! `mesoform job kill` and `mesoform job remove`.
+//! `mesoform job kill`, `disable`, `enable` and `remove`.
 
 use super::run::POLL_INTERVAL;
 use super::status::{self, find_run, print_with_times};
@@ -6,7 +6,7 @@ use crate::commands::app::session::{Session, print_event};
 use crate::exit::Exit;
 use crate::render::{self, count, one_line};
 use mesoform_api::Route as _;
-use mesoform_api::routes::{KillRuns, RemoveJobs};
+use mesoform_api::routes::{DeployJobs, KillRuns, RemoveJobs};
 use serde_json::json;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
@@ -65,6 +65,21 @@ pub async fn remove(
             true => print_event("removed", json!({ "job": name })),
             false => render::print_result(&(one_line(&format!("{name} was removed")) + "\n"))?,
         }
+    }
+    Ok(Exit::Success)
+}
+
+pub async fn set_disabled(session: &Session, name: &str, disabled: bool) -> anyhow::Result<Exit> {
+    let mut job = status::find(&session.client, name).await?.job;
+    job.as_object_mut().map(|fields| fields.insert("disabled".to_owned(), disabled.into()));
+    for plan in session.client.ask(DeployJobs.call().body(&json!([job]))).await?.jobs {
+        let state = if disabled {
+            "disabled, until it is enabled or its file is deployed again"
+        } else {
+            "enabled"
+        };
+        let run = plan.announcement.as_ref().map(|text| format!("; {text}")).unwrap_or_default();
+        session.say(&format!("{name} is {state}{run}"), "change", &plan)?;
     }
     Ok(Exit::Success)
 }

@@ -18,6 +18,13 @@ pub async fn run(args: AdHocArgs) -> anyhow::Result<Exit> {
     let setup = Setup::new(&args, &PlaybookArgs::default(), Some(folder))?;
     let playbook = load_ad_hoc(&task, &setup.options.load)?;
     print_warnings(&args, &setup, &playbook);
+    if setup.load_options.sources.is_empty()
+        && let Some(file) = crate::commands::find_cluster::inventories().first()
+    {
+        crate::commands::find_cluster::note(&format!(
+            "as in Ansible, only localhost is known without an inventory; add `-i {file}`"
+        ));
+    }
     if let Some(play) = playbook.plays.first().filter(|_| args.list_hosts) {
         let Setup { inventory, options, .. } = &setup;
         let keywords = PlayKeywords::before_run(play, inventory, options, Lookups::ReadOnly);

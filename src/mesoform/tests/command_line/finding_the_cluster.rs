@@ -29,7 +29,7 @@ fn only_inventory_is_taken_and_named() {
         let folder = folder_with(&[inventory]);
         for (line, code) in FINDING {
             let output = folder.call(line).expect_code(code);
-            assert!(output.stderr.starts_with(&format!("note: using {inventory};")), "{output:?}");
+            assert!(output.stderr.starts_with(&format!("note: using {inventory}\n")), "{output:?}");
         }
     }
 }
@@ -54,8 +54,6 @@ fn other_commands_never_guess() {
         "down --yes",
         "down --destroy --yes",
         "push empty.yaml",
-        "drain m1",
-        "undrain m1",
         "adopt",
         "serve",
         "hosts delete m1 --yes",

@@ -25,6 +25,7 @@ mod recovery;
 mod references;
 mod render;
 mod running;
+mod second_day;
 mod serve;
 mod texts;
 mod vagrant;

@@ -15,8 +15,11 @@ fn the_reference_of_the_commands_is_current() {
         let help = mesoform(&format!("{command} --help")).expect_code(0).stdout;
         let lines: String = help.lines().map(|line| format!("{}\n", line.trim_end())).collect();
         *page += &format!("\n## mesoform{command}\n\n```text\n{lines}```\n");
-        let list = help.lines().skip_while(|line| *line != "Commands:").skip(1);
-        let entries = list.map_while(|line| line.strip_prefix("  "));
+        let list = help.lines().skip_while(|line| !["Commands:", "Apps:"].contains(line));
+        let list = list.take_while(|line| {
+            if command.is_empty() { *line != "Options:" } else { !line.is_empty() }
+        });
+        let entries = list.filter_map(|line| line.strip_prefix("  "));
         for name in entries.filter_map(|entry| entry.split(' ').next()) {
             if !["", "help"].contains(&name) {
                 describe(&format!("{command} {name}"), page);
@@ -136,7 +139,7 @@ async fn the_answers_of_all_routes_match_the_openapi_document() {
          apps/web/versions/{version} scaling/web reservations jobs job?name=job logs?app=/web agents \
          agents/{agent} agents/{agent}/engine agents/{agent}/monitor/statistics {files}/browse?path={sandbox} \
          {files}/read?path={sandbox}/stdout&offset=0 {files}/download?path={sandbox}/stdout tasks/{id} \
-         requests?app=/web canary/stable images images/used secrets usage frameworks health status changes session tokens drained/{host}?dryRun=true"
+         requests?app=/web canary/stable images images/used secrets problems history load backups usage frameworks health status changes session tokens drained/{host}?dryRun=true"
     );
     for target in reads.split(' ') {
         api.get(target).await;
@@ -147,10 +150,17 @@ async fn the_answers_of_all_routes_match_the_openapi_document() {
     }
     let instance = text(&api.get("volumes").await["volumes"][0]["instance"]);
     app("remove db --yes");
+    let (url, recipient) = (cluster.folder.path(), mesoform_backups::Key::generate().recipient());
+    let backups = json!({ "location": { "url": url }, "recipient": recipient, "schedule": "0 3 * * *", "keepSeconds": 60 });
     for (line, body) in [
         ("POST logs?app=/web", Some(json!({ "positions": {} }))),
         ("POST deploy?dryRun=true", Some(json!({ "id": "new", "cmd": "x", "mem": 1e9 }))),
         ("POST promote/stable", None),
+        ("POST yaml", Some(json!("id: web"))),
+        ("POST problems/test", None),
+        ("PUT backups", Some(backups)),
+        ("POST backups", None),
+        ("POST backups/confirm", None),
         ("PUT demand/web", Some(json!(1))),
         ("POST demand/web", Some(json!({ "value": 1 }))),
         ("PATCH scaling/web", Some(json!({ "paused": true }))),
@@ -172,7 +182,9 @@ async fn the_answers_of_all_routes_match_the_openapi_document() {
     ] {
         api.call(line, body).await;
     }
-    let has_body = routes::ALL.iter().filter(|route| route.status != 101);
+    // Only a dead host can be forgotten.
+    let has_body =
+        routes::ALL.iter().filter(|route| route.status != 101 && route.id != RouteId::ForgetHost);
     let missed: Vec<_> =
         has_body.map(|route| route.id).filter(|id| !api.called.contains(id)).collect();
     assert_eq!(missed, [], "add requests for these routes");

@@ -108,8 +108,9 @@ pub(super) async fn move_instances(run: &Run, hosts: &[AgentHost]) -> Result<(),
         let mut start = async || run_drained_command(run, "drain", hostname).await;
         let status = wait_for_scheduler(name, deadline, &*run.observer, &mut start).await?;
         for volume in status.reserved.volumes().map(volumes::describe) {
-            let message =
-                format!("{name}: {volume} cannot move, so its instance waits for this host");
+            let message = format!(
+                "{name}: {volume} stays here; unless --move-volumes has copied it, its instance waits for this host"
+            );
             run.observer.on_event(RunEvent::Notice { message });
         }
     }

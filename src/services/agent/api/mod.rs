@@ -6,6 +6,7 @@ mod browse;
 mod engine;
 mod exec;
 mod files;
+pub mod load;
 mod logs;
 mod metrics;
 mod operator;
@@ -16,6 +17,7 @@ mod statistics;
 mod status;
 #[cfg(test)]
 mod tests;
+mod volume;
 
 use crate::condition::HostCondition;
 use crate::core::TaskKey;
@@ -35,6 +37,8 @@ use mesoform_identity::Role;
 use mesoform_mesos::AgentInfo;
 use mesoform_mesosapi::{OPERATOR_PATHS, prometheus, views};
 use mesoform_streams::agent::{EXEC_PATH, READ_PATH, SEARCH_PATH, TaskRef};
+use mesoform_streams::load::LOAD_PATH;
+use mesoform_streams::transfer::VOLUME_PATH;
 use serde_json::{Value, json};
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
@@ -63,6 +67,7 @@ pub struct Api {
     pub responses: SharedResponses,
     pub containers: crate::prepare::ContainerDefaults,
     pub lookups: engine::Lookups,
+    pub loads: watch::Sender<load::Loads>,
 }
 
 /// The routes of the API.
@@ -101,12 +106,14 @@ pub fn router(api: Api) -> Router {
     router.with_state(api.clone()).merge(stream_routes(api))
 }
 
-/// Logs, commands in tasks, and pulls. Users reach them through a scheduler, which checks and logs their
+/// Logs, commands in tasks, volumes and pulls. Users reach them through a scheduler, which checks and logs their
 /// requests, so a password gives no access.
 fn stream_routes(api: Arc<Api>) -> Router {
     let sessions = Extension(Arc::new(Semaphore::new(exec::MAX_SESSIONS)));
     let router = Router::new()
         .route("/engine", get(engine::report))
+        .route(LOAD_PATH, get(load::show))
+        .route(VOLUME_PATH, post(volume::open))
         .route(SEARCH_PATH, post(logs::search))
         .route(READ_PATH, post(logs::read))
         .route(EXEC_PATH, post(exec::open).layer(sessions));

@@ -1,4 +1,4 @@
-//! The CPU time of process trees, from /proc. Tasks without a cgroup, as in the cluster on one
+//! The CPU time and the memory of process trees, from /proc. Tasks without a cgroup, as in the cluster on one
 //! machine, have no better source. Processes that leave their tree do not count.
 
 use crate::executor::tree::pids;
@@ -37,19 +37,29 @@ impl ProcessTimes {
     }
 
     pub fn of_tree(&self, root: i32) -> Option<Ticks> {
-        let [mut user, mut system] = *self.ticks.get(&root)?;
-        let mut parents = vec![root];
-        while let Some(parent) = parents.pop() {
+        let add = |[user, system]: Ticks, pid| {
+            self.ticks.get(pid).map(|it| [user + it[0], system + it[1]])
+        };
+        self.tree(root).iter().try_fold([0; 2], add)
+    }
+
+    /// The anonymous memory in bytes. Pages that forked processes share count for each.
+    pub fn memory_of_tree(&self, root: i32) -> u64 {
+        let kib = |pid: &i32| {
+            let status = std::fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
+            status.split_once("\nRssAnon:")?.1.split_whitespace().next()?.parse::<u64>().ok()
+        };
+        self.tree(root).iter().filter_map(kib).sum::<u64>() << 10
+    }
+
+    fn tree(&self, root: i32) -> Vec<i32> {
+        let (mut all, mut next) = (vec![root], 0);
+        while let Some(parent) = all.get(next) {
             // If a pid is reused while /proc is read, `root` may seem to be its own descendant.
-            for child in
-                self.children.get(&parent).into_iter().flatten().filter(|pid| **pid != root)
-            {
-                let [child_user, child_system] = self.ticks.get(child)?;
-                (user, system) = (user + child_user, system + child_system);
-                parents.push(*child);
-            }
+            all.extend(self.children.get(parent).into_iter().flatten().filter(|pid| **pid != root));
+            next += 1;
         }
-        Some([user, system])
+        all
     }
 }
 

@@ -16,7 +16,7 @@ use std::cell::LazyCell;
 const MIB: f64 = 1024.0 * 1024.0;
 /// The unit of `cpuacct.stat`, see `USER_HZ` in time(7).
 const TICKS_PER_SECOND: f64 = 100.0;
-const CPU_TIMES: [&str; 2] = ["cpus_user_time_secs", "cpus_system_time_secs"];
+pub const CPU_TIMES: [&str; 2] = ["cpus_user_time_secs", "cpus_system_time_secs"];
 
 /// A field of Mesos' `ResourceStatistics`; `None`: unknown.
 type Field = (&'static str, Option<Value>);

@@ -48,6 +48,7 @@ impl TestApi {
             changes: changed,
             responses: SharedResponses::default(),
             containers: crate::prepare::tests::unprivileged().containers,
+            loads: Default::default(),
             lookups: Default::default(),
         });
         Self { router, events, changes, connection, _condition }
@@ -80,6 +81,7 @@ async fn the_main_loop_is_asked_once_for_each_change() {
             let Event::View(reply) = event else { continue };
             sent_views.fetch_add(1, Ordering::SeqCst);
             let _ = reply.send(View {
+                volume_usage: Default::default(),
                 reserved: Default::default(),
                 agent_id: None,
                 newest_leader: None,

@@ -179,6 +179,10 @@ const OPTIONS: &[RunOption] = &[
     restricted(&["uts"], |_| true, |d, v| set(&mut d.host.uts_mode, v.to_owned())),
     // `HostPathPolicy` decides which paths of the host may be mounted.
     basic(&["volume", "v"], |d, v| {
+        if v.starts_with('/') && !v.contains(':') {
+            // An anonymous volume, which is removed with the container.
+            return push(&mut d.body.volumes, v);
+        }
         d.mounts.push(volume(v)?);
         Ok(())
     }),
@@ -351,7 +355,7 @@ fn publish(value: &str) -> Result<Port, String> {
     Ok(Port { host: port(host)?, container: port(container)?, protocol: protocol.to_owned() })
 }
 
-/// `SOURCE:TARGET[:ro]`. Anonymous volumes (only `TARGET`) are not supported.
+/// `SOURCE:TARGET[:ro]`.
 fn volume(value: &str) -> Result<Mount, String> {
     let parts: Vec<&str> = value.split(':').collect();
     let (source, target, options) = match parts[..] {

@@ -218,11 +218,12 @@ fn options_have_the_same_effect_as_for_docker_run() {
     let parameters = json!([
         {"key": "volume-driver", "value": "nfs"}, {"key": "volume", "value": "data:/data"},
         {"key": "publish-all", "value": "true"}, {"key": "ip", "value": "10.0.0.7"},
-        {"key": "net", "value": "front"}, {"key": "network-alias", "value": "db"},
+        {"key": "net", "value": "front"}, {"key": "network-alias", "value": "db"}, {"key": "v", "value": "/cache"},
     ]);
     let info = json!({"type": "DOCKER", "docker": {"image": "x", "parameters": parameters}});
     let container = container(info);
     assert_eq!(container.mounts[0].source, Source::Volume("data".into()));
+    assert_eq!(json!(container.body)["Volumes"], json!({"/cache": {}}));
     let networks = container.body.networking_config.clone().unwrap().endpoints_config.unwrap();
     let endpoint = &networks["front"];
     assert_eq!(endpoint.aliases.as_deref().unwrap(), ["db"]);

@@ -35,6 +35,10 @@ impl Core {
         &self.reservations.reserved
     }
 
+    pub fn volume_usage(&self) -> &[VolumeUsage] {
+        &self.reservations.usage
+    }
+
     pub fn set_volume_usage(&mut self, usage: Vec<VolumeUsage>) {
         self.reservations.usage = usage;
     }

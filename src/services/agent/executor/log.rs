@@ -41,7 +41,16 @@ impl Log {
         }
         let file = create_new(&path, owner.as_ref())?;
         let limit = limit.max(1);
-        Ok(Self { path, owner, limit, file, size: 0, line_ended: false, has_warned: false, times: None })
+        Ok(Self {
+            path,
+            owner,
+            limit,
+            file,
+            size: 0,
+            line_ended: false,
+            has_warned: false,
+            times: None,
+        })
     }
 
     /// Also records when bytes arrive. The log must be in a task's sandbox.

@@ -36,7 +36,7 @@ const LOOKUP_TIMEOUT: Duration = Duration::from_secs(5);
 /// Keeps a [`Guard`] up to date.
 pub struct Updater {
     guard: Guard,
-    feed: Option<Feed>,
+    pub feed: Option<Feed>,
     events: mpsc::Sender<Event>,
     /// `host:port` of masters and schedulers, which follow the table only if the cluster has DNS.
     central_hosts: Vec<String>,

@@ -7,6 +7,7 @@
 //! work_dir/volumes/.destroyed/         folders that are being deleted
 //! ```
 
+pub mod archive;
 mod monitor;
 
 pub use monitor::monitor;

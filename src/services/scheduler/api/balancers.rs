@@ -2,7 +2,7 @@
 
 use super::reply::ErrorResponse;
 use crate::feed::EndpointFeed;
-use axum::body::Body;
+use axum::body::{Body, to_bytes};
 use futures::future::join_all;
 use mesoform_errors::cause;
 use mesoform_gateway::client;
@@ -11,6 +11,7 @@ use serde::de::DeserializeOwned;
 use std::time::Duration;
 
 const TIMEOUT: Duration = Duration::from_secs(4);
+const MAX_METRICS_BYTES: usize = 32 << 20;
 
 pub struct BalancerClient(reqwest::Client);
 
@@ -52,6 +53,20 @@ impl BalancerClient {
             }
         }
         Ok(answers)
+    }
+
+    /// The host of each balancer that answers, and its metrics.
+    pub async fn metrics(&self, feed: &EndpointFeed) -> Vec<(String, String)> {
+        let read = |(host, address): (String, Option<String>)| async move {
+            let response = self.0.get(client::url(&address?, "/metrics").ok()?).send().await;
+            let body = Body::from_stream(response.ok()?.error_for_status().ok()?.bytes_stream());
+            Some((
+                host,
+                String::from_utf8(to_bytes(body, MAX_METRICS_BYTES).await.ok()?.into()).ok()?,
+            ))
+        };
+        let apis = feed.balancer_apis().await.unwrap_or_default();
+        join_all(apis.into_iter().map(read)).await.into_iter().flatten().collect()
     }
 
     async fn ask<T: DeserializeOwned>(

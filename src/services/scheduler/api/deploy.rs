@@ -98,18 +98,9 @@ fn label_warnings(
         let (Some(found), Some(after)) = (all.get(app.as_str()), after) else { continue };
         let surprise = access.surprise(before.as_deref(), after, &found.urls);
         warnings.extend(found.warnings.iter().chain(&surprise).map(|it| format!("{app}: {it}")));
-        let is_stored = |image: &String| mesoform_oci::image_digest(image).is_some();
-        for (old, new) in before
-            .iter()
-            .flat_map(|it| it.images())
-            .zip(after.images())
-            .filter(|(old, new)| is_stored(old) != is_stored(new))
-        {
-            warnings.push(match is_stored(new) {
-                true => format!("{app}: the cluster's own image replaces {old} from a registry; `mesoform image list` shows its tags"),
-                false => format!("{app}: the cluster has no tag {new}, so a registry's image replaces its own; if that is not meant, use --push"),
-            });
-        }
+        let images = before.iter().flat_map(|it| it.images()).zip(after.images());
+        warnings
+            .extend(images.filter_map(|(old, new)| super::images::change_of_source(app, old, new)));
         for dependency in after.dependencies.iter().filter(|it| !changed.apps.contains_key(*it)) {
             if !changed.has_group(&GroupId::with_path_of(dependency)) {
                 warnings.push(format!(

@@ -35,7 +35,7 @@ impl ApiServer {
             let served = endpoints::serve(self, caller, &api_request).await;
             return served.unwrap_or_else(ErrorResponse::into_response);
         }
-        if let Some(response) = self.answer_locally(&api_request) {
+        if let Some(response) = self.answer_locally(&api_request).await {
             return response;
         }
         // `HttpServer` sets the caller of each request, and has checked passwords. `caller` is
@@ -124,11 +124,11 @@ impl ApiServer {
     }
 
     /// Handles the requests that every scheduler answers itself.
-    fn answer_locally(&self, api_request: &ApiRequest) -> Option<Response> {
+    async fn answer_locally(&self, api_request: &ApiRequest) -> Option<Response> {
         let response = match api_request.parts()[..] {
             ["ping"] => reply::text("pong".to_owned()),
             ["metrics"] => metrics::show(self),
-            ["metrics", "prometheus"] => metrics::show_as_text(self),
+            ["metrics", "prometheus"] => metrics::show_as_text(self).await,
             ["mesoform", "status"] => status::show(self),
             ["v2", "info"] => info::show(self),
             ["v2", "plugins"] => reply::ok(json!({ "plugins": [] })),

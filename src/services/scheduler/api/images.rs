@@ -60,3 +60,20 @@ fn name(text: &str) -> Result<String, ErrorResponse> {
     };
     Tag::parse(text).map(|tag| tag.to_string()).ok_or_else(invalid)
 }
+
+/// The warning for an app or a job whose image changes between the cluster's own and that of a registry.
+pub(super) fn change_of_source(
+    user: impl std::fmt::Display,
+    old: &str,
+    new: &str,
+) -> Option<String> {
+    match [old, new].map(|image| mesoform_oci::image_digest(image).is_some()) {
+        [false, true] => Some(format!(
+            "{user}: the cluster's own image replaces {old} from a registry; `mesoform image list` shows its tags"
+        )),
+        [true, false] => Some(format!(
+            "{user}: the cluster has no tag {new}, so a registry's image replaces its own; if that is not meant, use `app deploy --push`"
+        )),
+        _ => None,
+    }
+}

@@ -34,8 +34,9 @@ pub fn show(api: &ApiServer) -> Response {
     }))
 }
 
-/// `GET /metrics/prometheus`: the same metrics in the text format of Prometheus.
-pub fn show_as_text(api: &ApiServer) -> Response {
+/// `GET /metrics/prometheus`: the same metrics in the text format of Prometheus. The leader adds those of the whole
+/// cluster, so that one port and one read-only token suffice.
+pub async fn show_as_text(api: &ApiServer) -> Response {
     let (gauges, counters) = metrics(api);
     let mut out = Exposition::default();
     for (kind, metrics) in [("gauge", gauges), ("counter", counters)] {
@@ -45,6 +46,13 @@ pub fn show_as_text(api: &ApiServer) -> Response {
     }
     if let Role::Leading(handle) = api.role() {
         jobs::metrics::add_to(&mut out, &handle.view());
+        if let (Some(monitoring), Some(balancers), view) =
+            (&api.monitoring, &api.balancers, handle.view())
+        {
+            let ((), texts) =
+                tokio::join!(monitoring.add_series(&mut out, &view), balancers.metrics(&api.feed));
+            out.merge("host", &texts);
+        }
     }
     reply::text(out.into_text())
 }

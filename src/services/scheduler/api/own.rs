@@ -6,7 +6,7 @@ use super::role::LeaderHandle;
 use super::server::ApiServer;
 use super::{
     access_log, addresses, canaries, deploy, drained, images, instances, jobs, overview, scaling,
-    secrets, volumes,
+    secrets, transfers, volumes,
 };
 use http::Method;
 use mesoform_api::routes::{self, RouteId};
@@ -30,13 +30,25 @@ pub async fn serve(api: &ApiServer, handle: &LeaderHandle, request: ApiRequest) 
             addresses::serve(handle, discovery, &request, argument).await
         }
         RouteId::Deploy => deploy::serve(api, handle, request).await,
+        RouteId::ParseYaml => super::yaml::parse(&request).await,
         RouteId::ShowCanary => canaries::show(api, handle, argument).await,
         RouteId::PromoteCanary => canaries::promote(handle, &request, argument).await,
         RouteId::ReadRequests => access_log::serve(api, handle, &request).await,
         RouteId::ShowScaling => scaling::show(handle, argument),
         RouteId::PauseScaling => scaling::pause(handle, &request, argument).await,
         RouteId::PutDemand | RouteId::PostDemand => scaling::push(handle, &request, argument).await,
-        RouteId::ListVolumes => volumes::list(&handle.view(), &request),
+        RouteId::ListVolumes => volumes::list(&handle.view(), api.backups.as_deref(), &request),
+        RouteId::ExportVolume | RouteId::ImportVolumes | RouteId::MoveVolumes => {
+            let agents =
+                api.streams.as_ref().ok_or_else(ErrorResponse::no_such_route)?.agents.clone();
+            let steps =
+                transfers::Steps { handle: handle.clone(), agents, source: request.source() };
+            transfers::serve(steps, route.id, name, &request).await
+        }
+        RouteId::ShowBackups => Ok(api.backups()?.show(&handle.view().state)),
+        RouteId::ScheduleBackups => api.backups()?.configure(handle, &request).await,
+        RouteId::StartBackup => api.backups()?.start(&handle.view().state),
+        RouteId::ConfirmRestore => api.backups()?.confirm(handle, &request).await,
         RouteId::DeleteVolumes => volumes::delete(handle, &request, name).await,
         RouteId::ListDrains => Ok(drained::list(handle)),
         RouteId::ShowDrain => drained::show(handle, &request, name),
@@ -55,6 +67,13 @@ pub async fn serve(api: &ApiServer, handle: &LeaderHandle, request: ApiRequest) 
         RouteId::RemoveJobs => jobs::own::remove(handle, &request).await,
         RouteId::StartRun => jobs::own::start(handle, &request).await,
         RouteId::KillRuns => jobs::own::kill(handle, &request).await,
+        RouteId::ListProblems => Ok(api.monitoring()?.list_problems()),
+        RouteId::TestReceivers => {
+            Ok(api.monitoring()?.test_receivers(&handle.view(), &api.cluster).await)
+        }
+        RouteId::ForgetHost => api.monitoring()?.forget_host(name).await,
+        RouteId::ListPastEvents => api.monitoring()?.list_events(&request).await,
+        RouteId::ShowLoad => api.monitoring()?.show_load(&request).await,
         // Other routers have had the request before.
         _ => Err(ErrorResponse::no_such_route()),
     }

@@ -1,4 +1,5 @@
 use super::reply::ErrorResponse;
+use crate::core::RequestSource;
 use crate::model::{AppDefinition, AppId, Timestamp};
 use axum::extract::{ConnectInfo, Query, Request};
 use bytes::Bytes;
@@ -49,6 +50,14 @@ impl ApiRequest {
             remote: remote.map(|ConnectInfo(address)| address.ip()),
             upgrade: parts.extensions.get().cloned(),
         })
+    }
+
+    pub fn source(&self) -> RequestSource {
+        let author = self
+            .headers
+            .get(mesoform_access::AUTHOR)
+            .map(|name| String::from_utf8_lossy(name.as_bytes()).into_owned());
+        RequestSource { client: self.remote, path: self.uri.path().to_owned(), author }
     }
 
     pub fn time(&self, name: &str) -> Result<Option<Timestamp>, ErrorResponse> {

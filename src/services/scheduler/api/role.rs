@@ -77,11 +77,7 @@ impl LeaderHandle {
         request: &ApiRequest,
         command: Command,
     ) -> Result<CommandResult, ErrorResponse> {
-        self.execute_from(
-            RequestSource { client: request.remote, path: request.uri.path().to_owned() },
-            command,
-        )
-        .await
+        self.execute_from(request.source(), command).await
     }
 
     pub async fn execute_from(

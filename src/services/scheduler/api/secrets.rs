@@ -9,6 +9,7 @@ use crate::secrets::Secrets;
 use axum::response::IntoResponse as _;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use http::StatusCode;
+use mesoform_alerts::Receiver;
 use mesoform_api::routes::{ListSecrets, SetSecret};
 use mesoform_api::secrets::{SecretInfo, SecretList, SecretOrigin, SecretValue};
 use std::collections::{BTreeMap, BTreeSet};
@@ -79,6 +80,9 @@ pub async fn set(
     path: &[&str],
 ) -> HandlerResult {
     let (name, value) = (name(path)?, value(request)?);
+    if Receiver::SECRETS.contains(&name.as_str()) {
+        Receiver::parse_all(&name, &value).map_err(invalid)?;
+    }
     // A file of this name may have the same value.
     refresh(secrets, handle, vec![name.clone()]).await;
     let change = secrets.change(&name, &value, true, &handle.view().state.secrets);
@@ -95,7 +99,7 @@ pub async fn remove(handle: &LeaderHandle, request: &ApiRequest, path: &[&str]) 
     handle.execute(request, command).await.map(|_| StatusCode::NO_CONTENT.into_response())
 }
 
-fn all_names(state: &State) -> BTreeSet<String> {
+pub fn all_names(state: &State) -> BTreeSet<String> {
     let stored = state.secrets.values().filter(|record| record.sealed.is_some());
     stored.map(|record| record.name.clone()).chain(state.secret_users().into_keys()).collect()
 }

@@ -1,6 +1,8 @@
 use super::BalancerClient;
 use super::Proxy;
+use super::backups::Backups;
 use super::deploy::FreeResources;
+use super::monitoring::Monitoring;
 use super::reply::ErrorResponse;
 use super::role::{Candidate, Role};
 use super::standby::Standby;
@@ -28,6 +30,9 @@ pub struct ApiServer {
     pub streams: Option<Streams>,
     /// For the routes that need balancers; without it, they do not exist.
     pub balancers: Option<BalancerClient>,
+    /// The same for problems, past events and load.
+    pub monitoring: Option<Arc<Monitoring>>,
+    pub backups: Option<Arc<Backups>>,
     pub secrets: crate::secrets::Secrets,
     /// Of this scheduler's store of images and files.
     pub content: watch::Receiver<Option<mesoform_api::images::ContentUsage>>,
@@ -51,6 +56,14 @@ impl ApiServer {
 
     pub(super) fn balancers(&self) -> Result<&BalancerClient, ErrorResponse> {
         self.balancers.as_ref().ok_or_else(ErrorResponse::no_such_route)
+    }
+
+    pub(super) fn monitoring(&self) -> Result<&Monitoring, ErrorResponse> {
+        self.monitoring.as_deref().ok_or_else(ErrorResponse::no_such_route)
+    }
+
+    pub(super) fn backups(&self) -> Result<&Backups, ErrorResponse> {
+        self.backups.as_deref().ok_or_else(ErrorResponse::no_such_route)
     }
 
     /// `http` or `https`: the scheme of this scheduler's URL.

@@ -20,7 +20,13 @@ const MAX_VOLUMES: usize = 10;
 /// `GET /mesoform/status`, for `mesoform status`.
 pub fn show(api: &ApiServer) -> Response {
     let of_role = match api.role() {
-        Role::Leading(handle) => of_leader(&handle),
+        Role::Leading(handle) => {
+            let problems = api.backups.iter().flat_map(|it| it.problems(&handle.view().state));
+            SchedulerStatus {
+                backup_problems: problems.take(MAX_APPS).collect(),
+                ..of_leader(&handle)
+            }
+        }
         _ => SchedulerStatus::default(),
     };
     let leader =

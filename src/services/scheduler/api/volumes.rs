@@ -1,5 +1,6 @@
 //! `/mesoform/volumes`: the persistent volumes of all apps, and those that no app uses.
 
+use super::backups::Backups;
 use super::reply::{self, HandlerResult};
 use super::request::{ApiRequest, app_id};
 use super::role::LeaderHandle;
@@ -11,7 +12,7 @@ use mesoform_api::volumes::{Volume, VolumeList, VolumeState};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
-pub fn list(view: &View, request: &ApiRequest) -> HandlerResult {
+pub fn list(view: &View, backups: Option<&Backups>, request: &ApiRequest) -> HandlerResult {
     let mut instances = match request.param("app") {
         Some(app) => view.state.with_reservation_of(&app_id(&[app])?).cloned().collect(),
         None => view.state.with_reservation(),
@@ -20,7 +21,10 @@ pub fn list(view: &View, request: &ApiRequest) -> HandlerResult {
     instances.sort_by(|a, b| a.id.cmp(&b.id));
     let unused = view.state.unused_volumes().into_iter();
     let unused = unused.map(|(_, volume)| volume.persistence_id.as_str()).collect();
-    let volumes = instances.iter().flat_map(|it| rows(view, it, &unused)).collect();
+    let mut volumes = Vec::from_iter(instances.iter().flat_map(|it| rows(view, it, &unused)));
+    for volume in volumes.iter_mut().filter(|it| it.is_current()) {
+        volume.backed_up_at = backups.and_then(|backups| backups.time_of(&volume.instance));
+    }
     Ok(reply::answer(ListVolumes, VolumeList { volumes }))
 }
 
@@ -43,6 +47,9 @@ fn rows(view: &View, instance: &Instance, unused: &BTreeSet<&str>) -> Vec<Volume
         let is_unused = unused.contains(volume.persistence_id.as_str());
         let state = match instance.claim() {
             Some(Claim::Deleting) => VolumeState::Deleting,
+            Some(Claim::Incomplete { .. }) => VolumeState::Copying,
+            Some(Claim::Replaced) => VolumeState::Replaced,
+            _ if instance.is_loading() => VolumeState::Loading,
             Some(Claim::Retained { .. }) if is_unused => VolumeState::Retained,
             Some(Claim::Unknown) if is_unused => VolumeState::Unknown,
             _ if view.lacks_volumes(instance) => VolumeState::Missing,
@@ -64,6 +71,7 @@ fn rows(view: &View, instance: &Instance, unused: &BTreeSet<&str>) -> Vec<Volume
             delete_at: instance.delete_at(),
             retention_seconds: owner.and_then(|app| app.retention_seconds()),
             app_exists: app.is_some(),
+            backed_up_at: None,
         }
     };
     instance.all_volumes().map(row).collect()

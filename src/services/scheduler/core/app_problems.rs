@@ -97,6 +97,9 @@ impl Check<'_> {
             cause,
             deployment: deployment.map(|(deployment, _)| deployment.id.clone()),
             is_update: deployment.is_some_and(|(_, action)| action == Action::Restart),
+            canary_percent: deployment.and_then(|(deployment, _)| {
+                deployment.canary_percent.filter(|_| self.canary.is_some())
+            }),
             remedy: self.view.volume_remedy(self.app, kind),
         })
     }

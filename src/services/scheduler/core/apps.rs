@@ -14,6 +14,7 @@ impl Core {
         now: Now,
         output: &mut Output,
     ) {
+        let summary = super::history::Summary::of(&command);
         let answer = match command {
             Command::Create { change, force } => self.create(*change, force, now, output),
             Command::Update { changes, partial, may_create, force } => {
@@ -37,6 +38,10 @@ impl Core {
             Command::DeleteVolumes { instance, force } => {
                 self.delete_volumes(&instance, force, output)
             }
+            Command::Transfer { instances, step } => {
+                self.transfer(&instances, &step, output).map(|()| CommandResult::Done)
+            }
+            Command::ConfirmRestore => self.confirm_restore(output).map(|()| CommandResult::Done),
             Command::Cancel { deployment, force } => self.cancel(&deployment, force, now, output),
             Command::Job(command) => {
                 self.handle_job_command(command, now, output).map(CommandResult::Job)
@@ -53,6 +58,9 @@ impl Core {
             Command::Drain { host } => Ok(self.drain(&host, now, output)),
             Command::Undrain { host } => Ok(self.undrain(&host, output)),
         };
+        if let (Some(summary), Ok(result)) = (summary, &answer) {
+            self.note_command(summary, result, now);
+        }
         output.add_effect(Effect::Reply { id, answer });
     }
 
@@ -195,7 +203,7 @@ impl Core {
         counts.into_iter().filter_map(scaled).collect()
     }
 
-    fn reset_delay(&mut self, app: AppId) -> Result<CommandResult, Refusal> {
+    pub(super) fn reset_delay(&mut self, app: AppId) -> Result<CommandResult, Refusal> {
         if self.launch_queue.get(&app).is_none() {
             return Err(Refusal::NotQueued(app));
         }

@@ -253,7 +253,22 @@ impl Core {
 
     /// The deployment step in which each app of `draft` changes, starting at 1; 0 for apps that are deleted.
     pub(super) fn step_numbers(&self, draft: &Draft) -> Result<Vec<u32>, Refusal> {
-        let levels = self.levels_after(draft)?;
+        let mut levels = self.levels_after(draft)?;
+        // If a command fails, only the apps that it depends on have been updated.
+        let with_command = draft
+            .apps
+            .iter()
+            .filter(|it| it.action == Action::Restart && self.needs_command(draft, it));
+        let with_command = Vec::from_iter(with_command.flat_map(|it| &it.definition));
+        if let Some(last) = with_command.iter().filter_map(|app| levels.get(&app.id).copied()).max()
+        {
+            let (needed, _) = StateAfter::new(&self.state, draft).reachable_from(with_command);
+            for PlannedChange { app, .. } in
+                draft.apps.iter().filter(|it| !needed.contains_key(&it.app))
+            {
+                *levels.entry(app.clone()).or_insert(1) += last - 1;
+            }
+        }
         let level = |planned: &PlannedChange| match planned.definition {
             Some(_) => levels.get(&planned.app).copied().unwrap_or(1),
             None => 0,
@@ -321,14 +336,18 @@ impl<'a> StateAfter<'a> {
     /// new dependency cycles, since each new cycle contains an app that changes or is in a group
     /// that changes.
     fn reachable(&self) -> (Apps, Groups) {
-        let (mut apps, mut groups) = (Apps::new(), Groups::new());
-        let mut visited = BTreeSet::new();
         let mut pending: Vec<&Arc<AppDefinition>> =
             self.changed.values().flatten().copied().collect();
         let dependent = |group: &&Group| !group.dependencies.is_empty();
         for group in self.draft.groups.values().flatten().filter(dependent) {
             pending.extend(self.apps_in(&group.id));
         }
+        self.reachable_from(pending)
+    }
+
+    fn reachable_from(&self, mut pending: Vec<&'a Arc<AppDefinition>>) -> (Apps, Groups) {
+        let (mut apps, mut groups) = (Apps::new(), Groups::new());
+        let mut visited = BTreeSet::new();
         while let Some(app) = pending.pop() {
             if apps.insert(app.id.clone(), app.clone()).is_some() {
                 continue;

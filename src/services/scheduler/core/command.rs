@@ -1,5 +1,5 @@
-use super::{Definitions, JobCommand};
-use crate::model::{AppDefinition, AppId, AppUpdate, GroupChange, GroupId};
+use super::{Definitions, JobCommand, TransferStep};
+use crate::model::{AppDefinition, AppId, AppUpdate, GroupChange, GroupId, InstanceId};
 use std::net::IpAddr;
 
 /// A change of one app.
@@ -35,6 +35,7 @@ pub struct RequestSource {
     /// The address of the client, or of the scheduler that has forwarded the request.
     pub client: Option<IpAddr>,
     pub path: String,
+    pub author: Option<String>,
 }
 
 /// A request for a change.
@@ -102,6 +103,12 @@ pub enum Command {
         instance: String,
         force: bool,
     },
+    Transfer {
+        instances: Vec<InstanceId>,
+        step: TransferStep,
+    },
+    /// End the rehearsal after a restore.
+    ConfirmRestore,
     /// Roll a deployment back, or only remove it if `force` is set.
     Cancel {
         deployment: String,

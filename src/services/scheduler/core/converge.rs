@@ -79,7 +79,12 @@ impl Core {
                 self.converge_resident(&definition, output)
             }
             Some(definition) if definition.restart_rule() == RestartRule::Never => {
-                InstanceDiff { missing: usize::from(instances.is_empty()), ..Default::default() }
+                let is_held = self.state.is_rehearsal()
+                    && self.state.deployment_of_run(&definition).is_none();
+                InstanceDiff {
+                    missing: usize::from(instances.is_empty() && !is_held),
+                    ..Default::default()
+                }
             }
             Some(definition) => self.diff_app(&definition, canary.as_ref()),
             None => InstanceDiff { to_kill: ids(&instances), ..Default::default() },

@@ -85,6 +85,15 @@ impl Core {
         let old_secrets = self.replace_old_secrets(apps.keys(), &mut draft, version);
         let running =
             apps.keys().find_map(|app| self.state.canary(app)).filter(|_| draft.apps.is_empty());
+        // Success would say that the canary's version is released.
+        let is_undecided = |app: &&AppId| {
+            self.state.canary(app).is_some() && draft.apps.iter().all(|it| it.app != **app)
+        };
+        if let Some(app) =
+            apps.keys().find(is_undecided).filter(|_| definitions.canary_percent.is_none())
+        {
+            return Err(Refusal::undecided_canary(app));
+        }
         let canary = match (definitions.canary_percent, &running) {
             (None, _) => None,
             (Some(_), Some(running)) => Some(running.candidate.id.clone()),

@@ -81,6 +81,7 @@ impl Core {
             self.dirty.insert(app);
         }
         self.start_deadlines(&deployment, now);
+        self.note_deployment(&deployment, now);
         self.store_groups(draft.groups, output);
         if stores_group_version {
             self.store_group_version(Some(version), output);
@@ -227,6 +228,7 @@ impl Core {
             self.prune_versions(&original.app, output);
         }
         let succeeded = end == End::Succeeded;
+        self.note_end_of_deployment(&deployment, succeeded, now);
         self.events.add(now, Event::DeploymentEnded { deployment, succeeded });
     }
 

@@ -9,7 +9,7 @@ use std::sync::Arc;
 /// The number of events that are kept. The stream of a client that needs older ones is closed.
 const MAX_EVENTS: usize = 1000;
 
-#[derive(Debug, PartialEq)]
+#[derive(Debug, Clone, PartialEq)]
 pub enum Event {
     /// A request has created, changed or deleted a single app.
     App {
@@ -60,14 +60,20 @@ pub enum Event {
 }
 
 /// The latest events, numbered from 0. Clones are cheap.
-#[derive(Debug, Clone, Default, PartialEq)]
-pub struct EventLog {
-    events: SharedMap<usize, (Timestamp, Arc<Event>)>,
+#[derive(Debug, Clone, PartialEq)]
+pub struct EventLog<T = Event> {
+    events: SharedMap<usize, (Timestamp, Arc<T>)>,
     next: usize,
 }
 
-impl EventLog {
-    pub(super) fn add(&mut self, now: Now, event: Event) {
+impl<T> Default for EventLog<T> {
+    fn default() -> Self {
+        Self { events: SharedMap::default(), next: 0 }
+    }
+}
+
+impl<T> EventLog<T> {
+    pub(super) fn add(&mut self, now: Now, event: T) {
         self.events.insert(self.next, (now.wall, Arc::new(event)));
         if let Some(outdated) = self.next.checked_sub(MAX_EVENTS) {
             self.events.remove(&outdated);
@@ -86,7 +92,7 @@ impl EventLog {
     }
 
     /// The events from this sequence number on, each with its time.
-    pub fn since(&self, number: usize) -> impl Iterator<Item = &(Timestamp, Arc<Event>)> {
+    pub fn since(&self, number: usize) -> impl Iterator<Item = &(Timestamp, Arc<T>)> {
         self.events.iter_from(&number).map(|(_, event)| event)
     }
 }

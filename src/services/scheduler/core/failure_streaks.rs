@@ -28,6 +28,7 @@ impl Core {
 
     /// Adds the failure of `instance` to the streak of its app.
     pub(super) fn count_failure(&mut self, instance: &Instance, last: Arc<TaskFailure>, now: Now) {
+        self.note_failure(&instance.id, &last, now);
         let Some(app) = self.state.successor_definition(instance) else { return };
         let config_version = app.config_version();
         let is_counted = delays_next_launch(last.state) || last.state == TaskState::Killed;

@@ -130,6 +130,15 @@ impl State {
                     .take(KEPT_VERSIONS)
                     .cloned(),
             );
+            // Failed releases and their rollbacks must not displace those that have run.
+            let ready = versions.values().rev().filter(|it| self.outcome(it).counts_as_ready());
+            let mut contents = BTreeSet::new();
+            let is_new = |app: &&Arc<AppDefinition>| {
+                contents.insert(Vec::from_iter(
+                    app.images().chain(app.artifacts().map(|it| &it.uri)).cloned(),
+                ))
+            };
+            all.extend(ready.filter(is_new).take(KEPT_VERSIONS).cloned());
         }
         for deployment in self.deployments().values() {
             let originals = deployment

@@ -33,6 +33,7 @@ mod group_versions;
 mod groups;
 mod health;
 mod health_effects;
+mod history;
 mod images;
 mod input;
 mod jobs;
@@ -103,7 +104,7 @@ pub use state::{Instances, State};
 pub use takeover::{ListedTask, TaskList};
 pub use totals::Totals;
 pub use view::{QueueItem, View};
-pub use volumes::ReservationList;
+pub use volumes::{Destination, ReservationList, Transfer, TransferStep};
 
 use crate::model::{AppId, GroupId, InstanceId, Timestamp};
 use autoscale::Autoscaler;
@@ -114,6 +115,7 @@ use health::Health;
 use jobs::JobTimers;
 use kills::Kills;
 use launch_queue::LaunchQueue;
+use mesoform_api::monitoring::PastEvent;
 use mesoform_mesos::TaskState;
 use mesoform_sharedmap::{SharedMap, SharedSet};
 use preemption::Preemption;
@@ -174,6 +176,7 @@ pub struct Core {
     /// Instances whose agent does not answer the master.
     on_disconnected_agents: SharedSet<InstanceId>,
     events: EventLog,
+    history: EventLog<PastEvent>,
     /// The API request that the last command came from, for events.
     source: RequestSource,
     totals: Totals,
@@ -229,6 +232,7 @@ impl Core {
             reservation_polling: ReservationPolling::new(now),
             on_disconnected_agents: SharedSet::default(),
             events: EventLog::default(),
+            history: EventLog::default(),
             source: RequestSource::default(),
             totals: Totals::default(),
             dirty,
@@ -253,6 +257,7 @@ impl Core {
             Input::Command { id, command, source } => {
                 self.source = source;
                 self.handle_command(id, command, now, &mut output);
+                self.source.author = None;
             }
             Input::Connected { framework_id, master } => {
                 self.handle_connected(framework_id, master, now, &mut output);

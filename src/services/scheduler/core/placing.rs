@@ -50,6 +50,7 @@ impl Core {
                 self.set_rooms_aside(&app, &mut offer_plans, &mut aside);
             }
         }
+        self.place_copies(&mut offer_plans, now, output);
         // This call clears earlier requests to revive offers, so it must precede `request_revive`.
         self.subscription.record_declined_offers();
         if offer_plans.iter().any(OfferPlan::is_full) {
@@ -59,7 +60,11 @@ impl Core {
         }
         let short =
             (REFUSAL_PER_OFFER * offer_plans.len() as u32).clamp(MISMATCH_REFUSAL, IDLE_REFUSAL);
-        let refuse = if self.launch_queue.any_launchable() { short } else { IDLE_REFUSAL };
+        let refuse = if self.launch_queue.any_launchable() || self.state.has_unplaced_copies() {
+            short
+        } else {
+            IDLE_REFUSAL
+        };
         answer_offers(offer_plans, refuse, output);
     }
 

@@ -20,7 +20,8 @@ impl Core {
         version: Timestamp,
     ) -> Result<Vec<PendingCommand>, Refusal> {
         let mut commands = Vec::new();
-        for (PlannedChange { app, definition, action }, step) in draft.apps.iter().zip(steps) {
+        for (planned @ PlannedChange { app, definition, .. }, step) in draft.apps.iter().zip(steps)
+        {
             let Some(new) = definition.as_ref().filter(|_| !draft.is_rollback) else { continue };
             // Any change but a correction would release a version whose command has not succeeded, or that of another app.
             let is_correction =
@@ -30,13 +31,23 @@ impl Core {
             }) {
                 return Err(Refusal::waits_for_command(app));
             }
-            let is_release = *action != Action::Scale
-                && self.definition_before(app).is_none_or(|old| !old.same_configuration(new));
-            if is_release && !draft.is_return && new.pre_deploy_command().is_some() {
+            if self.needs_command(draft, planned) {
                 commands.push(PendingCommand::new(app, *step, version, commands.len()));
             }
         }
         Ok(commands)
+    }
+
+    pub(super) fn needs_command(
+        &self,
+        draft: &Draft,
+        PlannedChange { app, definition, action }: &PlannedChange,
+    ) -> bool {
+        let Some(new) = definition.as_ref().filter(|it| it.pre_deploy_command().is_some()) else {
+            return false;
+        };
+        !(draft.is_rollback || draft.is_return || *action == Action::Scale)
+            && self.definition_before(app).is_none_or(|old| !old.same_configuration(new))
     }
 
     /// Starts the commands that are due. Returns whether the deployment was undone, since one has failed.
@@ -188,6 +199,7 @@ impl View {
             ),
             deployment: Some(lock.deployment.id.clone()),
             is_update: lock.target.action == Action::Restart,
+            canary_percent: lock.deployment.canary_percent,
             remedy: None,
         })
     }

@@ -52,6 +52,8 @@ pub struct State {
     pub rollbacks: Arc<BTreeMap<Timestamp, Rollback>>,
     /// The number of matching agents, for each app that runs on all of them. It is not stored.
     pub wanted_hosts: SharedMap<AppId, usize>,
+    /// By the instance whose volumes are read or replaced. They are not stored.
+    pub transfers: SharedMap<InstanceId, super::Transfer>,
     pub scaling: SharedMap<AppId, Arc<crate::model::ScalingRecord>>,
     /// Drained hosts by name.
     pub drained: SharedMap<Arc<str>, Arc<DrainedHost>>,

@@ -48,7 +48,9 @@ impl Core {
         if !self.subscription.is_connected() {
             return;
         }
-        let wanted = self.launch_queue.any_launchable() || self.reservation_polling.needs_offers;
+        let wanted = self.launch_queue.any_launchable()
+            || self.reservation_polling.needs_offers
+            || self.state.has_unplaced_copies();
         if wanted
             && (self.subscription.suppressed
                 || self.subscription.filtered && self.subscription.revive_requested)

@@ -6,12 +6,13 @@
 //! a restore, nothing is launched, stopped or published until the agents have registered.
 
 use super::placing::new_instance;
-use super::{Core, Effect, Now, Offer, Output, State, TaskRef};
+use super::{Core, Effect, Now, Offer, Output, Refusal, State, TaskRef};
 use crate::model::{
     AppDefinition, Claim, HostPort, Instance, InstanceId, LocalVolume, QuorumRecord, Reservation,
     Task, TaskId, Timestamp,
 };
 use crate::records;
+use mesoform_api::backups::BACKUP_SECRET;
 use mesoform_coordination::Op;
 use mesoform_mesos::TaskState;
 use std::collections::BTreeMap;
@@ -81,6 +82,12 @@ impl Takeover {
 }
 
 impl State {
+    /// Whether a cluster with scheduled backups was restored, and the original may still run.
+    pub fn is_rehearsal(&self) -> bool {
+        self.quorum.is_rehearsal
+            || self.quorum.id != self.quorum_id && self.secrets.contains_key(BACKUP_SECRET)
+    }
+
     /// The number for the next task of a stopped instance. If launches may lack in its record, the
     /// number continues at the time in seconds, which no earlier launch has reached.
     pub(super) fn next_incarnation(&self, stopped: &Instance, now: Now) -> u32 {
@@ -116,7 +123,8 @@ impl Core {
         let app = self.state.apps.get(&task.app).filter(|app| app.is_app() != task.is_of_pod())?;
         let recorded = self.state.any_instance(&task.app, &task.instance);
         let is_newer = recorded.is_none_or(|it| {
-            it.incarnation < task.incarnation && it.claim() != Some(Claim::Deleting)
+            it.incarnation < task.incarnation
+                && !matches!(it.claim(), Some(Claim::Deleting | Claim::Replaced))
         });
         is_newer.then(|| self.state.effective_definition(&task.app).unwrap_or_else(|| app.clone()))
     }
@@ -191,9 +199,25 @@ impl Core {
         }
     }
 
+    pub(super) fn confirm_restore(&mut self, output: &mut Output) -> Result<(), Refusal> {
+        if self.takeover.is_restoring {
+            return Err(Refusal::Conflict(
+                "the restored cluster still waits for its agents; try again in a minute".to_owned(),
+            ));
+        }
+        self.state.quorum.is_rehearsal = false;
+        output.ops.push(Op::put(records::QUORUM.to_owned(), records::encode(&self.state.quorum)));
+        self.dirty.extend(self.state.runs.keys().cloned());
+        Ok(())
+    }
+
     pub(super) fn record_quorum(&mut self, restored_at: Option<Timestamp>, output: &mut Output) {
         if !self.takeover.is_restoring && self.state.quorum.id != self.state.quorum_id {
-            self.state.quorum = QuorumRecord { id: self.state.quorum_id, restored_at };
+            self.state.quorum = QuorumRecord {
+                id: self.state.quorum_id,
+                restored_at,
+                is_rehearsal: restored_at.is_some() && self.state.is_rehearsal(),
+            };
             output
                 .ops
                 .push(Op::put(records::QUORUM.to_owned(), records::encode(&self.state.quorum)));

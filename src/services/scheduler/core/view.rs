@@ -55,6 +55,8 @@ pub struct View {
     pub(super) blocked_handovers: SharedMap<AppId, super::preemption::BlockedHandover>,
     /// The latest events.
     pub events: EventLog,
+    /// The latest events that are stored.
+    pub history: EventLog<mesoform_api::monitoring::PastEvent>,
     pub totals: Totals,
     now: Now,
 }
@@ -82,6 +84,7 @@ impl View {
             are_most_agents_silent: core.silence.is_of_most_agents(),
             blocked_handovers: core.handovers.blocked.clone(),
             events: core.events.clone(),
+            history: core.history.clone(),
             totals: core.totals,
             now,
         }

@@ -86,6 +86,9 @@ impl View {
     }
 
     fn relaunch_obstacle(&self, item: &QueueItem, instance: &Instance) -> String {
+        if self.state.is_paused(&instance.id) {
+            return "a backup, an export or a move copies them".to_owned();
+        }
         if self.state.drained.contains_key(instance.host.as_str()) {
             return "the host is drained".to_owned();
         }

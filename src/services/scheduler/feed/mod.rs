@@ -9,6 +9,7 @@ mod addresses;
 mod balancers;
 mod drain_limits;
 mod entries;
+mod followers;
 mod held_kills;
 mod hosts;
 mod kill_gate;
@@ -17,6 +18,7 @@ mod term;
 
 pub use balancers::Balancers;
 pub use drain_limits::DrainLimits;
+pub use followers::Followers;
 pub use term::{EndpointFeed, TermInputs};
 
 #[cfg(test)]

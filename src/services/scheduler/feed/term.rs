@@ -1,6 +1,7 @@
 //! Connects the API with the feed of the current leadership.
 
 use super::balancers::Balancers;
+use super::followers::Followers;
 use super::hosts::Hosts;
 use super::kill_gate::KillGate;
 use super::publisher::Publisher;
@@ -35,6 +36,7 @@ struct Term {
     /// False while the table comes from a backup. Followers then keep their own, which is newer.
     is_current: watch::Receiver<bool>,
     hosts: watch::Sender<Hosts>,
+    followers: watch::Sender<Followers>,
     balancers: watch::Sender<Balancers>,
 }
 
@@ -77,7 +79,13 @@ impl EndpointFeed {
             history,
             is_current: current,
         };
-        self.term.send_replace(Some(Term { history: tables, is_current, hosts, balancers }));
+        self.term.send_replace(Some(Term {
+            history: tables,
+            followers: watch::Sender::default(),
+            is_current,
+            hosts,
+            balancers,
+        }));
         // Separate tasks, so that a large table does not delay the calls.
         let publishing =
             tokio::spawn(end_of_term.clone().run_until_cancelled_owned(publisher.run()));
@@ -101,6 +109,13 @@ impl EndpointFeed {
         Some(balancers.borrow().apis(Instant::now()))
     }
 
+    /// `None`: this scheduler does not lead.
+    pub fn followers(&self) -> Option<Followers> {
+        let followers = self.term.borrow().as_ref()?.followers.clone();
+        followers.send_modify(|followers| followers.expire(Instant::now()));
+        Some(followers.borrow().clone())
+    }
+
     /// The apps in the current table.
     pub fn apps(&self) -> Vec<Arc<App>> {
         let Some(term) = self.term.borrow().clone() else { return Vec::new() };
@@ -113,6 +128,7 @@ impl EndpointFeed {
         let Some(term) = self.term.borrow().clone() else { return false };
         let now = Instant::now();
         term.hosts.send_if_modified(|hosts| hosts.record(&follower.host, report, now));
+        term.followers.send_modify(|followers| followers.record(follower, report, now));
         if follower.role == Role::Balancer && !report.is_leaving {
             term.balancers.send_modify(|balancers| balancers.record(&follower.host, report, now));
         }
@@ -151,6 +167,7 @@ mod tests {
             history: watch::channel(None).1,
             is_current: watch::channel(true).1,
             hosts: watch::Sender::default(),
+            followers: watch::Sender::default(),
             balancers: balancers.clone(),
         }));
         let report = Report { address: "h1".into(), api_port: Some(5057), ..Report::default() };

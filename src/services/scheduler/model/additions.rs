@@ -47,6 +47,7 @@ impl AppDefinition {
 }
 
 pub(super) fn validate(app: &AppDefinition, problems: &mut Problems) {
+    super::backup::validate(app, problems);
     super::labels::check(&AWAITED, app, problems);
     let mut refuse =
         |label: &str, message: &str| problems.add(&format!("/labels/{label}"), message);

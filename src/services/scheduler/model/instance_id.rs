@@ -1,6 +1,7 @@
 //! The ids of instances and tasks, in the format of Marathon 1.10.
 
 use super::AppId;
+use mesoform_api::volumes::lineage;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::sync::Arc;
@@ -40,6 +41,24 @@ impl InstanceId {
     pub fn of_task(task_id: &str) -> Option<(Self, AppId)> {
         let task = TaskId::parse(task_id);
         task.map(|task| (task.instance, task.app)).or_else(|| Self::parse(task_id))
+    }
+
+    /// The id for a copy of this instance's volumes.
+    pub fn of_copy(&self, random: Uuid) -> Self {
+        let (app, random) =
+            (self.0.strip_suffix(self.uuid()).unwrap_or_default(), random.to_string());
+        Self(
+            format!(
+                "{app}{}{}",
+                random.strip_suffix(lineage(&random)).unwrap_or_default(),
+                self.lineage()
+            )
+            .into(),
+        )
+    }
+
+    pub fn lineage(&self) -> &str {
+        lineage(&self.0)
     }
 
     pub fn uuid(&self) -> &str {

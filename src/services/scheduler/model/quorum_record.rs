@@ -9,4 +9,6 @@ pub struct QuorumRecord {
     pub id: u64,
     /// When the tasks were taken over. Instances from before may have had launches without a record.
     pub restored_at: Option<Timestamp>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_rehearsal: bool,
 }

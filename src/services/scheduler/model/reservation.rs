@@ -10,6 +10,7 @@ pub const ROLE: &str = "marathon";
 const INSTANCE_LABEL: &str = "marathon_task_id";
 /// Marathon does not set this label, so its reservations are never mistaken for ours.
 const APP_LABEL: &str = "marathon_app_id";
+const MARK_LABEL: &str = "mesoform_set_aside";
 
 /// The volumes of an instance. Its CPUs, memory and ports are reserved with them.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -28,6 +29,12 @@ pub struct Reservation {
     /// and only starts if the app wants more instances than this.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub suspended_up_to: Option<u32>,
+    /// The quorum in which this copy has taken the place of another.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub activated_in: Option<u64>,
+    /// The instance has not read its dump completely, so clients must not find it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_loading: bool,
 }
 
 /// Why a reservation is kept.
@@ -52,6 +59,10 @@ pub enum Claim {
     Unknown,
     /// It is deleted as soon as its agent offers it.
     Deleting,
+    /// A transfer in this quorum fills it.
+    Incomplete { quorum: u64 },
+    /// A copy has taken its place. It stays until it is wiped, and no instance takes it.
+    Replaced,
 }
 
 /// A persistent volume on an agent.
@@ -67,7 +78,15 @@ pub struct LocalVolume {
 
 impl Reservation {
     pub fn new(volumes: Vec<LocalVolume>, is_created: bool, claim: Claim) -> Self {
-        Self { volumes, unmounted: Vec::new(), is_created, claim, suspended_up_to: None }
+        Self {
+            volumes,
+            unmounted: Vec::new(),
+            is_created,
+            claim,
+            suspended_up_to: None,
+            activated_in: None,
+            is_loading: false,
+        }
     }
 
     pub fn all_volumes(&self) -> impl Iterator<Item = &LocalVolume> {
@@ -132,7 +151,7 @@ impl From<&PersistentVolume> for LocalVolume {
 /// The instance and the app for which this scheduler has made a reservation.
 pub fn owner_of(reservation: &mesoform_mesos::Reservation) -> Option<(InstanceId, AppId)> {
     let (id, app) = InstanceId::parse(reservation.label(INSTANCE_LABEL)?)?;
-    (*reservation == mesos_reservation(&id, &app)).then_some((id, app))
+    [mesos_reservation(&id, &app), mark_reservation(&id)].contains(reservation).then_some((id, app))
 }
 
 fn mesos_reservation(id: &InstanceId, app: &AppId) -> mesoform_mesos::Reservation {
@@ -140,7 +159,31 @@ fn mesos_reservation(id: &InstanceId, app: &AppId) -> mesoform_mesos::Reservatio
     mesoform_mesos::Reservation::dynamic(ROLE, labels)
 }
 
+fn mark_reservation(id: &InstanceId) -> mesoform_mesos::Reservation {
+    mesoform_mesos::Reservation::dynamic(
+        ROLE,
+        [(INSTANCE_LABEL, id.as_str()), (MARK_LABEL, "true")],
+    )
+}
+
 impl Instance {
+    /// What an agent has besides the volumes of an instance that [is set aside](Self::is_set_aside).
+    pub fn mark(&self) -> Resources {
+        Resources::new().with_milli("disk", 1000).with_reservation(&mark_reservation(&self.id))
+    }
+
+    pub fn is_set_aside(&self) -> bool {
+        matches!(self.claim(), Some(Claim::Incomplete { .. } | Claim::Replaced))
+    }
+
+    pub fn has_usable_volumes(&self) -> bool {
+        matches!(self.claim(), Some(Claim::Held | Claim::Retained { .. } | Claim::Unknown))
+    }
+
+    pub fn is_loading(&self) -> bool {
+        self.reservation.as_ref().is_some_and(|reservation| reservation.is_loading)
+    }
+
     /// Turns a new instance into a stopped one that has only `reservation`.
     pub fn before_first_launch(self, reservation: Reservation) -> Self {
         let (reservation, stopped_at) = (Some(reservation), Some(self.staged_at));
@@ -194,8 +237,10 @@ impl Instance {
     pub fn releasable_part_of(&self, reserved: &Resources) -> Resources {
         let is_deleted = match self.claim().filter(|_| self.is_stopped()) {
             Some(Claim::Deleting) => true,
-            Some(Claim::Retained { .. }) => false,
-            Some(Claim::Held | Claim::Unknown) | None => return Resources::new(),
+            Some(Claim::Retained { .. } | Claim::Replaced) => false,
+            Some(Claim::Held | Claim::Unknown | Claim::Incomplete { .. }) | None => {
+                return Resources::new();
+            }
         };
         let mut releasable = reserved.without_volumes();
         let deleted = self.all_volumes().filter(|_| is_deleted);

@@ -5,6 +5,7 @@ mod demand;
 mod framework;
 mod leader_loop;
 mod master_views;
+mod monitor;
 mod port_probes;
 mod probes;
 mod status_notifier;
@@ -65,10 +66,43 @@ pub async fn run(
         stop.clone(),
     )?;
     let agents_tls = identity.client_config_to(&[CertRole::Agent], &[b"http/1.1"])?;
-    let streams = Some(Streams::new(gateway.agents().clone(), &agents_tls)?);
+    let streams = Streams::new(gateway.agents().clone(), &agents_tls)?;
     let store = open_store(&settings, &identity)?;
     let content = store.as_ref().map_or(api_server.content.clone(), |store| store.usage());
-    let api_server = ApiServer { streams, content, ..api_server };
+    let client =
+        mesoform_client::builder(&agents_tls, mesoform_gateway::client::CONNECT_TIMEOUT).build()?;
+    let monitoring = Arc::new(api::Monitoring {
+        gateway: gateway.clone(),
+        agent_client: client.clone(),
+        secrets: api_server.secrets.clone(),
+        history: mesoform_alerts::History(coordination.clone()),
+        problems: Default::default(),
+        failures: Default::default(),
+        forgotten_hosts: Default::default(),
+    });
+    let backups = Arc::new(api::Backups {
+        cluster: settings.cluster.clone(),
+        secrets: api_server.secrets.clone(),
+        agents: streams.agents.clone(),
+        coordination: coordination.clone(),
+        store: store.clone(),
+        progress: Default::default(),
+    });
+    let monitor = monitor::Monitor {
+        backups: backups.clone(),
+        settings: Arc::new(settings.clone()),
+        shared: monitoring.clone(),
+        feed: api_server.feed.clone(),
+        content: content.clone(),
+    };
+    tokio::spawn(stop.clone().run_until_cancelled_owned(monitor.run(roles.clone())));
+    let api_server = ApiServer {
+        streams: Some(streams),
+        backups: Some(backups),
+        content,
+        monitoring: Some(monitoring),
+        ..api_server
+    };
     tokio::spawn(
         stop.clone().run_until_cancelled_owned(api::follow_secrets(
             api_server.secrets.clone(),
@@ -76,8 +110,6 @@ pub async fn run(
         )),
     );
     let (records, feed) = (api_server.standby.records.clone(), api_server.feed.clone());
-    let client =
-        mesoform_client::builder(&agents_tls, mesoform_gateway::client::CONNECT_TIMEOUT).build()?;
     let demand = DemandSources { feed: feed.clone(), agents: gateway.agents().clone(), client };
     tokio::spawn(watch_leader(&api_server, stop.clone()));
     let tokens = TokenStore::new(coordination.clone());
@@ -159,6 +191,8 @@ fn api_server(
         standby: Standby::default(),
         feed: EndpointFeed::new(settings.discovery.clone()),
         streams: None,
+        backups: None,
+        monitoring: None,
         balancers: Some(api::BalancerClient::new(&balancers_tls)?),
         secrets: Secrets::new(settings.secrets.clone()).with_keys(settings.store.as_ref()),
         content: watch::Sender::default().subscribe(),

@@ -112,6 +112,7 @@ declare namespace Api {
     cause: string;
     deployment: string | null;
     is_update: boolean;
+    canary_percent?: number | null;
     remedy?: string | null;
   };
   type AppSample = {
@@ -157,6 +158,23 @@ declare namespace Api {
     endedAt: Timestamp | null;
     exitCode: number | null;
     message: string;
+  };
+  type Backup = {
+    format: number;
+    time: Timestamp;
+    hasQuorum: boolean;
+    content: Array<string>;
+    volumes: Array<SavedVolume>;
+    failedApps: Array<string>;
+  };
+  type BackupStatus = {
+    url: string | null;
+    nextAt: Timestamp | null;
+    runningSince: Timestamp | null;
+    lastAttempt: Timestamp | null;
+    backups: Array<Backup>;
+    problems: Array<Problem>;
+    omittedApps: Array<string>;
   };
   type Blocked = "all" | "containers";
   type BlockedApp = {
@@ -204,6 +222,13 @@ declare namespace Api {
     created: string;
     expires: string | null;
     token: string;
+  };
+  type CurrentProblem = {
+    kind: string;
+    subject: string;
+    cause: string;
+    cure: string;
+    since: Timestamp;
   };
   type DemandResult = {
     instances: number | null;
@@ -392,6 +417,21 @@ declare namespace Api {
     agents?: string | null;
     scheme?: string | null;
   };
+  type Load = {
+    cpus: number;
+    memoryBytes: number;
+    diskBytes: number;
+  };
+  type LoadPoint = {
+    time: Timestamp;
+    load: Load;
+  };
+  type LoadReport = {
+    now: Load | null;
+    capacity: Load;
+    day: Array<LoadPoint>;
+    missing: Array<string>;
+  };
   type LogEvent = {
     type: "instance";
     task: string;
@@ -404,7 +444,11 @@ declare namespace Api {
     task: string;
     stream: LogStream;
     lines: Array<string>;
+    times: Array<Timestamp>;
     position: string;
+  } | {
+    type: "reached";
+    time: Timestamp | null;
   } | {
     type: "finished";
     task: string;
@@ -459,7 +503,28 @@ declare namespace Api {
     blocks: Blocked;
     reason: string;
   };
+  type PastEvent = {
+    timestamp: Timestamp;
+    kind: string;
+    apps: Array<string>;
+    message: string;
+    author: string | null;
+    deployment: string | null;
+  };
+  type PastEventList = {
+    events: Array<PastEvent>;
+  };
+  type Problem = {
+    kind: string;
+    subject: string;
+    cause: string;
+    cure: string;
+  };
   type ProblemKind = "crashing" | "unhealthy" | "waiting" | "staging" | "unreachable" | "stalled" | "unknown";
+  type ProblemList = {
+    problems: Array<CurrentProblem>;
+    receivers: Array<ReceiverStatus>;
+  };
   type PruneResult = {
     hosts: Array<PrunedHost>;
   };
@@ -467,6 +532,10 @@ declare namespace Api {
     address: string;
     freedBytes: number;
     recentBytes: number;
+    error: string | null;
+  };
+  type ReceiverStatus = {
+    name: string;
     error: string | null;
   };
   type RelatedJob = {
@@ -508,6 +577,13 @@ declare namespace Api {
     demand: number | null;
     wanted: number;
     running: number;
+  };
+  type SavedVolume = {
+    app: string;
+    instance: string;
+    containerPath: string | null;
+    file: string;
+    bytes: number;
   };
   type Scaling = {
     metric: string | null;
@@ -562,6 +638,7 @@ declare namespace Api {
     app_problems: Array<AppProblem>;
     jobs_with_problems: number;
     job_problems: Array<JobProblem>;
+    backup_problems?: Array<Problem>;
     serves_endpoints: boolean;
     unused_volume_count: number;
     unused_volumes: Array<UnusedVolume>;
@@ -742,11 +819,12 @@ declare namespace Api {
     deleteAt: Timestamp | null;
     retentionSeconds: number | null;
     appExists: boolean;
+    backedUpAt?: Timestamp;
   };
   type VolumeList = {
     volumes: Array<Volume>;
   };
-  type VolumeState = "creating" | "in-use" | "stopped" | "missing" | "deleting" | "unknown" | "unused" | "retained";
+  type VolumeState = "creating" | "in-use" | "stopped" | "missing" | "deleting" | "unknown" | "unused" | "retained" | "copying" | "replaced" | "loading";
   type WaitingApp = {
     app: string;
     instances: number;

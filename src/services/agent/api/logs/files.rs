@@ -4,8 +4,8 @@ use super::lines::{self, MAX_LINE_BYTES};
 use crate::api::sandbox;
 use crate::executor::log::{MAX_FILES, numbered};
 use crate::executor::log_times::{Index, Record};
-use mesoform_api::Timestamp;
 use crate::paths::AgentPaths;
+use mesoform_api::Timestamp;
 use mesoform_streams::agent::{Period, ReadFrom};
 use sha2::{Digest as _, Sha256};
 use std::fmt;
@@ -61,7 +61,13 @@ impl LogFiles<'_> {
             ReadFrom::Position(text) => Position::parse(text),
             ReadFrom::Start | ReadFrom::Tail(_) => None,
         };
-        let empty = |next| Batch { lines: Vec::new(), times: Vec::new(), next, has_gap: false, is_at_end: true };
+        let empty = |next| Batch {
+            lines: Vec::new(),
+            times: Vec::new(),
+            next,
+            has_gap: false,
+            is_at_end: true,
+        };
         let newest = inode_and_size(&self.newest);
         if position.is_some_and(|position| Some((position.inode, position.offset)) == newest) {
             return Some(empty(from.clone()));
@@ -119,7 +125,7 @@ impl LogFiles<'_> {
         let file = sandbox::open(self.paths, path.to_str()?).ok()?.file;
         let metadata = file.metadata().ok()?;
         let index = Index::open(&self.newest, metadata.ino());
- Some(OpenFile { file, inode: metadata.ino(), size: metadata.len(), index })
+        Some(OpenFile { file, inode: metadata.ino(), size: metadata.len(), index })
     }
 }
 
@@ -188,7 +194,9 @@ impl Sequence {
     /// The offset of the first line that has begun at `time` or later, or else the end. `None`: the log has no times.
     fn first_line_at(&self, time: Timestamp) -> Option<u64> {
         self.indexes().next()?;
-        let found = self.indexes().find_map(|(start, size, index)| Some(start + index.offset_at(time)?.min(size)));
+        let found = self
+            .indexes()
+            .find_map(|(start, size, index)| Some(start + index.offset_at(time)?.min(size)));
         let Some(before) = found.unwrap_or(self.size()).checked_sub(1) else { return Some(0) };
         let bytes = self.read(before, MAX_LINE_BYTES);
         let line_end = bytes.iter().position(|byte| *byte == b'\n');
@@ -200,7 +208,8 @@ impl Sequence {
         let (first, end) = (*offsets.first()?, offsets.last()? + 1);
         let mut records = Vec::new();
         for (start, size, index) in self.indexes() {
-            let own = index.between(first.saturating_sub(start), end.saturating_sub(start).min(size));
+            let own =
+                index.between(first.saturating_sub(start), end.saturating_sub(start).min(size));
             records.extend(own.into_iter().map(|it| Record { offset: start + it.offset, ..it }));
         }
         let time = |offset: &u64| {
@@ -274,7 +283,11 @@ mod tests {
         }
 
         fn read(&mut self, is_complete: bool) -> Vec<String> {
-            let files = LogFiles { paths: &self.paths, newest: self.newest.clone(), period: Period::default() };
+            let files = LogFiles {
+                paths: &self.paths,
+                newest: self.newest.clone(),
+                period: Period::default(),
+            };
             let batch = files.read(&self.from, is_complete).unwrap();
             self.from = batch.next;
             self.had_gap |= batch.has_gap;

@@ -90,7 +90,11 @@ fn read_task(paths: &AgentPaths, read: &TaskRead) -> Option<TaskOutput> {
     let is_complete = read.stop_at_end || Exit::path(&paths.task(&key)).exists();
     let (mut chunks, mut is_finished) = (Vec::new(), is_complete);
     for (stream, from) in &read.streams {
-        let files = LogFiles { paths, newest: paths.sandbox(&key).join(stream.name()), period: read.period };
+        let files = LogFiles {
+            paths,
+            newest: paths.sandbox(&key).join(stream.name()),
+            period: read.period,
+        };
         let Some(batch) = files.read(from, is_complete) else {
             is_finished = false;
             continue;

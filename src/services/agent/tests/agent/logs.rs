@@ -27,7 +27,12 @@ async fn an_ended_task_is_found_and_read_through_its_rotated_files() {
     let (mut from, mut lines, mut is_finished) = (ReadFrom::Start, Vec::new(), false);
     while !is_finished {
         let streams = vec![(LogStream::Stdout, from.clone())];
-        let tasks = vec![TaskRead { task: found.task.clone(), streams, stop_at_end: false, period: Default::default() }];
+        let tasks = vec![TaskRead {
+            task: found.task.clone(),
+            streams,
+            stop_at_end: false,
+            period: Default::default(),
+        }];
         let read = post(READ_PATH).json(&Read { tasks, max_bytes: 1, wait: true });
         let [output]: [TaskOutput; 1] = read.send().await.unwrap().json().await.unwrap();
         is_finished = output.is_finished;

@@ -77,7 +77,7 @@ pub async fn deploy(
     let (view, copy) = (handle.view(), request.clone());
     let parse = move || read_list(copy.json()?, &view.state.jobs);
     let parsed = tokio::task::spawn_blocking(parse).await;
-    let (requests, warnings) =
+    let (requests, mut warnings) =
         parsed.map_err(|error| ErrorResponse::unavailable(error.to_string()))??;
     let mode =
         if request.flag_or("dryRun", false) { DeployMode::DryRun } else { DeployMode::Declare };
@@ -91,6 +91,10 @@ pub async fn deploy(
             crate::api::secrets::missing(&secrets, &view.state, &plan.after.secrets)
         };
         let jobs = plans.iter().map(|plan| describe(plan, missing(plan))).collect();
+        warnings.extend(plans.iter().filter_map(|JobPlan { before, after, .. }| {
+            let (old, new) = before.as_ref()?.container.as_ref().zip(after.container.as_ref())?;
+            crate::api::images::change_of_source(&after.name, &old.image, &new.image)
+        }));
         reply::answer(DeployJobs, JobPlanList { jobs, warnings })
     };
     Ok(handle.responses.build(respond).await)

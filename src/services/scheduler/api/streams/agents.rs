@@ -10,6 +10,7 @@ use mesoform_streams::agent::{
     EXEC_PATH, Exec, FoundTask, MAX_WAIT, READ_PATH, Read, SEARCH_PATH, Search, TaskOutput,
 };
 use mesoform_streams::exec;
+use mesoform_streams::transfer::{self, OpenVolume};
 use reqwest::{RequestBuilder, Response, Upgraded};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -58,6 +59,17 @@ impl Agents {
         Ok(stream::iter(searches).buffer_unordered(MAX_CONCURRENT_SEARCHES).collect().await)
     }
 
+    pub async fn search_on(
+        &self,
+        agent_id: &str,
+        search: &Search,
+    ) -> Result<Vec<FoundTask>, String> {
+        let agent = self.find(agent_id).await?;
+        timeout(REQUEST_TIMEOUT, self.call(&agent, SEARCH_PATH, search))
+            .await
+            .map_err(|_| no_answer(REQUEST_TIMEOUT))?
+    }
+
     pub async fn read(&self, agent_id: &str, read: &Read) -> Result<Vec<TaskOutput>, String> {
         let agent = self.find(agent_id).await?;
         let limit = REQUEST_TIMEOUT + if read.wait { MAX_WAIT } else { Duration::ZERO };
@@ -66,9 +78,27 @@ impl Agents {
 
     /// Starts a command, and returns the connection to its executor.
     pub async fn exec(&self, agent_id: &str, exec: &Exec) -> Result<Upgraded, String> {
-        let request = self.post(&self.find(agent_id).await?, EXEC_PATH)?.json(exec);
+        self.upgrade(agent_id, EXEC_PATH, exec::PROTOCOL, exec).await
+    }
+
+    pub async fn open_volume(
+        &self,
+        agent_id: &str,
+        volume: &OpenVolume,
+    ) -> Result<Upgraded, String> {
+        self.upgrade(agent_id, transfer::VOLUME_PATH, transfer::PROTOCOL, volume).await
+    }
+
+    async fn upgrade(
+        &self,
+        agent_id: &str,
+        path: &str,
+        protocol: &str,
+        body: &impl Serialize,
+    ) -> Result<Upgraded, String> {
+        let request = self.post(&self.find(agent_id).await?, path)?.json(body);
         let request =
-            request.header(header::CONNECTION, "upgrade").header(header::UPGRADE, exec::PROTOCOL);
+            request.header(header::CONNECTION, "upgrade").header(header::UPGRADE, protocol);
         let start = async {
             let response = send(request, StatusCode::SWITCHING_PROTOCOLS).await?;
             response.upgrade().await.map_err(|error| cause(&error))
@@ -76,7 +106,11 @@ impl Agents {
         timeout(REQUEST_TIMEOUT, start).await.map_err(|_| no_answer(REQUEST_TIMEOUT))?
     }
 
-    async fn find(&self, agent_id: &str) -> Result<AgentRow, String> {
+    pub async fn all(&self) -> Vec<AgentRow> {
+        self.directory.all().await.unwrap_or_default()
+    }
+
+    pub async fn find(&self, agent_id: &str) -> Result<AgentRow, String> {
         self.directory.find(agent_id).await.map_err(|error| error.message)
     }
 

@@ -5,10 +5,12 @@ mod logs;
 mod sessions;
 mod target;
 
+pub use agents::Agents;
+pub use target::task_of;
+
 use super::reply::{ErrorResponse, HandlerResult};
 use super::request::ApiRequest;
 use super::role::LeaderHandle;
-use agents::Agents;
 use http::StatusCode;
 use mesoform_api::routes::{self, RouteId};
 use mesoform_gateway::AgentDirectory;
@@ -22,7 +24,7 @@ const MAX_LOG_READERS: usize = 128;
 const MAX_SESSIONS: usize = 256;
 
 pub struct Streams {
-    agents: Agents,
+    pub agents: Agents,
     log_readers: Arc<Semaphore>,
     commands: Arc<Semaphore>,
     connections: Arc<Semaphore>,

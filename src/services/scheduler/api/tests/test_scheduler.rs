@@ -104,6 +104,8 @@ pub fn api_server(
         feed: EndpointFeed::default(),
         streams: None,
         balancers: None,
+        backups: None,
+        monitoring: None,
         check_consensus: Arc::new(check_consensus),
         free_resources: Arc::new(|_| Box::pin(std::future::ready(Ok(vec![offer(0, 4000)])))),
         uses_external_etcd: false,

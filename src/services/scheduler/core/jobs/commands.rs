@@ -99,8 +99,9 @@ impl Core {
     ) -> Result<(Job, JobResult), Refusal> {
         let mut job = self.copy_of_job(name)?;
         if job.definition.disabled {
-            let message =
-                format!("the job '{name}' is disabled; set 'disabled' to false to run it");
+            let message = format!(
+                "the job '{name}' is disabled; set 'disabled' to false, or run `mesoform job enable {name}`"
+            );
             return Err(Refusal::JobConflict(message));
         }
         if job.state.runs.len() >= MAX_RUNS {

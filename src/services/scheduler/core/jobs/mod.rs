@@ -78,7 +78,9 @@ impl Core {
         while let Some((_, (name, number))) = self.job_timers.runs.take_due(now.monotonic) {
             self.change_job(name.as_str(), output, |job| job.expire_timer(number));
         }
-        while let Some(name) = self.job_timers.dirty.pop_first() {
+        while !self.state.is_rehearsal()
+            && let Some(name) = self.job_timers.dirty.pop_first()
+        {
             self.converge_job(&name, now, output);
         }
         self.job_timers.plan_wake(now);

@@ -129,3 +129,10 @@ fn an_unfinished_release_is_no_stable_version() {
     let refusal = simulation.deploy_canary(&version("new"), 10, true).unwrap_err().to_string();
     assert!(refusal.contains("while its deployment runs"), "{refusal}");
 }
+
+#[test]
+fn the_file_of_a_waiting_canary_does_not_count_as_deployed() {
+    assert!(
+        format!("{:?}", with_canary().deploy(&[version("new")]).unwrap_err()).contains("promote")
+    );
+}

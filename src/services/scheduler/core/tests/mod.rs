@@ -35,6 +35,7 @@ mod serving;
 mod shared_volumes;
 mod simulation;
 mod stored_apps;
+mod transfers;
 mod unreachable;
 mod upgrading;
 mod volumes;

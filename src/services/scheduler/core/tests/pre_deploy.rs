@@ -192,3 +192,31 @@ fn a_command_fits_beside_a_large_app_and_one_that_fits_nowhere_is_a_problem() {
     let cause = simulation.core.view(now).app_problem(&id("/web"), now.wall).unwrap().cause;
     assert!(cause.starts_with("the command before its release cannot be launched"), "{cause}");
 }
+
+#[test]
+fn only_the_dependencies_of_a_failed_command_are_updated() {
+    let mut simulation = Simulation::with_agents(2);
+    for (name, end) in [("old", TaskState::Finished), ("new", TaskState::Failed)] {
+        let mut web = version(name);
+        web["dependencies"] = json!(["/db"]);
+        let other = |id: &str| json!({ "id": id, "cmd": format!("{name} {id}"), "cpus": 0.1 });
+        simulation.deploy(&[web, other("/db"), other("/worker")]).unwrap();
+        end_command(simulation.launch(), end).launch().expect_deployed();
+    }
+    assert_eq!(["new /db", "old /worker"].map(|cmd| tasks(&simulation, cmd).len()), [1, 1]);
+}
+
+#[test]
+fn failed_releases_do_not_displace_the_files_of_good_ones() {
+    let mut simulation = Simulation::with_agents(2);
+    let digest = |build: u8| mesoform_oci::Digest::of(&[build]);
+    for build in 1..9 {
+        let mut web = version("web");
+        web["fetch"] =
+            json!([{ "uri": mesoform_oci::file_uri(digest(build)), "destPath": "file" }]);
+        simulation.deploy(&[web]).unwrap();
+        let end = if build < 3 { TaskState::Finished } else { TaskState::Failed };
+        end_command(&mut simulation, end).launch().wait(30.0).expect_deployed();
+    }
+    assert!(simulation.state().used_content().files.contains(&digest(1).to_string()));
+}

@@ -40,3 +40,34 @@ fn an_app_runs_only_beside_the_volumes_that_it_mounts_and_keeps_them_from_deleti
         Vec::from_iter(simulation.volumes())
     );
 }
+
+#[test]
+fn a_new_volume_joins_its_users_and_they_follow_it_from_a_lost_host() {
+    let mut simulation = Simulation::with_agents(3);
+    simulation
+        .agents
+        .iter_mut()
+        .for_each(|it| drop(it.attributes.insert("containerizers".into(), "docker".into())));
+    let store = |name: &str| {
+        let volume = json!({ "containerPath": name, "mode": "RW", "persistent": { "size": 1 } });
+        json!({ "id": format!("/{name}"), "cmd": "x", "cpus": 0.1, "container": { "type": "MESOS", "volumes": [volume] } })
+    };
+    let host = run(simulation.create(store("one"))).hosts("/one");
+    let mounts = ["one", "two"]
+        .map(|name| json!({ "hostPath": name, "containerPath": format!("/{name}"), "mode": "RW" }));
+    simulation.create(json!({
+        "id": "/web", "cpus": 0.1, "container": { "docker": { "image": "web" }, "volumes": mounts }, "labels": { "MESOFORM_VOLUMES_OF": "/one /two" },
+        "unreachableStrategy": "disabled", "upgradeStrategy": { "minimumHealthCapacity": 0, "maximumOverCapacity": 0 },
+    }));
+    assert_eq!(run(simulation.create(store("two"))).hosts("/web"), host);
+
+    let lost = simulation.agents.iter().position(|it| it.host == host[0]).unwrap();
+    simulation.agents_silent(&[lost, (lost + 1) % 3]);
+    for command in
+        simulation.state().with_reservation().iter().flat_map(|old| super::transfers::commands(old))
+    {
+        // The master answers a kill with the state of the task.
+        run(simulation.agent_lost(lost)).command(command).unwrap();
+    }
+    assert_ne!(run(&mut simulation).expect_running("/web", 1).hosts("/web"), host);
+}

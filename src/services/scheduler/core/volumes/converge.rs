@@ -131,7 +131,7 @@ impl State {
             has_wanted_index(instance, app, wanted)
                 && instance.reservation.as_ref().is_some_and(|it| {
                     let may_start = it.suspended_up_to.is_none_or(|limit| wanted > limit as usize);
-                    may_start && it.claim != Claim::Deleting && it.suits(app)
+                    may_start && instance.has_usable_volumes() && it.suits(app)
                 })
         });
         let sizes = app.volume_sizes();

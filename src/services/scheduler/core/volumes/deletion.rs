@@ -1,4 +1,5 @@
-//! Data is deleted only on a request that names it: a wipe, or the label of a removed app.
+//! Data is deleted only on a request that names it: a wipe, or the label of a removed app. Incomplete copies have
+//! no data of their own.
 
 use crate::core::{CommandResult, Core, KillScope, Now, Output, Refusal};
 use crate::model::{Claim, Goal, Instance, InstanceId};
@@ -7,7 +8,7 @@ use mesoform_mesos::Resources;
 
 impl Core {
     /// The only function that sets [`Claim::Deleting`].
-    fn begin_deletion(&mut self, instance: &Instance, cause: &str, output: &mut Output) {
+    pub(super) fn begin_deletion(&mut self, instance: &Instance, cause: &str, output: &mut Output) {
         if instance.claim() == Some(Claim::Deleting) {
             return;
         }
@@ -99,7 +100,9 @@ impl Core {
         if force && instance.is_stopped() && instance.claim() == Some(Claim::Deleting) {
             self.expunge(&instance.app, &instance.id, output);
         } else {
-            self.state.check_unshared(&instance.app)?;
+            if !instance.is_set_aside() {
+                self.state.check_unshared(&instance.app)?;
+            }
             self.begin_deletion(&instance, "a request", output);
         }
         Ok(CommandResult::Done)

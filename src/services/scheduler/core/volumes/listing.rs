@@ -118,7 +118,7 @@ impl Core {
     ) {
         let agents = self.find_agents(list, now, output);
         let instances = self.state.with_reservation();
-        let mut needs_offers = false;
+        let (mut needs_offers, nothing) = (false, Resources::new());
         self.reservation_polling.missing = SharedSet::default();
         for instance in &instances {
             let agent = agents.get(&instance.id).copied();
@@ -126,10 +126,15 @@ impl Core {
             self.check_retention(&instance, now, output);
             let instance = self.latest(&instance);
             if list.hosts.contains(agent.map_or(&instance.host, |agent| &agent.host)) {
-                let reserved = agent.map(|agent| instance.reserved_part_of(&agent.reserved));
-                let reserved = reserved.unwrap_or_default();
+                let all = agent.map_or(&nothing, |agent| &agent.reserved);
+                let (reserved, is_marked) =
+                    (instance.reserved_part_of(all), all.contains(&instance.mark()));
                 let instance = self.record_further_volumes(&instance, &reserved, output);
-                let Some(instance) = self.compare(instance, &reserved, now, output) else {
+                self.follow_mark(&instance, all, output);
+                let instance = self.latest(&instance);
+                needs_offers |= self.needs_mark(&instance) == Some(!is_marked);
+                let Some(instance) = self.compare(instance, &reserved, is_marked, now, output)
+                else {
                     continue;
                 };
                 needs_offers |= !instance.releasable_part_of(&reserved).is_empty();
@@ -201,7 +206,12 @@ impl Core {
         let volumes: Vec<LocalVolume> = reserved.volumes().map(LocalVolume::from).collect();
         tracing::warn!(instance = %instance.id, host = agent.host, %reserved, "found a reservation without a record");
         let is_created = true;
-        let reservation = Reservation::new(volumes, is_created, Claim::Unknown);
+        let claim = if agent.reserved.contains(&instance.mark()) {
+            Claim::Replaced
+        } else {
+            Claim::Unknown
+        };
+        let reservation = Reservation::new(volumes, is_created, claim);
         let instance = Instance { goal: Goal::Decommissioned, ..instance };
         self.store_instance(Arc::new(instance.before_first_launch(reservation)), output);
     }
@@ -251,6 +261,7 @@ impl Core {
         &mut self,
         instance: Arc<Instance>,
         reserved: &Resources,
+        is_marked: bool,
         now: Now,
         output: &mut Output,
     ) -> Option<Arc<Instance>> {
@@ -265,7 +276,7 @@ impl Core {
             }
             return Some(instance);
         }
-        if reserved.is_empty() {
+        if reserved.is_empty() && !is_marked {
             self.expunge(&instance.app, &instance.id, output);
             return None;
         }

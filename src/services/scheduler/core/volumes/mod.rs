@@ -8,8 +8,11 @@ mod claims;
 mod converge;
 mod deletion;
 mod listing;
+mod marks;
 mod placing;
 mod report;
 mod sharing;
+mod transfers;
 
 pub use listing::{ReservationList, ReservationPolling};
+pub use transfers::{Destination, Transfer, TransferStep};

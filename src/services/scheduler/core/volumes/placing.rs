@@ -52,6 +52,8 @@ impl Core {
             let has_volumes = |offer_plan: &&mut OfferPlan| {
                 let reservation = stopped.reservation.as_ref();
                 !offer_plan.is_full()
+                    && !self.state.is_paused(&stopped.id)
+                    && !offer_plan.offer.reserved.contains(&stopped.mark())
                     && reservation.is_some_and(|it| it.is_in(&offer_plan.offer.reserved))
             };
             let launch = offer_plans.iter_mut().find(has_volumes).and_then(|offer_plan| {
@@ -131,6 +133,11 @@ impl Core {
             offer.resources.add(&released.flatten());
             self.reservation_polling.expect_change(now);
         }
+        for (id, app) in &owners {
+            if let Some(instance) = self.state.any_instance(app, id).cloned() {
+                self.update_mark(&instance, offer_plan, now);
+            }
+        }
     }
 }
 
@@ -150,7 +157,13 @@ fn next_reservation(
     let unmounted =
         present.all_volumes().filter(|it| !sizes.contains_key(it.container_path.as_str()));
     let (unmounted, is_created) = (unmounted.cloned().collect(), true);
-    Some(Reservation { unmounted, ..Reservation::new(volumes.collect(), is_created, Claim::Held) })
+    let Reservation { activated_in, is_loading, .. } = present;
+    Some(Reservation {
+        unmounted,
+        activated_in,
+        is_loading,
+        ..Reservation::new(volumes.collect(), is_created, Claim::Held)
+    })
 }
 
 /// The operations that turn `reserved` into what `instance` needs.

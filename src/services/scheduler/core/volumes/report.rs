@@ -17,7 +17,7 @@ impl State {
         let sizes = app.map(AppDefinition::volume_sizes).unwrap_or_default();
         let mut unused = Vec::new();
         for instance in self.with_reservation_of(id) {
-            let kept = instance.reservation.as_ref().filter(|it| it.claim != Claim::Deleting);
+            let kept = instance.reservation.as_ref().filter(|_| instance.has_usable_volumes());
             let Some(reservation) = kept else { continue };
             let has_app = reservation.claim == Claim::Held
                 || resumed.contains(&instance.id)
@@ -34,7 +34,8 @@ impl State {
     pub fn unused_volumes(&self) -> Vec<(&Instance, &LocalVolume)> {
         let ids: BTreeSet<&AppId> = self.instances.keys().chain(self.stopped.keys()).collect();
         let of_app = |id: &AppId| self.volumes_unused_by(id, self.apps.get(id).map(|app| &**app));
-        ids.into_iter().flat_map(of_app).collect()
+        let shared = BTreeSet::from_iter(self.apps.values().flat_map(|app| app.volumes_of()));
+        ids.into_iter().filter(|id| !shared.contains(*id)).flat_map(of_app).collect()
     }
 
     /// A sentence for each volume that `change` leaves without an app. The change may have been made
@@ -96,19 +97,27 @@ impl View {
             instance.all_volumes().map(|it| it.container_path.as_str()).collect();
         let noun = if paths.len() == 1 { "volume" } else { "volumes" };
         let volumes = format!("the {noun} {}", paths.join(", "));
+        let import = app.backup_method().map(|_| {
+            format!(
+                "`mesoform volume import {id} LOCATION --backup-key FILE` brings its last backup; "
+            )
+        });
+        let import = import.unwrap_or_default();
         let wipe = format!(
-            "if the data is lost for good, `mesoform app wipe {id} {name}` starts an empty instance"
+            "{import}if the data is lost for good, `mesoform app wipe {id} {name}` starts an empty instance"
         );
         let rejection = self
             .queue_item(id)
             .and_then(|item| item.offers.agents.explain_agent(app, &instance.agent_id));
         Some(if instance.is_stopped() && self.state.drained.contains_key(host.as_str()) {
-            format!("{volumes} cannot move; `mesoform undrain {host}` lets the instance start")
+            format!(
+                "{host} has {volumes}; `mesoform volume move {id} {name}` or `mesoform undrain {host}` lets the instance start"
+            )
         } else if self.lacks_volumes(instance) {
             format!("restore {volumes} on {host}; {wipe}")
         } else if instance.is_stopped() && rejection.is_some() {
             format!(
-                "{volumes} cannot move; remove the cause on {host}, or change what the app needs"
+                "{host} has {volumes}; remove the cause on {host}, run `mesoform volume move {id} {name}`, or change what the app needs"
             )
         } else {
             format!("repair {host}, which has {volumes}; {wipe}")

@@ -2,15 +2,16 @@
 
 use crate::core::constraints::PlacementRules;
 use crate::core::{Launch, Refusal, State};
-use crate::model::{AppDefinition, AppId, Claim, Instance};
+use crate::model::{AppDefinition, AppId, Instance, Volume};
+use std::collections::BTreeSet;
+use std::path::Path;
 use std::sync::Arc;
 
 impl State {
     /// The instance of `owner` whose volumes `app` mounts. There is none while the choice is ambiguous, or a volume is missing.
     fn volume_owner(&self, app: &AppDefinition, owner: &AppId) -> Option<&Arc<Instance>> {
-        let mut all =
-            self.with_reservation_of(owner).filter(|it| it.claim() != Some(Claim::Deleting));
-        let only = all.next().filter(|_| all.next().is_none())?;
+        let mut all = self.with_reservation_of(owner).filter(|it| it.has_usable_volumes());
+        let only = all.next().filter(|it| all.next().is_none() && !self.is_paused(&it.id))?;
         let reservation = only.reservation.as_ref().filter(|it| it.is_created)?;
         let wanted = self.apps.get(owner).map(|it| it.volume_sizes()).unwrap_or_default();
         wanted
@@ -27,8 +28,42 @@ impl State {
         match hosts.first() {
             Some(first) => PlacementRules::of(app)
                 .only_on(first.filter(|_| hosts.iter().all(|it| it == first)).cloned()),
-            None => PlacementRules::of(app),
+            None => match self.host_of_users(app) {
+                None => PlacementRules::of(app),
+                host => PlacementRules::of(app).only_on(host),
+            },
         }
+    }
+
+    /// The first volumes of `owner` go to the other volumes that their users need.
+    fn host_of_users(&self, owner: &AppDefinition) -> Option<String> {
+        let host_of = |app: &AppId| {
+            self.with_reservation_of(app)
+                .find(|it| it.has_usable_volumes())
+                .map(|it| it.host.clone())
+        };
+        (owner.is_resident() && host_of(&owner.id).is_none()).then_some(())?;
+        let users = self.apps.values().filter(|app| app.volumes_of().contains(&owner.id));
+        users
+            .flat_map(|app| [vec![app.id.clone()], app.volumes_of()].concat())
+            .find_map(|app| host_of(&app))
+    }
+
+    /// The folder of `MESOFORM_FILL` in a volume of `owner`, if no app mounts another part of the volume.
+    pub fn mounted_folder(&self, owner: &AppId, volume: &str) -> Option<String> {
+        let users = || {
+            self.apps.values().filter(|app| app.id == *owner || app.volumes_of().contains(owner))
+        };
+        let folder =
+            users().flat_map(|app| app.additions().fills).find(|it| it.volume == volume)?.folder;
+        let is_elsewhere = |mount: &Volume| {
+            let Volume::Host { host_path, .. } = mount else { return false };
+            Path::new(host_path.trim_start_matches("./"))
+                .strip_prefix(volume)
+                .is_ok_and(|rest| !rest.starts_with(&folder))
+        };
+        (!users().flat_map(|app| &app.container).flat_map(|it| &it.volumes).any(is_elsewhere))
+            .then_some(folder)
     }
 
     pub(in crate::core) fn launch(
@@ -51,6 +86,29 @@ impl State {
         }
     }
 
+    /// `first`, and the instances whose volumes must be on the same host, since an app mounts them together.
+    pub fn companions(&self, first: &Arc<Instance>) -> Vec<Arc<Instance>> {
+        let mut links = Vec::from_iter(
+            self.apps
+                .values()
+                .map(|app| [app.volumes_of(), vec![app.id.clone()]].concat())
+                .filter(|apps| apps.len() > 1),
+        );
+        let mut apps = BTreeSet::new();
+        while let Some(index) = links
+            .iter()
+            .position(|link| link.iter().any(|app| *app == first.app || apps.contains(app)))
+        {
+            apps.extend(links.swap_remove(index));
+        }
+        let others = apps.iter().flat_map(|app| self.with_reservation_of(app));
+        [first]
+            .into_iter()
+            .chain(others.filter(|it| it.id != first.id && it.has_usable_volumes()))
+            .cloned()
+            .collect()
+    }
+
     /// Refuses the deletion of volumes that another app mounts.
     pub(super) fn check_unshared(&self, owner: &AppId) -> Result<(), Refusal> {
         let users = Vec::from_iter(
@@ -61,11 +119,7 @@ impl State {
         );
         // A further instance keeps the users from starting.
         if users.is_empty()
-            || self
-                .with_reservation_of(owner)
-                .filter(|it| it.claim() != Some(Claim::Deleting))
-                .count()
-                > 1
+            || self.with_reservation_of(owner).filter(|it| it.has_usable_volumes()).count() > 1
         {
             return Ok(());
         }

@@ -13,6 +13,7 @@ mod specification;
 mod state;
 mod zone;
 
+pub use cron::CronTimes;
 pub use definition::{JobDefinition, Overlap};
 pub use name::JobName;
 pub use parse::{Dialect, JobRequest, read_arguments};

@@ -28,13 +28,14 @@ function change(method, path, force, body) {
  * @param {Api.AppStatus} app
  * @param {number} [proposed]
  */
-export function scale({ id, wanted, scaling }, proposed = wanted) {
+export function scale({ id, wanted, scaling, state }, proposed = wanted) {
+  const verb = wanted === 0 && state !== "idle" ? "Resume" : "Scale";
   confirmChange({
-    title: `${wanted === 0 ? "Resume" : "Scale"} ${id}`,
+    title: `${verb} ${id}`,
     body: () => html`<label class="field">Instances
       <input name="instances" type="number" min="0" required autofocus value=${proposed}>
     </label>${scaling?.metric && !scaling.paused ? html`<p>Another number pauses autoscaling.</p>` : ""}`,
-    verb: wanted === 0 ? "Resume" : "Scale",
+    verb,
     async run(force, fields) {
       const instances = Number(fields.get("instances"));
       // Unlike PUT, PATCH does not create an app that someone has destroyed in the meantime.
@@ -115,16 +116,16 @@ function instancesOf(apps) {
 function destroy(kind, id, apps) {
   const lost = kind === "apps" ? "the app with its versions" : "the group with all that it contains";
   confirmChange({
-    title: `Destroy ${id}?`,
+    title: `Remove ${id}?`,
     body: () => html`<p>This stops ${instancesOf(apps)}, and deletes ${lost}. It cannot be undone. Persistent volumes
       stay on the page Volumes until you wipe them, or for the time in the label MESOFORM_VOLUME_RETENTION_SECONDS.</p>`,
-    verb: "Destroy",
+    verb: "Remove",
     isDangerous: true,
     async run(force) {
       await change("DELETE", pathOf(`/v2/${kind}`, id), force);
       // A group may end with its last app.
       if (currentAddress().parts[1] === id) go(groupAddress((kind === "groups" && groupsAbove(id).at(-1)) || "/"));
-      return `Destroying ${id}`;
+      return `Removing ${id}`;
     },
   });
 }
@@ -143,7 +144,7 @@ export function appActions(app) {
     ...(app.wanted > 0 || app.state === "idle" ? ofRunning : [{ text: "Resume", run: () => resume(app) }]),
     { text: "Edit", run: () => go(address(["apps", app.id, "edit"])) },
     { text: "Duplicate", run: () => go(address(["new"], { copy: app.id })) },
-    { text: "Destroy", run: () => destroy("apps", app.id, [app]), isDangerous: true },
+    { text: "Remove", run: () => destroy("apps", app.id, [app]), isDangerous: true },
   ];
 }
 
@@ -163,7 +164,7 @@ export function groupActions(id, apps) {
   return [
     ...(running.length > 0 ? ofRunning : []),
     ...(suspended.length > 0 ? [{ text: "Resume", run: () => resumeGroup(id, suspended) }] : []),
-    { text: "Destroy", run: () => destroy("groups", id, apps), isDangerous: true },
+    { text: "Remove", run: () => destroy("groups", id, apps), isDangerous: true },
   ];
 }
 

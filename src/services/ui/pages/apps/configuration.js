@@ -129,7 +129,8 @@ function podVolume({ name, host, secret, persistent }) {
 
 /** @param {Definition[string]} value */
 function variable(value) {
-  return code(value.secret ? `secret ${value.secret}` : value || '""');
+  if (value.secret || !value || isReadOnly()) return code(value.secret ? `secret ${value.secret}` : value || '""');
+  return html`<details><summary class="muted">Show the value</summary>${code(value)}</details>`;
 }
 
 /**

@@ -37,6 +37,7 @@ export function deploymentList() {
   return {
     title: "Deployments",
     subtitle: "Changes of apps that are not finished",
+    actions: html`<a class="button" href="#/deployments/history">History</a>`,
     body: whenLoaded(loadDeployments(), list),
   };
 }

@@ -19,6 +19,7 @@ import {
   time,
   whenLoaded,
 } from "../parts/layout.js";
+import { loadStats } from "../parts/load.js";
 import { PAGE_SIZE, pagedTable, pageQuery, tableSearch } from "../parts/table.js";
 import { healthOf, healthProblem, killInstance, portLinks, taskBadge } from "../parts/task-parts.js";
 import { usageCell, usageOf, usageStats } from "../parts/usage.js";
@@ -46,7 +47,7 @@ export function instances(app) {
       ${hasFilter ? html`<div class="toolbar">${tableSearch("Filter by ID or host")}</div>` : nothing}
       ${whenLoaded(page, (data) => pagedTable("Instances", shown, data, none))}
     </section>
-    ${addresses(app.id)}`;
+    ${loadStats({ app: app.id })}${addresses(app.id)}`;
 }
 
 /** @param {Api.AppStatus} app */

@@ -8,6 +8,7 @@ import { isReadOnly } from "../core/session.js";
 import { icon } from "../parts/icons.js";
 import { button, choice, empty, externalLink, time, whenLoaded } from "../parts/layout.js";
 import { menu } from "../parts/menu.js";
+import { problemNotice } from "../parts/problems.js";
 import { pagedTable, pageOf, sorted, tableSearch } from "../parts/table.js";
 import { html, nothing } from "../vendor/lit-html.js";
 import { appActions, createGroup, groupActions } from "./actions.js";
@@ -18,10 +19,12 @@ import { appBadge, instanceMeter, STATES, toneOf, troubleOf } from "./status.js"
 /** @import { Column } from "../parts/table.js" */
 /** @typedef {{ id: string, name: string, depth: number, apps: Api.AppStatus[], app?: Api.AppStatus }} Row an app or a group */
 
+const MAX_PROBLEMS = 4;
+
 /** @param {Row} row */
-const cpus = ({ apps }) => sum(apps, (app) => app.cpus * app.wanted);
+const cpus = ({ app, apps }) => app?.cpus ?? sum(apps, (each) => each.cpus * each.wanted);
 /** @param {Row} row */
-const memory = ({ apps }) => sum(apps, (app) => app.mem * app.wanted);
+const memory = ({ app, apps }) => app?.mem ?? sum(apps, (each) => each.mem * each.wanted);
 
 /** @type {Record<string, (row: Row) => string | number>} */
 const SORT_KEYS = {
@@ -59,7 +62,7 @@ export function appList(group) {
     crumbs: isRoot ? [] : crumbsOf(group),
     subtitle: apps.length > 0 ? `${count(apps.length, "app")} with ${count(instances, "running instance")}` : "",
     actions: isReadOnly() || !exists ? "" : actions,
-    body: html`<section class="card">${whenLoaded(overview, content)}</section>`,
+    body: html`${isRoot ? problemNotice(MAX_PROBLEMS) : nothing}<section class="card apps">${whenLoaded(overview, content)}</section>`,
   };
 }
 
@@ -168,8 +171,13 @@ function columns() {
     { title: "State", sort: "state", cell: ({ app }) => (app ? appBadge(app) : "") },
     { title: "Instances", sort: "-instances", cell: ({ apps }) => (apps.length > 0 ? instanceMeter(apps) : "") },
     { title: "Details", kind: "wide", cell: ({ id, app }) => (app ? detailsCell(app, addresses?.apps[id]) : "") },
-    { title: "CPUs", sort: "-cpus", kind: "number", cell: (row) => number(cpus(row)) },
-    { title: "Memory", sort: "-mem", kind: "number", cell: (row) => mebibytes(memory(row)) },
+    { title: "CPUs", sort: "-cpus", kind: "number", cell: (row) => number(cpus(row)) + (row.app ? "" : " in all") },
+    {
+      title: "Memory",
+      sort: "-mem",
+      kind: "number",
+      cell: (row) => mebibytes(memory(row)) + (row.app ? "" : " in all"),
+    },
     { title: "Changed", sort: "-changed", kind: "number", cell: ({ app }) => time(app?.version) },
     ...(isReadOnly() ? [] : [controls]),
   ];
@@ -182,9 +190,17 @@ function columns() {
  */
 function detailsCell(app, addresses) {
   const [trouble, url, name] = [troubleOf(app), addresses?.urls[0], addresses?.names[0]];
-  if (trouble) return html`<div class="trouble ${toneOf(app)}" title=${trouble}>${trouble}</div>`;
+  if (trouble) return html`<div class="trouble ${toneOf(app)}" title=${trouble}>${causeFirst(trouble)}</div>`;
   if (url) return externalLink(url, url.replace(/^https?:\/\//, ""));
   return name ? html`<span class="muted">${name}</span>` : "";
+}
+
+/**
+ * The cell has room for two lines, and all apps that wait have the same beginning.
+ * @param {string} trouble
+ */
+function causeFirst(trouble) {
+  return capitalize(trouble.replace(/^[^:]* could not be (launched|replaced) for \d+ s: /, ""));
 }
 
 /** @param {Row} row */

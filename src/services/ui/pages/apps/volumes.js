@@ -7,7 +7,7 @@ import { load } from "../core/resources.js";
 import { isReadOnly } from "../core/session.js";
 import { confirmChange } from "../parts/dialog.js";
 import { meter } from "../parts/graphics.js";
-import { badge, button, code, empty, link, whenLoaded } from "../parts/layout.js";
+import { badge, button, code, empty, link, time, whenLoaded } from "../parts/layout.js";
 import { pagedTable, pageOf } from "../parts/table.js";
 import { html, nothing } from "../vendor/lit-html.js";
 import { loadVolumes } from "./data.js";
@@ -23,6 +23,8 @@ const USAGE_INTERVAL_MS = 10_000;
 const TONES = {
   "in-use": "good",
   creating: "busy",
+  copying: "busy",
+  loading: "warn",
   deleting: "busy",
   retained: "warn",
   unknown: "warn",
@@ -80,6 +82,10 @@ function columns(all, usage, showsApp) {
       title: "Volume",
       kind: "wide",
       cell: (it) => html`<span title=${usage.get(it.id)?.path ?? nothing}>${it.containerPath}</span>`,
+    },
+    {
+      title: "Backup",
+      cell: ({ backedUpAt }) => (backedUpAt ? time(backedUpAt) : html`<span class="muted">none</span>`),
     },
     showsApp && { title: "App", cell: (it) => (hasNoApp(it) ? it.app : link(it.app, "apps", it.app, "volumes")) },
     {

@@ -5,6 +5,7 @@ import { capitalize, count, mebibytes, number } from "../core/format.js";
 import { load } from "../core/resources.js";
 import { bar, meter } from "../parts/graphics.js";
 import { badge, card, code, empty, facts, link, notice, stat, tags, time, whenLoaded } from "../parts/layout.js";
+import { loadStats } from "../parts/load.js";
 import { pagedTable, pageQuery, tableSearch } from "../parts/table.js";
 import { html } from "../vendor/lit-html.js";
 import { taskTable } from "./tasks.js";
@@ -102,5 +103,5 @@ function agentDetails(agent) {
     ["Registered", time(agent.registered_at)],
   ]);
   return html`${obstacles}<div class="stats">${resourceStats(agent)}</div>
-    ${taskTable({ agent: agent.id })}${card("Details", details)}`;
+    ${loadStats({ host: agent.id })}${taskTable({ agent: agent.id })}${card("Details", details)}`;
 }

@@ -4,7 +4,9 @@ import { address } from "../core/address.js";
 import { capitalize, count, mebibytes, number } from "../core/format.js";
 import { load } from "../core/resources.js";
 import { bar } from "../parts/graphics.js";
-import { badge, card, empty, lines, link, notice, stat, whenLoaded } from "../parts/layout.js";
+import { badge, card, empty, link, stat, whenLoaded } from "../parts/layout.js";
+import { loadStats } from "../parts/load.js";
+import { loadHealth, problemNotice, problems } from "../parts/problems.js";
 import { html, nothing } from "../vendor/lit-html.js";
 import { AGENT_TOPICS, agentState, resourceStats } from "./agents.js";
 
@@ -15,19 +17,14 @@ const MAX_TILES = 48;
 const MAX_SQUARES = 1000;
 const MAX_JOB_PROBLEMS = 10;
 
-/** @returns {Resource<Api.Health>} */
-export function loadHealth() {
-  return load("/mesoform/health", { on: ["health"], every: 5000 });
-}
-
 /** A line for each of the first jobs that need attention. */
 export function jobProblems() {
-  const { job_problems: problems = [], jobs_with_problems: total = 0 } = loadHealth().data ?? {};
+  const { job_problems: found = [], jobs_with_problems: total = 0 } = loadHealth().data ?? {};
   /** @param {Api.JobProblem} problem */
   const line = ({ job, kind, cause, remedy }) =>
     html`The job ${link(job, "jobs", job)} is ${kind}: ${cause}. ${capitalize(remedy)}.`;
   const more = total > MAX_JOB_PROBLEMS ? [html`And ${number(total - MAX_JOB_PROBLEMS)} more`] : [];
-  return [...problems.slice(0, MAX_JOB_PROBLEMS).map(line), ...more];
+  return [...found.slice(0, MAX_JOB_PROBLEMS).map(line), ...more];
 }
 
 /** @returns {Content} */
@@ -35,19 +32,11 @@ export function clusterScreen() {
   const health = loadHealth().data;
   /** @type {Resource<Api.AgentList>} */
   const agents = load(`/mesoform/agents?sort=host&limit=${MAX_SQUARES}`, { on: AGENT_TOPICS });
-  const problems = [...(health?.problems.map(capitalize) ?? []), ...jobProblems()];
-  const totals = agents.data?.totals;
-  const missing = totals ? totals.agents - totals.active : 0;
-  if (missing > 0) problems.push(`${count(missing, "agent")} ${missing === 1 ? "is" : "are"} not connected`);
   return {
     title: "Cluster",
-    badge: health && (problems.length === 0 ? badge("good", "healthy") : badge("warn", "degraded")),
+    badge: health && (problems().length === 0 ? badge("good", "healthy") : badge("warn", "degraded")),
     subtitle: health?.cluster,
-    body: [
-      problems.length > 0 ? notice("warn", "The cluster needs attention", lines(problems)) : nothing,
-      whenLoaded(agents, resources),
-      health && services(health),
-    ],
+    body: [problemNotice(), whenLoaded(agents, resources), health && services(health)],
   };
 }
 
@@ -66,7 +55,7 @@ function resources({ totals, items }) {
   return html`<div class="stats">
       ${stat("Agents", number(totals.active), `of ${number(totals.agents)} active`, graphic)}${resourceStats(totals)}
     </div>
-    ${card("Reserved on each agent", picture(items), legend)}`;
+    ${loadStats({})}${card("Reserved on each agent", picture(items), legend)}`;
 }
 
 /** @param {Api.AgentRow[]} agents */

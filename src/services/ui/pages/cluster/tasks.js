@@ -34,7 +34,8 @@ const COLUMNS = [
 function name(task) {
   // The ids of other frameworks' tasks need not be unique in the cluster.
   const href = address(["tasks", task.id], { framework: !task.app && task.framework_id });
-  return html`<a href=${href}>${task.app ?? task.name} <code class="muted">${shortId(task.id)}</code></a>`;
+  const container = /\.instance-[^.]+\.([^._][^.]*)\.\d+$/.exec(task.id)?.[1];
+  return html`<a href=${href}>${task.app ?? task.name}${container ? ` (${container})` : ""} <code class="muted">${shortId(task.id)}</code></a>`;
 }
 
 /** @param {{ agent?: string, framework?: string }} scope */

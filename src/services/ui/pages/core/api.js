@@ -107,3 +107,16 @@ export async function request(method, path, body, cancel) {
     throw ApiError.from(error);
   }
 }
+
+/**
+ * Reads the JSON or YAML of an editor, or throws an `ApiError`.
+ * @param {string} text
+ * @returns {Promise<Definition>}
+ */
+export async function parseDefinition(text) {
+  try {
+    return JSON.parse(text.replace(/^\uFEFF/, ""));
+  } catch {
+    return await request("POST", "/mesoform/yaml", text);
+  }
+}

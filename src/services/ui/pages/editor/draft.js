@@ -1,6 +1,6 @@
 // A definition while the user edits it. The form changes single fields of it, so that all others stay as they are.
 
-import { ApiError, request } from "../core/api.js";
+import { ApiError, parseDefinition, request } from "../core/api.js";
 import { errorPath, isObject, isPod, setValue, valueAt } from "../core/definition.js";
 import { draw, redraw } from "../core/state.js";
 
@@ -34,6 +34,8 @@ export class Draft {
    * @type {Map<string, [string, unknown][]>}
    */
   #pairs = new Map();
+  /** @type {{ value?: unknown, error?: string }} */
+  #parsed = {};
   #timer = 0;
   #cancel = new AbortController();
 
@@ -67,6 +69,7 @@ export class Draft {
    */
   set(path, value) {
     setValue(this.definition, path, value);
+    if (path.length > 1) this.#pairs.delete(String(path[0]));
     this.changed.add(errorPath(path));
     this.#afterChange();
   }
@@ -100,7 +103,7 @@ export class Draft {
   setMode(mode) {
     if (mode === this.mode) return true;
     const { value } = this.content();
-    if (mode === "json") this.text = JSON.stringify(value, null, 2);
+    if (mode === "json") [this.text, this.#parsed] = [JSON.stringify(value, null, 2), { value }];
     else if (isApp(value) && !isPod(value)) this.definition = value;
     else return false;
     this.#pairs.clear();
@@ -114,13 +117,24 @@ export class Draft {
    */
   content() {
     if (this.mode === "form") return { value: this.definition, mistakes: this.#repeatedNames() };
-    try {
-      const value = JSON.parse(this.text.replace(/^\uFEFF/, ""));
-      const id = this.original?.id;
-      const isSameApp = !id || (isApp(value) && (value.id === id || `/${value.id}` === id));
-      return { value, mistakes: isSameApp ? [] : [{ path: "/id", message: `must remain "${id}"` }] };
-    } catch (error) {
-      return { mistakes: [{ path: "/", message: `This is not valid JSON. ${/** @type {Error} */ (error).message}` }] };
+    const { value, error } = this.#parsed;
+    if (error) return { mistakes: [{ path: "/", message: `This is not valid JSON or YAML: ${error}` }] };
+    const id = this.original?.id;
+    const isSameApp = !id || (isApp(value) && (value.id === id || `/${value.id}` === id));
+    return { value, mistakes: isSameApp ? [] : [{ path: "/id", message: `must remain "${id}"` }] };
+  }
+
+  /** Brings `content` up to date with the text, also if the user types meanwhile. */
+  async parse() {
+    while (this.mode === "json") {
+      const { text } = this;
+      const parsed = await parseDefinition(text).then(
+        (value) => ({ value }),
+        (error) => ({ error: String(error.message) }),
+      );
+      if (text !== this.text) continue;
+      this.#parsed = parsed;
+      return;
     }
   }
 
@@ -139,6 +153,7 @@ export class Draft {
   async check() {
     this.#cancelCheck();
     const { signal } = this.#cancel;
+    await this.parse();
     const { value, mistakes } = this.content();
     /** @type {Api.DeployPlan | ApiError | undefined} */
     const answer = mistakes.length > 0 ? undefined : await dryRun(value, signal);

@@ -124,7 +124,7 @@ function editor(create, exit, currentVersion) {
     <div class="card">
       <div class="toolbar">
         ${choice("Editor", MODES, draft.mode, (mode) => setMode(draft, mode === "json" ? "json" : "form"))}
-        <span class="muted">${draft.mode === "form" ? "Fields that the form does not show are kept." : ""}</span>
+        <span class="muted">${draft.mode === "form" ? "Fields that the form does not show are kept." : "It also takes YAML."}</span>
       </div>
       ${controls}
     </div>
@@ -155,7 +155,8 @@ function jsonEditor(draft) {
  * @param {Draft} draft
  * @param {Draft["mode"]} mode
  */
-function setMode(draft, mode) {
+async function setMode(draft, mode) {
+  await draft.parse();
   if (!draft.setMode(mode)) announce("The form needs the valid JSON of a single app, and cannot show a pod.", "bad");
   redraw();
 }
@@ -194,7 +195,7 @@ async function submit(draft) {
  */
 function confirmRemoval(draft, value, removed) {
   confirmChange({
-    title: `Destroy ${count(removed.length, "app")}?`,
+    title: `Remove ${count(removed.length, "app")}?`,
     body: () => html`<p>The new definition of the group does not contain ${removed.join(", ")}.</p>`,
     verb: "Deploy",
     isDangerous: true,

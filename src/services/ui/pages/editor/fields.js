@@ -17,6 +17,15 @@ import { html } from "../vendor/lit-html.js";
  * @property {boolean} [isFixed]
  */
 
+/**
+ * The pairs that a section shows, and how it treats values that are objects.
+ * @typedef {object} PairKind
+ * @property {(value: unknown) => boolean} [isShown]
+ * @property {() => Definition} [create]
+ * @property {(value: Definition) => View} [control]
+ * @property {(value: Definition) => void} [afterRemoval]
+ */
+
 /** Exists for one drawing of the form. */
 export class Fields {
   #controls = 0;
@@ -94,37 +103,49 @@ export class Fields {
    * @param {Path} path
    * @param {unknown} added the value of a new element
    * @param {(path: Path) => View} controls
+   * @param {{ isShown?: (item: unknown) => boolean, beforeAdding?: () => void }} [options]
    */
-  list(noun, path, added, controls) {
+  list(noun, path, added, controls, { isShown, beforeAdding } = {}) {
     const items = this.draft.list(path);
-    const rows = items.map((_, index) => {
-      const remove = () => this.draft.set([...path, index], undefined);
-      return this.#row(noun, index, [controls([...path, index]), this.remaining([...path, index])], remove);
+    const rows = [...items.keys()]
+      .filter((index) => isShown?.(items[index]) ?? true)
+      .map((index, position) => {
+        const remove = () => this.draft.set([...path, index], undefined);
+        return this.#row(noun, position, [controls([...path, index]), this.remaining([...path, index])], remove);
+      });
+    return this.#rows(noun, rows, path, () => {
+      beforeAdding?.();
+      this.draft.set(path, [...items, structuredClone(added)]);
     });
-    return this.#rows(noun, rows, path, () => this.draft.set(path, [...items, structuredClone(added)]));
   }
 
   /**
    * A row with name and value for each field of an object.
    * @param {string} noun
    * @param {string} field
+   * @param {PairKind} kind
    */
-  pairs(noun, field) {
+  pairs(noun, field, { isShown, create, control, afterRemoval }) {
     const { draft } = this;
     const pairs = draft.pairs(field);
-    const rows = pairs.map(([name, value], index) => {
+    const shown = [...pairs.entries()].filter(([, [, value]]) => isShown?.(value) ?? true);
+    const rows = shown.map(([index, [name, value]], position) => {
       const change = (/** @type {[string, unknown]} */ pair) => draft.setPairs(field, pairs.with(index, pair));
-      // An input would drop line breaks. Such values, and references to secrets, can be edited as JSON.
+      // An input would drop line breaks.
       const isFixed = typeof value !== "string" || value.includes("\n");
-      const shown = isFixed ? JSON.stringify(value) : value;
       const look = { isFixed, hint: isFixed ? "Change this value as JSON." : "" };
+      const [text, object] = [isFixed ? JSON.stringify(value) : value, /** @type {Definition} */ (value)];
       const controls = [
-        this.#input("Name", [field, name], {}, name, (text) => change([text, value])),
-        this.#input("Value", [field, name, "secret"], look, shown, (text) => change([name, text])),
+        this.#input(control ? "Variable" : "Name", [field, name], {}, name, (typed) => change([typed, value])),
+        control?.(object) ??
+          this.#input("Value", [field, name, "secret"], look, text, (typed) => change([name, typed])),
       ];
-      return this.#row(noun, index, controls, () => draft.setPairs(field, pairs.toSpliced(index, 1)));
+      return this.#row(noun, position, controls, () => {
+        draft.setPairs(field, pairs.toSpliced(index, 1));
+        afterRemoval?.(object);
+      });
     });
-    const add = () => draft.setPairs(field, [...pairs, ["", ""]]);
+    const add = () => draft.setPairs(field, [...pairs, ["", create?.() ?? ""]]);
     return html`<div class="pairs">${this.#rows(noun, rows, [field], add)}</div>`;
   }
 
@@ -204,7 +225,7 @@ export class Fields {
    * @param {() => void} add
    */
   #rows(noun, rows, path, add) {
-    const id = `rows${errorPath(path).replaceAll("/", "-")}`;
+    const id = `rows-${noun.replaceAll(" ", "-")}`;
     const addAndFocus = () => {
       afterDrawing(() => focus(document.querySelector(`#${id} .row:last-of-type :is(input, select)`)));
       add();

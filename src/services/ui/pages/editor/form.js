@@ -1,8 +1,9 @@
 // The sections of the form for an app.
 
-import { setValue } from "../core/definition.js";
+import { isObject, setValue } from "../core/definition.js";
 import { choice } from "../parts/layout.js";
 import { html, nothing } from "../vendor/lit-html.js";
+import { secretVariables } from "./secrets.js";
 
 /** @import { Path } from "../core/definition.js" */
 /** @import { Draft } from "./draft.js" */
@@ -54,12 +55,22 @@ export function form(fields) {
   return [
     section("General", "What to run, and what each instance needs.", general(fields)),
     section("Network", "Each instance finds its ports in PORT0, PORT1 and so on.", network(fields)),
+    section("Routes", "How the load balancer leads to the first port.", routes(fields)),
     section("Health checks", "Deployments wait for them. Instances that fail them are replaced.", checks(fields)),
-    section("Environment", "Variables for the program.", fields.pairs("variable", "env")),
-    section("Labels", "For the load balancer, DNS and your own tools.", fields.pairs("label", "labels")),
+    section(
+      "Environment",
+      "Variables for the program.",
+      fields.pairs("variable", "env", { isShown: (value) => !isObject(value) }),
+    ),
+    section("Secrets", "Variables whose values are set on the page Secrets.", secretVariables(fields)),
+    section("Data", "Each instance keeps its volumes, and so stays on its host.", persistentVolumes(fields)),
+    section("Labels", "For the load balancer, DNS and your own tools.", fields.pairs("label", "labels", {})),
     section("Placement", "Which agents may run instances.", constraints(fields)),
     section("Files", "Folders of the host, and downloads to the sandbox.", files(fields)),
     section("Updates", "Shares of the instances, from 0 to 1.", updates(fields)),
+    hasImage(fields.draft)
+      ? section("Engine", "Options of docker run, without their dashes.", parameters(fields))
+      : nothing,
   ];
 }
 
@@ -236,7 +247,6 @@ function constraints(fields) {
 function files(fields) {
   /** @param {Path} path */
   const source = (path) => {
-    if (fields.draft.get([...path, "persistent"])) return fields.number("Size (MiB)", [...path, "persistent", "size"]);
     if (fields.draft.get([...path, "external"])) return fields.text("External volume", [...path, "external", "name"]);
     return fields.text("Path on the host", [...path, "hostPath"]);
   };
@@ -247,9 +257,61 @@ function files(fields) {
     fields.select("Access", [...path, "mode"], { RW: "Read and write", RO: "Read only" }),
   ];
   return [
-    fields.draft.get(["container"]) ? fields.list("volume", ["container", "volumes"], { mode: "RO" }, volume) : nothing,
+    fields.draft.get(["container"])
+      ? fields.list("volume", ["container", "volumes"], { mode: "RO" }, volume, {
+          isShown: (item) => !isPersistent(item),
+        })
+      : nothing,
     fields.list("download", ["fetch"], {}, (path) => fields.text("URL", [...path, "uri"])),
   ];
+}
+
+/** @param {unknown} volume */
+function isPersistent(volume) {
+  return isObject(volume) && Boolean(volume.persistent);
+}
+
+/** @param {Fields} fields */
+function persistentVolumes(fields) {
+  const { draft } = fields;
+  /** @param {Path} path */
+  const row = (path) => [
+    fields.text("Path of the data", [...path, "containerPath"], {
+      placeholder: hasImage(draft) ? "/var/lib/data" : "data",
+    }),
+    fields.number("Size (MiB)", [...path, "persistent", "size"]),
+  ];
+  // The stored strategies of an app without volumes would be refused.
+  const beforeAdding = () => {
+    if (draft.list(["container", "volumes"]).some(isPersistent)) return;
+    for (const name of ["upgradeStrategy", "unreachableStrategy"]) setValue(draft.definition, [name], undefined);
+    draft.definition.container ??= { type: "MESOS" };
+  };
+  return fields.list("persistent volume", ["container", "volumes"], { mode: "RW", persistent: { size: 1024 } }, row, {
+    isShown: isPersistent,
+    beforeAdding,
+  });
+}
+
+/** @param {Fields} fields */
+function routes(fields) {
+  const exposure = ["labels", "MESOFORM_EXPOSE"];
+  const options = { "": "The cluster's default", true: "Everyone", false: "Only the cluster" };
+  return html`<div class="fields">
+    ${fields.select("Reachable by", exposure, options, (value) => fields.draft.set(exposure, value || undefined))}
+    ${fields.text("Host names", ["labels", "HAPROXY_0_VHOST"], { placeholder: "example.com,www.example.com" })}
+    ${fields.text("Path prefix", ["labels", "HAPROXY_0_PATH"], { placeholder: "/" })}
+  </div>`;
+}
+
+/** @param {Fields} fields */
+function parameters(fields) {
+  /** @param {Path} path */
+  const row = (path) => [
+    fields.text("Option", [...path, "key"], { placeholder: "shm-size" }),
+    fields.text("Value", [...path, "value"]),
+  ];
+  return fields.list("option", ["container", "docker", "parameters"], {}, row);
 }
 
 /** @param {Fields} fields */

@@ -9,7 +9,7 @@ import { html, nothing } from "../vendor/lit-html.js";
 const MAX_APPS = 20;
 
 /** @type {Record<string, string>} */
-const ACTIONS = { create: "Creates", update: "Updates", scale: "Scales", remove: "Destroys", none: "Does not change" };
+const ACTIONS = { create: "Creates", update: "Updates", scale: "Scales", remove: "Removes", none: "Does not change" };
 
 /**
  * @param {import("./draft.js").Draft} draft

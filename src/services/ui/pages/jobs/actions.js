@@ -1,13 +1,16 @@
 // The changes of jobs. Each asks first.
 
 import { address, go } from "../core/address.js";
-import { ApiError, request, withQuery } from "../core/api.js";
+import { ApiError, parseDefinition, request, withQuery } from "../core/api.js";
+import { isObject } from "../core/definition.js";
 import { capitalize } from "../core/format.js";
+import { draw } from "../core/state.js";
 import { confirmChange } from "../parts/dialog.js";
 import { differenceList } from "../parts/differences.js";
 import { notice } from "../parts/layout.js";
 import { html, nothing } from "../vendor/lit-html.js";
 
+const FIELDS = { name: "Name", schedule: "Schedule", scheduleTimeZone: "Time zone", command: "Command" };
 const EXAMPLE = { name: "hello", schedule: "*/5 * * * *", scheduleTimeZone: "UTC", command: "date", mem: 32 };
 
 /**
@@ -55,28 +58,47 @@ class JobChange {
   }
 }
 
-/** @param {string} text */
-function parse(text) {
-  try {
-    return JSON.parse(text);
-  } catch (error) {
-    throw new ApiError(400, { message: String(error) });
-  }
+/**
+ * Fields for the usual settings, above the whole definition. Each changes the other.
+ * @param {{ text: string, job?: Definition }} draft without `job` while the text is not understood
+ */
+function jobForm(draft) {
+  const fields = Object.entries(FIELDS).map(([name, label]) => {
+    /** @param {FieldEvent} event */
+    const change = (event) => {
+      draft.job = { ...draft.job, [name]: event.target.value || undefined };
+      draft.text = JSON.stringify(draft.job, null, 2);
+      draw();
+    };
+    const value = String(draft.job?.[name] ?? "");
+    return html`<label class="field ${name === "command" ? "wide" : ""}">${label}
+      <input spellcheck="false" autocapitalize="off" ?disabled=${!draft.job || value.includes("\n")} .value=${value} @input=${change}>
+    </label>`;
+  });
+  /** @param {FieldEvent} event */
+  const parse = async ({ target: { value } }) => {
+    draft.text = value;
+    const job = await parseDefinition(value).catch(() => undefined);
+    if (draft.text === value) draft.job = isObject(job) ? job : undefined;
+    draw();
+  };
+  return html`<div class="fields">${fields}</div>
+    <label class="field">Definition
+      <textarea class="job-definition" rows="9" spellcheck="false" .value=${draft.text} @input=${parse}></textarea>
+    </label>`;
 }
 
 /** @param {JobDefinition} [job] missing for a new job */
 export function editJob(job) {
-  const text = JSON.stringify(job ?? EXAMPLE, null, 2);
+  const draft = { job: job ?? EXAMPLE, text: JSON.stringify(job ?? EXAMPLE, null, 2) };
   const change = new JobChange();
   confirmChange({
     title: job ? `Edit ${job.name}` : "Create a job",
-    body: () => html`<label class="field">Definition
-      <textarea class="job-definition" name="job" rows="16" spellcheck="false" autofocus .value=${text}></textarea>
-    </label>
+    body: () => html`${jobForm(draft)}
     <div role="status">${change.question}</div>`,
     verb: job ? "Save" : "Create",
-    async run(_, fields) {
-      const changed = parse(String(fields.get("job")));
+    async run() {
+      const changed = await parseDefinition(draft.text);
       const remarks = await change.deploy(changed, changed?.name !== job?.name);
       if (!remarks) return undefined;
       go(address(["jobs", changed.name]));

@@ -32,7 +32,7 @@ export function meter(kind, used, total, format) {
 
 /**
  * A line through `values`, the newest at the right edge.
- * @param {"cpu" | "memory"} kind
+ * @param {"cpu" | "memory" | "disk"} kind
  * @param {number[]} values
  * @param {number} reserved the top of the chart, unless a value is higher
  */

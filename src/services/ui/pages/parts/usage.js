@@ -1,4 +1,4 @@
-// The CPU time and memory that tasks use. The cluster keeps no history, so charts begin when their screen opens.
+// The CPU time and memory that tasks use. These charts begin when their screen opens; `load.js` has the last day.
 
 import { withQuery } from "../core/api.js";
 import { MEBIBYTE, mebibytes, number, sum } from "../core/format.js";

@@ -1,7 +1,6 @@
 // The frame around each screen: navigation, heading, the state of the connection, dialog and messages.
 
 import { loadDeployments } from "../apps/data.js";
-import { loadHealth } from "../cluster/overview.js";
 import { address, currentAddress, replaceAddress } from "../core/address.js";
 import { connection } from "../core/changes.js";
 import { capitalize } from "../core/format.js";
@@ -12,6 +11,7 @@ import { closeDialog, dialog } from "../parts/dialog.js";
 import { icon } from "../parts/icons.js";
 import { badge, empty, notice } from "../parts/layout.js";
 import { messages } from "../parts/messages.js";
+import { loadHealth, problems } from "../parts/problems.js";
 import { html, nothing } from "../vendor/lit-html.js";
 import { newAddress } from "./bookmarks.js";
 import { openFinder } from "./finder.js";
@@ -102,7 +102,7 @@ function sidebar(current) {
   const counts = {
     deployments: ["busy", loadDeployments().data?.length],
     jobs: ["warn", health?.jobs_with_problems],
-    cluster: ["warn", health?.problems.length],
+    cluster: ["warn", problems().length],
   };
   const links = SECTIONS.map(({ name, title, icon: symbol }) => {
     const [tone, amount] = counts[name] ?? [];

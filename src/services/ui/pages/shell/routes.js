@@ -2,6 +2,7 @@
 
 import { APP_TABS, appScreen } from "../apps/app.js";
 import { deploymentList } from "../apps/deployments.js";
+import { historyScreen } from "../apps/history.js";
 import { appList } from "../apps/list.js";
 import { secretList } from "../apps/secrets.js";
 import { volumeList } from "../apps/volumes.js";
@@ -47,6 +48,7 @@ const ROUTES = [
   ["apps/*/edit", (id) => editScreen(absolute(id))],
   ...APP_TABS.map(({ part }) => /** @type {Route} */ ([`apps/*/${part}`, (id) => appScreen(absolute(id), part)])),
   ["deployments", deploymentList],
+  ["deployments/history", historyScreen],
   ["jobs", jobList],
   ...JOB_TABS.map(({ part }) => /** @type {Route} */ ([`jobs/*/${part}`, (name) => jobScreen(name, part)])),
   ["volumes", volumeList],

@@ -49,7 +49,8 @@ impl Feed {
     /// Returns without [`LogEvent::End`] if the leadership ends, so that the client resumes.
     pub async fn run(mut self, first_events: Vec<LogEvent>) {
         self.send(first_events).await;
-        let mut complete = if self.is_ordered { self.read_by_time().await } else { self.read_in_order().await };
+        let mut complete =
+            if self.is_ordered { self.read_by_time().await } else { self.read_in_order().await };
         if self.tasks.follow {
             let Some(has_all_lines) = self.follow().await else { return };
             complete = has_all_lines;
@@ -86,12 +87,15 @@ impl Feed {
     /// about one piece of each stream. Returns whether all agents answered.
     async fn read_by_time(&mut self) -> bool {
         let tasks = Vec::from_iter(self.tasks.unfinished().cloned());
-        let streams = tasks.iter().flat_map(|task| self.tasks.streams.iter().map(move |it| (task, *it)));
-        let mut queue = BTreeMap::from_iter((0..).map(|number| (Timestamp::default(), number)).zip(streams));
+        let streams =
+            tasks.iter().flat_map(|task| self.tasks.streams.iter().map(move |it| (task, *it)));
+        let mut queue =
+            BTreeMap::from_iter((0..).map(|number| (Timestamp::default(), number)).zip(streams));
         let (began, mut failed) = (Timestamp::now(), BTreeSet::new());
         while let Some(((time, number), (task, stream))) = queue.pop_first() {
             self.send([LogEvent::Reached { time: Some(time) }]).await;
-            let read = self.tasks.next_read(&task.id.task).filter(|_| !failed.contains(&task.agent_id));
+            let read =
+                self.tasks.next_read(&task.id.task).filter(|_| !failed.contains(&task.agent_id));
             let Some(mut read) = read else { continue };
             read.streams.retain(|(other, _)| *other == stream);
             let is_final = read.stop_at_end;
@@ -107,7 +111,8 @@ impl Feed {
                 }
             };
             // The task's other stream may have further lines.
-            let is_at_end = outputs.first_mut().is_some_and(|it| std::mem::take(&mut it.is_finished));
+            let is_at_end =
+                outputs.first_mut().is_some_and(|it| std::mem::take(&mut it.is_finished));
             let chunk = outputs.first().and_then(|output| output.chunks.first());
             let last = chunk.and_then(|chunk| chunk.times.last().copied());
             if !is_at_end && (is_final || last.is_some_and(|last| last < began)) {

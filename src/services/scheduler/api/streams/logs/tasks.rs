@@ -149,7 +149,7 @@ impl Tasks {
             task: task.id.clone(),
             streams: self.streams.iter().copied().zip(task.cursors.clone()?).collect(),
             stop_at_end: task.has_ended || !self.follow,
-period: self.period,
+            period: self.period,
         })
     }
 
@@ -176,7 +176,13 @@ period: self.period,
                 events.push(LogEvent::Notice { message });
             }
             let (stream, lines, position) = (chunk.stream, chunk.lines, task.position());
-            events.push(LogEvent::Lines { task: output.task.clone(), stream, lines, times: chunk.times, position });
+            events.push(LogEvent::Lines {
+                task: output.task.clone(),
+                stream,
+                lines,
+                times: chunk.times,
+                position,
+            });
         }
         if output.is_finished || (!self.follow && task.gaps >= MAX_GAPS) {
             events.push(task.finish());
@@ -209,7 +215,13 @@ mod tests {
 
     fn output(task: &str, has_gap: bool, is_finished: bool) -> TaskOutput {
         let next = ReadFrom::Position("1.2.3".into());
-        let chunk = Chunk { stream: LogStream::Stderr, lines: vec!["x".into()], times: Vec::new(), next, has_gap };
+        let chunk = Chunk {
+            stream: LogStream::Stderr,
+            lines: vec!["x".into()],
+            times: Vec::new(),
+            next,
+            has_gap,
+        };
         TaskOutput { task: task.into(), chunks: vec![chunk], is_finished }
     }
 

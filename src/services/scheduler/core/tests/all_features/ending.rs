@@ -3,8 +3,8 @@
 use super::apps::{Kind, Quality, Release};
 use super::scenario::Scenario;
 use super::steps::{AGENTS, READER, Step};
-use crate::core::Command;
 use crate::core::tests::simulation::id;
+use crate::core::{Command, TransferStep};
 use crate::model::Instance;
 
 /// Above the longest launch delay.
@@ -13,6 +13,8 @@ const MAX_SECONDS: usize = 400;
 impl Scenario<'_> {
     pub fn finish(&mut self) {
         self.cluster.slow_kills = false;
+        let instances = self.cluster.state().transfers.keys().cloned().collect();
+        self.request(Command::Transfer { instances, step: TransferStep::End });
         for agent in 0..AGENTS {
             self.bring_back(agent, false);
             self.run(2);

@@ -9,6 +9,7 @@ use crate::core::tests::simulation::{Simulation, Task, id};
 use crate::core::{Event, View};
 use crate::feed::{Addresses, Entries};
 use crate::model::{Action, AppDefinition, AppId, Deployment, Instance, Timestamp, milli};
+use mesoform_api::volumes::lineage;
 use mesoform_endpoints::Health;
 use mesoform_endpoints::Privacy;
 use mesoform_mesos::obstacle;
@@ -29,6 +30,8 @@ pub struct Rules<'a> {
     /// The first tasks of the instances that have crashed, or that a user has stopped.
     may_end: BTreeSet<String>,
     wiped: BTreeSet<String>,
+    /// The volumes whose data has moved.
+    replaced: BTreeSet<String>,
     /// The tasks of [`READER`] so far.
     readers: BTreeSet<String>,
     /// The releases whose commands have succeeded.
@@ -85,6 +88,10 @@ impl<'a> Rules<'a> {
     pub fn allow_wipe(&mut self, instance: &Instance) {
         self.allow_end(instance);
         self.wiped.extend(instance.volumes().iter().map(|it| it.persistence_id.clone()));
+    }
+
+    pub fn forbid_start(&mut self, instance: &Instance) {
+        self.replaced.extend(instance.volumes().iter().map(|it| it.persistence_id.clone()));
     }
 
     pub fn allow_release(&mut self, command: &AppDefinition) {
@@ -201,8 +208,15 @@ impl<'a> Rules<'a> {
             history.with_data.clear();
         }
         let wanted = view.state.effective_definition(&app.id).map_or(0, |it| it.instances as usize);
-        if !volumes.is_subset(&history.volumes)
-            && history.with_data.len() >= wanted
+        if !cluster.mounted_volumes().is_disjoint(&self.replaced) {
+            self.report("an old copy runs again", &app.id);
+        }
+        // All copies of a volume count as one.
+        let lineages = |all: &BTreeSet<String>| {
+            BTreeSet::from_iter(all.iter().map(|id| lineage(id).to_owned()))
+        };
+        if !lineages(&volumes).is_subset(&lineages(&history.volumes))
+            && lineages(&history.with_data).len() >= wanted
             && self.wiped.is_empty()
         {
             self.report("an empty volume takes the place of data", &app.id);

@@ -4,6 +4,7 @@ use super::apps::{App, Feature, Quality, Release, release_number};
 use super::rules::Rules;
 use super::steps::{AGENTS, READER, Step};
 use crate::core::tests::simulation::{Backup, Simulation, update};
+use crate::core::tests::transfers;
 use crate::core::{
     Change, Command, Definitions, DeployMode, GroupOptions, Input, JobResult, KillScope,
 };
@@ -119,6 +120,7 @@ impl<'a> Scenario<'a> {
                 self.rules.allow_wipe(instance);
                 self.request(Command::Wipe { scope: KillScope::Tasks(vec![instance.task_id()]) });
             }
+            Step::Move { volume, steps } => self.move_volumes(volume, steps),
             Step::ShareVolumes => {
                 let container = json!({ "docker": { "image": "x" }, "volumes": [{ "hostPath": "data", "containerPath": "/data", "mode": "RO" }] });
                 _ = cluster.force_put(READER, json!({ "cpus": 0, "mem": 1, "container": container, "labels": { "MESOFORM_VOLUMES_OF": id(0) } }));
@@ -252,6 +254,25 @@ impl<'a> Scenario<'a> {
     pub fn request(&mut self, command: Command) {
         let _ = self.cluster.command(command);
         self.rules.check(&self.cluster);
+    }
+
+    fn move_volumes(&mut self, number: usize, steps: usize) {
+        let all = self.cluster.state().with_reservation();
+        let Some(old) = all.get(number % all.len().max(1)) else { return };
+        for (step, command) in transfers::commands(old).into_iter().take(steps).enumerate() {
+            let state = self.cluster.state();
+            if step == 1 && state.copy_of(&old.id).is_some() {
+                continue;
+            }
+            state
+                .instance_with_volumes(&old.id)
+                .into_iter()
+                .for_each(|it| self.rules.allow_end(it));
+            if self.cluster.command(command).is_ok() && step == 3 {
+                self.rules.forbid_start(old);
+            }
+            self.run(4);
+        }
     }
 
     fn expose(&mut self, app: usize, is_public: bool) {

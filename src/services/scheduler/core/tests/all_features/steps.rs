@@ -50,6 +50,11 @@ pub enum Step {
         scale: bool,
     },
     Wipe(usize),
+    /// The first `steps` of a move. A later one completes it.
+    Move {
+        volume: usize,
+        steps: usize,
+    },
     /// Deploys an app that mounts the volumes of the first one.
     ShareVolumes,
     Drain(usize),
@@ -125,7 +130,8 @@ fn of_kind(kind: usize, apps: usize, random: &mut Random) -> Step {
         13 if random.one_in(2) => Step::Drain(agent),
         13 => Step::Undrain(agent),
         14 => Step::DefineJob { period: random.pick(&[20, 50, 7200]), disabled: !force },
-        15 | 16 => Step::TaskCrashes(task),
+        15 => Step::TaskCrashes(task),
+        16 => Step::Move { volume: task, steps: if force { 4 } else { agent + 1 } },
         17 => Step::OneCheckFails(task),
         18 => Step::SlowKills(force),
         19 => Step::DiskFull(agent, random.one_in(2)),

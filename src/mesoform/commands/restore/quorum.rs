@@ -1,8 +1,8 @@
-use super::confirm::{Confirmation, confirm};
-use super::run::{OperatorDirUse, RunSettings, finish, until_interrupted};
-use super::spec::Scope;
-use super::warnings;
 use crate::cli::RestoreArgs;
+use crate::commands::confirm::{Confirmation, confirm};
+use crate::commands::run::{OperatorDirUse, RunSettings, finish, until_interrupted};
+use crate::commands::spec::Scope;
+use crate::commands::warnings;
 use crate::exit::Exit;
 use crate::formats;
 use crate::render::{self, Style, count, seconds};
@@ -15,13 +15,13 @@ use std::fs::File;
 use std::path::Path;
 
 /// `mesoform restore`: starts a new quorum (key-value store) with the data of a backup.
-pub async fn run(args: RestoreArgs) -> anyhow::Result<Exit> {
-    let (info, stored) = read_backup_info(&args.file)?;
+pub async fn run(args: &RestoreArgs, file: &Path) -> anyhow::Result<Exit> {
+    let (info, stored) = read_backup_info(file)?;
     let binaries = args.binary.load().await?;
     let observer = render::observer(args.output);
     let scope = Scope::of(&args.hosts, &*observer).await?;
     let cluster = scope.spec.name.clone();
-    check_cluster_name(&args, &info, &cluster)?;
+    check_cluster_name(args, &info, &cluster)?;
     let settings = RunSettings::new(OperatorDirUse::Create).with_timeout(args.timeout);
     let mut run = scope.run(&args.hosts, observer.clone(), settings)?.with_binaries(binaries);
     let confirm_restore = async |preview: &RestorePreview| {
@@ -30,7 +30,7 @@ pub async fn run(args: RestoreArgs) -> anyhow::Result<Exit> {
     let without = args.without.iter().cloned().collect();
     let options = RestoreOptions { overwrite: args.overwrite, without };
     let summary = until_interrupted(&mut run, async |run| {
-        restore(run, &args.file, &stored, &options, &confirm_restore).await
+        restore(run, file, &stored, &options, &confirm_restore).await
     })
     .await?;
     // Ends the live progress.

@@ -1,7 +1,7 @@
-use super::find_cluster::find_inventory;
-use super::run::{OperatorDirUse, RunSettings, until_interrupted};
-use super::spec::Scope;
 use crate::cli::{BackupArgs, OutputFormat};
+use crate::commands::find_cluster::{find_inventory, note};
+use crate::commands::run::{OperatorDirUse, RunSettings, until_interrupted};
+use crate::commands::spec::Scope;
 use crate::exit::Exit;
 use crate::render;
 use anyhow::{Context as _, bail};
@@ -17,31 +17,39 @@ use tempfile::NamedTempFile;
 /// `mesoform backup`: saves the data of the quorum (the key-value store) to a file on this machine.
 pub async fn run(mut args: BackupArgs) -> anyhow::Result<Exit> {
     find_inventory(&mut args.hosts.inventory)?;
-    let output = args.output();
+    let (output, file) = (args.output(), args.file.take().unwrap_or_default());
+    if file.as_os_str() == "json" {
+        note(
+            "-o names the file here, so the backup is written to ./json; the option for JSON is --output json",
+        );
+    }
     let observer = render::observer(output);
     let scope = Scope::of(&args.hosts, &*observer).await?;
     let settings = RunSettings::new(OperatorDirUse::MayBeMissing);
     let mut run = scope.run(&args.hosts, observer.clone(), settings)?;
-    let target = follow_symlink(&args.file)?;
+    let target = follow_symlink(&file)?;
     let partial_file = create_partial_file(&target)?;
     let mut sink = tokio::fs::File::from_std(partial_file.as_file().try_clone()?);
     let host = until_interrupted(&mut run, async |run| backup(run, &mut sink).await).await;
-    let host = host.with_context(|| args.file.display().to_string())?;
+    let host = host.with_context(|| file.display().to_string())?;
     // Dropping the observer ends the live progress display.
     drop(run);
     drop(observer);
     let info = save(partial_file, &target, &host)?;
     match output.output {
         OutputFormat::Json => render::json_line(&json!({
-            "event": "summary", "file": args.file.display().to_string(), "host": host, "about": info,
+            "event": "summary", "file": file.display().to_string(), "host": host, "about": info,
         })),
         OutputFormat::Text => render::print_result(&format!(
             "{}: the quorum of the cluster {:?} at revision {}, from {host}\n",
-            args.file.display(),
+            file.display(),
             info.cluster,
             info.revision
         ))?,
     }
+    note(
+        "this file lacks the volumes, and the stored images and files; `mesoform backup schedule` saves these, too",
+    );
     Ok(Exit::Success)
 }
 

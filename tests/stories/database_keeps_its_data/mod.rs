@@ -1,6 +1,9 @@
 //! Debian's PostgreSQL runs in a persistent volume while a client writes to it. Whatever happens to
 //! the instance, no acknowledged row is lost.
 
+mod backups;
+mod moves;
+
 use std::collections::BTreeSet;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -28,6 +31,7 @@ fn database_keeps_its_data() {
         database.survives("an update of its resources", || database.update_resources());
         database.survives("a suspension", || database.suspend());
         database.survives("the removal of its app", || database.remove_and_recover());
+        database.survives("the retirement of its host", || database.retire_host());
     });
 }
 
@@ -131,7 +135,14 @@ impl Database<'_> {
         self.cluster.create_app("/db", &Self::definition(0.5, 100));
     }
 
+    /// Without the copies that a move leaves.
     fn volumes(&self) -> Vec<Value> {
+        let mut all = self.all_volumes();
+        all.retain(|volume| volume["state"] != "replaced");
+        all
+    }
+
+    fn all_volumes(&self) -> Vec<Value> {
         self.cluster.app("/db").expect("the scheduler lists the volumes", |_| {
             let answer = self.cluster.call_api("GET", "/mesoform/volumes", None);
             answer.ok().then(|| answer.json()["volumes"].as_array().unwrap().clone())

@@ -1,0 +1,70 @@
+//! The cause and the cure of problems, in the same words for `mesoform status`, the web UI and notifications.
+
+use crate::apps::{AppProblem, ProblemKind};
+use crate::images::ContentUsage;
+use crate::jobs::JobProblem;
+use crate::monitoring::{Problem, excerpt};
+
+impl AppProblem {
+    /// `drained` is one of the drained hosts.
+    pub fn explained(&self, drained: Option<&str>) -> Problem {
+        let (app, cause) = (&self.app, excerpt(&self.cause));
+        let fix = self.remedy.as_deref().map_or_else(|| self.usual_remedy(drained), excerpt);
+        let canary = self.canary_percent.map(|it| format!(" --canary {it}%")).unwrap_or_default();
+        let change = if self.is_update { "update" } else { "deployment" };
+        let (cause, cure) = match self.deployment {
+            None => (format!("the app {app} does not run as defined: {cause}"), fix),
+            Some(_) => (
+                format!("the {change} of the app {app} is stuck: {cause}"),
+                format!(
+                    "{fix}; a change needs `mesoform app deploy FILE{canary} --force`, and `mesoform app rollback {app}` \
+                     undoes the {change}"
+                ),
+            ),
+        };
+        Problem { kind: "app".into(), subject: app.clone(), cause, cure }
+    }
+
+    fn usual_remedy(&self, drained: Option<&str>) -> String {
+        let app = &self.app;
+        match self.kind {
+        ProblemKind::Crashing => {
+            format!("correct the app (`mesoform app logs {app}` shows its output)")
+        }
+        ProblemKind::Unhealthy => {
+            "correct the app or its health check, or raise `gracePeriodSeconds`".into()
+        }
+        ProblemKind::Waiting => {
+            let undrain = drained.map(|host| format!("run `mesoform undrain {host}`, "));
+            format!(
+                "{}add or repair agents, or change what the app needs (`mesoform app show {app}`)",
+                undrain.unwrap_or_default()
+            )
+        }
+        ProblemKind::Staging => {
+            "wait if its image or files are large, or else see the log of the agent on that host"
+                .into()
+        }
+        ProblemKind::Unreachable => {
+            "repair that host, or change the app's `unreachableStrategy`".into()
+        }
+        _ => format!("`mesoform app show {app}` shows its instances"),
+    }
+    }
+}
+
+impl JobProblem {
+    pub fn explained(&self) -> Problem {
+        let Self { job, kind, cause, remedy, .. } = self;
+        let cause = format!("the job {job} is {kind}: {}", excerpt(cause));
+        Problem { kind: "job".into(), subject: job.clone(), cause, cure: remedy.clone() }
+    }
+}
+
+impl ContentUsage {
+    pub fn problem(&self) -> Option<Problem> {
+        let cause = format!("the store lacks content of: {}", self.incomplete.join(", "));
+        let cure = "start the other masters, and make room; if it is lost, send it again with `mesoform app deploy FILE --push` or `mesoform image push IMAGE`";
+        (!self.incomplete.is_empty()).then(|| Problem::new("store", "", cause, cure))
+    }
+}

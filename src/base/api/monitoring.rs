@@ -1,0 +1,127 @@
+//! The problems of the cluster, its past events, and the load of its hosts and apps.
+
+use crate::Timestamp;
+use serde::{Deserialize, Serialize};
+
+/// The secret with the URLs that get each beginning and end of a problem.
+pub const WEBHOOK_SECRET: &str = "mesoform/webhook";
+/// The secret with the URLs that the leading scheduler calls each minute.
+pub const HEARTBEAT_SECRET: &str = "mesoform/heartbeat";
+
+/// Something that needs the operator. `kind` and `subject` identify it while its cause changes.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub struct Problem {
+    /// Such as `app`, `job`, `agent` or `balancer`.
+    pub kind: String,
+    /// The app, job or host; empty for the whole cluster.
+    pub subject: String,
+    pub cause: String,
+    pub cure: String,
+}
+
+impl Problem {
+    /// Tasks can choose a part of the texts, so these become one line of limited length.
+    pub fn new(kind: &str, subject: &str, cause: impl AsRef<str>, cure: impl AsRef<str>) -> Self {
+        Self {
+            kind: kind.to_owned(),
+            subject: subject.to_owned(),
+            cause: excerpt(cause.as_ref()),
+            cure: excerpt(cure.as_ref()),
+        }
+    }
+}
+
+/// Text of an app or a host as part of a message: on one line, and of limited length.
+pub fn excerpt(text: &str) -> String {
+    const MAX_CHARS: usize = 500;
+    let line = text.split_whitespace().collect::<Vec<_>>().join(" ");
+    let end = if line.chars().count() > MAX_CHARS { "…" } else { "" };
+    line.chars().take(MAX_CHARS).chain(end.chars()).collect()
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub struct CurrentProblem {
+    #[serde(flatten)]
+    pub problem: Problem,
+    pub since: Timestamp,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub struct ProblemList {
+    pub problems: Vec<CurrentProblem>,
+    pub receivers: Vec<ReceiverStatus>,
+}
+
+/// A URL for notifications or heartbeats.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub struct ReceiverStatus {
+    /// Its kind and host. The rest of the URL is secret.
+    pub name: String,
+    /// Why the last call has failed.
+    pub error: Option<String>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub struct PastEvent {
+    pub timestamp: Timestamp,
+    /// `deployment`, `change`, `failure` or `problem`.
+    pub kind: String,
+    /// The first 50 of the apps that it concerns.
+    pub apps: Vec<String>,
+    pub message: String,
+    /// The user or token that has asked for it; null for the cluster itself.
+    pub author: Option<String>,
+    pub deployment: Option<String>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub struct PastEventList {
+    /// Oldest first.
+    pub events: Vec<PastEvent>,
+}
+
+/// What is really in use. The disk of an app is that of its persistent volumes.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+pub struct Load {
+    pub cpus: f64,
+    /// Without the page cache.
+    pub memory_bytes: u64,
+    pub disk_bytes: u64,
+}
+
+impl std::ops::AddAssign for Load {
+    fn add_assign(&mut self, other: Self) {
+        self.cpus += other.cpus;
+        self.memory_bytes = self.memory_bytes.saturating_add(other.memory_bytes);
+        self.disk_bytes = self.disk_bytes.saturating_add(other.disk_bytes);
+    }
+}
+
+/// Five minutes from `time` on, with the mean of the CPUs, and the peaks of memory and disk.
+#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub struct LoadPoint {
+    pub time: Timestamp,
+    pub load: Load,
+}
+
+/// The sums of all agents that have answered.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub struct LoadReport {
+    /// Of the last ten seconds; null before the first measurement.
+    pub now: Option<Load>,
+    pub capacity: Load,
+    /// The last day, as far as the agents have run. Oldest first.
+    pub day: Vec<LoadPoint>,
+    /// The hosts whose agents have not answered.
+    pub missing: Vec<String>,
+}

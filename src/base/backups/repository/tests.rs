@@ -1,0 +1,111 @@
+use super::*;
+use mesoform_api::backups::SavedVolume;
+use tempfile::TempDir;
+
+fn location(dir: &TempDir) -> BackupLocation {
+    BackupLocation { url: dir.path().display().to_string(), ..BackupLocation::default() }
+}
+
+async fn prepared(dir: &TempDir, folder: &str, key: &Key) -> Repository {
+    let repository = Repository::open(&location(dir), folder).unwrap();
+    repository.prepare(&key.recipient()).await.unwrap();
+    repository
+}
+
+async fn save(repository: &Repository, key: &Key, day: i64, instances: &[&str]) -> Timestamp {
+    let volume = |id: &&str| SavedVolume {
+        instance: id.to_string(),
+        file: format!("{id}.gz.age"),
+        ..SavedVolume::default()
+    };
+    let (time, volumes) =
+        (Timestamp::from_millis(day * 86_400_000), instances.iter().map(volume).collect());
+    let backup = Backup {
+        time,
+        has_quorum: true,
+        volumes,
+        content: vec![format!("sha256:{day}")],
+        ..Backup::default()
+    };
+    for file in Catalog(vec![backup.clone()]).files() {
+        repository
+            .write(&file, &key.recipient(), |output| io::copy(&mut &b"rows"[..], output))
+            .await
+            .unwrap();
+    }
+    repository.commit(&backup).await.unwrap();
+    time
+}
+
+#[tokio::test]
+async fn pruning_keeps_the_last_copy_of_each_volume_and_the_files_of_others() {
+    let (dir, key) = (tempfile::tempdir().unwrap(), Key::generate());
+    let (ours, theirs) = (prepared(&dir, "shop", &key).await, prepared(&dir, "shop-2", &key).await);
+    save(&theirs, &key, 0, &[]).await;
+    save(&ours, &key, 0, &["a-db", "a-removed"]).await;
+    save(&ours, &key, 1, &["a-db", "a-removed"]).await;
+    save(&ours, &key, 2, &["moved-db"]).await;
+    std::fs::write(dir.path().join("shop/content/notes.txt"), "").unwrap();
+    assert_eq!(ours.prune(Timestamp::default()).await.unwrap().0.len(), 3);
+    let kept = ours.prune(Timestamp::NEVER).await.unwrap();
+    assert_eq!(
+        Vec::from_iter(ours.files().await.unwrap()),
+        [
+            "1970-01-02T000000.000Z/a-removed.gz.age",
+            "1970-01-02T000000.000Z/index.json",
+            "1970-01-03T000000.000Z/index.json",
+            "1970-01-03T000000.000Z/moved-db.gz.age",
+            "1970-01-03T000000.000Z/quorum.gz.age",
+            "1970-01-03T000000.000Z/secrets.json.age",
+            "content/sha256-2.age",
+        ]
+    );
+    assert_eq!((ours.catalog().await.unwrap(), theirs.files().await.unwrap().len()), (kept, 4));
+    assert!(dir.path().join("shop/content/notes.txt").exists());
+    assert!(
+        Repository::find(&location(&dir))
+            .await
+            .is_err_and(|it| it.to_string().contains("several clusters"))
+    );
+
+    std::fs::write(dir.path().join("shop/1970-01-02T000000.000Z/index.json"), "{").unwrap();
+    assert!(ours.prune(Timestamp::NEVER).await.unwrap_err().to_string().contains("is damaged"));
+}
+
+#[tokio::test]
+async fn only_complete_files_are_written_and_read() {
+    let (dir, key) = (tempfile::tempdir().unwrap(), Key::generate());
+    let repository = prepared(&dir, "shop", &key).await;
+    let file = file_of(save(&repository, &key, 0, &[]).await, crate::QUORUM_FILE);
+    let read = async |key: &Key| {
+        let reader = Repository::find(&location(&dir)).await?.read(&file, key).await?;
+        spawn_blocking(|| io::read_to_string(reader)).await?
+    };
+    assert!(
+        repository.write(&file, &key.recipient(), |_| Err(io::Error::other("cut"))).await.is_err()
+    );
+    assert_eq!(read(&Key::parse(&key.to_text()).unwrap()).await.unwrap(), "rows");
+    assert!(read(&Key::generate()).await.unwrap_err().to_string().contains("another key"));
+    let stored =
+        std::fs::File::options().write(true).open(dir.path().join("shop").join(&file)).unwrap();
+    stored.set_len(stored.metadata().unwrap().len() - 1).unwrap();
+    assert!(read(&key).await.is_err());
+}
+
+#[tokio::test]
+async fn a_failed_upload_ends_its_source() {
+    let (dir, key) = (tempfile::tempdir().unwrap(), Key::generate());
+    let repository = prepared(&dir, "shop", &key).await;
+    let noise = Vec::from_iter((0..1u64 << 16).flat_map(|n| {
+        std::hash::BuildHasher::hash_one(&std::hash::RandomState::new(), n).to_le_bytes()
+    }));
+    let endless = move |output: &mut dyn Write| loop {
+        output.write_all(&noise)?;
+    };
+    assert!(
+        repository
+            .write(&format!("{MARKER}/below-a-file.gz.age"), &key.recipient(), endless)
+            .await
+            .is_err()
+    );
+}

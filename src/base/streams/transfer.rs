@@ -1,0 +1,250 @@
+//! Carries the data of volumes between the command line, the leading scheduler and agents.
+//!
+//! It uses the frames of [`crate::exec`], so the output of a command in a task is a stream like any other: `Stdout` has
+//! data, `Stderr` a remark, and `Exit` ends one stream, with the reason if it is incomplete. Several streams may follow
+//! each other. A stream without data is a request or an acknowledgement.
+
+use crate::exec::{Frame, FrameReader, Message, SESSION_FAILED, SILENCE_TIMEOUT, write_frames};
+use bytes::{Buf as _, Bytes};
+use serde::{Deserialize, Serialize};
+use std::io::{self, Read, Write};
+use std::time::Duration;
+use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt as _};
+use tokio::runtime::Handle;
+use tokio::sync::mpsc;
+use tokio::time::{sleep, timeout};
+
+/// The value of the header `Upgrade`.
+pub const PROTOCOL: &str = "mesoform-volume";
+/// A POST to an agent with an [`OpenVolume`], which upgrades the connection.
+pub const VOLUME_PATH: &str = "/mesoform/volume";
+pub const CHUNK_SIZE: usize = 120 << 10;
+
+/// The limit for a side that sends only pings, for example since its disk hangs.
+const STALL_TIMEOUT: Duration = Duration::from_secs(900);
+const QUEUE: usize = 16;
+
+#[derive(Debug, Serialize, Deserialize)]
+pub struct OpenVolume {
+    pub id: String,
+    pub direction: Direction,
+    /// A name in the volume. The archives have only the content of that folder.
+    pub subfolder: Option<String>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Direction {
+    /// The agent answers each request with a tar archive: first of all files, and then of the changes.
+    Read,
+    /// The volume must be empty. The agent acknowledges each archive when it is on the disk.
+    Write,
+}
+
+/// One end of a connection. Errors begin with the name of the other end.
+pub struct Channel {
+    pub sender: Sender,
+    pub receiver: Receiver,
+}
+
+#[derive(Clone)]
+pub struct Sender {
+    peer: String,
+    frames: mpsc::Sender<Frame>,
+    runtime: Handle,
+}
+
+pub struct Receiver {
+    peer: String,
+    frames: mpsc::Receiver<Frame>,
+    /// The last remark, which explains the failure of a command.
+    remark: Bytes,
+    runtime: Handle,
+}
+
+/// One stream, for blocking code.
+pub struct Reader<'a> {
+    receiver: &'a mut Receiver,
+    /// `None` at the end.
+    chunk: Option<Bytes>,
+    patience: Duration,
+}
+
+impl Channel {
+    pub fn new(connection: impl AsyncRead + AsyncWrite + Send + 'static, peer: &str) -> Self {
+        let ((outgoing, to_write), (read, incoming)) = (mpsc::channel(QUEUE), mpsc::channel(QUEUE));
+        let (reader, mut writer) = tokio::io::split(connection);
+        let reading = async move {
+            let mut reader = FrameReader::new(reader);
+            while let Ok(frame) = reader.read().await {
+                if frame != Message::Ping.into() {
+                    let _ = read.send(frame).await;
+                }
+            }
+        };
+        let writing = async move {
+            let _ = write_frames(&mut writer, to_write).await;
+            let _ = writer.shutdown().await;
+            // Closing a connection with unread data would discard the last frames, which may explain a failure.
+            sleep(SILENCE_TIMEOUT).await;
+        };
+        tokio::spawn(async {
+            tokio::select! { () = reading => {} () = writing => {} }
+        });
+        let (peer, runtime) = (peer.to_owned(), Handle::current());
+        Self {
+            sender: Sender { peer: peer.clone(), frames: outgoing, runtime: runtime.clone() },
+            receiver: Receiver { peer, frames: incoming, remark: Bytes::new(), runtime },
+        }
+    }
+
+    /// Sends the next stream of `source`, and waits for the acknowledgement. Returns the number of bytes.
+    pub async fn deliver(&mut self, source: &mut Receiver) -> io::Result<u64> {
+        let sending = async {
+            let bytes = self.sender.forward(source).await?;
+            self.sender.end(Ok(())).await.map(|()| bytes)
+        };
+        let mut acknowledged = std::pin::pin!(self.receiver.finish());
+        let bytes = tokio::select! {
+            biased;
+            early = &mut acknowledged => return early.and(Err(lost(&self.sender.peer))),
+            sent = sending => sent?,
+        };
+        timeout(STALL_TIMEOUT, acknowledged).await?.map(|()| bytes)
+    }
+}
+
+fn lost(peer: &str) -> io::Error {
+    io::Error::new(io::ErrorKind::ConnectionAborted, format!("the connection to {peer} was lost"))
+}
+
+impl Sender {
+    pub async fn send(&self, frame: Frame) -> io::Result<()> {
+        self.frames.send_timeout(frame, STALL_TIMEOUT).await.map_err(|_| lost(&self.peer))
+    }
+
+    pub async fn end(&self, result: io::Result<()>) -> io::Result<()> {
+        let code = if result.is_ok() { 0 } else { SESSION_FAILED };
+        let error = result.err().map(|error| error.to_string().chars().take(4000).collect());
+        self.send(Message::Exit { code, error }.into()).await
+    }
+
+    /// Sends the data of the next stream of `source`, without its end. Returns the number of bytes.
+    pub async fn forward(&self, source: &mut Receiver) -> io::Result<u64> {
+        let mut bytes = 0;
+        while let Some(chunk) = timeout(STALL_TIMEOUT, source.data()).await?? {
+            bytes += chunk.len() as u64;
+            self.send(Frame::Stdout(chunk)).await?;
+        }
+        Ok(bytes)
+    }
+
+    /// Returns when the connection has ended.
+    pub async fn closed(&self) -> io::Error {
+        self.frames.closed().await;
+        lost(&self.peer)
+    }
+
+    /// Sends what `write` writes as one stream. It blocks the thread.
+    pub fn write_stream(
+        &self,
+        write: impl FnOnce(&mut dyn Write) -> io::Result<()>,
+    ) -> io::Result<()> {
+        let mut writer = io::BufWriter::with_capacity(CHUNK_SIZE, self);
+        let result = write(&mut writer).and_then(|()| writer.flush());
+        drop(writer);
+        self.runtime.block_on(self.end(result))
+    }
+}
+
+impl Write for &Sender {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        let chunk = &bytes[..bytes.len().min(CHUNK_SIZE)];
+        self.runtime
+            .block_on(self.send(Frame::Stdout(Bytes::copy_from_slice(chunk))))
+            .map(|()| chunk.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+impl Receiver {
+    /// `None` at the end of a complete stream.
+    pub async fn frame(&mut self) -> io::Result<Option<Frame>> {
+        match self.frames.recv().await.ok_or_else(|| lost(&self.peer))? {
+            Frame::Message(Message::Exit { code: 0, error: None }) => Ok(None),
+            Frame::Message(Message::Exit { code, error }) => {
+                let of_command = || {
+                    format!("exit code {code}: {}", String::from_utf8_lossy(&self.remark).trim())
+                };
+                Err(io::Error::other(format!(
+                    "{}: {}",
+                    self.peer,
+                    error.unwrap_or_else(of_command)
+                )))
+            }
+            Frame::Stderr(remark) => {
+                self.remark = remark.clone();
+                Ok(Some(Frame::Stderr(remark)))
+            }
+            frame => Ok(Some(frame)),
+        }
+    }
+
+    pub async fn data(&mut self) -> io::Result<Option<Bytes>> {
+        loop {
+            match self.frame().await? {
+                Some(Frame::Stdout(chunk)) => return Ok(Some(chunk)),
+                Some(_) => {}
+                None => return Ok(None),
+            }
+        }
+    }
+
+    /// Waits for the end of the stream.
+    pub async fn finish(&mut self) -> io::Result<()> {
+        while self.frame().await?.is_some() {}
+        Ok(())
+    }
+
+    /// For a peer that limits the time itself, and may do other work between two streams.
+    pub fn reader(&mut self) -> Reader<'_> {
+        Reader { receiver: self, chunk: Some(Bytes::new()), patience: Duration::MAX }
+    }
+
+    pub fn reader_with_timeout(&mut self) -> Reader<'_> {
+        Reader { patience: STALL_TIMEOUT, ..self.reader() }
+    }
+}
+
+impl Read for Reader<'_> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        while self.chunk.as_ref().is_some_and(Bytes::is_empty) {
+            let runtime = self.receiver.runtime.clone();
+            self.chunk = runtime
+                .block_on(async { timeout(self.patience, self.receiver.data()).await })??;
+        }
+        self.chunk.as_mut().map_or(Ok(0), |chunk| chunk.reader().read(buffer))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn only_an_announced_end_completes_a_stream() {
+        let (near, far) = tokio::io::duplex(64);
+        let (near, mut far) = (Channel::new(near, "h2"), Channel::new(far, "h1"));
+        near.sender.end(Ok(())).await.unwrap();
+        near.sender.end(Err(io::Error::other("disk full"))).await.unwrap();
+        near.sender.send(Frame::Stdout("half".into())).await.unwrap();
+        drop(near);
+        far.receiver.finish().await.unwrap();
+        for error in ["h1: disk full", "the connection to h1 was lost"] {
+            assert_eq!(far.receiver.finish().await.unwrap_err().to_string(), error);
+        }
+    }
+}

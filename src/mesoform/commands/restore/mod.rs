@@ -1,0 +1,161 @@
+//! `mesoform restore`: the `quorum` from a file; from a scheduled backup, also what the cluster then lacks.
+
+mod quorum;
+
+use super::app::session::Session;
+use super::app::status::short_name;
+use super::app::volumes;
+use super::backup_source::{Source, to_temporary_file};
+use super::image::upload::{Blob, keep};
+use super::volume::import;
+use crate::cli::RestoreArgs;
+use crate::exit::Exit;
+use anyhow::{Context as _, ensure};
+use mesoform_api::Route as _;
+use mesoform_api::backups::Backup;
+use mesoform_api::routes::{ImportVolumes, ListReservations, ListSecrets, SetSecret, ShowBackups};
+use mesoform_api::secrets::SecretValue;
+use mesoform_api::volumes::{Volume, VolumeState, lineage};
+use mesoform_backups::{QUORUM_FILE, SECRETS_FILE, content_file, file_of};
+use serde_json::json;
+use std::collections::{BTreeMap, BTreeSet};
+use tokio::task::spawn_blocking;
+
+const CONTINUE: &str =
+    "the data is not complete; remove the cause, and repeat the command with --data-only";
+
+pub async fn run(args: RestoreArgs) -> anyhow::Result<Exit> {
+    let Some(source) = Source::open(&args.file, &args.backup).await? else {
+        return quorum::run(&args, &args.file).await;
+    };
+    let backup = source
+        .catalog
+        .0
+        .iter()
+        .rfind(|it| it.has_quorum)
+        .context("there is no backup of the whole cluster up to that time")?;
+    if !args.data_only {
+        let file =
+            to_temporary_file(source.read(&file_of(backup.time, QUORUM_FILE)).await?).await?;
+        quorum::run(&args, file.path()).await?;
+    }
+    let session = &Session::new(&args.hosts.api(args.output)).await?;
+    restore_secrets(session, &source, backup).await.context(CONTINUE)?;
+    restore_content(session, &source, backup).await.context(CONTINUE)?;
+    if !restore_volumes(session, &source).await.context(CONTINUE)? {
+        session.warn(CONTINUE);
+        return Ok(Exit::HostFailed);
+    }
+    let problems = session.client.ask(ShowBackups.call()).await?.problems;
+    let rest = String::from_iter(problems.iter().map(|it| format!("; {}; {}", it.cause, it.cure)));
+    let text = format!("the backup of {} is restored{rest}", backup.time);
+    session.say(&text, "restored", json!({ "time": backup.time })).map(|()| Exit::Success)
+}
+
+async fn restore_secrets(
+    session: &Session,
+    source: &Source,
+    backup: &Backup,
+) -> anyhow::Result<()> {
+    let json = source.read(&file_of(backup.time, SECRETS_FILE)).await?;
+    let mut values: BTreeMap<String, String> =
+        spawn_blocking(|| serde_json::from_reader(std::io::BufReader::new(json))).await??;
+    for secret in session.client.ask(ListSecrets.call()).await?.secrets {
+        if let Some(value) = values.remove(&secret.name).filter(|_| secret.problem.is_some()) {
+            let call = SetSecret
+                .at(&[&secret.name])
+                .body(&SecretValue { value: None, base64: Some(value) });
+            session
+                .client
+                .ask(call)
+                .await
+                .with_context(|| format!("cannot set the secret {}", secret.name))?;
+        }
+    }
+    Ok(())
+}
+
+async fn restore_content(
+    session: &Session,
+    source: &Source,
+    backup: &Backup,
+) -> anyhow::Result<()> {
+    for digest in &backup.content {
+        if !keep(session, digest).await? {
+            let mut content = source.read(&content_file(digest)).await?;
+            let blob = spawn_blocking(move || {
+                Blob::write(|file| std::io::copy(&mut content, file).map(drop))
+            })
+            .await??;
+            ensure!(
+                blob.digest.to_string() == *digest,
+                "{} has other content",
+                content_file(digest)
+            );
+            blob.upload(session, "images and files").await?;
+        }
+    }
+    Ok(())
+}
+
+/// Leaves the volumes that an agent has, since they are newer. Returns whether all imports have succeeded.
+async fn restore_volumes(session: &Session, source: &Source) -> anyhow::Result<bool> {
+    let agents = session.client.ask(ListReservations.call()).await?.0.agents;
+    let mut all = volumes::read(&session.client, "/").await?;
+    let on_agents = agents.iter().flat_map(|agent| agent.reserved.volumes());
+    let usable = on_agents.filter(|found| {
+        all.iter()
+            .all(|it| it.id != found.id || it.is_current() && it.state != VolumeState::Loading)
+    });
+    let present = BTreeSet::from_iter(usable.map(|volume| lineage(&volume.id)));
+    // The newer data of a host that is only down must not be replaced unasked.
+    let is_down = |volume: &&Volume| {
+        agents.iter().any(|agent| {
+            !agent.is_connected && agent.reserved.volumes().any(|it| it.id == volume.id)
+        })
+    };
+    let mut is_complete = true;
+    for Volume { app, host, instance, .. } in
+        all.iter().filter(|it| it.is_current()).filter(is_down)
+    {
+        let name = short_name(instance);
+        session.warn(&format!("{app} waits for its newer data on {host}; if that is lost, run `mesoform volume import {app} LOCATION --backup-key FILE --instance {name}`"));
+        is_complete = false;
+    }
+    all.retain(|it| it.is_current() && !present.contains(lineage(&it.instance)));
+    all.dedup_by(|one, other| one.instance == other.instance);
+    // A dump needs a running app, which may mount the volumes of others.
+    all.sort_by_key(|it| {
+        source
+            .catalog
+            .last_of(&it.instance)
+            .is_some_and(|(_, saved)| saved.iter().any(|it| it.container_path.is_none()))
+    });
+    for volume in all {
+        let (app, name) = (&volume.app, short_name(&volume.instance));
+        if !volume.app_exists {
+            session.warn(&format!("the volumes of the removed app {app} are not restored; `mesoform volume import` can do that"));
+            continue;
+        }
+        let Some((time, saved)) = source.catalog.last_of(&volume.instance) else {
+            session.warn(&format!("no backup has the volumes of {app}, so it waits; `mesoform volume import` gives it data, and `mesoform volume wipe {app} {name}` starts it empty"));
+            continue;
+        };
+        session.say(
+            &format!("{app} gets its data of {time}"),
+            "volume",
+            json!({ "app": app, "time": time }),
+        )?;
+        if let Err(error) = import::send(
+            session,
+            ImportVolumes.at(&[&volume.instance]),
+            import::parts_of(source, time, &saved),
+        )
+        .await
+        {
+            session.warn(&format!("{app}: {error:#}"));
+            is_complete = false;
+        }
+    }
+    Ok(is_complete)
+}

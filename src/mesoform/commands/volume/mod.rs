@@ -1,0 +1,132 @@
+//! `mesoform volume`.
+
+mod export;
+pub mod import;
+
+use super::app::lookup::absolute;
+use super::app::session::Session;
+use super::app::status::short_name;
+use super::app::{volumes, wipe};
+use crate::cli::VolumeAction;
+use crate::exit::Exit;
+use anyhow::bail;
+use indicatif::{ProgressBar, ProgressStyle};
+use mesoform_api::routes::MoveVolumes;
+use mesoform_api::volumes::Volume;
+use mesoform_api::{Call, Route as _};
+use mesoform_cluster::RunError;
+use mesoform_streams::exec::Frame;
+use mesoform_streams::transfer::{Channel, PROTOCOL, Receiver};
+use serde_json::json;
+use std::collections::BTreeMap;
+
+pub async fn run(action: VolumeAction) -> anyhow::Result<Exit> {
+    let session = &Session::new(action.api()).await?;
+    match action {
+        VolumeAction::List { id, .. } => return volumes::run(session, id).await,
+        VolumeAction::Wipe(args) => return wipe::run(session, &args).await,
+        VolumeAction::Export(args) => export::run(session, args).await?,
+        VolumeAction::Import(args) => import::run(session, args).await?,
+        VolumeAction::Move { id, instance, to, .. } => {
+            let (first, _) = find_instance(session, &id, instance.as_deref()).await?;
+            relocate(session, MoveVolumes.at(&[&first.instance]).with_each("to", to)).await?;
+        }
+    }
+    Ok(Exit::Success)
+}
+
+/// Moves all volumes away from `hosts`, except for old copies.
+pub async fn evacuate(session: &Session, hosts: &[String]) -> anyhow::Result<()> {
+    let mut failed = BTreeMap::new();
+    loop {
+        let is_left = |it: &Volume| {
+            hosts.contains(&it.host) && it.is_current() && !failed.contains_key(&it.instance)
+        };
+        let Some(volume) = volumes::read(&session.client, "/").await?.into_iter().find(is_left)
+        else {
+            break;
+        };
+        let call = MoveVolumes.at(&[&volume.instance]).with_each("avoid", hosts);
+        if let Err(error) = relocate(session, call).await {
+            session.warn(&format!("{error:#}"));
+            failed.insert(volume.instance, volume.app);
+        }
+    }
+    if !failed.is_empty() {
+        let apps = Vec::from_iter(failed.into_values()).join(", ");
+        bail!(RunError::Failed(format!(
+            "the move of {apps} has failed, so no host is drained; remove the cause, or drain without --move-volumes"
+        )));
+    }
+    Ok(())
+}
+
+async fn relocate(session: &Session, call: Call<MoveVolumes>) -> anyhow::Result<()> {
+    let mut channel = open(session, &call.target).await?;
+    follow(session, &mut channel.receiver, &ProgressBar::hidden()).await
+}
+
+/// The first volume of the named or only instance, and all its volumes.
+async fn find_instance(
+    session: &Session,
+    id: &str,
+    name: Option<&str>,
+) -> anyhow::Result<(Volume, Vec<Volume>)> {
+    let app = absolute(id);
+    let mut all = volumes::read(&session.client, &app).await?;
+    all.retain(|it| it.app == app && name.map_or(it.is_current(), |name| wipe::has_name(it, name)));
+    let mut names =
+        Vec::from_iter(all.iter().map(|it| format!("{} on {}", short_name(&it.instance), it.host)));
+    names.dedup();
+    match (all.first(), name) {
+        (Some(first), _) if names.len() == 1 => Ok((first.clone(), all)),
+        (Some(_), _) => bail!(
+            "{app} has several instances with volumes; name one of them: {}",
+            names.join(", ")
+        ),
+        (None, Some(name)) => bail!(
+            "{app} has no instance {name:?} with volumes; `mesoform volume list` shows them, and --to names a host"
+        ),
+        (None, None) => bail!("{app} has no persistent volumes; `mesoform volume list` shows all"),
+    }
+}
+
+fn find_path(volumes: &[Volume], path: Option<&str>) -> anyhow::Result<String> {
+    let all = Vec::from_iter(volumes.iter().map(|it| it.container_path.as_str()));
+    match Vec::from_iter(all.iter().filter(|it| {
+        path.is_none_or(|path| it.trim_end_matches('/') == path.trim_end_matches('/'))
+    }))[..]
+    {
+        [only] => Ok((*only).to_owned()),
+        _ => bail!("choose a volume with --path; the instance has {}", all.join(", ")),
+    }
+}
+
+async fn open(session: &Session, target: &str) -> anyhow::Result<Channel> {
+    Ok(Channel::new(session.client.upgrade(target, PROTOCOL).await?, "the scheduler"))
+}
+
+/// Prints the scheduler's remarks until it has finished.
+async fn follow(
+    session: &Session,
+    receiver: &mut Receiver,
+    bar: &ProgressBar,
+) -> anyhow::Result<()> {
+    let failed = |error| {
+        RunError::Failed(format!(
+            "{error}\nno data is lost; `mesoform volume list` shows which copy is in use"
+        ))
+    };
+    while let Some(frame) = receiver.frame().await.map_err(failed)? {
+        if let Frame::Stderr(text) = frame {
+            let text = String::from_utf8_lossy(&text);
+            bar.suspend(|| session.say(&text, "step", json!({ "message": text })))?;
+        }
+    }
+    Ok(())
+}
+
+fn progress(session: &Session) -> anyhow::Result<ProgressBar> {
+    let bar = if session.is_json() { ProgressBar::hidden() } else { ProgressBar::no_length() };
+    Ok(bar.with_style(ProgressStyle::with_template("{binary_bytes}, {binary_bytes_per_sec}")?))
+}

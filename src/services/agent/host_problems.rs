@@ -1,0 +1,66 @@
+//! Tells the leading scheduler about the problems that only this host can see.
+
+use crate::privacy::Guard;
+use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
+use tokio::process::Command;
+use tokio::sync::watch;
+use tokio::time::{sleep, timeout};
+
+const INTERVAL: Duration = Duration::from_secs(10);
+const SERVICES: [&str; 6] = ["quorum", "master", "scheduler", "balancer", "dns", "overlay"];
+/// This many restarts by systemd within so many checks are a crash loop.
+const LOOP_RESTARTS: u32 = 3;
+const LOOP_CHECKS: usize = 12;
+
+/// The counters of systemd at the last checks, by service.
+#[derive(Default)]
+struct Restarts(BTreeMap<&'static str, VecDeque<u32>>);
+
+/// Never returns. Each problem has the form `cause; cure`.
+pub async fn report(problems: watch::Sender<Vec<String>>, guard: Guard, has_overlay: bool) {
+    let (mut earlier, mut restarts) = (Vec::new(), Restarts::default());
+    loop {
+        sleep(INTERVAL).await;
+        let (mut found, units) = (Vec::new(), show_units().await.unwrap_or_default());
+        for (service, unit) in SERVICES.into_iter().zip(units.split("\n\n")) {
+            found.extend(restarts.problem(service, unit));
+            found.extend(overlay_problem(unit).filter(|_| has_overlay && service == "overlay"));
+        }
+        found.extend(guard.status().problem);
+        // A single check may coincide with a restart.
+        problems.send_replace(if earlier.is_empty() { Vec::new() } else { found.clone() });
+        earlier = found;
+    }
+}
+
+async fn show_units() -> Option<String> {
+    let mut command = Command::new("systemctl");
+    command.args(["show", "--property=ActiveState,StatusText,NRestarts"]).kill_on_drop(true);
+    command.args(SERVICES.map(|name| format!("mesoform-{name}.service")));
+    String::from_utf8(timeout(INTERVAL, command.output()).await.ok()?.ok()?.stdout).ok()
+}
+
+fn value<'a>(unit: &'a str, prefix: &str) -> Option<&'a str> {
+    unit.lines().find_map(|line| line.strip_prefix(prefix))
+}
+
+fn overlay_problem(unit: &str) -> Option<String> {
+    match (value(unit, "StatusText=problem: "), value(unit, "ActiveState=")?) {
+        (Some(problem), _) => Some(format!("overlay: {problem}")),
+        (None, "active") => None,
+        (None, state) => Some(format!("the overlay service is {state}; `mesoform up` starts it")),
+    }
+}
+
+impl Restarts {
+    fn problem(&mut self, service: &'static str, unit: &str) -> Option<String> {
+        let (count, counts) =
+            (value(unit, "NRestarts=")?.parse().ok()?, self.0.entry(service).or_default());
+        counts.push_front(count);
+        counts.truncate(LOOP_CHECKS);
+        (count - counts.iter().min()? >= LOOP_RESTARTS).then(|| {
+            format!("the {service} crashes in a loop; `mesoform logs {service}` has the cause")
+        })
+    }
+}

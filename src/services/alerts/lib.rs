@@ -1,0 +1,14 @@
+//! Tells the operator about problems, and remembers what has happened. `docs/design/monitoring.md` has the reasons.
+//!
+//! The leading scheduler finds the problems. `tracker` decides when one begins and ends, `message` words that for a
+//! `receiver`, and `notifier` sends it and stores what was sent. `history` keeps past events.
+
+mod history;
+mod message;
+mod notifier;
+mod receiver;
+mod tracker;
+
+pub use history::History;
+pub use notifier::{Notifier, Observation};
+pub use receiver::Receiver;

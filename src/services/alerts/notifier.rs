@@ -1,0 +1,201 @@
+//! Sends the changes of alerts to each receiver until it accepts them, and stores how far it has come.
+
+use crate::message::sentence;
+use crate::receiver::{Failure, Kind, Receiver};
+use crate::tracker::{Alert, Record, Tracker};
+use mesoform_api::Timestamp;
+use mesoform_api::monitoring::{PastEvent, Problem, ProblemList, ReceiverStatus};
+use mesoform_coordination::{CasResult, Coordination};
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+use tokio::task::JoinSet;
+use tokio::time::{Instant, timeout};
+
+const KEY: &str = "/mesoform/alerts";
+const STORE_TIMEOUT: Duration = Duration::from_secs(2);
+/// Between two calls of a receiver. It doubles with each failure, up to [`REPEAT_INTERVAL`].
+const MIN_PAUSE: Duration = Duration::from_secs(2);
+const MAX_RETRY_AFTER: Duration = Duration::from_secs(600);
+/// Of heartbeats, and of open alerts for Alertmanager, which ends one that is not repeated.
+const REPEAT_INTERVAL: Duration = Duration::from_secs(60);
+/// From this number of failures in a row, a receiver is a problem itself.
+const MAX_FAILURES: u32 = 3;
+
+pub struct Observation {
+    /// Most important first.
+    pub problems: Vec<Problem>,
+    pub receivers: Vec<Receiver>,
+}
+
+/// Lives as long as one leadership.
+pub struct Notifier {
+    cluster: String,
+    coordination: Coordination,
+    tracker: Tracker,
+    stored: Record,
+    /// By the id of the receiver.
+    channels: BTreeMap<String, Channel>,
+}
+
+struct Channel {
+    receiver: Receiver,
+    /// At most one. It returns the number of the last change that it has delivered.
+    call: JoinSet<Result<u64, Failure>>,
+    paused_until: Instant,
+    repeat_at: Instant,
+    failures: u32,
+    error: Option<String>,
+}
+
+impl Notifier {
+    /// # Errors
+    /// The quorum does not answer.
+    pub async fn load(
+        cluster: &str,
+        coordination: &Coordination,
+    ) -> mesoform_coordination::Result<Self> {
+        let entry = coordination.get(KEY).await?;
+        let stored: Record =
+            entry.and_then(|entry| serde_json::from_slice(&entry.value).ok()).unwrap_or_default();
+        let tracker = Tracker::new(stored.clone(), Timestamp::now());
+        Ok(Self {
+            cluster: cluster.to_owned(),
+            coordination: coordination.clone(),
+            tracker,
+            stored,
+            channels: BTreeMap::new(),
+        })
+    }
+
+    /// The hosts that were removed on purpose.
+    pub fn retired_hosts(&mut self) -> &mut BTreeSet<String> {
+        &mut self.tracker.record.retired
+    }
+
+    /// Call this about each second. It waits for no receiver. Returns the beginnings and ends of problems.
+    pub async fn update(
+        &mut self,
+        Observation { problems, receivers }: Observation,
+    ) -> Vec<PastEvent> {
+        let mut earlier = std::mem::take(&mut self.channels);
+        for (id, receiver) in receivers.into_iter().map(|it| (it.id(), it)) {
+            self.channels.entry(id).or_insert_with_key(|id| {
+                earlier.remove(id).unwrap_or_else(|| Channel::new(receiver))
+            });
+        }
+        let problems = self.channels.values().filter_map(Channel::problem).chain(problems);
+        let changes = self.tracker.observe(problems.collect(), Timestamp::now());
+        let record = &mut self.tracker.record;
+        record.delivered.retain(|id, _| self.channels.contains_key(id));
+        for (id, channel) in &mut self.channels {
+            if let Some(number) = channel.finish_call() {
+                record.delivered.insert(id.clone(), number);
+            }
+            // A new receiver gets the open problems, but not the past.
+            if !record.delivered.contains_key(id) && record.open().next().is_none() {
+                record.delivered.insert(id.clone(), record.last_number());
+            }
+            channel.call_if_due(&self.cluster, record, record.delivered.get(id).copied());
+        }
+        // Notifications must also work while the quorum refuses writes.
+        if self.stored != self.tracker.record
+            && timeout(STORE_TIMEOUT, self.store()).await == Ok(Some(CasResult::Done))
+        {
+            self.stored = self.tracker.record.clone();
+        }
+        changes.iter().map(event).collect()
+    }
+
+    pub fn list(&self) -> ProblemList {
+        let status =
+            |it: &Channel| ReceiverStatus { name: it.receiver.name(), error: it.error.clone() };
+        ProblemList {
+            problems: self.tracker.current(),
+            receivers: self.channels.values().map(status).collect(),
+        }
+    }
+
+    async fn store(&self) -> Option<CasResult> {
+        let (value, entry) = (
+            serde_json::to_string(&self.tracker.record).ok()?,
+            self.coordination.get(KEY).await.ok()?,
+        );
+        self.coordination.compare_and_swap(KEY, value, entry.as_ref(), Vec::new()).await.ok()
+    }
+}
+
+fn event(alert: &Alert) -> PastEvent {
+    let apps = Vec::from_iter((alert.problem.kind == "app").then(|| alert.problem.subject.clone()));
+    let timestamp = alert.ended.unwrap_or(alert.began);
+    PastEvent {
+        timestamp,
+        kind: "problem".into(),
+        apps,
+        message: sentence(alert),
+        ..PastEvent::default()
+    }
+}
+
+impl Channel {
+    fn new(receiver: Receiver) -> Self {
+        let now = Instant::now();
+        Self {
+            receiver,
+            call: JoinSet::new(),
+            paused_until: now,
+            repeat_at: now,
+            failures: 0,
+            error: None,
+        }
+    }
+
+    fn problem(&self) -> Option<Problem> {
+        let (name, error) =
+            (self.receiver.name(), self.error.as_ref().filter(|_| self.failures >= MAX_FAILURES)?);
+        let cure = "repair it, or correct its URL; `mesoform alerts --test` tries it";
+        Some(Problem::new("receiver", &name, format!("the {name} fails: {error}"), cure))
+    }
+
+    fn finish_call(&mut self) -> Option<u64> {
+        match self.call.try_join_next()?.ok()? {
+            Ok(number) => {
+                (self.failures, self.error, self.repeat_at) =
+                    (0, None, Instant::now() + REPEAT_INTERVAL);
+                Some(number)
+            }
+            Err(Failure { cause, retry_after }) => {
+                tracing::warn!(
+                    receiver = self.receiver.name(),
+                    cause,
+                    "a notification has failed; trying again"
+                );
+                let pause = (MIN_PAUSE * 2u32.saturating_pow(self.failures)).min(REPEAT_INTERVAL);
+                self.paused_until = Instant::now() + retry_after.clamp(pause, MAX_RETRY_AFTER);
+                (self.failures, self.error) = (self.failures.saturating_add(1), Some(cause));
+                None
+            }
+        }
+    }
+
+    fn call_if_due(&mut self, cluster: &str, record: &Record, delivered: Option<u64>) {
+        let is_new =
+            |alert: &Alert| delivered.map_or(alert.ended.is_none(), |number| alert.number > number);
+        let (now, kind, has_news) =
+            (Instant::now(), self.receiver.kind, record.alerts.iter().any(is_new));
+        let is_due = match kind {
+            Kind::Webhook => has_news,
+            Kind::Alertmanager => has_news || self.repeat_at <= now,
+            Kind::Heartbeat => self.repeat_at <= now,
+        };
+        if is_due && self.call.is_empty() && self.paused_until <= now {
+            let is_sent = |alert: &&Alert| {
+                is_new(alert) || kind == Kind::Alertmanager && alert.ended.is_none()
+            };
+            let alerts = Vec::from_iter(record.alerts.iter().filter(is_sent).cloned());
+            let (receiver, cluster, number) =
+                (self.receiver.clone(), cluster.to_owned(), record.last_number());
+            self.call.spawn(async move { receiver.send(&cluster, &alerts).await.map(|()| number) });
+            self.paused_until = now + MIN_PAUSE;
+        }
+    }
+}

@@ -1,0 +1,107 @@
+//! Exports, imports and moves volumes. The data passes through this scheduler, and a client that leaves cancels it all.
+
+mod import;
+mod relocate;
+mod steps;
+
+pub use steps::Steps;
+
+use super::reply::{ErrorResponse, HandlerResult};
+use super::request::ApiRequest;
+use crate::core::{Refusal, TransferStep};
+use crate::model::{Instance, InstanceId};
+use http::StatusCode;
+use mesoform_api::routes::RouteId;
+use mesoform_streams::exec::Frame;
+use mesoform_streams::transfer::{Channel, Direction, PROTOCOL};
+use mesoform_streams::upgrade::Upgrade;
+use std::io;
+use std::sync::Arc;
+
+struct Operation {
+    steps: Steps,
+    instance: Arc<Instance>,
+    client: Channel,
+    paths: Vec<String>,
+    /// Whether the client's archives have only the folder of a volume that containers mount.
+    is_mounted: bool,
+    host: Option<String>,
+    avoided: Vec<String>,
+}
+
+pub async fn serve(steps: Steps, route: RouteId, id: &str, request: &ApiRequest) -> HandlerResult {
+    let invalid = |message: String| ErrorResponse::new(StatusCode::BAD_REQUEST, message);
+    let upgrade =
+        Upgrade::of(PROTOCOL, &request.headers, request.upgrade.clone()).map_err(invalid)?;
+    let instance = InstanceId::of_task(id)
+        .and_then(|(id, _)| steps.handle.view().state.instance_with_volumes(&id).cloned());
+    let instance = instance.ok_or_else(|| Refusal::NoSuchVolumes(id.to_owned()))?;
+    let host = match request.param("to") {
+        Some(host) => Some(steps.agents.find(host).await.map_err(invalid)?.host),
+        None => None,
+    };
+    let [paths, avoided] =
+        ["path", "avoid"].map(|name| Vec::from_iter(request.params(name).map(str::to_owned)));
+    let (is_live, is_dump) = (request.flag_or("live", false), request.flag_or("dump", false));
+    let is_mounted = request.flag_or("mounted", false);
+    if route != RouteId::MoveVolumes && paths.is_empty() && !is_dump {
+        return Err(invalid("`path` is missing".to_owned()));
+    }
+    Ok(upgrade.serve("the client", move |client| async move {
+        let sender = client.sender.clone();
+        let mut operation =
+            Operation { steps: steps.clone(), instance, client, paths, is_mounted, host, avoided };
+        let work = async move {
+            match route {
+                RouteId::ExportVolume => operation.export(is_live).await,
+                RouteId::ImportVolumes if is_dump => operation.import_dump().await,
+                RouteId::ImportVolumes => operation.import().await,
+                _ => operation.relocate().await,
+            }
+        };
+        let result = tokio::select! {
+            result = steps.while_leading(work) => result,
+            error = sender.closed() => Err(error),
+        };
+        let _ = sender.end(result).await;
+    }))
+}
+
+impl Operation {
+    async fn say(&self, text: String) -> io::Result<()> {
+        self.client.sender.send(Frame::Stderr(text.into())).await
+    }
+
+    async fn open_for_client(
+        &self,
+        instance: &Instance,
+        path: &str,
+        direction: Direction,
+    ) -> io::Result<Channel> {
+        let subfolder = self
+            .steps
+            .handle
+            .view()
+            .state
+            .mounted_folder(&instance.app, path)
+            .filter(|_| self.is_mounted);
+        self.steps.open_folder(instance, path, subfolder, direction).await
+    }
+
+    async fn export(&self, is_live: bool) -> io::Result<()> {
+        let transfer = self.steps.begin(std::slice::from_ref(&self.instance)).await?;
+        let mut volume =
+            self.open_for_client(&self.instance, &self.paths.concat(), Direction::Read).await?;
+        if !is_live {
+            transfer.pause_for_reading().await?;
+        }
+        volume.sender.end(Ok(())).await?;
+        self.client.sender.forward(&mut volume.receiver).await?;
+        transfer.end(TransferStep::End).await
+    }
+
+    async fn report_switch(&self, old: &Instance, new: &Instance) -> io::Result<()> {
+        let (app, name) = (&old.app, old.id.short_name());
+        self.say(format!("{app} has its data on {} now, as the instance {}; the old copy stays on {} until `mesoform volume wipe {app} {name}`", new.host, new.id.short_name(), old.host)).await
+    }
+}

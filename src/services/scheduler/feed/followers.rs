@@ -1,0 +1,44 @@
+//! Which services of each host report to the leader, and the problems that they name. Does no IO.
+
+use mesoform_endpoints::{POLL_TIME, Report};
+use mesoform_identity::{Peer, Role};
+use std::collections::BTreeMap;
+use std::time::Duration;
+use tokio::time::Instant;
+
+const MAX_SILENCE: Duration = POLL_TIME.saturating_mul(2);
+
+/// By the name of the host.
+#[derive(Debug, Clone, Default)]
+pub struct Followers(BTreeMap<(String, Role), Follower>);
+
+#[derive(Debug, Clone)]
+pub struct Follower {
+    seen_at: Instant,
+    pub is_leaving: bool,
+    /// See [`Report::problem`].
+    pub problem: Option<String>,
+}
+
+impl Followers {
+    pub fn record(&mut self, peer: &Peer, report: &Report, now: Instant) {
+        let problem = report.problem.as_deref().map(mesoform_api::monitoring::excerpt);
+        self.0.insert(
+            (peer.host.clone(), peer.role),
+            Follower { seen_at: now, is_leaving: report.is_leaving, problem },
+        );
+    }
+
+    /// Forgets those that are silent without having announced it.
+    pub fn expire(&mut self, now: Instant) {
+        self.0.retain(|_, follower| follower.is_leaving || now < follower.seen_at + MAX_SILENCE);
+    }
+
+    pub fn has(&self, host: &str, role: Role) -> bool {
+        self.0.contains_key(&(host.to_owned(), role))
+    }
+
+    pub fn iter(&self) -> impl Iterator<Item = (&str, Role, &Follower)> {
+        self.0.iter().map(|((host, role), follower)| (host.as_str(), *role, follower))
+    }
+}

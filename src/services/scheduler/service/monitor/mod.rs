@@ -1,0 +1,144 @@
+//! While this scheduler leads, looks for problems each second, stores past events, and makes backups.
+
+mod problems;
+
+use crate::api::{Backups, LeaderHandle, Monitoring, Role};
+use crate::feed::EndpointFeed;
+use crate::model::{AppId, Timestamp};
+use mesoform_alerts::{Notifier, Observation};
+use mesoform_api::images::ContentUsage;
+use mesoform_api::monitoring::PastEvent;
+use mesoform_settings::SchedulerSettings;
+use problems::Facts;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::{mpsc, watch};
+use tokio::task::spawn_blocking;
+use tokio::time::{Instant, sleep, sleep_until, timeout};
+
+const INTERVAL: Duration = Duration::from_secs(1);
+/// A large cluster is checked less often.
+const PAUSE_PER_OBJECT: Duration = Duration::from_millis(2);
+const AGENTS_TIMEOUT: Duration = Duration::from_secs(10);
+/// The time that services have to find a new leader.
+const SEARCH_TIME: Duration = Duration::from_secs(15);
+const HISTORY_INTERVAL: Duration = Duration::from_millis(250);
+/// Events that wait for the quorum. Further ones are lost.
+const MAX_QUEUED_EVENTS: usize = 1000;
+
+pub struct Monitor {
+    pub settings: Arc<SchedulerSettings>,
+    pub shared: Arc<Monitoring>,
+    pub backups: Arc<Backups>,
+    pub feed: EndpointFeed,
+    pub content: watch::Receiver<Option<ContentUsage>>,
+}
+
+impl Monitor {
+    pub async fn run(self, mut roles: watch::Receiver<Role>) {
+        loop {
+            let role = roles.borrow_and_update().clone();
+            let (events, queue) = mpsc::channel(MAX_QUEUED_EVENTS);
+            let lead = async {
+                let Role::Leading(handle) = &role else { return std::future::pending().await };
+                tokio::join!(
+                    self.watch(handle, events),
+                    self.keep_history(handle, queue),
+                    self.backups.keep_schedule(handle)
+                )
+            };
+            tokio::select! {
+                _ = lead => {}
+                changed = roles.changed() => if changed.is_err() { return },
+            }
+            self.shared.problems.send_replace(Default::default());
+        }
+    }
+
+    async fn watch(&self, handle: &LeaderHandle, events: mpsc::Sender<PastEvent>) {
+        let (shared, leading_since) = (&self.shared, Instant::now());
+        let mut notifier = loop {
+            match Notifier::load(&self.settings.cluster, &shared.history.0).await {
+                Ok(notifier) => break notifier,
+                Err(_) => sleep(INTERVAL).await,
+            }
+        };
+        loop {
+            let began = Instant::now();
+            let facts = self.facts(handle, leading_since.elapsed() > SEARCH_TIME).await;
+            let objects = facts.agents.len()
+                + facts.view.state.apps.len()
+                + facts.view.state.jobs.all().count();
+            let retired = notifier.retired_hosts();
+            retired.extend(shared.forgotten_hosts.send_replace(Default::default()));
+            facts.update_retired(retired);
+            let (retired, monitoring, backups) =
+                (retired.clone(), shared.clone(), self.backups.clone());
+            let observe = move || {
+                let (mut receivers, mut problems) = monitoring.receivers(&facts.view);
+                // The heartbeats of a copy would hide the failure of the original.
+                receivers.retain(|_| !facts.view.state.is_rehearsal());
+                problems.extend(backups.problems(&facts.view.state));
+                problems.extend(facts.problems(&retired, Timestamp::now()));
+                Observation { problems, receivers }
+            };
+            let Ok(observation) = spawn_blocking(observe).await else { return };
+            notifier
+                .update(observation)
+                .await
+                .into_iter()
+                .for_each(|event| drop(events.try_send(event)));
+            shared.problems.send_replace(notifier.list());
+            sleep_until(began + INTERVAL.max(PAUSE_PER_OBJECT * objects as u32)).await;
+        }
+    }
+
+    async fn facts(&self, handle: &LeaderHandle, has_waited: bool) -> Facts {
+        let gateway = &self.shared.gateway;
+        let (health, agents) = tokio::join!(
+            gateway.health_of_services(),
+            timeout(AGENTS_TIMEOUT, gateway.agents().all())
+        );
+        Facts {
+            settings: self.settings.clone(),
+            view: handle.view(),
+            refusal: handle.read_only_reason.clone(),
+            health,
+            agents: agents.ok().and_then(Result::ok).unwrap_or_default(),
+            followers: self.feed.followers(),
+            has_waited,
+            content: self.content.borrow().clone(),
+        }
+    }
+
+    async fn keep_history(
+        &self,
+        handle: &LeaderHandle,
+        mut of_problems: mpsc::Receiver<PastEvent>,
+    ) {
+        // A leader that cannot write keeps the view of its engine, whose events were read.
+        let mut next =
+            handle.read_only_reason.as_ref().map_or(0, |_| handle.view().history.next_number());
+        let mut queue = Vec::new();
+        loop {
+            sleep(HISTORY_INTERVAL).await;
+            let view = handle.view();
+            let new = view.history.since(std::mem::replace(&mut next, view.history.next_number()));
+            let new = Vec::from_iter(new.map(|(_, event)| PastEvent::clone(event)));
+            self.shared.failures.send_modify(|counts| {
+                let apps = new
+                    .iter()
+                    .filter(|event| event.kind == "failure")
+                    .flat_map(|event| &event.apps);
+                apps.flat_map(|app| AppId::parse(app))
+                    .for_each(|app| *counts.entry(app).or_default() += 1);
+                counts.retain(|app, _| view.state.apps.contains_key(app));
+            });
+            queue.extend(new.into_iter().chain(std::iter::from_fn(|| of_problems.try_recv().ok())));
+            queue.truncate(MAX_QUEUED_EVENTS);
+            if !queue.is_empty() && self.shared.history.append(&mut queue).await.is_err() {
+                sleep(INTERVAL).await;
+            }
+        }
+    }
+}

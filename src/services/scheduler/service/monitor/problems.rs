@@ -1,0 +1,184 @@
+//! The problems of `mesoform status` that the leading scheduler can see. No IO.
+
+use crate::core::View;
+use crate::feed::Followers;
+use crate::model::Timestamp;
+use mesoform_api::agents::{AgentRow, AgentState, Blocked};
+use mesoform_api::cluster::{Health, Member};
+use mesoform_api::images::ContentUsage;
+use mesoform_api::monitoring::Problem;
+use mesoform_identity::Role;
+use mesoform_settings::SchedulerSettings;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+const RUN_STATUS: &str = "`mesoform status` names the cause";
+const START_SERVICE: &str = "check the host and its network; `mesoform status` names the cause, and `mesoform up` starts stopped services";
+
+pub struct Facts {
+    pub settings: Arc<SchedulerSettings>,
+    pub view: Arc<View>,
+    /// Why the leader refuses changes.
+    pub refusal: Option<String>,
+    pub health: Health,
+    pub agents: Vec<AgentRow>,
+    pub followers: Option<Followers>,
+    /// Whether services have had the time to find this leader.
+    pub has_waited: bool,
+    pub content: Option<ContentUsage>,
+}
+
+impl Facts {
+    /// The master lists a removed agent as unreachable for two weeks.
+    pub fn update_retired(&self, retired: &mut BTreeSet<String>) {
+        let active = self.active_hosts();
+        retired.retain(|host| !active.contains(host.as_str()));
+        let followers = self.followers.iter().flat_map(Followers::iter);
+        let leaving = followers.filter(|(_, role, it)| *role == Role::Agent && it.is_leaving);
+        retired.extend(leaving.map(|(host, ..)| host.to_owned()));
+    }
+
+    /// Causes come before their effects.
+    pub fn problems(&self, retired: &BTreeSet<String>, now: Timestamp) -> Vec<Problem> {
+        let mut problems = self.of_control_plane();
+        problems.extend(self.of_agents(retired));
+        problems.extend(
+            self.followers.iter().filter(|_| self.has_waited).flat_map(|it| self.of_followers(it)),
+        );
+        problems.extend(self.content.as_ref().and_then(ContentUsage::problem));
+        let drained = self.view.state.drained.values().next().map(|it| it.host.as_str());
+        problems.extend(self.view.app_problems(now).map(|it| it.explained(drained)));
+        problems.extend(self.view.job_problems(now).map(|it| it.explained()));
+        problems
+    }
+
+    fn active_hosts(&self) -> BTreeSet<&str> {
+        let active = self.agents.iter().filter(|agent| agent.state == AgentState::Active);
+        active.map(|agent| agent.host.as_str()).collect()
+    }
+
+    fn of_control_plane(&self) -> Vec<Problem> {
+        let Self { settings, health, .. } = self;
+        let cause = match &self.refusal {
+            Some(refusal) => Some(format!("the scheduler refuses all changes: {refusal}")),
+            None => (self.has_waited && self.view.master.is_none()).then(|| {
+                "the scheduler reaches no leading master, so no task can start".to_owned()
+            }),
+        };
+        let mut problems =
+            Vec::from_iter(cause.map(|cause| Problem::new("cluster", "", cause, RUN_STATUS)));
+        let voters = Vec::from_iter(health.quorum.iter().map(|voter| voter.address.clone()));
+        let schedulers = settings.store.as_ref().map_or(&[][..], |store| &store.peers);
+        // The elections also remember removed hosts, and lack those that were down from the start.
+        for (kind, expected, members) in [
+            ("voter", &voters[..], &health.quorum),
+            ("master", &settings.masters, &health.masters),
+            ("scheduler", schedulers, &health.schedulers),
+        ] {
+            for address in expected.iter().map(|it| without_port(it)) {
+                let is_there = |member: &&Member| without_port(&member.address) == address;
+                let cause =
+                    match members.iter().filter(is_there).max_by_key(|member| member.reachable) {
+                        Some(member) => member.problem.as_deref(),
+                        None => self.has_waited.then_some("it takes no part in the election"),
+                    };
+                let host = health
+                    .masters
+                    .iter()
+                    .chain(members)
+                    .find(is_there)
+                    .map_or(address, |it| &it.host);
+                problems.extend(cause.map(|cause| {
+                    if cause.contains("NOSPACE") {
+                        let cause = format!("the {kind} on {host} is out of space");
+                        return Problem::new(kind, address, cause, "free some on its disk; `mesoform status` tells whether the quorum's own limit is reached");
+                    }
+                    Problem::new(
+                        kind,
+                        address,
+                        format!("the {kind} on {host} fails: {cause}"),
+                        START_SERVICE,
+                    )
+                }));
+            }
+        }
+        problems
+    }
+
+    fn of_agents(&self, retired: &BTreeSet<String>) -> Vec<Problem> {
+        let active = self.active_hosts();
+        let problem = |AgentRow { host, state, obstacles, .. }: &AgentRow| {
+            if *state != AgentState::Active {
+                let cure = format!(
+                    "{START_SERVICE}; if the host is gone for good, run `mesoform alerts --forget {host}`"
+                );
+                // A host that was installed again has a new agent.
+                let is_missed = *state != AgentState::Recovering && !active.contains(host.as_str());
+                return is_missed.then(|| {
+                    Problem::new(
+                        "agent",
+                        host,
+                        format!("the agent on {host} is not connected"),
+                        cure,
+                    )
+                });
+            }
+            let obstacle = obstacles.first()?;
+            let (tasks, cure) = match obstacle.blocks {
+                Blocked::All => ("tasks", "free some space there, or see `mesoform logs agent`"),
+                Blocked::Containers => (
+                    "containers",
+                    "start or restart its container engine, or free some space for it",
+                ),
+            };
+            Some(Problem::new(
+                "obstacle",
+                host,
+                format!("the agent on {host} cannot start {tasks}: {}", obstacle.reason),
+                cure,
+            ))
+        };
+        let is_expected = |agent: &&AgentRow| {
+            !retired.contains(&agent.host)
+                && !self.view.state.drained.contains_key(agent.host.as_str())
+        };
+        self.agents.iter().filter(is_expected).filter_map(problem).collect()
+    }
+
+    fn of_followers(&self, followers: &Followers) -> Vec<Problem> {
+        let discovery = &self.settings.discovery;
+        let reporting = || followers.iter().filter(|(.., follower)| !follower.is_leaving);
+        let masters =
+            self.health.masters.iter().filter(|it| it.reachable).map(|it| it.host.as_str());
+        let live_hosts = BTreeSet::from_iter(reporting().map(|(host, ..)| host).chain(masters));
+        let with_dns = live_hosts.into_iter().filter(|_| discovery.names.is_some());
+        let expected =
+            discovery.balancers.iter().map(|host| (host.as_str(), Role::Balancer, "load balancer"));
+        let expected = expected.chain(with_dns.map(|host| (host, Role::Dns, "DNS service")));
+        let silent = expected.filter(|(host, role, _)| !followers.has(host, *role)).map(
+            |(host, role, name)| {
+                Problem::new(
+                    role.as_str(),
+                    host,
+                    format!("the {name} on {host} is down, or cannot reach the scheduler"),
+                    START_SERVICE,
+                )
+            },
+        );
+        let reported = reporting().filter_map(|(host, role, follower)| {
+            let text = follower.problem.as_ref()?;
+            let (cause, cure) = text.split_once("; ").unwrap_or((text, RUN_STATUS));
+            Some(Problem::new(
+                &format!("{role}-report"),
+                host,
+                format!("the {role} on {host} reports: {cause}"),
+                cure,
+            ))
+        });
+        silent.chain(reported).collect()
+    }
+}
+
+fn without_port(address: &str) -> &str {
+    address.rsplit_once(':').map_or(address, |(host, _)| host)
+}

@@ -1,0 +1,51 @@
+// The problems that the cluster sees by itself.
+
+import { capitalize, number } from "../core/format.js";
+import { load } from "../core/resources.js";
+import { html, nothing } from "../vendor/lit-html.js";
+import { code, link, notice, time } from "./layout.js";
+
+/** @import { Resource } from "../core/resources.js" */
+
+/** @type {Record<string, string>} */
+const SCREENS = { app: "apps", job: "jobs", agent: "agents", obstacle: "agents" };
+
+/** @returns {Resource<Api.Health>} */
+export function loadHealth() {
+  return load("/mesoform/health", { on: ["health"], every: 5000 });
+}
+
+/**
+ * Those of the leading scheduler; without one, what the service that answers can see.
+ * @returns {View[]}
+ */
+export function problems() {
+  const health = loadHealth().data;
+  if (!health?.schedulers.some(({ leader }) => leader)) return health?.problems.map(capitalize) ?? [];
+  /** @type {Resource<Api.ProblemList>} */
+  const list = load("/mesoform/problems", { every: 2000 });
+  return list.data?.problems.map(line) ?? [];
+}
+
+/** @param {Api.CurrentProblem} problem */
+function line({ kind, subject, cause, cure, since }) {
+  const screen = SCREENS[kind];
+  const steps = capitalize(cure)
+    .split("`")
+    .map((part, index) => (index % 2 ? code(part) : part));
+  return html`<details>
+    <summary>${capitalize(cause)}</summary>
+    <p>${steps}. It began ${time(since)}. ${screen ? link(`Open ${subject}`, screen, subject) : nothing}</p>
+  </details>`;
+}
+
+/** @param {number} limit */
+export function problemNotice(limit = Infinity) {
+  const all = problems();
+  if (all.length === 0) return nothing;
+  const more = all.length > limit ? link(`And ${number(all.length - limit)} more`, "cluster") : nothing;
+  return notice("warn", "The cluster needs attention", [
+    all.slice(0, limit).map((item) => html`<div>${item}</div>`),
+    more,
+  ]);
+}
