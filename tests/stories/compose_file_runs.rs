@@ -129,6 +129,30 @@ fn projects_are_apart_and_data_outlasts_changes_of_the_file_long() {
     let own = get("shop", "own");
     assert!((0..10).all(|_| get("other", "") == ANSWER && get("shop", "") == own) && own != ANSWER);
 
+    cluster.run(&["volume", "move", "shop/worker"]).expect_success();
+    deploy(cluster, &["--check"]).expect_success();
+    cluster.run(&["volume", "export", "shop/worker", "old.tar", "--live"]).expect_success();
+    rig.run(
+        "sh",
+        &["-c", "tar -xOf old.tar starts | sed '/^start$/d' >starts && tar -cf state.tar starts"],
+    )
+    .expect_success();
+    cluster.run(&["volume", "import", "shop/worker", "state.tar"]).expect_success();
+    eventually("the worker has started once with the imported file", PATIENCE, || {
+        get("shop", "") == own
+    });
+
+    let seed = |more: &str| {
+        // An empty volume would make the command fail.
+        let text = format!(
+            "services: {{seed: {{extends: {{file: compose.yaml, service: migrate}}, entrypoint: [test, -f, /opt/postgres/bin/psql], command: [], {more}}}}}"
+        );
+        fs::write(rig.dir().join("seed.yaml"), text).unwrap();
+        deploy(cluster, &["seed.yaml"])
+    };
+    seed("").expect_output("seed has ended with status 0, and is suspended");
+    seed("volumes: [/opt/postgres/bin], x-mesoform: {once: true}").expect_success();
+
     let file = rig.dir().join("shop/compose.yaml");
     let original = fs::read_to_string(&file).unwrap();
     fs::write(&file, original.replace("  worker:", "  helper:")).unwrap();

@@ -9,7 +9,7 @@ pub use yaml::is_compose;
 
 use crate::node::{Fields, Map, Node, Value};
 use crate::remarks::{Place, Remarks};
-use long_forms::Paths;
+pub(crate) use long_forms::Paths;
 use merge::merge;
 use std::cell::Cell;
 use std::collections::BTreeSet;

@@ -38,6 +38,69 @@ fn a_data_folder_stays_data_and_its_later_content_changes_nothing() {
 }
 
 #[test]
+fn a_folder_keeps_its_volume_when_the_service_that_made_it_data_leaves() {
+    for mount in ["./data/pg:/pg", "./data:/pg:ro"] {
+        let db = format!("db: {{image: a, volumes: ['{mount}']}}");
+        let both = project(&format!("{db}, backup: {{image: a, volumes: ['./data:/all']}}"))
+            .translate(&Surroundings::default());
+        assert_eq!(project(&db).translate(&both.deployed()).app("db"), both.app("db"));
+    }
+}
+
+#[test]
+fn a_folder_with_a_database_is_never_sent_unasked() {
+    let with = |mount: &str, file: &str| {
+        let folder = project(&format!("a: {{image: a, volumes: ['{mount}']}}"));
+        folder.write(file, b"x");
+        folder.translate(&Surroundings::default())
+    };
+    assert!(with("./config:/config", "config/home.db").paths().contains("kept as data"));
+    assert!(
+        with("./www:/var/www/html", "www/content/uploads/a.php").paths().contains("kept as data")
+    );
+    assert!(
+        with(".:/code", "db.sqlite3").errors[0].contains("changes of ./db.sqlite3 would be lost")
+    );
+    assert_eq!(with(".:/code", "node_modules/a/words.db").errors, [""; 0]);
+    assert!(
+        with("./init-db:/docker-entrypoint-initdb.d", "init-db/a.sql").paths().contains("is sent")
+    );
+}
+
+#[test]
+fn a_choice_for_a_path_takes_effect_or_is_refused() {
+    let with = |path: &str, choice: &str| {
+        translate_text(&format!(
+            "{{services: {{a: {{image: a, volumes: ['{path}:/x']}}}}, x-mesoform: {{paths: {{{path}: {choice}}}}}}}"
+        ))
+    };
+    assert!(with("./compose.yaml", "copy").errors[0].contains("single file"));
+    assert!(with("../other", "copy").errors[0].contains("outside"));
+    assert!(with("../other", "host").paths().contains("this path of the host"));
+}
+
+#[test]
+fn services_whose_paths_of_a_host_overlap_share_that_host() {
+    let services = [
+        ("a", "/srv/media:/m"),
+        ("b", "/srv/media:/m:ro"),
+        ("c", "/srv/media/tv:/m"),
+        ("d", "/srv:/m:ro"),
+    ];
+    let text = services
+        .map(|(name, mount)| format!("{name}: {{image: a, volumes: ['{mount}']}}"))
+        .join(", ");
+    let outcome = project(&text).translate(&Surroundings::default());
+    for (name, _) in services {
+        assert_eq!(
+            outcome.app(name)["labels"]["MESOFORM_VOLUMES_OF"],
+            "/shop/shared-volumes",
+            "{name}"
+        );
+    }
+}
+
+#[test]
 fn a_volume_stays_with_its_app_whoever_mounts_it_later() {
     let mut cluster = project("db: {image: a, volumes: [data:/d]}")
         .translate(&Surroundings::default())
@@ -113,13 +176,19 @@ fn a_service_mounts_the_volumes_of_several_apps_only_on_one_host() {
         both.translate(&cluster).app("c")["labels"]["MESOFORM_VOLUMES_OF"],
         "/shop/a /shop/b"
     );
-    let shared =
-        project("a: {image: a, volumes: [data:/d, ./new:/n]}, c: {image: a, volumes: [./new:/n]}")
-            .translate(&cluster);
-    assert_eq!(
-        shared.app("shared-volumes")["constraints"][0],
-        serde_json::json!(["hostname", "CLUSTER", "h1"])
-    );
+}
+
+#[test]
+fn the_holder_gets_the_safest_backup_that_its_users_ask_for() {
+    let service = |method| {
+        format!(
+            "{method}: {{image: a, volumes: [data:/d], x-mesoform: {{labels: {{MESOFORM_BACKUP: {method}}}}}}}"
+        )
+    };
+    let outcome =
+        project(&["live", "stop"].map(service).join(", ")).translate(&Surroundings::default());
+    let method = |app| outcome.app(app)["labels"]["MESOFORM_BACKUP"].as_str();
+    assert_eq!(["shared-volumes", "live"].map(method), [Some("stop"), None]);
 }
 
 #[test]

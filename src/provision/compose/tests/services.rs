@@ -108,3 +108,38 @@ fn services_of_other_profiles_are_no_orphans() {
     .translate(&before);
     assert_eq!(after.translation.orphans, ["/shop/old"]);
 }
+
+#[test]
+fn the_public_port_changes_only_on_request() {
+    let with = |ports: &str, asked: Option<u16>, before: Surroundings| {
+        let text = format!(
+            "services: {{web: {{image: a, ports: [{ports}], x-mesoform: {{host: example.com}}}}}}"
+        );
+        let published = asked.map(|port| ("web".to_owned(), Some(port))).into_iter().collect();
+        Folder::with(&[("compose.yaml", &text)]).translate(&Surroundings { published, ..before })
+    };
+    let port = |outcome: &Outcome| {
+        outcome.app("web")["container"]["portMappings"][0]["containerPort"].clone()
+    };
+    let first = with("'222:22', 443:443, 8000:8000", None, Surroundings::default());
+    assert_eq!(port(&first), 8000);
+    let later = |asked| with("9001:9000, '127.0.0.1:8000:8000'", asked, first.deployed());
+    assert_eq!([None, Some(9000), Some(9001)].map(|asked| port(&later(asked))), [8000, 9000, 9000]);
+    assert!(later(Some(7)).errors[0].contains("has no port 7"));
+}
+
+#[test]
+fn a_changed_config_leaves_that_of_the_earlier_version_alone() {
+    let [first, second] = [1, 2].map(|content| {
+        translate_text(&format!("{{services: {{a: {{image: a, configs: [c]}}}}, configs: {{c: {{content: '{content}'}}}}}}"))
+    });
+    assert_ne!(first.app("a")["secrets"], second.app("a")["secrets"]);
+}
+
+#[test]
+fn a_check_may_take_longer_than_its_interval() {
+    let outcome = translate_text(
+        "services: {a: {image: a, healthcheck: {test: x, interval: 2s, timeout: 10s}}}",
+    );
+    assert_eq!(outcome.app("a")["healthChecks"][0]["timeoutSeconds"], 10);
+}

@@ -138,9 +138,8 @@ fn health_check(draft: &mut Draft, mut fields: Fields) {
         }
         _ => return,
     };
-    let interval = interval.max(2);
     draft.add("healthChecks", json!({
-        "protocol": "COMMAND", "command": { "value": command }, "intervalSeconds": interval, "timeoutSeconds": timeout.min(interval - 1),
+        "protocol": "COMMAND", "command": { "value": command }, "intervalSeconds": interval, "timeoutSeconds": timeout,
         "gracePeriodSeconds": grace, "delaySeconds": 0, "maxConsecutiveFailures": 0,
     }));
 }

@@ -75,6 +75,8 @@ pub struct App {
     /// As in `compose.yaml:12`.
     pub place: String,
     pub runs_once: bool,
+    /// Whether Compose would not restart it after an end with status 0.
+    pub may_end: bool,
     /// Its `./paths` begin at the project's folder.
     pub definition: Value,
 }
@@ -286,7 +288,9 @@ fn finish(mut draft: Draft) -> App {
     }
     let (service, place) =
         (draft.name.to_owned(), format!("{}:{}", draft.node.at.file, draft.node.at.line));
-    App { service, place, runs_once: draft.runs_once, definition: draft.into_definition() }
+    let may_end = !draft.runs_once
+        && !matches!(draft.node.text_at("restart"), Some("always" | "unless-stopped"));
+    App { service, place, may_end, runs_once: draft.runs_once, definition: draft.into_definition() }
 }
 
 fn id_part(name: &str) -> String {

@@ -2,7 +2,7 @@
 
 use super::PathUse;
 use super::draft::{DataMount, Draft, FirstContent};
-use super::paths::{Folders, sandbox_name};
+use super::paths::{CLOCK, DATA_FILES, Folders, sandbox_name};
 use crate::node::{Fields, Node};
 use crate::remarks::Place;
 use serde_json::json;
@@ -10,10 +10,6 @@ use std::path::Path;
 
 /// What a volume sets aside. It is no limit.
 const VOLUME_MIB: u64 = 100;
-/// Paths of a host that hold no data of a service.
-const SYSTEM: [&str; 7] = ["/dev", "/proc", "/sys", "/run", "/var/run", "/tmp", "/lib/modules"];
-const CLOCK: [&str; 2] = ["/etc/localtime", "/etc/timezone"];
-const DATA_FILES: [&str; 4] = [".db", ".sqlite", ".sqlite3", "acme.json"];
 
 struct Mount<'a, 'b> {
     draft: &'b mut Draft<'a>,
@@ -140,11 +136,11 @@ impl<'a> Mount<'a, '_> {
 
     fn anonymous(mut self, first_content: FirstContent) {
         if self.draft.runs_once || self.draft.instances.is_none() {
-            self.draft.parameter("tmpfs", format!("{}:exec", self.target));
+            self.draft.parameter("volume", &self.target);
             return self.say(
                 &self.target.clone(),
                 false,
-                "is empty and in memory, and ends with each container",
+                "starts with what the image has there, and ends with each container",
             );
         }
         let data =
@@ -219,6 +215,9 @@ impl<'a> Mount<'a, '_> {
 
     fn bind(mut self, source: &Path, folders: &Folders) {
         let (context, shown) = (self.draft.context, self.draft.context.shown(source));
+        if folders.is_of_host(source) || source.ends_with("docker.sock") {
+            return self.of_host(&source.display().to_string(), folders);
+        }
         if let Some((folder, first_content)) = folders.find(source) {
             let subpath = source.strip_prefix(folder).unwrap_or(source).display().to_string();
             let data = self.data(
@@ -229,13 +228,10 @@ impl<'a> Mount<'a, '_> {
             );
             return self.draft.data.push(data);
         }
-        if !context.is_local(source) || source.ends_with("docker.sock") {
-            return self.of_host(&source.display().to_string());
-        }
         let defect = match () {
-            () if !source.starts_with(&context.project.folder) => {
-                Some("is outside of the project's folder, so it is not sent; copy it there")
-            }
+            () if !source.starts_with(&context.project.folder) => Some(
+                "is outside of the project's folder, so it is not sent; copy it there, or choose `host` for it in `x-mesoform.paths`",
+            ),
             () if !source.exists() => Some("does not exist"),
             () if !self.is_read_only
                 && source.is_file()
@@ -255,7 +251,7 @@ impl<'a> Mount<'a, '_> {
             !own.iter().any(|it| it.text_at("source").is_some_and(|it| Path::new(it) == *inner))
         }) {
             let inner = context.shown(inner);
-            context.remarks.warn(self.at, format!("{shown} is sent without the data that other services keep in {inner}; to share that, mount {inner} here, too"));
+            context.remarks.warn(self.at, format!("{shown} is sent as it is on this machine, not with the data that other services keep in {inner}; to share that, mount {inner} here, too"));
         }
         let name = sandbox_name("sent", &shown);
         self.draft.add_once("fetch", json!({ "uri": shown, "destPath": name, "extract": false }));
@@ -268,7 +264,7 @@ impl<'a> Mount<'a, '_> {
         self.say(&shown, false, if self.is_read_only { "is sent" } else { lost });
     }
 
-    fn of_host(mut self, path: &str) {
+    fn of_host(mut self, path: &str, folders: &Folders) {
         if path.ends_with("docker.sock") || path.ends_with("podman.sock") {
             let message = "needs Docker's socket, which shows one host only, and gives control of it. Remove the service; \
                            in place of Traefik, `x-mesoform: {host: NAME}` gives a service a name at the load balancer";
@@ -276,19 +272,23 @@ impl<'a> Mount<'a, '_> {
         }
         self.is_read_only |= CLOCK.contains(&path);
         self.draft.mount(path, &self.target, self.is_read_only);
-        let is_data = !self.is_read_only
-            && self.draft.instances.is_some()
-            && !SYSTEM.iter().any(|it| Path::new(path).starts_with(it));
-        if !is_data {
+        let with_data = folders.host_data_at(self.draft.context, Path::new(path));
+        if with_data.is_empty() || self.draft.instances.is_none() {
             return self.say(
                 path,
                 !self.is_read_only,
                 "is this path of the host on which the service runs",
             );
         }
-        let data =
-            self.data(sandbox_name("host", path), path.to_owned(), "", FirstContent::Nothing);
-        self.draft.data.push(DataMount { mount: None, mib: 1, ..data });
+        for other in with_data {
+            let data = self.data(
+                sandbox_name("host", &other.to_string_lossy()),
+                path.to_owned(),
+                "",
+                FirstContent::Nothing,
+            );
+            self.draft.data.push(DataMount { mount: None, mib: 1, ..data });
+        }
     }
 }
 

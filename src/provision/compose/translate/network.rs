@@ -12,10 +12,16 @@ use std::ops::RangeInclusive;
 
 /// The name of a port that the user has published by a command. It stays in later deployments.
 const PUBLISHED: &str = "published";
+/// The name of a port that the file publishes.
+const HTTP: &str = "http";
+/// SSH, mail, DNS, TLS, databases, brokers and debuggers. They are the last choice among the ports of a service.
+const NOT_HTTP: [u16; 14] =
+    [22, 25, 53, 443, 1025, 2222, 3306, 5005, 5432, 5672, 6379, 8443, 9229, 27017];
 
 /// An entry of `ports`.
 struct Port {
     targets: RangeInclusive<u16>,
+    on_host: Option<u16>,
     is_tcp: bool,
     is_loopback: bool,
 }
@@ -80,18 +86,31 @@ fn publish<'a>(draft: &mut Draft<'a>, ours: &mut Fields<'a>, ports: &[Port]) -> 
     let (remarks, hosts, setting) =
         (draft.context.remarks, ours.texts("host"), ours.take("publish"));
     let tcp = || ports.iter().filter(|port| port.is_tcp);
-    let first = tcp().min_by_key(|port| port.is_loopback).map(|port| *port.targets.start());
+    let first = tcp().map(|port| (*port.targets.start(), port.is_loopback));
+    let first = first
+        .min_by_key(|(port, is_loopback)| (NOT_HTTP.contains(port), *is_loopback, *port != 80))
+        .map(|(port, _)| port);
+    let is_listed = |target: &u16| tcp().any(|port| port.targets.contains(target));
+    let target_of = |asked: u16| {
+        let mapped =
+            tcp().find(|port| port.on_host == Some(asked)).map(|port| *port.targets.start());
+        let found = Some(asked).filter(is_listed).or(mapped);
+        remarks.check(
+            &draft.node.at,
+            found.ok_or(format!("has no port {asked} to publish; add it to `ports`")),
+        )
+    };
     let in_file = setting.and_then(Node::as_text).and_then(|text| text.parse::<u16>().ok());
     let decision = setting
         .and_then(|node| in_file.map(|_| true).or_else(|| node.flag(remarks)))
         .or((!hosts.is_empty()).then_some(true));
-    let asked = draft.context.surroundings.published.get(draft.name).copied();
+    let asked =
+        draft.context.surroundings.published.get(draft.name).map(|port| port.and_then(target_of));
     let before = &draft.deployed()["container"]["portMappings"][0];
     let kept = before["containerPort"]
         .as_u64()
-        .filter(|_| before["name"] == PUBLISHED)
+        .filter(|_| before["name"] == PUBLISHED || before["name"] == HTTP && decision.is_some())
         .and_then(|it| u16::try_from(it).ok());
-    let is_listed = |kept: &u16| tcp().any(|port| port.targets.contains(kept));
     if let Some(port) = kept.filter(|it| !is_listed(it) && decision.is_none() && asked.is_none()) {
         remarks.warn(
             &draft.node.at,
@@ -103,13 +122,16 @@ fn publish<'a>(draft: &mut Draft<'a>, ours: &mut Fields<'a>, ports: &[Port]) -> 
         (Some(false), _) if asked.is_some() => {
             Err("cannot be published, since its `x-mesoform` has `publish: false`")
         }
+        _ if in_file.zip(asked.flatten()).is_some_and(|(one, other)| one != other) => {
+            Err("has another port in `publish` of its `x-mesoform`; change it there")
+        }
         (Some(false), _) | (None, None) => Ok(None),
         _ if draft.names.is_none() || draft.runs_once => {
             Err("cannot be published, since it runs once or has a `network_mode`")
         }
         (decision, chosen) => {
-            let port = in_file.or(chosen.filter(|_| decision.is_none()).flatten()).or(first);
-            port.map(|port| Some((port, if decision.is_some() { "http" } else { PUBLISHED })))
+            let port = in_file.or(chosen.flatten()).or(kept.flatten()).or(first);
+            port.map(|port| Some((port, if decision.is_some() { HTTP } else { PUBLISHED })))
                 .ok_or("has no TCP port to publish; add it to `ports`")
         }
     };
@@ -172,17 +194,18 @@ fn publish<'a>(draft: &mut Draft<'a>, ours: &mut Fields<'a>, ports: &[Port]) -> 
 impl Port {
     /// From a mapping, or `[[ADDRESS:]HOST_PORT:]PORT[/PROTOCOL]`.
     fn read(node: &Node, remarks: &Remarks) -> Option<Self> {
-        let (address, target, protocol) = match node.as_text() {
+        let (on_host, address, target, protocol) = match node.as_text() {
             Some(text) => {
                 let (text, protocol) = text.split_once('/').unwrap_or((text, "tcp"));
                 let mut parts = text.rsplitn(3, ':');
                 let target = parts.next()?;
-                (parts.nth(1), target, protocol)
+                (parts.next(), parts.next(), target, protocol)
             }
             None => {
                 let mut fields = Fields::of(Some(node), remarks);
-                fields.skip("published mode name app_protocol");
+                fields.skip("mode name app_protocol");
                 (
+                    fields.take("published").and_then(Node::as_text),
                     fields.text("host_ip"),
                     fields.text("target")?,
                     fields.text("protocol").unwrap_or("tcp"),
@@ -194,6 +217,7 @@ impl Port {
             address.and_then(|it| it.trim_matches(['[', ']']).parse::<std::net::IpAddr>().ok());
         Some(Self {
             targets: first.parse().ok()?..=last.parse().ok()?,
+            on_host: on_host.and_then(|it| it.parse().ok()),
             is_tcp: protocol.eq_ignore_ascii_case("tcp"),
             is_loopback: address.is_some_and(|it| it.is_loopback()),
         })

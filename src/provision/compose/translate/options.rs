@@ -74,7 +74,7 @@ pub fn read<'a>(draft: &mut Draft<'a>, fields: &mut Fields<'a>) {
     }) {
         remarks.warn(
             &node.at,
-            "the balancer reads no labels of containers; set `host` and `labels` in `x-mesoform`",
+            "the cluster reads no labels of containers; set `host` and `labels` in `x-mesoform`",
         );
     }
     for (option, entries) in [

@@ -4,7 +4,7 @@
 
 use super::draft::{DataMount, Draft, FirstContent};
 use super::{Context, PathUse, Translation};
-use mesoform_api::labels::{EXPOSE, FILL, VOLUMES_OF};
+use mesoform_api::labels::{BACKUP, EXPOSE, FILL, VOLUMES_OF};
 use mesoform_mesos::CONTAINERIZERS;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -51,6 +51,17 @@ pub fn assign<'a>(
                 .insert(data.volume.clone(), data.mib)
         });
     }
+    let mut backups = BTreeMap::<String, BTreeSet<String>>::new();
+    for draft in drafts.iter_mut().filter(|draft| !draft.data.is_empty()) {
+        let Some(method) = draft.own_labels.remove(BACKUP.name) else { continue };
+        for data in &draft.data {
+            if data.mount.is_none() {
+                context.remarks.warn(&data.at, "is a path of the host, which no backup has");
+            }
+            backups.entry(owner_of(draft, data)).or_default().insert(method.to_lowercase());
+        }
+    }
+    pass_on_backups(backups, drafts, &mut holder);
     for draft in drafts.iter_mut() {
         let mut others = BTreeSet::new();
         for data in draft.data.clone() {
@@ -80,6 +91,26 @@ pub fn assign<'a>(
     holder.label(mesoform_api::labels::MIN_RUN_SECONDS.name, "0");
     declare(&mut holder, own, &mut result.paths);
     Some(holder)
+}
+
+/// `methods` has the values of the label for backups, by the apps that have the volumes of their services.
+fn pass_on_backups<'a>(
+    mut methods: BTreeMap<String, BTreeSet<String>>,
+    drafts: &mut [Draft<'a>],
+    holder: &mut Draft<'a>,
+) {
+    let Context { project, remarks, .. } = holder.context;
+    for draft in drafts.iter_mut().chain([holder]) {
+        let safest =
+            methods.remove(&draft.id).into_iter().flatten().min_by_key(|method| method == "live");
+        safest.into_iter().for_each(|method| draft.label(BACKUP.name, method));
+    }
+    for owner in methods.keys() {
+        let message = format!(
+            "the volumes of {owner} cannot get backups without its service; export them, and import them into volumes with new names"
+        );
+        remarks.error(&project.top.at, message);
+    }
 }
 
 impl Draft<'_> {
@@ -123,7 +154,7 @@ fn describe(draft: &Draft, data: &DataMount, owner: &str) -> PathUse {
         }
         (_, true) => format!("is kept as data{place}"),
         (FirstContent::Folder(_), false) => format!(
-            "is kept as data{place}; its content is copied once. If all mounts had `:ro`, each change would be sent"
+            "is kept as data{place}; its content is copied once. With `send` in `x-mesoform.paths`, each change would be sent"
         ),
         (FirstContent::Image, false) => {
             format!("is kept as data{place}; it starts with what the image has there")
@@ -193,15 +224,6 @@ fn follow(draft: &mut Draft, owners: &BTreeSet<String>, holder: &mut Draft) {
     draft.label(VOLUMES_OF.name, Vec::from_iter(owners.iter().map(String::as_str)).join(" "));
     if owners.contains(&holder.id) {
         draft.dependencies.insert(holder.id.clone());
-        // A new holder goes to the volumes that its users have.
-        let before =
-            items(&holder.deployed()["constraints"]).find(|it| it[1] == "CLUSTER").cloned();
-        let beside = hosts
-            .keys()
-            .next()
-            .filter(|_| !known.contains_key(&holder.id))
-            .map(|host| json!(["hostname", "CLUSTER", host]));
-        before.or(beside).into_iter().for_each(|it| holder.add_once("constraints", it));
         draft
             .list("constraints")
             .into_iter()

@@ -6,7 +6,8 @@
 use super::Context;
 use super::draft::FirstContent;
 use crate::node::Node;
-use std::collections::BTreeMap;
+use crate::read::Paths;
+use std::collections::{BTreeMap, BTreeSet};
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
@@ -40,13 +41,27 @@ const SENT_WORDS: [&str; 12] = [
     "migrations",
 ];
 const CODE_ENDINGS: &str = "sql py js mjs ts tsx jsx vue php rb go rs java sh pl lua html css conf cnf ini toml yml yaml prisma";
-const SENT_TARGETS: [&str; 3] = ["/etc/", "/docker-entrypoint", "/usr/share/"];
+const SENT_TARGETS: [&str; 2] = ["/etc/", "/usr/share/"];
+pub const DATA_FILES: [&str; 4] = [".db", ".sqlite", ".sqlite3", "acme.json"];
+/// Data files in these folders belong to the code.
+const LIBRARIES: [&str; 7] =
+    ["node_modules", "site-packages", "vendor", "target", "test", "tests", "fixtures"];
+pub const CLOCK: [&str; 2] = ["/etc/localtime", "/etc/timezone"];
+/// Paths of a host that hold no data of a service.
+const SYSTEM: [&str; 7] = ["/dev", "/proc", "/sys", "/run", "/var/run", "/tmp", "/lib/modules"];
 /// The limits for a sent path.
 const MAX_FILES: usize = 20_000;
 const MAX_BYTES: u64 = 1 << 30;
 
-/// The data folders, by their absolute paths. None is within another.
-pub struct Folders(BTreeMap<PathBuf, FirstContent>);
+/// The mounted paths of all services. All are absolute.
+#[derive(Default)]
+pub struct Folders {
+    data: BTreeMap<PathBuf, FirstContent>,
+    /// The paths that mean the host of a container.
+    of_hosts: BTreeSet<PathBuf>,
+    /// Those of them in which a service keeps data.
+    written_on_hosts: BTreeSet<PathBuf>,
+}
 
 #[derive(Default)]
 struct Survey {
@@ -56,43 +71,71 @@ struct Survey {
     /// A container has written there.
     has_other_owner: bool,
     is_unreadable: bool,
+    has_uploads: bool,
+    /// Such as that of an SQLite database.
+    data_file: Option<PathBuf>,
 }
 
 impl Folders {
-    /// `choices` has `send`, `copy` or `empty` for some paths.
+    /// `choices` has `send`, `copy`, `empty` or `host` for some paths.
     pub fn classify(context: Context, choices: Vec<(&str, &Node)>) -> Self {
         let (project, remarks) = (context.project, context.remarks);
-        let mounts = project
-            .services
-            .values()
-            .filter_map(|service| service.get("volumes"))
-            .flat_map(Node::items);
-        let binds = Vec::from_iter(
+        let binds = Vec::from_iter(project.services.values().flat_map(|service| {
+            let mounts = service.get("volumes").map_or(&[][..], Node::items).iter();
             mounts
                 .filter(|it| it.text_at("type") == Some("bind"))
-                .filter_map(|it| Some((Path::new(it.text_at("source")?), it))),
-        );
+                .filter_map(move |it| Some((Path::new(it.text_at("source")?), it, service)))
+        }));
+        let sources = BTreeSet::from_iter(binds.iter().map(|(source, ..)| *source));
+        let paths = Paths { folder: &project.folder, home: project.variables.get("HOME") };
         let mut chosen = BTreeMap::new();
         for (path, node) in choices {
-            let path = mesoform_files::normalize(&project.folder.join(path));
+            let path = paths.absolute(path);
             match node.as_text() {
-                _ if !binds.iter().any(|(source, _)| *source == path) => {
+                _ if !sources.contains(&*path) => {
                     remarks.error(&node.at, "no service mounts this path")
                 }
-                Some(choice @ ("send" | "copy" | "empty")) => drop(chosen.insert(path, choice)),
-                _ => remarks.error(&node.at, "must be send, copy or empty"),
+                Some("copy" | "empty") if path.is_file() => remarks.error(
+                    &node.at,
+                    "is a single file, which cannot be kept as data; mount its folder",
+                ),
+                Some("copy") if !path.starts_with(&project.folder) => remarks.error(
+                    &node.at,
+                    "is outside of the project's folder, so it is not copied; move it there",
+                ),
+                Some(choice @ ("send" | "copy" | "empty" | "host")) => {
+                    _ = chosen.insert(path, choice);
+                }
+                _ => remarks.error(&node.at, "must be send, copy, empty or host"),
             }
         }
-        let mut folders = BTreeMap::new();
-        for (source, mount) in binds.into_iter().filter(|(source, _)| context.is_local(source)) {
+        let (mut result, mut folders) = (Self::default(), BTreeMap::new());
+        for (source, mount, service) in binds {
             let is_read_only = mount.get("read_only").and_then(|it| it.flag(remarks)) == Some(true);
             let choice = chosen.get(source).copied();
+            if choice == Some("host") || !context.is_local(source) {
+                let is_global =
+                    service.get("deploy").and_then(|it| it.text_at("mode")) == Some("global");
+                let is_data = !is_read_only
+                    && !is_global
+                    && !CLOCK.iter().chain(&SYSTEM).any(|it| source.starts_with(it));
+                result.of_hosts.insert(source.to_owned());
+                result.written_on_hosts.extend(is_data.then(|| source.to_owned()));
+                continue;
+            }
+            // The service that made it data may have left the file.
+            let existing = source
+                .ancestors()
+                .take_while(|it| context.is_local(it))
+                .find(|it| context.has_volume(&context.volume_of(it)));
+            let folder = existing.unwrap_or(source);
             if choice != Some("send")
-                && !folders.contains_key(source)
-                && (choice.is_some() || !is_read_only && !source.is_file())
+                && !folders.contains_key(folder)
+                && (existing.is_some() || choice.is_some() || !is_read_only && !source.is_file())
             {
                 folders.extend(
-                    first_content(context, source, mount, choice).map(|it| (source.to_owned(), it)),
+                    first_content(context, folder, mount, choice, &sources)
+                        .map(|it| (folder.to_owned(), it)),
                 );
             }
         }
@@ -107,17 +150,32 @@ impl Folders {
             .iter()
             .filter(|path| !context.has_volume(&context.volume_of(path)))
             .for_each(|path| drop(folders.remove(path)));
-        Self(folders)
+        Self { data: folders, ..result }
+    }
+
+    pub fn is_of_host(&self, path: &Path) -> bool {
+        self.of_hosts.contains(path)
+    }
+
+    /// The paths of a host with data of the project that contain `path`, or are within it.
+    pub fn host_data_at<'a>(&'a self, context: Context, path: &'a Path) -> BTreeSet<&'a Path> {
+        let earlier = path
+            .ancestors()
+            .filter(|it| context.has_volume(&sandbox_name("host", &it.to_string_lossy())));
+        // A mount of `/` is meant to watch the host.
+        let overlaps =
+            |it: &&Path| path.starts_with(it) || it.starts_with(path) && path.parent().is_some();
+        self.written_on_hosts.iter().map(PathBuf::as_path).filter(overlaps).chain(earlier).collect()
     }
 
     /// The data folders within `path`.
     pub fn below(&self, path: &Path) -> impl Iterator<Item = &PathBuf> {
-        self.0.keys().filter(move |folder| folder.starts_with(path))
+        self.data.keys().filter(move |folder| folder.starts_with(path))
     }
 
     /// The data folder that contains `path`.
     pub fn find<'a>(&self, path: &'a Path) -> Option<(&'a Path, &FirstContent)> {
-        path.ancestors().find_map(|folder| Some((folder, self.0.get(folder)?)))
+        path.ancestors().find_map(|folder| Some((folder, self.data.get(folder)?)))
     }
 }
 
@@ -127,11 +185,12 @@ fn first_content(
     source: &Path,
     mount: &Node,
     choice: Option<&str>,
+    mounted: &BTreeSet<&Path>,
 ) -> Option<FirstContent> {
     let (project, shown) = (context.project, context.shown(source));
     let mut survey = Survey::default();
     if source.starts_with(&project.folder) && choice != Some("empty") {
-        survey.add(source, project.folder.metadata().map_or(0, |it| it.uid()));
+        survey.add(source, project.folder.metadata().map_or(0, |it| it.uid()), mounted);
     }
     let target = mount.text_at("target").unwrap_or_default();
     let has_word = |words: &[&str]| {
@@ -144,22 +203,41 @@ fn first_content(
         project.services.values().filter_map(|it| it.get("build")?.text_at("context"));
     let is_code = source == project.folder || contexts.any(|it| Path::new(it).starts_with(source));
     let looks_sent = is_code
+        || target.starts_with("/docker-entrypoint")
         || !survey.has_other_owner
+            && !survey.has_uploads
+            && survey.data_file.is_none()
             && !has_word(&DATA_WORDS)
             && (has_word(&SENT_WORDS)
                 || 2 * survey.code_files > survey.files
                 || SENT_TARGETS.iter().any(|it| target.starts_with(it)));
     let exists = context.has_volume(&context.volume_of(source));
+    let is_undecided = choice.is_none() && !exists;
+    let choose = |choice| {
+        format!("add `x-mesoform: {{paths: {{{shown}: {choice}}}}}` at the top of the file")
+    };
+    if is_undecided && !source.starts_with(&project.folder) {
+        if is_code {
+            return None;
+        }
+        let message = format!(
+            "{shown} is outside of the project's folder, so it starts empty; for this path of the host, {}",
+            choose("host")
+        );
+        context.remarks.warn(&mount.at, message);
+    }
     if survey.files == 0 || survey.is_unreadable && choice.is_none() && !is_code {
         return Some(FirstContent::Nothing);
     }
-    if looks_sent && choice.is_none() && !exists {
+    if looks_sent && is_undecided {
+        if let Some(file) = survey.data_file {
+            let (file, send) = (context.shown(&file), choose("send"));
+            context.remarks.error(&mount.at, format!("{shown} is sent with each version, so changes of {file} would be lost; move that to a folder with a mount of its own, or {send}"));
+        }
         return None;
     }
     if survey.files > MAX_FILES || survey.bytes > MAX_BYTES {
-        let cure = format!(
-            "to start without it, add `x-mesoform: {{paths: {{{shown}: empty}}}}` at the top of the file"
-        );
+        let cure = format!("to start without it, {}", choose("empty"));
         (!exists).then(|| context.remarks.error(&mount.at, format!("{shown} has more than 1 GiB or {MAX_FILES} files, which is too much to copy; {cure}")));
         return Some(FirstContent::Nothing);
     }
@@ -167,8 +245,23 @@ fn first_content(
 }
 
 impl Survey {
-    fn add(&mut self, folder: &Path, owner: u32) {
-        let (mut folders, mut entries) = (vec![folder.to_owned()], 0);
+    fn look_for_data(&mut self, path: PathBuf, top: &Path, mounted: &BTreeSet<&Path>) {
+        let name = |it: &Path| it.file_name().unwrap_or_default().to_string_lossy().into_owned();
+        let is_apart = |it: &Path| {
+            mounted.contains(it) || name(it).starts_with('.') || LIBRARIES.contains(&&*name(it))
+        };
+        if path.ancestors().take_while(|it| *it != top).any(is_apart) {
+            return;
+        }
+        let name = name(&path);
+        self.has_uploads |= name == "uploads";
+        if name != "Thumbs.db" && DATA_FILES.iter().any(|end| name.ends_with(end)) {
+            self.data_file.get_or_insert(path);
+        }
+    }
+
+    fn add(&mut self, top: &Path, owner: u32, mounted: &BTreeSet<&Path>) {
+        let (mut folders, mut entries) = (vec![top.to_owned()], 0);
         while let Some(folder) = folders.pop().filter(|it| entries <= MAX_FILES && it.is_dir()) {
             let Ok(list) = folder.read_dir() else {
                 return (self.files, self.is_unreadable) = (self.files + 1, true);
@@ -187,6 +280,7 @@ impl Survey {
                         .is_some_and(|it| CODE_ENDINGS.split(' ').any(|ending| it == ending)),
                 );
                 self.has_other_owner |= metadata.uid() != owner;
+                self.look_for_data(entry.path(), top, mounted);
                 match metadata.is_dir() {
                     true => folders.push(entry.path()),
                     false => {
@@ -200,7 +294,7 @@ impl Survey {
 
 impl Context<'_> {
     /// Whether `path` means the operator's machine, and not the host of the container.
-    pub fn is_local(&self, path: &Path) -> bool {
+    fn is_local(&self, path: &Path) -> bool {
         let folder = &self.project.folder;
         let is_near = |it: &Path| it.iter().count() > 2 && path.starts_with(it);
         path.starts_with(folder)

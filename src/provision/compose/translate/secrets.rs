@@ -4,6 +4,7 @@ use super::draft::Draft;
 use super::{PathUse, Secret, Translation};
 use crate::node::{Fields, Node};
 use crate::read::read_limited;
+use mesoform_oci::Digest;
 use serde_json::json;
 use std::path::Path;
 
@@ -29,6 +30,12 @@ pub fn read<'a>(draft: &mut Draft<'a>, fields: &mut Fields<'a>, result: &mut Tra
                     (external.unwrap_or(name).to_owned(), "is the cluster's secret")
                 }
                 Some(Err(value)) => {
+                    // A version that is rolled back to needs the settings of its time.
+                    let own = if list == "configs" {
+                        format!("{own}/{}", Digest::of(&value.0).short())
+                    } else {
+                        own
+                    };
                     result.secrets.insert(own.clone(), value);
                     (own, "is sent as the secret")
                 }

@@ -1,6 +1,7 @@
 //! `mesoform app deploy` and `mesoform app convert` with Compose files. `mesoform-compose` translates them; this module
 //! tells it what the cluster and the images have, and sends the result.
 
+mod afterwards;
 mod images;
 
 use super::definitions::{Definition, Mistake, read_text};
@@ -108,7 +109,12 @@ pub async fn deploy(args: DeployArgs) -> anyhow::Result<Exit> {
     files.secrets = translation.secrets.keys().cloned().collect();
     for (name, secret) in translation.secrets.iter().filter(|_| !mode.check) {
         let value = SecretValue { value: None, base64: Some(BASE64_STANDARD.encode(&secret.0)) };
-        session.client.ask(SetSecret.at(&[name]).body(&value)).await?;
+        let stale = session.client.ask(SetSecret.at(&[name]).body(&value)).await?.stale_apps;
+        if !stale.is_empty() {
+            session.warn(&format!(
+                "the secret {name} has a new value, which stays if this deployment is rolled back"
+            ));
+        }
     }
     if !mode.check && !translation.superseded.is_empty() {
         let change = ChangeOptions {
@@ -118,7 +124,14 @@ pub async fn deploy(args: DeployArgs) -> anyhow::Result<Exit> {
         remove::run(session, &Vec::from_iter(translation.superseded.clone()), true, change).await?;
         translation.orphans.retain(|id| !translation.superseded.contains(id));
     }
-    let exit = deploy::apply(session, &definitions, &files, mode).await?;
+    let exit = deploy::apply(session, &definitions, &files, mode).await;
+    let tidied = match exit {
+        _ if mode.check => Ok(()),
+        Ok(Exit::Success) => afterwards::remove_old_configs(session, &translation).await,
+        _ => afterwards::suspend_ended(session, &project, &surroundings, &translation).await,
+    };
+    let exit = exit?;
+    tidied.unwrap_or_else(|error| session.warn(&format!("{error:#}")));
     for (service, port) in &translation.unpublished {
         let line = format!(
             "{service}: only the other services reach its port {port}; `--publish {service}` gives it a public name"
@@ -197,9 +210,7 @@ async fn add_deployed(
         .into_iter()
         .filter_map(|app| Some((app["id"].as_str().filter(|id| is_member(id))?.to_owned(), app)))
         .collect();
-    let volumes = volumes.volumes.into_iter().filter(|it| {
-        is_member(&it.app) && it.state != mesoform_api::volumes::VolumeState::Deleting
-    });
+    let volumes = volumes.volumes.into_iter().filter(|it| is_member(&it.app) && it.is_current());
     for volume in volumes {
         surroundings.hosts.insert(volume.app.clone(), volume.host);
         surroundings.volumes.insert((volume.app, volume.container_path));
@@ -242,7 +253,7 @@ fn explain_what_stays(
         now[0].folder = Some(project.folder.clone());
         LocalFiles::default().attach(session, &mut now);
         if now[0].value["fetch"][0]["uri"] != entry["uri"] {
-            session.warn(&format!("{path} has changed since it was copied, and is not sent again, since it is data; if it is none, mount it with `:ro`"));
+            session.warn(&format!("{path} has changed since it was copied, and is not sent again, since it is data; if it is none, choose `send` for it in `x-mesoform.paths`"));
         }
     }
     for app in translation.apps.iter().filter(|app| app.runs_once) {

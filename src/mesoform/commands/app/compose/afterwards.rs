@@ -1,0 +1,63 @@
+//! What follows the deployment of a project.
+
+use super::super::session::Session;
+use mesoform_api::Route as _;
+use mesoform_api::routes::{ChangeApp, ListSecrets, Overview, RemoveSecret};
+use mesoform_compose::{Project, Surroundings, Translation};
+use mesoform_mesos::TaskState;
+use serde_json::json;
+
+/// The earlier contents of a config that stay for rollbacks.
+const KEPT_CONTENTS: usize = 20;
+
+pub async fn remove_old_configs(
+    session: &Session,
+    translation: &Translation,
+) -> anyhow::Result<()> {
+    let configs =
+        translation.secrets.keys().filter(|name| name.split('/').nth(1) == Some("configs"));
+    let configs = Vec::from_iter(configs.filter_map(|name| Some(name.rsplit_once('/')?.0)));
+    if configs.is_empty() {
+        return Ok(());
+    }
+    let mut unused = session.client.ask(ListSecrets.call()).await?.secrets;
+    unused.retain(|it| it.apps.is_empty() && it.jobs.is_empty());
+    unused.sort_by_key(|it| std::cmp::Reverse(it.changed_at));
+    for config in configs {
+        let own = unused
+            .iter()
+            .filter(|it| it.name.rsplit_once('/').is_some_and(|(name, _)| name == config));
+        for old in Vec::from_iter(own.skip(KEPT_CONTENTS)) {
+            session.client.ask(RemoveSecret.at(&[&old.name])).await?;
+        }
+    }
+    Ok(())
+}
+
+/// Suspends the new services that have ended with status 0, and would otherwise repeat their work for ever.
+pub async fn suspend_ended(
+    session: &Session,
+    project: &Project,
+    before: &Surroundings,
+    translation: &Translation,
+) -> anyhow::Result<()> {
+    let apps = session.client.ask(Overview.call()).await?.apps;
+    let ended = apps
+        .into_iter()
+        .filter_map(|app| app.last_failure)
+        .filter(|end| end.state == TaskState::Finished);
+    let ended = Vec::from_iter(ended.map(|end| end.app_id));
+    for app in translation.apps.iter().filter(|app| app.may_end) {
+        let id = project.app_id(&app.service);
+        if ended.contains(&id) && before.apps.get(&id).is_none_or(|it| it["instances"] == 0) {
+            session
+                .change(ChangeApp.at(&[&id]).with("force", true).body(&json!({ "instances": 0 })))
+                .await?;
+            session.warn(&format!(
+                "{}: {} has ended with status 0, and is suspended; for a command that is to run once, add `x-mesoform: {{once: true}}`",
+                app.place, app.service
+            ));
+        }
+    }
+    Ok(())
+}
