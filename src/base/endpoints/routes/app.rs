@@ -7,6 +7,7 @@ use crate::names::app_label;
 use crate::{App, Port, Privacy};
 use mesoform_api::labels::{DEFAULT_APP, EXPOSE, Flag, Parse as _};
 use mesoform_settings::RouteSettings;
+use std::collections::BTreeSet;
 
 pub(super) fn routes(settings: &RouteSettings, app: &App) -> AppRoutes {
     let first_tcp_port = app.ports.iter().position(|port| port.protocol.has_tcp());
@@ -18,6 +19,16 @@ pub(super) fn routes(settings: &RouteSettings, app: &App) -> AppRoutes {
     let others = (0..app.ports.len()).filter(|index| !is_exposed(index));
     routes.hidden =
         others.flat_map(|it| hidden::routes(&app.labels, it, default_host(it))).collect();
+    // A mistake in a name or a path must not lead to an app that lacks the restrictions.
+    for port in routes
+        .ports
+        .iter()
+        .filter(|it| it.options.login.is_some() || it.options.allowed_networks.is_some())
+    {
+        let served = BTreeSet::from_iter(port.http.iter().map(|it| (&it.host, &it.path)));
+        let meant = hidden::routes(&app.labels, port.index, None).into_iter();
+        routes.hidden.extend(meant.filter(|it| !served.contains(&(&it.host, &it.path))));
+    }
     routes
 }
 
@@ -155,6 +166,12 @@ impl PortReader<'_, '_> {
         if paths.iter().any(|path| path.contains(",/") || path.ends_with(',')) {
             self.warn(format!(
                 "the comma in {} is a part of a path; put blanks between paths",
+                self.name("PATH")
+            ));
+        }
+        if paths.iter().any(|path| path.ends_with('*')) {
+            self.warn(format!(
+                "the * in {} is no wildcard; remove it, since each path is a prefix",
                 self.name("PATH")
             ));
         }

@@ -95,6 +95,16 @@ impl<'a> Labels<'a> {
         for (name, value) in self.all {
             let upper = name.to_ascii_uppercase();
             let is_for_balancer = upper.starts_with("HAPROXY_") || is_misspelt_expose(&upper);
+            let has_ending = |endings: &[&str]| endings.iter().any(|it| upper.ends_with(it));
+            if is_for_balancer && value.trim().is_empty() && has_ending(&["_AUTH", "_ALLOWED_ACL"])
+            {
+                self.warnings.push(format!(
+                    "label {} is empty, so it restricts nothing",
+                    name.escape_debug()
+                ));
+            }
+            let is_for_balancer = is_for_balancer
+                || upper.starts_with("MESOFORM_") && has_ending(&["_AUTH", "_ACL", "_PASSWORD"]);
             if !is_for_balancer || self.read.contains(name.as_str()) || value.trim().is_empty() {
                 continue;
             }

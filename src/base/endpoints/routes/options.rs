@@ -77,6 +77,15 @@ pub(super) fn of_port(
     options.request_prefix = path("HTTP_BACKEND_PROXYPASS_PATH").map(prefix);
     options.location_prefix = path("HTTP_BACKEND_REVPROXY_PATH").map(prefix);
     options.redirect_root = path("HTTP_BACKEND_REDIR").filter(|path| path != "/");
+    let paths = labels.get(&name("PATH"));
+    if options.redirect_root.is_some()
+        && paths.is_some_and(|all| items(all).all(|path| path != "/"))
+    {
+        let (redirect, paths) = (name("HTTP_BACKEND_REDIR"), name("PATH"));
+        labels.warnings.push(format!(
+            "label {redirect} has no effect: it redirects only /, which {paths} lacks"
+        ));
+    }
     let rules = labels.parse_if_supported(&name("BACKEND_HTTP_OPTIONS"), headers::parse_options);
     let [of_requests, of_responses] =
         port.if_applicable(labels, "BACKEND_HTTP_OPTIONS", rules, has_requests).unwrap_or_default();

@@ -74,6 +74,26 @@ fn domain_and_labels_give_urls() {
 }
 
 #[test]
+fn a_mistake_beside_a_restriction_is_named_and_opens_nothing() {
+    let of = |labels: &[(&str, &str)]| routes_of(&settings(), &[("/app", labels)]).remove(0);
+    assert!(of(&[("HAPROXY_0_AUTH", "")]).warnings[0].contains("restricts nothing"));
+    assert!(of(&[("MESOFORM_AUTH", "a:b:c")]).is_hidden);
+    for (host, path) in
+        [("https://a.org/", "/admin/"), ("a.org:80", "/admin/"), ("a.org", "/admin/*")]
+    {
+        let routes = of(&[
+            ("HAPROXY_0_VHOST", host),
+            ("HAPROXY_0_PATH", path),
+            ("HAPROXY_0_BACKEND_NETWORK_ALLOWED_ACL", "10.0.0.1"),
+        ]);
+        assert_eq!(
+            (&*routes.hidden[0].host, &*routes.hidden[0].path, routes.warnings.len()),
+            ("a.org", "/admin/", 1)
+        );
+    }
+}
+
+#[test]
 fn without_a_domain_only_labels_expose() {
     let settings = RouteSettings { domain: None, https_port: None, ..settings() };
     insta::assert_snapshot!(summary(

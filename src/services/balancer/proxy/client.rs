@@ -1,4 +1,5 @@
 use super::private::PrivateConnections;
+use super::proxy_protocol::Origin;
 use super::refusal::Refusal;
 use crate::access_log::Entry;
 use crate::slots::ConnectionSlot;
@@ -30,6 +31,7 @@ pub(crate) struct Client {
     pub(super) address: IpAddr,
     pub(super) port: u16,
     pub(super) kind: PortKind,
+    pub(super) uses_tls: bool,
     pub(super) is_trusted_proxy: bool,
     /// The fields `address` and `port` as values for the headers `X-Forwarded-*`, formatted once per connection.
     pub(super) address_header: HeaderValue,
@@ -66,6 +68,7 @@ impl Client {
     ) -> Self {
         let address_header = HeaderValue::try_from(address.to_string());
         Self {
+            uses_tls: kind == PortKind::Https,
             is_trusted_proxy: state.trusts(address),
             state,
             address,
@@ -85,10 +88,14 @@ impl Client {
     }
 
     /// The client for which a proxy has opened this connection. `None` if it has too many.
-    pub(super) fn behind_proxy(self, address: IpAddr, port: u16) -> Option<Self> {
+    pub(super) fn behind_proxy(self, Origin { address, port, uses_tls }: Origin) -> Option<Self> {
         let client =
             Self::new(self.state, address, self.port, self.kind, self.slot.transfer_to(address)?);
-        Some(Self { port_header: port.into(), ..client })
+        Some(Self {
+            port_header: port.unwrap_or(client.port).into(),
+            uses_tls: uses_tls || client.uses_tls,
+            ..client
+        })
     }
 
     pub(super) fn note_progress(&self) {

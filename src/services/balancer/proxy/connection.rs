@@ -67,9 +67,8 @@ pub(crate) async fn serve(
             if is_tcp { PROXY_HEADER_WAIT } else { 2 * client.state.limits.first_request };
         match timeout_at(deadline, proxy_protocol::read(&mut stream, silence)).await {
             Ok(Ok(None)) => {}
-            Ok(Ok(Some((address, port)))) => {
-                let port = port.unwrap_or(client.port);
-                let Some(named) = client.behind_proxy(address, port) else { return };
+            Ok(Ok(Some(origin))) => {
+                let Some(named) = client.behind_proxy(origin) else { return };
                 client = named;
             }
             Ok(Err(error)) if error.kind() == ErrorKind::InvalidData => {

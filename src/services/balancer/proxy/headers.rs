@@ -54,7 +54,7 @@ pub(super) struct Sender {
 
 impl Sender {
     pub fn of(client: &Client, headers: &HeaderMap) -> Self {
-        let mut sender = Self { address: client.address, uses_tls: client.kind == PortKind::Https };
+        let mut sender = Self { address: client.address, uses_tls: client.uses_tls };
         if !client.is_trusted_proxy {
             return sender;
         }
@@ -195,7 +195,7 @@ pub(super) fn prepare_request(
     if head.version == Version::HTTP_2 && exchange != Exchange::Grpc {
         join(headers, &COOKIE, b"; ");
     }
-    let scheme = if client.kind == PortKind::Https { "https" } else { "http" };
+    let scheme = if client.uses_tls { "https" } else { "http" };
     if headers.append(&FORWARDED_FOR, client.address_header.clone()) {
         join(headers, &FORWARDED_FOR, b", ");
     }

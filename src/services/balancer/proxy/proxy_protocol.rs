@@ -18,8 +18,14 @@ const PAUSE: Duration = Duration::from_millis(20);
 /// Stands for a client that the proxy does not name. It has none of the proxy's rights.
 const UNKNOWN: IpAddr = IpAddr::V4(std::net::Ipv4Addr::UNSPECIFIED);
 
-/// The address of the client, and the port that it has connected to.
-pub(super) type Origin = (IpAddr, Option<u16>);
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct Origin {
+    pub address: IpAddr,
+    /// To which the client has connected.
+    pub port: Option<u16>,
+    /// The proxy has ended it.
+    pub uses_tls: bool,
+}
 
 #[derive(Debug, PartialEq, Eq)]
 enum Start {
@@ -68,16 +74,16 @@ fn parse_v1(bytes: &[u8]) -> Start {
         return if bytes.len() < MAX_V1_BYTES { Start::Incomplete } else { Start::Invalid };
     };
     let line = Some(&bytes[..=end]).filter(|line| line.is_ascii() && line.ends_with(b"\r\n"));
-    let origin = match line.and_then(|line| v1::Header::try_from(line).ok()).map(|it| it.addresses)
-    {
-        Some(v1::Addresses::Tcp4(it)) => (it.source_address.into(), Some(it.destination_port)),
-        Some(v1::Addresses::Tcp6(it)) => {
-            (it.source_address.to_canonical(), Some(it.destination_port))
-        }
-        Some(v1::Addresses::Unknown) => (UNKNOWN, None),
-        None => return Start::Invalid,
-    };
-    Start::Header { length: end + 1, origin: Some(origin) }
+    let (address, port) =
+        match line.and_then(|line| v1::Header::try_from(line).ok()).map(|it| it.addresses) {
+            Some(v1::Addresses::Tcp4(it)) => (it.source_address.into(), Some(it.destination_port)),
+            Some(v1::Addresses::Tcp6(it)) => {
+                (it.source_address.to_canonical(), Some(it.destination_port))
+            }
+            Some(v1::Addresses::Unknown) => (UNKNOWN, None),
+            None => return Start::Invalid,
+        };
+    Start::Header { length: end + 1, origin: Some(Origin { address, port, uses_tls: false }) }
 }
 
 fn parse_v2(bytes: &[u8]) -> Start {
@@ -96,6 +102,12 @@ fn parse_v2(bytes: &[u8]) -> Start {
         }
         v2::Addresses::Unspecified | v2::Addresses::Unix(_) => Some((UNKNOWN, None)),
     };
+    let is_tls = |field: v2::TypeLengthValue| {
+        field.kind == u8::from(v2::Type::SSL)
+            && field.value.first().is_some_and(|flags| flags & 1 == 1)
+    };
+    let uses_tls = header.tlvs().map_while(Result::ok).any(is_tls);
+    let origin = origin.map(|(address, port)| Origin { address, port, uses_tls });
     Start::Header { length: header.len(), origin }
 }
 
@@ -112,7 +124,8 @@ mod tests {
     fn a_header_may_arrive_in_parts() {
         for header in [V1, V2] {
             assert!((1..header.len()).all(|length| parse(&header[..length]) == Start::Incomplete));
-            let origin = Some(([192, 0, 2, 7].into(), Some(443)));
+            let origin =
+                Some(Origin { address: [192, 0, 2, 7].into(), port: Some(443), uses_tls: false });
             assert_eq!(
                 parse(&[header, b"\x16\xff"].concat()),
                 Start::Header { length: header.len(), origin }
@@ -120,6 +133,16 @@ mod tests {
         }
         assert_eq!(parse(b"POST /"), Start::Header { length: 0, origin: None });
         assert_eq!(parse(b"PROXY TCP4 nonsense\r\n"), Start::Invalid);
+    }
+
+    #[test]
+    fn a_proxy_can_say_that_it_has_ended_tls() {
+        let mut bytes = [V2, b"\x20\0\x05\x01\0\0\0\0"].concat();
+        bytes[15] += 8;
+        assert!(matches!(
+            parse(&bytes),
+            Start::Header { origin: Some(Origin { uses_tls: true, .. }), .. }
+        ));
     }
 
     proptest! {

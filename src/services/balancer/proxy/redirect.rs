@@ -50,6 +50,8 @@ fn other_origin(
     let own = headers::host_name(&head.headers);
     let host = options.redirect_to_host.as_deref().or(own.as_deref()).ok_or(Refusal::BadHost)?;
     let port = match needs_tls {
+        // The proxy has the usual ports, and this balancer has others.
+        true if client.port_header == "80" && client.port != 80 => None,
         true => client.state.https_port.filter(|port| *port != 443),
         false if own.as_deref() == Some(host) => return Ok(None),
         false => head.headers.get(HOST).and_then(headers::port_in),
