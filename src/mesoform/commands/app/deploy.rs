@@ -91,6 +91,15 @@ pub async fn run(args: DeployArgs) -> anyhow::Result<Exit> {
     if jobs.is_empty() {
         return apply(&session, &definitions, &files, mode).await;
     }
+    if mode.change.wait.no_wait && !mode.check && !definitions.is_empty() {
+        let plan = session.client.dry_run(call(&definitions, mode)).await?;
+        if let Some(app) = plan.apps.iter().find(|app| app.pre_deploy_task.is_some()) {
+            bail!(
+                "with --no-wait, the jobs would not wait for the command before the release of {}; leave it out, or deploy them later",
+                app.id
+            );
+        }
+    }
     // Jobs come last, since they may need the new version of a database.
     let of_apps = if definitions.is_empty() {
         Exit::Success

@@ -9,12 +9,14 @@ use super::session::Session;
 use super::wait;
 use crate::cli::RollbackArgs;
 use crate::commands::api::query_value;
+use crate::commands::image::upload::keep;
 use crate::exit::Exit;
 use crate::render::{self, one_line};
 use anyhow::{Context as _, bail};
 use axum::http::Method;
 use mesoform_api::apps::{AppStatus, VersionOutcome};
 use mesoform_api::deploy::Started;
+use mesoform_oci::{file_digest, image_digest};
 use serde::Deserialize;
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -53,6 +55,13 @@ pub async fn run(session: &Session, args: &RollbackArgs) -> anyhow::Result<Exit>
         None => previous(session, &app, &current, &history, args.keep_instances).await?,
     };
     let mut earlier = definition(client, &app.id, version).await?;
+    for digest in stored_content(&earlier) {
+        if !keep(session, &digest).await? {
+            bail!(
+                "the image or the files of the version {version} were pruned; nothing was changed. Deploy them again"
+            );
+        }
+    }
     if history.outcome(version) == VersionOutcome::NeverReady {
         session.warn(&format!("the version {version} never became ready"));
     }
@@ -79,6 +88,18 @@ pub async fn run(session: &Session, args: &RollbackArgs) -> anyhow::Result<Exit>
         change: args.change,
     };
     deploy::apply(session, &[Definition::new(version, earlier)], &Default::default(), mode).await
+}
+
+/// The digests of the images and files in a definition that the cluster stores.
+fn stored_content(value: &Value) -> Vec<String> {
+    match value {
+        Value::String(text) => {
+            Vec::from_iter(image_digest(text).or(file_digest(text)).map(String::from))
+        }
+        Value::Array(items) => items.iter().flat_map(stored_content).collect(),
+        Value::Object(fields) => fields.values().flat_map(stored_content).collect(),
+        _ => Vec::new(),
+    }
 }
 
 fn named<'a>(app: &str, versions: &'a [String], start: &str) -> anyhow::Result<&'a str> {

@@ -13,7 +13,7 @@ const SHOP: &str = r#"
   secrets: {db: {source: shop/password}}
   env: {PASSWORD: {secret: db}}
   dependencies: [/typo]
-  labels: {MESOFORM_PRE_DEPLOY: 'echo "migrating $(cat site/version) with $PASSWORD"; test -e site/good'}
+  labels: {MESOFORM_PRE_DEPLOY: 'echo "migrating $(cat site/version) with $PASSWORD"; test $(date -r site/good +%Y || echo 0) -gt 2000'}
 - {name: report, command: 'echo "$TITLE: $(cat site/version)"', schedule: 0 0 1 1 *, mem: 16,
    env: {TITLE: Report}, fetch: [{uri: ./site}]}
 "#;
@@ -48,9 +48,10 @@ fn a_program_travels_with_its_files_its_secret_its_migration_and_a_job() {
     );
     std::fs::set_permissions(folder.path().join("shop/program"), PermissionsExt::from_mode(0o755))
         .unwrap();
-    for name in ["version", "good", ".git/config", ".mesoform/ca.key"] {
+    for name in ["version", "good", ".git/config", ".mesoform/ca.key", "private/key"] {
         folder.write(&format!("shop/site/{name}"), b"v1");
     }
+    folder.write("shop/other.ini", b"[all:vars]\nmesoform_secrets = site/private\n");
     let deploy = |options: &str| cluster.call(&format!("app deploy shop/shop.yml {options}"));
     deploy("--check")
         .expect_code(HOST_FAILED)
@@ -62,6 +63,7 @@ fn a_program_travels_with_its_files_its_secret_its_migration_and_a_job() {
         .expect_text("/typo is neither an app nor a group");
 
     cluster.set_secret("first-value\n");
+    deploy("--no-wait").expect_code(REFUSED).expect_text("the jobs would not wait");
     deploy("").expect_code(0).expect_text("migrating v1 with first-value");
     assert_eq!(cluster.first_line(), "v1 first-value good version");
     cluster.call("job run report --wait").expect_code(0).expect_text("Report: v1");
@@ -105,6 +107,11 @@ fn nothing_outside_of_the_folder_travels_and_all_mistakes_are_named_at_once() {
         folder.write(name, b"x");
     }
     symlink("../../outside", folder.path().join("app/site/link")).unwrap();
+    // This one is left out, so the error names the link after it.
+    ["pyvenv.cfg", "bin/pip"]
+        .iter()
+        .for_each(|name| folder.write(&format!("app/site/.venv/{name}"), b""));
+    symlink("/bin/sh", folder.path().join("app/site/.venv/bin/python")).unwrap();
     symlink("..", folder.path().join("app/loop/up")).unwrap();
     std::fs::File::create(folder.path().join("app/large")).unwrap().set_len(2 << 30).unwrap();
     let uris = ["./site", "../outside", "./.mesoform/ca.key", "./absent", "./large"]
@@ -157,6 +164,10 @@ fn the_whole_folder_can_be_mounted_and_nothing_is_replaced_silently() {
     };
     let mount = "{id: web, container: {docker: {image: web}, volumes: [{hostPath: ./, containerPath: /app, mode: RO}]}}";
     check(mount).expect_text("app: would be sent (3 files");
+    cluster
+        .call("app deploy app/app.yml --check -o json")
+        .expect_text("sent-folder.tar")
+        .expect_text(r#""sent-folder""#);
     check("{id: web, cmd: x, uris: [./a/conf, ./b/conf]}")
         .expect_code(REFUSED)
         .expect_text("would replace ./a/conf");

@@ -78,8 +78,11 @@ impl Extraction<'_> {
                 let Some(file) = self.write_file(name, entry.mode, content)? else {
                     return self.skip(content);
                 };
-                // An invalid mtime is ignored.
-                let _ = entry.modified.map(|time| file.set_modified(time));
+                // An invalid mtime is ignored. So is 0, with which web servers would take a changed file for the old one.
+                let _ = entry
+                    .modified
+                    .filter(|time| *time != std::time::UNIX_EPOCH)
+                    .map(|time| file.set_modified(time));
                 Ok(())
             }
             EntryKind::Folder => {

@@ -18,6 +18,9 @@ use std::path::{Path, PathBuf};
 const ARCHIVES: [&str; 10] =
     [".tar.gz", ".tar.bz2", ".tar.xz", ".tar.zst", ".tar", ".gz", ".tgz", ".tbz2", ".txz", ".zip"];
 
+/// Where a mount of `./` is in the sandbox, which has other files, too.
+const WHOLE_FOLDER: &str = "sent-folder";
+
 /// The files that definitions name.
 #[derive(Default)]
 pub struct LocalFiles {
@@ -54,9 +57,17 @@ impl LocalFiles {
             };
             let mut tasks = Vec::new();
             find_tasks(definition, &folder, String::new(), &mut tasks);
+            let mut renamed = Vec::new();
             let lists = Vec::from_iter(tasks.iter().filter_map(|task| {
-                Some((task.at.clone(), task.list, self.fetch_list(session, task)?))
+                Some((task.at.clone(), task.list, self.fetch_list(session, task, &mut renamed)?))
             }));
+            for at in renamed {
+                definition
+                    .value
+                    .pointer_mut(&at)
+                    .into_iter()
+                    .for_each(|path| *path = WHOLE_FOLDER.into());
+            }
             for (at, list, items) in lists {
                 if let Some(Value::Object(fields)) = definition.value.pointer_mut(&at) {
                     fields.shift_remove("uris");
@@ -91,8 +102,13 @@ impl LocalFiles {
         Ok(())
     }
 
-    /// The task's new list; `None` if it names no local file.
-    fn fetch_list(&mut self, session: &Session, task: &Task) -> Option<Vec<Value>> {
+    /// The task's new list; `None` if it names no local file. `renamed` gets the pointers of the mounts of `./`.
+    fn fetch_list(
+        &mut self,
+        session: &Session,
+        task: &Task,
+        renamed: &mut Vec<String>,
+    ) -> Option<Vec<Value>> {
         let fields = task.definition.value.pointer(&task.at)?;
         let (field, mut items) = match (items_of(fields, task.list), items_of(fields, "uris")) {
             ([], uris) => ("uris", Vec::from_iter(uris.iter().map(|uri| json!({ "uri": uri })))),
@@ -135,6 +151,17 @@ impl LocalFiles {
             else {
                 continue;
             };
+            if name.is_empty() && *is_read_only && path.starts_with("./") {
+                if fetched.is_empty() && task.volumes.is_empty() {
+                    let entry = self.entry(task, at, path, WHOLE_FOLDER, false);
+                    items.extend(entry.filter(|entry| !items.contains(entry)));
+                    renamed.push(at.clone());
+                } else {
+                    let warning = "is the sandbox, since the task has other files there; to send files, mount a subfolder";
+                    session.warn(&task.definition.mistake(at, warning).to_string());
+                }
+                continue;
+            }
             let overlaps = |other: &String| {
                 Path::new(&name).starts_with(other) || Path::new(other).starts_with(&name)
             };

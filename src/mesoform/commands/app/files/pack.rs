@@ -1,5 +1,6 @@
 //! Turns a file or a folder into a blob. Times and owners are left out, so that equal content has one digest.
 
+use crate::commands::app::definitions::read_text;
 use crate::commands::image::upload::Blob;
 use std::fs::{self, File, Metadata};
 use std::io::{self, Read as _, Write};
@@ -17,7 +18,7 @@ pub struct Folder {
     /// As the user has named it.
     shown: PathBuf,
     root: PathBuf,
-    secrets: Option<PathBuf>,
+    secrets: Vec<PathBuf>,
 }
 
 pub struct Packed {
@@ -49,7 +50,12 @@ impl Folder {
         Some(Self {
             shown: path.to_owned(),
             root: path.canonicalize().ok()?,
-            secrets: secrets.and_then(|it| it.canonicalize().ok()),
+            secrets: secrets
+                .map(Path::to_owned)
+                .into_iter()
+                .chain(secrets_of_inventories(path))
+                .flat_map(|it| it.canonicalize())
+                .collect(),
         })
     }
 
@@ -113,7 +119,7 @@ impl Folder {
                 shown.display()
             )));
         };
-        let is_secret = self.secrets.as_ref().is_some_and(|secrets| real.starts_with(secrets))
+        let is_secret = self.secrets.iter().any(|secrets| real.starts_with(secrets))
             // The credentials of a cluster, wherever they are kept.
             || real.ancestors().take(inner.iter().count() + 1).any(|folder| folder.join("operator.key").exists());
         Ok((!is_secret && !inner.iter().any(is_never_sent)).then_some(real))
@@ -123,6 +129,13 @@ impl Folder {
 impl<W: Write> Packer<'_, W> {
     fn add(&mut self, path: &Path, name: &Path) -> io::Result<()> {
         let Some(real) = self.folder.resolve(path)? else { return Ok(()) };
+        // A virtual environment of Python works only with the interpreter that it links to.
+        if real != self.top
+            && real.join("pyvenv.cfg").exists()
+            && self.folder.resolve(&real.join("bin/python")).is_err()
+        {
+            return Ok(());
+        }
         self.entries += 1;
         if self.entries > MAX_FILES {
             return Err(io::Error::other(format!(
@@ -178,6 +191,21 @@ impl<W: Write> Packer<'_, W> {
         self.open.pop();
         Ok(())
     }
+}
+
+/// The `mesoform_secrets` of the INI files in `folder`. They may belong to other clusters than the selected one.
+fn secrets_of_inventories(folder: &Path) -> Vec<PathBuf> {
+    let files = folder.read_dir().into_iter().flatten().flatten().map(|entry| entry.path());
+    let files =
+        files.filter(|file| file.extension().is_some_and(|it| it == "ini") && file.is_file());
+    let value = |line: &str| {
+        let value = line.trim().strip_prefix("mesoform_secrets")?.trim().strip_prefix('=')?;
+        Some(folder.join(value.split(['"', '\'', '#']).map(str::trim).find(|it| !it.is_empty())?))
+    };
+    files
+        .flat_map(|file| read_text(Some(&file)))
+        .filter_map(|text| text.lines().find_map(value))
+        .collect()
 }
 
 /// `before` is the size of the earlier files.
