@@ -45,8 +45,8 @@ impl<'a> Release<'a> {
         release.expect_share("new", 2);
         cluster
             .run(&["app", "deploy", &version(rig, "new")])
-            .expect_success()
-            .expect_output("a canary gets 20%");
+            .expect_refused()
+            .expect_output("app promote /www");
         eventually("both versions have figures", PATIENCE, || {
             release
                 .deploy

@@ -122,6 +122,8 @@ pub async fn find_mistakes(
     if !apps.is_empty()
         && let Err(error) =
             session.client.dry_run(call(apps, Mode { canary_percent: None, ..mode })).await
+        // A waiting canary refuses this request, but not one for another share.
+        && (mode.canary_percent.is_none() || error.downcast_ref::<ErrorResponse>().is_none_or(|it| it.status != 409))
     {
         mistakes.extend(mistakes_in(error, session, apps)?);
     }
