@@ -156,8 +156,12 @@ impl Core {
     /// The definition that an app keeps while it waits for its dependencies or a promotion. If it waits already,
     /// that is not its current one.
     pub(super) fn definition_before(&self, app: &AppId) -> Option<Arc<AppDefinition>> {
-        let effective = self.state.effective_definition(app).filter(|it| self.is_in_history(it));
-        effective.or_else(|| self.state.apps.get(app).cloned())
+        let effective = self.state.effective_definition(app);
+        // A first version whose command has not succeeded must not run while its correction waits.
+        if effective.is_none() && self.state.locks(app).any(|lock| lock.waits_for_command()) {
+            return None;
+        }
+        effective.filter(|it| self.is_in_history(it)).or_else(|| self.state.apps.get(app).cloned())
     }
 
     /// Stores a deployment whose targets have not changed.

@@ -220,3 +220,17 @@ fn failed_releases_do_not_displace_the_files_of_good_ones() {
     }
     assert!(simulation.state().used_content().files.contains(&digest(1).to_string()));
 }
+
+#[test]
+fn the_correction_of_a_first_version_does_not_start_that() {
+    for (end, instances) in [(TaskState::Finished, 2), (TaskState::Failed, 0)] {
+        let mut simulation = Simulation::with_agents(2);
+        simulation.deploy(&[version("old")]).unwrap();
+        simulation.launch().force_put("/web", version("new")).unwrap();
+        assert_eq!(simulation.launch().task_count("/web"), 0);
+        end_command(&mut simulation, end)
+            .launch()
+            .expect_deployed()
+            .expect_running("/web", instances);
+    }
+}

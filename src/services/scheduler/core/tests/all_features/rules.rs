@@ -208,7 +208,11 @@ impl<'a> Rules<'a> {
             history.with_data.clear();
         }
         let wanted = view.state.effective_definition(&app.id).map_or(0, |it| it.instances as usize);
-        if !cluster.mounted_volumes().is_disjoint(&self.replaced) {
+        let live = cluster.first_tasks(&app.id).filter(|(id, _)| !cluster.killed.contains(*id));
+        let used = BTreeSet::from_iter(
+            live.flat_map(|(_, it)| it.instance.volumes()).map(|it| it.persistence_id.clone()),
+        );
+        if !used.is_disjoint(&self.replaced) {
             self.report("an old copy runs again", &app.id);
         }
         // All copies of a volume count as one.
@@ -222,10 +226,7 @@ impl<'a> Rules<'a> {
             self.report("an empty volume takes the place of data", &app.id);
         }
         history.volumes = volumes;
-        let live = cluster.first_tasks(&app.id).filter(|(id, _)| !cluster.killed.contains(*id));
-        history.with_data.extend(
-            live.flat_map(|(_, it)| it.instance.volumes()).map(|it| it.persistence_id.clone()),
-        );
+        history.with_data.extend(used);
     }
 
     fn check_service(
@@ -298,6 +299,7 @@ impl<'a> Rules<'a> {
                 && history.serving.len() < view.state.wanted_instances(&current)
                 && current.cpus <= 1.0
                 && !is_restored
+                && !matches!(self.step, Some(Step::Kill { scale: true, .. }))
             {
                 history.vacated = Some((*agent, cluster.launches_of(&app.id)))
                     .filter(|_| !cluster.tasks.contains_key(task));
@@ -437,14 +439,18 @@ impl<'a> Rules<'a> {
                 view.state.locks(&app.id).next().is_none() && !history.serving.is_empty();
             return;
         }
-        if has_shrunk && !is_changed && !history.serving.is_empty() {
+        // Until its command has succeeded, the good version is the one that scales.
+        let is_released = !view.state.locks(&app.id).any(|lock| lock.waits_for_command());
+        if is_released && has_shrunk && !is_changed && !history.serving.is_empty() {
             self.report("an app scales down while it cannot scale up again", &app.id);
         }
         // Without checks, only a comparison with running predecessors finds a broken release. An app
         // without a minimum is deployed while there is no room for it.
         let is_undetectable = Quality::of(current) == Quality::Broken && !app.has_checks()
             || app.kind == Kind::Preemptible && !Quality::of(current).fits_nowhere();
-        if is_undetectable && history.serving.is_empty() {
+        if is_undetectable
+            && history.serving.values().all(|agent| !cluster.agents[*agent].reachable)
+        {
             (history.bad_since, history.was_good) = (None, false);
         }
         if is_changed && history.was_good && app.has(Feature::Deadline) {
