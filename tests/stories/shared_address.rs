@@ -38,10 +38,13 @@ fn shared_address_and_canary_outlast_a_host() {
     let owner_among = |hosts: &[&Host]| {
         let has_address =
             |host: &&&Host| host.run("ip -o address").has_output(&format!(" {address}/"));
-        let owners =
-            || Vec::from_iter(hosts.iter().filter(has_address).map(|host| host.name().to_owned()));
-        eventually("one host has the address", PATIENCE, || owners().len() == 1);
-        rig.find(&owners()[0]).unwrap()
+        let mut owners = Vec::new();
+        eventually("one host has the address", PATIENCE, || {
+            owners =
+                Vec::from_iter(hosts.iter().filter(has_address).map(|host| host.name().to_owned()));
+            owners.len() == 1
+        });
+        rig.find(&owners[0]).unwrap()
     };
     let mut running = Vec::from_iter(&masters);
     let owner = owner_among(&running);
