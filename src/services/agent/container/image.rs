@@ -48,7 +48,7 @@ impl ImageName {
             ));
         }
         let registry = registry.filter(|registry| !is_docker_hub(registry));
-        // A loaded image has no digest in the engine, so its tag has that.
+        // The engine records no digest for a loaded image, so the digest goes into the tag.
         let stored = mesoform_oci::image_digest(name.trim()).map(|digest| digest.hex());
         let (tag, digest) = (stored.as_deref().or(tag), digest.filter(|_| stored.is_none()));
         let owned = |text: Option<&str>| text.map(str::to_owned);

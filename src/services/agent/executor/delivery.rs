@@ -29,7 +29,7 @@ impl Stored for DeliveryFile {
 }
 
 impl Delivery {
-    /// Has the files until they are in the sandbox.
+    /// Holds the files until they are placed in the sandbox.
     pub fn folder(dir: &Path) -> PathBuf {
         dir.join("content")
     }

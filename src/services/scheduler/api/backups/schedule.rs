@@ -1,4 +1,4 @@
-//! Starts a backup at the first time of the schedule after the last one, so a new leader makes up for a missed one.
+//! Starts each backup when it is due. The due time follows from the last backup, so a new leader runs a missed one.
 
 use super::run::Run;
 use super::{Backups, Progress, times};
