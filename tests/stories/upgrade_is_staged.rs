@@ -31,6 +31,16 @@ fn before_new_binary(host: &Host, service: &str, command: &str) {
     .expect_success();
 }
 
+/// Requests a start during the unit's first stop, as a restart of the failing agent does by chance.
+fn cancel_first_stop(host: &Host, unit: &str) {
+    let folder = format!("/run/systemd/system/{unit}.d");
+    host.run(&format!(
+        "mkdir -p {folder} && cat >{folder}/fault.conf <<END\n[Service]\n\
+         ExecStop=-/bin/sh -c 'mkdir {folder}/done && systemctl start --no-block {unit} && sleep 0.5'\nEND"
+    ))
+    .expect_success();
+}
+
 fn repair(host: &Host) {
     host.run("rm -r /run/systemd/system/mesoform-* && systemctl daemon-reload").expect_success();
 }
@@ -159,6 +169,7 @@ fn release_is_upgraded_host_by_host_long() {
     let web = cluster.create_web("/web", 3);
     let tasks = web.expect_responding(3);
     let (prober, before) = (web.probe(&tasks), state(&hosts[1]));
+    cancel_first_stop(&hosts[1], "mesoform-dns-address.service");
     before_new_binary(&hosts[1], "agent", "false");
     println!(
         "{}",

@@ -1,8 +1,8 @@
 use crate::commands::{CommandLine, CommandRunner, run_checked};
-use crate::{Result, UnitCommand, UnitStatus};
+use crate::{ApplyError, Result, UnitCommand, UnitStatus};
 use mesoform_plan::UnitState;
 use std::collections::BTreeMap;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// Time limit for `systemctl stop`. It exceeds systemd's default `TimeoutStopSec` of 90 s.
 const STOP_TIMEOUT: Duration = Duration::from_secs(120);
@@ -46,12 +46,17 @@ impl Systemd<'_> {
         .map(drop)
     }
 
+    /// Repeats a stop that systemd cancels. Each restart of a crashing service that wants the unit causes that.
     pub fn stop(&self, unit: &str) -> Result<()> {
-        run_checked(
-            self.0,
-            &CommandLine::new("systemctl", &["stop", "--", unit]).with_timeout(STOP_TIMEOUT),
-        )
-        .map(drop)
+        let call = CommandLine::new("systemctl", &["stop", "--", unit]).with_timeout(STOP_TIMEOUT);
+        let (canceled, began) = (format!("Job for {unit} canceled"), Instant::now());
+        loop {
+            match run_checked(self.0, &call) {
+                Err(ApplyError::Command { cause, .. })
+                    if cause.contains(&canceled) && began.elapsed() < STOP_TIMEOUT => {}
+                result => return result.map(drop),
+            }
+        }
     }
 
     pub fn journal(&self, unit: &str, lines: u32) -> Result<Vec<String>> {
