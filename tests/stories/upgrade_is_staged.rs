@@ -31,7 +31,8 @@ fn before_new_binary(host: &Host, service: &str, command: &str) {
     .expect_success();
 }
 
-/// Requests a start during the unit's first stop, as a restart of the failing agent does by chance.
+/// Makes systemd cancel the first stop job of the unit, by queueing a start job from `ExecStop`. `mkdir` succeeds only
+/// once, and `sleep` keeps the unit stopping while mesoform retries.
 fn cancel_first_stop(host: &Host, unit: &str) {
     let folder = format!("/run/systemd/system/{unit}.d");
     host.run(&format!(

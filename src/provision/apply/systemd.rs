@@ -46,7 +46,8 @@ impl Systemd<'_> {
         .map(drop)
     }
 
-    /// Repeats a stop that systemd cancels. Each restart of a crashing service that wants the unit causes that.
+    /// Stops the unit and waits for it. Retries if systemd cancels the stop job, which happens when a service with
+    /// `Wants=` on this unit restarts meanwhile.
     pub fn stop(&self, unit: &str) -> Result<()> {
         let call = CommandLine::new("systemctl", &["stop", "--", unit]).with_timeout(STOP_TIMEOUT);
         let (canceled, began) = (format!("Job for {unit} canceled"), Instant::now());
