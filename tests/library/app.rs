@@ -113,8 +113,17 @@ impl<'a> App<'a> {
     /// Changes the number of instances.
     #[track_caller]
     pub fn scale(&self, instances: usize) -> Answer {
-        let body = json!({ "instances": instances }).to_string();
-        self.cluster.call_api("PUT", &format!("/v2/apps{}", self.id), Some(&body))
+        self.update(&json!({ "instances": instances }))
+    }
+
+    /// Changes fields of the definition. Repeats the request while an earlier deployment locks the app.
+    #[track_caller]
+    pub fn update(&self, fields: &Value) -> Answer {
+        let (path, body) = (format!("/v2/apps{}", self.id), fields.to_string());
+        self.expect("no deployment locks the app", |app| {
+            let answer = app.cluster.call_api("PUT", &path, Some(&body));
+            (answer.status != 409).then_some(answer)
+        })
     }
 
     /// Deletes the app and waits until it is gone.

@@ -122,8 +122,7 @@ fn a_version_that_is_never_healthy_does_not_replace_the_old_one(rig: &Rig, clust
     let old = app.expect_responding(1);
     let prober = app.probe(&old);
     let check = without_delays(json!({ "protocol": "HTTP", "path": "/nothing", "portIndex": 0 }));
-    let bad = json!({ "env": { "VERSION": "bad" }, "healthChecks": [check] }).to_string();
-    cluster.call_api("PUT", "/v2/apps/http", Some(&bad)).expect_status(200);
+    app.update(&json!({ "env": { "VERSION": "bad" }, "healthChecks": [check] })).expect_status(200);
     let new = |app: &App<'_>, known: &[Task]| {
         app.answering().into_iter().find(|task| !known.contains(task))
     };

@@ -24,7 +24,9 @@ fn microscaling() {
         "mem": 32, "instances": 0, "healthChecks": [{ "path": "/health" }], "labels": labels,
     });
     rig.http(&Request::new("POST", APPS).body(&app.to_string())).expect_status(201);
-    user.run("./mesoform app show idle").expect_output("/idle is idle");
+    eventually("the app is deployed without instances", TIMEOUT, || {
+        user.run("./mesoform app show idle").has_output("/idle is idle")
+    });
     let mut status = 404;
     eventually("the balancer knows the app", TIMEOUT, || {
         status = rig.http(&Request::get("http://idle.localhost:8088/")).status;

@@ -181,9 +181,8 @@ impl Database<'_> {
     }
 
     fn update_resources(&self) {
-        let update = Self::definition(0.7, 150).to_string();
         self.replace_task(|| {
-            self.cluster.call_api("PUT", "/v2/apps/db", Some(&update)).expect_status(200);
+            self.cluster.app("/db").update(&Self::definition(0.7, 150)).expect_status(200);
         });
         let request = self.cluster.request("GET", &self.hosts[0], 5050, "/slaves");
         let agents = self.cluster.send(&request).json()["slaves"].take();
@@ -200,7 +199,6 @@ impl Database<'_> {
         let app = self.cluster.app("/db");
         app.scale(0).expect_status(200);
         self.expect_volume("stopped");
-        app.expect_unlocked();
         app.scale(1).expect_status(200);
     }
 
