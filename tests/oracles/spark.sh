@@ -13,7 +13,7 @@ if [ ! -e "$home/.complete" ]; then
     rm -rf "$home"
     mkdir "$home"
     cd "$home"
-    command -v javac >/dev/null || { apt-get update -qq && apt-get install -qq --no-install-recommends default-jdk-headless; }
+    "$here/tests/packages" install java
     python3 -m pip install --quiet --disable-pip-version-check --no-deps --no-compile --target . pyspark==3.5.3
     : >.complete
 fi >&2
