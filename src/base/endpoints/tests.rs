@@ -135,3 +135,14 @@ fn copy_is_read_back_and_an_unusable_one_is_ignored() {
         assert_eq!(copy::load(folder.path()), None, "{content}");
     }
 }
+
+/// The table has a canary, private apps, and the names of a Compose project. Never change the fixture.
+#[test]
+fn copy_of_release_b3d44e54_is_read_whole() {
+    let fixture = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures/b3d44e54");
+    let folder = tempfile::tempdir().unwrap();
+    copy::save(folder.path(), &copy::load(&fixture).unwrap()).unwrap();
+    let [written, stored] = [folder.path(), &fixture]
+        .map(|dir| std::fs::read_to_string(dir.join("endpoints.json")).unwrap());
+    assert_eq!(written, stored);
+}

@@ -7,6 +7,8 @@ mod history;
 mod message;
 mod notifier;
 mod receiver;
+#[cfg(test)]
+mod tests;
 mod tracker;
 
 pub use history::History;

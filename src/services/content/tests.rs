@@ -256,3 +256,27 @@ async fn agents_only_read_blobs_and_marathon_keeps_its_paths() {
         assert_eq!(cluster.send(method, target, "").await.0, status, "{role} {target}");
     }
 }
+
+/// The fixture is the store of a scheduler with one image and one file. Never change it.
+#[tokio::test]
+async fn store_of_release_b3d44e54_is_served() {
+    const IMAGE: &str = "sha256:33f7ab471ebfecc8498d3087c7c2535f3d47f11baa6b7e072c8251e5c2fa223a";
+    let cluster = Cluster::new();
+    let fixture = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("fixtures/b3d44e54/blobs");
+    let blobs = cluster.folder(0).join("blobs");
+    std::fs::create_dir_all(&blobs).unwrap();
+    for file in fixture.read_dir().unwrap().map(Result::unwrap) {
+        std::fs::copy(file.path(), blobs.join(file.file_name())).unwrap();
+    }
+    let store = cluster.start(0).await;
+    let (status, manifest) =
+        cluster.send(Method::GET, &format!("/v2/tiny/manifests/{IMAGE}"), "").await;
+    assert_eq!(status, StatusCode::OK, "{manifest}");
+    let image = store.image(Digest::of(manifest.as_bytes())).await.unwrap();
+    let (_, config) = store.config_of(&image.platforms[0]).await.unwrap();
+    assert_eq!((image.blobs.len(), config.platform.architecture.as_str()), (3, "amd64"));
+    for digest in image.blobs.into_iter().chain([Digest::of(b"blue\n")]) {
+        let response = cluster.request(Method::GET, &format!("{BLOBS}{digest}")).send().await;
+        assert_eq!(Digest::of(&response.unwrap().bytes().await.unwrap()), digest);
+    }
+}

@@ -109,3 +109,41 @@ async fn a_failed_upload_ends_its_source() {
             .is_err()
     );
 }
+
+/// The schedule of that release saved an image, a file, secrets, a volume and a dump. The key was
+/// made only for this test. Never change the fixture.
+#[tokio::test]
+async fn backup_of_release_b3d44e54_is_read_whole() {
+    let url = format!("{}/fixtures/b3d44e54", env!("CARGO_MANIFEST_DIR"));
+    let key = Key::parse(&std::fs::read_to_string(format!("{url}/backup.key")).unwrap()).unwrap();
+    let location = BackupLocation { url, ..BackupLocation::default() };
+    let repository = Repository::find(&location).await.unwrap();
+    let catalog = repository.catalog().await.unwrap();
+    // Pruning deletes each file that the catalog does not name.
+    assert_eq!(catalog.files(), repository.files().await.unwrap());
+    let [backup] = &catalog.0[..] else { panic!("{catalog:?}") };
+    let index = format!("{}/{}", repository.url, file_of(backup.time, INDEX_FILE));
+    assert_eq!(
+        serde_json::to_string_pretty(backup).unwrap(),
+        std::fs::read_to_string(index).unwrap()
+    );
+
+    let read = async |file: String| {
+        let (mut reader, mut bytes) = (repository.read(&file, &key).await.unwrap(), Vec::new());
+        let bytes = spawn_blocking(move || reader.read_to_end(&mut bytes).map(|_| bytes));
+        String::from_utf8_lossy(&bytes.await.unwrap().unwrap()).into_owned()
+    };
+    let [volume, dump] = &backup.volumes[..] else { panic!("{backup:?}") };
+    for (name, part) in [
+        (crate::QUORUM_FILE, "/mesoform/scheduler/apps/site"),
+        (crate::SECRETS_FILE, r#""site/password":"c2VzYW1l""#),
+        (&volume.file, "saved row"),
+        (&dump.file, "dumped row"),
+    ] {
+        assert!(read(file_of(backup.time, name)).await.contains(part), "{name}");
+    }
+    let blobs = backup.content.iter().map(|digest| read(crate::content_file(digest)));
+    let blobs = futures::future::join_all(blobs).await;
+    assert_eq!(blobs.len(), 4);
+    assert!(blobs.iter().any(|blob| blob.contains("blue")));
+}

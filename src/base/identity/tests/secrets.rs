@@ -44,3 +44,16 @@ fn expired_certificate_error_names_the_fix() {
     assert!(matches!(error, IdentityError::Expired { .. }), "{error}");
     assert!(error.to_string().contains("mesoform up"), "{error}");
 }
+
+/// With another result, the secrets in a backup of that release could not be decrypted. The CA was
+/// made only for this test. Never change the fixtures.
+#[test]
+fn key_for_secrets_is_derived_as_in_release_b3d44e54() {
+    let dir = tempfile::tempdir().unwrap();
+    let key = dir.path().join("ca.key");
+    std::fs::write(dir.path().join("ca.crt"), include_str!("fixtures/b3d44e54/ca.crt")).unwrap();
+    std::fs::write(&key, include_str!("fixtures/b3d44e54/ca.key")).unwrap();
+    std::fs::set_permissions(&key, PermissionsExt::from_mode(0o600)).unwrap();
+    let derived = Authority::load(dir.path()).unwrap().secrets_key().unwrap();
+    assert_eq!(derived.expose(), include_str!("fixtures/b3d44e54/scheduler-secrets.key"));
+}

@@ -12,7 +12,7 @@ const MAX_RUNS_IN_STATE: usize = 10;
 
 impl Job {
     /// Adds the records that differ from those of `old`, and returns whether there are any.
-    pub(super) fn write_changes(&self, old: Option<&Self>, output: &mut Output) -> bool {
+    pub(in crate::core) fn write_changes(&self, old: Option<&Self>, output: &mut Output) -> bool {
         let (name, count) = (self.name(), output.ops.len());
         if old.is_none_or(|old| !Arc::ptr_eq(&old.definition, &self.definition)) {
             output.put(records::job_definition_key(name), &*self.definition);

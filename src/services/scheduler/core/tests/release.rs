@@ -1,12 +1,17 @@
 //! Checks that the records which the released commits have stored can still be read. Each fixture has
 //! the scheduler's keys in the quorum: a key and its value on each line. Never change these files.
 
-use crate::core::State;
+use crate::core::{Op, Output, State};
+use crate::model::SecretSource;
 use crate::records::{
-    FRAMEWORK, app_key, deployment_key, drained_key, encode, group_key, group_version_key,
-    instance_key, job_definition_key, job_run_key, job_state_key, run_key, version_key,
+    FRAMEWORK, IMAGES, PRIVACY, QUORUM, SECRETS, app_key, deployment_key, drained_key, encode,
+    group_key, group_version_key, instance_key, job_run_key, outcomes_key, run_key, version_key,
 };
+use crate::secrets::Secrets;
+use mesoform_api::backups::{BACKUP_SECRET, BackupSettings};
+use mesoform_settings::StoreSettings;
 use std::collections::BTreeMap;
+use std::path::Path;
 
 type Records = BTreeMap<String, String>;
 
@@ -46,6 +51,46 @@ fn records_of_release_90fa4a5d_are_read_whole() {
     assert_eq!(read_and_write(&stored), stored);
 }
 
+/// Images, secrets, and each use of format 4: apps that mount the volume of another, deployments
+/// that wait for a promotion and for a command, the old copy of a volume, an instance that has not
+/// read its dump, and a job with eleven open runs.
+#[test]
+fn records_of_release_b3d44e54_are_read_whole() {
+    let stored = parse(include_str!("fixtures/b3d44e54.txt"));
+    for (kind, count) in [("/apps/", 2), ("/deployments/", 2), ("/instances/", 2), ("/jobs/", 1)] {
+        let records = stored.iter().filter(|(key, _)| key.contains(kind));
+        let in_format_4 = records.filter(|(_, record)| record.starts_with(r#"{"format":4,"#));
+        assert_eq!(in_format_4.count(), count, "{kind}");
+    }
+    assert_eq!(read_and_write(&stored), stored);
+}
+
+/// The key was made only for this test. The schedule of backups is a secret, too.
+#[test]
+fn secrets_of_release_b3d44e54_are_decrypted() {
+    let records = load(&parse(include_str!("fixtures/b3d44e54.txt"))).secrets;
+    let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("core/tests/fixtures/b3d44e54");
+    let secrets_key = dir.join("scheduler-secrets.key");
+    let store = StoreSettings { dir: dir.clone(), limit_mib: 0, peers: Vec::new(), secrets_key };
+    let secrets = Secrets::new(dir.clone()).with_keys(Some(&store));
+    // Another fingerprint would make the next deployment replace the instances.
+    assert_eq!(secrets.change("site/password", b"sesame", true, &records), Ok(None));
+    assert_eq!(secrets.change("in-file", b"swordfish", false, &records), Ok(None));
+
+    // After a change of the CA, only the scheduler's own copy of the key is left.
+    let store = StoreSettings { secrets_key: dir.join("missing"), ..store };
+    let secrets = secrets.with_keys(Some(&store));
+    let read = |name: &str| secrets.read(&SecretSource { source: name.into() }, &records).unwrap();
+    assert_eq!(read("site/password"), b"sesame");
+    let settings: BackupSettings = serde_json::from_slice(&read(BACKUP_SECRET)).unwrap();
+    assert_eq!((&*settings.location.url, &*settings.schedule), ("/mnt/backups", "30 2 29 2 *"));
+    assert_eq!(serde_json::to_vec(&settings).unwrap(), read(BACKUP_SECRET));
+}
+
+fn load(stored: &Records) -> State {
+    State::load(stored.iter().map(|(key, value)| (key.as_str(), value.as_bytes()))).unwrap()
+}
+
 fn parse(fixture: &str) -> Records {
     let pairs = fixture.lines().map(|line| line.split_once(' ').unwrap());
     pairs.map(|(key, value)| (key.to_owned(), value.to_owned())).collect()
@@ -53,8 +98,7 @@ fn parse(fixture: &str) -> Records {
 
 /// Loads the records, and returns those that this version would write for the loaded state.
 fn read_and_write(stored: &Records) -> Records {
-    let records = stored.iter().map(|(key, value)| (key.as_str(), value.as_bytes()));
-    let state = State::load(records).unwrap();
+    let state = load(stored);
     let framework_id = state.framework_id.as_deref().unwrap();
     let mut written = BTreeMap::from([(FRAMEWORK.to_owned(), encode(&framework_id))]);
     for app in state.apps.values() {
@@ -70,8 +114,12 @@ fn read_and_write(stored: &Records) -> Records {
         written.insert(run_key(&run.id), encode(&**run));
     }
     for job in state.jobs.all() {
-        written.insert(job_definition_key(job.name()), encode(&*job.definition));
-        written.insert(job_state_key(job.name()), encode(&job.state));
+        let mut output = Output::default();
+        job.write_changes(None, &mut output);
+        for op in output.ops {
+            let Op::Put { key, value } = op else { panic!("{op:?}") };
+            written.insert(key, value);
+        }
         for (number, run) in job.history.iter() {
             written.insert(job_run_key(job.name(), *number), encode(&**run));
         }
@@ -87,6 +135,21 @@ fn read_and_write(stored: &Records) -> Records {
     }
     for drained in state.drained.values() {
         written.insert(drained_key(&drained.host), encode(&**drained));
+    }
+    for outcomes in state.outcomes.values() {
+        written.insert(outcomes_key(&outcomes.app), encode(&**outcomes));
+    }
+    for image in state.images.values() {
+        written.insert(format!("{IMAGES}{}", image.name), encode(&**image));
+    }
+    for secret in state.secrets.values() {
+        written.insert(format!("{SECRETS}{}", secret.name), encode(&**secret));
+    }
+    if stored.contains_key(QUORUM) {
+        written.insert(QUORUM.to_owned(), encode(&state.quorum));
+    }
+    if state.enforces_privacy {
+        written.insert(PRIVACY.to_owned(), encode(&"enforced"));
     }
     written
 }
