@@ -217,3 +217,19 @@ impl State {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// One task has become private after its launch.
+    #[test]
+    fn privacy_file_of_release_b3d44e54_is_read_whole() {
+        let path =
+            Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/b3d44e54/privacy.json");
+        let file: PrivacyFile = disk::read(&path).unwrap().unwrap();
+        assert!(file.hosts["h1"].contains(&IpAddr::from([10, 77, 0, 11])), "{file:?}");
+        assert_eq!(Vec::from_iter(file.tasks.values()), [&true]);
+        assert_eq!(serde_json::to_vec(&file).unwrap(), std::fs::read(path).unwrap());
+    }
+}

@@ -163,7 +163,7 @@ mod tests {
     use super::*;
     use crate::disk::Stored;
     use crate::engine::images::{Images, PulledImage};
-    use crate::executor::{Exit, Outcome, TaskFile};
+    use crate::executor::{Delivery, Exit, Outcome, TaskFile};
     use crate::volumes::ReservationsFile;
     use mesoform_mesos::{AgentId, CommandInfo, FrameworkInfo, TaskInfo};
     use std::path::Path;
@@ -230,9 +230,11 @@ mod tests {
         let mut found = Vec::new();
         for (launch, progress) in tasks {
             let dir = store.paths.task(&launch.key());
-            let task: TaskFile = read_whole(&TaskFile::path(&dir)).unwrap();
-            // Executors of that version keep running after an upgrade, and listen on these sockets.
-            assert_eq!(task.socket.file_name(), store.paths.socket(&launch.key()).file_name());
+            // From 0.4.0 on, ended tasks lack this file, as do the tasks of a custom executor.
+            if let Some(task) = read_whole::<TaskFile>(&TaskFile::path(&dir)) {
+                // Executors of that version keep running after an upgrade, and listen on these sockets.
+                assert_eq!(task.socket.file_name(), store.paths.socket(&launch.key()).file_name());
+            }
             let outcome = read_whole::<Exit>(&Exit::path(&dir)).map(|exit| exit.outcome);
             found.push((progress.state, progress.pending.len(), outcome));
             assert_eq!(read_whole::<Launch>(&dir.join("launch.json")), Some(launch));
@@ -279,6 +281,21 @@ mod tests {
         let fixture = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/90fa4a5d");
         let removed = fixture.join("tasks/d81930b03fb7fc3d");
         assert_eq!(read_whole::<TaskFile>(&TaskFile::path(&removed)).unwrap().format, 3);
+        read_whole::<ReservationsFile>(&fixture.join("volumes/reservations.json")).unwrap();
+    }
+
+    /// A stopped instance whose volume is an old copy, a service of a Compose project with a stored
+    /// image and a stored folder, and a custom executor with its task.
+    #[test]
+    fn state_of_release_b3d44e54_is_read_whole() {
+        let running = (TaskState::Running, 0, None);
+        let killed = (TaskState::Killed, 0, Some(Outcome::Signal(15)));
+        let unacknowledged = (TaskState::Running, 1, None);
+        assert_eq!(read_release("b3d44e54"), [killed, running, unacknowledged, running]);
+        let fixture = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/b3d44e54");
+        let service = fixture.join("tasks/d3a0dff4a88e5cbf");
+        let task: TaskFile = read_whole(&TaskFile::path(&service)).unwrap();
+        assert_eq!((task.stored_files().count(), Delivery::read(&service)), (1, Delivery::Done));
         read_whole::<ReservationsFile>(&fixture.join("volumes/reservations.json")).unwrap();
     }
 
