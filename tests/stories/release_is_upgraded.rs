@@ -3,6 +3,7 @@
 
 mod from_0_2;
 mod from_0_3;
+mod from_0_4;
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
@@ -75,6 +76,16 @@ trait Workload {
         String::new()
     }
 
+    /// Routes of the schedulers whose fields are compared in addition to [`ROUTES`].
+    fn routes(&self) -> &[&str] {
+        &[]
+    }
+
+    /// How many deployments of [`Self::create`] wait during the upgrade.
+    fn waiting_deployments(&self) -> usize {
+        0
+    }
+
     /// Runs before the upgrade.
     fn create(&self, _: &Cluster<'_>, _release: Mesoform<'_>) {}
 
@@ -109,6 +120,16 @@ fn release_90fa4a5d_is_upgraded_with_volumes_pods_and_jobs_long() {
     upgrade_with_containers(&rig, "90fa4a5d", hosts, &from_0_3::AllKinds::new(&rig, hosts));
 }
 
+#[test]
+fn release_b3d44e54_is_upgraded_with_images_compose_and_backups_long() {
+    let Some(rig) = Rig::new("release_b3d44e54_is_upgraded") else { return };
+    let Some(weed) = mesoform_skip::installed_by("seaweedfs.sh") else { return };
+    let _s3 = rig.start_s3(&weed);
+    let [hosts @ .., laptop] = &rig.docker_hosts(["h1", "h2", "h3", "laptop"]);
+    laptop.lend_engine(rig.dir(), "docker");
+    upgrade_with_containers(&rig, from_0_4::COMMIT, hosts, &from_0_4::StoredData::new(&rig, hosts));
+}
+
 fn upgrade_with_containers(rig: &Rig, commit: &str, hosts: &[Host; 3], workload: &dyn Workload) {
     let _registry = rig.start_registry();
     let mut web = App::web_in_container("/shop/web", 3);
@@ -125,7 +146,7 @@ fn upgrade_with_containers(rig: &Rig, commit: &str, hosts: &[Host; 3], workload:
 fn commands_and_flags_of_the_releases_exist_long() {
     let Some(rig) = Rig::new("commands_and_flags_of_the_releases_exist") else { return };
     let current = commands_and_flags(&|args: &[&str]| rig.mesoform(args), &[]);
-    for commit in ["c2e32be", "6e12f08e", "90fa4a5d"] {
+    for commit in ["c2e32be", "6e12f08e", "90fa4a5d", "b3d44e54"] {
         let binary = released_binary(commit);
         let release = commands_and_flags(&|args: &[&str]| rig.run(&binary, args), &[]);
         for known in ["--version", "up", "up -i", "up --inventory", "render --limit-bytes"] {
@@ -150,15 +171,19 @@ fn upgrade(
     let bare = hosts.each_ref().map(list_bare_host);
     let cluster = rig.cluster(&format!("{INVENTORY}\n[all:vars]\n{}", workload.variables()));
     let inventory = cluster.inventory().display().to_string();
-    let release = |args: &[&str]| rig.run(&binary, &[args, &["-i", &inventory]].concat());
+    let release = |args: &[&str]| {
+        let (own, rest) = args.split_at(args.iter().take_while(|arg| **arg != "--").count());
+        rig.run(&binary, &[own, &["-i", &inventory], rest].concat())
+    };
     let current = |args: &[&str]| cluster.run(args);
 
     release(&["up"]).expect_success();
     let web = create_apps(&cluster, web);
     let tasks = web.expect_responding(3);
     workload.create(&cluster, &release);
-    eventually("only the deployment of /waiting is left", TIMEOUT, || {
-        get(&cluster, "/v2/deployments").as_array().is_some_and(|all| all.len() == 1)
+    let waiting = 1 + workload.waiting_deployments();
+    eventually("only the deployments of /waiting and of the workload are left", TIMEOUT, || {
+        get(&cluster, "/v2/deployments").as_array().is_some_and(|all| all.len() == waiting)
     });
     for (key, value) in [("story/a", "first"), ("story/b", "kept"), ("story/a", "second")] {
         cluster.etcdctl(&hosts.each_ref(), &["put", key, value]).expect_success();
@@ -167,7 +192,7 @@ fn upgrade(
     let keys = read_keys(&cluster, hosts);
     let apps = get(&cluster, "/v2/apps");
     let deployments = get(&cluster, "/v2/deployments");
-    let fields = json_fields(&cluster, hosts, &release);
+    let fields = json_fields(&cluster, hosts, workload, &release);
     rig.log(&format!("the release runs, and returns {} fields", fields.len()));
 
     let prober = web.probe(&tasks);
@@ -196,7 +221,7 @@ fn upgrade(
     let scaled = web.expect_responding(4);
     assert!(tasks.iter().all(|task| scaled.contains(task)), "{tasks:?} were replaced: {scaled:?}");
     expect_none("fields of the release are missing", || {
-        let present = json_fields(&cluster, hosts, &current);
+        let present = json_fields(&cluster, hosts, workload, &current);
         fields.difference(&present).filter(|field| is_required(field)).cloned().collect()
     });
 
@@ -272,9 +297,15 @@ fn read_keys(cluster: &Cluster<'_>, hosts: &[Host; 3]) -> Value {
 
 /// The paths of all fields that routes and commands return, such as `5050/state .slaves[].id`.
 /// The fields of all hosts are merged, since leaders return more than the others.
-fn json_fields(cluster: &Cluster<'_>, hosts: &[Host], mesoform: Mesoform<'_>) -> BTreeSet<String> {
+fn json_fields(
+    cluster: &Cluster<'_>,
+    hosts: &[Host],
+    workload: &dyn Workload,
+    mesoform: Mesoform<'_>,
+) -> BTreeSet<String> {
     let mut fields = BTreeSet::new();
-    for &(port, path) in ROUTES {
+    let of_workload = workload.routes().iter().map(|&path| (8080, path));
+    for (port, path) in ROUTES.iter().copied().chain(of_workload) {
         eventually(&format!("a host answers {path} on port {port}"), TIMEOUT, || {
             let mut is_answered = false;
             for host in hosts {
