@@ -1,4 +1,4 @@
-//! Paths of the tested binaries, which `tests/run` builds.
+//! Paths of the tested binaries, which `tests/run --all` builds.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -11,7 +11,7 @@ use crate::run::run;
 #[track_caller]
 pub(crate) fn tested() -> PathBuf {
     let named = std::env::var_os("MESOFORM_BIN");
-    named.expect("MESOFORM_BIN names the mesoform to test; tests/run sets it").into()
+    named.expect("MESOFORM_BIN names the mesoform to test; tests/run --all sets it").into()
 }
 
 /// Creates an overlayfs layer for the hosts' disks. It contains the tested binary at the path where

@@ -11,6 +11,8 @@ use std::time::{Duration, Instant};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
+use crate::wait::pause_after;
+
 /// A finished command.
 #[derive(Clone)]
 pub struct Run {
@@ -24,6 +26,8 @@ pub struct Run {
 
 /// Background processes may keep the output open for this long. Later output is ignored.
 const BACKGROUND_OUTPUT_TIMEOUT: Duration = Duration::from_secs(5);
+
+const READY_TIMEOUT: Duration = Duration::from_secs(240);
 
 /// A running command. Dropping it kills the process.
 pub struct Running {
@@ -60,6 +64,24 @@ impl Running {
 
     pub fn is_running(&mut self) -> bool {
         matches!(self.child.try_wait(), Ok(None))
+    }
+
+    /// Waits until a server is ready. If it exits instead, this fails the test at once, with the server's output.
+    #[track_caller]
+    pub fn expect_ready(&mut self, what: &str, mut is_ready: impl FnMut() -> bool) {
+        let since = Instant::now();
+        loop {
+            let check_start = Instant::now();
+            assert!(self.is_running(), "the server has exited before {what}\n{}", self.collect());
+            if is_ready() {
+                return;
+            }
+            if since.elapsed() > READY_TIMEOUT {
+                self.signal_group(Signal::SIGKILL);
+                panic!("timed out waiting until: {what}\n{}", self.collect());
+            }
+            pause_after(check_start);
+        }
     }
 
     /// Standard output so far.

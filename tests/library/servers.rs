@@ -1,12 +1,15 @@
-//! Servers on the operator's machine: container registries, a package archive, and files.
+//! Servers on the operator's machine: container registries, a package archive, S3, and files.
 
 use std::fs;
-use std::net::{SocketAddrV4, TcpStream};
+use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4, TcpStream};
 use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
+use serde_json::json;
+
 use crate::base;
+use crate::http::Request;
 use crate::network::{OPERATOR, PACKAGES_PORT, REGISTRY_PORT};
 use crate::rig::Rig;
 use crate::run::{Running, run};
@@ -61,9 +64,12 @@ impl Rig {
             "{{version: 0.1, storage: {{filesystem: {{rootdirectory: /var/lib/registry}}}}, http: {{addr: '{address}'}}}}"
         );
         fs::write(host.root().join("etc/registry.yml"), settings).unwrap();
-        host.run("systemd-run /usr/local/bin/registry serve /etc/registry.yml").expect_success();
+        host.run("systemd-run --unit registry /usr/local/bin/registry serve /etc/registry.yml")
+            .expect_success();
         eventually("the registry answers", START_TIMEOUT, || {
-            self.http(&crate::Request::get(&format!("http://{address}/v2/"))).ok()
+            host.run("systemctl is-active registry || ! journalctl --unit registry")
+                .expect_success();
+            self.http(&Request::get(&format!("http://{address}/v2/"))).ok()
         });
         address
     }
@@ -103,6 +109,46 @@ impl Rig {
             command.args([OPERATOR.to_string(), port.to_string()]).arg(&certificate).arg(&key);
             command
         })
+    }
+
+    /// Starts SeaweedFS with the bucket `safe`. S3 is on port 8333, for the key `operator` with the secret `right`.
+    /// Port 8888 serves the same files without credentials.
+    #[track_caller]
+    pub fn start_s3(&self, weed: &Path) -> Running {
+        let credentials = [json!({ "accessKey": "operator", "secretKey": "right" })];
+        let actions = ["Read", "Write", "List"];
+        let user = json!({ "name": "operator", "credentials": credentials, "actions": actions });
+        fs::write(self.dir().join("s3.json"), json!({ "identities": [user] }).to_string()).unwrap();
+        fs::create_dir(self.dir().join("s3")).unwrap();
+        // Some of its sockets have fixed names in /tmp, so it gets a /tmp of its own. That can hide the program and the
+        // rig's folder. The script therefore opens the program first, and mounts the working directory again.
+        let script = "exec 3<\"$0\" && mount -t tmpfs s3 /tmp && mkdir /tmp/rig && \
+            mount --no-canonicalize --bind . /tmp/rig && cd /tmp/rig && \
+            exec /proc/self/fd/3 server -dir=s3 -ip=127.0.0.1 -ip.bind=0.0.0.0 -s3 -s3.config=s3.json \
+            -volume.max=50 -master.volumeSizeLimitMB=100";
+        let mut server =
+            self.start("unshare", &["--mount", "sh", "-c", script, weed.to_str().unwrap()]);
+        let create = Request::new("POST", "http://127.0.0.1:8888/buckets/safe/");
+        server.expect_ready("the bucket exists", || self.http(&create).ok());
+        let status = Request::get("http://127.0.0.1:8333/status");
+        server.expect_ready("S3 answers", || self.http(&status).ok());
+        server
+    }
+
+    /// Starts a server on the operator's machine, and waits until it accepts connections on `port`.
+    #[track_caller]
+    pub fn start_on_port(&self, port: u16, program: &str, arguments: &[&str]) -> Running {
+        let mut server = self.start(program, arguments);
+        self.expect_listening(&mut server, port);
+        server
+    }
+
+    #[track_caller]
+    fn expect_listening(&self, server: &mut Running, port: u16) {
+        let addresses = [OPERATOR, Ipv4Addr::LOCALHOST].map(|ip| SocketAddr::from((ip, port)));
+        server.expect_ready(&format!("port {port} is served"), || {
+            self.inside(move || TcpStream::connect(&addresses[..]).is_ok())
+        });
     }
 
     #[track_caller]
@@ -148,11 +194,7 @@ impl Server<'_> {
     #[track_caller]
     pub fn start(&mut self) {
         let mut running = Running::start(&mut (self.command)());
-        let address = self.socket_address();
-        eventually(&format!("{address} is served"), START_TIMEOUT, || {
-            assert!(running.is_running(), "{address}: {}{}", running.stdout(), running.stderr());
-            self.rig.inside(move || TcpStream::connect(address).is_ok())
-        });
+        self.rig.expect_listening(&mut running, self.port);
         self.running = Some(running);
     }
 

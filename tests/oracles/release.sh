@@ -3,11 +3,12 @@
 # built, this only prints the path. It needs the commit in the repository, and Rust's musl target.
 set -eu
 
-commit=${1:?which release? c2e32be, 6e12f08e or 90fa4a5d}
+commit=${1:?which release? c2e32be, 6e12f08e, 90fa4a5d or b3d44e54}
 # The version that the binary prints.
 case $commit in
 c2e32be | 6e12f08e) version=0.1.0 ;;
 90fa4a5d) version=0.3.0 ;;
+b3d44e54) version=0.4.0 ;;
 *) echo "$commit is not a release: add it to $0" >&2; exit 1 ;;
 esac
 triple=$(uname -m)-unknown-linux-musl

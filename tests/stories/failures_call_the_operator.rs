@@ -47,10 +47,10 @@ fn failures_call_the_operator() {
         fs::write(rig.dir().join(name), content).unwrap();
     }
     let _servers = [
-        "prometheus --config.file=prometheus.yml --storage.tsdb.path=samples",
-        "prometheus-alertmanager --config.file=alerts.yml --storage.path=alerts --cluster.listen-address=",
+        (9090, "prometheus --config.file=prometheus.yml --storage.tsdb.path=samples"),
+        (9093, "prometheus-alertmanager --config.file=alerts.yml --storage.path=alerts --cluster.listen-address="),
     ]
-    .map(|line| start(rig, tools, line));
+    .map(|(port, line)| start(rig, tools, port, line));
     eventually("Alertmanager answers", TIMEOUT, || rig.http(&Request::get(&webhook)).ok());
     cluster.run(&["secret", "set", "mesoform/webhook", "--file", "webhook"]).expect_success();
     cluster.run(&["alerts", "--test"]).expect_success();
@@ -92,8 +92,8 @@ fn failures_call_the_operator() {
 }
 
 /// The packages are only unpacked, and look for their files in `/usr/share`.
-fn start(rig: &Rig, tools: &Path, line: &str) -> Running {
+fn start(rig: &Rig, tools: &Path, port: u16, line: &str) -> Running {
     let script =
         format!("mount --bind {0}/../share /usr/share && exec {0}/{line}", tools.display());
-    rig.start("unshare", &["--mount", "sh", "-c", &script])
+    rig.start_on_port(port, "unshare", &["--mount", "sh", "-c", &script])
 }

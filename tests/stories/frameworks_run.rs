@@ -159,7 +159,8 @@ fn a_driver_follows_the_leader_through_zookeeper_long() {
     let Some(rig) = Rig::with_binary("a_driver_follows_the_leader") else { return };
     let (jars, data) = (spark.join("jars/*"), rig.dir().join("zookeeper"));
     let server = "org.apache.zookeeper.server.ZooKeeperServerMain";
-    let _zookeeper = rig.start(
+    let _zookeeper = rig.start_on_port(
+        2181,
         "java",
         &["-Dzookeeper.admin.enableServer=false", "-cp", text(&jars), server, "2181", text(&data)],
     );

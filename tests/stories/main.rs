@@ -1,4 +1,4 @@
-//! End-to-end tests (stories), named after what a user does or experiences. `tests/run` runs them.
+//! End-to-end tests (stories), named after what a user does or experiences. `tests/run --all` runs them.
 //! A module without tests is a part of another story, and shares the cluster of that story.
 
 #![allow(

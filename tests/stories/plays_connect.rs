@@ -59,8 +59,8 @@ fn tasks_run_where_and_as_whom_they_say() {
     let [h1, h2] = rig.hosts(["h1", "h2"]);
     let socket = rig.dir().join("agent");
     let (agent, key) = (socket.to_str().unwrap(), rig.key().display().to_string());
-    let _agent = rig.start("ssh-agent", &["-D", "-a", agent]);
-    eventually("the agent has the key", Duration::from_secs(30), || {
+    let mut ssh_agent = rig.start("ssh-agent", &["-D", "-a", agent]);
+    ssh_agent.expect_ready("the agent has the key", || {
         rig.run("env", &[&format!("SSH_AUTH_SOCK={agent}"), "ssh-add", &key]).success()
     });
     // With `ansible_user` for all hosts, `remote_user` would have no effect.

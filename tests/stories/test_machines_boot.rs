@@ -80,6 +80,43 @@ fn hosts_run_containers_long() {
 }
 
 #[test]
+fn server_that_cannot_start_fails_with_its_output() {
+    let Some(rig) = Rig::new("server_that_cannot_start") else { return };
+    let start =
+        || drop(rig.start_on_port(8000, "sh", &["-c", "echo error $((6 * 7)) >&2; exit 3"]));
+    let failure = std::panic::catch_unwind(std::panic::AssertUnwindSafe(start)).unwrap_err();
+    let message = failure.downcast_ref::<String>().unwrap();
+    for part in ["the server has exited", "[exit 3 ", "error 42"] {
+        assert!(message.contains(part), "{message}");
+    }
+}
+
+/// A test host stands for the developer's machine, and Docker for a package with services.
+#[test]
+fn packages_of_the_tests_leave_no_service_behind() {
+    let Some(rig) = Rig::new("packages_of_the_tests") else { return };
+    let _packages = rig.serve_packages();
+    let host = rig.container_host("developer");
+    host.boot();
+    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/packages");
+    std::fs::copy(script, host.root().join("packages")).unwrap();
+    // The machine's own policy allows all services.
+    host.run("ln -sf /bin/true /usr/sbin/policy-rc.d").expect_success();
+    let settings = || {
+        let list = "systemctl list-unit-files --state=enabled --no-legend | cut -d' ' -f1 && \
+                    ls /etc/rc2.d/S* && readlink /usr/sbin/policy-rc.d*";
+        host.run(list).expect_success().stdout
+    };
+    let before = settings();
+    assert_eq!(host.run("/packages missing docker.io:dockerd curl:curl").text(), "docker.io");
+
+    host.run("/packages install docker.io:dockerd && dockerd --version").expect_success();
+    assert_eq!(settings(), before);
+    let states = host.run("systemctl is-active docker docker.socket containerd");
+    assert_eq!(states.text(), "inactive\ninactive\ninactive");
+}
+
+#[test]
 fn rig_removes_everything() {
     let Some(rig) = Rig::new("rig_removes_everything") else { return };
     let host = rig.host("h1");
@@ -101,7 +138,7 @@ fn rig_removes_everything() {
 fn killed_rig_is_removed_by_next() {
     let Some(rig) = Rig::new("killed_rig_is_removed_by_next") else { return };
     let mut test = std::process::Command::new(std::env::current_exe().unwrap());
-    test.args(["--exact", "test_machines_boot::is_killed", "--ignored", "--nocapture"]);
+    test.args(["--exact", "test_machines_boot::is_killed_not_a_test", "--ignored", "--nocapture"]);
     let mut child = test.stdout(std::process::Stdio::piped()).spawn().unwrap();
     let mut lines = std::io::BufRead::lines(std::io::BufReader::new(child.stdout.take().unwrap()));
     let line =
@@ -122,7 +159,7 @@ fn killed_rig_is_removed_by_next() {
 
 #[test]
 #[ignore = "the part of killed_rig_is_removed_by_next that is killed"]
-fn is_killed() {
+fn is_killed_not_a_test() {
     let rig = Rig::new("is_killed").unwrap();
     let _host = rig.host("h1");
     println!("rig at {}", rig.dir().display());

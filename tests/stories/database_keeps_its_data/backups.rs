@@ -1,10 +1,9 @@
 //! All hosts and `.mesoform/` are lost. The steps of `docs/operate/backups.md` bring the cluster back from SeaweedFS.
 
 use super::{Database, ENVIRONMENT, PORT, TIMEOUT};
-use mesoform_tests::{Host, Request, Rig, Run, Running, eventually};
+use mesoform_tests::{Host, Request, Rig, Run, eventually};
 use serde_json::{Value, json};
 use std::fs;
-use std::path::Path;
 use std::sync::Mutex;
 
 const FILER: &str = "http://127.0.0.1:8888/buckets/safe";
@@ -35,7 +34,7 @@ fn lose_and_restore(story: &str, labels: Value, inspection: &str) {
     let Some(rig) = &Rig::with_binary(story) else { return };
     let Some(weed) = mesoform_skip::installed_by("seaweedfs.sh") else { return };
     let Some(tools) = mesoform_skip::installed_by("monitoring.sh") else { return };
-    let _server = start_s3(rig, &weed);
+    let _server = rig.start_s3(&weed);
     let set_up = |names: [&str; 3]| {
         let (hosts, [master, one, other]) = (rig.hosts(names), names);
         hosts.iter().for_each(Host::install_postgres);
@@ -61,7 +60,6 @@ fn lose_and_restore(story: &str, labels: Value, inspection: &str) {
         database.query("create table log as select generate_series(1, 50000) n").success()
     });
 
-    create_bucket(rig);
     with_bucket(rig, "wrong", "backup schedule").expect_refused();
     with_bucket(rig, "right", "backup schedule").expect_success();
     let status = cluster.run(&["backup", "now", "-o", "json"]).expect_success().event("backups");
@@ -99,27 +97,6 @@ fn lose_and_restore(story: &str, labels: Value, inspection: &str) {
     database.host().service("agent").stop();
     eventually("the data of an agent that is down is named", TIMEOUT, || {
         with_bucket(rig, "right", "restore --data-only").has_output("/db waits for its newer data")
-    });
-}
-
-pub fn start_s3(rig: &Rig, weed: &Path) -> Running {
-    let user = json!({ "name": "operator", "credentials": [{ "accessKey": "operator", "secretKey": "right" }], "actions": ["Read", "Write", "List"] });
-    fs::write(rig.dir().join("s3.json"), json!({ "identities": [user] }).to_string()).unwrap();
-    fs::create_dir(rig.dir().join("s3")).unwrap();
-    let options = "server -dir=s3 -ip=127.0.0.1 -ip.bind=0.0.0.0 -s3 -s3.config=s3.json -volume.max=50 -master.volumeSizeLimitMB=100 \
-                   -filer.localSocket=filer.sock -s3.localSocket=s3.sock";
-    // Its other sockets have fixed names in /tmp.
-    let script = format!("mount -t tmpfs s3 /tmp && exec {} {options}", weed.display());
-    rig.start("unshare", &["--mount", "sh", "-c", &script])
-}
-
-/// Creates the bucket `safe`, as soon as the server of [`start_s3`] is ready.
-pub fn create_bucket(rig: &Rig) {
-    eventually("the bucket exists", TIMEOUT, || {
-        rig.http(&Request::new("POST", &format!("{FILER}/"))).ok()
-    });
-    eventually("S3 answers", TIMEOUT, || {
-        rig.http(&Request::get("http://127.0.0.1:8333/status")).ok()
     });
 }
 

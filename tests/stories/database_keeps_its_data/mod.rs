@@ -1,7 +1,7 @@
 //! Debian's PostgreSQL runs in a persistent volume while a client writes to it. Whatever happens to
 //! the instance, no acknowledged row is lost.
 
-pub mod backups;
+mod backups;
 mod moves;
 
 use std::collections::BTreeSet;

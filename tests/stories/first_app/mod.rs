@@ -2,7 +2,6 @@
 //! Let's Encrypt, SeaweedFS for S3, and a CGI script for the chat.
 
 use crate::compose_file_runs::BUILD_BASE;
-use crate::database_keeps_its_data::backups::{create_bucket, start_s3};
 use mesoform_tests::{Host, Rig, Run, Running, eventually};
 use std::fs;
 use std::path::Path;
@@ -20,7 +19,7 @@ fn guide_leads_from_three_hosts_to_an_app() {
     let [hosts @ .., laptop] = &rig.docker_hosts(["node1", "node2", "node3", "laptop"]);
     let operator = rig.operator_address();
     shell(rig, &format!("'{FILES}/prepare' {operator} {}", hosts[0].address())).expect_success();
-    let _s3 = start_s3(rig, &weed);
+    let _s3 = rig.start_s3(&weed);
     let _chat = rig.serve_files(8001, &rig.dir().join("chat"));
     let _acme = start_acme(rig, &pebble, &hosts[0]);
     prepare_engine(rig, laptop);
@@ -35,7 +34,6 @@ fn guide_leads_from_three_hosts_to_an_app() {
     rig.mesoform(&["app", "show", "db"]).expect_output("private: ");
     assert_eq!(get("tea").text(), "tea");
 
-    create_bucket(rig);
     guide.follow("4. Back it up");
     assert_eq!(get("milk").text(), "tea\nmilk");
     guide.follow("5. Try a restore");
@@ -128,10 +126,12 @@ fn start_acme(rig: &Rig, programs: &Path, balancer: &Host) -> [Running; 2] {
     let variables = "PEBBLE_VA_NOSLEEP=1 PEBBLE_WFE_NONCEREJECT=0 NO_PROXY='*'";
     let only_dns = "-defaultIPv6= -http01= -https01= -tlsalpn01=";
     let servers = [
-        format!("pebble-challtestsrv -defaultIPv4={address} {only_dns}"),
-        "pebble -config=pebble.json -dnsserver=127.0.0.1:8053".to_owned(),
+        (8055, format!("pebble-challtestsrv -defaultIPv4={address} {only_dns}")),
+        (15000, "pebble -config=pebble.json -dnsserver=127.0.0.1:8053".to_owned()),
     ]
-    .map(|line| rig.start("sh", &["-c", &format!("exec env {variables} '{programs}'/{line}")]));
+    .map(|(port, line)| {
+        rig.start_on_port(port, "sh", &["-c", &format!("exec env {variables} '{programs}'/{line}")])
+    });
     let root = format!("https://{}:15000/roots/0", rig.operator_address());
     eventually("pebble answers", TIMEOUT, || {
         rig.run("curl", &["-sf", "--cacert", "pebble.crt", "-o", "root.crt", &root]).success()

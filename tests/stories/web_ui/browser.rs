@@ -32,26 +32,16 @@ pub struct Programs {
 impl Programs {
     /// Skips the test if they cannot be installed.
     pub fn install() -> Option<Self> {
-        let run = |script: &str, name: &str| {
-            let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("oracles").join(script);
-            let output = Command::new(script).output().unwrap();
-            if !output.status.success() {
-                let errors = String::from_utf8_lossy(&output.stderr);
-                let cause = errors.lines().last().unwrap_or_default();
-                mesoform_skip::skip_outside_ci(format!("{name} cannot be installed: {cause}"));
-            }
-            output.status.success().then(|| String::from_utf8(output.stdout).unwrap())
-        };
-        run("chromium.sh", "Chromium")?;
-        Some(Self { packages: run("web.sh", "axe-core")?.trim().into() })
+        mesoform_skip::installed_by("chromium.sh")?;
+        Some(Self { packages: mesoform_skip::installed_by("web.sh")? })
     }
 }
 
 impl Browser {
     pub fn start(rig: &Rig, programs: &Programs) -> Self {
-        let server = rig.start("chromedriver", &["--port=9515"]);
+        let mut server = rig.start("chromedriver", &["--port=9515"]);
         let status = Request::get(&format!("{DRIVER_URL}/status"));
-        eventually("chromedriver answers", TIMEOUT, || rig.http(&status).ok());
+        server.expect_ready("chromedriver answers", || rig.http(&status).ok());
         let mut capabilities = DesiredCapabilities::chrome();
         for option in ["headless=new", "no-sandbox", "no-proxy-server", "window-size=1360,1000"] {
             capabilities.add_arg(&format!("--{option}")).unwrap();
