@@ -1,8 +1,6 @@
 //! Tests of inventories in formats other than INI, of loading several inventories together, and of
 //! the error messages.
 
-#![allow(clippy::unwrap_used, reason = "a test, with helpers outside of test functions")]
-
 use mesoform_inventory::{Host, Inventory, LoadOptions, TemplateEngine, Value, VaultPasswords};
 use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt as _;

@@ -1,12 +1,5 @@
 //! Property tests on arbitrary input, and a performance test on large inventories.
 
-#![allow(
-    clippy::unwrap_used,
-    clippy::panic,
-    clippy::print_stderr,
-    reason = "a test, with helpers outside of test functions"
-)]
-
 use mesoform_inventory::{ExtraVars, Inventory, InventoryErrors};
 use proptest::prelude::*;
 use std::fmt::Write;

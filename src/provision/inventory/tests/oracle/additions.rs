@@ -1,6 +1,6 @@
 //! Hosts and groups that the tasks `add_host` and `group_by` add.
 
-use crate::ansible::Ansible;
+use super::ansible::Ansible;
 use mesoform_inventory::{Host, Inventory, LoadOptions, Value};
 use serde_json::{Map, json};
 use std::collections::BTreeMap;
@@ -78,6 +78,7 @@ fn describe(inventory: &Inventory, changed: &[bool]) -> Value {
 /// Compares the inventory with Ansible's after each task result, so that a failure shows which
 /// result caused the difference.
 #[test]
+#[ignore = "needs ansible"]
 fn added_hosts_and_groups_are_identical() {
     let Some(ansible) = Ansible::find() else { return };
     let folder = tempfile::tempdir().unwrap();

@@ -14,17 +14,7 @@ pub struct Ansible {
 
 impl Ansible {
     pub fn find() -> Option<Self> {
-        let script =
-            Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../tests/oracles/ansible.sh");
-        let output = Command::new(&script).output();
-        let found = output.as_ref().is_ok_and(|output| output.status.success());
-        if !found {
-            eprintln!("{output:?}");
-            mesoform_skip::skip_outside_ci("ansible-core cannot be installed");
-            return None;
-        }
-        let programs = String::from_utf8(output.unwrap().stdout).unwrap();
-        Some(Self { programs: programs.trim().into(), settings: Vec::new() })
+        Some(Self { programs: mesoform_skip::installed_by("ansible.sh")?, settings: Vec::new() })
     }
 
     /// Gets Ansible's results from the script `oracle.py`: runs its `command` once for each list of

@@ -1,8 +1,9 @@
-use crate::ansible::Ansible;
+use super::ansible::Ansible;
 use mesoform_inventory::{ExtraVars, Inventory};
 
 /// Ansible and this crate accept the same INI lines, apart from the known differences.
 #[test]
+#[ignore = "needs ansible"]
 fn same_lines_are_refused() {
     const REFUSED: &[&str] = &[
         "[ g ]",

@@ -1,7 +1,7 @@
 //! Compares this crate's output with that of `ansible-inventory`, for all kinds of inventories.
 
-use crate::ansible::Ansible;
-use crate::{assert_same_lines, load};
+use super::ansible::Ansible;
+use super::{assert_same_lines, load};
 use mesoform_inventory::{AnsibleSettings, ExtraVars, LoadOptions, VaultPasswords};
 use std::path::{Path, PathBuf};
 
@@ -22,6 +22,7 @@ fn fixtures() -> Vec<String> {
 /// The fixtures have no bytes literals such as `b'x'`: `ansible-inventory` marks them as unsafe, and this
 /// crate converts them to strings.
 #[test]
+#[ignore = "needs ansible"]
 fn list_output_is_identical() {
     let Some(ansible) = Ansible::find() else { return };
     let sources = fixtures();
@@ -33,6 +34,7 @@ fn list_output_is_identical() {
 
 /// The inventories in `../shared/inputs`.
 #[test]
+#[ignore = "needs ansible"]
 fn output_for_inventories_of_users_is_identical() {
     let Some(inputs) = mesoform_skip::shared("inputs") else { return };
     let Some(ansible) = Ansible::find() else { return };
@@ -47,6 +49,7 @@ fn output_for_inventories_of_users_is_identical() {
 }
 
 #[test]
+#[ignore = "needs ansible"]
 fn graph_output_is_identical() {
     let Some(ansible) = Ansible::find() else { return };
     let sources = fixtures();
@@ -59,6 +62,7 @@ fn graph_output_is_identical() {
 /// Compares the `--list` output for all file formats, inventory folders, several inventories, and
 /// `--playbook-dir`.
 #[test]
+#[ignore = "needs ansible"]
 fn all_sources_are_identical() {
     let Some(ansible) = Ansible::find() else { return };
     let fixture = |name: &str| {
@@ -102,6 +106,7 @@ fn all_sources_are_identical() {
 }
 
 #[test]
+#[ignore = "needs ansible"]
 fn merged_dictionaries_are_identical() {
     let Some(mut ansible) = Ansible::find() else { return };
     ansible.settings.push(("ANSIBLE_HASH_BEHAVIOUR", "merge"));
@@ -119,6 +124,7 @@ fn merged_dictionaries_are_identical() {
 }
 
 #[test]
+#[ignore = "needs ansible"]
 fn vault_output_is_identical() {
     let Some(ansible) = Ansible::find() else { return };
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/vault");
@@ -139,6 +145,7 @@ fn vault_output_is_identical() {
 }
 
 #[test]
+#[ignore = "needs ansible"]
 fn host_lists_and_extra_variables_match() {
     let Some(ansible) = Ansible::find() else { return };
     let lists = ["a,", "a,b:2222, [::1]:22,fd00::1,a", "localhost,x.y-z,u@h"];

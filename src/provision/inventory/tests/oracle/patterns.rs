@@ -1,9 +1,10 @@
-use crate::ansible::Ansible;
-use crate::load;
+use super::ansible::Ansible;
+use super::load;
 use mesoform_inventory::Value;
 use std::path::Path;
 
 #[test]
+#[ignore = "needs ansible"]
 fn patterns_select_same_hosts() {
     let Some(ansible) = Ansible::find() else { return };
     let patterns: Vec<&str> = include_str!("patterns.txt").lines().collect();

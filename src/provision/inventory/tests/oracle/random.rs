@@ -1,12 +1,13 @@
 //! Compares this crate with Ansible on random variable values and random group hierarchies.
 
-use crate::ansible::Ansible;
-use crate::{assert_same_lines, load};
+use super::ansible::Ansible;
+use super::{assert_same_lines, load};
 use mesoform_inventory::Value;
 use std::fmt::Write as _;
 
 /// Thousands of random values from parts of literals, as host and as group variables.
 #[test]
+#[ignore = "needs ansible"]
 fn random_values_have_same_types_as_in_ansible() {
     const COUNT: usize = 3000;
     let Some(ansible) = Ansible::find() else { return };
@@ -43,6 +44,7 @@ fn random_values_have_same_types_as_in_ansible() {
 
 /// Nested groups in random order, with variables that override each other.
 #[test]
+#[ignore = "needs ansible"]
 fn random_groups_match_ansible() {
     const COUNT: usize = 12;
     let Some(ansible) = Ansible::find() else { return };

@@ -7,14 +7,16 @@
 )]
 
 mod api;
+mod containers;
 mod exec;
+mod executor;
+mod fetching_and_health;
 mod full_disk;
 mod groups;
 mod logs;
 mod masters;
 mod recovery;
 mod secrets;
-#[path = "../support/mod.rs"]
 mod support;
 mod tasks;
 mod volumes;

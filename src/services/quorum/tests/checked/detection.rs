@@ -1,9 +1,9 @@
 //! The checkers detect each fault of a faulty server. That server is a proxy in front of a healthy
 //! cluster member.
 
-use crate::faulty_server::{ServerFault, serve};
-use crate::support::{Cluster, Kind, TEST_TIMEOUT};
-use crate::workload::candidate;
+use crate::checked::faulty_server::{ServerFault, serve};
+use crate::checked::support::{Cluster, Kind, TEST_TIMEOUT};
+use crate::checked::workload::candidate;
 use mesoform_checks::{
     Failure, Rule, RunSummary, SeededRng, TestRun, Workload, WorkloadConfig, grpc_channel,
 };
@@ -132,6 +132,7 @@ async fn wrong_reads_and_writes_are_detected() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "takes minutes"]
 async fn wrong_watch_events_are_detected_long() {
     let faults = [
         (ServerFault::SkippedEvent, &[Rule::WatchComplete][..]),
@@ -152,6 +153,7 @@ async fn early_lease_expiry_is_detected() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "takes minutes"]
 async fn missing_lease_expiry_is_detected_long() {
     let mut results = Vec::new();
     // In a short run on a slow machine, there may be no lease.

@@ -1,7 +1,7 @@
 //! The checkers find no violations in etcd itself.
 
-use crate::support::{Cluster, Kind, TEST_TIMEOUT};
-use crate::workload::{extend_in_long_test_mode, run_workload};
+use crate::checked::support::{Cluster, Kind, TEST_TIMEOUT};
+use crate::checked::workload::{extend_in_long_test_mode, run_workload};
 use mesoform_checks::{SeededRng, TestRun, Workload, WorkloadConfig};
 use std::time::Duration;
 use tokio::time::sleep;
@@ -21,6 +21,7 @@ const WORKLOAD: WorkloadConfig = WorkloadConfig {
 const MIN_LEASE_CALLS: u64 = 50;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs etcd"]
 async fn three_etcd_members_pass_all_checks_under_faults() {
     let Some(mut cluster) = Cluster::up(Kind::Etcd, 3).await else { return };
     run_workload(&mut cluster, "etcd", WORKLOAD, extend_in_long_test_mode(Duration::from_secs(10)))
@@ -28,6 +29,7 @@ async fn three_etcd_members_pass_all_checks_under_faults() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs etcd"]
 async fn etcd_leases_pass_all_checks_without_faults() {
     let Some(cluster) = Cluster::up(Kind::Etcd, 1).await else { return };
     let test_run = TestRun::new();

@@ -1,7 +1,7 @@
 //! A leader that is paused with SIGSTOP does not notice that another leader was elected. After the
 //! old leader is resumed, it must not serve stale reads.
 
-use crate::support::{Cluster, Kind, TEST_TIMEOUT};
+use crate::checked::support::{Cluster, Kind, TEST_TIMEOUT};
 use mesoform_checks::{
     Call, Change, ClientRequest, GrpcChannel, Keys, SeededRng, TestRun, Workload, WorkloadConfig,
     send_and_classify,

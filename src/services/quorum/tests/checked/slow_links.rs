@@ -1,7 +1,7 @@
 //! Tests with large values over slow links. The transfer of each value takes longer than the
 //! heartbeat interval or the election timeout.
 
-use crate::support::{Cluster, Kind, TEST_TIMEOUT};
+use crate::checked::support::{Cluster, Kind, TEST_TIMEOUT};
 use mesoform_checks::{Change, ClientRequest, send_request};
 use std::time::Duration;
 use tokio::time::timeout;

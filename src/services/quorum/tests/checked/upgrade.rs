@@ -2,7 +2,7 @@
 //! are only written when all members can read them, and then older versions are refused. The formats have numbered
 //! versions, called levels. A mesoform version is simulated by the levels that it supports.
 
-use crate::support::{Cluster, TEST_TIMEOUT};
+use crate::checked::support::{Cluster, TEST_TIMEOUT};
 use mesoform_checks::{SeededRng, TestRun, Workload, WorkloadConfig};
 use mesoform_quorum::{LevelRange, NEWEST_LEVEL};
 use std::sync::Arc;

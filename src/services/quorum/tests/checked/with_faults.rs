@@ -1,7 +1,7 @@
 //! Runs a workload with clients, watchers, leases and elections while members are killed, paused and disconnected.
 
-use crate::support::{Cluster, Kind};
-use crate::workload::{extend_in_long_test_mode, run_workload};
+use crate::checked::support::{Cluster, Kind};
+use crate::checked::workload::{extend_in_long_test_mode, run_workload};
 use mesoform_checks::WorkloadConfig;
 use std::time::Duration;
 

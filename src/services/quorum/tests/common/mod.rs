@@ -3,9 +3,7 @@
 // Only tests use this code.
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
 
-#[allow(unused_imports)]
 pub use mesoform_checks::client::{Client, Responses, Watch, b};
-#[allow(unused_imports)]
 pub use mesoform_checks::{Port, TEST_TIMEOUT};
 
 use mesoform_checks::{issue, issue_for};

@@ -1,5 +1,5 @@
-use super::common::b;
 use super::parser::{Word, number};
+use crate::common::b;
 use bytes::Bytes;
 use mesoform_etcd::pb::Compare;
 use mesoform_etcd::pb::compare::{CompareResult, CompareTarget, TargetUnion};

@@ -2,9 +2,9 @@
 //! disarm the alarm. etcd is full when it reaches its quota; a mesoform voter is full when its disk
 //! is full.
 
-use super::common::{Client, TEST_TIMEOUT, b};
 use super::engine::Engine;
 use super::http::http_request;
+use crate::common::{Client, TEST_TIMEOUT, b};
 use mesoform_etcd::pb::{
     AlarmAction, AlarmMember, AlarmRequest, AlarmType, CompactionRequest, DefragmentRequest,
     DeleteRangeRequest,
@@ -174,6 +174,7 @@ async fn fill_and_recover(engine: Engine) {
 }
 
 #[tokio::test]
+#[ignore = "needs etcd"]
 async fn etcd_recovers_from_a_full_database() {
     if let Some(etcd) = Engine::etcd_with(ETCD_QUOTA).await {
         fill_and_recover(etcd).await;

@@ -1,8 +1,8 @@
 //! The HTTP/1.1 endpoints on the client port: health, version and metrics. The tests `by_…` are named after the tested
 //! server.
 
-use super::common::TEST_TIMEOUT;
 use super::engine::Engine;
+use crate::common::TEST_TIMEOUT;
 use mesoform_identity::{Identity, Role};
 use rustls_pki_types::ServerName;
 use serde_json::Value;
@@ -111,6 +111,7 @@ async fn check_http_api(engine: Engine) {
 }
 
 #[tokio::test]
+#[ignore = "needs etcd"]
 async fn by_etcd() {
     if let Some(etcd) = Engine::etcd().await {
         check_http_api(etcd).await;

@@ -14,10 +14,10 @@
 //!
 //! `order`, `by` and `alarm` are the numbers of a `SortOrder`, `SortTarget` and `AlarmType`.
 
-use super::common::Client;
 use super::compare::compare;
 use super::parser::{Args, Word, number, read_request};
 use super::show::Show;
+use crate::common::Client;
 use mesoform_etcd::pb::request_op::Request as Op;
 use mesoform_etcd::pb::*;
 use tonic::{Response, Status};

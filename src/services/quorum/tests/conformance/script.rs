@@ -4,12 +4,12 @@
 //! indented by two spaces. For an intended difference, the lines of the response begin with
 //! `etcd: ` or `mesoform: `, and the line with the reason begins with `because: `.
 
-use super::common::TEST_TIMEOUT;
 use super::engine::Engine;
 use super::parser;
 use super::request::EtcdRequest;
 use super::show::Show;
 use super::streams::Streams;
+use crate::common::TEST_TIMEOUT;
 use std::fmt::Write;
 use std::path::PathBuf;
 use std::sync::Arc;

@@ -10,10 +10,10 @@
 //! | `keep k 7` | renews the lease 7 on the stream `k` |
 //! | `observe o e` | waits for the next leader of the election `e` on the stream `o` |
 
-use super::common::{self, Client, Responses, TEST_TIMEOUT};
 use super::parser::{Args, Word};
 use super::request::EtcdRequest;
 use super::show::Show;
+use crate::common::{self, Client, Responses, TEST_TIMEOUT};
 use mesoform_etcd::pb::watch_request::RequestUnion;
 use mesoform_etcd::pb::*;
 use std::collections::{HashMap, VecDeque};

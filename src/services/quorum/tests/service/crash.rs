@@ -25,7 +25,7 @@ fn low_limits() -> Tuning {
 
 #[test]
 #[ignore = "not a test, but the process that is killed"]
-fn voter_process() {
+fn voter_process_not_a_test() {
     let Some(file) = std::env::var_os(SETTINGS_VAR) else { return };
     let settings: QuorumSettings = serde_json::from_slice(&std::fs::read(file).unwrap()).unwrap();
     let runtime = tokio::runtime::Runtime::new().unwrap();
@@ -42,7 +42,12 @@ struct Voter(Child);
 impl Voter {
     fn start(settings: &std::path::Path) -> Self {
         let mut command = Command::new(std::env::current_exe().unwrap());
-        command.args(["--exact", "crash::voter_process", "--ignored", "--nocapture"]);
+        command.args([
+            "--exact",
+            "service::crash::voter_process_not_a_test",
+            "--ignored",
+            "--nocapture",
+        ]);
         command.env(SETTINGS_VAR, settings).stdout(Stdio::null());
         Self(command.spawn().unwrap())
     }

@@ -106,10 +106,10 @@ async fn older_version_refuses_newest_format() {
 }
 
 /// Creates the fixture of a new level. Run this test once, when the level's format is final: `cargo
-/// test -p mesoform-quorum --test service -- --ignored create_fixture`.
+/// test -p mesoform-quorum --test quorum -- --ignored create_fixture`.
 #[tokio::test]
 #[ignore = "creates a new fixture"]
-async fn create_fixture() {
+async fn create_fixture_not_a_test() {
     let tuning = Tuning { entries_to_snapshot: 20, entries_to_keep: 5, ..Tuning::default() };
     let mut cluster = Cluster::tuned(1, tuning).await;
     cluster.start(1).await;

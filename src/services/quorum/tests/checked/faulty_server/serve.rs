@@ -1,5 +1,5 @@
 use super::ServerFault;
-use crate::support::Cluster;
+use crate::checked::support::Cluster;
 use mesoform_coordination::{Coordination, dial};
 use mesoform_etcd::pb::RangeResponse;
 use mesoform_etcd::server::{KvServer, LeaseServer, MaintenanceServer, WatchServer};

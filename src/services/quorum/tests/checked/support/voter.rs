@@ -17,7 +17,7 @@ const SETTINGS_VAR: &str = "MESOFORM_CHECKED_VOTER";
 /// mesoform version supports.
 const NEWEST_LEVEL_VAR: &str = "MESOFORM_CHECKED_LEVEL";
 /// The path of [`voter_process`].
-const VOTER_PROCESS: &str = "support::voter::voter_process";
+const VOTER_PROCESS: &str = "checked::support::voter::voter_process";
 
 /// Not a test: this runs in a member's process.
 #[test]

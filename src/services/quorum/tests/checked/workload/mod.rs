@@ -5,7 +5,7 @@ mod nemesis;
 
 pub use candidate::candidate;
 
-use crate::support::Cluster;
+use crate::checked::support::Cluster;
 use mesoform_checks::{SeededRng, TestRun, Workload, WorkloadConfig};
 use nemesis::Nemesis;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-use crate::support::{Cluster, Kind};
+use crate::checked::support::{Cluster, Kind};
 use mesoform_checks::{SeededRng, TestRun};
 use std::time::Duration;
 use tokio::time::{Instant, sleep};

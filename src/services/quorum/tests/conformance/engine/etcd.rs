@@ -1,5 +1,5 @@
-use super::super::common::{Cluster, Port};
 use super::PROGRESS_INTERVAL;
+use crate::common::{Cluster, Port};
 use mesoform_checks::etcd::{Server, is_installed};
 
 /// A cluster of one etcd process.

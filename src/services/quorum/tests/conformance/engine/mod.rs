@@ -4,8 +4,8 @@
 mod etcd;
 mod program;
 
-use super::common::{Client, Cluster};
 use super::show::Show;
+use crate::common::{Client, Cluster};
 use etcd::Etcd;
 use mesoform_etcd::pb::{DeleteRangeRequest, LeaseLeasesRequest, LeaseRevokeRequest, RangeRequest};
 use mesoform_quorum::{NEWEST_LEVEL, Tuning};
@@ -154,7 +154,7 @@ impl Engine {
         for lease in leases.leases {
             client.lease.lease_revoke(LeaseRevokeRequest { id: lease.id }).await.unwrap();
         }
-        let (key, range_end) = (super::common::b("\0"), super::common::b("\0"));
+        let (key, range_end) = (crate::common::b("\0"), crate::common::b("\0"));
         let all = DeleteRangeRequest { key: key.clone(), range_end, prev_kv: false };
         client.kv.delete_range(all).await.unwrap();
         let read = RangeRequest { key, ..Default::default() };

@@ -1,4 +1,4 @@
-use super::super::common::Cluster;
+use crate::common::Cluster;
 use std::process::{Child, Command, Stdio};
 
 /// The environment variable with the command that runs a member, for example

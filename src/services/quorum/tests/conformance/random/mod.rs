@@ -2,10 +2,10 @@
 
 mod strategy;
 
-use super::common::{Client, Watch};
 use super::engine::Engine;
 use super::request::EtcdRequest;
 use super::show::Show;
+use crate::common::{Client, Watch};
 use mesoform_etcd::pb::watch_request::RequestUnion;
 use mesoform_etcd::pb::{
     DeleteRangeRequest, FilterType, PutRequest, RangeRequest, WatchCreateRequest,
@@ -30,6 +30,7 @@ const NO_PUTS: i32 = FilterType::Noput as i32;
 const NO_DELETES: i32 = FilterType::Nodelete as i32;
 
 #[tokio::test]
+#[ignore = "needs etcd"]
 async fn requests_and_watches_are_answered_as_by_etcd() {
     let Some(etcd) = Engine::etcd().await else { return };
     let voter = Engine::one_voter().await;

@@ -21,6 +21,7 @@ impl SmallFileSystem {
     }
 
     fn mount_with_options(folder: &Path, options: &str) -> Option<Self> {
+        mesoform_skip::needs("root");
         if !nix::unistd::geteuid().is_root() {
             mesoform_skip::skip("only root can mount a small file system");
             return None;
@@ -56,6 +57,7 @@ impl Drop for SmallFileSystem {
 }
 
 #[tokio::test]
+#[ignore = "needs root"]
 async fn full_disk_refuses_writes_and_recovers() {
     let mut cluster = Cluster::new(1).await;
     let Some(disk) = SmallFileSystem::mount_small(&cluster.settings(1).data_dir) else { return };
@@ -96,6 +98,7 @@ async fn fill(client: &mut Client, prefix: &str) -> i64 {
 }
 
 #[tokio::test]
+#[ignore = "needs root"]
 async fn compaction_frees_space_without_a_restart() {
     let mut cluster = Cluster::new(1).await;
     let Some(_disk) = SmallFileSystem::mount_small(&cluster.settings(1).data_dir) else { return };
@@ -118,6 +121,7 @@ async fn compaction_frees_space_without_a_restart() {
 }
 
 #[tokio::test]
+#[ignore = "needs root"]
 async fn voter_gets_snapshot_once_it_has_disk_space() {
     // Keep few entries, so that the third voter needs a snapshot.
     let tuning = Tuning { entries_to_snapshot: 40, entries_to_keep: 5, ..Tuning::default() };
@@ -159,6 +163,7 @@ async fn voter_gets_snapshot_once_it_has_disk_space() {
 }
 
 #[tokio::test]
+#[ignore = "needs root"]
 async fn full_disk_ends_the_process_without_data_loss() {
     // The fake probe reports free space, so that the voter writes until the disk is really full.
     let free_space = FreeSpace::from_fn(u64::MAX, |_| u64::MAX);

@@ -1,5 +1,4 @@
 //! Helpers for tests with real executors.
-#![allow(dead_code, reason = "each test file uses its own part of it")]
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,

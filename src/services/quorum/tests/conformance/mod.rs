@@ -10,9 +10,6 @@
 // Only tests use this code.
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, clippy::print_stdout)]
 
-#[allow(dead_code)]
-#[path = "../common/mod.rs"]
-mod common;
 mod compare;
 mod engine;
 mod full;
@@ -33,6 +30,7 @@ macro_rules! subjects {
             use super::{Engine, script};
 
             #[tokio::test]
+            #[ignore = "needs etcd"]
             async fn by_etcd() {
                 if let Some(etcd) = Engine::etcd().await {
                     script::compare(stringify!($subject), &etcd).await;

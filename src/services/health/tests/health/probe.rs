@@ -1,7 +1,5 @@
 //! Probes of servers on loopback addresses.
 
-#![allow(clippy::unwrap_used, reason = "tests fail by panicking")]
-
 use mesoform_health::Probe;
 use rustls::pki_types::{PrivateKeyDer, PrivatePkcs8KeyDer};
 use std::net::SocketAddr;

@@ -1,18 +1,9 @@
 //! Tests fetching files before a task starts, and health checks while it runs.
 
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    clippy::panic,
-    reason = "tests fail by panicking"
-)]
-
-mod support;
-
+use crate::support::{ExecutorClient, Task, children_of, eventually};
 use mesoform_agent::executor::protocol::ExecutorMessage;
 use mesoform_agent::executor::{Exit, FailureReason, Outcome};
 use mesoform_mesos::{CommandInfo, CommandUri, HealthCheck, HealthCheckType, TcpCheck};
-use support::{ExecutorClient, Task, children_of, eventually};
 
 fn uri(value: impl Into<String>) -> CommandUri {
     CommandUri { value: value.into(), ..CommandUri::default() }

@@ -1,7 +1,5 @@
 //! When checks run and what failures mean, with a simulated clock.
 
-#![allow(clippy::unwrap_used, reason = "tests fail by panicking")]
-
 use mesoform_health::{Timing, Tracker};
 use proptest::prelude::*;
 use std::time::Duration;

@@ -1,22 +1,14 @@
 //! Tests tasks in containers, with an agent process, real executors and a simulated engine.
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    clippy::panic,
-    reason = "tests fail by panicking"
-)]
 
-mod support;
-
+use crate::support::cluster::{AgentProcess, Cluster, Master, framework};
+use crate::support::engine::{FakeEngine, STDERR, STDOUT};
+use crate::support::eventually;
 use mesoform_mesos::agent_protocol::{MasterMessageKind, Subscribe};
 use mesoform_mesos::{AgentId, CommandInfo, TaskInfo, TaskState, TaskStatus};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
-use support::cluster::{AgentProcess, Cluster, Master, framework};
-use support::engine::{FakeEngine, STDERR, STDOUT};
-use support::eventually;
 
 /// An agent that is registered with a simulated master and uses a simulated engine.
 struct Harness {
@@ -248,6 +240,7 @@ async fn forbidden_containers_do_not_start() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root"]
 async fn folders_in_the_sandbox_are_not_mounted_by_their_path() {
     if !nix::unistd::geteuid().is_root() {
         return mesoform_skip::skip("only root can mount folders for the engine");

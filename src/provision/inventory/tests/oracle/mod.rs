@@ -1,12 +1,5 @@
 //! Compares this crate with `ansible-inventory`.
 
-#![allow(
-    clippy::unwrap_used,
-    clippy::panic,
-    clippy::print_stderr,
-    reason = "a test, with helpers outside of test functions"
-)]
-
 mod additions;
 mod ansible;
 mod lines;

@@ -1,20 +1,11 @@
 //! Tests executors with real processes.
 
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    clippy::panic,
-    reason = "tests fail by panicking"
-)]
-
-mod support;
-
+use crate::support::{Task, eventually, is_alive};
 use mesoform_agent::executor::protocol::{ExecutorMessage, ExecutorRequest};
 use mesoform_agent::executor::{Exit, Outcome, SUPERVISOR_FD, StopCause};
 use std::io::Read as _;
 use std::os::fd::AsRawFd as _;
 use std::os::unix::process::CommandExt as _;
-use support::{Task, eventually, is_alive};
 
 #[test]
 fn the_exit_status_is_recorded() {
@@ -126,6 +117,7 @@ fn a_failed_start_reports_the_cause() {
 }
 
 #[test]
+#[ignore = "needs root"]
 fn a_task_runs_as_its_user() {
     if !nix::unistd::geteuid().is_root() {
         return mesoform_skip::skip("only root can switch users");
@@ -155,6 +147,7 @@ fn run_as_nobody(task: &mut Task) {
 }
 
 #[test]
+#[ignore = "needs root"]
 fn the_task_can_write_to_all_folders_that_are_created_for_its_volumes() {
     if !nix::unistd::geteuid().is_root() {
         return mesoform_skip::skip("only root can mount volumes");
