@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Draws a recorded terminal session as an SVG, such as the README's picture of `mesoform up`.
 
-    MESOFORM_RECORDING=/tmp cargo nextest run -p mesoform-tests -E 'test(=first_cluster::first_cluster)'
+    MESOFORM_RECORDING=/tmp cargo nextest run -p mesoform-tests -F hosts -E 'test(=first_cluster::first_cluster)'
     tests/picture.py /tmp/output /tmp/times 'mesoform up -i hosts.ini' > docs/up.svg
 
 The recording is one of util-linux' `script` (--log-out, --log-timing).

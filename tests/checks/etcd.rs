@@ -10,15 +10,7 @@ use std::process::{Child, Command, Stdio};
 
 /// Whether both programs are installed. In CI, missing programs are a failure.
 pub fn is_installed() -> bool {
-    let path = std::env::var_os("PATH").unwrap_or_default();
-    let has = |program: &str| std::env::split_paths(&path).any(|dir| dir.join(program).is_file());
-    if has("etcd") && has("etcdctl") {
-        return true;
-    }
-    mesoform_skip::skip_outside_ci(
-        "etcd or etcdctl is not in PATH (apt-get install etcd-server etcd-client)",
-    );
-    false
+    mesoform_skip::has_program("etcd") && mesoform_skip::has_program("etcdctl")
 }
 
 /// The settings of a member.

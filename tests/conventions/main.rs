@@ -8,6 +8,7 @@
     reason = "tests fail by panicking"
 )]
 
+mod build_time;
 mod dependencies;
 mod documents;
 mod layers;
@@ -19,6 +20,7 @@ mod variables;
 use std::process::Command;
 
 #[test]
+#[ignore = "needs cargo-deny"]
 fn licences_and_libraries_are_allowed() {
     let Some(program) = mesoform_skip::installed_by("cargo_deny.sh") else { return };
     let arguments = ["--workspace", "--locked", "check", "licenses", "bans"];
@@ -27,6 +29,7 @@ fn licences_and_libraries_are_allowed() {
 }
 
 #[test]
+#[ignore = "needs actionlint"]
 fn release_workflow_and_scripts_pass_their_linters() {
     let Some(folder) = mesoform_skip::installed_by("actionlint.sh") else { return };
     let mut workflow = Command::new(folder.join("actionlint"));

@@ -1,5 +1,8 @@
 //! For the tests of all crates: reports tests that cannot run here, finds third-party files, and reserves ports.
 //!
+//! A test that needs root or another project's program has `#[ignore = "needs …"]`, so that only `tests/run --all`
+//! runs it. [`needs`] checks this.
+//!
 //! A test that returns early counts as passed. So it calls a function of this crate first, which
 //! adds a line to the file in `MESOFORM_SKIPPED`. `tests/run` lists these lines in its summary.
 
@@ -19,6 +22,31 @@ use std::fs::OpenOptions;
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+
+/// Declares that the current test needs more than Rust and a C compiler.
+///
+/// # Panics
+/// The test is not marked with `#[ignore]`, so a plain `cargo test` would run it. Stories need no mark, since only the
+/// feature `hosts` builds them.
+#[track_caller]
+pub fn needs(what: &str) {
+    // nextest passes `--ignored` only to the marked tests.
+    let runs_ignored = env::args().any(|it| it == "--ignored" || it == "--include-ignored");
+    let is_story = env::var_os("MESOFORM_BIN").is_some();
+    assert!(runs_ignored || is_story, "mark this test with #[ignore = \"needs {what}\"]");
+}
+
+/// Whether a program is in `PATH`. If not, this calls [`skip_outside_ci`].
+#[track_caller]
+pub fn has_program(name: &str) -> bool {
+    needs(name);
+    let path = env::var_os("PATH").unwrap_or_default();
+    let is_found = env::split_paths(&path).any(|folder| folder.join(name).is_file());
+    if !is_found {
+        skip_outside_ci(format_args!("{name} is not installed"));
+    }
+    is_found
+}
 
 /// Reports that the current test, or a part of it, does not run.
 pub fn skip(reason: impl Display) {
@@ -67,6 +95,7 @@ pub fn python_with_clients() -> Option<PathBuf> {
 #[track_caller]
 pub fn installed_by(name: &str) -> Option<PathBuf> {
     let (script, args) = name.split_once(' ').unwrap_or((name, ""));
+    needs(script.trim_end_matches(".sh"));
     let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../oracles").join(script);
     let output = Command::new(script).args(args.split_whitespace()).output().unwrap();
     if !output.status.success() {

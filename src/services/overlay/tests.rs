@@ -26,6 +26,7 @@ struct Host {
 
 impl Host {
     fn new() -> Option<Self> {
+        mesoform_skip::needs("root");
         let (work, queue) = mpsc::channel::<Work>();
         let (started, result) = mpsc::channel();
         std::thread::spawn(move || {
@@ -119,6 +120,7 @@ fn two_peers(addresses: [&str; 2], mtu: u32) -> Option<[Host; 2]> {
 }
 
 #[test]
+#[ignore = "needs root"]
 fn peers_reach_each_other_with_the_mtu_of_their_network() {
     for (addresses, mtu) in [(IPV4, "mtu 8950 "), (IPV6, "mtu 8930 ")] {
         let Some([a, b]) = two_peers(addresses, 9000) else { return };
@@ -128,6 +130,7 @@ fn peers_reach_each_other_with_the_mtu_of_their_network() {
 }
 
 #[test]
+#[ignore = "needs root"]
 fn containers_keep_their_address_and_pass_a_strict_reverse_path_filter() {
     let Some([a, b]) = two_peers(IPV4, 1500) else { return };
     let container = Host::new().unwrap();
@@ -148,6 +151,7 @@ fn containers_keep_their_address_and_pass_a_strict_reverse_path_filter() {
 }
 
 #[test]
+#[ignore = "needs root"]
 fn only_peers_are_accepted() {
     for addresses in [IPV4, IPV6] {
         let Some([a, b]) = two_peers(addresses, 1500) else { return };
@@ -164,6 +168,7 @@ fn only_peers_are_accepted() {
 }
 
 #[test]
+#[ignore = "needs root"]
 fn network_is_repaired_and_follows_the_address_of_a_peer() {
     let Some([a, b]) = two_peers(IPV4, 1500) else { return };
     let link = a.ip("link show mesoform-vxlan");
@@ -176,6 +181,7 @@ fn network_is_repaired_and_follows_the_address_of_a_peer() {
 }
 
 #[test]
+#[ignore = "needs root"]
 fn many_peers_are_added_and_removal_leaves_nothing() {
     let Some(host) = Host::new() else { return };
     let before = host.ip("-4 route show table all");
@@ -203,6 +209,7 @@ fn many_peers_are_added_and_removal_leaves_nothing() {
 }
 
 #[test]
+#[ignore = "needs root"]
 fn checksum_offload_of_the_interface_can_be_switched_off() {
     let Some(host) = Host::new() else { return };
     assert!(host.run(async |_| crate::offload::switch_off()).is_err(), "there is no interface");
@@ -211,6 +218,7 @@ fn checksum_offload_of_the_interface_can_be_switched_off() {
 }
 
 #[test]
+#[ignore = "needs root"]
 fn used_range_or_port_is_refused_before_anything_changes() {
     let Some(host) = Host::new() else { return };
     let socket = host.bind(PORT);
@@ -227,6 +235,7 @@ fn used_range_or_port_is_refused_before_anything_changes() {
 }
 
 #[test]
+#[ignore = "needs root"]
 fn name_with_a_loopback_address_is_replaced() {
     let Some([a, _b]) = two_peers(IPV4, 1500) else { return };
     let masters = ["127.0.1.1:5055", "192.0.2.2:5055"].map(String::from);

@@ -82,18 +82,14 @@ fn files_have_less_than_300_kb() {
 }
 
 #[test]
+#[ignore = "needs npm"]
 fn scripts_pass_the_type_check_and_the_linter() {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let installation = Command::new(folder.join("../../../tests/oracles/web.sh")).output().unwrap();
-    if !installation.status.success() {
-        eprintln!("{}", String::from_utf8_lossy(&installation.stderr));
-        return mesoform_skip::skip_outside_ci("npm cannot install TypeScript and Biome");
-    }
-    let packages = String::from_utf8(installation.stdout).unwrap();
+    let Some(packages) = mesoform_skip::installed_by("web.sh") else { return };
     for (program, arguments) in
         [("tsc", ["--project", "."]), ("biome", ["check", "--error-on-warnings"])]
     {
-        let mut command = Command::new(Path::new(packages.trim()).join(".bin").join(program));
+        let mut command = Command::new(packages.join(".bin").join(program));
         let status = command.args(arguments).current_dir(folder).status().unwrap();
         assert!(status.success(), "{program} has found mistakes; see its output");
     }

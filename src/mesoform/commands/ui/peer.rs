@@ -78,6 +78,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "needs lsof"]
     fn lsof_gives_the_same_answers() {
         if std::process::Command::new("lsof").arg("-v").output().is_err() {
             return mesoform_skip::skip("lsof is not installed");

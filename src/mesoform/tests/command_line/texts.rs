@@ -56,7 +56,7 @@ fn version_is_printed() {
     let commit = std::str::from_utf8(&head).unwrap().get(..8).unwrap_or("unknown");
     let start = format!("mesoform {} (commit {commit}, profile ", env!("CARGO_PKG_VERSION"));
     let profile = version.strip_prefix(&start).and_then(|rest| rest.strip_suffix(")\n"));
-    assert!(matches!(profile, Some("dev" | "release" | "dist")), "{version}");
+    assert!(matches!(profile, Some("dev" | "full" | "release" | "dist")), "{version}");
 }
 
 #[test]

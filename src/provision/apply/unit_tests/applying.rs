@@ -185,6 +185,7 @@ fn users_are_managed_with_busybox() {
 }
 
 #[test]
+#[ignore = "needs root"]
 fn files_belong_to_created_user() {
     if !nix::unistd::geteuid().is_root() {
         return mesoform_skip::skip("only root can change owners");

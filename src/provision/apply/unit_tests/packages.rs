@@ -47,6 +47,10 @@ fn stub(test_host: &TestHost, name: &str, script: &str) {
 /// A host with the folders that each run creates first.
 fn prepared_host() -> TestHost {
     let test_host = TestHost::new();
+    // The files of an engine belong to root, and only root could give them to another user.
+    let (uid, gid) = (nix::unistd::geteuid(), nix::unistd::getegid());
+    fs::write(test_host.at("etc/passwd"), format!("root:x:{uid}:{gid}::/root:/bin/sh\n")).unwrap();
+    fs::write(test_host.at("etc/group"), format!("root:x:{gid}:\n")).unwrap();
     test_host.state().prepare().unwrap();
     test_host
 }

@@ -67,6 +67,7 @@ mod tests {
     use std::process::{Command, Stdio};
 
     #[test]
+    #[ignore = "needs cyclonedx"]
     fn sbom_is_valid_cyclonedx() {
         let checkout = Checkout::containing(Path::new(env!("CARGO_MANIFEST_DIR"))).unwrap();
         let project = Project::of(&checkout, Target::STATIC[0]).unwrap();
@@ -84,17 +85,8 @@ mod tests {
     /// Passes `sbom` to the validator of the CycloneDX project. `cyclonedx.sh` installs the
     /// validator, and prints its path.
     fn validate(sbom: &str) {
-        let script =
-            Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../tests/oracles/cyclonedx.sh");
-        let installation = Command::new(script).output().unwrap();
-        if !installation.status.success() {
-            eprintln!("{}", String::from_utf8_lossy(&installation.stderr));
-            return mesoform_skip::skip_outside_ci(
-                "the validator of CycloneDX cannot be installed",
-            );
-        }
-        let program = String::from_utf8(installation.stdout).unwrap();
-        let mut command = Command::new(program.trim());
+        let Some(program) = mesoform_skip::installed_by("cyclonedx.sh") else { return };
+        let mut command = Command::new(program);
         command.stdin(Stdio::piped()).stderr(Stdio::piped());
         let mut validator = command.spawn().unwrap();
         validator.stdin.take().unwrap().write_all(sbom.as_bytes()).unwrap();

@@ -186,6 +186,7 @@ mod tests {
     /// A checkout with a small program, and this machine's target for static binaries. `None` if
     /// the tools to build for this target are missing.
     fn checkout(folder: &Path, program: &str) -> Option<(Checkout, Target)> {
+        mesoform_skip::needs("the target for musl");
         let checkout = Checkout { root: folder.to_owned(), target_dir: folder.join("target") };
         let mut targets = Target::STATIC.into_iter();
         let target = targets.find(|target| target.arch == std::env::consts::ARCH).unwrap();
@@ -206,6 +207,7 @@ mod tests {
     }
 
     #[tokio::test]
+    #[ignore = "needs the target for musl"]
     async fn releases_have_no_unwind_tables() {
         let folder = tempfile::tempdir().unwrap();
         let Some((checkout, target)) = checkout(folder.path(), "fn main() {}\n") else { return };
@@ -224,6 +226,7 @@ mod tests {
     }
 
     #[tokio::test]
+    #[ignore = "needs the target for musl"]
     async fn a_build_by_hand_is_not_repeated() {
         let folder = tempfile::tempdir().unwrap();
         let Some((checkout, target)) = checkout(folder.path(), "fn main() {}\n") else { return };
@@ -257,6 +260,7 @@ mod tests {
 
     /// `BTreeMap` is generic, so its code is compiled with the program and contains the path of its source file.
     #[tokio::test]
+    #[ignore = "needs the target for musl"]
     async fn releases_contain_no_local_paths() {
         let folder = tempfile::tempdir().unwrap();
         let program = "use std::collections::BTreeMap;\n\nfn main() {\n    \

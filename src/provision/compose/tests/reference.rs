@@ -96,6 +96,7 @@ fn compare(program: &Path, folder: &Path, profiles: &[&str]) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "needs compose"]
 fn variables_scalars_and_merges_are_those_of_compose() {
     let Some(program) = mesoform_skip::installed_by("compose.sh") else { return };
     let folder = Folder::with(&[
@@ -116,6 +117,7 @@ fn variables_scalars_and_merges_are_those_of_compose() {
 }
 
 #[test]
+#[ignore = "needs compose"]
 fn public_files_are_read_as_by_compose_and_most_are_accepted() {
     let Some(all) = mesoform_skip::shared("compose") else { return };
     let Some(program) = mesoform_skip::installed_by("compose.sh") else { return };

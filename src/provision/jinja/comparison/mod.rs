@@ -198,16 +198,19 @@ fn compare(rounds: usize, has_collections: bool) -> Option<()> {
 }
 
 #[test]
+#[ignore = "needs ansible"]
 fn templates_have_ansibles_value_or_an_error() {
     compare(1, false);
 }
 
 #[test]
+#[ignore = "takes minutes"]
 fn templates_have_ansibles_value_or_an_error_long() {
     compare(9, true);
 }
 
 #[test]
+#[ignore = "needs ansible"]
 fn each_built_in_name_is_generated() {
     fn subjects<F>(kind: &str, groups: [&[Table<F>]; 2]) -> Vec<String> {
         groups

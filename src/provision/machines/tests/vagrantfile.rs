@@ -13,14 +13,7 @@ fn repository(path: &str) -> PathBuf {
 
 /// Installs Vagrant if necessary. Returns false if this is not possible; in CI, the test fails instead.
 fn has_vagrant() -> bool {
-    let script = repository("tests/oracles/vagrant.sh");
-    let output = Command::new(&script).output();
-    let found = output.as_ref().is_ok_and(|output| output.status.success());
-    if !found {
-        eprintln!("{output:?}");
-        mesoform_skip::skip_outside_ci("Vagrant cannot be installed");
-    }
-    found
+    mesoform_skip::installed_by("vagrant.sh").is_some()
 }
 
 /// A folder with the Vagrantfile and these options.
@@ -38,6 +31,7 @@ fn output_text(output: &Output) -> String {
 }
 
 #[test]
+#[ignore = "needs vagrant"]
 fn vagrant_accepts_the_vagrantfile() {
     if !has_vagrant() {
         return;
@@ -73,6 +67,7 @@ fn vagrant_accepts_the_vagrantfile() {
 }
 
 #[test]
+#[ignore = "needs vagrant"]
 fn settings_match_the_snapshot() {
     if !has_vagrant() {
         return;

@@ -90,6 +90,7 @@ fn files_that_ansible_has_created_stay_unchanged() {
 }
 
 #[test]
+#[ignore = "needs openssl"]
 fn creating_a_ca_and_signing_a_certificate_is_idempotent() {
     let folder = tempfile::tempdir().unwrap();
     for (module, arguments) in tasks(folder.path()) {
@@ -111,6 +112,7 @@ fn creating_a_ca_and_signing_a_certificate_is_idempotent() {
 }
 
 #[test]
+#[ignore = "needs openssl"]
 fn a_ca_rejects_a_request_with_an_invalid_signature() {
     let folder = tempfile::tempdir().unwrap();
     // The files of the CA.
@@ -152,6 +154,7 @@ fn certificates_are_shown_as_ansible_shows_them() {
 }
 
 #[test]
+#[ignore = "needs openssl"]
 fn check_mode_creates_no_files() {
     let folder = tempfile::tempdir().unwrap();
     let mut predicted = PredictedFiles::default();
@@ -166,6 +169,7 @@ fn check_mode_creates_no_files() {
 }
 
 #[test]
+#[ignore = "needs openssl"]
 fn a_private_key_is_replaced_only_as_the_task_allows() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("key");
@@ -207,6 +211,7 @@ fn write_logging_wrappers(folder: &Path) {
 }
 
 #[test]
+#[ignore = "needs openssl"]
 fn passphrases_do_not_appear_on_command_lines() {
     let home = tempfile::tempdir().unwrap();
     write_logging_wrappers(home.path());
@@ -257,6 +262,7 @@ fn passphrases_do_not_appear_on_command_lines() {
 }
 
 #[test]
+#[ignore = "needs openssl"]
 fn public_keys_are_written_in_pem_or_openssh_format() {
     let folder = tempfile::tempdir().unwrap();
     let path = |name: &str| folder.path().join(name).display().to_string();
@@ -290,6 +296,7 @@ fn public_keys_are_written_in_pem_or_openssh_format() {
 }
 
 #[test]
+#[ignore = "needs ssh-keygen"]
 fn ssh_key_comment_changes_only_if_the_task_sets_another() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("id");
@@ -317,6 +324,7 @@ fn ssh_key_comment_changes_only_if_the_task_sets_another() {
 }
 
 #[test]
+#[ignore = "needs openssl"]
 fn creating_dh_parameters_is_idempotent() {
     let folder = tempfile::tempdir().unwrap();
     let arguments = json!({ "path": folder.path().join("dh.pem"), "size": 512 });

@@ -36,6 +36,7 @@ fn symlink_loops_can_be_replaced_and_removed() {
 
 /// In containers, `/etc/hosts` is a mount point, which no other file can replace.
 #[test]
+#[ignore = "needs root"]
 fn unsafe_writes_change_files_that_cannot_be_replaced() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("hosts");
@@ -97,7 +98,7 @@ fn cron_and_authorized_key_return_diffs() {
     let path = folder.path().join("file");
     for (module, arguments) in [
         ("cron", json!({ "cron_file": path, "name": "x", "job": "ls", "user": "root" })),
-        ("authorized_key", json!({ "path": path, "user": "root", "key": "ssh-rsa A" })),
+        ("authorized_key", json!({ "path": path, "user": user, "key": "ssh-rsa A" })),
     ] {
         let call = Call { check: true, diff: true, ..call(module, arguments) };
         let (result, _) = Worker::default().run(call, None);
@@ -240,6 +241,7 @@ fn typed_values_are_written_without_tags() {
 
 #[test]
 fn edits_keep_bytes_that_are_not_utf8() {
+    let user = crate::user_name(nix::unistd::geteuid().as_raw());
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("text.repo");
     let content = b"# caf\xe9\n";

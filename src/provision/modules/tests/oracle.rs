@@ -155,6 +155,7 @@ fn recorded() -> BTreeMap<String, Value> {
 }
 
 #[test]
+#[ignore = "needs root"]
 fn results_match_the_recorded_results_of_ansible() {
     if !nix::unistd::geteuid().is_root() {
         return mesoform_skip::skip("the recorded owners of files are root");
@@ -192,18 +193,13 @@ fn results_match_the_recorded_results_of_ansible() {
 /// compares Ansible's results with `answers.json`. With `MESOFORM_RECORD_ANSWERS`, it writes them
 /// to that file.
 #[test]
+#[ignore = "needs ansible"]
 fn recorded_results_match_ansible() {
     let records = std::env::var_os("MESOFORM_RECORD_ANSWERS").is_some();
     if !records && std::env::var_os("MESOFORM_LONG").is_none() {
         return mesoform_skip::skip("run only with --long");
     }
-    let script = data_folder().join("../../../../tests/oracles/ansible.sh");
-    let installation = Command::new(&script).output().unwrap();
-    if !installation.status.success() {
-        eprintln!("{installation:?}");
-        return mesoform_skip::skip_outside_ci("ansible-core cannot be installed");
-    }
-    let ansible_folder = PathBuf::from(String::from_utf8(installation.stdout).unwrap().trim());
+    let Some(ansible_folder) = mesoform_skip::installed_by("ansible.sh") else { return };
     let mut python = Command::new(ansible_folder.join("python"));
     let output =
         python.arg(data_folder().join("ask_ansible.py")).arg(data_folder().join("cases.json"));

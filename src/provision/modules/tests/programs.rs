@@ -75,6 +75,7 @@ fn an_unreadable_partition_table_is_not_replaced() {
 
 /// This crate keeps at most 64 MiB of a program's output in memory, so Git must write the archive to a file.
 #[test]
+#[ignore = "needs git"]
 fn archives_of_large_repositories_are_complete() {
     let folder = tempfile::tempdir().unwrap();
     let script = "git init -q r; cd r; truncate -s 65M f; git add f; \

@@ -10,6 +10,7 @@ use std::process::{Command, Stdio};
 /// Whether slow tests are enabled; otherwise, reports the test as skipped. The tests that run Ansible
 /// take about a minute.
 pub fn is_long_run() -> bool {
+    mesoform_skip::needs("ansible");
     let is_long = std::env::var_os("MESOFORM_LONG").is_some();
     if !is_long {
         mesoform_skip::skip("run only with --long");
@@ -19,6 +20,7 @@ pub fn is_long_run() -> bool {
 
 /// Runs a script of `tests/oracles`, and returns the path that it prints.
 fn install(script: &str, args: &[&str]) -> Result<PathBuf, String> {
+    mesoform_skip::needs("ansible");
     let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../tests/oracles").join(script);
     match Command::new(&script).args(args).output() {
         Ok(output) if output.status.success() => {

@@ -82,6 +82,7 @@ fn without_unsafe_wrappers(value: Value) -> Value {
 }
 
 #[test]
+#[ignore = "needs ansible"]
 fn expressions_create_variables_and_groups() {
     let folder = write(&FILES);
     let inventory = load(folder.path()).unwrap();

@@ -112,16 +112,19 @@ fn compare_with(version: Version) {
 }
 
 #[test]
+#[ignore = "needs ansible"]
 fn ansible_1_9_has_the_legacy_results() {
     compare_with(Version::V1_9);
 }
 
 #[test]
+#[ignore = "needs ansible"]
 fn ansible_2_7_has_the_legacy_results() {
     compare_with(Version::V2_7);
 }
 
 #[test]
+#[ignore = "needs ansible"]
 fn current_ansible_has_the_modern_results() {
     compare_with(Version::Current);
 }

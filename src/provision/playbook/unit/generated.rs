@@ -195,16 +195,19 @@ fn compare_with(version: Version) {
 }
 
 #[test]
+#[ignore = "needs ansible"]
 fn random_plays_run_as_in_ansible() {
     compare_with(Version::Current);
 }
 
 #[test]
+#[ignore = "needs ansible"]
 fn random_plays_run_as_in_ansible_2_7() {
     compare_with(Version::V2_7);
 }
 
 #[test]
+#[ignore = "needs ansible"]
 fn random_plays_run_as_in_ansible_1_9() {
     compare_with(Version::V1_9);
 }

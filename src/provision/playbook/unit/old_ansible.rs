@@ -5,6 +5,7 @@ use super::harness::Site;
 
 /// Installing old versions takes a minute, so this test runs only if `MESOFORM_LONG` is set.
 #[test]
+#[ignore = "needs ansible"]
 fn old_playbooks_run_as_in_old_versions() {
     if !is_long_run() {
         return;

@@ -138,6 +138,7 @@ fn plays_do_the_same_as_in_ansible() {
 /// Checks that Ansible still gives the results recorded in `answers.json`. Ansible takes a minute,
 /// so this test needs `MESOFORM_LONG`. With `MESOFORM_RECORD_ANSWERS`, it rewrites that file.
 #[test]
+#[ignore = "needs ansible"]
 fn recorded_results_match_ansible() {
     let records = std::env::var_os("MESOFORM_RECORD_ANSWERS").is_some();
     if !records && !is_long_run() {

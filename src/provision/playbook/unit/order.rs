@@ -70,6 +70,7 @@ fn hosts_see_a_new_order_of_keys() {
 }
 
 #[test]
+#[ignore = "takes minutes"]
 fn includes_that_never_end_name_their_file_long() {
     let play = "- {hosts: all, gather_facts: no, tasks: [{include_tasks: again.yml}]}\n";
     let site = Site::new(&[("site.yml", play), ("again.yml", "- include_tasks: again.yml\n")]);

@@ -29,16 +29,19 @@ fn assert_passes(playbook: &str) {
 }
 
 #[test]
+#[ignore = "needs ansible"]
 fn action_plugins_run() {
     assert_passes("actions.yml");
 }
 
 #[test]
+#[ignore = "needs ansible"]
 fn vars_plugins_have_the_precedence_of_files() {
     assert_passes("vars.yml");
 }
 
 #[test]
+#[ignore = "needs ansible"]
 fn plugins_evaluate_only_the_text_of_the_playbook() {
     let Some(options) = options() else { return };
     let play = r#"
@@ -56,6 +59,7 @@ fn plugins_evaluate_only_the_text_of_the_playbook() {
 }
 
 #[test]
+#[ignore = "needs ansible"]
 fn a_plugin_that_needs_more_is_named() {
     let Some(options) = options() else { return };
     let site = site("- {hosts: a, gather_facts: no, tasks: [probe: do=reset]}\n");
@@ -64,6 +68,7 @@ fn a_plugin_that_needs_more_is_named() {
 }
 
 #[test]
+#[ignore = "needs ansible"]
 fn values_keep_their_types_and_own_filters_replace_built_in_ones() {
     let Some(RunOptions { load: options, .. }) = options() else { return };
     let site = site("- hosts: all\n");
@@ -135,6 +140,7 @@ fn other_connections_are_refused_only_if_a_task_needs_them() {
 }
 
 #[test]
+#[ignore = "needs ansible"]
 fn settings_of_an_action_plugin_take_effect() {
     let Some(options) = options() else { return };
     let play = "
@@ -151,6 +157,7 @@ fn settings_of_an_action_plugin_take_effect() {
 }
 
 #[test]
+#[ignore = "needs ansible"]
 fn own_modules_also_run_for_the_actions_that_call_them() {
     let Some(options) = options() else { return };
     let site =
@@ -164,6 +171,7 @@ fn own_modules_also_run_for_the_actions_that_call_them() {
 }
 
 #[test]
+#[ignore = "needs ansible"]
 fn vars_plugins_run_again_for_each_play() {
     let Some(options) = options() else { return };
     let site = site(

@@ -88,6 +88,7 @@ pub fn options() -> Option<RunOptions> {
 }
 
 #[test]
+#[ignore = "needs ansible"]
 fn modules_of_library_and_collections_run() {
     let Some(options) = options() else { return };
     let site = site(
@@ -113,6 +114,7 @@ failing: h=failed(no such name)
 }
 
 #[test]
+#[ignore = "needs ansible"]
 fn arguments_that_a_built_in_module_lacks_run_in_python() {
     let Some(options) = options() else { return };
     let play = "\
@@ -146,6 +148,7 @@ unknown: h=failed(unsupported parameter for (timezone) module: absurdity)
 }
 
 #[test]
+#[ignore = "needs ansible"]
 fn filters_tests_and_lookups_run() {
     let Some(options) = options() else { return };
     let site = site(
@@ -175,6 +178,7 @@ error: h=failed(";
 }
 
 #[test]
+#[ignore = "needs ansible"]
 fn text_from_hosts_is_not_evaluated_in_python() {
     let Some(options) = options() else { return };
     let site = site(
@@ -192,6 +196,7 @@ fn text_from_hosts_is_not_evaluated_in_python() {
 }
 
 #[test]
+#[ignore = "needs ansible"]
 fn messages_say_what_needs_python_and_what_to_install() {
     let Some(options) = options() else { return };
     let load = |tasks: &str| {
@@ -229,6 +234,7 @@ site.yml:10:5: action_plugins/paired.py: the module 'paired' cannot run: ModuleN
 }
 
 #[test]
+#[ignore = "needs ansible"]
 fn a_missing_interpreter_is_named() {
     let Some(options) = options() else { return };
     let log =
@@ -249,6 +255,7 @@ fn a_missing_role_names_the_command_that_installs_it() {
 }
 
 #[test]
+#[ignore = "needs ansible"]
 fn tasks_and_blocks_can_name_collections() {
     let Some(options) = options() else { return };
     let play = "- hosts: all
@@ -267,6 +274,7 @@ fn tasks_and_blocks_can_name_collections() {
 
 /// Playbooks refuse to run with other versions than those that they support.
 #[test]
+#[ignore = "needs ansible"]
 fn ansible_version_is_the_installed_one() {
     let site = site(
         "  - name: see

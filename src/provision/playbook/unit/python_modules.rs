@@ -32,6 +32,7 @@ fn run(version: &[&str], tasks: &str) -> Option<String> {
 }
 
 #[test]
+#[ignore = "needs ansible"]
 fn values_arrive_and_secrets_are_masked_with_the_oldest_and_newest_version() {
     let tasks = r#"
   - {probe: {code: "out['all'] = [2**2048, float('inf'), b'caf\\xe9']"}, register: sent}
@@ -47,6 +48,7 @@ fn values_arrive_and_secrets_are_masked_with_the_oldest_and_newest_version() {
 }
 
 #[test]
+#[ignore = "needs ansible"]
 fn modules_do_not_notice_their_server() {
     let tasks = r#"
   - probe:

@@ -78,6 +78,7 @@ fn tasks_see_the_expected_variables() {
 }
 
 #[test]
+#[ignore = "needs ansible"]
 fn ansible_has_the_expected_results() {
     let Some(ansible) = is_long_run().then(|| Version::Current.install()).flatten() else { return };
     check(|site, hosts| ansible.run(site, hosts, &[]).lines);

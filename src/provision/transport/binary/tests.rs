@@ -109,6 +109,7 @@ fn run(command: &str, path: &Path, authority: &str) -> String {
 }
 
 #[tokio::test]
+#[ignore = "needs curl and wget"]
 async fn download_works_with_curl_wget_or_bash() {
     for tool in ["curl", "wget", "bash"] {
         let Some((reply, limits)) = output_with_download_tool(Some(tool)).await else { continue };

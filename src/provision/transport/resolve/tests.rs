@@ -129,6 +129,7 @@ fn ssh_as_proxy_command_is_a_jump_host() {
 
 /// Uses the installed `ssh` with a configuration file of the test.
 #[tokio::test]
+#[ignore = "needs ssh"]
 async fn ssh_config_is_used() {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("config");
@@ -138,8 +139,8 @@ async fn ssh_config_is_used() {
     let args = vec!["-F".to_owned(), file.display().to_string()];
     let options =
         TargetOptions { name: "web".to_owned(), ssh_arguments: args, ..TargetOptions::default() };
-    if std::process::Command::new("ssh").arg("-V").output().is_err() {
-        return mesoform_skip::skip("OpenSSH is not installed");
+    if !mesoform_skip::has_program("ssh") {
+        return;
     }
     let target = options.resolve().await.unwrap();
     assert_eq!(

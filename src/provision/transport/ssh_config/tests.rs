@@ -26,9 +26,10 @@ const COMMON: &str = "\nHost *\n User last\n IdentityFile /last\n UserKnownHosts
 
 /// Compares the results of `ssh -G` and of this module for each configuration.
 #[tokio::test]
+#[ignore = "needs ssh"]
 async fn files_are_evaluated_like_openssh() {
-    if std::process::Command::new("ssh").arg("-V").output().is_err() {
-        return mesoform_skip::skip("OpenSSH is not installed");
+    if !mesoform_skip::has_program("ssh") {
+        return;
     }
     let dir = tempfile::tempdir().unwrap();
     let path = |name: &str| dir.path().join(name).display().to_string();

@@ -4,6 +4,7 @@ use super::test_balancer::{TestBalancer, app, assert_contains};
 use mesoform_endpoints::access_log::{LOG_PATH, LogQuery};
 
 #[tokio::test]
+#[ignore = "needs curl"]
 async fn each_request_is_logged_with_its_cause_and_without_secrets() {
     let (web, silent) = (TestInstance::web("web").await, TestInstance::silent("silent"));
     let balancer = TestBalancer::serving([

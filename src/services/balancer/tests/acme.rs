@@ -98,6 +98,7 @@ impl Pebble {
 }
 
 #[tokio::test]
+#[ignore = "needs pebble"]
 async fn balancers_share_one_order_and_renew() {
     let (authority, web) = (Authority::create("test").unwrap(), TestInstance::web("web").await);
     let mut balancers = [(); 2].map(|()| TestBalancer::of_cluster(&authority));

@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 use std::time::Duration;
 
 #[tokio::test]
+#[ignore = "needs curl"]
 async fn draining_instance_is_busy_until_its_last_response() {
     let (old, new) = (TestInstance::web("old").await, TestInstance::web("new").await);
     let balancer = TestBalancer::serving([app("/www", &[], &[&old])]).await;
@@ -26,6 +27,7 @@ async fn draining_instance_is_busy_until_its_last_response() {
 }
 
 #[tokio::test]
+#[ignore = "needs curl"]
 async fn dead_instance_is_avoided_until_it_returns() {
     let (mut a, b) = (TestInstance::web("a").await, TestInstance::web("b").await);
     let balancer = TestBalancer::serving([app("/www", &[], &[&a, &b])]).await;
@@ -38,6 +40,7 @@ async fn dead_instance_is_avoided_until_it_returns() {
 }
 
 #[tokio::test]
+#[ignore = "needs curl"]
 async fn only_idempotent_requests_are_delivered_twice() {
     let (mut instance, received) = (TestInstance::silent("closing"), Arc::new(AtomicUsize::new(0)));
     let counter = received.clone();
@@ -66,6 +69,7 @@ async fn only_idempotent_requests_are_delivered_twice() {
 }
 
 #[tokio::test]
+#[ignore = "needs curl"]
 async fn request_waits_for_a_new_instance_without_health_check() {
     let mut instance = TestInstance::silent("new");
     let mut www = app("/www", &[], &[&instance]);
@@ -110,6 +114,7 @@ async fn old_balancer_finishes_its_requests_beside_the_new_one() {
 }
 
 #[tokio::test]
+#[ignore = "needs curl"]
 async fn frozen_instance_holds_only_a_few_requests() {
     let (mut frozen, web) = (TestInstance::silent("frozen"), TestInstance::web("web").await);
     frozen.serve(async |_open| std::future::pending().await).await;

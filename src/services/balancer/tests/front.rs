@@ -16,6 +16,7 @@ fn behind_proxies() -> TestBalancer {
 }
 
 #[tokio::test]
+#[ignore = "needs curl"]
 async fn apps_get_the_port_of_the_proxy() {
     let (web, balancer) = (TestInstance::web("web").await, behind_proxies());
     balancer.set_apps([app("/www", &[], &[&web])]).await;
@@ -56,6 +57,7 @@ async fn proxy_protocol_names_the_client_of_a_tcp_port() {
 
 /// The feed of these tests has no scheduler.
 #[tokio::test]
+#[ignore = "needs curl"]
 async fn balancer_that_reaches_nothing_is_unhealthy() {
     let (mut web, balancer) = (TestInstance::web("web").await, behind_proxies());
     let health =
@@ -71,6 +73,7 @@ async fn balancer_that_reaches_nothing_is_unhealthy() {
 }
 
 #[tokio::test]
+#[ignore = "needs curl"]
 async fn upgraded_cluster_takes_ipv6_only_with_the_setting() {
     if TcpListener::bind((Ipv6Addr::LOCALHOST, 0)).is_err() {
         return mesoform_skip::skip("this machine has no IPv6");

@@ -17,6 +17,7 @@ async fn limited(web: &TestInstance, change: fn(&mut Limits)) -> TestBalancer {
 }
 
 #[tokio::test]
+#[ignore = "needs curl"]
 async fn oversized_requests_are_refused() {
     let web = TestInstance::web("web").await;
     let balancer = limited(&web, |_| {}).await;
@@ -69,6 +70,7 @@ async fn slow_clients_are_disconnected() {
 }
 
 #[tokio::test]
+#[ignore = "needs curl"]
 async fn response_that_stalls_is_aborted() {
     let mut stalling = TestInstance::silent("stalling");
     stalling
@@ -88,6 +90,7 @@ async fn response_that_stalls_is_aborted() {
 }
 
 #[tokio::test]
+#[ignore = "needs curl"]
 async fn client_gets_only_its_share_of_connections() {
     let web = TestInstance::web("web").await;
     let balancer = limited(&web, |limits| limits.connections_per_client = 1).await;

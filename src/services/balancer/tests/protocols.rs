@@ -59,6 +59,7 @@ async fn ambiguous_requests_are_refused() {
 }
 
 #[tokio::test]
+#[ignore = "needs curl"]
 async fn http2_and_http10_reach_an_instance_with_http1() {
     let (web, mut old) = (TestInstance::web("web").await, TestInstance::silent("old"));
     old.serve(async |mut stream| {

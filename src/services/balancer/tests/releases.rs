@@ -19,6 +19,7 @@ async fn count(balancer: &TestBalancer, host: &str, name: &str) -> usize {
 }
 
 #[tokio::test]
+#[ignore = "needs curl"]
 async fn canary_gets_its_share_whatever_its_number_of_instances() {
     let (old, mut new) = (TestInstance::web("old").await, TestInstance::web("new").await);
     let balancer = TestBalancer::serving([]).await;
@@ -37,6 +38,7 @@ async fn canary_gets_its_share_whatever_its_number_of_instances() {
 }
 
 #[tokio::test]
+#[ignore = "needs curl"]
 async fn session_stays_with_its_version() {
     let (old, new) = (TestInstance::web("old").await, TestInstance::web("new").await);
     let www = app("/www", &[("HAPROXY_0_STICKY", "true")], &[&old, &new]);
@@ -51,6 +53,7 @@ async fn session_stays_with_its_version() {
 }
 
 #[tokio::test]
+#[ignore = "needs curl"]
 async fn apps_of_a_group_share_a_name_by_their_instances() {
     let labels = [("HAPROXY_DEPLOYMENT_GROUP", "shop"), ("HAPROXY_0_VHOST", "shop.org")];
     let mut blue = TestInstance::web("blue").await;

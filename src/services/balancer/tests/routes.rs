@@ -6,6 +6,7 @@ use mesoform_settings::RouteSettings;
 use std::sync::Arc;
 
 #[tokio::test]
+#[ignore = "needs curl"]
 async fn healthy_instances_take_turns_and_are_counted() {
     let [a, b, c] =
         [TestInstance::web("a").await, TestInstance::web("b").await, TestInstance::web("c").await];
@@ -22,6 +23,7 @@ async fn healthy_instances_take_turns_and_are_counted() {
 }
 
 #[tokio::test]
+#[ignore = "needs curl"]
 async fn errors_say_what_is_missing() {
     let (web, silent) = (TestInstance::web("web").await, TestInstance::silent("silent"));
     let mut balancer = TestBalancer::new();
@@ -50,6 +52,7 @@ async fn errors_say_what_is_missing() {
 }
 
 #[tokio::test]
+#[ignore = "needs curl"]
 async fn longest_path_wins_however_it_is_spelt() {
     let (site, admin) = (TestInstance::web("site").await, TestInstance::web("admin").await);
     let balancer = TestBalancer::serving([
@@ -78,6 +81,7 @@ async fn longest_path_wins_however_it_is_spelt() {
 }
 
 #[tokio::test]
+#[ignore = "needs curl"]
 async fn session_stays_with_its_instance_while_that_exists() {
     let (a, b) = (TestInstance::web("a").await, TestInstance::web("b").await);
     let sticky = [("HAPROXY_0_STICKY", "true")];
@@ -94,6 +98,7 @@ async fn session_stays_with_its_instance_while_that_exists() {
 }
 
 #[tokio::test]
+#[ignore = "needs curl"]
 async fn leastconn_avoids_the_busy_instance() {
     let (a, b) = (TestInstance::web("a").await, TestInstance::web("b").await);
     let balancer =
@@ -112,6 +117,7 @@ async fn leastconn_avoids_the_busy_instance() {
 }
 
 #[tokio::test]
+#[ignore = "needs curl"]
 async fn only_trusted_proxies_can_name_the_client() {
     let web = TestInstance::web("web").await;
     let labels = [
@@ -159,6 +165,7 @@ async fn the_previous_router_serves_until_that_with_moved_ports_is_in_use() {
 }
 
 #[tokio::test]
+#[ignore = "needs curl"]
 async fn hidden_and_restricted_routes_reach_no_other_app() {
     let (any, own) = (TestInstance::web("any").await, TestInstance::web("own").await);
     let (private, host) = (("MESOFORM_EXPOSE", "false"), "HAPROXY_0_VHOST");
@@ -199,6 +206,7 @@ async fn hidden_and_restricted_routes_reach_no_other_app() {
 }
 
 #[tokio::test]
+#[ignore = "needs curl"]
 async fn no_spelling_of_a_header_gets_past_its_rule() {
     let web = TestInstance::web("web").await;
     let labels = [("MESOFORM_REQUEST_HEADERS", "X-Admin:||X-User: anon")];

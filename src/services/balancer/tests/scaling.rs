@@ -9,6 +9,7 @@ const FROM_ZERO: [(&str, &str); 2] =
     [("MESOFORM_SCALE_METRIC", "requests"), ("MESOFORM_SCALE_MIN", "0")];
 
 #[tokio::test]
+#[ignore = "needs curl"]
 async fn requests_are_reported_and_held_until_an_instance_listens() {
     let balancer = TestBalancer::serving([app("/web", &FROM_ZERO, &[])]).await;
     assert!(balancer.traffic().is_empty());
@@ -28,6 +29,7 @@ async fn requests_are_reported_and_held_until_an_instance_listens() {
 }
 
 #[tokio::test]
+#[ignore = "needs curl"]
 async fn the_time_and_the_number_of_held_requests_are_limited() {
     let mut balancer = TestBalancer::new();
     balancer.limits.held_requests = 1;

@@ -165,6 +165,7 @@ impl TestBalancer {
 
     /// Runs curl with all host names resolved to this balancer. Returns the body, or curl's error.
     pub async fn curl(&self, args: &[&str]) -> String {
+        mesoform_skip::needs("curl");
         let mut curl = Command::new("curl");
         curl.args(["-q", "-sS", "--noproxy", "*", "--max-time", "60", "--path-as-is", "-A", ""]);
         curl.args(["--connect-to", &format!(":80:{}", self.http.address())]);

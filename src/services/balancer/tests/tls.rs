@@ -20,6 +20,7 @@ pub fn named(name: &str) -> CertificateParams {
 }
 
 #[tokio::test]
+#[ignore = "needs curl"]
 async fn certificates_are_selected_by_name_and_replaced_while_serving() {
     let web = TestInstance::web("web").await;
     let mut balancer = TestBalancer::new();

@@ -94,6 +94,7 @@ async fn serve(port: &Port, coordination: Coordination) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Python"]
 async fn py_consul_works_unmodified() {
     let Some(python) = mesoform_skip::python_with_clients() else { return };
     let Some(cluster) = Cluster::start().await else { return };
@@ -106,6 +107,7 @@ async fn py_consul_works_unmodified() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs etcd"]
 async fn tokens_for_the_store_open_nothing_else() {
     let Some(cluster) = Cluster::start().await else { return };
     let app = cluster.token(json!({ "name": "app", "access": "kv" })).await;
@@ -128,6 +130,7 @@ async fn tokens_for_the_store_open_nothing_else() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs etcd"]
 async fn older_clients_and_consul_watch_are_understood() {
     let Some(cluster) = Cluster::start().await else { return };
     let token = cluster.token(json!({ "name": "shop", "access": "kv", "prefix": "shop/" })).await;
@@ -140,6 +143,7 @@ async fn older_clients_and_consul_watch_are_understood() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs etcd"]
 async fn stale_reads_need_no_quorum() {
     let Some(mut cluster) = Cluster::start().await else { return };
     cluster.send(Method::PUT, "/v1/kv/a", "", "1").await;

@@ -190,6 +190,7 @@ async fn run_scenario(dir: &Path, service_manager: UnixDatagram) {
 }
 
 #[test]
+#[ignore = "needs etcd"]
 fn a_standby_takes_over_from_the_leader() {
     if !etcd::is_installed() {
         return;

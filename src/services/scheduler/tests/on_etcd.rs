@@ -256,6 +256,7 @@ async fn run_scenario(dir: &Path, notify_socket: &UnixDatagram) {
 }
 
 #[test]
+#[ignore = "needs etcd"]
 fn a_standby_takes_over_from_the_leader() {
     if !etcd::is_installed() {
         return;

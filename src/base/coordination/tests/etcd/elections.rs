@@ -6,6 +6,7 @@ use tokio::net::TcpListener;
 use tokio::time::timeout;
 
 #[tokio::test]
+#[ignore = "needs etcd"]
 async fn the_next_candidate_leads_after_the_leader_has_resigned() {
     let Some(etcd) = Etcd::start(1).await else { return };
     let client = etcd.client(Role::Master);
@@ -36,6 +37,7 @@ async fn the_next_candidate_leads_after_the_leader_has_resigned() {
 }
 
 #[tokio::test]
+#[ignore = "needs etcd"]
 async fn stopped_candidate_leaves_no_key() {
     let Some(etcd) = Etcd::start(1).await else { return };
     let client = etcd.client(Role::Master);
@@ -55,6 +57,7 @@ async fn stopped_candidate_leaves_no_key() {
 }
 
 #[tokio::test]
+#[ignore = "needs etcd"]
 async fn the_quorum_id_of_a_leadership_is_etcds_cluster_id() {
     let Some(etcd) = Etcd::start(1).await else { return };
     let leader = become_leader(&etcd.client(Role::Master), "master", "one", MINUTE).await;
@@ -63,6 +66,7 @@ async fn the_quorum_id_of_a_leadership_is_etcds_cluster_id() {
 }
 
 #[tokio::test]
+#[ignore = "needs etcd"]
 async fn elections_are_independent() {
     let Some(etcd) = Etcd::start(1).await else { return };
     let client = etcd.client(Role::Master);
@@ -72,6 +76,7 @@ async fn elections_are_independent() {
 }
 
 #[tokio::test]
+#[ignore = "needs etcd"]
 async fn cancelled_candidacy_does_not_block_others() {
     let Some(etcd) = Etcd::start(1).await else { return };
     let client = etcd.client(Role::Master);
@@ -84,6 +89,7 @@ async fn cancelled_candidacy_does_not_block_others() {
 }
 
 #[tokio::test]
+#[ignore = "needs etcd"]
 async fn leader_without_lease_cannot_write() {
     let Some(etcd) = Etcd::start(1).await else { return };
     let client = etcd.client(Role::Master);
@@ -101,6 +107,7 @@ async fn leader_without_lease_cannot_write() {
 }
 
 #[tokio::test]
+#[ignore = "needs etcd"]
 async fn deleted_key_deposes_the_leader() {
     let Some(etcd) = Etcd::start(1).await else { return };
     let leader = become_leader(&etcd.client(Role::Master), "master", "one", MINUTE).await;
@@ -109,6 +116,7 @@ async fn deleted_key_deposes_the_leader() {
 }
 
 #[tokio::test]
+#[ignore = "needs etcd"]
 async fn leader_keeps_its_leadership_beyond_the_ttl() {
     let Some(etcd) = Etcd::start(1).await else { return };
     let leader = become_leader(&etcd.client(Role::Master), "master", "one", 9 * SECOND).await;
@@ -117,6 +125,7 @@ async fn leader_keeps_its_leadership_beyond_the_ttl() {
 }
 
 #[tokio::test]
+#[ignore = "needs etcd"]
 async fn leader_rewrites_its_key_and_stays_leader() {
     let Some(etcd) = Etcd::start(1).await else { return };
     let client = etcd.client(Role::Master);
@@ -138,6 +147,7 @@ async fn leader_rewrites_its_key_and_stays_leader() {
 }
 
 #[tokio::test]
+#[ignore = "needs etcd"]
 async fn leader_with_closed_port_is_replaced_before_its_lease_ends() {
     let Some(etcd) = Etcd::start(1).await else { return };
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -158,6 +168,7 @@ async fn leader_with_closed_port_is_replaced_before_its_lease_ends() {
 }
 
 #[tokio::test]
+#[ignore = "needs etcd"]
 async fn restarted_process_revokes_its_old_leadership() {
     let Some(etcd) = Etcd::start(1).await else { return };
     let client = etcd.client(Role::Master);

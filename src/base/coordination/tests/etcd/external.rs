@@ -31,6 +31,7 @@ async fn wait_for_consensus(client: Coordination) -> Coordination {
 }
 
 #[tokio::test]
+#[ignore = "needs etcd"]
 async fn external_etcd_keeps_keys_below_the_prefix() {
     let Some(mut etcd) = Etcd::start_without_quorum_role(3).await else { return };
     let cluster = Pki::new();
@@ -68,6 +69,7 @@ async fn external_etcd_keeps_keys_below_the_prefix() {
 }
 
 #[tokio::test]
+#[ignore = "needs etcd"]
 async fn two_clusters_share_an_etcd_and_do_not_see_each_other() {
     let Some(etcd) = Etcd::start_without_quorum_role(1).await else { return };
     let [one, two] =
@@ -83,6 +85,7 @@ async fn two_clusters_share_an_etcd_and_do_not_see_each_other() {
 }
 
 #[tokio::test]
+#[ignore = "needs etcd"]
 async fn keys_of_another_cluster_with_the_same_name_are_refused() {
     let Some(etcd) = Etcd::start_without_quorum_role(1).await else { return };
     let (first, second) = (Pki::new(), Pki::new());
@@ -105,6 +108,7 @@ async fn keys_of_another_cluster_with_the_same_name_are_refused() {
 }
 
 #[tokio::test]
+#[ignore = "needs etcd"]
 async fn external_etcd_requires_the_client_certificate() {
     let Some(etcd) = Etcd::start_without_quorum_role(1).await else { return };
     with_timeout(async { while etcd.try_ctl(&["endpoint", "health"]).is_err() {} }).await;
@@ -120,6 +124,7 @@ async fn external_etcd_requires_the_client_certificate() {
 }
 
 #[tokio::test]
+#[ignore = "needs etcd"]
 async fn plain_http_is_used_without_tls_settings() {
     let Some(etcd) = Etcd::start_plain(1).await else { return };
     let plain = EtcdSettings { prefix: "/demo".into(), tls: None };

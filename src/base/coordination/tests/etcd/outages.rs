@@ -5,6 +5,7 @@ use std::time::Instant;
 use tokio_stream::StreamExt;
 
 #[tokio::test]
+#[ignore = "needs etcd"]
 async fn leader_that_cannot_reach_the_store_steps_down_before_its_lease_expires() {
     let Some(etcd) = Etcd::start(1).await else { return };
     let client = etcd.client(Role::Master);
@@ -25,6 +26,7 @@ async fn leader_that_cannot_reach_the_store_steps_down_before_its_lease_expires(
 }
 
 #[tokio::test]
+#[ignore = "needs etcd"]
 async fn write_with_unknown_outcome_cannot_overwrite_a_later_write() {
     let Some(etcd) = Etcd::start(1).await else { return };
     let client = etcd.client(Role::Master);
@@ -43,6 +45,7 @@ async fn write_with_unknown_outcome_cannot_overwrite_a_later_write() {
 }
 
 #[tokio::test]
+#[ignore = "needs etcd"]
 async fn unsent_write_is_known_to_have_failed() {
     let Some(mut etcd) = Etcd::start(1).await else { return };
     let leader = become_leader(&etcd.client(Role::Master), "master", "one", MINUTE).await;
@@ -65,6 +68,7 @@ async fn unsent_write_is_known_to_have_failed() {
 }
 
 #[tokio::test]
+#[ignore = "needs etcd"]
 async fn client_switches_from_a_hanging_voter_to_another_one() {
     let Some(etcd) = Etcd::start(3).await else { return };
     let client = etcd.client(Role::Master);
@@ -80,6 +84,7 @@ async fn client_switches_from_a_hanging_voter_to_another_one() {
 
 /// A client writes increasing numbers while each member is killed once. A watcher must receive all numbers.
 #[tokio::test]
+#[ignore = "needs etcd"]
 async fn a_watch_misses_nothing_while_voters_die() {
     let Some(mut etcd) = Etcd::start(3).await else { return };
     let (writer, reader) = (etcd.client(Role::Master), etcd.client(Role::Agent));
@@ -143,6 +148,7 @@ async fn write_numbers(
 }
 
 #[tokio::test]
+#[ignore = "needs etcd"]
 async fn a_leader_survives_the_loss_of_a_voter() {
     let Some(mut etcd) = Etcd::start(3).await else { return };
     let client = etcd.client(Role::Master);
@@ -163,6 +169,7 @@ async fn a_leader_survives_the_loss_of_a_voter() {
 
 /// etcd restores keys and leases, so only its new cluster id shows that the data was replaced.
 #[tokio::test]
+#[ignore = "needs etcd"]
 async fn a_leadership_ends_when_the_store_is_restored() {
     let Some(mut etcd) = Etcd::start(1).await else { return };
     let client = etcd.client(Role::Master);

@@ -4,6 +4,7 @@ use mesoform_identity::Role;
 use tokio_stream::StreamExt;
 
 #[tokio::test]
+#[ignore = "needs etcd"]
 async fn writes_of_a_leader_are_readable() {
     let Some(etcd) = Etcd::start(1).await else { return };
     let (master, agent) = (etcd.client(Role::Master), etcd.client(Role::Agent));
@@ -25,6 +26,7 @@ async fn writes_of_a_leader_are_readable() {
 }
 
 #[tokio::test]
+#[ignore = "needs etcd"]
 async fn a_list_of_several_pages_is_complete_and_read_at_one_revision() {
     let Some(etcd) = Etcd::start(1).await else { return };
     let client = etcd.client(Role::Master);
@@ -40,6 +42,7 @@ async fn a_list_of_several_pages_is_complete_and_read_at_one_revision() {
 }
 
 #[tokio::test]
+#[ignore = "needs etcd"]
 async fn a_watch_shows_changes_in_order_from_a_revision_on() {
     let Some(etcd) = Etcd::start(1).await else { return };
     let client = etcd.client(Role::Master);
@@ -62,6 +65,7 @@ async fn a_watch_shows_changes_in_order_from_a_revision_on() {
 }
 
 #[tokio::test]
+#[ignore = "needs etcd"]
 async fn watch_from_compacted_revision_ends() {
     let Some(etcd) = Etcd::start(1).await else { return };
     let client = etcd.client(Role::Master);
@@ -77,6 +81,7 @@ async fn watch_from_compacted_revision_ends() {
 }
 
 #[tokio::test]
+#[ignore = "needs etcd"]
 async fn invalid_writes_are_refused() {
     let Some(etcd) = Etcd::start(1).await else { return };
     let leader = become_leader(&etcd.client(Role::Master), "master", "h1", MINUTE).await;
@@ -88,6 +93,7 @@ async fn invalid_writes_are_refused() {
 }
 
 #[tokio::test]
+#[ignore = "needs etcd"]
 async fn server_without_quorum_role_is_not_trusted() {
     let Some(etcd) = Etcd::start_without_quorum_role(1).await else { return };
     // Other clients can connect to this etcd.
@@ -98,6 +104,7 @@ async fn server_without_quorum_role_is_not_trusted() {
 
 /// Two masters claim the same key at the same time.
 #[tokio::test]
+#[ignore = "needs etcd"]
 async fn first_claim_wins() {
     let Some(etcd) = Etcd::start(1).await else { return };
     let (one, other) = (etcd.client(Role::Master), etcd.client(Role::Master));

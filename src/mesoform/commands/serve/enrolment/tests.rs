@@ -217,6 +217,8 @@ fn hosts_join_if_the_inventory_cannot_be_written() {
 /// The server could not write to the inventory at first, so the operator has added hosts to it.
 #[test]
 fn log_names_only_hosts_that_the_server_has_added() {
+    // With only one subscriber, `tracing` disables a message for all threads if a thread without it logs it first.
+    let _second = tracing::Dispatch::new(tracing_subscriber::registry());
     let before = "[mesos_masters]\nm1 ansible_host=10.0.0.1\n[mesos_slaves]\n";
     let (a1, a2) = ("a1 ansible_host=10.0.0.9\n", "a2 ansible_host=10.0.0.8\n");
     for (operator_lines, added) in [(a1.to_owned(), Some("a2")), (format!("{a1}{a2}"), None)] {

@@ -21,6 +21,7 @@ const IMAGE_FILES: [(&str, &str); 6] = [
 ];
 
 #[test]
+#[ignore = "needs Ignition and root"]
 fn ignition_result_matches_plan() {
     let Some(programs) = programs() else { return };
     if fs::metadata("/proc/self").unwrap().uid() != 0 {

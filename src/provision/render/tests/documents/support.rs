@@ -7,7 +7,6 @@ use mesoform_plan::{Plan, Secret, sha256_hex};
 use mesoform_render::{BootConfig, Compressor, Dialect, JoinTicket, RenderContext, document};
 use mesoform_template::Templates;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
 pub const ALL_FORMATS: [Dialect; 3] = [Dialect::CloudConfig, Dialect::Coreos, Dialect::Ignition];
 /// The lowest limit that a provider has for a document, in bytes.
@@ -175,12 +174,5 @@ pub fn script(unit: &str) -> String {
 
 /// Folder with cloud-init and Ignition.
 pub fn programs() -> Option<PathBuf> {
-    let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../tests/oracles/boot.sh");
-    let output = Command::new(&script).output().unwrap();
-    if !output.status.success() {
-        eprintln!("{}", String::from_utf8_lossy(&output.stderr));
-        mesoform_skip::skip_outside_ci("cloud-init and Ignition cannot be downloaded");
-        return None;
-    }
-    Some(PathBuf::from(String::from_utf8(output.stdout).unwrap().trim()).join("bin"))
+    Some(mesoform_skip::installed_by("boot.sh")?.join("bin"))
 }

@@ -3,6 +3,7 @@
 use crate::sshd_or_return;
 
 #[tokio::test]
+#[ignore = "needs sshd"]
 async fn hosts_with_few_algorithms_are_reached() {
     let mut failures = Vec::new();
     for options in [

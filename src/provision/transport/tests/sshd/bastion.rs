@@ -68,6 +68,7 @@ async fn open_all(targets: Vec<Target>) {
 }
 
 #[tokio::test]
+#[ignore = "needs sshd"]
 async fn hosts_share_the_connection_to_their_jump_host() {
     let bastion = Bastion::start(sshd_or_return!());
     let sshd = sshd_or_return!();
@@ -84,6 +85,7 @@ async fn hosts_share_the_connection_to_their_jump_host() {
 /// A ProxyCommand logs in to the jump host once per host, so not all of these commands may start at
 /// the same time.
 #[tokio::test]
+#[ignore = "needs sshd"]
 async fn proxy_commands_do_not_exceed_max_startups() {
     let bastion = Bastion::start(sshd_or_return!());
     let sshd = sshd_or_return!();

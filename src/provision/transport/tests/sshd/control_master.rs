@@ -40,6 +40,7 @@ async fn open(config: &Path, host: &str) -> Result<Connection, TransportError> {
 }
 
 #[tokio::test]
+#[ignore = "needs sshd"]
 async fn control_master_connection_is_used_if_the_login_is_refused() {
     let (sshd, second) = (sshd_or_return!(), sshd_or_return!());
     let (config, socket) = (sshd.path("ssh_config"), sshd.path("socket"));

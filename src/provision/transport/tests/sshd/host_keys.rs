@@ -26,6 +26,7 @@ fn use_host_certificate(sshd: &Sshd) {
 
 /// Compares the results of OpenSSH and of this crate for each line of the table.
 #[tokio::test]
+#[ignore = "needs sshd"]
 async fn host_keys_are_verified_like_openssh() {
     let sshd = sshd_or_return!(&["ed25519", "ecdsa"], "");
     let other = generate_key(sshd.dir.path(), "other", "ed25519", "");
@@ -80,6 +81,7 @@ async fn host_keys_are_verified_like_openssh() {
 }
 
 #[tokio::test]
+#[ignore = "needs sshd"]
 async fn changed_host_key_shows_both_keys() {
     let sshd = sshd_or_return!();
     let other = generate_key(sshd.dir.path(), "other", "ed25519", "");
@@ -104,6 +106,7 @@ async fn changed_host_key_shows_both_keys() {
 }
 
 #[tokio::test]
+#[ignore = "needs sshd"]
 async fn new_host_keys_are_recorded_with_accept_new() {
     let sshd = sshd_or_return!();
     let file = sshd.path("new/known_hosts");
@@ -134,6 +137,7 @@ async fn new_host_keys_are_recorded_with_accept_new() {
 }
 
 #[tokio::test]
+#[ignore = "needs sshd"]
 async fn new_host_keys_are_never_added_to_the_global_file() {
     let sshd = sshd_or_return!();
     let global = sshd.path("global");
@@ -163,6 +167,7 @@ async fn new_host_keys_are_never_added_to_the_global_file() {
 }
 
 #[tokio::test]
+#[ignore = "needs sshd"]
 async fn revoked_host_key_is_reported_with_file_and_line() {
     let sshd = sshd_or_return!();
     let (text, list) = (sshd.path("revoked.txt"), sshd.path("revoked.krl"));
@@ -178,6 +183,7 @@ async fn revoked_host_key_is_reported_with_file_and_line() {
 }
 
 #[tokio::test]
+#[ignore = "needs sshd"]
 async fn revoked_host_certificates_are_refused_like_openssh() {
     let sshd = sshd_or_return!();
     let authority = generate_key(sshd.dir.path(), "authority", "ed25519", "");
@@ -224,6 +230,7 @@ async fn revoked_host_certificates_are_refused_like_openssh() {
 }
 
 #[tokio::test]
+#[ignore = "needs sshd"]
 async fn host_certificate_is_checked() {
     let sshd = sshd_or_return!();
     let authority = generate_key(sshd.dir.path(), "authority", "ed25519", "");
@@ -262,6 +269,7 @@ async fn host_certificate_is_checked() {
 
 /// The results are those of OpenSSH 10.3. Earlier versions accept an empty list, and no wildcards.
 #[tokio::test]
+#[ignore = "needs sshd"]
 async fn host_certificate_needs_a_matching_principal() {
     let sshd = sshd_or_return!();
     let authority = generate_key(sshd.dir.path(), "authority", "ed25519", "");

@@ -4,6 +4,7 @@ use crate::kit::find_program;
 use crate::sshd_or_return;
 
 #[tokio::test]
+#[ignore = "needs sshd"]
 async fn commands_run_behind_two_jump_hosts() {
     let first = sshd_or_return!();
     let second = sshd_or_return!();
@@ -19,6 +20,7 @@ async fn commands_run_behind_two_jump_hosts() {
 }
 
 #[tokio::test]
+#[ignore = "needs sshd"]
 async fn unknown_jump_host_is_refused() {
     let first = sshd_or_return!();
     let second = sshd_or_return!();
@@ -36,6 +38,7 @@ async fn unknown_jump_host_is_refused() {
 }
 
 #[tokio::test]
+#[ignore = "needs sshd"]
 async fn proxy_command_replaces_the_tcp_connection() {
     let sshd = sshd_or_return!();
     let mut target = sshd.target();

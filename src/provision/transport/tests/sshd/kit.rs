@@ -36,6 +36,7 @@ macro_rules! sshd_or_return {
 impl Sshd {
     /// Starts sshd with host keys of these types and additional configuration lines.
     pub fn start(kinds: &[&str], options: &str) -> Option<Self> {
+        mesoform_skip::needs("sshd");
         let Some(binary) = find_program("sshd") else {
             mesoform_skip::skip_outside_ci("sshd is not installed (Debian: openssh-server)");
             return None;

@@ -52,6 +52,7 @@ async fn mesoform_logs_in(config: &Path, agent: Option<&Agent>) -> Result<(), St
 }
 
 #[tokio::test]
+#[ignore = "needs sshd"]
 async fn same_configurations_allow_the_login() {
     let sshd = sshd_or_return!();
     let bastion = sshd_or_return!();

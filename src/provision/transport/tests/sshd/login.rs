@@ -12,6 +12,7 @@ use crate::kit::{Agent, authorize, generate_key, run};
 use crate::sshd_or_return;
 
 #[tokio::test]
+#[ignore = "needs sshd"]
 async fn all_key_types_authenticate() {
     let sshd = sshd_or_return!();
     for kind in ["ed25519", "ecdsa", "rsa"] {
@@ -26,6 +27,7 @@ async fn all_key_types_authenticate() {
 
 /// One in 512 keys has a private scalar that OpenSSH stores in fewer than 32 bytes.
 #[tokio::test]
+#[ignore = "needs sshd"]
 async fn ecdsa_key_with_a_leading_zero_authenticates() {
     let sshd = sshd_or_return!();
     let key = sshd.dir.path().join("short");
@@ -46,6 +48,7 @@ async fn ecdsa_key_with_a_leading_zero_authenticates() {
 }
 
 #[tokio::test]
+#[ignore = "needs sshd"]
 async fn smallest_rsa_key_of_openssh_authenticates() {
     let sshd = sshd_or_return!();
     let key = sshd.dir.path().join("small");
@@ -57,6 +60,7 @@ async fn smallest_rsa_key_of_openssh_authenticates() {
 }
 
 #[tokio::test]
+#[ignore = "needs sshd"]
 async fn passphrase_is_asked_for_at_the_first_connection_only() {
     let sshd = sshd_or_return!();
     let key = generate_key(sshd.dir.path(), "locked", "ed25519", "open sesame");
@@ -100,6 +104,7 @@ async fn passphrase_is_asked_for_at_the_first_connection_only() {
 }
 
 #[tokio::test]
+#[ignore = "needs sshd"]
 async fn ssh_agent_authenticates() {
     let sshd = sshd_or_return!();
     let agent = Agent::start(sshd.dir.path(), &[&sshd.path("user")]);
@@ -115,6 +120,7 @@ async fn ssh_agent_authenticates() {
 
 /// The test simulates a hardware key, of which this machine has only the public half.
 #[tokio::test]
+#[ignore = "needs sshd"]
 async fn key_without_its_private_half_needs_the_agent() {
     let sshd = sshd_or_return!();
     let key = generate_key(sshd.dir.path(), "card", "ed25519", "");
@@ -133,6 +139,7 @@ async fn key_without_its_private_half_needs_the_agent() {
 /// Tests each key format of OpenSSL with and without a passphrase, and with and without a `.pub`
 /// file.
 #[tokio::test]
+#[ignore = "needs sshd"]
 async fn key_formats_of_openssl_are_read() {
     let sshd = sshd_or_return!();
     let auth =
@@ -160,6 +167,7 @@ async fn key_formats_of_openssl_are_read() {
 
 /// The messages are the `Banner` of sshd_config, and the reason for which sshd ends the connection.
 #[tokio::test]
+#[ignore = "needs sshd"]
 async fn messages_of_the_host_are_shown() {
     let sshd = sshd_or_return!(&["ed25519"], "MaxAuthTries 2\nBanner /dev/null");
     let config = fs::read_to_string(sshd.path("sshd_config")).unwrap();
@@ -179,6 +187,7 @@ async fn messages_of_the_host_are_shown() {
 }
 
 #[tokio::test]
+#[ignore = "needs sshd"]
 async fn user_certificate_authenticates() {
     let sshd = sshd_or_return!();
     let authority = generate_key(sshd.dir.path(), "authority", "ed25519", "");
@@ -200,6 +209,7 @@ async fn user_certificate_authenticates() {
 }
 
 #[tokio::test]
+#[ignore = "needs sshd"]
 async fn key_errors_are_reported() {
     let sshd = sshd_or_return!();
     let mut target = sshd.target();
@@ -224,6 +234,7 @@ async fn key_errors_are_reported() {
 }
 
 #[tokio::test]
+#[ignore = "needs sshd"]
 async fn silent_host_is_unreachable() {
     let sshd = sshd_or_return!();
     let free = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
@@ -249,6 +260,7 @@ async fn silent_host_is_unreachable() {
 
 /// The time-out is for the TCP connection. A slow host may take longer for the key exchange.
 #[tokio::test]
+#[ignore = "needs sshd"]
 async fn host_that_is_slower_than_the_timeout_is_reached() {
     let sshd = sshd_or_return!();
     let mut target = sshd.target();

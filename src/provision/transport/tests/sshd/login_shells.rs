@@ -12,6 +12,7 @@ use crate::uploads::fake_binary;
 /// The forced command is the one that cloud-init adds to the authorized keys of root
 /// (`disable_root_opts`).
 #[tokio::test]
+#[ignore = "needs sshd"]
 async fn refused_root_login_error_suggests_the_cloud_image_user() {
     let sshd = sshd_or_return!();
     let key = std::fs::read_to_string(sshd.path("user.pub")).unwrap();
@@ -26,6 +27,7 @@ async fn refused_root_login_error_suggests_the_cloud_image_user() {
 }
 
 #[tokio::test]
+#[ignore = "needs sshd"]
 async fn message_of_a_refusing_shell_is_shown() {
     let sshd = sshd_or_return!(
         &["ed25519"],
@@ -37,6 +39,7 @@ async fn message_of_a_refusing_shell_is_shown() {
 
 /// Login scripts print text and set a restrictive umask.
 #[tokio::test]
+#[ignore = "needs sshd"]
 async fn noisy_login_scripts_and_umask_have_no_effect() {
     let sshd = sshd_or_return!(
         &["ed25519"],
@@ -60,6 +63,7 @@ async fn noisy_login_scripts_and_umask_have_no_effect() {
 
 /// Tests the login shells that are installed on this machine.
 #[tokio::test]
+#[ignore = "needs sshd"]
 async fn commands_run_in_any_login_shell() {
     for shell in ["bash", "zsh", "fish", "tcsh", "bsd-csh"] {
         let Some(path) = find_program(shell) else { continue };

@@ -10,6 +10,7 @@ use crate::sshd_or_return;
 const TIMEOUT: Duration = Duration::from_secs(120);
 
 #[tokio::test]
+#[ignore = "needs sshd"]
 async fn command_returns_output_and_exit_status() {
     let sshd = sshd_or_return!();
     check_exec(&sshd.connect().await).await;
@@ -33,6 +34,7 @@ async fn check_exec(connection: &Connection) {
 
 /// Copies 64 MiB through `cat`. Neither side may block the other.
 #[tokio::test]
+#[ignore = "needs sshd"]
 async fn large_input_and_output_are_concurrent() {
     let sshd = sshd_or_return!();
     let connection = sshd.connect().await;
@@ -67,6 +69,7 @@ async fn large_input_and_output_are_concurrent() {
 
 /// If a command does not read, the writer has to wait, since buffers are limited.
 #[tokio::test]
+#[ignore = "needs sshd"]
 async fn slow_reader_causes_backpressure() {
     let sshd = sshd_or_return!();
     let connection = sshd.connect().await;
@@ -88,6 +91,7 @@ async fn slow_reader_causes_backpressure() {
 }
 
 #[tokio::test]
+#[ignore = "needs sshd"]
 async fn lost_connection_is_an_error() {
     let sshd = sshd_or_return!();
     let connection = sshd.connect().await;
@@ -108,6 +112,7 @@ async fn lost_connection_is_an_error() {
 }
 
 #[tokio::test]
+#[ignore = "needs sshd"]
 async fn dropped_channel_ends_command() {
     let sshd = sshd_or_return!();
     let connection = sshd.connect().await;
@@ -127,6 +132,7 @@ async fn dropped_channel_ends_command() {
 }
 
 #[tokio::test]
+#[ignore = "needs sshd"]
 async fn channels_share_a_connection() {
     let sshd = sshd_or_return!(&["ed25519"], "MaxSessions 64");
     let connection = sshd.connect().await;
@@ -139,6 +145,7 @@ async fn channels_share_a_connection() {
 }
 
 #[tokio::test]
+#[ignore = "needs sshd"]
 async fn output_size_is_limited() {
     let sshd = sshd_or_return!();
     let connection = sshd.connect().await;

@@ -46,6 +46,7 @@ async fn run_session(
 const EXPECTED_OUTPUT: &str = "called apply --session\nthe session's\0input";
 
 #[tokio::test]
+#[ignore = "needs sshd"]
 async fn missing_or_damaged_binary_is_uploaded() {
     let sshd = sshd_or_return!();
     for connection in [
@@ -115,6 +116,7 @@ async fn damaged_cache_is_used_only_once() {
 }
 
 #[tokio::test]
+#[ignore = "needs root"]
 async fn full_disk_is_reported_with_path() {
     if current_user() != "root" {
         return mesoform_skip::skip("only root can mount a small file system");

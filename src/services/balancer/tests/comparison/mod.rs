@@ -67,6 +67,7 @@ async fn run_cases(proxy: &Port) -> BTreeMap<String, Outcome> {
 }
 
 #[tokio::test]
+#[ignore = "needs HAProxy"]
 async fn clients_and_servers_see_the_same_as_with_haproxy() {
     if mesoform_skip::installed_by("proxies.sh").is_none() {
         return;

@@ -4,6 +4,7 @@ use std::process::Command;
 
 /// The output of BIND's `dig`, with single spaces. `None` if it is not installed.
 fn dig(dns: &Dns, arguments: &str) -> Option<String> {
+    mesoform_skip::needs("dig");
     let mut command = Command::new("dig");
     command.args(["-r", "@127.0.0.1", "-p", &dns.address.port().to_string(), "+time=30", "+qid=1"]);
     let Ok(output) = command.args(arguments.split(' ')).output() else {
@@ -16,6 +17,7 @@ fn dig(dns: &Dns, arguments: &str) -> Option<String> {
 }
 
 #[test]
+#[ignore = "needs dig"]
 fn dig_reads_answers_without_warnings() {
     let dns = Dns::with_apps([web(1)]);
     let arguments = "+nocmd +nostats +dnssec _web._tcp.marathon.mesos SRV no.mesos A";
@@ -45,6 +47,7 @@ fn dig_reads_answers_without_warnings() {
 }
 
 #[test]
+#[ignore = "needs dig"]
 fn dig_gets_a_truncated_answer_over_tcp() {
     let dns = Dns::with_apps([web(100)]);
     let Some(output) = dig(&dns, "+short +noedns web.service.consul") else { return };

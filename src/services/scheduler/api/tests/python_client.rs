@@ -6,6 +6,7 @@ use mesoform_identity::Role;
 use std::process::Command;
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Python"]
 async fn the_python_client_manages_apps_and_groups() {
     let Some(python) = mesoform_skip::python_with_clients() else { return };
     let (cluster, scheduler) = (Cluster::new(), scheduler());

@@ -129,6 +129,7 @@ fn each_due_run_is_launched_once() {
 }
 
 #[test]
+#[ignore = "takes minutes"]
 fn each_due_run_is_launched_once_long() {
     (1..=20).for_each(|number| simulate(number * 0x0123_4567_89ab_cdef_9e37_79b9_7f4a_7c15));
 }

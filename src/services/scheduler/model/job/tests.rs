@@ -88,6 +88,7 @@ print(json.dumps([times(e, z, s) for e in expressions for z in zones for s in st
 ";
 
 #[test]
+#[ignore = "needs Python"]
 fn cron_times_are_those_of_cronsim() {
     const COUNT: usize = 12;
     let Some(python) = mesoform_skip::python_with_clients() else { return };

@@ -79,6 +79,7 @@ fn the_guarantees_hold_under_random_events() {
 }
 
 #[test]
+#[ignore = "takes minutes"]
 fn the_guarantees_hold_under_random_events_long() {
     check(QUICK_SEEDS..LONG_SEEDS);
 }
