@@ -145,7 +145,7 @@ fn plays_run() {
     h2.run("cat /srv/log; test ! -e /tmp/second").expect_success().expect_output("page of first");
 }
 
-/// The disconnected host completes its tasks, and the other host is not affected.
+/// The disconnected host begins no further task, and the other host is not affected.
 #[test]
 fn connection_breaks_during_a_play_long() {
     let Some(rig) = Rig::with_binary("connection_breaks_during_a_play") else { return };
@@ -163,14 +163,15 @@ fn connection_breaks_during_a_play_long() {
     rig.log("h1 is isolated");
     for host in [&h1, &h2] {
         host.run("touch /tmp/go").expect_success();
-        eventually("the next task has run", TIMEOUT, || host.run("test -e /tmp/next").success());
     }
     let ended = play.wait(2 * TIMEOUT).expect_unreachable();
-    ended.expect_output("fatal: [h1]: UNREACHABLE!").expect_output("ok=2    changed=2");
+    let ended = ended.expect_output("fatal: [h1]: UNREACHABLE!").expect_output("ok=2    changed=2");
+    ended.expect_output("the module 'shell' may have run");
+    h1.run("test ! -e /tmp/next").expect_success();
     rig.log("the operator was informed");
 }
 
-/// The host continues the play, and a new connection gets the results. A second play is refused in
+/// The host completes its task, and a new connection gets the result. A second play is refused in
 /// the meantime.
 #[test]
 fn plays_continue_after_a_lost_connection() {
@@ -189,6 +190,63 @@ fn plays_continue_after_a_lost_connection() {
     h1.run("kill $(ps -o ppid= -p $(pgrep -f 'apply --pla[y]'))").expect_success();
     h1.run("touch /tmp/go").expect_success();
     play.wait(TIMEOUT).expect_success().expect_output("ok=2    changed=2");
+}
+
+#[test]
+fn plays_stop_when_told_to() {
+    let Some(rig) = Rig::with_binary("plays_stop_when_told_to") else { return };
+    let h1 = rig.host("h1");
+    rig.write_inventory("[web]\nh1\n");
+    let playbook = "\
+- hosts: web
+  gather_facts: false
+  force_handlers: true
+  handlers: [{name: handler, command: touch /tmp/run/handler}]
+  tasks:
+    - {shell: rm -rf /tmp/run; mkdir /tmp/run, notify: handler}
+    - block:
+        - shell: touch /tmp/run/{{ item }}; until rm /tmp/go; do sleep 0.1; done 2>/dev/null
+          loop: [first, second]
+      always: [{command: touch /tmp/run/always}]
+";
+    fs::write(rig.dir().join("stopped.yml"), playbook).unwrap();
+    let binary = std::env::var("MESOFORM_BIN").unwrap();
+    for (signal, code) in [("INT", 130), ("TERM", 143), ("HUP", 129)] {
+        // The tests may run with ignored signals, as under `nohup`.
+        let line = ["--default-signal", &binary, "play", "stopped.yml", "-i", "cluster.ini"];
+        let mut play = rig.start("env", &line);
+        play.expect_ready("the first item runs", || h1.run("rm /tmp/run/first").success());
+        rig.run("sh", &["-c", &format!("kill -{signal} {}", play.pid())]).expect_success();
+        play.wait(TIMEOUT).expect_code(code).expect_output("may still run:\n  h1: shell");
+        h1.run("touch /tmp/go").expect_success();
+        eventually("the item has ended, and the host is unlocked", TIMEOUT, || {
+            !h1.run("pgrep -f 'until r[m]|apply --sessio[n]'").success()
+        });
+        assert_eq!(h1.run("ls /tmp/run").text(), "", "after SIG{signal}");
+    }
+}
+
+/// By default, `play` connects again. With a longer keep-alive interval, it keeps its connection.
+#[test]
+fn plays_survive_an_outage_of_the_network_long() {
+    let Some(rig) = Rig::with_binary("plays_survive_an_outage") else { return };
+    let h1 = rig.host("h1");
+    rig.write_inventory("[web]\nh1\n");
+    let playbook = "\
+- hosts: web
+  gather_facts: false
+  tasks:
+    - shell: echo $PPID >/tmp/log; ip route add blackhole OPERATOR; sleep 40; ip route del blackhole OPERATOR
+    - shell: echo $PPID >>/tmp/log
+";
+    let playbook = playbook.replace("OPERATOR", &rig.operator_address().to_string());
+    fs::write(rig.dir().join("outage.yml"), playbook).unwrap();
+    for (interval, connections) in [(0, "2"), (60, "1")] {
+        let option = format!("--ssh-common-args=-oServerAliveInterval={interval}");
+        let play = rig.mesoform(&["play", "outage.yml", "-i", "cluster.ini", &option]);
+        play.expect_success().expect_output("ok=2    changed=2");
+        assert_eq!(h1.run("sort -u /tmp/log | wc -l").text(), connections, "{option}");
+    }
 }
 
 #[test]

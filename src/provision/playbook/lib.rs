@@ -6,9 +6,8 @@
 //!
 //! - `load`: creates a [`Playbook`] from YAML. It resolves static includes, roles and inherited keywords, and reports all
 //!   errors before a host is contacted.
-//! - `run`: the interpreter. A [`run::Segment`] is a part of a play for one host, with the data
-//!   that the host needs. The host runs it until a task needs the operator's machine (Ansible's
-//!   controller) or must wait for other hosts. [`run::BatchScheduler`] decides which host runs next.
+//! - `run`: the interpreter. A [`run::Segment`] is a part of a play for one host: up to a task
+//!   that has a request, or must wait for other hosts. [`run::BatchScheduler`] decides which host runs next.
 //! - `local`: the files and lookups of the operator's machine, for both `load` and `run`.
 //! - `template`: the variables and lookups that `mesoform-jinja` sees.
 //! - `python`: finds modules and runs plugins that are not built in.

@@ -1,6 +1,5 @@
 use crate::python::PluginKind;
 use crate::{Dialect, SourceLocation};
-use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -61,7 +60,7 @@ pub struct VarsPrompt {
 
 /// The tasks of a play. Blocks and tasks refer to each other by index, so that files that are
 /// included during the run can be added at the end.
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default)]
 pub struct Program {
     pub dialect: Dialect,
     pub playbook_dir: PathBuf,
@@ -92,7 +91,7 @@ pub struct Program {
 }
 
 /// A block, with its tasks and inner blocks.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq)]
 pub struct Block {
     pub body: Vec<Step>,
     pub rescue: Vec<Step>,
@@ -100,13 +99,13 @@ pub struct Block {
 }
 
 /// A task or an inner block, by its index in the [`Program`].
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Step {
     Task(usize),
     Block(usize),
 }
 
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq)]
 pub struct Role {
     pub name: String,
     pub path: PathBuf,
@@ -130,7 +129,7 @@ pub struct Role {
     /// All hosts run the role, since no condition or tag can skip it.
     pub always_runs: bool,
     /// The first role with the same `identity`, if that is another role. Only that role stores
-    /// `defaults` and `vars`, so that they are sent to hosts only once.
+    /// `defaults` and `vars`, to save memory.
     pub original: Option<usize>,
     /// The role with the task that has included or imported this role, or a role that depends on it.
     pub included_by: Option<usize>,
@@ -220,16 +219,14 @@ pub fn outer_keyword(name: &str) -> String {
     format!("outer {name}")
 }
 
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone)]
 pub struct Task {
     // `place` is the serialized name.
-    #[serde(rename = "place")]
     pub location: SourceLocation,
     pub name: Option<String>,
     pub action: Action,
     /// The action's name as it is written in the playbook, possibly with a collection prefix.
     // `written` is the serialized name.
-    #[serde(rename = "written")]
     pub action_as_written: String,
     /// The arguments, with their templates not rendered yet.
     pub args: Map<String, Value>,
@@ -238,7 +235,6 @@ pub struct Task {
     pub when: Vec<Value>,
     /// The task's `loop` or `with_NAME`.
     // `looped` is the serialized name.
-    #[serde(rename = "looped")]
     pub loop_spec: Option<Loop>,
     pub register: Option<String>,
     pub changed_when: Option<Value>,
@@ -267,7 +263,7 @@ pub struct Task {
 }
 
 /// Keywords and variables that tasks inherit from their blocks, roles and files.
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default)]
 pub struct Context {
     pub when: Vec<Value>,
     pub tags: Vec<String>,
@@ -282,7 +278,6 @@ pub struct Context {
     pub notify: Vec<Value>,
     pub role: Option<usize>,
     /// The variables about the role of the nearest `include_tasks` or `include_role`, for templates in tags.
-    #[serde(skip)]
     pub including_role_vars: Vars,
     /// An enclosing block has a `rescue`.
     pub is_rescued: bool,
@@ -307,7 +302,7 @@ pub const ACTIONS: &[&str] = &[
 ];
 
 /// The module or action of a task.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Action {
     /// A built-in module or action, by its short name.
     Module(String),
@@ -334,7 +329,7 @@ impl Action {
 }
 
 /// The loop of a task.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq)]
 pub struct Loop {
     /// The lookup of `with_NAME`. `None` for `loop`.
     pub lookup: Option<String>,
@@ -353,7 +348,7 @@ pub fn inner_list_count(lookup: &str) -> usize {
     }
 }
 
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq)]
 pub struct LoopControl {
     pub loop_var: Option<String>,
     pub index_var: Option<String>,

@@ -13,11 +13,11 @@ const SUPPORTED: &str = "addressfamily batchmode bindaddress canonicaldomains ca
     controlpath forwardagent globalknownhostsfile hashknownhosts hostkeyalias hostname identitiesonly identityagent \
     identityfile kbdinteractiveauthentication knownhostscommand nohostauthenticationforlocalhost \
     passwordauthentication pkcs11provider port preferredauthentications proxycommand proxyjump proxyusefdpass \
-    pubkeyauthentication revokedhostkeys sendenv setenv stricthostkeychecking user userknownhostsfile";
+    pubkeyauthentication revokedhostkeys sendenv serveralivecountmax serveraliveinterval setenv \
+    stricthostkeychecking user userknownhostsfile";
 
 /// Options that change only the speed or the messages of `ssh`.
-const HARMLESS: &str = "compression controlmaster controlpersist ipqos loglevel serveralivecountmax \
-    serveraliveinterval tcpkeepalive";
+const HARMLESS: &str = "compression controlmaster controlpersist ipqos loglevel tcpkeepalive";
 
 /// The letters of the options of both kinds, and of those that turn off what mesoform does not do.
 const KNOWN_LETTERS: &str = "FIJSbilp46ACTaknqvx";
@@ -45,7 +45,8 @@ impl SessionOptions {
         let mut warnings = ignored_ssh_arguments(&options.ssh_arguments);
         warnings.extend(config.ignored.iter().map(|keyword| warning(keyword)));
         let environment = own.filter(|(name, _)| is_sent(name)).chain(set).collect();
-        Self { forward_agent, environment, warnings }
+        let SshConfig { keepalive_interval, keepalive_count, .. } = *config;
+        Self { forward_agent, environment, keepalive_interval, keepalive_count, warnings }
     }
 }
 

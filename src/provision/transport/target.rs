@@ -73,13 +73,17 @@ pub struct Target {
     pub session: SessionOptions,
 }
 
-/// What the commands on a host receive from the operator's machine.
+/// The options of SSH that apply to the tasks of playbooks.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct SessionOptions {
     /// `ForwardAgent`: `yes` for the agent of the login, or else a socket or `$VARIABLE`.
     pub forward_agent: Option<String>,
     /// `SendEnv` and `SetEnv`. As with `ssh`, the host takes only those of its `AcceptEnv`.
     pub environment: Vec<(String, String)>,
+    /// `ServerAliveInterval`
+    pub keepalive_interval: Option<Duration>,
+    /// `ServerAliveCountMax`
+    pub keepalive_count: Option<u16>,
     /// A warning for each option that has no effect.
     pub warnings: Vec<String>,
 }

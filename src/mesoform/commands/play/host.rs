@@ -1,28 +1,29 @@
 //! The part of `play` that runs on hosts: `mesoform apply --play`. One process serves a connection for the whole run, as
-//! the user who has logged in.
+//! the user who has logged in. It runs one module for each request, and knows nothing else of the play.
 
 use super::journal::{self, Journal, JournalPosition};
-use mesoform_modules::{Become, Call, ForwardedFiles, Messages, OperatorFiles, Worker};
-use mesoform_playbook::run::{LocalRunner, ModuleResult, SegmentUpdate, Target, run_ahead};
+use mesoform_modules::{
+    Become, Call, ForwardedFiles, Messages, OperatorFiles, PredictedFiles, Worker,
+};
 use serde::{Deserialize, Serialize};
-use serde_json::{Map, Value};
+use serde_json::{Map, Value, json};
 use std::io::{self, Read, Write};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Stack size of the interpreter thread in bytes. Templates that refer to each other are rendered recursively.
-const STACK_SIZE: usize = 256 * 1024 * 1024;
-/// After a lost connection, the process keeps its replies this long for a new one.
+/// Maximum size of the result of a task in bytes.
+const MAX_RESULT_SIZE: usize = 15 * 1024 * 1024;
+/// After a lost connection, the process keeps its reply this long for a new one.
 const RECONNECT_TIMEOUT: Duration = Duration::from_secs(120);
 
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum HostRequest {
-    /// Run the tasks of a play up to the first one that needs the operator's machine or another host.
-    Segment { update: Box<SegmentUpdate>, target: Target },
-    /// Run one module.
+    /// Run the module of one of this host's tasks. `predicts`: the run has `--check`.
+    Task { call: Box<Call>, user: Option<Become>, predicts: bool },
+    /// Run another module, such as that of a delegated task.
     Call { call: Box<Call>, user: Option<Become> },
-    /// Send the remaining replies of a process whose connection was lost.
+    /// Send the last reply of a process whose connection was lost.
     Follow(JournalPosition),
     /// Do not try this password, which sudo has refused. There is no reply.
     WrongPassword(String),
@@ -35,9 +36,9 @@ pub enum HostRequest {
 pub enum HostReply {
     /// The first message of the process. The position is that before its first request.
     Started(JournalPosition),
-    /// The result of one module of a segment.
-    Module(ModuleResult),
-    /// The result of a [`HostRequest::Call`].
+    /// The process of the lost connection has not received the request, and will not run it any more.
+    NotStarted,
+    /// The result of a module.
     Result(Map<String, Value>),
     /// The host has finished the request.
     End,
@@ -50,42 +51,32 @@ pub enum HostReply {
 /// The connection ends before the first request.
 pub fn serve() -> io::Result<()> {
     let messages = Messages::accept_on_stdio()?;
-    let thread = std::thread::Builder::new().stack_size(STACK_SIZE);
-    let served = thread.spawn(|| answer_requests(messages))?.join();
-    served.unwrap_or_else(|_| Err(io::Error::other("the interpreter panicked, which is a bug")))
-}
-
-fn answer_requests(messages: Messages) -> io::Result<()> {
     let operator =
         Arc::new(Operator { files: ForwardedFiles::new(messages), journal: Journal::new() });
     operator.files.messages().send_reply(&HostReply::Started(operator.journal.start()))?;
     let worker = Worker::of_host(Arc::clone(&operator) as _);
     // The files as earlier tasks would have left them, for check mode.
-    let predicted = Arc::default();
-    let mut last_segment = None;
+    let mut predicted = PredictedFiles::default();
     for number in 1.. {
         let Ok(request) = operator.files.messages().receive() else { break };
-        operator.journal.begin_request(number);
+        if !operator.journal.begin_request(number) {
+            break;
+        }
         match request {
-            HostRequest::Segment { update, target } => {
-                last_segment = update.apply(last_segment);
-                if let Some(segment) = last_segment.clone() {
-                    let runner = LocalRunner { worker: &worker, predicted: Arc::clone(&predicted) };
-                    run_ahead(segment, &target, runner, &mut |result| {
-                        operator.reply(&HostReply::Module(result))
-                    });
+            HostRequest::Task { mut call, user, predicts } => {
+                call.predicted = std::mem::take(&mut predicted);
+                let (result, files) = worker.run(*call, user.as_ref());
+                if predicts {
+                    predicted = files;
                 }
-                operator.reply(&HostReply::End);
+                operator.reply(&HostReply::Result(with_limited_size(result)));
             }
             HostRequest::Call { call, user } => {
                 operator.reply(&HostReply::Result(worker.run(*call, user.as_ref()).0));
             }
             HostRequest::Follow(position) => {
-                let followed = journal::follow(&position, &mut |reply| {
-                    operator.files.messages().send_reply(reply)
-                });
-                followed
-                    .unwrap_or_else(|error| operator.reply(&HostReply::Failed(error.to_string())));
+                let reply = journal::follow(&position);
+                operator.reply(&reply.unwrap_or_else(|error| HostReply::Failed(error.to_string())));
             }
             HostRequest::WrongPassword(password) => {
                 if let Some(processes) = &worker.processes {
@@ -100,9 +91,21 @@ fn answer_requests(messages: Messages) -> io::Result<()> {
             }
         }
     }
+    // There is no connection on which to report an error.
+    drop(worker.flush());
     drop(worker);
     std::thread::sleep(RECONNECT_TIMEOUT);
     Ok(())
+}
+
+fn with_limited_size(mut result: Map<String, Value>) -> Map<String, Value> {
+    if serde_json::to_string(&result).is_ok_and(|text| text.len() > MAX_RESULT_SIZE) {
+        let cause = "the result is larger than 15 MiB, which is the limit for hosts; let the task return less, or copy a \
+                     large file with fetch";
+        result.retain(|name, _| name == "changed");
+        result.extend([("failed".to_owned(), json!(true)), ("msg".to_owned(), json!(cause))]);
+    }
+    result
 }
 
 /// The connection to the operator's machine.
@@ -112,7 +115,7 @@ struct Operator {
 }
 
 impl Operator {
-    /// Ignores a lost connection: the tasks continue, and the journal has their results.
+    /// Ignores a lost connection, since the journal has the reply.
     fn reply(&self, reply: &HostReply) {
         self.journal.add(reply);
         let sent = self.files.messages().send_reply(reply);

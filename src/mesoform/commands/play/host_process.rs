@@ -5,7 +5,6 @@ use super::journal::JournalPosition;
 use futures::FutureExt as _;
 use mesoform_cluster::HostConnection;
 use mesoform_modules::{Messages, OfferedFiles, OperatorFiles};
-use mesoform_playbook::run::Segment;
 use mesoform_transport::{Channel, ChannelEnd};
 use std::io::{self, Read, Write};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -25,8 +24,6 @@ pub struct HostProcess {
     waiter: Waiter,
     /// Identifies the last request.
     position: JournalPosition,
-    /// The last segment that the process has received.
-    pub last_segment: Option<Segment>,
 }
 
 impl HostProcess {
@@ -47,7 +44,7 @@ impl HostProcess {
         waiter.set_limit(None);
         let wrong_password =
             connection.wrong_password().map(|password| password.expose().to_owned());
-        let mut process = Self { messages, end, connection, waiter, position, last_segment: None };
+        let mut process = Self { messages, end, connection, waiter, position };
         if let Some(password) = wrong_password {
             process.send(&HostRequest::WrongPassword(password))?;
         }
@@ -59,15 +56,23 @@ impl HostProcess {
         self.end.wait().now_or_never().is_some()
     }
 
-    /// Returns the position before the replies to this request.
-    pub fn send(&mut self, request: &HostRequest) -> Result<JournalPosition, String> {
-        self.messages.send(request).map_err(|error| with_error_output(&error, &self.end))?;
-        self.position.request += 1;
-        Ok(self.position.clone())
+    /// Identifies the last request, even if it could not be sent.
+    pub fn position(&self) -> JournalPosition {
+        self.position.clone()
     }
 
-    /// Waits for the next reply, and meanwhile lets the host use `files`.
-    pub fn receive(&mut self, files: &dyn OperatorFiles) -> Result<HostReply, String> {
+    fn send(&mut self, request: &HostRequest) -> Result<(), String> {
+        self.position.request += 1;
+        self.messages.send(request).map_err(|error| with_error_output(&error, &self.end))
+    }
+
+    /// Sends a request and waits for its reply. Meanwhile, the host can use `files`.
+    pub fn ask(
+        &mut self,
+        request: &HostRequest,
+        files: &dyn OperatorFiles,
+    ) -> Result<HostReply, String> {
+        self.send(request)?;
         self.messages.receive_reply(files).map_err(|error| with_error_output(&error, &self.end))
     }
 
@@ -75,8 +80,7 @@ impl HostProcess {
     /// error of the flush.
     pub fn close(mut self, limit: Duration) -> Option<String> {
         self.waiter.set_limit(Some(limit));
-        let reply =
-            self.send(&HostRequest::Close).and_then(|_| self.receive(&OfferedFiles::default()));
+        let reply = self.ask(&HostRequest::Close, &OfferedFiles::default());
         self.abandon();
         match reply {
             Ok(HostReply::Failed(cause)) => Some(cause),

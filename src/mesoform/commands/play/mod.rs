@@ -5,6 +5,7 @@ mod connector;
 mod grouped_output;
 mod host;
 mod host_process;
+mod interrupt;
 mod journal;
 mod list;
 pub mod prompt;
@@ -110,6 +111,7 @@ impl Setup {
         let host_keys = machines.map(|machines| machines.host_keys()).unwrap_or_default();
         let connector = Connector::new(args, inventory.clone(), host_keys).await?;
         let sessions = HostSessions::new(connector, args.check);
+        interrupt::watch(args.output.output == OutputFormat::Json)?;
         let printer = Arc::new(printer);
         let observer = Arc::clone(&printer);
         let work = move || {
@@ -118,6 +120,7 @@ impl Setup {
         };
         let (outcome, flush_errors) =
             tokio::task::spawn_blocking(work).await.context("the run panicked")?;
+        interrupt::stop_if_signalled();
         let exit = printer.finish(&outcome)?;
         match flush_errors.is_empty() {
             true => Ok(exit),
@@ -425,6 +428,7 @@ fn exit_code(outcome: &Outcome) -> Exit {
 
 impl Observer for Printer {
     fn on(&self, event: Event<'_>) {
+        interrupt::stop_if_signalled();
         match self {
             Self::Text(output) => return lock(output).print(&event),
             Self::Grouped(output) => return lock(output).print(&event),

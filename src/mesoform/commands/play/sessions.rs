@@ -3,21 +3,21 @@
 use super::connector::Connector;
 use super::host::{HostReply, HostRequest};
 use super::host_process::HostProcess;
-use super::journal::JournalPosition;
+use super::interrupt::RunningModule;
 use super::transfers::Transfers;
+use mesoform_backoff::Backoff;
 use mesoform_modules::{Become, Call, OfferedFiles, PredictedFiles, Worker};
-use mesoform_playbook::run::{
-    HostLink, Hosts, LocalRunner, ModuleResult, ModuleRunner, RemoteRunner, Segment, SegmentUpdate,
-    Target, Unreachable,
-};
+use mesoform_playbook::run::{Hosts, Target, Unreachable};
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use tokio::sync::OwnedMutexGuard;
 
-/// Maximum number of reconnects while receiving the replies to one request.
+/// Maximum number of reconnects for one request.
 const MAX_RECONNECTS: u32 = 5;
+/// How long a host may be away during its task, which may restart sshd or the network.
+const OUTAGE_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long a host may take to flush its files at the end of the run.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(600);
 /// The same time before a new connection. It is short, since the host may be rebooting.
@@ -34,26 +34,7 @@ pub struct HostSessions {
     /// By host, and by the JSON of the target's variables.
     slots: Mutex<BTreeMap<(String, String), Slot>>,
     /// For check mode on this machine: the files as earlier tasks would have left them, by host.
-    predicted: Mutex<BTreeMap<String, Arc<Mutex<PredictedFiles>>>>,
-}
-
-/// A request whose replies have not all arrived.
-struct Exchange {
-    target: Target,
-    process: OwnedMutexGuard<Option<HostProcess>>,
-    position: JournalPosition,
-    transfers: Transfers,
-    reconnects: u32,
-    is_complete: bool,
-}
-
-impl Drop for Exchange {
-    /// Drops the process if replies are still due, since the next request would read them as its own.
-    fn drop(&mut self) {
-        if let Some(process) = self.process.take_if(|_| !self.is_complete) {
-            process.abandon();
-        }
-    }
+    predicted: Mutex<BTreeMap<String, PredictedFiles>>,
 }
 
 impl HostSessions {
@@ -90,75 +71,101 @@ impl HostSessions {
         HostProcess::start(self.connector.connect(target)?, &self.connector.runtime)
     }
 
-    /// Sends the request that `request` builds. Connects first if there is no connection, or if it has ended.
-    fn send(
-        &self,
-        target: &Target,
-        files: OfferedFiles,
-        request: impl FnOnce(&mut HostProcess) -> HostRequest,
-    ) -> Result<Exchange, Unreachable> {
-        let mut slot = self.slot(target);
-        if let Some(ended) = slot.take_if(HostProcess::has_ended) {
-            ended.abandon();
-        }
-        let mut process =
-            slot.take().map_or_else(|| self.connect(target), Ok).map_err(Unreachable)?;
-        let request = request(&mut process);
-        let position = match process.send(&request) {
-            Ok(position) => position,
-            Err(cause) => {
-                process.abandon();
-                return Err(Unreachable(cause));
+    /// Tries to connect until `timeout` has passed.
+    fn reconnect(&self, target: &Target, timeout: Duration) -> Result<HostProcess, String> {
+        let deadline = Instant::now() + timeout;
+        let mut backoff = Backoff::new(Duration::from_secs(2), Duration::from_secs(16));
+        loop {
+            match self.connect(target) {
+                Err(_) if Instant::now() < deadline => std::thread::sleep(backoff.next_pause()),
+                result => return result,
             }
-        };
-        *slot = Some(process);
-        let (target, transfers) = (target.clone(), Transfers { host: target.host.clone(), files });
-        Ok(Exchange {
-            target,
-            process: slot,
-            position,
-            transfers,
-            reconnects: 0,
-            is_complete: false,
-        })
+        }
     }
 
-    /// Waits for the next reply. If the connection is lost, the host continues its tasks, and a new connection receives
-    /// their results.
-    fn receive(&self, exchange: &mut Exchange) -> Result<HostReply, Unreachable> {
-        let lost = |cause: &str| Unreachable(format!("the connection was lost: {cause}"));
-        loop {
-            let process = exchange.process.as_mut().ok_or_else(|| lost("it was closed"))?;
-            let cause = match process.receive(&exchange.transfers) {
-                Ok(HostReply::Failed(cause)) => return Err(lost(&cause)),
-                Ok(reply) => {
-                    exchange.is_complete = !matches!(reply, HostReply::Module(_));
-                    exchange.position.results += 1;
-                    return Ok(reply);
-                }
-                Err(cause) => cause,
-            };
-            exchange.process.take().into_iter().for_each(HostProcess::abandon);
-            // A new process would not know the files that check mode has predicted.
-            if self.check || exchange.reconnects == MAX_RECONNECTS {
-                return Err(lost(&cause));
-            }
-            exchange.reconnects += 1;
-            let process = self.connect(&exchange.target).map_err(|_| lost(&cause))?;
-            let follow = HostRequest::Follow(exchange.position.clone());
-            exchange.process.insert(process).send(&follow).map_err(|_| lost(&cause))?;
+    /// Runs a module on a host, at most once. If the connection is lost, a new one fetches the result, or repeats a
+    /// request that did not arrive.
+    fn run_remotely(
+        &self,
+        target: &Target,
+        call: Call,
+        outage_timeout: Duration,
+        request: impl FnOnce(Box<Call>) -> HostRequest,
+    ) -> Result<Map<String, Value>, Unreachable> {
+        let files = Transfers { host: target.host.clone(), files: OfferedFiles::of_call(&call) };
+        let (module, request) = (call.module.clone(), request(Box::new(call)));
+        let lost = |cause: &str| {
+            Unreachable(format!(
+                "the connection was lost: {cause}; the module '{module}' may have run, or may still run"
+            ))
+        };
+        let mut slot = self.slot(target);
+        let mut timeout = Duration::ZERO;
+        if let Some(ended) = slot.take_if(HostProcess::has_ended) {
+            ended.abandon();
+            timeout = outage_timeout;
         }
+        let mut process =
+            slot.take().map_or_else(|| self.reconnect(target, timeout), Ok).map_err(Unreachable)?;
+        let mut reconnects = 0;
+        loop {
+            let _running = RunningModule::begin(&target.host, &module);
+            let mut reply = process.ask(&request, &files);
+            let follow = HostRequest::Follow(process.position());
+            let reconnects_before = reconnects;
+            while let Err(cause) = reply {
+                process.abandon();
+                // A new process would not know the files that check mode has predicted.
+                if self.check || reconnects == MAX_RECONNECTS {
+                    return Err(lost(&cause));
+                }
+                reconnects += 1;
+                process = self.reconnect(target, outage_timeout).map_err(|_| lost(&cause))?;
+                reply = process.ask(&follow, &files);
+            }
+            let cause = match reply {
+                Ok(HostReply::Result(result)) => {
+                    *slot = Some(process);
+                    return Ok(result);
+                }
+                Ok(HostReply::NotStarted) if reconnects > reconnects_before => continue,
+                Ok(HostReply::Failed(cause)) => cause,
+                _ => "the host sent an unexpected message".to_owned(),
+            };
+            process.abandon();
+            return Err(lost(&cause));
+        }
+    }
+
+    fn run_locally(
+        &self,
+        call: Call,
+        user: Option<Become>,
+    ) -> (Map<String, Value>, PredictedFiles) {
+        let _running = RunningModule::begin("this machine", &call.module);
+        self.worker.run(call, user.as_ref())
     }
 }
 
 impl Hosts for HostSessions {
-    fn runner(&self, host: &str, is_local: bool) -> Box<dyn ModuleRunner + '_> {
-        if !is_local {
-            return Box::new(RemoteRunner::new(Link { sessions: self, exchange: None }));
+    fn run_task(
+        &self,
+        target: &Target,
+        mut call: Call,
+        user: Option<Become>,
+        predicts: bool,
+    ) -> Result<Map<String, Value>, Unreachable> {
+        if !target.is_local {
+            let request = |call| HostRequest::Task { call, user, predicts };
+            return self.run_remotely(target, call, OUTAGE_TIMEOUT, request);
         }
-        let mut predicted = self.predicted.lock().unwrap_or_else(PoisonError::into_inner);
-        let predicted = Arc::clone(predicted.entry(host.to_owned()).or_default());
-        Box::new(LocalRunner { worker: &self.worker, predicted })
+        let predicted = || self.predicted.lock().unwrap_or_else(PoisonError::into_inner);
+        call.predicted = predicted().remove(&target.host).unwrap_or_default();
+        let (result, files) = self.run_locally(call, user);
+        if predicts {
+            predicted().insert(target.host.clone(), files);
+        }
+        Ok(result)
     }
 
     fn call(
@@ -168,14 +175,10 @@ impl Hosts for HostSessions {
         user: Option<Become>,
     ) -> Result<Map<String, Value>, Unreachable> {
         if target.is_local {
-            return Ok(self.worker.run(call, user.as_ref()).0);
+            return Ok(self.run_locally(call, user).0);
         }
-        let files = OfferedFiles::of_call(&call);
-        let request = HostRequest::Call { call: Box::new(call), user };
-        match self.receive(&mut self.send(target, files, |_| request)?)? {
-            HostReply::Result(result) => Ok(result),
-            _ => Err(unexpected_reply()),
-        }
+        // `reboot` and `wait_for_connection` have their own time limits.
+        self.run_remotely(target, call, Duration::ZERO, |call| HostRequest::Call { call, user })
     }
 
     fn disconnect(&self, target: &Target) {
@@ -186,41 +189,5 @@ impl Hosts for HostSessions {
 
     fn login(&self, host: &str) -> Option<String> {
         self.connector.login(host)
-    }
-}
-
-fn unexpected_reply() -> Unreachable {
-    Unreachable("the host sent an unexpected message".to_owned())
-}
-
-/// Sends segments (consecutive tasks that a host can run on its own) for one host of a play.
-struct Link<'a> {
-    sessions: &'a HostSessions,
-    exchange: Option<Exchange>,
-}
-
-impl HostLink for Link<'_> {
-    fn start(&mut self, target: &Target, segment: &Segment) -> Result<(), Unreachable> {
-        // Releases the process.
-        self.exchange = None;
-        let files = OfferedFiles::readable(segment.answers.streamed_paths());
-        self.exchange = Some(self.sessions.send(target, files, |process| {
-            let old = process.last_segment.replace(segment.clone());
-            let update = Box::new(SegmentUpdate::between(old.as_ref(), segment.clone()));
-            HostRequest::Segment { update, target: target.clone() }
-        })?);
-        Ok(())
-    }
-
-    fn receive(&mut self) -> Result<Option<ModuleResult>, Unreachable> {
-        let Some(mut exchange) = self.exchange.take() else { return Ok(None) };
-        match self.sessions.receive(&mut exchange)? {
-            HostReply::Module(result) => {
-                self.exchange = Some(exchange);
-                Ok(Some(result))
-            }
-            HostReply::End => Ok(None),
-            _ => Err(unexpected_reply()),
-        }
     }
 }

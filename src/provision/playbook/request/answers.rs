@@ -1,9 +1,7 @@
-//! A per-host cache of the controller's answers to [`ControllerRequest`]s. It is sent to the host
-//! with each segment (the part of the play that the host runs next).
+//! A per-host cache of the controller's answers to [`ControllerRequest`]s.
 
 use super::{Answer, ControllerRequest, FileKind, HostVars};
 use crate::python::{Python, RunningAction};
-use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -14,18 +12,16 @@ const MAX_KEPT_SIZE: usize = 1024 * 1024;
 pub type AllHostVars = BTreeMap<String, HostVars>;
 
 /// The answers for the tasks of one host, by request.
-#[derive(Debug, Default, Serialize, Deserialize)]
-#[serde(from = "StoredAnswers", into = "StoredAnswers")]
+#[derive(Debug, Default)]
 pub struct Answers(Mutex<StoredAnswers>);
 
-/// The contents of [`Answers`], and its serialized form.
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+/// The contents of [`Answers`].
+#[derive(Debug, Clone, Default)]
 struct StoredAnswers {
     answers: Vec<(ControllerRequest, Answer)>,
     /// The hosts whose variables the current task has used.
     hosts: BTreeMap<String, Option<HostVars>>,
-    /// The variables of all hosts. Not serialized, since a task uses few of them.
-    #[serde(skip)]
+    /// The variables of all hosts.
     all_hosts: Arc<AllHostVars>,
     /// The current task may have changed files on the controller, so later tasks must read them
     /// again.
@@ -34,13 +30,9 @@ struct StoredAnswers {
     has_changed_files: bool,
     /// Answers from before such a change. Keywords such as `notify` use them after an item, when no request is possible.
     expired: Vec<(ControllerRequest, Answer)>,
-    #[serde(skip)]
     is_in_item: bool,
-    /// Set only on the operator's machine.
-    #[serde(skip)]
     python: Option<Python>,
     /// The action plugin of the current loop item or attempt.
-    #[serde(skip)]
     action: Option<Arc<RunningAction>>,
 }
 
@@ -50,7 +42,7 @@ impl Answers {
         self.lock().python = Some(python.clone());
     }
 
-    /// The Python that runs plugins. Hosts have none.
+    /// The Python that runs plugins.
     pub fn python(&self) -> Option<Python> {
         self.lock().python.clone()
     }
@@ -73,8 +65,7 @@ impl Answers {
     }
 
     /// Returns the cached answer. The answer to an action (a request with side effects) is removed,
-    /// since it may be used only once. Host variables that this method has returned are sent with
-    /// the next segment.
+    /// since it may be used only once.
     pub fn get(&self, request: &ControllerRequest) -> Option<Answer> {
         let mut cache = self.lock();
         if let ControllerRequest::HostVars { host } = request {
@@ -108,16 +99,6 @@ impl Answers {
         }
         cache.answers.retain(|(cached, _)| *cached != request);
         cache.answers.push((request, answer));
-    }
-
-    /// The paths of the streamed files in the answers. The host may read them.
-    pub fn streamed_paths(&self) -> Vec<String> {
-        let cache = self.lock();
-        let files = cache.answers.iter().flat_map(|(_, answer)| match answer {
-            Answer::Files { files, .. } => &files[..],
-            _ => &[],
-        });
-        files.filter_map(|file| Some(file.streamed.as_ref()?.path.clone())).collect()
     }
 
     /// Provides the variables of all hosts, for the `hostvars` requests of the current task.
@@ -210,24 +191,6 @@ fn total_size(cache: &StoredAnswers) -> usize {
     cache.answers.iter().map(|(_, answer)| answer.size()).sum()
 }
 
-impl Clone for Answers {
-    fn clone(&self) -> Self {
-        self.lock().clone().into()
-    }
-}
-
-impl From<StoredAnswers> for Answers {
-    fn from(cache: StoredAnswers) -> Self {
-        Self(Mutex::new(cache))
-    }
-}
-
-impl From<Answers> for StoredAnswers {
-    fn from(answers: Answers) -> Self {
-        answers.0.into_inner().unwrap_or_else(PoisonError::into_inner)
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -270,18 +233,15 @@ mod tests {
     }
 
     #[test]
-    fn only_used_variables_of_hosts_are_sent() {
+    fn variables_of_hosts_are_kept_for_one_task() {
         let request = |host: &str| ControllerRequest::HostVars { host: host.to_owned() };
         let hosts = ["a", "b"].map(|host| (host.to_owned(), HostVars::new()));
         let answers = Answers::default();
         answers.set_vars_of_all_hosts(&Arc::new(hosts.into_iter().collect()));
         assert!(answers.get(&request("a")).is_some());
         answers.add(request("c"), Answer::HostVars(None));
-        let text = serde_json::to_string(&answers).unwrap();
-        let sent: Answers = serde_json::from_str(&text).unwrap();
-        assert!(sent.get(&request("a")).is_some() && sent.get(&request("b")).is_none());
-        assert_eq!(sent.get(&request("c")), Some(Answer::HostVars(None)));
-        sent.end_task();
-        assert!(sent.get(&request("a")).is_none());
+        assert_eq!(answers.get(&request("c")), Some(Answer::HostVars(None)));
+        answers.end_task();
+        assert!(answers.get(&request("a")).is_none());
     }
 }

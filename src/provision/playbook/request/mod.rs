@@ -1,8 +1,7 @@
 //! Requests for files, lookups and actions that only the controller (the operator's machine) can provide.
 //!
-//! Requests never cross the network. The controller and the remote host both evaluate each task. When a task needs an
-//! answer that is not cached, the host stops. The controller's interpreter reaches the same task and makes the request.
-//! The answer is then sent to the host with its next segment (the part of the play that it runs next).
+//! When a task needs an answer that is not cached, its evaluation ends with a request, and starts again with the answer.
+//! Requests never cross the network.
 
 mod answers;
 
@@ -12,11 +11,10 @@ use crate::model::Vars;
 use crate::python::{ModuleQuery, PluginCall, PluginReply};
 use mesoform_modules::{Attachment, Become, Call};
 use serde::de::DeserializeOwned;
-use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 /// The purpose of a requested file, which determines the search path.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum FileKind {
     File,
     Template,
@@ -25,7 +23,7 @@ pub enum FileKind {
 }
 
 /// A request that the interpreter makes while it evaluates a task. `task` is an index into `Program::tasks`.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq)]
 pub enum ControllerRequest {
     /// A file, or a folder with its contents.
     File {
@@ -95,7 +93,7 @@ pub enum ControllerRequest {
 }
 
 /// Determines the user and the connection for [`ControllerRequest::RunModule`].
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq)]
 pub enum RemoteUser {
     /// `connection: local`: the `become` settings, already resolved from the variables of the task's host.
     LocalConnection(Option<Become>),
@@ -110,7 +108,7 @@ pub enum RemoteUser {
 }
 
 /// The machine on which a module runs, and the login there. Tasks with equal targets share a connection.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Target {
     /// The name in the inventory or in `delegate_to`.
     pub host: String,
@@ -127,7 +125,7 @@ impl Target {
 }
 
 /// The rendered keywords of a task that concern its connection.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ConnectionKeywords {
     pub connection: Option<String>,
     pub remote_user: Option<String>,
@@ -136,7 +134,7 @@ pub struct ConnectionKeywords {
 
 /// Options for `become`, from the command line or from a task. A task's keywords override the
 /// command line, and a host's variables override the keywords.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct BecomeOptions {
     pub is_on: bool,
     pub user: Option<String>,
@@ -207,7 +205,7 @@ impl ControllerRequest {
 pub type HostVars = Vec<(Vars, bool)>;
 
 /// The answer to a [`ControllerRequest`].
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq)]
 pub enum Answer {
     Files {
         /// The path of the file on the controller.

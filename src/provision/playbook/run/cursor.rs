@@ -2,7 +2,6 @@
 
 use crate::model::Vars;
 use crate::{Dialect, Program, Role, Step};
-use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -21,7 +20,7 @@ pub struct TaskPosition {
 }
 
 /// The current task of a host in a play.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq)]
 pub struct Cursor {
     frames: Vec<Frame>,
     /// For each inclusion that has added handlers: their indices, and the variables of the enclosing includes.
@@ -33,7 +32,7 @@ pub struct Cursor {
 }
 
 /// An element of the stack of blocks, handlers and included files around the current task.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq)]
 enum Frame {
     Block {
         block: usize,
@@ -51,7 +50,7 @@ enum Frame {
 }
 
 /// A file or role that a task has included.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq)]
 pub struct IncludedFile {
     pub block: usize,
     /// The handlers that this inclusion has added, as indices into `Program::handlers`.
@@ -78,7 +77,7 @@ impl Frame {
     }
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Part {
     Body,
     Rescue,

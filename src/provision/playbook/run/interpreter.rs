@@ -3,8 +3,8 @@
 use super::actions::INCLUDE_ERROR;
 use super::cursor::{AfterFailure, Position, TaskPosition};
 use super::facts::are_gathered;
+use super::hosts::Hosts;
 use super::report::take_warnings;
-use super::runner::{CallId, ModuleRunner, Unreachable};
 use super::state::FatalError;
 use super::variables::HostVariables;
 use super::{
@@ -23,23 +23,17 @@ use std::sync::Arc;
 /// or until the play ends for the segment's host.
 pub fn interpret(
     segment: Segment,
-    runner: &mut dyn ModuleRunner,
+    hosts: &dyn Hosts,
     report: &mut dyn FnMut(Report),
 ) -> SegmentEnd {
-    let mut interpreter = Interpreter { segment, runner, report };
-    let mut reason = interpreter.run();
-    if let Err(Unreachable(cause)) = interpreter.runner.finish()
-        && reason != EndReason::Unreachable
-    {
-        interpreter.report_unreachable(&cause);
-        reason = EndReason::Unreachable;
-    }
+    let mut interpreter = Interpreter { segment, hosts, report };
+    let reason = interpreter.run();
     SegmentEnd { state: interpreter.segment.state, reason }
 }
 
 pub(super) struct Interpreter<'a> {
     pub segment: Segment,
-    pub runner: &'a mut dyn ModuleRunner,
+    pub hosts: &'a dyn Hosts,
     pub report: &'a mut dyn FnMut(Report),
 }
 
@@ -247,11 +241,6 @@ impl Interpreter<'_> {
         Scope::new(host.of_task(task, params, program), context)
     }
 
-    pub(super) fn call_id(&self, at: &TaskPosition, module: &str) -> CallId {
-        let item = self.segment.state.progress.results.len();
-        CallId { position: at.position.clone(), item, module: module.to_owned() }
-    }
-
     /// Stores and reports the result of a task, and moves to the next one.
     pub(super) fn finish_task(
         &mut self,
@@ -378,11 +367,6 @@ impl Interpreter<'_> {
             // `meta` tasks run no module.
             None => task.flag(scope, name).unwrap_or(false),
         }
-    }
-
-    /// Reports that the host became unreachable between two tasks.
-    fn report_unreachable(&mut self, cause: &str) {
-        (self.report)(Report::unreachable(&self.segment.state, cause));
     }
 
     /// The result for the report. Hides it for `no_log`, and omits gathered facts without `-v`.

@@ -1,18 +1,12 @@
 //! Runs plays.
 //!
 //! ```text
-//!   operator's machine   BatchScheduler ──Permit──▶ Interpreter ──Segment──▶ RemoteRunner
-//!                                                  ▲                     │      ▲
-//!                                                  └────── results ──────┘      │ ModuleResult
-//!   ───────────────────────────────────────────────────────────────────────────┼──────────────
-//!   host                                      run_ahead: Interpreter ──▶ modules ┘
+//! BatchScheduler ──Permit──▶ Interpreter ──Call──▶ Hosts ──▶ a module, on a host or on this machine
 //! ```
 //!
-//! The interpreter on the operator's machine evaluates each task. Each host "runs ahead": it
-//! evaluates the same tasks with its own interpreter and streams the module results back, without a
-//! round trip per task. The host stops when a task needs an answer from the operator's machine
-//! ([`ControllerRequest`]) or must wait for other hosts ([`Wait`]). Tasks with a local connection
-//! run directly on the operator's machine.
+//! All tasks are evaluated on the operator's machine, by one interpreter for each host. A host only receives rendered
+//! calls of modules, one at a time. An interpreter pauses when a task needs a file or a lookup ([`ControllerRequest`]), or
+//! must wait for other hosts ([`Wait`]).
 
 mod actions;
 mod argument_spec;
@@ -21,6 +15,7 @@ mod controller;
 mod cursor;
 mod drive;
 mod facts;
+mod hosts;
 mod interpreter;
 mod keywords;
 mod loops;
@@ -29,10 +24,8 @@ mod notify;
 mod report;
 mod report_queue;
 mod result;
-mod runner;
 mod secrets;
 mod segment;
-mod segment_update;
 mod state;
 mod target;
 mod task;
@@ -50,15 +43,12 @@ pub use controller::Controller;
 pub use cursor::{Cursor, Position, TaskPosition};
 pub(crate) use drive::FactCache;
 pub use drive::{
-    Event, Hosts, Observer, Outcome, PlayKeywords, RunOptions, check_patterns, groups_of, hosts_of,
+    Event, Observer, Outcome, PlayKeywords, RunOptions, check_patterns, groups_of, hosts_of,
     prepare_plugins, run, tasks_in_order,
 };
+pub use hosts::{Hosts, Unreachable};
 pub use interpreter::interpret;
 pub use report::{Counts, Recap, Report, Status};
 pub use report_queue::ReportQueue;
-pub use runner::{
-    CallId, HostLink, LocalRunner, ModuleResult, ModuleRunner, RemoteRunner, Unreachable, run_ahead,
-};
 pub use segment::{EndReason, Permit, PlayContext, Segment, SegmentEnd, Wait};
-pub use segment_update::SegmentUpdate;
 pub use state::{FatalError, HostState, TaskChanges};

@@ -1,11 +1,10 @@
 use super::{Answers, BecomeOptions, ControllerRequest, HostState, Position};
 use crate::Program;
 use crate::model::Vars;
-use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-/// The part of a play that one host runs without waiting, with all the data that the host needs for it.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+/// The part of a play that one host runs without waiting, with all the data to evaluate it.
+#[derive(Debug, Clone)]
 pub struct Segment {
     pub host: String,
     pub program: Arc<Program>,
@@ -18,7 +17,7 @@ pub struct Segment {
 }
 
 /// The settings and variables that all segments of one host in one play share.
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default)]
 pub struct PlayContext {
     /// `-e`
     pub extra: Vars,
@@ -54,7 +53,7 @@ pub struct PlayContext {
 }
 
 /// The tasks that a host may run before it waits for other hosts.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub enum Permit {
     /// All tasks up to one that depends on other hosts.
     #[default]

@@ -2,14 +2,12 @@ use super::cursor::IncludedFile;
 use super::facts::add_facts;
 use super::{Cursor, Position};
 use crate::model::Vars;
-use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// Everything that changes about a host during a run. It is sent to the host with each segment (the
-/// part of the play that the host runs next).
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+/// Everything that changes about a host during a run.
+#[derive(Debug, Clone, Default)]
 pub struct HostState {
     /// Facts. Their text is never rendered as a template.
     pub facts: Vars,
@@ -41,7 +39,7 @@ pub struct HostState {
 }
 
 /// The failure of a task with `any_errors_fatal`. It makes the task fail on all hosts.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct FatalError {
     /// The position of the task.
     pub position: Position,
@@ -51,11 +49,9 @@ pub struct FatalError {
 
 /// The progress of the current task, so that the task can resume after a request to the operator's
 /// machine.
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default)]
 pub struct Progress {
     /// The position of the task that has started and whose title was reported.
-    // `begun` is the serialized name.
-    #[serde(rename = "begun")]
     pub started_task: Option<Position>,
     /// The items of the task's loop, once they are rendered.
     pub items: Option<Vec<Value>>,
@@ -78,7 +74,7 @@ pub struct Progress {
 }
 
 /// Variables that a task has set, and handlers that it has notified.
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default)]
 pub struct TaskChanges {
     pub facts: Map<String, Value>,
     pub included: Map<String, Value>,

@@ -178,10 +178,10 @@ impl Interpreter<'_> {
         scope.context.random.restart(format!("{} {}", progress.results.len(), progress.attempts));
     }
 
-    pub(super) fn pause(&mut self, seconds: Option<&Value>) {
+    pub(super) fn pause(&self, seconds: Option<&Value>) {
         let number = |value: &Value| value.as_f64().or_else(|| value.as_str()?.parse().ok());
         let seconds = seconds.and_then(number).unwrap_or(0.0).clamp(0.0, MAX_PAUSE);
-        self.runner.pause(Duration::try_from_secs_f64(seconds).unwrap_or_default());
+        std::thread::sleep(Duration::try_from_secs_f64(seconds).unwrap_or_default());
     }
 }
 

@@ -96,7 +96,7 @@ pub fn apply(
     let request = || ControllerRequest::Plugin(Box::new(call.clone()));
     let answers = &evaluation.scope.context.answers;
     // A rendering that stopped at each call would take quadratic time for a loop. So it goes on to collect the answers to
-    // all its calls. It still ends with a request, as it does on the host.
+    // all its calls. It still ends with a request.
     if let Some(python) = answers.python().filter(|_| answers.get(&request()).is_none()) {
         evaluation.request(request());
         answers.add(request(), Answer::of_plugin(python.call_plugin(&call)));

@@ -15,9 +15,8 @@ fn read(site: &Site, name: &str) -> String {
     std::fs::read_to_string(site.path(name)).unwrap()
 }
 
-/// A segment is the part of a play that a host runs without waiting.
 #[test]
-fn files_are_prefetched_and_sent_with_the_first_segment() {
+fn files_are_sent_with_their_calls() {
     let site = Site::new(&[
         (
             "site.yml",
@@ -41,7 +40,6 @@ fn files_are_prefetched_and_sent_with_the_first_segment() {
         log.text(),
         "dir: a=changed\none: a=changed\nloop: a=changed\ntemplate: a=changed\n"
     );
-    assert_eq!(log.segments_sent, 1);
     let files = ["one", "a", "b", "t"].map(|name| read(&site, &format!("out/{name}")));
     assert_eq!(files, ["x\n", "x\n", "y\n", "x\n"]);
 }

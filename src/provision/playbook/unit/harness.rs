@@ -115,8 +115,7 @@ impl Site {
         let lines = recorder.lines.into_inner().unwrap();
         let warnings = recorder.warnings.into_inner().unwrap();
         let questions = recorder.questions.into_inner().unwrap();
-        let segments_sent = *test_hosts.segments_sent.lock().unwrap();
-        RunLog { lines, warnings, questions, recap: outcome.recap, segments_sent }
+        RunLog { lines, warnings, questions, recap: outcome.recap }
     }
 }
 
@@ -134,8 +133,6 @@ pub struct RunLog {
     /// The prompts that the run has shown to the operator.
     pub questions: Vec<String>,
     pub recap: crate::run::Recap,
-    /// The number of segments (parts of a play) that were sent to hosts.
-    pub segments_sent: usize,
 }
 
 impl RunLog {

@@ -1,13 +1,10 @@
 //! Fake hosts for tests. They run all modules on this machine, but requests and results are
 //! serialized as for remote hosts.
 
-use crate::run::{
-    HostLink, Hosts, LocalRunner, ModuleResult, ModuleRunner, RemoteRunner, Segment, SegmentUpdate,
-    Target, Unreachable, run_ahead,
-};
+use crate::run::{Hosts, Target, Unreachable};
 use mesoform_modules::{Become, Call, FETCH_MODULE, OfferedFiles, PredictedFiles, Worker};
 use serde_json::{Map, Value, json};
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
 /// The host (`None`: this machine), module and password of a call.
@@ -17,30 +14,48 @@ pub type DirectCall = (Option<String>, String, Option<String>);
 #[derive(Default)]
 pub struct TestHosts {
     /// Changes the results that hosts send.
-    pub modify_result: Option<fn(&mut ModuleResult)>,
+    pub modify_result: Option<fn(&mut Map<String, Value>)>,
     /// The number of initial connection attempts that fail. Later attempts succeed.
     pub failing_connections: Mutex<usize>,
     /// The calls of [`Hosts::call`], such as delegated tasks and reboots.
     pub calls: Mutex<Vec<DirectCall>>,
     /// How often the hosts have rebooted.
     pub boots: Mutex<usize>,
-    /// The number of segments (parts of a play) that were sent to hosts.
-    pub segments_sent: Mutex<usize>,
     /// The target of each module that has run on a host, and of each call.
     pub targets: Mutex<Vec<Target>>,
-    /// The size in bytes of each update of a segment.
-    pub update_sizes: Mutex<Vec<usize>>,
-    /// By host: the last segment that was sent, and the host's copy of it.
-    pub segments: Mutex<BTreeMap<String, (Segment, Segment)>>,
+    /// The JSON of each call of [`Hosts::run_task`].
+    pub received: Mutex<Vec<String>>,
     /// The files that check mode predicts, by host.
-    pub predicted: Mutex<BTreeMap<String, Arc<Mutex<PredictedFiles>>>>,
+    pub predicted: Mutex<BTreeMap<String, PredictedFiles>>,
 }
 
 impl Hosts for TestHosts {
-    fn runner(&self, host: &str, _is_local: bool) -> Box<dyn ModuleRunner + '_> {
-        let predicted = self.predicted.lock().unwrap().entry(host.to_owned()).or_default().clone();
-        let (is_lost, results) = (host.starts_with("lost"), VecDeque::new());
-        Box::new(RemoteRunner::new(Link { hosts: self, is_lost, predicted, results }))
+    fn run_task(
+        &self,
+        target: &Target,
+        call: Call,
+        user: Option<Become>,
+        predicts: bool,
+    ) -> Result<Map<String, Value>, Unreachable> {
+        let mut failing = self.failing_connections.lock().unwrap();
+        if target.host.starts_with("lost") || *failing > 0 {
+            *failing = failing.saturating_sub(1);
+            return Err(Unreachable("it is lost".to_owned()));
+        }
+        drop(failing);
+        self.targets.lock().unwrap().push(target.clone());
+        let worker =
+            Worker { operator: Some(Arc::new(OfferedFiles::of_call(&call))), ..Worker::default() };
+        let sent = serde_json::to_string(&call).unwrap();
+        let mut call: Call = serde_json::from_str(&sent).unwrap();
+        self.received.lock().unwrap().push(sent);
+        call.predicted = self.predicted.lock().unwrap().remove(&target.host).unwrap_or_default();
+        let (mut result, predicted) = worker.run(call, user.as_ref());
+        if predicts {
+            self.predicted.lock().unwrap().insert(target.host.clone(), predicted);
+        }
+        self.modify_result.iter().for_each(|modify_result| modify_result(&mut result));
+        Ok(serde_json::from_str(&json!(result).to_string()).unwrap())
     }
 
     fn call(
@@ -76,45 +91,5 @@ impl Hosts for TestHosts {
 
     fn login(&self, _: &str) -> Option<String> {
         None
-    }
-}
-
-struct Link<'a> {
-    hosts: &'a TestHosts,
-    is_lost: bool,
-    predicted: Arc<Mutex<PredictedFiles>>,
-    results: VecDeque<String>,
-}
-
-impl HostLink for Link<'_> {
-    fn start(&mut self, target: &Target, segment: &Segment) -> Result<(), Unreachable> {
-        let mut failing = self.hosts.failing_connections.lock().unwrap();
-        if self.is_lost || *failing > 0 {
-            *failing = failing.saturating_sub(1);
-            return Err(Unreachable("it is lost".to_owned()));
-        }
-        drop(failing);
-        *self.hosts.segments_sent.lock().unwrap() += 1;
-        let (sent, received) = self.hosts.segments.lock().unwrap().remove(&target.host).unzip();
-        let update =
-            serde_json::to_string(&SegmentUpdate::between(sent.as_ref(), segment.clone())).unwrap();
-        self.hosts.update_sizes.lock().unwrap().push(update.len());
-        let received =
-            serde_json::from_str::<SegmentUpdate>(&update).unwrap().apply(received).unwrap();
-        let both = (segment.clone(), received.clone());
-        self.hosts.segments.lock().unwrap().insert(target.host.clone(), both);
-        let files = OfferedFiles::readable(segment.answers.streamed_paths());
-        let worker = Worker { operator: Some(Arc::new(files)), ..Worker::default() };
-        let runner = LocalRunner { worker: &worker, predicted: Arc::clone(&self.predicted) };
-        run_ahead(received, target, runner, &mut |mut result| {
-            self.hosts.targets.lock().unwrap().push(target.clone());
-            self.hosts.modify_result.iter().for_each(|modify_result| modify_result(&mut result));
-            self.results.push_back(serde_json::to_string(&result).unwrap());
-        });
-        Ok(())
-    }
-
-    fn receive(&mut self) -> Result<Option<ModuleResult>, Unreachable> {
-        Ok(self.results.pop_front().map(|text| serde_json::from_str(&text).unwrap()))
     }
 }

@@ -54,9 +54,9 @@ fn a_barrier_is_one_small_message() {
     let site = Site::with_handlers(&(large.to_owned() + &"  - ping:\n".repeat(20)), "");
     let test_hosts = TestHosts::default();
     site.run_on("a\nb\n", remote(), &test_hosts);
-    let sizes = test_hosts.update_sizes.into_inner().unwrap();
+    let sizes = Vec::from_iter(test_hosts.received.lock().unwrap().iter().map(String::len));
     assert_eq!(sizes.len(), 40);
-    assert!(sizes[2..].iter().all(|size| *size < 1000), "{sizes:?}");
+    assert!(sizes.iter().all(|size| *size < 1000), "{sizes:?}");
 }
 
 #[test]
@@ -132,7 +132,7 @@ fn large_files_are_streamed() {
         for name in ["copy", "remote", "synced/large", "unpacked/tree/large", "fetched"] {
             assert!(fs::read(site.path(name)).unwrap() == content, "{name}");
         }
-        assert!(test_hosts.update_sizes.into_inner().unwrap().iter().all(|size| *size < 20_000));
+        assert!(test_hosts.received.into_inner().unwrap().iter().all(|call| call.len() < 20_000));
     };
     run(1, "changed");
     run(1, "ok");

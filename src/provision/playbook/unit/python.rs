@@ -188,7 +188,7 @@ fn text_from_hosts_is_not_evaluated_in_python() {
 "#,
     );
     let hosts = TestHosts {
-        modify_result: Some(|sent| drop(sent.result.insert("stdout".into(), "{{ 6 * 7 }}".into()))),
+        modify_result: Some(|sent| drop(sent.insert("stdout".into(), "{{ 6 * 7 }}".into()))),
         ..TestHosts::default()
     };
     let text = site.run_on("h\n", options, &hosts).normalized().text();

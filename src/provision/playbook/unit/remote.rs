@@ -27,14 +27,14 @@ fn results_cannot_run_anything_on_the_operators_machine() {
 - {hosts: new, gather_facts: no, tasks: [{name: new, debug: {msg: '{{ text }}'}}]}
 "#,
     )]);
-    let modify_result = |result: &mut crate::run::ModuleResult| {
+    let modify_result = |result: &mut serde_json::Map<String, serde_json::Value>| {
         let command = "lookup('pipe', 'touch proof')";
         let more = json!({
             "stdout": format!("{{{{ {command} }}}}"), "quoted": format!("' ~ {command} ~ '"), "bare": command,
             "path": "/../../outside", "_ansible_delegated_vars": {"ansible_delegated_host": "x"},
             "ansible_facts": {"ansible_connection": "local", "inventory_hostname": "b", "groups": {}},
         });
-        result.result.extend(more.as_object().cloned().unwrap());
+        result.extend(more.as_object().cloned().unwrap());
     };
     let test_hosts = TestHosts { modify_result: Some(modify_result), ..TestHosts::default() };
     let text = "{{ lookup('pipe', 'touch proof') }}";
@@ -56,20 +56,40 @@ new: new={text}
     assert!(test_hosts.calls.lock().unwrap().is_empty(), "no task ran on the operator's machine");
 }
 
-/// A host sends the result of a module that the playbook does not run at this point.
 #[test]
-fn results_of_other_tasks_are_refused() {
-    let site = Site::new(&[(
-        "site.yml",
-        "- {hosts: all, gather_facts: no, tasks: [{name: one, ping: {}}, {name: two, ping: {}}]}\n",
-    )]);
-    let test_hosts = TestHosts {
-        modify_result: Some(|result| result.id.module = "command".to_owned()),
-        ..TestHosts::default()
-    };
-    let log = site.run_on("a\n", remote(), &test_hosts).normalized();
-    assert_eq!(log.text(), "one: a=unreachable\n");
-    assert_eq!(log.recap.0["a"].unreachable, 1);
+fn hosts_receive_only_the_values_that_their_tasks_use() {
+    let play = "\
+- hosts: all
+  gather_facts: no
+  vars_files: [vault.yml]
+  tasks:
+  - {command: 'echo {{ tokens.own }}', when: tokens.other != ''}
+  - {template: {src: t.j2, dest: '{{ playbook_dir }}/t'}}
+  - {command: 'echo {{ item.key }}', loop: '{{ tokens | dict2items }}'}
+  - {command: 'echo {{ tokens.other }}', when: false}
+";
+    let vault = "tokens: {own: secret-in-use, other: unused-secret}";
+    let vault = mesoform_inventory::encrypt_vault(vault.as_bytes(), "sesame", None).unwrap();
+    let template = "{{ hostvars.a.key | length }}";
+    let site = Site::new(&[("site.yml", play), ("vault.yml", &vault), ("t.j2", template)]);
+    let (mut options, test_hosts) = (remote(), TestHosts::default());
+    options.load.secrets =
+        mesoform_inventory::VaultPasswords::new(Vec::new(), vec!["sesame".into()]);
+    let log = site.run_on("a key=unused-secret\n", options, &test_hosts);
+    assert_eq!(log.recap.0["a"].changed, 3);
+    let received = test_hosts.received.into_inner().unwrap().concat();
+    assert!(
+        received.contains("secret-in-use") && !received.contains("unused-secret"),
+        "{received}"
+    );
+}
+
+#[test]
+fn no_item_begins_after_a_lost_connection() {
+    let site = Site::with_handlers("  - {command: 'echo {{ item }}', loop: [1, 2, 3]}\n", "");
+    let test_hosts = TestHosts { failing_connections: 1.into(), ..TestHosts::default() };
+    assert_eq!(site.run_on("a\n", remote(), &test_hosts).recap.0["a"].unreachable, 1);
+    assert_eq!(test_hosts.received.into_inner().unwrap(), [""; 0]);
 }
 
 #[test]

@@ -17,9 +17,11 @@ use crate::known_hosts::KnownHosts;
 use crate::target::{HostKeyChecking, Target};
 use crate::{ByteStream, Result, TransportError};
 
-/// Interval of keepalive messages. The connection counts as lost after three unanswered ones.
+/// The default interval of keepalive messages.
 const KEEPALIVE: Duration = Duration::from_secs(5);
-/// How long the host may take no data. russh sends no keepalive messages while a write waits.
+/// By default, the connection counts as lost after this number of unanswered keepalive messages.
+const KEEPALIVE_COUNT: u16 = 3;
+/// How long the host may at least take no data. russh sends no keepalive messages while a write waits.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(40);
 
 /// Number of retries if the host closes the connection before the login, as a busy sshd does (`MaxStartups`).
@@ -126,7 +128,8 @@ async fn exchange_keys(
     };
     let limit = target.timeout.saturating_mul(KEY_EXCHANGE_FACTOR);
     let mut stream = tokio_io_timeout::TimeoutWriter::new(stream);
-    stream.set_timeout(Some(WRITE_TIMEOUT));
+    let (interval, count) = keepalive(target);
+    stream.set_timeout(Some(WRITE_TIMEOUT.max(interval * (u32::from(count) + 1))));
     match timeout(limit, client::connect_stream(config, Box::pin(stream), client)).await {
         Ok(Ok(handle)) => Ok((handle, key_differs.load(Ordering::Relaxed))),
         Ok(Err(ClientError::Host(error))) => Err(Failure::from(*error)),
@@ -158,10 +161,18 @@ fn portless(target: &Target) -> KnownHosts {
     KnownHosts::read(&target.known_hosts_files(), &target.address.to_lowercase())
 }
 
+/// The interval of keepalive messages, and how many may stay unanswered.
+fn keepalive(target: &Target) -> (Duration, u16) {
+    // For russh, a count of 0 would mean no limit.
+    let count = target.session.keepalive_count.unwrap_or(KEEPALIVE_COUNT).max(1);
+    (target.session.keepalive_interval.unwrap_or(KEEPALIVE), count)
+}
+
 fn config(target: &Target, known: &KnownHosts, portless: &KnownHosts) -> Config {
     let mut config = Config::default();
-    config.keepalive_interval = Some(KEEPALIVE);
-    config.keepalive_max = 3;
+    let (interval, count) = keepalive(target);
+    config.keepalive_interval = Some(interval);
+    config.keepalive_max = count.into();
     config.nodelay = true;
     // Limits the output that is kept for a slow reader. OpenSSH has the same window.
     config.window_size = 2 << 20;

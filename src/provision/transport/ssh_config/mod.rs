@@ -51,6 +51,9 @@ pub(crate) struct SshConfig {
     pub passes_socket: bool,
     pub control_path: Option<String>,
     pub connect_timeout: Option<Duration>,
+    /// `ServerAliveInterval` and `ServerAliveCountMax`, unless they have OpenSSH's defaults.
+    pub keepalive_interval: Option<Duration>,
+    pub keepalive_count: Option<u16>,
     pub address_family: Option<AddressFamily>,
     pub bind_address: Option<String>,
     /// `yes`, or the socket of an agent.
@@ -179,6 +182,15 @@ impl SshConfig {
             | "tunnel" => {
                 let is_on = value_unless_none.is_some() && !is_no(value);
                 self.ignored.extend(is_on.then(|| keyword.to_owned()));
+            }
+            "serveraliveinterval" => {
+                let seconds = value.parse::<u32>().ok().filter(|seconds| *seconds != 0);
+                self.keepalive_interval =
+                    seconds.map(|seconds| Duration::from_secs(seconds.into()));
+            }
+            "serveralivecountmax" => {
+                let count = value.parse::<u32>().ok().filter(|count| *count != 3);
+                self.keepalive_count = count.map(|count| count.try_into().unwrap_or(u16::MAX));
             }
             // In OpenSSH, 0 stands for no limit.
             "connecttimeout" => {

@@ -22,7 +22,7 @@ fn ssh_config_output_is_parsed() {
 }
 
 /// Common settings, so that defaults do not differ between versions of OpenSSH.
-const COMMON: &str = "\nHost *\n User last\n IdentityFile /last\n UserKnownHostsFile /k1 /k2\n GlobalKnownHostsFile /g\n";
+const COMMON: &str = "\nHost *\n User last\n ServerAliveInterval 0\n IdentityFile /last\n UserKnownHostsFile /k1 /k2\n GlobalKnownHostsFile /g\n";
 
 /// Compares the results of `ssh -G` and of this module for each configuration.
 #[tokio::test]
@@ -62,7 +62,7 @@ async fn files_are_evaluated_like_openssh() {
         "ProxyJump jump,second\nProxyCommand nc %h %p",
         "IdentityFile ~/.ssh/%r\nIdentityFile \"/a key\"\nIdentityFile ~/.ssh/%r\nIdentitiesOnly yes",
         "CertificateFile /c\nIdentityAgent /agent.sock\nHostKeyAlias alias\nHashKnownHosts yes",
-        "StrictHostKeyChecking no\nConnectTimeout 7\nPubkeyAuthentication no",
+        "StrictHostKeyChecking no\nConnectTimeout 7\nServerAliveInterval 60\nServerAliveCountMax 9\nPubkeyAuthentication no",
         "StrictHostKeyChecking yes\nUserKnownHostsFile /dev/null",
         "StrictHostKeyChecking accept-new\r\nPort 5\r\n",
         "PreferredAuthentications publickey,password\nPasswordAuthentication no\nBatchMode yes",

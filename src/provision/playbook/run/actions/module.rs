@@ -2,9 +2,9 @@
 
 use super::{Fields, Result, arguments, is_set, to_bool};
 use crate::python::SYNCHRONIZE;
+use crate::run::Unreachable;
 use crate::run::cursor::TaskPosition;
 use crate::run::interpreter::Interpreter;
-use crate::run::runner::Unreachable;
 use crate::run::{Answer, ControllerRequest, FileKind};
 use crate::template::{EvalError, Scope, is_template, python_text};
 use crate::words::RAW;
@@ -32,13 +32,6 @@ impl Interpreter<'_> {
         scope: &Arc<Scope>,
     ) -> Result<Fields> {
         let module = module_name(&task.action);
-        // The host evaluates the same tasks without waiting for the operator's machine. If it has
-        // already started this module, use its result.
-        if let Some(target) = self.target_of_runner(task, scope)?
-            && let Some(result) = self.runner.receive_result(&target, &self.call_id(at, &module))?
-        {
-            return self.unless_packages_are_missing(result);
-        }
         let mut args = arguments(task, scope)?;
         if self.needs_rsync(task, scope, &args)? {
             return self.run_plugin(SYNCHRONIZE, task, at, scope);

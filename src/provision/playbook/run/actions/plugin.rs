@@ -1,4 +1,4 @@
-//! Tasks with an action plugin. A host stops at such a task, and the operator's machine makes all its calls.
+//! Tasks with an action plugin.
 //!
 //! A step that needs a request ends the evaluation of the task, as any request does. The plugin waits in the host's
 //! `Answers`, and the next evaluation continues at the same step.
@@ -38,10 +38,8 @@ impl Interpreter<'_> {
         scope: &Arc<Scope>,
     ) -> Result<Fields> {
         let answers = Arc::clone(&self.segment.answers);
-        let Some(python) = answers.python() else {
-            let request = ControllerRequest::HasActionPlugin(name.to_owned());
-            return Err(EvalError::Unanswered(Box::new(request)));
-        };
+        let no_python = || EvalError::Failed(format!("the action plugin '{name}' cannot run here"));
+        let python = answers.python().ok_or_else(no_python)?;
         let failed =
             |cause| EvalError::Failed(format!("the action plugin '{name}' failed: {cause}"));
         // The plugin may change files of the operator's machine.

@@ -17,18 +17,21 @@ impl Interpreter<'_> {
         scope: &Arc<Scope>,
         call: Call,
     ) -> Result<Fields> {
-        let Some(target) = self.target_of_runner(task, scope)? else {
+        let Some(target) = self.direct_target(task, scope)? else {
             return self.call_from_operator(task, at, scope, call);
         };
         let user = self.user(task, scope)?;
-        let id = self.call_id(at, &call.module);
         if target.is_local {
             self.segment.answers.mark_changed_files();
         }
-        Ok(self.runner.run(&self.segment, &target, &id, call, user.as_ref())?)
+        // Without `--check`, all tasks see the real files, even tasks with `check_mode: yes`.
+        let mut result = self.hosts.run_task(&target, call, user, self.segment.common.check)?;
+        // Only the operator's machine may set fields with this prefix.
+        result.retain(|name, _| target.is_local || !name.starts_with("_ansible_"));
+        Ok(result)
     }
 
-    /// Lets the operator's machine make the call, instead of the host's own interpreter.
+    /// Makes the call as a request, which the run can order among those of other hosts.
     pub(super) fn call_from_operator(
         &self,
         task: &Task,
@@ -71,13 +74,9 @@ impl Interpreter<'_> {
         self.action_result(ControllerRequest::RunOnHost { target, call, user: None })
     }
 
-    /// The target of a task whose modules the host's runner runs. `None` if the task is delegated, or runs locally in a
+    /// The target of a task whose modules the interpreter calls itself. `None` if the task is delegated, or runs locally in a
     /// remote play, or remotely in a local one, or if an action plugin makes the call.
-    pub(super) fn target_of_runner(
-        &self,
-        task: &Task,
-        scope: &Arc<Scope>,
-    ) -> Result<Option<Target>> {
+    pub(super) fn direct_target(&self, task: &Task, scope: &Arc<Scope>) -> Result<Option<Target>> {
         if self.delegate_host(task, scope)?.is_some()
             || self.segment.answers.running_action().is_some()
         {

@@ -34,8 +34,7 @@ impl Run<'_> {
             Arc::new(VARS_OF_RUN.iter().filter_map(of_run).chain([groups]).collect());
         let states: HashMap<&str, &HostState> =
             hosts.iter().map(|host| (host.name.as_str(), &host.state)).collect();
-        // These variables are sent to remote hosts, which must not learn the passwords of other
-        // hosts.
+        // A template that lists `hostvars` must not give a host the passwords of other hosts.
         let includes_passwords = hosts.iter().all(|host| host.common.is_local);
         let names = inventory.hosts().map(|host| host.name()).chain(["localhost"]);
         let entry = |host: &str| -> Option<(String, HostVars)> {

@@ -14,8 +14,8 @@ use std::sync::{Arc, Condvar, Mutex, PoisonError};
 /// Stack size in bytes. Rendering a template recurses into other templates. Unused pages take no memory.
 pub const STACK_SIZE: usize = 256 * 1024 * 1024;
 
-/// Beyond this size in bytes, the files of earlier loop items are not sent again.
-const MAX_SENT_SIZE: usize = 10 * 1024 * 1024;
+/// Beyond this size in bytes, the files of earlier loop items leave the cache.
+const MAX_CACHED_SIZE: usize = 10 * 1024 * 1024;
 
 /// A host of a batch.
 #[derive(Default)]
@@ -127,7 +127,6 @@ impl HostRunner<'_> {
     }
 
     fn run_host(&self, host: &mut BatchHost, permit: &Permit) -> EndReason {
-        let mut runner = self.hosts.runner(&host.name, host.common.is_local);
         loop {
             let segment = Segment {
                 host: host.name.clone(),
@@ -141,7 +140,7 @@ impl HostRunner<'_> {
             let mut forward =
                 |report: Report| self.sink.forward(|queue| queue.add(&host.name, report));
             let SegmentEnd { state, reason } =
-                self.slots.run_in_slot(|| interpret(segment, &mut *runner, &mut forward));
+                self.slots.run_in_slot(|| interpret(segment, self.hosts, &mut forward));
             host.state = state;
             let (position, request) = match reason {
                 EndReason::Ask { position, request } => (position, request),
@@ -179,7 +178,7 @@ impl HostRunner<'_> {
             }
             other => self.controller.answer(other),
         };
-        host.answers.evict_to_fit(answer.size(), MAX_SENT_SIZE);
+        host.answers.evict_to_fit(answer.size(), MAX_CACHED_SIZE);
         host.answers.add(request, answer);
     }
 }

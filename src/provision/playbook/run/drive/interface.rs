@@ -1,35 +1,8 @@
-//! The interface between a run and the command line: options, host connections, events and the outcome.
+//! The interface between a run and the command line: options, events and the outcome.
 
-use crate::run::{BecomeOptions, ModuleRunner, Recap, Report, Target, Unreachable};
+use crate::run::{BecomeOptions, Recap, Report};
 use crate::{LoadOptions, VarsPrompt};
-use mesoform_modules::{Become, Call};
-use serde_json::{Map, Value};
 use std::path::PathBuf;
-
-/// The hosts of a run.
-pub trait Hosts: Sync {
-    /// Returns the runner for the modules of a host. With `is_local`, the modules run on this
-    /// machine.
-    fn runner(&self, host: &str, is_local: bool) -> Box<dyn ModuleRunner + '_>;
-
-    /// Runs one module call. Without `user`, the call runs as the user who logs in to the host, and
-    /// on this machine as the user of this process.
-    ///
-    /// # Errors
-    /// The host cannot be reached.
-    fn call(
-        &self,
-        target: &Target,
-        call: Call,
-        user: Option<Become>,
-    ) -> Result<Map<String, Value>, Unreachable>;
-
-    /// Closes a connection, for example after a reboot. The next call opens a new one.
-    fn disconnect(&self, target: &Target);
-
-    /// The user who logs in to a host, for the variable `ansible_user`. `None`: unknown before the first connection.
-    fn login(&self, host: &str) -> Option<String>;
-}
 
 /// Receives the events of a run, and asks the operator.
 pub trait Observer: Sync {

@@ -30,9 +30,10 @@ mod selection;
 mod steps;
 mod variables;
 
+use super::Hosts;
 pub use additions::groups_of;
 pub(crate) use fact_cache::FactCache;
-pub use interface::{Event, Hosts, Observer, Outcome, RunOptions};
+pub use interface::{Event, Observer, Outcome, RunOptions};
 pub use play_keywords::PlayKeywords;
 pub use plugins::prepare_plugins;
 pub use selection::{check_patterns, hosts_of, tasks_in_order};
@@ -326,17 +327,10 @@ impl Run<'_> {
         let limits = self.limits(play, program, batch.len())?;
         self.accept_inventory(batch.iter())?;
         self.cache.load(batch.iter().map(String::as_str))?;
-        let mut batch_hosts =
-            self.prepare_hosts(play, program, batch, selected, limits.is_stepwise);
+        let batch_hosts = self.prepare_hosts(play, program, batch, selected, limits.is_stepwise);
         let run_inventory = &self.inventory;
         let select = |pattern: &str| select(&run_inventory.current(), pattern).unwrap_or_default();
         let controller = Controller::new(&self.options.load, Arc::clone(program), &select);
-        // Prefetch files only for remote hosts that run ahead. Any task of a host with a local
-        // connection may change files of the operator's machine.
-        if !limits.is_stepwise && batch_hosts.iter().all(|host| !host.common.is_local) {
-            let files = controller.prefetch_files(batch_hosts.len());
-            batch_hosts.iter_mut().for_each(|host| host.answers = Arc::new(files.clone()));
-        }
         batch_hosts.iter().for_each(|host| host.answers.set_python(&self.options.load.python));
         let recap = std::mem::take(&mut self.recap);
         let sink = ReportSink::new(batch, is_free(play), recap, self.observer, &self.warnings);

@@ -1,8 +1,6 @@
 //! Runs on the operator's machine, and answers the requests of tasks for files, variables, included
 //! tasks and lookups.
 
-mod expected_files;
-
 use super::{Answer, ControllerRequest};
 use crate::Program;
 use crate::load::{

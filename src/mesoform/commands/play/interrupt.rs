@@ -1,0 +1,104 @@
+//! Ends a run at Ctrl-C, SIGTERM or SIGHUP, and names the modules that may still run.
+
+use crate::exit::{CommandError, print_error};
+use nix::sys::signal::{SaFlags, SigAction, SigHandler, SigSet, Signal, raise, sigaction};
+use std::ffi::c_int;
+use std::sync::atomic::{AtomicI32, Ordering};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+const SIGNALS: [Signal; 3] = [Signal::SIGINT, Signal::SIGTERM, Signal::SIGHUP];
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+/// How long the last message may take. It blocks if nothing reads the output.
+const MESSAGE_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// The number of the signal that has arrived, or 0.
+static RECEIVED: AtomicI32 = AtomicI32::new(0);
+/// A line for each [`RunningModule`].
+static RUNNING: Mutex<Vec<String>> = Mutex::new(Vec::new());
+
+/// Records that a module runs, until it is dropped.
+pub struct RunningModule(String);
+
+impl RunningModule {
+    /// Does not return after a signal.
+    pub fn begin(host: &str, module: &str) -> Self {
+        let line = format!("{host}: {module}");
+        // Record first, so that no module can begin that the message does not name.
+        running().push(line.clone());
+        stop_if_signalled();
+        Self(line)
+    }
+}
+
+impl Drop for RunningModule {
+    fn drop(&mut self) {
+        // Ctrl-C also ends a ProxyCommand, and with it the connection, but not the module.
+        stop_if_signalled();
+        let mut running = running();
+        if let Some(index) = running.iter().position(|line| *line == self.0) {
+            running.swap_remove(index);
+        }
+    }
+}
+
+fn running() -> MutexGuard<'static, Vec<String>> {
+    RUNNING.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// After a signal, blocks this thread until the process ends.
+pub fn stop_if_signalled() {
+    // Ctrl-C also kills local commands. Their `rescue` must not begin just because no thread has taken the signal yet.
+    // Unblocking delivers a pending signal to this thread.
+    let signals = SigSet::from_iter(SIGNALS);
+    let _ = signals.thread_block().and_then(|()| signals.thread_unblock());
+    while RECEIVED.load(Ordering::SeqCst) != 0 {
+        std::thread::park();
+    }
+}
+
+/// Handles the signals from now on, except those that are ignored, as under `nohup`.
+pub fn watch(as_json: bool) -> std::io::Result<()> {
+    extern "C" fn record(signal: c_int) {
+        RECEIVED.store(signal, Ordering::SeqCst);
+    }
+    std::thread::Builder::new().spawn(move || {
+        loop {
+            match Signal::try_from(RECEIVED.load(Ordering::SeqCst)) {
+                Ok(signal) => exit(signal, as_json),
+                Err(_) => std::thread::sleep(POLL_INTERVAL),
+            }
+        }
+    })?;
+    for signal in SIGNALS {
+        if matches!(set_handler(signal, SigHandler::Handler(record))?, SigHandler::SigIgn) {
+            set_handler(signal, SigHandler::SigIgn)?;
+        }
+    }
+    Ok(())
+}
+
+/// Returns the previous handler.
+fn set_handler(signal: Signal, handler: SigHandler) -> nix::Result<SigHandler> {
+    let action = SigAction::new(handler, SaFlags::SA_RESTART, SigSet::empty());
+    // SAFETY: the only handler of this module stores an atomic integer.
+    unsafe { sigaction(signal, &action) }.map(|previous| previous.handler())
+}
+
+/// Ends the process by the signal itself, so that a calling shell script stops, too.
+fn exit(signal: Signal, as_json: bool) -> ! {
+    super::prompt::show_input();
+    let mut lines = running().clone();
+    lines.sort();
+    let mut message = format!("interrupted by {signal}; no further task, item or handler begins");
+    if !lines.is_empty() {
+        message += &format!(". These modules may still run:\n  {}", lines.join("\n  "));
+    }
+    let (done, is_done) = std::sync::mpsc::channel();
+    let print = move || done.send(print_error(&CommandError::Interrupted(message).into(), as_json));
+    drop(std::thread::Builder::new().spawn(print));
+    let _ = is_done.recv_timeout(MESSAGE_TIMEOUT);
+    let _ = set_handler(signal, SigHandler::SigDfl).and_then(|_| raise(signal));
+    // The first process of a container survives its own signals.
+    std::process::exit(128 + signal as i32)
+}

@@ -1,0 +1,43 @@
+//! The interface between a run and the connections to its hosts.
+
+use super::Target;
+use mesoform_modules::{Become, Call};
+use serde_json::{Map, Value};
+
+/// Why a host cannot be reached.
+#[derive(Debug, Clone)]
+pub struct Unreachable(pub String);
+
+/// The hosts of a run. Their results are only data: a host cannot choose what the operator's machine does.
+pub trait Hosts: Sync {
+    /// Like [`Self::call`], for the module of a task on the task's own host. With `predicts`, which is for `--check`, the
+    /// module sees the files as the host's earlier tasks would have left them.
+    ///
+    /// # Errors
+    /// The host cannot be reached.
+    fn run_task(
+        &self,
+        target: &Target,
+        call: Call,
+        user: Option<Become>,
+        predicts: bool,
+    ) -> Result<Map<String, Value>, Unreachable>;
+
+    /// Runs one module call. Without `user`, the call runs as the user who logs in to the host, and
+    /// on this machine as the user of this process.
+    ///
+    /// # Errors
+    /// The host cannot be reached.
+    fn call(
+        &self,
+        target: &Target,
+        call: Call,
+        user: Option<Become>,
+    ) -> Result<Map<String, Value>, Unreachable>;
+
+    /// Closes a connection, for example after a reboot. The next call opens a new one.
+    fn disconnect(&self, target: &Target);
+
+    /// The user who logs in to a host, for the variable `ansible_user`. `None`: unknown before the first connection.
+    fn login(&self, host: &str) -> Option<String>;
+}
