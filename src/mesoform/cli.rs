@@ -32,6 +32,7 @@ mod time;
 mod tips;
 mod token;
 mod vagrant;
+mod vault;
 mod volume;
 mod voter;
 
@@ -68,6 +69,7 @@ pub use streams::{ExecArgs, LogsArgs, StreamChoice, Tail, UiArgs};
 pub use time::Period;
 pub use token::{TokenAccess, TokenAction, TokenArgs};
 pub use vagrant::{VagrantAction, VagrantArgs, VagrantUpArgs};
+pub use vault::{VaultAction, VaultArgs, VaultStringArgs};
 pub use volume::{ExportArgs, ImportArgs, VolumeAction, VolumeArgs};
 pub use voter::{VoterAction, VoterArgs};
 
@@ -204,6 +206,8 @@ pub enum Command {
     /// Run one command or module on hosts, and group equal outputs
     #[command(version = crate::version::DESCRIPTION, infer_long_args = true, args_override_self = true)]
     Run(Box<AdHocArgs>),
+    /// Encrypt and edit secrets for playbooks and inventories, like ansible-vault
+    Vault(VaultArgs),
     /// Apply a #cloud-config to this host, as cloud-init does
     Apply(ApplyArgs),
     /// Show, restart or delete the machines that `up` created at a cloud provider

@@ -9,7 +9,7 @@ const GROUPS: [(&str, &[&str]); 5] = [
         &["init", "up", "vagrant", "status", "alerts", "doctor", "logs", "restart", "down"],
     ),
     ("Maintenance", &["drain", "undrain", "backup", "restore", "token", "adopt"]),
-    ("Hosts", &["play", "run", "push", "apply", "render", "serve", "hosts", "inventory"]),
+    ("Hosts", &["play", "run", "vault", "push", "apply", "render", "serve", "hosts", "inventory"]),
     ("Other commands", &[]),
 ];
 

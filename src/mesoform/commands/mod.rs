@@ -50,6 +50,7 @@ mod token;
 mod ui;
 mod up;
 mod vagrant;
+mod vault;
 mod volume;
 mod volume_guard;
 mod voter;
@@ -92,6 +93,7 @@ pub fn run(cli: Cli) -> anyhow::Result<Exit> {
         Command::Push(args) => run_async(push::run(args)),
         Command::Play(args) => run_async(play::run(*args)),
         Command::Run(args) => run_async(play::ad_hoc::run(*args)),
+        Command::Vault(args) => run_async(vault::run(args)),
         Command::Module { calls: true } => {
             Ok(mesoform_modules::serve_calls().map(|()| Exit::Success)?)
         }

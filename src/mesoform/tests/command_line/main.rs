@@ -30,3 +30,4 @@ mod second_day;
 mod serve;
 mod texts;
 mod vagrant;
+mod vault;

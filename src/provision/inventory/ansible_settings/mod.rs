@@ -29,6 +29,8 @@ pub struct AnsibleSettings {
     pub inventory: Vec<String>,
     /// Vault passwords: `PATH`, `LABEL@PATH` or `LABEL@prompt`.
     pub vault_ids: Vec<PathBuf>,
+    /// The label of the vault password with which to encrypt.
+    pub vault_encrypt_identity: Option<String>,
     /// Extensions of files to skip in an inventory folder; `None` for the defaults.
     pub(crate) ignored_suffixes: Option<Vec<String>>,
     /// Regular expressions for the names of files to skip in an inventory folder.
@@ -121,6 +123,8 @@ impl AnsibleSettings {
         Self {
             inventory: inventory.iter().map(|path| path.display().to_string()).collect(),
             vault_ids,
+            vault_encrypt_identity: lookup
+                .text("ANSIBLE_VAULT_ENCRYPT_IDENTITY", &[("defaults", "vault_encrypt_identity")]),
             ignored_suffixes: lookup.text("ANSIBLE_INVENTORY_IGNORE", IGNORED_SUFFIXES).map(words),
             ignored_patterns: ignored_patterns.map(words).unwrap_or_default(),
             roles_path: folders("ANSIBLE_ROLES_PATH", "roles_path"),

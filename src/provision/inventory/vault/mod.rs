@@ -2,8 +2,8 @@
 
 mod passwords;
 
-pub(crate) use passwords::{ASK_VAULT_PASS, is_prompt};
-pub use passwords::{Ask, VaultPasswords, read_password};
+pub(crate) use passwords::is_prompt;
+pub use passwords::{ASK_VAULT_PASS, Ask, VaultPasswords, read_password};
 
 use aes::Aes256;
 use ctr::Ctr128BE;
@@ -55,21 +55,60 @@ impl<'a> Vault<'a> {
 
     /// Returns `None` if the password is wrong.
     fn decrypt(&self, password: &str) -> Option<Vec<u8>> {
-        // 32 bytes for the cipher's key, 32 for the MAC's key, and 16 for the initial counter.
-        let mut keys = [0; 80];
-        let (iterations, password) = (NonZeroU32::new(ITERATIONS)?, password.as_bytes());
-        pbkdf2::derive(pbkdf2::PBKDF2_HMAC_SHA256, iterations, &self.salt, password, &mut keys);
-        let key = hmac::Key::new(hmac::HMAC_SHA256, &keys[32..64]);
+        let (mut cipher, key) = derive_keys(password, &self.salt)?;
         hmac::verify(&key, &self.ciphertext, &self.mac).ok()?;
         let mut plaintext = self.ciphertext.clone();
-        Ctr128BE::<Aes256>::new_from_slices(&keys[..32], &keys[64..])
-            .ok()?
-            .apply_keystream(&mut plaintext);
+        cipher.apply_keystream(&mut plaintext);
         // PKCS#7 padding: the last byte is its length.
         let padding = usize::from(*plaintext.last()?);
         plaintext.truncate(plaintext.len().checked_sub(padding)?);
         Some(plaintext)
     }
+}
+
+/// A password with which to encrypt, and its label.
+#[derive(Clone)]
+pub struct VaultKey {
+    label: Option<String>,
+    password: String,
+}
+
+impl VaultKey {
+    /// Returns the text of a vault file.
+    ///
+    /// # Errors
+    /// The label cannot be written in the header, or the system has no random numbers.
+    pub fn encrypt(&self, plaintext: &[u8]) -> Result<String, String> {
+        let mut text = match self.label.as_deref() {
+            None | Some("" | "default") => "$ANSIBLE_VAULT;1.1;AES256\n".to_owned(),
+            Some(label) if label.contains([';', '\n', '\r']) => {
+                return Err(format!(
+                    "the vault id {label:?} must contain no ';' and no line break"
+                ));
+            }
+            Some(label) => format!("$ANSIBLE_VAULT;1.2;AES256;{label}\n"),
+        };
+        let salt = ring::rand::generate(&ring::rand::SystemRandom::new());
+        let salt: [u8; 32] = salt.map_err(|_| "the system has no random numbers")?.expose();
+        let (mut cipher, key) = derive_keys(&self.password, &salt).ok_or("cannot derive a key")?;
+        let padding = 16 - plaintext.len() % 16;
+        let mut ciphertext = [plaintext, &vec![padding as u8; padding]].concat();
+        cipher.apply_keystream(&mut ciphertext);
+        let mac = hmac::sign(&key, &ciphertext);
+        let body = [&salt[..], mac.as_ref(), &ciphertext].map(hex::encode).join("\n");
+        // Lines have 80 characters.
+        text.extend(body.as_bytes().chunks(40).map(|line| hex::encode(line) + "\n"));
+        Ok(text)
+    }
+}
+
+fn derive_keys(password: &str, salt: &[u8]) -> Option<(Ctr128BE<Aes256>, hmac::Key)> {
+    // 32 bytes for the cipher's key, 32 for the MAC's key, and 16 for the initial counter.
+    let mut keys = [0; 80];
+    let iterations = NonZeroU32::new(ITERATIONS)?;
+    pbkdf2::derive(pbkdf2::PBKDF2_HMAC_SHA256, iterations, salt, password.as_bytes(), &mut keys);
+    let cipher = Ctr128BE::new_from_slices(&keys[..32], &keys[64..]).ok()?;
+    Some((cipher, hmac::Key::new(hmac::HMAC_SHA256, &keys[32..64])))
 }
 
 fn unhex(text: &str) -> Option<Vec<u8>> {

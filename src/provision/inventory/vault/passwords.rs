@@ -1,4 +1,4 @@
-use super::{Vault, is_encrypted};
+use super::{Vault, VaultKey, is_encrypted};
 use crate::user_path::resolved;
 use std::collections::HashMap;
 use std::fmt;
@@ -37,7 +37,7 @@ enum Source {
 }
 
 /// The identity that Ansible uses for `--ask-vault-pass`.
-pub(crate) const ASK_VAULT_PASS: &str = "prompt_ask_vault_pass";
+pub const ASK_VAULT_PASS: &str = "prompt_ask_vault_pass";
 
 /// Whether an identity such as `LABEL@prompt` means that the operator is asked.
 pub(crate) fn is_prompt(id: &str) -> bool {
@@ -81,7 +81,39 @@ impl VaultPasswords {
     /// # Errors
     /// No password decrypts it.
     pub fn decrypt_bytes(&self, text: &str) -> Result<Plaintext, String> {
+        self.open(text).map(|(plaintext, _)| plaintext)
+    }
+
+    /// Same as [`Self::decrypt_bytes`]. Also returns the key that encrypts with the vault's password and label.
+    ///
+    /// # Errors
+    /// No password decrypts it.
+    pub fn open(&self, text: &str) -> Result<(Plaintext, VaultKey), String> {
         self.decrypt_with(self.passwords.len(), text)
+    }
+
+    /// The password with this label, or else the only password.
+    ///
+    /// # Errors
+    /// There is no such password, or it cannot be read.
+    pub fn key(&self, label: Option<&str>) -> Result<VaultKey, String> {
+        let labels = self.passwords.iter().map(|it| it.source.label().unwrap_or("default"));
+        let labels: Vec<&str> = labels.collect();
+        let known = labels.join(", ");
+        let number = match label {
+            Some(label) => labels.iter().position(|it| *it == label).ok_or_else(|| {
+                format!("no password has the vault id {label}; the ids are: {known}")
+            })?,
+            None if labels.len() == 1 => 0,
+            None => {
+                return Err(format!(
+                    "there are passwords with the vault ids {known}; choose one with --encrypt-vault-id"
+                ));
+            }
+        };
+        let Password { source, value } = &*self.passwords[number];
+        let password = value.get_or_init(|| self.read(number, source)).clone()?;
+        Ok(VaultKey { label: source.label().map(str::to_owned), password })
     }
 
     /// Same as [`Self::decrypt`] for the value of a variable. An inventory is read and merged several times, and each
@@ -98,7 +130,7 @@ impl VaultPasswords {
 
     /// Tries the first `count` passwords. Like Ansible, starts with the passwords whose label
     /// matches the vault's label. Of the others, passwords that need a prompt come last.
-    fn decrypt_with(&self, count: usize, text: &str) -> Result<Plaintext, String> {
+    fn decrypt_with(&self, count: usize, text: &str) -> Result<(Plaintext, VaultKey), String> {
         let vault = Vault::parse(text)?;
         let rank = |password: &Password| match &password.source {
             source if vault.label.is_some() && source.label() == vault.label => 0,
@@ -113,7 +145,8 @@ impl VaultPasswords {
             match password.value.get_or_init(|| self.read(number, &password.source)) {
                 Ok(password) => {
                     if let Some(plaintext) = vault.decrypt(password) {
-                        return Ok(plaintext);
+                        let (label, password) = (vault.label.map(str::to_owned), password.clone());
+                        return Ok((plaintext, VaultKey { label, password }));
                     }
                 }
                 Err(cause) => failures.push(cause),
@@ -141,7 +174,8 @@ impl VaultPasswords {
                          name a file with the password in ANSIBLE_VAULT_PASSWORD_FILE"
                     )
                 };
-                self.ask.and_then(|ask| ask(question)).ok_or_else(missing)?
+                // As in Ansible, spaces at the ends do not count.
+                self.ask.and_then(|ask| ask(question)).ok_or_else(missing)?.trim_ascii().to_owned()
             }
             // Unreachable: `Password::value` is initialized up front for typed passwords.
             Source::Typed => String::new(),
@@ -166,7 +200,8 @@ impl VaultPasswords {
         if !is_encrypted(&text) {
             return Ok(text);
         }
-        let plaintext = self.decrypt_with(number, &text).and_then(utf8).map_err(failed)?;
+        let plaintext =
+            self.decrypt_with(number, &text).and_then(|(text, _)| utf8(text)).map_err(failed)?;
         Ok(without_line_breaks(&plaintext))
     }
 }
@@ -192,6 +227,8 @@ impl Source {
     /// `LABEL` of `LABEL@…`
     fn label(&self) -> Option<&str> {
         let id = match self {
+            // The path of a file can contain `@`, too.
+            Self::File(id) if id.exists() => return None,
             Self::File(id) => id.to_str()?,
             Self::Prompt { id, .. } => id,
             Self::Typed => return None,

@@ -68,13 +68,13 @@ fn hosts_receive_only_the_values_that_their_tasks_use() {
   - {command: 'echo {{ item.key }}', loop: '{{ tokens | dict2items }}'}
   - {command: 'echo {{ tokens.other }}', when: false}
 ";
+    let passwords = mesoform_inventory::VaultPasswords::new(Vec::new(), vec!["sesame".into()]);
     let vault = "tokens: {own: secret-in-use, other: unused-secret}";
-    let vault = mesoform_inventory::encrypt_vault(vault.as_bytes(), "sesame", None).unwrap();
+    let vault = passwords.key(None).unwrap().encrypt(vault.as_bytes()).unwrap();
     let template = "{{ hostvars.a.key | length }}";
     let site = Site::new(&[("site.yml", play), ("vault.yml", &vault), ("t.j2", template)]);
     let (mut options, test_hosts) = (remote(), TestHosts::default());
-    options.load.secrets =
-        mesoform_inventory::VaultPasswords::new(Vec::new(), vec!["sesame".into()]);
+    options.load.secrets = passwords;
     let log = site.run_on("a key=unused-secret\n", options, &test_hosts);
     assert_eq!(log.recap.0["a"].changed, 3);
     let received = test_hosts.received.into_inner().unwrap().concat();
