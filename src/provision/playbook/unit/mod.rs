@@ -22,6 +22,7 @@ mod python_modules;
 mod remote;
 mod results;
 mod roles;
+mod rsync;
 mod scopes;
 mod tasks;
 mod variables;
