@@ -1,8 +1,10 @@
+use serde::Serialize;
 use std::fmt;
 use std::str::FromStr;
 
 /// The version of the playbook language. It applies to a whole run, so that a role works the same for all callers.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "kebab-case")]
 pub enum Dialect {
     /// As ansible-core 2.19.
     #[default]

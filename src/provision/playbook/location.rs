@@ -1,9 +1,10 @@
+use serde::Serialize;
 use std::fmt;
 use std::path::Path;
 use std::sync::Arc;
 
 /// A position in a playbook. Line and column are 1-based.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub struct SourceLocation {
     pub file: Arc<Path>,
     pub line: u32,

@@ -1,5 +1,6 @@
 use crate::python::PluginKind;
 use crate::{Dialect, SourceLocation};
+use serde::Serialize;
 use serde_json::{Map, Value, json};
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -60,7 +61,7 @@ pub struct VarsPrompt {
 
 /// The tasks of a play. Blocks and tasks refer to each other by index, so that files that are
 /// included during the run can be added at the end.
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone, Default, Serialize)]
 pub struct Program {
     pub dialect: Dialect,
     pub playbook_dir: PathBuf,
@@ -91,7 +92,7 @@ pub struct Program {
 }
 
 /// A block, with its tasks and inner blocks.
-#[derive(Debug, Clone, Default, PartialEq)]
+#[derive(Debug, Clone, Default, PartialEq, Serialize)]
 pub struct Block {
     pub body: Vec<Step>,
     pub rescue: Vec<Step>,
@@ -99,13 +100,13 @@ pub struct Block {
 }
 
 /// A task or an inner block, by its index in the [`Program`].
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 pub enum Step {
     Task(usize),
     Block(usize),
 }
 
-#[derive(Debug, Clone, Default, PartialEq)]
+#[derive(Debug, Clone, Default, PartialEq, Serialize)]
 pub struct Role {
     pub name: String,
     pub path: PathBuf,
@@ -219,14 +220,16 @@ pub fn outer_keyword(name: &str) -> String {
     format!("outer {name}")
 }
 
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Serialize)]
 pub struct Task {
     // `place` is the serialized name.
+    #[serde(rename = "place")]
     pub location: SourceLocation,
     pub name: Option<String>,
     pub action: Action,
     /// The action's name as it is written in the playbook, possibly with a collection prefix.
     // `written` is the serialized name.
+    #[serde(rename = "written")]
     pub action_as_written: String,
     /// The arguments, with their templates not rendered yet.
     pub args: Map<String, Value>,
@@ -235,6 +238,7 @@ pub struct Task {
     pub when: Vec<Value>,
     /// The task's `loop` or `with_NAME`.
     // `looped` is the serialized name.
+    #[serde(rename = "looped")]
     pub loop_spec: Option<Loop>,
     pub register: Option<String>,
     pub changed_when: Option<Value>,
@@ -263,7 +267,7 @@ pub struct Task {
 }
 
 /// Keywords and variables that tasks inherit from their blocks, roles and files.
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone, Default, Serialize)]
 pub struct Context {
     pub when: Vec<Value>,
     pub tags: Vec<String>,
@@ -278,6 +282,7 @@ pub struct Context {
     pub notify: Vec<Value>,
     pub role: Option<usize>,
     /// The variables about the role of the nearest `include_tasks` or `include_role`, for templates in tags.
+    #[serde(skip)]
     pub including_role_vars: Vars,
     /// An enclosing block has a `rescue`.
     pub is_rescued: bool,
@@ -302,7 +307,7 @@ pub const ACTIONS: &[&str] = &[
 ];
 
 /// The module or action of a task.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub enum Action {
     /// A built-in module or action, by its short name.
     Module(String),
@@ -329,7 +334,7 @@ impl Action {
 }
 
 /// The loop of a task.
-#[derive(Debug, Clone, PartialEq)]
+#[derive(Debug, Clone, PartialEq, Serialize)]
 pub struct Loop {
     /// The lookup of `with_NAME`. `None` for `loop`.
     pub lookup: Option<String>,
@@ -348,7 +353,7 @@ pub fn inner_list_count(lookup: &str) -> usize {
     }
 }
 
-#[derive(Debug, Clone, Default, PartialEq)]
+#[derive(Debug, Clone, Default, PartialEq, Serialize)]
 pub struct LoopControl {
     pub loop_var: Option<String>,
     pub index_var: Option<String>,
