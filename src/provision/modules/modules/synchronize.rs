@@ -1,11 +1,11 @@
-use super::find::Glob;
 use crate::error::Result;
-use crate::system::{Attachment, Attributes, FileKind, Mode, Origin, set_file_times};
+use crate::rsync_filter::{Filter, Side, rules_of_options};
+use crate::system::{Attachment, Attributes, FileKind, Mode, Origin, set_file_times, umask};
 use crate::{Argument, Arguments, Module, ModuleError, Outcome, System};
 use nix::sys::time::TimeSpec;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::os::unix::fs::MetadataExt as _;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 /// Copies a folder from the operator's machine to the host, as `rsync` does, but through the
 /// playbook's connection to the host.
@@ -54,7 +54,7 @@ impl Module for Synchronize {
 
     fn check_value(&self, name: &str, value: &serde_json::Value) -> Result<()> {
         match name {
-            "rsync_opts" => Filter::new(&crate::arguments::list_of(value)).map(drop),
+            "rsync_opts" => rules_of_options(&crate::arguments::list_of(value)).map(drop),
             _ => Ok(()),
         }
     }
@@ -66,24 +66,23 @@ impl Module for Synchronize {
             ));
         }
         let source = arguments.value("src");
-        let mut dest = arguments.required_path("dest")?;
-        let mut files = std::mem::take(&mut system.attachments);
+        let root = arguments.required_path("dest")?;
+        let files = std::mem::take(&mut system.attachments);
         let name = Path::new(&source).file_name().unwrap_or_default();
         // Attachments are the files that the operator's machine has sent. If the source is a single
         // file, its attachment has an empty path.
         let is_folder = !matches!(&files[..], [file] if file.path.is_empty() && file.is_file());
         let keeps_name = match is_folder {
-            true => !source.ends_with('/'),
+            true => !means_contents(&source),
             false => {
                 arguments.value("dest").ends_with('/')
-                    || system.stat(&dest)?.is_some_and(|file| file.kind == FileKind::Folder)
+                    || system.stat(&root)?.is_some_and(|file| file.kind == FileKind::Folder)
             }
         };
-        if keeps_name {
-            dest.push(name);
-        }
-        let filter = Filter::new(&arguments.list("rsync_opts"))?;
-        files.retain(|file| !filter.excludes(&file.path));
+        let (top, dest) = match keeps_name {
+            true => (Path::new(name), root.join(name)),
+            false => (Path::new(""), root.clone()),
+        };
         if is_folder && !is_on("recursive", arguments) {
             let warning =
                 format!("{source} is a folder, and is not copied without 'recursive' or 'archive'");
@@ -92,7 +91,8 @@ impl Module for Synchronize {
 
         let mut copier = Copier { arguments, owners: BTreeMap::new() };
         let mut changes = Vec::new();
-        if is_folder && system.make_folders(&dest, &Attributes::default())? {
+        let folder = if is_folder { &dest } else { &root };
+        if (is_folder || keeps_name) && system.make_folders(folder, &Attributes::default())? {
             changes.push("./".to_owned());
         }
         for file in &files {
@@ -103,14 +103,80 @@ impl Module for Synchronize {
             }
         }
         if is_folder && arguments.flag("delete") {
-            let wanted: BTreeSet<&str> = files.iter().map(|file| file.path.as_str()).collect();
-            delete_others(&dest, &wanted, &filter, system, &mut changes)?;
+            // Ansible passes `--delete-after`, so the rules that were just copied count.
+            let read = |path: &Path| system.read(path);
+            let mut search = ExtraFiles {
+                filter: Filter::new(Side::Receiver, &root, &arguments.list("rsync_opts"), &read)?,
+                wanted: files
+                    .iter()
+                    .map(|file| (top.join(&file.path), is_a_folder(file)))
+                    .collect(),
+                root: &root,
+                system,
+                found: Vec::new(),
+            };
+            search.search(top)?;
+            for path in search.found {
+                system.remove(&root.join(&path))?;
+                changes.push(format!(
+                    "deleting {}",
+                    path.strip_prefix(top).unwrap_or(&path).display()
+                ));
+            }
         }
         Ok(Outcome::new(!changes.is_empty())
             .with("rc", 0)
             .with("msg", changes.join("\n"))
             .with("stdout_lines", changes))
     }
+}
+
+/// Removes the excluded files from those of the source at `path`. This runs on the operator's machine, so that they never
+/// reach the host. Returns `None` if the source itself is excluded.
+///
+/// # Errors
+/// A rule cannot be read, or is not supported.
+pub fn synchronized_files(
+    arguments: &serde_json::Map<String, serde_json::Value>,
+    path: &Path,
+    files: Vec<Attachment>,
+) -> Result<Option<Vec<Attachment>>> {
+    let source = arguments.get("src").map(crate::text_of).unwrap_or_default();
+    let options = arguments.get("rsync_opts").filter(|it| !it.is_null());
+    let options = options.map(crate::arguments::list_of).unwrap_or_default();
+    let name = Path::new(&source).file_name().filter(|_| !means_contents(&source));
+    let root = name.and(path.parent()).unwrap_or(path);
+    let read = |path: &Path| {
+        let content = path.exists().then(|| std::fs::read(path)).transpose();
+        content.map_err(ModuleError::io("cannot read", path))
+    };
+    let mut filter = Filter::new(Side::Sender, root, &options, &read)?;
+    let top = Path::new(name.unwrap_or_default());
+    if name.is_some() && filter.excludes(top, path.is_dir())? {
+        return Ok(None);
+    }
+    let (mut selected, mut excluded) = (Vec::new(), None);
+    // The contents of a folder directly follow it.
+    for file in files {
+        if excluded.as_ref().is_some_and(|folder| Path::new(&file.path).starts_with(folder)) {
+            continue;
+        }
+        match !file.path.is_empty() && filter.excludes(&top.join(&file.path), is_a_folder(&file))? {
+            true => excluded = Some(file.path),
+            false => selected.push(file),
+        }
+    }
+    Ok(Some(selected))
+}
+
+/// Whether the source stands for the contents of a folder, without the folder's name. Ansible removes `/.` from a
+/// relative path before rsync sees it.
+fn means_contents(source: &str) -> bool {
+    source.ends_with('/') || source.starts_with('/') && source.ends_with("/.")
+}
+
+fn is_a_folder(file: &Attachment) -> bool {
+    !file.is_file() && file.link.is_none()
 }
 
 /// The value of one of the arguments that `archive` switches on.
@@ -129,11 +195,22 @@ struct Copier<'a> {
 impl Copier<'_> {
     /// Returns whether something has changed.
     fn copy(&mut self, file: &Attachment, path: &Path, system: &mut System) -> Result<bool> {
-        let attributes = self.attributes(file, system);
+        if file.link.is_some() && !is_on("links", self.arguments) {
+            return Ok(false);
+        }
+        remove_other_kind(file, path, system)?;
+        let mut attributes = self.attributes(file, system);
+        if system.lstat(path)?.is_none() {
+            // Even without `perms`, a private file stays private, and a program executable.
+            let parent = system.stat(path.parent().unwrap_or(path))?.filter(|_| is_a_folder(file));
+            let inherited = parent.map_or(0, |parent| parent.mode & 0o2000);
+            attributes
+                .mode
+                .get_or_insert_with(|| Mode::Exact(file.mode & 0o777 & !umask() | inherited));
+        }
         let changed = match (&file.content, &file.streamed, &file.link) {
             (Some(content), ..) => system.write(path, content, &attributes)?.changed,
             (_, Some(streamed), _) => system.write_streamed(path, streamed, &attributes)?,
-            (.., Some(_)) if !is_on("links", self.arguments) => false,
             (.., Some(target)) => {
                 let is_new =
                     system.lstat(path)?.is_none_or(|old| old.kind != FileKind::Link(target.into()));
@@ -147,13 +224,15 @@ impl Copier<'_> {
                     | system.set_attributes(path, &attributes)?
             }
         };
-        let keeps_time = file.is_file() && is_on("times", self.arguments) && !system.check;
+        let keeps_time = file.is_file() && is_on("times", self.arguments);
         if let Some(Origin { modified: (seconds, nanoseconds), .. }) = file.origin
             && keeps_time
             && (changed
                 || path.symlink_metadata().is_ok_and(|old| old.is_file() && old.mtime() != seconds))
         {
-            set_file_times(path, TimeSpec::UTIME_OMIT, TimeSpec::new(seconds, nanoseconds))?;
+            if !system.check {
+                set_file_times(path, TimeSpec::UTIME_OMIT, TimeSpec::new(seconds, nanoseconds))?;
+            }
             return Ok(true);
         }
         Ok(changed)
@@ -178,95 +257,56 @@ impl Copier<'_> {
     }
 }
 
-/// Removes the files and folders below `dest` that are neither in `wanted` nor excluded.
-fn delete_others(
-    dest: &Path,
-    wanted: &BTreeSet<&str>,
-    filter: &Filter,
-    system: &mut System,
-    changes: &mut Vec<String>,
-) -> Result<()> {
-    let mut pending = vec![String::new()];
-    while let Some(folder) = pending.pop() {
-        let path = dest.join(&folder);
-        // Does not follow symlinks below the target folder, since they may point outside it.
-        let found = if folder.is_empty() { system.stat(&path)? } else { system.lstat(&path)? };
-        if found.is_none_or(|file| file.kind != FileKind::Folder) {
-            continue;
+/// Makes room for `file`. In particular, nothing is written through a symlink, which may point anywhere.
+fn remove_other_kind(file: &Attachment, path: &Path, system: &mut System) -> Result<()> {
+    match system.lstat(path)?.map(|old| old.kind) {
+        None => Ok(()),
+        Some(FileKind::File) if file.is_file() => Ok(()),
+        Some(FileKind::Link(_)) if file.link.is_some() => Ok(()),
+        Some(FileKind::Folder) if is_a_folder(file) => Ok(()),
+        Some(FileKind::Folder) if !system.paths(path)?.is_empty() => {
+            Err(ModuleError::new(format!(
+                "{} is a folder with files, but no folder in the source; remove it, or exclude it",
+                path.display()
+            )))
         }
-        for path in system.paths(&path)? {
-            let name = path.file_name().unwrap_or_default().to_string_lossy();
-            let relative =
-                if folder.is_empty() { name.into_owned() } else { format!("{folder}/{name}") };
-            if wanted.contains(relative.as_str()) {
-                pending.push(relative);
-            } else if !filter.excludes(&relative) {
-                system.remove(&path)?;
-                changes.push(format!("deleting {relative}"));
-            }
-        }
+        Some(_) => system.remove(path),
     }
-    Ok(())
 }
 
-/// The patterns of `--exclude=PATTERN` in `rsync_opts`.
-struct Filter(Vec<ExcludePattern>);
-
-struct ExcludePattern {
-    glob: Glob,
-    /// Whether the pattern begins with `/`, and so is anchored at the root of the transfer.
-    is_anchored: bool,
+/// Finds what `delete` removes. Paths are relative to `root`.
+struct ExtraFiles<'a> {
+    root: &'a Path,
+    system: &'a System,
+    filter: Filter<'a>,
+    /// The files of the source, each with whether it is a folder.
+    wanted: BTreeMap<PathBuf, bool>,
+    found: Vec<PathBuf>,
 }
 
-/// Options of rsync that do not select files.
-const OTHER_OPTIONS: &[&str] = &[
-    "--no-group",
-    "--no-motd",
-    "--no-owner",
-    "--no-times",
-    "--omit-dir-times",
-    "--quiet",
-    "--stats",
-    "--verbose",
-];
-
-impl Filter {
-    fn new(options: &[String]) -> Result<Self> {
-        let mut patterns = Vec::new();
-        let mut is_pattern_next = false;
-        for option in options {
-            let is_exclude = option == "--exclude";
-            match option.strip_prefix("--exclude=") {
-                Some(pattern) => patterns.push(pattern),
-                None if is_pattern_next => patterns.push(option.as_str()),
-                None if is_exclude || OTHER_OPTIONS.contains(&option.as_str()) => {}
+impl ExtraFiles<'_> {
+    /// Returns whether the folder keeps some of its contents.
+    fn search(&mut self, folder: &Path) -> Result<bool> {
+        let mut keeps_some = false;
+        for absolute in self.system.paths(&self.root.join(folder))? {
+            let path = folder.join(absolute.file_name().unwrap_or_default());
+            let is_folder =
+                self.system.lstat(&absolute)?.is_some_and(|it| it.kind == FileKind::Folder);
+            let count = self.found.len();
+            let is_kept = match self.wanted.get(&path) {
+                Some(true) if is_folder => self.search(&path).map(|_| true)?,
+                Some(_) => true,
                 None => {
-                    let cause = format!("rsync_opts supports --exclude, and not {option}");
-                    return Err(ModuleError::new(cause));
+                    self.filter.excludes(&path, is_folder)? || is_folder && self.search(&path)?
                 }
+            };
+            if !is_kept {
+                // The whole folder takes the place of its contents.
+                self.found.truncate(count);
+                self.found.push(path);
             }
-            is_pattern_next = is_exclude && !is_pattern_next;
+            keeps_some |= is_kept;
         }
-        let parse = |pattern: &str| {
-            let pattern = pattern.trim_matches(['"', '\'']).trim_end_matches('/');
-            let glob = Glob::new(pattern.trim_start_matches('/'));
-            ExcludePattern { glob, is_anchored: pattern.starts_with('/') }
-        };
-        Ok(Self(patterns.into_iter().map(parse).collect()))
-    }
-
-    /// Whether a pattern matches the path or a folder above it.
-    fn excludes(&self, path: &str) -> bool {
-        let slashes = path.match_indices('/').map(|(at, _)| at);
-        let mut folders_and_path = slashes.chain([path.len()]).map(|end| &path[..end]);
-        folders_and_path.any(|path| {
-            // An unanchored pattern may also match a suffix: `b/c` or `c` for the path `a/b/c`.
-            let suffixes: Vec<&str> =
-                path.match_indices('/').map(|(at, _)| &path[at + 1..]).collect();
-            self.0.iter().any(|ExcludePattern { glob, is_anchored }| {
-                glob.is_match(path)
-                    || (!is_anchored && suffixes.iter().any(|end| glob.is_match(end)))
-            })
-        })
+        Ok(keeps_some)
     }
 }

@@ -161,7 +161,8 @@ fn synchronize_copies_and_deletes_as_rsync_does() {
             file("css/x.log", Some("x"), 0o644),
         ];
         let arguments = arguments.as_object().cloned().unwrap();
-        let module = "synchronize".to_owned();
+        let selected = crate::synchronized_files(&arguments, folder.path(), attachments);
+        let (module, attachments) = ("synchronize".to_owned(), selected.unwrap().unwrap());
         let call = Call { module, arguments, attachments, ..Call::default() };
         Worker::default().run(call, None).0
     };

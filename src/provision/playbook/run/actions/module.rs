@@ -9,10 +9,10 @@ use crate::run::{Answer, ControllerRequest, FileKind};
 use crate::template::{EvalError, Scope, is_template, python_text};
 use crate::words::RAW;
 use crate::{Action, Task};
-use mesoform_modules::{ArgumentKind, Attachment, Call, split_words, text_of};
+use mesoform_modules::{ArgumentKind, Attachment, Call, split_words, synchronized_files, text_of};
 use mesoform_value::Value as Typed;
 use mesoform_value::stored::{is_tagged, plain};
-use serde_json::{Map, Value};
+use serde_json::{Map, Value, json};
 use std::sync::Arc;
 
 /// The largest value of `async`, `poll` and `timeout`.
@@ -52,7 +52,19 @@ impl Interpreter<'_> {
         args: Fields,
         lists_packages: bool,
     ) -> Result<Fields> {
-        let attachments = self.attachments(task, at, scope, &args)?;
+        let attachments = match &task.action {
+            Action::Module(name) if name == "synchronize" => {
+                match self.files_to_synchronize(at, &args)? {
+                    Some(files) => files,
+                    None => {
+                        return Ok(super::fields(
+                            json!({ "changed": false, "rc": 0, "msg": "", "stdout_lines": [] }),
+                        ));
+                    }
+                }
+            }
+            _ => self.attachments(task, at, scope, &args)?,
+        };
         // Other modules in Python get no files of the operator's machine.
         let python = match attachments.is_empty() || task.action.name() == "unarchive" {
             true => self.python_call(task, scope, &args)?.map(Box::new),
@@ -113,7 +125,6 @@ impl Interpreter<'_> {
             "template" => Ok(vec![self.render_template(at, scope, args)?]),
             "copy" if is_set(args, "remote_src") || args.contains_key("content") => Ok(Vec::new()),
             "copy" if args.contains_key("src") => self.request_files(at, FileKind::File, source()),
-            "synchronize" => self.request_files(at, FileKind::File, source()),
             // Unlike `copy`, this module reads files of the host by default.
             "assemble" if args.get("remote_src").is_some_and(|remote| !to_bool(remote)) => {
                 self.request_files(at, FileKind::File, source())
@@ -131,6 +142,20 @@ impl Interpreter<'_> {
                 Ok(vec![self.request_file(at, words.into_iter().next().unwrap_or(line))?])
             }
             _ => Ok(Vec::new()),
+        }
+    }
+
+    /// `None` if a rule excludes the whole source.
+    fn files_to_synchronize(
+        &self,
+        at: &TaskPosition,
+        args: &Fields,
+    ) -> Result<Option<Vec<Attachment>>> {
+        let name = args.get("src").map(text_of).unwrap_or_default();
+        match self.answer(ControllerRequest::File { task: at.task, kind: FileKind::File, name })? {
+            Answer::Files { path, files } => synchronized_files(args, path.as_ref(), files)
+                .map_err(|error| EvalError::Failed(error.to_string())),
+            other => Err(EvalError::Failed(text_of(&super::unexpected(&other)["msg"]))),
         }
     }
 
