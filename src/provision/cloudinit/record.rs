@@ -16,6 +16,10 @@ pub struct Record {
     /// Ids of the appended contents of all documents, so that the same line is appended only once.
     #[serde(default)]
     appended: BTreeSet<String>,
+    /// The completed modules of earlier documents, as `HASH:MODULE`. Their names must not stand alone, since the units
+    /// for later boots search this file for them.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    earlier: BTreeSet<String>,
     /// Whether this document differs from the last one that was applied.
     #[serde(skip)]
     is_new: bool,
@@ -35,8 +39,9 @@ impl Record {
         let text = reader.text(&Self::path())?.unwrap_or_default();
         let mut record: Self = serde_json::from_str(&text).unwrap_or_default();
         if record.document_hash != document_hash {
-            record.document_hash = document_hash.to_owned();
-            record.done.clear();
+            let previous = std::mem::replace(&mut record.document_hash, document_hash.to_owned());
+            let done = std::mem::take(&mut record.done).into_iter();
+            record.earlier.extend(done.map(|module| format!("{previous}:{module}")));
             record.is_new = true;
         }
         Ok(record)
@@ -49,6 +54,11 @@ impl Record {
 
     pub fn is_done(&self, module: &str) -> bool {
         self.done.contains(module)
+    }
+
+    /// Whether the module has completed for this document before another document was applied.
+    pub fn was_done_earlier(&self, module: &str) -> bool {
+        self.earlier.contains(&format!("{}:{module}", self.document_hash))
     }
 
     pub fn has_appended(&self, id: &str) -> bool {

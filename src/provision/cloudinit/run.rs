@@ -97,7 +97,19 @@ impl Progress {
         }
         let result = module
             .actions(context.reader)
-            .and_then(|actions| self.apply_actions(module_index, &actions, context, record))
+            .and_then(|mut actions| {
+                if module.ends_with_user_commands() && record.was_done_earlier(module.name()) {
+                    actions.pop();
+                    note(
+                        context,
+                        format!(
+                            "{} has run for this document before, and is skipped",
+                            module.name()
+                        ),
+                    );
+                }
+                self.apply_actions(module_index, &actions, context, record)
+            })
             .and_then(|needs_save| {
                 Ok(self.apply_deferred_steps(module_index, module, context, record)? || needs_save)
             });

@@ -25,6 +25,10 @@ impl Module for Bootcmd {
         "bootcmd"
     }
 
+    fn ends_with_user_commands(&self) -> bool {
+        true
+    }
+
     fn actions(&self, reader: &dyn HostReader) -> Result<Vec<Action>> {
         let path = Path::new(STATE_DIR).join("bootcmd");
         let script_path = path.display().to_string();

@@ -77,6 +77,11 @@ pub trait Module: Send + Sync {
         Vec::new()
     }
 
+    /// Whether the last action runs the user's own commands. They do not run again when a host returns to a document.
+    fn ends_with_user_commands(&self) -> bool {
+        false
+    }
+
     /// Whether the module may switch the host off or restart it, so that nothing can run after it.
     fn ends_run(&self) -> bool {
         false

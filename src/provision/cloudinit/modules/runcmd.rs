@@ -52,6 +52,10 @@ impl Module for ScriptsUser {
         "scripts_user"
     }
 
+    fn ends_with_user_commands(&self) -> bool {
+        true
+    }
+
     fn actions(&self, _: &dyn HostReader) -> Result<Vec<Action>> {
         let command = Command::new(ChangeKind::Run, ResourceKind::Command, "runcmd")
             .with_reason(script::describe_length(&self.script))

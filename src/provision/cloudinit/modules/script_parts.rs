@@ -100,6 +100,11 @@ impl Module for ScriptPart {
         &self.name
     }
 
+    fn ends_with_user_commands(&self) -> bool {
+        // A marker file decides for these scripts.
+        self.script.kind != ScriptKind::PerOnce
+    }
+
     fn actions(&self, reader: &dyn HostReader) -> Result<Vec<Action>> {
         let Script { kind, name, text, .. } = &self.script;
         // Unlike the record, this file outlasts the document.

@@ -71,6 +71,21 @@ fn changed_document_applies_differences() {
 }
 
 #[test]
+fn earlier_document_reverts_its_files_without_its_commands() {
+    let host = FakeHost::new();
+    let commands_of = |name: &str| {
+        let text = "#cloud-config\nbootcmd: [a]\nruncmd: [b]\nwrite_files: [{path: /etc/a, content: NAME}]\n";
+        let (changes, _) = host.apply(&text.replace("NAME", name));
+        assert_eq!(host.read("/etc/a"), name);
+        let is_own = |it: &&String| {
+            it.starts_with("run command runcmd") || it.starts_with("run command bootcmd")
+        };
+        changes.iter().filter(is_own).count()
+    };
+    assert_eq!(["db", "base", "db", "base", "new"].map(commands_of), [2, 2, 0, 0, 2]);
+}
+
+#[test]
 fn dry_run_reports_same_changes_as_real_run() {
     let host = FakeHost::new();
     let (planned, outcome) = host.apply_as(DOCUMENT, ApplyOptions { check: true, diff: true });
