@@ -166,6 +166,10 @@ pub fn read(fields: &mut Fields<'_>, scripts: Vec<Script>) -> Vec<Box<dyn Module
     for key in UNSUPPORTED {
         fields.unsupported(key, UNSUPPORTED_REMEDY);
     }
+    fields.unsupported(
+        "cloud_final_modules",
+        "remove it; for a script at each boot, use a part of the type text/x-shellscript-per-boot",
+    );
     for (key, remedy) in OTHER_SYSTEMS {
         fields.unsupported(key, remedy);
     }
@@ -204,7 +208,7 @@ const OTHER_SYSTEMS: [(&str, &str); 2] = [
 
 /// Keys of cloud-init that are not supported here. They get a specific message instead of
 /// "unknown".
-const UNSUPPORTED: [&str; 37] = [
+const UNSUPPORTED: [&str; 36] = [
     "ansible",
     "apk_repos",
     "apt_pipelining",
@@ -212,7 +216,6 @@ const UNSUPPORTED: [&str; 37] = [
     "byobu_by_default",
     "chef",
     "cloud_config_modules",
-    "cloud_final_modules",
     "cloud_init_modules",
     "drivers",
     "fan",
