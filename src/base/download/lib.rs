@@ -4,6 +4,7 @@
 mod error;
 mod proxies;
 mod tls;
+mod verifier;
 
 pub use error::{ClientError, cause, is_certificate_error};
 pub use proxies::Proxies;

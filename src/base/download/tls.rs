@@ -1,8 +1,10 @@
 use crate::ClientError;
+use crate::verifier::Verifier;
 use mesoform_client::AnyCertificate;
+use rustls::ClientConfig;
+use rustls::client::danger::ServerCertVerifier;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
-use rustls::{ClientConfig, RootCertStore};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -23,15 +25,13 @@ pub fn config(
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let builder = ClientConfig::builder_with_provider(Arc::clone(&provider))
         .with_safe_default_protocol_versions()?;
-    let builder = match trust {
-        Trust::Host => {
-            builder.with_root_certificates(roots(rustls_native_certs::load_native_certs().certs))
-        }
-        Trust::File(path) => builder.with_root_certificates(roots(certificates(path)?)),
-        Trust::Any => {
-            builder.dangerous().with_custom_certificate_verifier(Arc::new(AnyCertificate(provider)))
-        }
+    let trusting = |trusted| Arc::new(Verifier::new(trusted, &provider));
+    let verifier: Arc<dyn ServerCertVerifier> = match trust {
+        Trust::Host => trusting(rustls_native_certs::load_native_certs().certs),
+        Trust::File(path) => trusting(certificates(path)?),
+        Trust::Any => Arc::new(AnyCertificate(provider)),
     };
+    let builder = builder.dangerous().with_custom_certificate_verifier(verifier);
     let Some((certificate, key)) = identity else { return Ok(builder.with_no_client_auth()) };
     let chain = certificates(certificate)?;
     let key = PrivateKeyDer::from_pem_file(key).map_err(|source| ClientError::Pem {
@@ -40,12 +40,6 @@ pub fn config(
         source,
     })?;
     Ok(builder.with_client_auth_cert(chain, key)?)
-}
-
-fn roots(certificates: Vec<CertificateDer<'static>>) -> RootCertStore {
-    let mut roots = RootCertStore::empty();
-    roots.add_parsable_certificates(certificates);
-    roots
 }
 
 fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, ClientError> {
