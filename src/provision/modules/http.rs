@@ -30,12 +30,22 @@ pub const REQUEST_ARGUMENTS: &[Argument] = &[
     Argument::flag("force").aliases(&["thirsty"]),
     // The password is always sent with the first request.
     Argument::flag("force_basic_auth"),
+    // The client has only the strong ciphers of TLS 1.2 and 1.3.
     Argument::any("ciphers").ignored(),
+    // The client does not ask for compressed responses.
     Argument::flag("decompress").default("yes").ignored(),
-    Argument::any("unredirected_headers").ignored(),
-    Argument::flag("use_gssapi").ignored(),
-    Argument::flag("use_netrc").default("yes").ignored(),
+    Argument::list("unredirected_headers"),
+    Argument::flag("use_gssapi"),
+    Argument::flag("use_netrc").default("yes"),
 ];
+
+/// [`crate::Module::check_value`] for [`REQUEST_ARGUMENTS`]. This client would send a Kerberos password to the web server.
+pub fn check_request_value(name: &str, value: &serde_json::Value) -> Result<()> {
+    match name == "use_gssapi" && crate::to_bool(value) == Some(true) {
+        true => Err(ModuleError::new("use_gssapi is not supported")),
+        false => Ok(()),
+    }
+}
 
 /// An HTTP request of a module.
 #[derive(Debug, Clone)]
@@ -51,6 +61,10 @@ pub struct Request {
     /// Deadline for the whole response, derived from the task's timeout.
     pub deadline: Option<Instant>,
     pub follows_redirects: bool,
+    /// The names of the headers that the target of a redirect does not get.
+    pub unredirected_headers: Vec<String>,
+    /// The netrc file, for a request without other credentials.
+    pub netrc: Option<PathBuf>,
     /// If false, any server certificate is accepted.
     pub validates_certificates: bool,
     /// A CA bundle. If `None`, the host's trust store is used.
@@ -97,6 +111,8 @@ impl Request {
             timeout,
             deadline: system.deadline(None),
             follows_redirects: true,
+            unredirected_headers: Vec::new(),
+            netrc: None,
             validates_certificates: true,
             authorities: None,
             identity: None,
@@ -114,6 +130,9 @@ impl Request {
         let mut request = Self::get(&arguments.value("url"), arguments.seconds("timeout"), system);
         request.headers = headers.chain(agent).collect();
         request.user = user.map(|user| (user, arguments.value("url_password")));
+        request.unredirected_headers = arguments.list("unredirected_headers");
+        request.netrc =
+            crate::netrc::path(&system.environment).filter(|_| arguments.flag("use_netrc"));
         request.validates_certificates = arguments.flag("validate_certs");
         if let Some(certificate) = arguments.path("client_cert") {
             // One file may contain the certificate and the key.
@@ -190,7 +209,14 @@ impl Request {
             true => format!("The read operation timed out after {} s", self.timeout.as_secs()),
             false => cause(&error),
         };
-        let mut response = self.request_builder()?.send().await.map_err(failure)?;
+        // reqwest cannot remove headers at a redirect, so the first one is then followed here.
+        let removes_headers = self.follows_redirects && !self.unredirected_headers.is_empty();
+        let request = self.request_builder(self.follows_redirects && !removes_headers)?;
+        let mut response = request.send().await.map_err(failure)?;
+        if removes_headers && let Some(next) = self.redirected(&response) {
+            response =
+                next.request_builder(next.follows_redirects)?.send().await.map_err(failure)?;
+        }
         let mut result = without_body(&response);
         while let Some(part) = response.chunk().await.map_err(failure)? {
             result.length += part.len() as u64;
@@ -199,7 +225,43 @@ impl Request {
         Ok(result)
     }
 
-    fn request_builder(&self) -> std::result::Result<RequestBuilder, String> {
+    /// The request for the target of a redirect. As in reqwest, another server gets no credentials.
+    fn redirected(&self, response: &Response) -> Option<Self> {
+        let url = response.url().join(response.headers().get("location")?.to_str().ok()?).ok()?;
+        let mut next = Self { url: url.to_string(), ..self.clone() };
+        let mut removed = Vec::from_iter(self.unredirected_headers.iter().map(|name| name.trim()));
+        match (response.status().as_u16(), self.method.as_str()) {
+            (301..=303, "HEAD") => {}
+            (301 | 302, "POST") | (303, _) => {
+                (next.method, next.body) = ("GET".to_owned(), None);
+                removed.extend(["content-length", "content-type"]);
+            }
+            (301 | 302 | 307 | 308, _) => {}
+            _ => return None,
+        }
+        if url.origin() != response.url().origin() {
+            removed.extend(["authorization", "cookie", "proxy-authorization"]);
+        }
+        let is_removed = |name: &str| removed.iter().any(|it| it.eq_ignore_ascii_case(name));
+        next.headers.retain(|(name, _)| !is_removed(name));
+        if is_removed("authorization") {
+            (next.user, next.netrc) = (None, None);
+        }
+        Some(next)
+    }
+
+    fn login_from_netrc(&self) -> Option<(String, String)> {
+        let url = reqwest::Url::parse(&self.url).ok()?;
+        let has_header =
+            self.headers.iter().any(|(name, _)| name.eq_ignore_ascii_case("authorization"));
+        let file = self.netrc.as_ref().filter(|_| !has_header && url.username().is_empty())?;
+        crate::netrc::login(&std::fs::read_to_string(file).ok()?, url.host_str()?)
+    }
+
+    fn request_builder(
+        &self,
+        follows_redirects: bool,
+    ) -> std::result::Result<RequestBuilder, String> {
         let settings = ClientSettings {
             proxies: self.proxies.clone(),
             trust: match self.validates_certificates {
@@ -209,7 +271,7 @@ impl Request {
             identity: self.identity.clone(),
             connect_timeout: self.timeout,
             read_timeout: self.timeout,
-            follows_redirects: self.follows_redirects,
+            follows_redirects,
         };
         let client = settings.build(|client| {
             let client = client.user_agent("ansible-httpget");
@@ -225,7 +287,7 @@ impl Request {
         for (name, value) in &self.headers {
             request = request.header(name, value);
         }
-        if let Some((user, password)) = &self.user {
+        if let Some((user, password)) = self.user.clone().or_else(|| self.login_from_netrc()) {
             request = request.basic_auth(user, Some(password));
         }
         let has_length =

@@ -26,6 +26,7 @@ mod json_reader;
 mod messages;
 mod module;
 mod modules;
+mod netrc;
 mod operator_files;
 mod outcome;
 mod own_program;

@@ -34,6 +34,10 @@ impl Module for GetUrl {
         ALL
     }
 
+    fn check_value(&self, name: &str, value: &serde_json::Value) -> Result<()> {
+        crate::http::check_request_value(name, value)
+    }
+
     fn run(&self, arguments: &Arguments, system: &mut System) -> Result<Outcome> {
         let begin = Instant::now();
         let text = arguments.value("dest");

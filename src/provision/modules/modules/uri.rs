@@ -56,6 +56,10 @@ impl Module for Uri {
         &[Rule::Exclusive(&["body", "src"])]
     }
 
+    fn check_value(&self, name: &str, value: &serde_json::Value) -> Result<()> {
+        crate::http::check_request_value(name, value)
+    }
+
     fn run(&self, arguments: &Arguments, system: &mut System) -> Result<Outcome> {
         if system.check {
             return Ok(Outcome::skipped("remote module (uri) does not support check mode"));

@@ -251,3 +251,29 @@ fn uri_accepts_302_and_304_if_status_code_lists_them() {
     assert_eq!((&same["status"], &same["changed"]), (&json!(304), &json!(false)));
     assert_eq!(std::fs::read_to_string(file.path()).unwrap(), "old");
 }
+
+#[test]
+fn credentials_reach_only_their_server() {
+    let echo = serve(|request| response("200 OK", "", request));
+    let location = format!("Location: http://{echo}/\r\n");
+    let redirect = serve(move |request| match request.contains("private-token: t") {
+        true => response("302 Found", &location, ""),
+        false => response("403 Forbidden", "", ""),
+    });
+    let netrc = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&netrc, "machine 127.0.0.1 login a password b").unwrap();
+    let received = |address: &str, use_netrc: bool| {
+        let arguments = json!({
+            "url": format!("http://{address}/"), "use_proxy": false, "return_content": true, "use_netrc": use_netrc,
+            "headers": { "Private-Token": "t", "Other": "o" }, "unredirected_headers": ["PRIVATE-TOKEN"],
+        });
+        let environment = vec![("NETRC".to_owned(), netrc.path().display().to_string())];
+        let (result, _) =
+            Worker::default().run(Call { environment, ..super::call("uri", arguments) }, None);
+        ["other: o", "private-token", "Basic YTpi"]
+            .map(|it| result["content"].to_string().contains(it))
+    };
+    assert_eq!(received(&echo, true), [true, true, true]);
+    assert_eq!(received(&echo, false), [true, true, false]);
+    assert_eq!(received(&redirect, true), [true, false, false]);
+}
