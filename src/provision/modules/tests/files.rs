@@ -98,7 +98,7 @@ fn cron_and_authorized_key_return_diffs() {
     let path = folder.path().join("file");
     for (module, arguments) in [
         ("cron", json!({ "cron_file": path, "name": "x", "job": "ls", "user": "root" })),
-        ("authorized_key", json!({ "path": path, "user": user, "key": "ssh-rsa A" })),
+        ("authorized_key", json!({ "path": path, "user": "root", "key": "ssh-rsa A" })),
     ] {
         let call = Call { check: true, diff: true, ..call(module, arguments) };
         let (result, _) = Worker::default().run(call, None);
@@ -246,7 +246,7 @@ fn edits_keep_bytes_that_are_not_utf8() {
     let path = folder.path().join("text.repo");
     let content = b"# caf\xe9\n";
     for (module, arguments) in [
-        ("authorized_key", json!({ "path": path, "user": "root", "key": "ssh-rsa A" })),
+        ("authorized_key", json!({ "path": path, "user": user, "key": "ssh-rsa A" })),
         (
             "cron",
             json!({ "cron_file": path, "name": "x", "job": "x", "user": "root", "state": "present" }),
