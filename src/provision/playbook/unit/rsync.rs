@@ -71,23 +71,27 @@ fn write_tree(rng: &mut StdRng, folder: &Path, depth: u32) {
 }
 
 /// A line for each file below `folder`.
-fn list(folder: &Path) -> BTreeSet<String> {
+fn list(folder: &Path, has_owners: bool) -> BTreeSet<String> {
     let mut lines = BTreeSet::new();
     for entry in fs::read_dir(folder).unwrap().map(Result::unwrap) {
         let (path, file, name) = (entry.path(), entry.metadata().unwrap(), entry.file_name());
         let content = file.is_file().then(|| fs::read_to_string(&path).unwrap());
         let (name, link) = (name.display(), path.read_link().ok());
-        lines.insert(format!(
-            "{name} {:o} {}:{} {content:?} {link:?}",
-            file.mode(),
-            file.uid(),
-            file.gid()
-        ));
+        let owner = has_owners.then(|| (file.uid(), file.gid()));
+        lines.insert(format!("{name} {:o} {owner:?} {content:?} {link:?}", file.mode()));
         if file.is_dir() {
-            lines.extend(list(&path).iter().map(|line| format!("{name}/{line}")));
+            lines.extend(list(&path, has_owners).iter().map(|line| format!("{name}/{line}")));
         }
     }
     lines
+}
+
+/// Whether a file of the source has the path of a folder. `synchronize` then refuses to delete the folder's contents.
+fn replaces_a_folder(source: &Path, dest: &Path) -> bool {
+    let is_folder = |path: &Path| path.is_dir() && !path.is_symlink();
+    let is_below =
+        || NAMES.iter().any(|name| replaces_a_folder(&source.join(name), &dest.join(name)));
+    is_folder(dest) && source.symlink_metadata().is_ok() && (!is_folder(source) || is_below())
 }
 
 /// Returns whether the task has succeeded, or the difference.
@@ -139,25 +143,38 @@ fn compare(seed: u64) -> Result<bool, String> {
     let run =
         |check| site.run_with("a\n", RunOptions { check, ..RunOptions::default() }).recap.0["a"];
     let differs = |what: String| Err(format!("seed {seed}: {task}\n  {what}"));
+    // As the manual states, a replaced file otherwise keeps its owner.
+    let has_owners = task["owner"].is_null() && task["group"].is_null();
+    let files_of = |side| list(&site.path(side), has_owners);
+    let name = if source == "a.log" { source } else { "" };
+    let may_refuse =
+        replaces_a_folder(&site.path("from").join(source), &site.path("ours/app").join(name));
     for round in 1..=2 {
-        let (before, predicted) = (list(&site.path("ours")), run(true));
-        if list(&site.path("ours")) != before {
+        let (before, predicted) = (files_of("ours"), run(true));
+        if files_of("ours") != before {
             return differs("check mode has changed files".to_owned());
         }
         let (counts, output) = (run(false), rsync.output().unwrap());
-        if (counts.failed == 0) != output.status.success() {
-            return differs(format!("{counts:?}, but rsync: {output:?}"));
-        } else if counts.failed > 0 {
-            return Ok(false);
+        match (counts.failed == 0, output.status.success()) {
+            (true, true) => {}
+            (false, rsync_succeeds) if may_refuse || !rsync_succeeds => return Ok(false),
+            _ => return differs(format!("{counts:?}, but rsync: {output:?}")),
         }
-        let (ours, theirs) = (list(&site.path("ours")), list(&site.path("theirs")));
+        // For an excluded source, only rsync creates an empty destination.
+        if !site.path("ours/new").exists() {
+            drop(fs::remove_dir(site.path("theirs/new")));
+        }
+        let (ours, theirs) = (files_of("ours"), files_of("theirs"));
         if ours != theirs {
             let [extra, missing] = [&ours - &theirs, &theirs - &ours];
             return differs(format!("round {round}: extra {extra:?}\n  missing {missing:?}"));
         }
         let report = String::from_utf8_lossy(&output.stdout);
-        let is_change =
-            |line: &str| !line.starts_with("cannot delete") && !line.starts_with("skipping");
+        let is_change = |line: &str| {
+            !["cannot delete", "skipping", "created directory"]
+                .iter()
+                .any(|it| line.starts_with(it))
+        };
         if (counts.changed > 0) != report.lines().any(is_change) || predicted != counts {
             return differs(format!(
                 "round {round}: {predicted:?}, then {counts:?}, but rsync: {report}"
@@ -184,5 +201,5 @@ fn synchronize_gives_the_result_of_rsync() {
         differences.len()
     );
     let failed = results.iter().filter(|it| **it == Ok(false)).count();
-    assert!(failed <= results.len().div_ceil(5), "both programs fail in {failed} cases");
+    assert!(failed <= results.len().div_ceil(5), "the task fails in {failed} cases");
 }
