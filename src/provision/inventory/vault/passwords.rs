@@ -51,7 +51,9 @@ impl VaultPasswords {
     pub fn new(ids: Vec<PathBuf>, typed: Vec<String>) -> Self {
         let password = |source, value| Arc::new(Password { source, value });
         let by_id = ids.into_iter().map(|id| password(Source::of(id), OnceLock::new()));
-        let typed = typed.into_iter().map(|text| password(Source::Typed, OnceLock::from(Ok(text))));
+        let typed = typed
+            .into_iter()
+            .map(|text| password(Source::Typed, OnceLock::from(Ok(text.trim_ascii().to_owned()))));
         Self { passwords: by_id.chain(typed).collect(), ..Self::default() }
     }
 
