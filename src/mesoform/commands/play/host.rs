@@ -5,14 +5,13 @@ use super::journal::{self, Journal, JournalPosition};
 use mesoform_modules::{
     Become, Call, ForwardedFiles, Messages, OperatorFiles, PredictedFiles, Worker,
 };
+use mesoform_playbook::run::with_limited_size;
 use serde::{Deserialize, Serialize};
-use serde_json::{Map, Value, json};
+use serde_json::{Map, Value};
 use std::io::{self, Read, Write};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Maximum size of the result of a task in bytes.
-const MAX_RESULT_SIZE: usize = 15 * 1024 * 1024;
 /// After a lost connection, the process keeps its reply this long for a new one.
 const RECONNECT_TIMEOUT: Duration = Duration::from_secs(120);
 
@@ -96,16 +95,6 @@ pub fn serve() -> io::Result<()> {
     drop(worker);
     std::thread::sleep(RECONNECT_TIMEOUT);
     Ok(())
-}
-
-fn with_limited_size(mut result: Map<String, Value>) -> Map<String, Value> {
-    if serde_json::to_string(&result).is_ok_and(|text| text.len() > MAX_RESULT_SIZE) {
-        let cause = "the result is larger than 15 MiB, which is the limit for hosts; let the task return less, or copy a \
-                     large file with fetch";
-        result.retain(|name, _| name == "changed");
-        result.extend([("failed".to_owned(), json!(true)), ("msg".to_owned(), json!(cause))]);
-    }
-    result
 }
 
 /// The connection to the operator's machine.

@@ -2,7 +2,10 @@
 
 use super::Target;
 use mesoform_modules::{Become, Call};
-use serde_json::{Map, Value};
+use serde_json::{Map, Value, json};
+
+/// Maximum size of the result of a task in bytes.
+const MAX_RESULT_SIZE: usize = 15 * 1024 * 1024;
 
 /// Why a host cannot be reached.
 #[derive(Debug, Clone)]
@@ -40,4 +43,15 @@ pub trait Hosts: Sync {
 
     /// The user who logs in to a host, for the variable `ansible_user`. `None`: unknown before the first connection.
     fn login(&self, host: &str) -> Option<String>;
+}
+
+/// Replaces the result of a task by an error if it is too large for a host to send.
+pub fn with_limited_size(mut result: Map<String, Value>) -> Map<String, Value> {
+    if serde_json::to_string(&result).is_ok_and(|text| text.len() > MAX_RESULT_SIZE) {
+        let cause = "the result is larger than 15 MiB, which is the limit for hosts; let the task return less, or copy a \
+                     large file with fetch";
+        result.retain(|name, _| name == "changed");
+        result.extend([("failed".to_owned(), json!(true)), ("msg".to_owned(), json!(cause))]);
+    }
+    result
 }

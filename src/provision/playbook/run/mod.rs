@@ -46,7 +46,7 @@ pub use drive::{
     Event, Observer, Outcome, PlayKeywords, RunOptions, check_patterns, groups_of, hosts_of,
     prepare_plugins, run, tasks_in_order,
 };
-pub use hosts::{Hosts, Unreachable};
+pub use hosts::{Hosts, Unreachable, with_limited_size};
 pub use interpreter::interpret;
 pub use report::{Counts, Recap, Report, Status};
 pub use report_queue::ReportQueue;

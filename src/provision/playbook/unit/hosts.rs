@@ -1,7 +1,7 @@
 //! Fake hosts for tests. They run all modules on this machine, but requests and results are
 //! serialized as for remote hosts.
 
-use crate::run::{Hosts, Target, Unreachable};
+use crate::run::{Hosts, Target, Unreachable, with_limited_size};
 use mesoform_modules::{Become, Call, FETCH_MODULE, OfferedFiles, PredictedFiles, Worker};
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
@@ -55,7 +55,7 @@ impl Hosts for TestHosts {
             self.predicted.lock().unwrap().insert(target.host.clone(), predicted);
         }
         self.modify_result.iter().for_each(|modify_result| modify_result(&mut result));
-        Ok(serde_json::from_str(&json!(result).to_string()).unwrap())
+        Ok(serde_json::from_str(&json!(with_limited_size(result)).to_string()).unwrap())
     }
 
     fn call(
