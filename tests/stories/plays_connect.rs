@@ -1,9 +1,8 @@
 //! Each task runs on the machine and as the user that it names, with Ansible's environment, and with files of any size.
 
 use std::fs;
-use std::time::Duration;
 
-use mesoform_tests::{Rig, eventually};
+use mesoform_tests::Rig;
 
 /// `probe` is a task that runs `line`, and checks that its output is `expected`.
 const PLAYBOOK: &str = r#"

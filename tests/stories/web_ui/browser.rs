@@ -3,10 +3,9 @@
 
 use std::future::Future;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 use std::time::{Duration, Instant};
 
-use mesoform_tests::{Request, Rig, Running, eventually, pause_after};
+use mesoform_tests::{Request, Rig, Running, pause_after};
 use serde_json::{Value, json};
 use thirtyfour::prelude::*;
 use tokio::runtime::{Builder, Runtime};
