@@ -25,6 +25,8 @@ pub struct TestHosts {
     pub targets: Mutex<Vec<Target>>,
     /// The JSON of each call of [`Hosts::run_task`].
     pub received: Mutex<Vec<String>>,
+    /// By host. A worker keeps its Python between calls.
+    pub workers: Mutex<BTreeMap<String, Worker>>,
     /// The files that check mode predicts, by host.
     pub predicted: Mutex<BTreeMap<String, PredictedFiles>>,
 }
@@ -44,13 +46,14 @@ impl Hosts for TestHosts {
         }
         drop(failing);
         self.targets.lock().unwrap().push(target.clone());
-        let worker =
-            Worker { operator: Some(Arc::new(OfferedFiles::of_call(&call))), ..Worker::default() };
+        let mut worker = self.workers.lock().unwrap().remove(&target.host).unwrap_or_default();
+        worker.operator = Some(Arc::new(OfferedFiles::of_call(&call)));
         let sent = serde_json::to_string(&call).unwrap();
         let mut call: Call = serde_json::from_str(&sent).unwrap();
         self.received.lock().unwrap().push(sent);
         call.predicted = self.predicted.lock().unwrap().remove(&target.host).unwrap_or_default();
         let (mut result, predicted) = worker.run(call, user.as_ref());
+        self.workers.lock().unwrap().insert(target.host.clone(), worker);
         if predicts {
             self.predicted.lock().unwrap().insert(target.host.clone(), predicted);
         }
