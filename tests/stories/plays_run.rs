@@ -242,7 +242,7 @@ fn plays_survive_an_outage_of_the_network_long() {
     let playbook = playbook.replace("OPERATOR", &rig.operator_address().to_string());
     fs::write(rig.dir().join("outage.yml"), playbook).unwrap();
     for (interval, connections) in [(0, "2"), (60, "1")] {
-        let option = format!("--ssh-common-args=-oServerAliveInterval={interval}");
+        let option = format!("--ssh-extra-args=-oServerAliveInterval={interval}");
         let play = rig.mesoform(&["play", "outage.yml", "-i", "cluster.ini", &option]);
         play.expect_success().expect_output("ok=2    changed=2");
         assert_eq!(h1.run("sort -u /tmp/log | wc -l").text(), connections, "{option}");
