@@ -4,7 +4,7 @@
 set -eu
 
 packages="debops==3.3.2 ansible==12.1.0"
-collections="debops/debops|community/general|ansible/posix|ansible/utils"
+collections="debops/debops|community/crypto|community/general|ansible/posix|ansible/utils"
 here=$(cd "$(dirname "$0")/../.." && pwd)
 home=$here/target/oracles/roles-$(echo "$packages $collections" | sha256sum | cut -c1-16)
 python=$("$here/tests/oracles/ansible.sh")/python

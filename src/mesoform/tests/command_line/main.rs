@@ -9,6 +9,7 @@ mod cloud_hosts;
 mod compose;
 mod delivery;
 mod fetching;
+mod file_modules;
 mod finding_the_cluster;
 mod hosts;
 mod images;
