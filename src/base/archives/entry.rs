@@ -9,7 +9,7 @@ pub struct Entry<'a> {
     pub mode: u32,
     /// The user and the group. `None` in zip archives.
     pub owners: Option<[Owner; 2]>,
-    /// `None` in zip archives.
+    /// `None` if the time is invalid.
     pub modified: Option<SystemTime>,
     pub kind: EntryKind<'a>,
 }

@@ -3,8 +3,9 @@ use std::ffi::OsString;
 use std::io::{self, Read, Seek};
 use std::os::unix::ffi::OsStringExt as _;
 use std::path::PathBuf;
+use std::time::{Duration, SystemTime};
 use zip::read::ZipFile;
-use zip::{HasZipMetadata as _, System, ZipArchive};
+use zip::{ExtraField, HasZipMetadata as _, System, ZipArchive};
 
 /// Maximum length of a link's target, in bytes.
 const MAX_LINK: u64 = 4096;
@@ -39,6 +40,7 @@ fn convert<'a>(file: &'a mut ZipFile<'_, impl Read>) -> io::Result<Entry<'a>> {
     // Like unzip, clear the setuid, setgid and sticky bits. Archives from Windows contain no permissions.
     let mode = file.unix_mode().map(|mode| mode & 0o777).filter(|mode| *mode != 0);
     let mode = mode.unwrap_or(if file.is_dir() { 0o755 } else { 0o644 });
+    let modified = modification_time(file);
     let kind = if file.is_dir() {
         EntryKind::Folder
     } else if file.is_symlink() {
@@ -48,7 +50,20 @@ fn convert<'a>(file: &'a mut ZipFile<'_, impl Read>) -> io::Result<Entry<'a>> {
     } else {
         EntryKind::File(file)
     };
-    Ok(Entry { path: path_of(name), mode, owners: None, modified: None, kind })
+    Ok(Entry { path: path_of(name), mode, owners: None, modified, kind })
+}
+
+/// Without the extra field of Unix, an entry has only a local time.
+fn modification_time(file: &ZipFile<'_, impl Read>) -> Option<SystemTime> {
+    let exact = file.extra_data_fields().find_map(|field| match field {
+        ExtraField::ExtendedTimestamp(times) => times.mod_time(),
+        _ => None,
+    });
+    if let Some(seconds) = exact {
+        return SystemTime::UNIX_EPOCH.checked_add(Duration::from_secs(seconds.into()));
+    }
+    let local: jiff::civil::DateTime = file.last_modified()?.to_string().parse().ok()?;
+    local.to_zoned_datetime(jiff::tz::TimeZone::system()).ok()?.timestamp().try_into().ok()
 }
 
 fn path_of(bytes: Vec<u8>) -> PathBuf {

@@ -79,9 +79,10 @@ impl Extraction<'_> {
                     return self.skip(content);
                 };
                 // An invalid mtime is ignored. So is 0, with which web servers would take a changed file for the old one.
+                // The same goes for zip archives, which have no owners: build tools give their entries a fixed time.
                 let _ = entry
                     .modified
-                    .filter(|time| *time != std::time::UNIX_EPOCH)
+                    .filter(|time| *time != std::time::UNIX_EPOCH && entry.owners.is_some())
                     .map(|time| file.set_modified(time));
                 Ok(())
             }
