@@ -23,6 +23,8 @@ const PLAYBOOK: &str = r#"
     - {<<: *probe, become: true, become_user: plain, vars: {line: id -Gn, expected: plain users}}
     - {user: {name: '{{ item }}', groups: staff, append: true}, become: true, loop: [plain, admin]}
     - {<<: *probe, become: true, become_user: plain, vars: {line: id -Gn, expected: plain staff users}}
+    - synchronize: {src: site.yml, dest: /tmp/sent, rsync_path: sudo -u plain rsync, verify_host: true}
+    - {<<: *probe, vars: {line: stat -c %U /tmp/sent, expected: plain}}
     - {user: {name: brief}, become: true}
     - {ping: , become: true, become_user: brief}
     - {user: {name: brief, state: absent}, become: true}

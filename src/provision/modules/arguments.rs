@@ -57,6 +57,14 @@ impl Arguments {
         values.map(|(name, value)| (name.clone(), value.clone())).collect()
     }
 
+    /// The same arguments, with `false` for those of `names` that the task does not set.
+    pub(crate) fn with_flags_off(&self, names: &[&str]) -> Self {
+        let mut values =
+            Map::from_iter(names.iter().map(|name| ((*name).to_owned(), false.into())));
+        values.extend(self.values.clone());
+        Self { declared: self.declared, values, typed: self.typed.clone(), home: self.home.clone() }
+    }
+
     pub(crate) fn home(&self) -> &str {
         &self.home
     }

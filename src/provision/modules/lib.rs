@@ -57,7 +57,7 @@ pub use json::JsonStyle;
 pub use json_reader::read_json;
 pub use messages::{ForwardedFiles, Messages};
 pub use module::{Module, lacking_arguments, static_argument_errors};
-pub use modules::synchronize::synchronized_files;
+pub use modules::synchronize::{synchronized_files, user_of_rsync};
 pub use operator_files::{OfferedFiles, OperatorFiles};
 pub use outcome::{Diff, Outcome};
 pub use package_changes::{CHANGED_PACKAGES, PACKAGE_ARGUMENTS};

@@ -43,8 +43,8 @@ const PROJECT_ARGUMENTS: &[Argument] = &[
     // Only the old module `docker_compose` has these two arguments.
     Argument::flag("restarted"),
     Argument::flag("stopped"),
-    // Ignored: `docker compose up` has no such options.
-    Argument::flag("check_files_existing").ignored(),
+    Argument::flag("check_files_existing"),
+    // Ignored: the name in the engine's certificate is always checked.
     Argument::flag("hostname_check").ignored(),
     Argument::flag("ignore_build_events"),
     Argument::flag("nocache"),
@@ -54,6 +54,30 @@ const PROJECT_ARGUMENTS: &[Argument] = &[
 /// prints `Recreate`, not `Recreating`.
 const CHANGES: &[&str] =
     &["Creating", "Killing", "Recreate", "Removing", "Restarting", "Starting", "Stopping"];
+
+/// Refuses a folder without a Compose file, for which Compose would change the project of a folder above it.
+fn check_project_file(
+    folder: &std::path::Path,
+    arguments: &Arguments,
+    system: &System,
+) -> Result<()> {
+    const NAMES: [&str; 4] =
+        ["compose.yaml", "compose.yml", "docker-compose.yaml", "docker-compose.yml"];
+    let has_file = |folder: &std::path::Path| {
+        NAMES.iter().any(|name| matches!(system.stat(&folder.join(name)), Ok(Some(_))))
+    };
+    // Without such a folder, `COMPOSE_FILE` may name the file.
+    let is_checked = arguments
+        .optional_flag("check_files_existing")
+        .unwrap_or_else(|| folder.ancestors().any(has_file));
+    if is_checked && !has_file(folder) && arguments.list("files").is_empty() {
+        let folder = folder.display();
+        return Err(ModuleError::new(format!(
+            "{folder} has no compose.yaml; set files, or check_files_existing: false"
+        )));
+    }
+    Ok(())
+}
 
 impl Module for DockerCompose {
     fn names(&self) -> &'static [&'static str] {
@@ -85,7 +109,7 @@ impl Module for DockerCompose {
             match system.stat(folder)? {
                 // In check mode, an earlier task would have created the folder.
                 Some(found) if found.is_predicted => return Ok(Outcome::new(true)),
-                Some(_) => {}
+                Some(_) => check_project_file(folder, arguments, system)?,
                 None => {
                     let message = format!("the folder {} does not exist", folder.display());
                     return Err(ModuleError::new(message));

@@ -36,17 +36,14 @@ const CONTAINER_ARGUMENTS: &[Argument] = &[
     Argument::flag("ignore_image"),
     // Ignored: settings are compared with the image that the container has.
     Argument::text("image_comparison").ignored().one_of(&["desired-image", "current-image"]),
-    // Ignored: labels that the container inherits from its image never count as a difference.
-    Argument::text("image_label_mismatch").ignored().one_of(&["ignore", "fail"]),
+    Argument::text("image_label_mismatch").one_of(&["ignore", "fail"]),
     Argument::text("image_name_mismatch").default("recreate").one_of(&["ignore", "recreate"]),
     // Ignored: check mode predicts a pull only if the image is missing.
     Argument::text("pull_check_mode_behavior").ignored().one_of(&["image_not_present", "always"]),
     Argument::new("removal_wait_timeout", ArgumentKind::Number).default("60"),
     Argument::new("healthy_wait_timeout", ArgumentKind::Number).default("300"),
-    // Ignored: in Ansible, `compatibility` restores the behavior of old versions of the module.
-    Argument::text("container_default_behavior")
-        .ignored()
-        .one_of(&["compatibility", "no_defaults"]),
+    Argument::text("container_default_behavior").one_of(&["compatibility", "no_defaults"]),
+    // Ignored: each item of a list is one word of the command.
     Argument::text("command_handling").ignored().one_of(&["compatibility", "correct"]),
 ];
 
@@ -64,6 +61,21 @@ impl Module for DockerContainer {
     }
 
     fn run(&self, arguments: &Arguments, system: &mut System) -> Result<Outcome> {
+        // With these defaults, a container that is privileged is replaced, unless the task asks for that.
+        let arguments = &arguments.with_flags_off(
+            match arguments.value("container_default_behavior").as_str() {
+                "compatibility" => &[
+                    "auto_remove",
+                    "init",
+                    "interactive",
+                    "paused",
+                    "privileged",
+                    "read_only",
+                    "tty",
+                ],
+                _ => &[],
+            },
+        );
         let engine = Engine::new(arguments, system);
         let name = arguments.value("name");
         let mut task = Task { arguments, engine, is_check: system.check, changed: false };
@@ -111,6 +123,7 @@ impl Task<'_> {
         let mut is_new = existing.is_none();
         if let Some(existing) = &existing {
             let own_image = self.engine.image(&text_of(&existing["Image"]))?.unwrap_or_default();
+            self.check_image_labels(image.as_ref().unwrap_or(&own_image))?;
             let (immutable, updatable) = config.differences(existing, &own_image);
             if !immutable.is_empty()
                 || arguments.flag("recreate")
@@ -172,6 +185,22 @@ impl Task<'_> {
         let id = |image: &Option<Value>| image.as_ref().map(|image| text_of(&image["Id"]));
         self.changed |= id(&existing) != id(&image);
         Ok(image)
+    }
+
+    /// `image_label_mismatch: fail`: a strict list of labels must include those of the image.
+    fn check_image_labels(&self, image: &Value) -> Result<()> {
+        let is_checked = self.arguments.value("image_label_mismatch") == "fail"
+            && comparison(self.arguments, "labels")?.as_deref() == Some("strict");
+        let Some(labels) = self.arguments.map("labels").filter(|_| is_checked) else {
+            return Ok(());
+        };
+        let mut inherited = image["Config"]["Labels"].as_object().into_iter().flat_map(Map::keys);
+        match inherited.find(|name| !labels.contains_key(*name)) {
+            Some(name) => Err(ModuleError::new(format!(
+                "the image has the label {name}, which cannot be removed; add it to labels, or set image_label_mismatch: ignore"
+            ))),
+            None => Ok(()),
+        }
     }
 
     /// Whether the container runs a different image than the task specifies.

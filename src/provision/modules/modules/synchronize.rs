@@ -11,6 +11,24 @@ use std::path::{Path, PathBuf};
 /// playbook's connection to the host.
 pub struct Synchronize;
 
+/// The user as whom the command in `rsync_path` would run rsync. `None`: the user of the task.
+///
+/// # Errors
+/// The command could write somewhere else, as `docker exec web rsync` does.
+pub fn user_of_rsync(command: &str) -> Result<Option<String>> {
+    // The module creates missing folders anyway.
+    const FORM: &str = r"(?x)^ ((sudo\s+)? mkdir\s[^&;|]+ (&&|;) \s*)?
+        (?P<sudo> (\S*/)? sudo\s+ (-[EHin]+\s+)* (-[EHin]*u\s* (?P<user>\S+) \s+)? )?
+        ((io)?nice\s+ ([-\d]\S*\s+)*)* ((\S*/)? rsync)? $";
+    let found = crate::Pattern::new(FORM)?.captures(command.trim());
+    let found = found.ok_or_else(|| {
+        ModuleError::new(format!("rsync_path supports 'sudo -u USER rsync', and not '{command}'"))
+    })?;
+    Ok(found
+        .name("sudo")
+        .map(|_| found.name("user").map_or("root", |user| user.as_str()).to_owned()))
+}
+
 impl Module for Synchronize {
     fn names(&self) -> &'static [&'static str] {
         &["synchronize"]
@@ -36,17 +54,20 @@ impl Module for Synchronize {
                 // Files are always compared by their content.
                 Argument::flag("checksum"),
             ],
+            // The operator's machine chooses the connection and the user by these.
+            &[
+                Argument::integer("dest_port"),
+                Argument::path("private_key"),
+                Argument::text("rsync_path"),
+                Argument::flag("verify_host"),
+            ],
             // Ignored: these configure rsync's own connection.
             &[
                 Argument::flag("compress").ignored(),
-                Argument::integer("dest_port").ignored(),
                 Argument::flag("partial").ignored(),
-                Argument::path("private_key").ignored(),
-                Argument::text("rsync_path").ignored(),
                 Argument::integer("rsync_timeout").ignored(),
                 Argument::flag("set_remote_user").ignored(),
                 Argument::flag("use_ssh_args").ignored(),
-                Argument::flag("verify_host").ignored(),
             ],
         ];
         ALL
@@ -55,6 +76,7 @@ impl Module for Synchronize {
     fn check_value(&self, name: &str, value: &serde_json::Value) -> Result<()> {
         match name {
             "rsync_opts" => rules_of_options(&crate::arguments::list_of(value)).map(drop),
+            "rsync_path" if !value.is_null() => user_of_rsync(&crate::text_of(value)).map(drop),
             _ => Ok(()),
         }
     }

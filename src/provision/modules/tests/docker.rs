@@ -65,7 +65,10 @@ fn respond(method: &str, path: &str, body: Value, objects: &mut Objects) -> (u16
         }
         (_, "/images/create") => {
             let name = format!("{}:{}", parameter("fromImage"), parameter("tag"));
-            objects.insert(format!("/images/{name}"), json!({ "Id": name, "Config": {} }));
+            objects.insert(
+                format!("/images/{name}"),
+                json!({ "Id": name, "Config": { "Labels": { "vendor": "a" } } }),
+            );
             (200, json!({ "status": "Downloaded" }))
         }
         (_, "/containers/create") => {
@@ -258,4 +261,34 @@ fn compose_is_idempotent() {
         " down --".to_owned(),
     ];
     assert_eq!(log.lines().collect::<Vec<_>>(), expected);
+}
+
+#[test]
+fn checks_of_labels_and_privileges_take_effect() {
+    let folder = tempfile::tempdir().unwrap();
+    let socket = folder.path().join("docker.sock");
+    serve(&socket);
+    let call = |mut arguments: Value| {
+        arguments["docker_host"] = format!("unix://{}", socket.display()).into();
+        (arguments["name"], arguments["image"]) = ("web".into(), "nginx:latest".into());
+        run("docker_container", arguments)
+    };
+    call(json!({ "privileged": true }));
+    let result = call(json!({ "container_default_behavior": "compatibility" }));
+    assert_eq!(result["container"]["HostConfig"]["Privileged"], false, "{result:?}");
+    let result = call(
+        json!({ "labels": {}, "comparisons": { "labels": "strict" }, "image_label_mismatch": "fail" }),
+    );
+    assert!(result["msg"].to_string().contains("the image has the label vendor"), "{result:?}");
+}
+
+#[test]
+fn compose_does_not_remove_the_project_of_a_folder_above() {
+    let home = tempfile::tempdir().unwrap();
+    fakes::write(DOCKER, home.path());
+    std::fs::write(home.path().join("compose.yaml"), "").unwrap();
+    std::fs::create_dir(home.path().join("old")).unwrap();
+    let result =
+        compose(home.path(), &json!({ "project_src": home.path().join("old"), "state": "absent" }));
+    assert!(result["msg"].to_string().contains("has no compose.yaml"), "{result:?}");
 }

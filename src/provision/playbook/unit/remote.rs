@@ -257,3 +257,12 @@ new: fourth 3
 ";
     assert_eq!(test_hosts.targets.lock().unwrap().iter().map(line).collect::<String>(), expected);
 }
+
+#[test]
+fn synchronize_connects_as_rsync_would() {
+    let task = "  - synchronize: {src: site.yml, dest: '{{ playbook_dir }}/copy', dest_port: 2222, private_key: /key, verify_host: yes}\n";
+    let hosts = TestHosts::default();
+    Site::with_handlers(task, "").run_on("a\n", remote(), &hosts);
+    let expected = json!({ "ansible_ssh_port": "2222", "ansible_ssh_private_key_file": "/key", "ansible_ssh_host_key_checking": true });
+    assert_eq!(json!(hosts.targets.lock().unwrap()[0].vars), expected);
+}

@@ -1,6 +1,7 @@
 //! Runs the module of a task, on the task's own host or on its `delegate_to` host.
 
 use super::{Fields, Result, arguments, is_set, to_bool};
+use crate::paths::expanded;
 use crate::python::SYNCHRONIZE;
 use crate::run::Unreachable;
 use crate::run::cursor::TaskPosition;
@@ -9,7 +10,9 @@ use crate::run::{Answer, ControllerRequest, FileKind};
 use crate::template::{EvalError, Scope, is_template, python_text};
 use crate::words::RAW;
 use crate::{Action, Task};
-use mesoform_modules::{ArgumentKind, Attachment, Call, split_words, synchronized_files, text_of};
+use mesoform_modules::{
+    ArgumentKind, Attachment, Call, split_words, synchronized_files, text_of, user_of_rsync,
+};
 use mesoform_value::Value as Typed;
 use mesoform_value::stored::{is_tagged, plain};
 use serde_json::{Map, Value, json};
@@ -39,6 +42,10 @@ impl Interpreter<'_> {
         if module == "shell" && args.get("executable").is_none_or(Value::is_null) {
             args.extend(default_shell(task, scope)?.map(|shell| ("executable".to_owned(), shell)));
         }
+        let scope = &match module.as_str() {
+            "synchronize" => scope.with(self.rsync_connection(&args)),
+            _ => Arc::clone(scope),
+        };
         let lists_packages = false;
         self.run_module_with(task, at, scope, args, lists_packages)
     }
@@ -143,6 +150,26 @@ impl Interpreter<'_> {
             }
             _ => Ok(Vec::new()),
         }
+    }
+
+    /// The connection variables with which `synchronize` writes where, and as whom, rsync would.
+    fn rsync_connection(&self, args: &Fields) -> Fields {
+        let text = |name: &str| {
+            args.get(name).filter(|it| !it.is_null()).map(text_of).filter(|it| !it.is_empty())
+        };
+        let user = text("rsync_path").and_then(|command| user_of_rsync(&command).ok()?);
+        let key =
+            text("private_key").map(|path| self.segment.program.playbook_dir.join(expanded(&path)));
+        let mut vars = super::fields(json!({
+            "ansible_ssh_port": text("dest_port"),
+            "ansible_ssh_private_key_file": key.map(|path| path.display().to_string()),
+            "ansible_ssh_host_key_checking": is_set(args, "verify_host").then_some(true),
+            "ansible_become": user.is_some().then_some(true),
+            "ansible_become_user": user,
+        }));
+        // A local copy runs no command of `rsync_path`.
+        vars.retain(|_, value| !value.is_null() && !self.segment.common.is_local);
+        vars
     }
 
     /// `None` if a rule excludes the whole source.
