@@ -216,3 +216,49 @@ fn timezone_rejects_paths_outside_the_zoneinfo_folder() {
         assert_eq!(result["failed"], true, "{name}: {result:?}");
     }
 }
+
+#[test]
+fn manual_says_why_each_ignored_argument_is_harmless() {
+    let page = include_str!("../../../docs/provision/file-modules.md");
+    let table = page.split_once("## Arguments without effect").unwrap().1;
+    let arguments = crate::registry::ALL.iter().flat_map(|module| module.arguments().concat());
+    for argument in arguments.filter(|argument| argument.is_ignored) {
+        assert!(table.contains(&format!("`{}`", argument.name)), "{}", argument.name);
+    }
+}
+
+#[test]
+fn rsync_path_names_a_user_or_needs_the_original() {
+    for (command, expected) in [
+        ("/usr/local/bin/rsync", Some(None)),
+        ("mkdir -p /srv/a && nice -n 19 ionice -c3 rsync", Some(None)),
+        ("sudo rsync", Some(Some("root"))),
+        ("/usr/bin/sudo -H -u web /usr/bin/rsync", Some(Some("web"))),
+        ("docker exec -i web rsync", None),
+        ("cd /srv && rsync", None),
+        ("rsync --fake-super", None),
+    ] {
+        let user = crate::user_of_rsync(command).ok();
+        assert_eq!(user.as_ref().map(Option::as_deref), expected, "{command}");
+    }
+}
+
+#[test]
+fn edits_keep_what_the_task_does_not_name() {
+    let folder = tempfile::tempdir().unwrap();
+    let (file, empty) = (folder.path().join("file"), folder.path().join("empty"));
+    fs::create_dir(&empty).unwrap();
+    fs::write(&file, "/dev/a /data/ xfs defaults 0 0 # disk\nk = 1\n").unwrap();
+    for (module, arguments) in [
+        (
+            "mount",
+            json!({ "fstab": file, "path": "/data/", "src": "/dev/a", "fstype": "xfs", "state": "present" }),
+        ),
+        ("mount", json!({ "fstab": file, "path": empty, "state": "absent" })),
+        ("ini_file", json!({ "path": file, "option": "k", "exclusive": false, "state": "absent" })),
+    ] {
+        let result = run(module, arguments);
+        assert_eq!((&result["changed"], result.get("failed")), (&json!(false), None), "{result:?}");
+    }
+    assert!(empty.exists());
+}

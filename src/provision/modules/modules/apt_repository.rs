@@ -67,13 +67,16 @@ fn apply(folder: &Path, arguments: &Arguments, system: &mut System) -> Result<Ou
                 let validates = arguments.flag("validate_certs");
                 trust_ppa("https://api.launchpad.net", archive, validates, system)?;
             }
-            (change.into_iter().collect(), mode.or(Some(Mode::Exact(0o644))))
+            // An existing file keeps its mode, since its URLs may have passwords.
+            let default = change.as_ref().filter(|it| it.old.is_none()).map(|_| Mode::Exact(0o644));
+            (change.into_iter().collect(), mode.or(default))
         }
     };
     let mut outcome = Outcome::new(!changes.is_empty());
     let attributes = Attributes { mode, ..Attributes::default() };
     for change in &changes {
-        let write_result = system.write(&change.path, &change.new, &attributes)?;
+        let write_result =
+            system.write(&system.real_path(&change.path)?, &change.new, &attributes)?;
         outcome = outcome.with_diff(write_result.diff);
     }
     if outcome.changed
@@ -83,7 +86,11 @@ fn apply(folder: &Path, arguments: &Arguments, system: &mut System) -> Result<Ou
         // update the package lists.
         for change in changes {
             match change.old {
-                Some(old) => drop(system.write(&change.path, &old, &Attributes::default())?),
+                Some(old) => drop(system.write(
+                    &system.real_path(&change.path)?,
+                    &old,
+                    &Attributes::default(),
+                )?),
                 None => system.remove(&change.path)?,
             }
         }

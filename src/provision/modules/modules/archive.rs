@@ -5,6 +5,7 @@ use crate::system::{FileKind, System, absolute, expand_text, file_id, group_name
 use crate::{Argument, Arguments, Module, ModuleError, Outcome, checksum};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
+use std::collections::BTreeSet;
 use std::fs::{self, File, Metadata};
 use std::io::{self, Read as _, Write};
 use std::os::unix::fs::MetadataExt as _;
@@ -245,8 +246,8 @@ impl Plan {
         for path in self.found.iter().map(PathBuf::from) {
             if path.is_dir() { add_contents(path, &mut paths)? } else { paths.push(path) }
         }
-        let mut entries = Vec::new();
-        for path in paths {
+        let (mut entries, mut seen) = (Vec::new(), BTreeSet::new());
+        for path in paths.into_iter().filter(|path| seen.insert(path.clone())) {
             let name = path.strip_prefix(&self.root).unwrap_or(&path).to_owned();
             // As in Ansible, zip archives follow symlinks.
             let metadata = match self.format.as_str() {

@@ -44,7 +44,10 @@ impl Module for Assemble {
                 .filter(|(name, _)| !name.contains('/'))
                 .collect(),
         };
-        let delimiter = arguments.text("delimiter").map(|text| unescaped(&text));
+        let delimiter = arguments
+            .text("delimiter")
+            .filter(|text| !text.is_empty())
+            .map(|text| unescaped(&text));
         let pattern = arguments.text("regexp").map(|text| Pattern::new(&text)).transpose()?;
         let mut content = Vec::new();
         let mut previous: Option<Vec<u8>> = None;

@@ -46,6 +46,7 @@ impl Module for AuthorizedKey {
                 };
             }
         };
+        let folder = &path.parent().unwrap_or(Path::new("/")).to_owned();
         let path = if arguments.flag("follow") { system.real_path(&path)? } else { path };
         let mut text = arguments.value("key");
         if text.starts_with("http") {
@@ -75,7 +76,7 @@ impl Module for AuthorizedKey {
         let old = old.unwrap_or_default();
         let new = edited(&old, &wanted, &arguments.value("state"), arguments.flag("exclusive"));
         let (mut changed, mut diff) = (false, None);
-        if new != old || (arguments.value("state") == "present" && system.lstat(&path)?.is_none()) {
+        if new != old {
             let owner = account.map(|account| (account.name, account.gid.to_string()));
             let (owner, group) = owner.unzip();
             let attributes = |mode| Attributes {
@@ -84,11 +85,11 @@ impl Module for AuthorizedKey {
                 mode: Some(Mode::Exact(mode)),
                 ..Attributes::default()
             };
-            let folder = path.parent().unwrap_or(Path::new("/"));
             if arguments.flag("manage_dir") {
                 changed |= system.make_folders(folder, &attributes(0o700))?;
                 changed |= system.set_attributes(folder, &attributes(0o700))?;
             }
+            system.make_folders(folder, &Attributes::default())?;
             let write_result = system.write(&path, &to_bytes(&new), &attributes(0o600))?;
             changed |= write_result.changed;
             diff = write_result.diff;
@@ -115,7 +116,12 @@ impl Module for AuthorizedKey {
 fn edited(old: &str, wanted: &[Key], state: &str, exclusive: bool) -> String {
     let exclusive = exclusive && state != "absent";
     let mut new = String::new();
-    let mut missing: Vec<&Key> = wanted.iter().collect();
+    // Of several wanted lines for one key, the last one counts.
+    let mut missing: Vec<&Key> = Vec::new();
+    for key in wanted {
+        missing.retain(|earlier| earlier.base64 != key.base64);
+        missing.push(key);
+    }
     for line in old.split_inclusive('\n') {
         let Some(existing) = Key::parse(line) else {
             if !exclusive {
@@ -128,11 +134,11 @@ fn edited(old: &str, wanted: &[Key], state: &str, exclusive: bool) -> String {
             (Some(at), _) => {
                 let key = missing.remove(at);
                 let is_same = key.options == existing.options && key.kind == existing.kind;
-                let is_same =
-                    is_same && (key.comment == existing.comment || key.comment.is_empty());
+                let is_same = is_same && key.comment == existing.comment;
                 new.push_str(&if is_same { line.to_owned() } else { format!("{key}\n") });
             }
-            (None, _) if exclusive => {}
+            // A second line for a wanted key could lack its restrictions.
+            (None, _) if exclusive || wanted.iter().any(|key| key.base64 == existing.base64) => {}
             (None, _) => new.push_str(line),
         }
     }

@@ -46,6 +46,10 @@ impl Module for BlockInFile {
                 let message = format!("Path {} does not exist !", arguments.value("path"));
                 return Err(ModuleError::new(message).with("rc", 257));
             }
+            if !is_wanted {
+                return Ok(Outcome::new(false)
+                    .with("msg", format!("File {} not present", arguments.value("path"))));
+            }
             let folder = path.parent().unwrap_or(Path::new("/"));
             system.make_folders(folder, &Attributes::default())?;
         }

@@ -107,7 +107,7 @@ impl Module for Copy {
         let mut new_folder_attributes = folder_attributes(arguments)?;
         let top = files.first().filter(|file| keeps_modes && file.path.is_empty());
         new_folder_attributes.mode =
-            new_folder_attributes.mode.or(top.map(|top| Mode::Exact(top.mode)));
+            top.map(|top| Mode::Exact(top.mode)).or(new_folder_attributes.mode);
         let source_path = expand_path(source.as_deref().unwrap_or_default(), &system.home);
         // The source is listed before the copy, since the target can be inside the source.
         let remote_paths = match arguments.flag("remote_src") {
@@ -122,6 +122,9 @@ impl Module for Copy {
             changed = system.make_folders(&dest, &Attributes::default())?;
         }
         changed |= system.make_folders(&target, &new_folder_attributes)?;
+        if !keeps_modes && target != dest {
+            changed |= system.set_attributes(&target, &new_folder_attributes)?;
+        }
         let mut outcome = Outcome::default();
         for file in &files {
             let path = target.join(&file.path);
@@ -138,9 +141,16 @@ impl Module for Copy {
         }
         // As in Ansible, the attributes and the result refer to `dest` itself if it is new.
         let is_dest_new = keeps_modes && !is_dest_folder && !is_folder_wanted;
-        if keeps_modes {
-            let top = if is_dest_new { &dest } else { &target };
-            changed |= system.set_attributes(top, &arguments.attributes()?)?;
+        if let Some(top) = top {
+            // As in Ansible, the owner also applies to the files that only the destination has.
+            let owners = Attributes { mode: None, ..folder_attributes(arguments)? };
+            if !owners.is_empty() {
+                for path in paths_below(&target, false, system)? {
+                    changed |= system.set_attributes(&path, &owners)?;
+                }
+            }
+            let path = if is_dest_new { &dest } else { &target };
+            changed |= system.set_attributes(path, &file_attributes(top, arguments)?)?;
         }
         outcome.changed = changed;
         // As in Ansible, `dest` in the result is the path of the copied folder only with
@@ -258,8 +268,11 @@ fn copy_entry(
     let source_mode = keeps_mode.then_some(Mode::Exact(file.mode));
     if !file.is_file() {
         let mode = source_mode.or_else(|| new_folder_attributes.mode.clone());
-        let changed =
+        let mut changed =
             system.make_folders(path, &Attributes { mode, ..new_folder_attributes.clone() })?;
+        if !keeps_mode && !file.path.is_empty() {
+            changed |= system.set_attributes(path, new_folder_attributes)?;
+        }
         return Ok(WriteResult { changed, ..WriteResult::default() });
     }
     if !arguments.flag("force") && system.lstat(path)?.is_some() {
@@ -323,7 +336,7 @@ fn already_exists(path: &Path, arguments: &Arguments) -> Outcome {
 
 /// The attributes that the task sets for a copy of `file`.
 fn file_attributes(file: &Attachment, arguments: &Arguments) -> Result<Attributes> {
-    let mut attributes = arguments.attributes()?;
+    let mut attributes = Attributes { ignores_link: true, ..arguments.attributes()? };
     if attributes.mode == Some(Mode::Preserve) {
         attributes.mode = Some(Mode::Exact(file.mode));
     }
@@ -353,15 +366,6 @@ fn write_file(
     let sha1 = sha1_hex(content);
     verify_checksum(&sha1, arguments)?;
     let had_content = system.read(&path)?.as_deref() == Some(content);
-    let is_link = matches!(system.lstat(&path)?, Some(FileState { kind: FileKind::Link(_), .. }));
-    if is_link && had_content {
-        // As in Ansible, a regular file replaces the link. `write_with_backup` below would
-        // replace it only if the content differed.
-        system.write_file(&path, content, attributes)?;
-        system.set_attributes(&path, attributes)?;
-        let write_result = WriteResult { changed: true, ..WriteResult::default() };
-        return Ok(Copied { write_result, sha1, had_content });
-    }
     if let Some(command) = arguments.text("validate").filter(|_| !had_content) {
         validate(system, &path, content, &command).map_err(validation_error)?;
     }

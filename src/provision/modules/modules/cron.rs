@@ -53,6 +53,12 @@ impl Module for Cron {
             let message = "To use cron_file=... parameter you must specify user=... as well";
             return Err(ModuleError::new(message));
         }
+        let times = ["minute", "hour", "day", "month", "weekday"];
+        if arguments.has("special_time") && times.iter().any(|name| arguments.value(name) != "*") {
+            return Err(ModuleError::new(
+                "special_time cannot be combined with times or days; remove one of them",
+            ));
+        }
         let table = Crontab::new(arguments);
         let old = table.read(system)?;
         let mut lines: Vec<String> = old.lines().map(str::to_owned).collect();
@@ -64,7 +70,8 @@ impl Module for Cron {
             set_job(&mut lines, &name, job);
         }
         let new: String = lines.iter().map(|line| format!("{line}\n")).collect();
-        let changed = new.trim_end() != old.trim_end();
+        // cron ignores a last line without an end.
+        let changed = new.lines().ne(old.lines()) || !(old.is_empty() || old.ends_with('\n'));
         let mut backup = None;
         if changed {
             if arguments.flag("backup") && !system.check {
@@ -138,11 +145,11 @@ impl Crontab {
 
     fn write(&self, text: &str, system: &mut System) -> Result<()> {
         match &self.file {
-            Some(file) if text.is_empty() => system.remove(file),
+            Some(file) if text.trim().is_empty() => system.remove(file),
             Some(file) => {
-                let mode = Some(Mode::Exact(0o644));
+                let mode = system.stat(file)?.is_none().then_some(Mode::Exact(0o644));
                 let attributes = Attributes { mode, ..Attributes::default() };
-                system.write(file, &to_bytes(text), &attributes).map(drop)
+                system.write(&system.real_path(file)?, &to_bytes(text), &attributes).map(drop)
             }
             None => system.run_change(&self.command(&["-"]).stdin_text(text)).map(drop),
         }
@@ -182,21 +189,20 @@ impl Crontab {
 /// that line. If an identical unnamed job exists, only adds the comment.
 fn set_job(lines: &mut Vec<String>, name: &str, job: Option<String>) {
     let comment = format!("{NAME_PREFIX}{name}");
-    match (lines.iter().position(|line| *line == comment), job) {
-        (Some(at), Some(job)) => match lines.get_mut(at + 1) {
-            Some(line) => *line = job,
-            None => lines.push(job),
-        },
-        (Some(at), None) => drop(lines.drain(at..(at + 2).min(lines.len()))),
-        (None, Some(job)) => {
-            let has_name = |at: usize| at > 0 && lines[at - 1].starts_with(NAME_PREFIX);
-            let unnamed = (0..lines.len()).find(|at| lines[*at] == job && !has_name(*at));
-            match unnamed {
-                Some(at) => lines.insert(at, comment),
-                None => lines.extend([comment, job]),
-            }
+    let named = Vec::from_iter((0..lines.len()).rev().filter(|at| lines[*at] == comment));
+    for at in &named {
+        lines.splice(
+            *at..lines.len().min(at + 2),
+            job.iter().flat_map(|job| [comment.clone(), job.clone()]),
+        );
+    }
+    if let Some(job) = job.filter(|_| named.is_empty()) {
+        let has_name = |at: usize| at > 0 && lines[at - 1].starts_with(NAME_PREFIX);
+        let unnamed = (0..lines.len()).find(|at| lines[*at] == job && !has_name(*at));
+        match unnamed {
+            Some(at) => lines.insert(at, comment),
+            None => lines.extend([comment, job]),
         }
-        (None, None) => {}
     }
 }
 
@@ -208,19 +214,20 @@ fn set_variable(
     value: Option<String>,
     arguments: &Arguments,
 ) -> Result<()> {
-    let find = |lines: &[String], name: &str| {
-        let is_match =
-            |line: &String| line.split_once('=').is_some_and(|(key, _)| key.trim() == name);
-        lines.iter().position(is_match)
-    };
+    let sets =
+        |line: &str, name: &str| line.split_once('=').is_some_and(|(key, _)| key.trim() == name);
+    let find = |lines: &[String], name: &str| lines.iter().position(|line| sets(line, name));
     let find_neighbour = |lines: &[String], name: &str| {
         let missing = || ModuleError::new(format!("Variable named '{name}' not found."));
         find(lines, name).ok_or_else(missing)
     };
     let line = value.map(|value| format!("{name}=\"{value}\""));
     match (find(lines, name), line) {
-        (Some(at), Some(line)) => lines[at] = line,
-        (Some(at), None) => drop(lines.remove(at)),
+        (Some(at), Some(line)) if lines[at] == line => {}
+        (Some(_), Some(line)) => {
+            lines.iter_mut().filter(|old| sets(old, name)).for_each(|old| old.clone_from(&line))
+        }
+        (_, None) => lines.retain(|line| !sets(line, name)),
         (None, Some(line)) => {
             let (before, after) = (arguments.text("insertbefore"), arguments.text("insertafter"));
             let at = match (before, after) {
@@ -230,7 +237,6 @@ fn set_variable(
             };
             lines.insert(at, line);
         }
-        (None, None) => {}
     }
     Ok(())
 }

@@ -1,7 +1,7 @@
 use crate::error::Result;
 use crate::http::Request;
 use crate::system::{Attributes, Mode};
-use crate::{Argument, ArgumentKind, Arguments, Module, ModuleError, Outcome, System};
+use crate::{Argument, ArgumentKind, Arguments, Module, ModuleError, Outcome, Pattern, System};
 use mesoform_openpgp::is_armored;
 use mesoform_value::text::to_bytes;
 use std::path::{Path, PathBuf};
@@ -25,10 +25,10 @@ const FIELDS: &[(&str, &str)] = &[
     ("components", "Components"),
     ("date_max_future", "Date-Max-Future"),
     ("enabled", "Enabled"),
-    ("inrelease_path", "InRelease-Path"),
+    ("inrelease_path", "Inrelease-Path"),
     ("languages", "Languages"),
     ("name", "X-Repolib-Name"),
-    ("pdiffs", "PDiffs"),
+    ("pdiffs", "Pdiffs"),
     ("signed_by", "Signed-By"),
     ("suites", "Suites"),
     ("targets", "Targets"),
@@ -72,7 +72,7 @@ impl Module for Deb822Repository {
     }
 
     fn run(&self, arguments: &Arguments, system: &mut System) -> Result<Outcome> {
-        let name = file_name(&arguments.value("name"));
+        let name = file_name(&arguments.value("name"), Path::new(FOLDER), system)?;
         let path = Path::new(FOLDER).join(format!("{name}.sources"));
         let dest = path.display().to_string();
         let keys = ["asc", "gpg"].map(|end| Path::new(KEY_FOLDER).join(format!("{name}.{end}")));
@@ -97,7 +97,7 @@ impl Module for Deb822Repository {
         let mut changed = false;
         let mut key = None;
         if let Some(url) = arguments.text("signed_by").filter(|key| key.contains("://")) {
-            let (path, is_changed) = install_key(&url, &keys, &attributes, system)?;
+            let (path, is_changed) = install_key(&url, &keys, system)?;
             key = Some(path.display().to_string());
             changed = is_changed;
         }
@@ -109,11 +109,18 @@ impl Module for Deb822Repository {
     }
 }
 
-/// Converts a name to a lower-case slug: other characters than letters and digits become `-`.
-fn file_name(name: &str) -> String {
-    let plain = |c: char| if c.is_ascii_alphanumeric() { c.to_ascii_lowercase() } else { '-' };
-    let name: String = name.chars().map(plain).collect();
-    name.split('-').filter(|part| !part.is_empty()).collect::<Vec<_>>().join("-")
+/// Ansible's name for the file of a repository, without the extension: `my.app 2` becomes `myapp-2`. Releases up to 0.4.0
+/// wrote `my-app-2`, which stays the name where it exists.
+fn file_name(name: &str, folder: &Path, system: &System) -> Result<String> {
+    let replaced =
+        |text: &str, pattern, new| Pattern::new(pattern).map(|it| it.replace(text, new, 0).0);
+    let lower_case = name.to_lowercase();
+    let old = replaced(&lower_case, "[^a-z0-9]+", "-")?.trim_matches('-').to_owned();
+    let text = system.read_text(&folder.join(format!("{old}.sources")))?.unwrap_or_default();
+    match text.contains(&format!("X-Repolib-Name: {name}\n")) {
+        true => Ok(old),
+        false => replaced(&replaced(&lower_case, r"[_\s]+", "-")?, "[^a-z0-9-]", ""),
+    }
 }
 
 /// Downloads a key. Returns the path of its file, and whether the file has changed. The extension tells apt the format
@@ -121,7 +128,6 @@ fn file_name(name: &str) -> String {
 fn install_key(
     url: &str,
     [armored, binary]: &[PathBuf; 2],
-    attributes: &Attributes,
     system: &mut System,
 ) -> Result<(PathBuf, bool)> {
     let response = Request::get(url, Duration::from_secs(30), system).send()?;
@@ -131,7 +137,9 @@ fn install_key(
     }
     let path = if is_armored(&response.body) { armored } else { binary };
     system.make_folders(Path::new(KEY_FOLDER), &Attributes::default())?;
-    let write_result = system.write(path, &response.body, attributes)?;
+    // apt reads keys as an unprivileged user.
+    let attributes = Attributes { mode: Some(Mode::Exact(0o644)), ..Attributes::default() };
+    let write_result = system.write(path, &response.body, &attributes)?;
     Ok((path.clone(), write_result.changed))
 }
 
@@ -190,6 +198,15 @@ mod tests {
                       URIs: https://x/y\n";
         assert_eq!(stanza(&arguments, None), wanted);
         assert!(stanza(&arguments, Some("/k.asc")).contains("\nSigned-By: /k.asc\n"));
-        assert_eq!(file_name("Docker CE"), "docker-ce");
+    }
+
+    #[test]
+    fn file_of_an_earlier_release_keeps_its_name() {
+        let (folder, system) = (tempfile::tempdir().unwrap(), System::new().unwrap());
+        let name = || file_name("Node.js 22", folder.path(), &system).unwrap();
+        assert_eq!(name(), "nodejs-22");
+        std::fs::write(folder.path().join("node-js-22.sources"), "X-Repolib-Name: Node.js 22\n")
+            .unwrap();
+        assert_eq!(name(), "node-js-22");
     }
 }

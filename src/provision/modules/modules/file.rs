@@ -146,6 +146,8 @@ fn remove(
     before: Option<&FileState>,
     system: &mut System,
 ) -> Result<Outcome> {
+    // A path that ends with a slash names no regular file.
+    let before = before.filter(|_| !(path_text.ends_with('/') && path.is_file()));
     let diff = system.diff.then(|| state_diff(path, before, None));
     if before.is_some() {
         system.remove(path)?;

@@ -145,7 +145,7 @@ fn download(mut target: Target, arguments: &Arguments, system: &mut System) -> R
         {
             outcome = outcome.with("backup_file", backup.display().to_string());
         }
-        system.replace(temp_file, &target.path)?;
+        system.replace_with_mode(temp_file, &target.path, &attributes)?;
     }
     outcome.changed |= system.set_attributes(&target.path, &attributes)?;
     let outcome = outcome.with("msg", format!("OK ({} bytes)", response.length));

@@ -93,8 +93,7 @@ impl Module for Git {
         if system.check && !is_current {
             return Ok(Outcome { changed: true, ..outcome }.with("after", wanted.hash));
         }
-        let verifies = arguments.flag("verify_commit");
-        if !is_current || (verifies && checkout.lacks_tag(&wanted, system)?) {
+        if !is_current || checkout.lacks_reference(&wanted, system)? {
             checkout.update(&wanted, arguments, system)?;
         }
         verify_commit(&checkout, arguments, system)?;

@@ -109,12 +109,16 @@ impl Checkout {
         Ok(RemoteVersion { hash, reference, branches })
     }
 
-    /// Whether the version is a tag that the checkout does not have. This can happen even if the
-    /// tagged commit is checked out, since a tag can be created after its commit was fetched.
-    pub fn lacks_tag(&self, wanted: &RemoteVersion, system: &System) -> Result<bool> {
-        let tag = wanted.reference.as_ref().filter(|name| name.starts_with("refs/tags/"));
-        let Some(tag) = tag else { return Ok(false) };
-        Ok(self.query(&["rev-parse", "--verify", "--quiet", tag], system)?.is_empty())
+    /// Whether the version is a tag that the checkout does not have, or another branch than the current one. Both can be
+    /// true even if the version's commit is checked out.
+    pub fn lacks_reference(&self, wanted: &RemoteVersion, system: &System) -> Result<bool> {
+        let Some(name) = &wanted.reference else { return Ok(false) };
+        Ok(match name.starts_with("refs/tags/") {
+            true => self.query(&["rev-parse", "--verify", "--quiet", name], system)?.is_empty(),
+            false => {
+                !self.is_bare && self.query(&["symbolic-ref", "--quiet", "HEAD"], system)? != *name
+            }
+        })
     }
 
     /// Sets the URL of the remote repository. Returns whether it has changed.

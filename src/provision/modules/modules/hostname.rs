@@ -32,7 +32,7 @@ impl Module for Hostname {
         }
         let read = |path: &str| std::fs::read_to_string(path).unwrap_or_default().trim().to_owned();
         let current = read("/proc/sys/kernel/hostname");
-        let file = Path::new("/etc/hostname");
+        let file = &system.real_path(Path::new("/etc/hostname"))?;
         let write_result =
             system.write(file, format!("{name}\n").as_bytes(), &Attributes::default())?;
         if current != name && !system.check {

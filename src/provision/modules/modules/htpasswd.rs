@@ -45,6 +45,11 @@ impl Module for Htpasswd {
         let path = arguments.required_path("path")?;
         let (path_text, name) = (path.display().to_string(), arguments.value("name"));
         let is_present = arguments.value("state") == "present";
+        if name.contains([':', '\n', '\r']) {
+            return Err(ModuleError::new(format!(
+                "the name {name:?} has a colon or a line break; remove it"
+            )));
+        }
         let old = system.read_text(&path)?;
         if old.is_none() && !is_present {
             return Ok(Outcome::new(false).with("msg", format!("{path_text} not present")));
@@ -85,7 +90,8 @@ impl Module for Htpasswd {
         };
         system.make_folders(path.parent().unwrap_or(Path::new("/")), &Attributes::default())?;
         // The outcome has no diff, which would show hashes of passwords.
-        let write_result = system.write(&path, &to_bytes(&new), &arguments.attributes()?)?;
+        let write_result =
+            system.write(&system.real_path(&path)?, &to_bytes(&new), &arguments.attributes()?)?;
         let message = match write_result.has_new_attributes {
             true => format!("{message} and ownership, perms or SE linux context changed"),
             false => message,

@@ -4,6 +4,7 @@ use crate::system::Attributes;
 use crate::{Argument, Arguments, Module, ModuleError, Outcome, Rule, System, text_of};
 use mesoform_value::text::to_bytes;
 use serde_json::Value;
+use std::collections::BTreeSet;
 use std::ops::Range;
 use std::path::Path;
 
@@ -77,8 +78,9 @@ impl Module for IniFile {
 /// The section, option and values that the task describes.
 struct Setting {
     section: String,
-    /// Options and values that the section must have. They select one of several sections with the same name.
-    section_values: Vec<(String, String)>,
+    /// Options that the section must have, each with one of its values if any are given. They select one of several
+    /// sections with the same name.
+    section_values: Vec<(String, Vec<String>)>,
     option: Option<String>,
     /// One line per value. `None` is a bare option without `=`.
     values: Vec<Option<String>>,
@@ -96,6 +98,8 @@ impl Setting {
         let is_present = arguments.value("state") == "present";
         let mut values: Vec<Option<String>> =
             arguments.list("values").into_iter().chain(arguments.text("value")).map(Some).collect();
+        let mut seen = BTreeSet::new();
+        values.retain(|value| seen.insert(value.clone()));
         if is_present && values.is_empty() {
             if !arguments.flag("allow_no_value") {
                 return Err(ModuleError::new(
@@ -107,12 +111,14 @@ impl Setting {
         let required = arguments.any("section_has_values").and_then(Value::as_array);
         Ok(Self {
             section: arguments.value("section").trim().to_owned(),
-            section_values: required.into_iter().flatten().flat_map(required_values).collect(),
+            section_values: required.into_iter().flatten().map(required_values).collect(),
             option: arguments.text("option"),
             values,
             equals: if arguments.flag("no_extra_spaces") { "=" } else { " = " },
             is_present,
-            is_exclusive: arguments.flag("exclusive"),
+            // As in Ansible, `allow_no_value` keeps the other lines of the option.
+            is_exclusive: arguments.flag("exclusive")
+                && !(is_present && arguments.flag("allow_no_value")),
             ignores_spaces: arguments.flag("ignore_spaces"),
             replaces_comments: arguments.flag("modify_inactive_option"),
         })
@@ -120,7 +126,8 @@ impl Setting {
 
     /// Returns the edited text and Ansible's message, or `None` if nothing changes.
     fn edited(&self, text: &str) -> Option<(String, &'static str)> {
-        let mut lines: Vec<String> = text.lines().map(str::to_owned).collect();
+        let mut lines: Vec<String> =
+            text.trim_start_matches('\u{feff}').lines().map(str::to_owned).collect();
         if lines.is_empty() {
             // As in Ansible, a new file has an empty line.
             lines.push(String::new());
@@ -129,13 +136,23 @@ impl Setting {
             (None, _) if !self.is_present => return None,
             (None, option) => {
                 lines.push(format!("[{}]", self.section));
-                for (name, value) in &self.section_values {
-                    lines.push(format!("{name}{}{value}", self.equals));
+                for (name, values) in
+                    self.section_values.iter().filter(|(name, _)| Some(name) != option.as_ref())
+                {
+                    lines.extend(values.iter().map(|value| self.line(name, Some(value))));
                 }
                 let Some(option) = option else {
                     return Some((joined(&lines), "only section added"));
                 };
                 lines.extend(self.values.iter().map(|value| self.line(option, value.as_deref())));
+                let required = self
+                    .section_values
+                    .iter()
+                    .filter(|(name, _)| name == option && !self.is_exclusive);
+                let others = required
+                    .flat_map(|(_, values)| values)
+                    .filter(|it| !self.values.iter().flatten().any(|value| value == *it));
+                lines.extend(others.map(|value| self.line(option, Some(value))));
                 "section and option added"
             }
             (Some(_), None) if self.is_present => return None,
@@ -160,7 +177,7 @@ impl Setting {
     /// The range of the section's lines, without its header.
     fn find_section(&self, lines: &[String]) -> Option<Range<usize>> {
         let headers: Vec<usize> =
-            (0..lines.len()).filter(|at| lines[*at].trim_start().starts_with('[')).collect();
+            (0..lines.len()).filter(|at| lines[*at].starts_with('[')).collect();
         let end_after = |start: usize| {
             headers.iter().copied().find(|header| *header >= start).unwrap_or(lines.len())
         };
@@ -174,11 +191,11 @@ impl Setting {
         let mut sections = headers.iter().filter(has_name).map(|at| at + 1..end_after(at + 1));
         sections.find(|range| {
             let section = &lines[range.clone()];
-            self.section_values.iter().all(|(name, value)| {
-                let is_match = |line: &String| {
-                    self.parse_line(name, line) == Some((true, Some(value.clone())))
-                };
-                section.iter().any(is_match)
+            self.section_values.iter().all(|(name, values)| {
+                let mut found = section.iter().filter_map(|line| self.parse_line(name, line));
+                found.any(|(_, value)| {
+                    values.is_empty() || values.contains(&value.unwrap_or_default())
+                })
             })
         })
     }
@@ -213,10 +230,13 @@ impl Setting {
         let mut is_done = vec![false; lines.len()];
         for (line, is_done) in lines.iter_mut().zip(&mut is_done) {
             let Some((is_active, value)) = self.parse_line(option, line) else { continue };
-            let Some(at) = missing.iter().position(|wanted| *wanted == value) else { continue };
-            missing.remove(at);
-            let new = self.line(option, value.as_deref());
-            if !is_active || (*line != new && !self.ignores_spaces) {
+            let Some(at) = missing.iter().position(|wanted| wanted.is_none() || *wanted == value)
+            else {
+                continue;
+            };
+            let wanted = missing.remove(at);
+            let new = self.line(option, wanted.as_deref());
+            if !is_active || wanted != value || (*line != new && !self.ignores_spaces) {
                 *line = new;
                 message = Some("option changed");
             }
@@ -243,7 +263,9 @@ impl Setting {
             }
         }
         if !missing.is_empty() {
-            let last = lines.iter().rposition(|line| !line.trim().is_empty());
+            let last = lines.iter().rposition(|line| {
+                line.trim_start().starts_with(|first| !matches!(first, '#' | ';'))
+            });
             let at = last.map_or(0, |last| last + 1);
             let new = missing.iter().map(|value| self.line(option, value.as_deref()));
             lines.splice(at..at, new.collect::<Vec<_>>());
@@ -255,9 +277,8 @@ impl Setting {
     /// Removes lines with the option from a section.
     fn remove(&self, option: &str, lines: &mut Vec<String>) -> Option<&'static str> {
         let length = lines.len();
-        let removes_all = self.is_exclusive || self.values.is_empty();
         lines.retain(|line| match self.parse_line(option, line) {
-            Some((true, value)) => !removes_all && !self.values.contains(&value),
+            Some((true, value)) => !self.is_exclusive && !self.values.contains(&value),
             _ => true,
         });
         (lines.len() < length).then_some("option changed")
@@ -265,11 +286,11 @@ impl Setting {
 }
 
 /// Parses an item of `section_has_values`: `{option: name, value: x}`, or `{option: name, values: [x, y]}`.
-fn required_values(item: &Value) -> Vec<(String, String)> {
+fn required_values(item: &Value) -> (String, Vec<String>) {
     let name = item.get("option").map(text_of).unwrap_or_default();
     let several = item.get("values").and_then(Value::as_array).into_iter().flatten();
     let values = item.get("value").into_iter().chain(several);
-    values.map(|value| (name.clone(), text_of(value))).collect()
+    (name, values.map(text_of).collect())
 }
 
 fn joined(lines: &[String]) -> String {

@@ -88,23 +88,20 @@ impl Module for KnownHosts {
     }
 }
 
-/// Removes the host's keys that a wanted key of the same type replaces. For `state: absent`, removes the given keys,
-/// or all of the host's keys if none are given.
+/// Removes the host's keys that a wanted key of the same type replaces. For `state: absent`, removes the keys of
+/// the given types, or all of the host's keys if none are given.
 fn without_outdated_keys(text: &str, host: &str, wanted: &[Entry], is_present: bool) -> String {
     let is_outdated = |line: &str| {
         let Some(existing) = Entry::parse(line.trim()).filter(|entry| entry.is_for(host)) else {
             return false;
         };
+        // A host can have several authorities and revoked keys, which only their own lines remove.
+        let has_kind = |entry: &Entry| entry.marker.is_empty() && entry.kind == existing.kind;
+        let is_named = existing.marker.is_empty() && wanted.iter().any(has_kind);
+        let is_same = wanted.iter().any(|entry| existing.is_same(entry, host));
         match is_present {
-            true => {
-                // A host can have several authorities and revoked keys.
-                let has_new_key = existing.marker.is_empty()
-                    && wanted
-                        .iter()
-                        .any(|entry| entry.marker.is_empty() && entry.kind == existing.kind);
-                has_new_key && !wanted.iter().any(|entry| existing.is_same(entry, host))
-            }
-            false => wanted.is_empty() || wanted.iter().any(|entry| entry.key == existing.key),
+            true => is_named && !is_same,
+            false => is_named || is_same || (wanted.is_empty() && existing.marker.is_empty()),
         }
     };
     text.split_inclusive('\n').filter(|line| !is_outdated(line)).collect()

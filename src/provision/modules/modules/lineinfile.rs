@@ -172,7 +172,18 @@ fn edit(
         _ => None,
     };
     let new = format!("{line}\n");
-    if let Some(at) = lines.iter().rposition(|existing| without_newline(existing) == line) {
+    let is_line = |existing: &String| without_newline(existing) == line;
+    let is_anchor = |existing: &String| {
+        !is_line(existing) && anchor.as_ref().is_some_and(|it| it.is_match(existing))
+    };
+    let position = match uses_first_match {
+        true => lines.iter().position(is_anchor),
+        false => lines.iter().rposition(is_anchor),
+    };
+    let position = position.map(|at| at + usize::from(after.is_some()));
+    // As in Ansible, `firstmatch` does not look for the line below its position, which may be another section.
+    let searched = position.filter(|_| uses_first_match).map_or(lines.len(), |at| at + 1);
+    if let Some(at) = lines.iter().take(searched).rposition(is_line) {
         if lines[at] == new {
             return Ok("");
         }
@@ -182,15 +193,6 @@ fn edit(
     }
     if arguments.flag("backrefs") {
         return Ok("");
-    }
-    let mut position = None;
-    if let Some(pattern) = &anchor {
-        for (at, _) in lines.iter().enumerate().filter(|(_, existing)| pattern.is_match(existing)) {
-            position = Some(if after.is_some() { at + 1 } else { at });
-            if uses_first_match {
-                break;
-            }
-        }
     }
     if before.as_deref() == Some("BOF") || after.as_deref() == Some("BOF") {
         lines.insert(0, new);

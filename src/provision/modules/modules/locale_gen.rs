@@ -52,8 +52,11 @@ impl Module for LocaleGen {
             return Ok(outcome);
         }
         let new = names.iter().fold(old, |text, name| edited(&text, &supported, name, is_wanted));
-        let write_result =
-            system.write(Path::new(LOCALE_LIST), &to_bytes(&new), &Attributes::default())?;
+        let write_result = system.write(
+            &system.real_path(Path::new(LOCALE_LIST))?,
+            &to_bytes(&new),
+            &Attributes::default(),
+        )?;
         system.run_change(&Command::new("locale-gen"))?;
         Ok(Outcome { changed: true, ..outcome }.with_diff(write_result.diff))
     }

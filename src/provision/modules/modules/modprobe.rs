@@ -96,7 +96,7 @@ fn set_line(
             None => line.to_owned(),
         };
         let new: String = text.split_inclusive('\n').map(line).collect();
-        system.write(path, &to_bytes(&new), &Attributes::default())?;
+        system.write(&system.real_path(path)?, &to_bytes(&new), &Attributes::default())?;
     }
     if let Some(wanted) = wanted {
         let path = folder.join(format!("{name}.conf"));
@@ -106,7 +106,7 @@ fn set_line(
         }
         text += format!("{key} {wanted}").trim_end();
         text.push('\n');
-        system.write(&path, &to_bytes(&text), &Attributes::default())?;
+        system.write(&system.real_path(&path)?, &to_bytes(&text), &Attributes::default())?;
     }
     Ok(true)
 }

@@ -91,7 +91,7 @@ impl Mount {
         };
         let entry = Entry::new(&mount_point, arguments);
         let fstab = Fstab {
-            path: arguments.required_path("fstab")?,
+            path: system.real_path(&arguments.required_path("fstab")?)?,
             keeps_backup: arguments.flag("backup"),
         };
         let state = arguments.value("state");
@@ -113,15 +113,17 @@ impl Mount {
                     "absent" => fstab.update(&entry, is_wanted, system)?,
                     _ => (false, None),
                 };
-                let is_mounted = mounted_source(&mount_point).is_some();
+                // As in Ansible, `absent` leaves a mount point alone that had no entry.
+                let is_mounted = (is_fstab_changed || state == "unmounted")
+                    && mounted_source(&mount_point).is_some();
                 if is_mounted {
                     system.run_change(&Command::new("umount").args([&mount_point]))?;
                 }
                 // A folder that is not empty is kept.
-                let is_removed = state == "absent"
-                    && !system.check
-                    && std::fs::remove_dir(Path::new(&mount_point)).is_ok();
-                (is_fstab_changed || is_mounted || is_removed, backup)
+                if is_fstab_changed && !system.check {
+                    drop(std::fs::remove_dir(&mount_point));
+                }
+                (is_fstab_changed || is_mounted, backup)
             }
         };
         let result_field =
@@ -178,7 +180,7 @@ impl Entry {
     /// Whether a line is for the same mount point. Swap entries share a mount point, so their source must match too.
     fn is_for(&self, line: &str) -> bool {
         hostfiles::Mount::from_fstab_line(line).is_some_and(|other| {
-            other.mount_point == self.mount_point
+            Path::new(&other.mount_point) == Path::new(&self.mount_point)
                 && (other.kind != "swap" || self.source.is_empty() || other.source == self.source)
         })
     }
@@ -217,7 +219,7 @@ impl Fstab {
     ) -> Result<(bool, Option<String>)> {
         let old = system.read_text(&self.path)?.unwrap_or_default();
         let text = edited(&old, entry, is_wanted);
-        if text == old {
+        if text.lines().eq(old.lines()) {
             return Ok((false, None));
         }
         let plain = Attributes::default();
@@ -235,7 +237,12 @@ fn edited(text: &str, entry: &Entry, is_wanted: bool) -> String {
             lines.push(existing.to_owned());
         } else if is_missing {
             let fields = entry.fields();
-            let is_same = existing.split_whitespace().eq(fields.iter().map(String::as_str));
+            // Paths are equal with and without a slash at their end. A comment may follow the fields.
+            let is_same = existing
+                .split_whitespace()
+                .take(fields.len())
+                .map(Path::new)
+                .eq(fields.iter().map(Path::new));
             lines.push(if is_same { existing.to_owned() } else { fields.join(" ") });
             is_missing = false;
         }

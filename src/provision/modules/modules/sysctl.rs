@@ -47,8 +47,10 @@ impl Module for Sysctl {
         let old = old.unwrap_or_default();
         let new = edited(&old, &name, value.as_deref().filter(|_| is_present));
         let mut changed = false;
-        if new != old {
-            changed = system.write(&path, &to_bytes(&new), &Attributes::default())?.changed;
+        if new.lines().ne(old.lines()) {
+            changed = system
+                .write(&system.real_path(&path)?, &to_bytes(&new), &Attributes::default())?
+                .changed;
         }
         // The running kernel may have another value than the file.
         let current = std::fs::read_to_string(proc_path(&name)).ok();

@@ -228,11 +228,17 @@ impl<'a> Unpacker<'a> {
         if let Some(top) = relative_path.parent().and_then(|folder| folder.iter().next()) {
             self.folders.entry(self.dest.join(top)).or_insert_with(|| self.attributes.clone());
         }
+        let is_folder = matches!(entry.content, Content::Folder);
+        // unzip keeps the mode of a folder. Only its entries have no owners.
+        if is_folder && (self.keeps_newer || entry.owners.is_none()) && path.is_dir() {
+            return self.make_folder(path, self.attributes.clone());
+        }
         if self.keeps_newer && is_newer(&path, entry.modified) {
+            self.changed |= self.system.set_attributes(&path, &self.attributes)?;
             return Ok(());
         }
         let attributes = self.attributes_of(&entry);
-        if matches!(entry.content, Content::Folder) {
+        if is_folder {
             return self.make_folder(path, attributes);
         }
         let changed = write_entry(&path, &mut entry.content, &attributes, self.system)?;
@@ -251,7 +257,8 @@ impl<'a> Unpacker<'a> {
         let (dest, user) = (self.system.real_path(&self.dest)?, nix::unistd::geteuid());
         let is_own = self.system.stat(&dest)?.is_some_and(|folder| folder.uid == user.as_raw());
         if matches!(entry.content, Content::Folder) && (is_own || user.is_root()) {
-            let attributes = self.attributes_of(entry);
+            let attributes =
+                if self.keeps_newer { self.attributes.clone() } else { self.attributes_of(entry) };
             self.folders.insert(dest, attributes);
         }
         Ok(())
@@ -322,8 +329,11 @@ impl<'a> Unpacker<'a> {
             None if entry.owners.is_some() => entry.mode & !self.options.umask,
             None => entry.mode,
         };
-        let mut attributes =
-            Attributes { mode: Some(Mode::Exact(mode)), ..self.attributes.clone() };
+        let mut attributes = Attributes {
+            mode: Some(Mode::Exact(mode)),
+            ignores_link: true,
+            ..self.attributes.clone()
+        };
         if let Some([user, group]) = &entry.owners
             && nix::unistd::geteuid().is_root()
         {
@@ -398,7 +408,11 @@ struct TarOptions {
 
 impl TarOptions {
     fn new(options: &[String]) -> Result<Self> {
-        let words = options.iter().flat_map(|option| option.split([' ', '=']));
+        let words = options.iter().flat_map(|option| match option {
+            // One item can have several options, and a pattern can have spaces.
+            _ if option.contains(" -") => option.splitn(usize::MAX, [' ', '=']),
+            _ => option.splitn(if option.starts_with('-') { 2 } else { 1 }, [' ', '=']),
+        });
         let mut words = words.filter(|word| !word.is_empty());
         let umask = crate::system::umask();
         let mut found = Self {

@@ -18,7 +18,7 @@ pub fn make_home(account: &Account, arguments: &Arguments, system: &mut System) 
     system.make_folders(path, &Attributes::default())?;
     let skeleton = arguments.text("skeleton").unwrap_or_else(|| "/etc/skel".to_owned());
     if Path::new(&skeleton).is_dir() {
-        system.run_change(&Command::new("cp").args(["-RP", &format!("{skeleton}/."), &home]))?;
+        system.run_change(&Command::new("cp").args(["-RPp", &format!("{skeleton}/."), &home]))?;
     }
     let owner = format!("{}:{}", account.uid, account.gid);
     system.run_change(&Command::new("chown").args(["-Rh", &owner, &home]))?;

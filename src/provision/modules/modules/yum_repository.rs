@@ -107,9 +107,12 @@ impl Module for YumRepository {
                         items.iter().map(text_of).collect::<Vec<_>>().join(separator)
                     }
                     other => match other.as_str() {
-                        Some("yes") => "1".to_owned(),
-                        Some("no") => "0".to_owned(),
-                        _ => text_of(other),
+                        Some("yes" | "true" | "True") => "1".to_owned(),
+                        Some("no" | "false" | "False") => "0".to_owned(),
+                        Some(names) if matches!(argument.name, "exclude" | "includepkgs") => {
+                            names.replace(',', " ")
+                        }
+                        _ => text_of(other).replace('\n', "\n\t"),
                     },
                 });
                 settings.extend(value.map(|value| (argument.name, value)));
@@ -130,7 +133,11 @@ impl Module for YumRepository {
             }
             exists
         } else {
-            let write_result = system.write(&path, &to_bytes(&new), &arguments.attributes()?)?;
+            let write_result = system.write(
+                &system.real_path(&path)?,
+                &to_bytes(&new),
+                &arguments.attributes()?,
+            )?;
             diff = write_result.diff;
             write_result.changed
         };

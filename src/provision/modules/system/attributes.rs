@@ -14,6 +14,9 @@ pub struct Attributes {
     pub flags: Option<String>,
     /// `unsafe_writes`: if a file cannot be replaced atomically, it is overwritten in place.
     pub can_overwrite: bool,
+    /// A symlink at the path counts as a missing file. Otherwise, it stays if its target has the content, and a file that
+    /// replaces it gets the target's mode and owner.
+    pub ignores_link: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -54,7 +54,8 @@ impl System {
         backup: bool,
     ) -> Result<WriteResult> {
         let old = self.read(path)?;
-        let is_same = old.as_deref() == Some(content);
+        let is_same =
+            old.as_deref() == Some(content) && self.replaced_file(path, attributes)?.is_some();
         let mut write_result = WriteResult { changed: !is_same, ..WriteResult::default() };
         if !is_same {
             if self.diff {
@@ -82,7 +83,7 @@ impl System {
         attributes: &Attributes,
     ) -> Result<bool> {
         self.existing_parent(path)?;
-        let existing = self.lstat(path)?.filter(|file| file.kind == FileKind::File);
+        let existing = self.replaced_file(path, attributes)?;
         let default_mode = existing.as_ref().map_or(0o666 & !umask(), |file| file.mode);
         let mode = match &attributes.mode {
             Some(wanted) => wanted.apply(default_mode, false, umask()),
@@ -117,11 +118,24 @@ impl System {
         Ok(mode != default_mode)
     }
 
+    /// The file whose mode and owner the new content of `path` gets.
+    fn replaced_file(&self, path: &Path, attributes: &Attributes) -> Result<Option<FileState>> {
+        let file = match self.lstat(path)? {
+            Some(FileState { kind: FileKind::Link(_), .. }) if !attributes.ignores_link => {
+                // Another user may have pointed the link at a set-user-ID program.
+                self.stat(path)?.map(|target| FileState { mode: target.mode & 0o777, ..target })
+            }
+            other => other,
+        };
+        Ok(file.filter(|file| file.kind == FileKind::File))
+    }
+
     fn replace_with_content(&mut self, path: &Path, content: &[u8], mode: u32) -> Result<()> {
         let fail = || ModuleError::io("cannot write", path);
         let mut temp_file = NamedTempFile::new_in(self.existing_parent(path)?).map_err(fail())?;
         temp_file.write_all(content).map_err(fail())?;
-        self.replace_with_mode(temp_file, path, Some(&Mode::Exact(mode)))
+        let mode = Some(Mode::Exact(mode));
+        self.replace_with_mode(temp_file, path, &Attributes { mode, ..Attributes::default() })
     }
 
     /// The folder of a file that is to be written.
@@ -279,19 +293,20 @@ impl System {
     /// # Errors
     /// The temporary file cannot be renamed.
     pub fn replace(&mut self, temp_file: NamedTempFile, path: &Path) -> Result<()> {
-        self.replace_with_mode(temp_file, path, None)
+        self.replace_with_mode(temp_file, path, &Attributes::default())
     }
 
-    /// As [`Self::replace`]. The file has the mode `wanted` before others can see it.
-    pub(super) fn replace_with_mode(
+    /// As [`Self::replace`]. The file has the mode of `attributes` before others can see it.
+    pub(crate) fn replace_with_mode(
         &mut self,
         temp_file: NamedTempFile,
         path: &Path,
-        wanted: Option<&Mode>,
+        attributes: &Attributes,
     ) -> Result<()> {
-        let existing = self.lstat(path)?.filter(|file| file.kind == FileKind::File);
+        let existing = self.replaced_file(path, attributes)?;
         let mode = existing.as_ref().map_or(0o666 & !umask(), |file| file.mode);
-        let mode = wanted.map_or(mode, |wanted| wanted.apply(mode, false, umask()));
+        let mode =
+            attributes.mode.as_ref().map_or(mode, |wanted| wanted.apply(mode, false, umask()));
         let fail = || ModuleError::io("cannot write", path);
         let context = if existing.is_some() { self.context(path)? } else { None };
         let file = temp_file.as_file();
@@ -312,7 +327,8 @@ impl System {
 /// The owner for the file that replaces `old`, as far as this process may set it.
 fn kept_owner(old: &FileState) -> OwnerIds {
     if (old.uid, old.gid) == (own_uid(), own_gid()) {
-        return OwnerIds::default();
+        // In a set-group-ID folder, a new file would get another group.
+        return OwnerIds { uid: None, gid: Some(old.gid) };
     }
     let is_root = own_uid() == 0;
     let groups = rustix::process::getgroups().unwrap_or_default();

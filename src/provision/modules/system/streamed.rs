@@ -135,7 +135,7 @@ impl System {
     ) -> Result<WriteResult> {
         let backup = if backup { self.back_up(path)? } else { None };
         match staged.file {
-            Some(file) => self.replace_with_mode(file, path, attributes.mode.as_ref())?,
+            Some(file) => self.replace_with_mode(file, path, attributes)?,
             None => drop(self.write_file(path, &[], attributes)?),
         }
         let has_new_attributes = self.set_attributes(path, attributes)?;
