@@ -38,9 +38,9 @@ pub struct PlaybookArgs {
     /// Only check the playbooks
     #[arg(long)]
     pub syntax_check: bool,
-    /// Read playbooks like a current Ansible (modern), or like Ansible 1.9 to 2.7 (legacy). Default:
-    /// mesoform_dialect in the section [mesoform] of ansible.cfg; without it, legacy if they use
-    /// keywords that only these versions accept
+    /// Read playbooks like Ansible 2.19 and later (modern), or like older versions (legacy): with the
+    /// keywords of 1.9 to 2.7, and templates as up to 2.18. Default: mesoform_dialect in the section
+    /// [mesoform] of ansible.cfg; without it, legacy if playbooks use these keywords
     #[arg(long, value_enum)]
     pub dialect: Option<DialectChoice>,
     /// Run handlers also on hosts that have failed

@@ -27,6 +27,9 @@ pub trait Environment {
         false
     }
 
+    /// Called for a variable whose text older versions of Ansible would have [`crate::converted`].
+    fn note_converted_text(&self, _variable: &str) {}
+
     /// Whether values are printed as by Jinja2 without Ansible: always as text, and none as `None`.
     fn is_plain_jinja(&self) -> bool {
         false

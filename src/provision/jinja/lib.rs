@@ -31,6 +31,6 @@ pub use environment::{Env, Environment, Kind, STILL_ENCRYPTED};
 pub use filters::{OLD_FILTERS, is_built_in};
 pub use printing::printed;
 pub use python::encoding::{decoded, encoded};
-pub use render::{evaluate_expression, render_file, render_string};
+pub use render::{converted, evaluate_expression, render_file, render_string};
 pub use syntax::{TemplateOptions, UsedNames, is_template};
 pub use variables::{Standalone, render_text, variable};

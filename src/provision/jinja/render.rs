@@ -17,21 +17,32 @@ pub fn evaluate_expression(env: &Env, code: &str) -> Result<Value> {
 pub fn render_string(env: &Env, text: &str) -> Result<Value> {
     let template = syntax::parse_string(text)?;
     let value = with_last_newlines(evaluate(env, &template)?, text, "\n");
-    let is_expression = matches!(template.body[..], [Statement { kind: Stmt::Print(_), .. }]);
-    if !env.is_legacy() || matches!(value, Value::Omit) || (is_expression && !text.ends_with('\n'))
-    {
-        return Ok(if env.is_legacy() && matches!(value, Value::Empty) {
-            "".into()
-        } else {
-            value
-        });
+    let value = match value {
+        _ if !env.is_legacy() => return Ok(value),
+        Value::Omit => value,
+        Value::Empty => "".into(),
+        _ if is_expression(&template.body, text) => value,
+        _ => with_last_newlines(printed(&value)?.into(), text, "\n"),
+    };
+    Ok(value.as_str().and_then(|rendered| converted(text, rendered)).unwrap_or(value))
+}
+
+fn is_expression(body: &[Statement], template: &str) -> bool {
+    matches!(body, [Statement { kind: Stmt::Print(_), .. }]) && !template.ends_with('\n')
+}
+
+/// The value that Ansible up to 2.18 makes of the text of a template, such as `[{{ n }}, 2]`. `None` if it stays a text.
+pub fn converted(template: &str, text: &str) -> Option<Value> {
+    let is_boolean = matches!(text, "True" | "False");
+    if !(is_boolean || text.starts_with(['[', '{'])) || !syntax::is_template(template) {
+        return None;
     }
-    // Old playbooks build lists and mappings as text, such as `[{{ n }}, 2]`.
-    let rendered = printed(&value)?;
-    Ok(match rendered.starts_with(['[', '{']).then(|| python_literal(&rendered)) {
-        Some(literal) if !literal.is_string() => Value::from_stored(&literal),
-        _ => with_last_newlines(rendered.into(), text, "\n"),
-    })
+    // The text of one expression may come from a host, or from a filter such as `string` or `to_json`.
+    let is_spelled_out = is_boolean && template.contains(text) && !template.contains("string");
+    if is_expression(&syntax::parse_string(template).ok()?.body, template) && !is_spelled_out {
+        return None;
+    }
+    Some(python_literal(text)).filter(|it| !it.is_string()).map(|it| Value::from_stored(&it))
 }
 
 /// The value of a template file, whose content is [`printed`]. Errors name the file and line.

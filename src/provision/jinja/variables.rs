@@ -3,7 +3,7 @@
 
 use crate::environment::{Env, Environment, STILL_ENCRYPTED};
 use crate::printing::printed;
-use crate::render::{render_file, render_string};
+use crate::render::{converted, render_file, render_string};
 use crate::syntax::{TemplateOptions, is_template};
 use mesoform_inventory::UNSAFE;
 use mesoform_inventory::vault::VAULT;
@@ -43,16 +43,18 @@ impl Place {
         }
     }
 
+    fn variable_name(&self) -> &str {
+        match &self.step {
+            Step::Key(parent, _) | Step::Index(parent, _) => parent.variable_name(),
+            Step::Variable(_, name) => name,
+        }
+    }
+
     /// Adds the name of the variable to an error, unless it has that of an inner one.
     fn named(&self, error: Error) -> Error {
-        match &self.step {
-            Step::Key(parent, _) | Step::Index(parent, _) => parent.named(error),
-            Step::Variable(_, name) if name.is_empty() || error.message.contains(IN_VARIABLE) => {
-                error
-            }
-            Step::Variable(_, name) => {
-                Error { message: format!("{error} ({IN_VARIABLE} '{name}')"), ..error }
-            }
+        match self.variable_name() {
+            name if name.is_empty() || error.message.contains(IN_VARIABLE) => error,
+            name => Error { message: format!("{error} ({IN_VARIABLE} '{name}')"), ..error },
         }
     }
 
@@ -61,7 +63,11 @@ impl Place {
         let only = |key| stored.as_object().filter(|map| map.len() == 1)?.get(key);
         let value = match (stored, &self.env) {
             (Json::String(text), Some(env)) if is_template(text) => {
-                render_string(env, text).map_err(|error| self.named(error))
+                render_string(env, text).map_err(|error| self.named(error)).inspect(|value| {
+                    if value.as_str().and_then(|rendered| converted(text, rendered)).is_some() {
+                        env.note_converted_text(self.variable_name());
+                    }
+                })
             }
             (_, Some(_)) if only(UNSAFE).is_some() => Ok(Value::from_stored(&stored[UNSAFE])),
             (_, Some(_)) if only(VAULT).is_some() => Err(Error::failed(STILL_ENCRYPTED)),

@@ -9,7 +9,8 @@ pub enum Dialect {
     /// As ansible-core 2.19.
     #[default]
     Modern,
-    /// As Ansible 1.9 to 2.7: `sudo`, `include`, tests as filters, conditions of any type.
+    /// As Ansible 1.9 to 2.7: `sudo`, `include`, tests as filters, conditions of any type. Templates give
+    /// text that is then converted, as up to 2.18.
     Legacy,
 }
 

@@ -118,7 +118,7 @@ fn call(env: &Env, kind: Kind, name: &str, value: Value, args: &Args) -> Result<
                 // Before Ansible 2.19, `missing is string` was false.
                 if !env.is_legacy() {
                     return Err(Error::undefined(format!(
-                        "{error}; check 'is defined' before the test '{name}'"
+                        "{error}; check 'is defined' before the test '{name}', or use --dialect legacy for a role from before Ansible 2.19"
                     )));
                 }
             }

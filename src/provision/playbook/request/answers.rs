@@ -2,7 +2,7 @@
 
 use super::{Answer, ControllerRequest, FileKind, HostVars};
 use crate::python::{Python, RunningAction};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// Maximum size in bytes of the answers that stay cached for later tasks.
@@ -31,6 +31,8 @@ struct StoredAnswers {
     /// Answers from before such a change. Keywords such as `notify` use them after an item, when no request is possible.
     expired: Vec<(ControllerRequest, Answer)>,
     is_in_item: bool,
+    /// See [`Answers::note_converted_text`].
+    converted: BTreeSet<String>,
     python: Option<Python>,
     /// The action plugin of the current loop item or attempt.
     action: Option<Arc<RunningAction>>,
@@ -40,6 +42,23 @@ impl Answers {
     /// Lets templates on the operator's machine call filters without a request for each call.
     pub fn set_python(&self, python: &Python) {
         self.lock().python = Some(python.clone());
+    }
+
+    /// Notes a variable whose text older versions of Ansible would have converted to a boolean, list or mapping.
+    pub(crate) fn note_converted_text(&self, variable: &str) {
+        self.lock().converted.insert(variable.to_owned());
+    }
+
+    /// A warning for each variable of [`Self::note_converted_text`].
+    pub(crate) fn take_warnings(&self) -> Vec<String> {
+        let warning = |name| {
+            format!(
+                "the template of '{name}' gives a text that looks like a boolean, list or mapping. Ansible up to 2.18 converted \
+             it, but here even 'False' counts as true. Write one expression, such as {{{{ a > 1 }}}} or {{{{ [a, b] }}}}, or \
+             use --dialect legacy"
+            )
+        };
+        std::mem::take(&mut self.lock().converted).into_iter().map(warning).collect()
     }
 
     /// The Python that runs plugins.

@@ -276,6 +276,7 @@ impl Interpreter<'_> {
         let is_fatal = (is_failed || is_unreachable)
             && items.any(|item| self.was_keyword_true(task, scope, item, "any_errors_fatal"));
         let program = Arc::clone(&self.segment.program);
+        let template_warnings = self.segment.answers.take_warnings();
         self.segment.answers.end_task();
         let state = &mut self.segment.state;
         if !matches!(status, Status::Skipped | Status::Unreachable)
@@ -317,7 +318,9 @@ impl Interpreter<'_> {
             let is_ignored_failure = is_ignored && status == Status::Failed;
             let warning = self.warning_about_failure(task, &result).filter(|_| is_ignored_failure);
             let mut result = self.visible_result(task, scope, result);
-            for text in take_warnings(&mut result).into_iter().chain(warning) {
+            for text in
+                take_warnings(&mut result).into_iter().chain(warning).chain(template_warnings)
+            {
                 (self.report)(Report::Warning { position: position.clone(), text });
             }
             (self.report)(Report::End {

@@ -136,7 +136,7 @@ impl Scope {
                 let kind = type_name(&other);
                 Err(EvalError::Failed(format!(
                     "the condition {} gives {} of type '{kind}', and conditions must be true or false; for a \
-                     word such as 'yes' write '| bool'",
+                     word such as 'yes' write '| bool', or use --dialect legacy for a role from before Ansible 2.19",
                     mesoform_modules::text_of(condition),
                     python_text(&other)
                 )))

@@ -101,6 +101,10 @@ impl Environment for Evaluation {
         self.scope.context.dialect == Dialect::Legacy
     }
 
+    fn note_converted_text(&self, variable: &str) {
+        self.scope.context.answers.note_converted_text(variable);
+    }
+
     fn template(&self, name: &str, parent: &str) -> Result<String> {
         let sibling = Path::new(parent).with_file_name(name);
         let found = match self.template_file(name) {

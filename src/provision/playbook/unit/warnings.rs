@@ -1,6 +1,7 @@
 //! Warnings about playbooks that are valid, but probably wrong.
 
 use super::harness::Site;
+use crate::run::RunOptions;
 use crate::{Dialect, LoadOptions, Tags, load};
 
 #[test]
@@ -189,4 +190,38 @@ fn arguments_without_effect_are_named() {
     let site = Site::new(&[("site.yml", play)]);
     let playbook = load(&[site.path("site.yml")], &LoadOptions::default()).unwrap();
     assert!(playbook.warnings[0].ends_with("get_url: 'tmp_dest' has no effect"));
+}
+
+#[test]
+fn texts_that_older_versions_converted_are_reported() {
+    let play = r#"
+- hosts: all
+  gather_facts: false
+  vars:
+    is_on: '{% if false %}True{% else %}False{% endif %}'
+    json: '{{ [1] | to_json }}'
+    title: '[{{ "web" }}]'
+  tasks:
+  - set_fact: {ports: '[{% for n in [1, 2] %}{{ n }},{% endfor %}]'}
+  - debug: {msg: '{{ is_on | ternary(1, 0) }} {{ ports | length }} {{ json | length }} {{ title }}'}
+  - debug: {msg: '{{ missing is boolean }}'}
+"#;
+    let run = |dialect| {
+        let load = LoadOptions { dialect, ..LoadOptions::default() };
+        Site::new(&[("site.yml", play)])
+            .run_with("a\nb\n", RunOptions { load, ..RunOptions::default() })
+    };
+    let (modern, legacy) = (run(None), run(Some(Dialect::Legacy)));
+    let names = Vec::from_iter(modern.warnings.iter().filter_map(|text| text.split('\'').nth(1)));
+    assert_eq!(names, ["ports", "is_on"]);
+    assert!(
+        modern.text().contains("a=1 6 3 [web]") && modern.text().contains("--dialect legacy"),
+        "{}",
+        modern.text()
+    );
+    assert!(
+        legacy.text().contains("a=0 2 3 [web]") && legacy.warnings.is_empty(),
+        "{}",
+        legacy.text()
+    );
 }

@@ -82,6 +82,15 @@ impl Interpreter<'_> {
                 // As in Ansible, `cacheable` variables are also stored as facts.
                 let are_facts = is_set(&args, "cacheable");
                 let vars = set_fact(args, scope.context.dialect)?;
+                for (name, value) in &vars {
+                    let texts = task.args.get(name).and_then(Value::as_str).zip(value.as_str());
+                    if texts
+                        .and_then(|(template, text)| mesoform_jinja::converted(template, text))
+                        .is_some()
+                    {
+                        scope.context.answers.note_converted_text(name);
+                    }
+                }
                 match self.delegate_host(task, scope)? {
                     Some(host) if task.flag(scope, "delegate_facts")? => {
                         let args = json!({ "host": host, "vars": vars, "are_facts": are_facts });
