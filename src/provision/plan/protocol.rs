@@ -41,6 +41,13 @@ pub struct DocumentRequest {
     pub diff: bool,
 }
 
+impl DocumentRequest {
+    /// The reason of the change that reboots a host for the last line of `runcmd`.
+    pub const REBOOT_REASON: &str = "end of runcmd";
+    /// Exists from that line until the reboot.
+    pub const REBOOT_FILE: &str = "/run/mesoform-reboot";
+}
+
 /// A request from the operator's machine to `mesoform apply --session` on a host: one JSON object
 /// per line, one request at a time. The host answers each request with any number of
 /// [`Reply::Event`]s and one final reply.

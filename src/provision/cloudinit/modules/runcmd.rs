@@ -1,8 +1,9 @@
-use super::{Module, cloud_init_per, script};
+use super::shutdown::{Shutdown, ShutdownMode};
+use super::{DeferredStep, Module, cloud_init_per, script};
 use crate::fields::Fields;
 use crate::host::{HostReader, STATE_DIR};
 use crate::{Action, Command, FileAction, Result};
-use mesoform_plan::{ChangeKind, ResourceKind};
+use mesoform_plan::{ChangeKind, DocumentRequest, ResourceKind};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -25,8 +26,44 @@ type RuncmdModules = (Option<Box<dyn Module>>, Option<Box<dyn Module>>);
 
 pub fn read(fields: &mut Fields<'_>) -> RuncmdModules {
     let Some(script) = script::read(fields, "runcmd") else { return (None, None) };
+    let script = with_deferred_reboot(script);
     let commands = ScriptsUser { script: script.clone() };
     (Some(Box::new(Runcmd { script })), Some(Box::new(commands)))
+}
+
+/// Lets a `reboot` in the last line only create a file. The reboot itself would end this process before it has recorded and
+/// reported its result.
+fn with_deferred_reboot(script: String) -> String {
+    let Some((start, last)) = script.trim_end().rsplit_once('\n') else { return script };
+    let words =
+        last.split_whitespace().filter_map(|word| word.trim_matches('\'').rsplit("bin/").next());
+    match Vec::from_iter(words.skip_while(|word| *word == "sudo"))[..] {
+        ["reboot"] | ["reboot", "now"] | ["systemctl", "reboot"] | ["shutdown", "-r", "now"]
+            if !start.ends_with('\\') =>
+        {
+            format!("{start}\n: >{}\n", DocumentRequest::REBOOT_FILE)
+        }
+        _ => script,
+    }
+}
+
+/// Reboots the host if the script has reached the line of [`with_deferred_reboot`].
+struct Reboot;
+
+impl DeferredStep for Reboot {
+    fn resource_name(&self) -> &'static str {
+        "reboot"
+    }
+
+    fn actions(&self, reader: &dyn HostReader, is_check: bool) -> Result<Vec<Action>> {
+        if !is_check && reader.text(Path::new(DocumentRequest::REBOOT_FILE))?.is_none() {
+            return Ok(Vec::new());
+        }
+        Ok(vec![
+            Shutdown::immediate(ShutdownMode::Reboot)
+                .action(reader, DocumentRequest::REBOOT_REASON)?,
+        ])
+    }
 }
 
 fn path() -> PathBuf {
@@ -50,6 +87,10 @@ impl Module for Runcmd {
 impl Module for ScriptsUser {
     fn name(&self) -> &'static str {
         "scripts_user"
+    }
+
+    fn deferred_steps(&self) -> Vec<&dyn DeferredStep> {
+        if self.script.contains(DocumentRequest::REBOOT_FILE) { vec![&Reboot] } else { Vec::new() }
     }
 
     fn ends_with_user_commands(&self) -> bool {

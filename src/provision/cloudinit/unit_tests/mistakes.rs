@@ -34,6 +34,12 @@ fn all_errors_are_reported_together() {
 }
 
 #[test]
+fn recipe_for_a_script_at_each_boot_names_its_replacement() {
+    let errors = errors("#cloud-config\ncloud_final_modules: [[scripts-user, always]]\n").concat();
+    assert!(errors.ends_with("text/x-shellscript-per-boot"), "{errors}");
+}
+
+#[test]
 fn keys_that_change_nothing_are_accepted() {
     let defaults = "#cloud-config\ncreate_hostname_file: true\nmanage_resolv_conf: false\n";
     assert!(parse(defaults).unwrap().warnings.is_empty());
