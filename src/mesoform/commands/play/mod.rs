@@ -8,10 +8,12 @@ mod host_process;
 mod interrupt;
 mod journal;
 mod list;
+mod log_file;
 pub mod prompt;
 mod sessions;
 mod text_output;
 mod transfers;
+mod yaml_result;
 
 use crate::cli::{DialectChoice, OutputFormat, PlayArgs, PlayCommandArgs, PlaybookArgs};
 use crate::commands::spec::load::{load_as_written, load_rendered, vault_passwords};
@@ -23,6 +25,7 @@ use anyhow::{Context as _, bail};
 use connector::Connector;
 use grouped_output::GroupedOutput;
 pub use host::serve;
+use log_file::LogFile;
 use mesoform_inventory::{
     AnsibleSettings, BecomeVariables, ExtraVars, Host, Inventory, LoadOptions, PasswordSource,
     inline_pattern_files,
@@ -112,8 +115,8 @@ impl Setup {
         let connector = Connector::new(args, inventory.clone(), host_keys).await?;
         let sessions = HostSessions::new(connector, args.check);
         interrupt::watch(args.output.output == OutputFormat::Json)?;
-        let printer = Arc::new(printer);
-        let observer = Arc::clone(&printer);
+        let outputs = Arc::new(Outputs { printer, log: LogFile::open(&options).map(Mutex::new) });
+        let observer = Arc::clone(&outputs);
         let work = move || {
             let outcome = playbook_run::run(&playbook, inventory, &options, &sessions, &*observer);
             (outcome, sessions.close())
@@ -121,7 +124,8 @@ impl Setup {
         let (outcome, flush_errors) =
             tokio::task::spawn_blocking(work).await.context("the run panicked")?;
         interrupt::stop_if_signalled();
-        let exit = printer.finish(&outcome)?;
+        outputs.log.iter().for_each(|log| lock(log).finish(&outcome));
+        let exit = outputs.printer.finish(&outcome)?;
         match flush_errors.is_empty() {
             true => Ok(exit),
             false => Err(mesoform_cluster::RunError::Failed(flush_errors.join("\n")).into()),
@@ -384,9 +388,7 @@ impl Printer {
     fn new(args: &PlayArgs, options: &RunOptions) -> Self {
         let style = Style::of_stdout(args.output.color);
         match args.output.output {
-            OutputFormat::Text => {
-                Self::Text(TextOutput::new(style, options.verbosity, options.diff).into())
-            }
+            OutputFormat::Text => Self::Text(TextOutput::new(style, options).into()),
             OutputFormat::Json => Self::Json,
         }
     }
@@ -426,13 +428,23 @@ fn exit_code(outcome: &Outcome) -> Exit {
     }
 }
 
-impl Observer for Printer {
+/// All receivers of the events of a run.
+struct Outputs {
+    printer: Printer,
+    log: Option<Mutex<LogFile>>,
+}
+
+impl Observer for Outputs {
     fn on(&self, event: Event<'_>) {
         interrupt::stop_if_signalled();
-        match self {
-            Self::Text(output) => return lock(output).print(&event),
-            Self::Grouped(output) => return lock(output).print(&event),
-            Self::Json => {}
+        self.log.iter().for_each(|log| lock(log).record(&event));
+        match &self.printer {
+            // Ignore errors such as a broken pipe.
+            Printer::Text(output) => {
+                return drop(render::print_result(&lock(output).lines(&event)));
+            }
+            Printer::Grouped(output) => return lock(output).print(&event),
+            Printer::Json => {}
         }
         let object = match event {
             Event::Play { name, .. } => json!({ "event": "play", "name": name }),

@@ -1,9 +1,10 @@
 //! Prints the events of a run like `ansible-playbook`.
 
-use crate::render::{Style, print_result, printable};
+use super::yaml_result::yaml;
+use crate::render::{Style, printable};
 use mesoform_modules::{JsonStyle, text_of};
 use mesoform_playbook::python_text;
-use mesoform_playbook::run::{Counts, Event, Position, Recap, Report, Status};
+use mesoform_playbook::run::{Counts, Event, Position, Recap, Report, RunOptions, Status};
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;
 
@@ -13,12 +14,16 @@ const MIN_WIDTH: usize = 79;
 /// The path of an included file, and the item of the loop that includes it (empty without a loop).
 type IncludedFile = [String; 2];
 
-/// Prints the events of a run as text on standard output.
+/// Formats the events of a run.
 pub struct TextOutput {
     style: Style,
     width: usize,
     verbosity: u8,
     diff: bool,
+    shows_skipped: bool,
+    prints_yaml: bool,
+    /// Without `shows_skipped`, the title of a task waits here for its first line.
+    title: String,
     /// The position of each host in the order of the play.
     host_positions: BTreeMap<String, usize>,
     /// The task whose title was printed last.
@@ -28,14 +33,26 @@ pub struct TextOutput {
 }
 
 impl TextOutput {
-    pub fn new(style: Style, verbosity: u8, diff: bool) -> Self {
+    pub fn new(style: Style, options: &RunOptions) -> Self {
         let width = crate::render::width()
             .map_or(MIN_WIDTH, |width| MIN_WIDTH.max(width.saturating_sub(1)));
-        let (host_positions, included) = (BTreeMap::new(), Vec::new());
-        Self { style, width, verbosity, diff, host_positions, task: None, included }
+        let settings = &options.load.settings;
+        Self {
+            style,
+            width,
+            verbosity: options.verbosity,
+            diff: options.diff,
+            shows_skipped: settings.is_on("DISPLAY_SKIPPED_HOSTS"),
+            prints_yaml: settings.prints_yaml,
+            title: String::new(),
+            host_positions: BTreeMap::new(),
+            task: None,
+            included: Vec::new(),
+        }
     }
 
-    pub fn print(&mut self, event: &Event<'_>) {
+    /// The text to print for an event. It may be empty.
+    pub fn lines(&mut self, event: &Event<'_>) -> String {
         // As in Ansible, there is one line for all hosts that include a file, after the task has ended on all hosts.
         let included = match self.belongs_to_current_task(event) {
             true => String::new(),
@@ -44,11 +61,7 @@ impl TextOutput {
         if !included.is_empty() {
             self.included.clear();
         }
-        let text = included + &self.text(event);
-        if !text.is_empty() {
-            // Ignore errors such as a broken pipe.
-            drop(print_result(&printable_with_colours(&text)));
-        }
+        printable_with_colours(&(included + &self.text(event)))
     }
 
     fn belongs_to_current_task(&self, event: &Event<'_>) -> bool {
@@ -74,7 +87,18 @@ impl TextOutput {
             Event::NoHostsLeft => self.banner("NO MORE HOSTS LEFT"),
             Event::Note { text } => format!("{text}\n"),
             Event::Warning { text } => self.warning(text),
-            Event::Report { host, report } => self.report_text(host, report),
+            Event::Report { host, report } => {
+                let text = self.report_text(host, report);
+                match report {
+                    _ if self.shows_skipped => return text,
+                    Report::Begin { .. } if text.is_empty() => {}
+                    Report::Begin { .. } => self.title = text,
+                    Report::Item { status: Status::Skipped, .. }
+                    | Report::End { status: Status::Skipped, .. } => {}
+                    _ => return std::mem::take(&mut self.title) + &text,
+                }
+                String::new()
+            }
         }
     }
 
@@ -165,8 +189,8 @@ impl TextOutput {
                 self.style.skipped(&format!("skipping: [{host}] => (item={item}) {result_suffix}"))
             }
             Status::Failed | Status::Unreachable => {
-                let result_json = self.result_json(result, false);
-                self.style.failed(&format!("failed: [{host}] (item={item}) => {result_json}"))
+                let result_text = self.result_text(result, false);
+                self.style.failed(&format!("failed: [{host}] (item={item}) => {result_text}"))
             }
         };
         format!("{}{line}\n", self.diffs(result))
@@ -192,11 +216,11 @@ impl TextOutput {
             Status::Skipped => self.style.skipped(&format!("skipping: [{host}]{result_suffix}")),
             Status::Failed => self.style.failed(&format!(
                 "fatal: [{host}]: FAILED! => {}",
-                self.result_json(result, is_shown)
+                self.result_text(result, is_shown)
             )),
             Status::Unreachable => self.style.bad(&format!(
                 "fatal: [{host}]: UNREACHABLE! => {}",
-                self.result_json(result, false)
+                self.result_text(result, false)
             )),
         };
         format!("{}{line}\n", self.diffs(result))
@@ -207,13 +231,13 @@ impl TextOutput {
         // As in Ansible, gathered facts are not printed.
         let is_verbose = self.verbosity > 0 && !result.contains_key("_ansible_verbose_override");
         match is_verbose || (is_shown && status != Status::Skipped) {
-            true => format!(" => {}", self.result_json(result, is_shown)),
+            true => format!(" => {}", self.result_text(result, is_shown)),
             false => String::new(),
         }
     }
 
     /// `is_shown`: the result is that of a task such as `debug`, which is always printed.
-    fn result_json(&self, result: &Map<String, Value>, is_shown: bool) -> String {
+    fn result_text(&self, result: &Map<String, Value>, is_shown: bool) -> String {
         let mut visible_fields = result.clone();
         let hidden = ["diff", "failed", "skipped"];
         visible_fields
@@ -227,6 +251,12 @@ impl TextOutput {
                 true => name == "msg",
                 false => is_assertion || !hidden.contains(&name.as_str()),
             });
+        }
+        if self.prints_yaml {
+            visible_fields.retain(|name, _| {
+                !name.strip_suffix("_lines").is_some_and(|text| result.contains_key(text))
+            });
+            return yaml(&Value::Object(visible_fields), 4);
         }
         let indent = (is_shown || self.verbosity > 2).then_some(4);
         JsonStyle { indent, is_sorted: true, keeps_unicode: true }
@@ -338,8 +368,8 @@ mod tests {
 
     #[test]
     fn included_files_name_their_hosts_in_the_order_of_the_play() {
-        let (verbosity, diff) = (0, false);
-        let mut output = TextOutput::new(Style::of_stdout(ColorChoice::Never), verbosity, diff);
+        let mut output =
+            TextOutput::new(Style::of_stdout(ColorChoice::Never), &RunOptions::default());
         let hosts = ["b".to_owned(), "a".to_owned()];
         output.text(&Event::Play { name: "", hosts: &hosts });
         for (host, path, label) in

@@ -488,3 +488,49 @@ fn custom_modules_run_as_programs() {
     assert!(output.stdout.contains("changed: [localhost]"), "{output:?}");
     assert!(output.stdout.contains("\"msg\": \"hello ada\""), "{output:?}");
 }
+
+#[test]
+fn settings_for_the_output_take_effect() {
+    let folder = Folder::empty();
+    let settings = "[defaults]\ndisplay_skipped_hosts = no\ncallback_result_format = yaml\nlog_path = play.log\n\
+                    nocows = 1\n[ssh_connection]\npipelining = true\n";
+    folder.write("ansible.cfg", settings.as_bytes());
+    let play = r#"
+- hosts: localhost
+  gather_facts: false
+  tasks:
+    - {name: Skipped, ping: , when: false}
+    - {name: Shown, debug: {msg: [{text: "a\nb", word: 'no'}, 1]}, loop: [1, 2], when: item == 2}
+    - {name: Private, debug: {msg: sesame}, no_log: true}
+"#;
+    folder.write("site.yml", play.as_bytes());
+    let run = |line| {
+        CommandOutput::of(folder.command(line).env("ANSIBLE_CONFIG", "ansible.cfg")).expect_code(0)
+    };
+    let output = run("play site.yml");
+    assert!(!output.stderr.contains("no effect"), "{output:?}");
+    let expected = [
+        "PLAY [localhost]",
+        "TASK [Shown]",
+        "ok: [localhost] => (item=2) =>",
+        "    msg:",
+        "    - text: |-",
+        "          a",
+        "          b",
+        "      word: 'no'",
+        "    - 1",
+        "TASK [Private]",
+    ];
+    assert_eq!(lines(&output.stdout)[..expected.len()], expected);
+    run("play site.yml -o json");
+    let log = folder.read("play.log");
+    assert_eq!(
+        ["| TASK [Shown]", "skipped=1", "sesame"].map(|text| log.matches(text).count()),
+        [2, 2, 0],
+        "{log}"
+    );
+    assert_eq!(
+        folder.path().join("play.log").metadata().unwrap().permissions().mode() & 0o777,
+        0o600
+    );
+}

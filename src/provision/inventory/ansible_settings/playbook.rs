@@ -5,8 +5,10 @@ use super::lookup::Lookup;
 use super::plugins::PluginSettings;
 use crate::Value;
 use crate::key_value::unquote;
+use crate::user_path::resolved;
 use crate::var::parse_bool;
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 
 /// The name of a setting, its environment variable without `ANSIBLE_`, its section and key, and its default as JSON.
 /// The default also gives the type.
@@ -40,6 +42,12 @@ const SETTINGS: &[Setting] = &[
     ("DEFAULT_TIMEOUT", "TIMEOUT", ("defaults", "timeout"), "10"),
     ("DEFAULT_TRANSPORT", "TRANSPORT", ("defaults", "transport"), r#""ssh""#),
     ("DEFAULT_VERBOSITY", "VERBOSITY", ("defaults", "verbosity"), "0"),
+    (
+        "DISPLAY_SKIPPED_HOSTS",
+        "DISPLAY_SKIPPED_HOSTS",
+        ("defaults", "display_skipped_hosts"),
+        "true",
+    ),
     ("DIFF_ALWAYS", "DIFF_ALWAYS", ("diff", "always"), "false"),
     (
         "ERROR_ON_MISSING_HANDLER",
@@ -86,14 +94,30 @@ const SETUP: &[&str] = &["ansible.builtin.setup", "ansible.legacy.setup", "setup
 /// Keys of the section `[defaults]` that Ansible's own code reads when it finds modules and plugins for mesoform.
 const READ_IN_PYTHON: &[&str] = &["inventory_plugins", "module_utils", "run_vars_plugins"];
 
+/// Keys that only tune the speed or the decoration of Ansible, or switch off what mesoform does not do.
+const HARMLESS: &[&str] = &[
+    "bin_ansible_callbacks",
+    "command_warnings",
+    "control_path",
+    "control_path_dir",
+    "cow_selection",
+    "deprecation_warnings",
+    "internal_poll_interval",
+    "nocows",
+    "pipelining",
+    "retry_files_enabled",
+    "retry_files_save_path",
+    "scp_if_ssh",
+    "system_warnings",
+    "transfer_method",
+];
+
 /// Environment variables that change a run of Ansible, and have no effect here.
 const UNSUPPORTED_VARIABLES: &[&str] = &[
     "ANSIBLE_ASYNC_DIR",
     "ANSIBLE_BECOME_ALLOW_SAME_USER",
     "ANSIBLE_CALLBACKS_ENABLED",
     "ANSIBLE_DUPLICATE_YAML_DICT_KEY",
-    "ANSIBLE_LOG_PATH",
-    "ANSIBLE_STDOUT_CALLBACK",
     "ANSIBLE_UNSAFE_WRITES",
 ];
 
@@ -107,6 +131,9 @@ pub struct PlaybookSettings {
     /// Settings with which a playbook cannot run.
     pub errors: Vec<String>,
     pub fact_caching: FactCaching,
+    /// Whether results are printed as YAML, and not as JSON.
+    pub prints_yaml: bool,
+    pub log_path: Option<PathBuf>,
 }
 
 impl PlaybookSettings {
@@ -123,6 +150,19 @@ impl PlaybookSettings {
                     "{}: '{}' is no value for {}, so its default {default} applies",
                     found.origin, found.text, key.1
                 )),
+            }
+        }
+        settings.log_path = lookup.paths("ANSIBLE_LOG_PATH", "log_path", '\n', resolved).pop();
+        for key in ["callback_result_format", "stdout_callback"] {
+            let variable = format!("ANSIBLE_{}", key.to_uppercase());
+            let Some(found) = lookup.find(&[&variable], &[("defaults", key)]) else { continue };
+            match unquote(&found.text).to_lowercase().rsplit('.').next() {
+                Some("yaml") => settings.prints_yaml = true,
+                Some("default") => {}
+                Some("json") if key == "callback_result_format" => {}
+                _ => settings
+                    .warnings
+                    .push(format!("{}: {key} = {} has no effect", found.origin, found.text)),
             }
         }
         match FactCaching::read(lookup) {
@@ -151,7 +191,8 @@ impl PlaybookSettings {
             ));
         }
         let unused = lookup.config.unused_keys().into_iter();
-        let unused: Vec<&str> = unused.filter(|key| !READ_IN_PYTHON.contains(key)).collect();
+        let unused: Vec<&str> =
+            unused.filter(|key| !READ_IN_PYTHON.contains(key) && !HARMLESS.contains(key)).collect();
         if !unused.is_empty() {
             let (path, keys) = (lookup.config.path.display(), unused.join(", "));
             settings.warnings.push(format!("{path}: these settings have no effect: {keys}"));

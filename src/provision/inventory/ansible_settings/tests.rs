@@ -226,15 +226,15 @@ fn incomplete_files_set_nothing() {
 
 #[test]
 fn settings_take_effect_or_are_named() {
-    let config = "[defaults]\nforks = 7\ntask_timeout = soon\nremote_user = ann\nnocows = 1\n\
+    let config = "[defaults]\nforks = 7\ntask_timeout = soon\nremote_user = ann\nnocows = 1\nlog_filter = a\n\
         [tags]\nskip = slow, old\n";
-    let environment = [("ANSIBLE_FORCE_HANDLERS", "1"), ("ANSIBLE_LOG_PATH", "log")];
+    let environment = [("ANSIBLE_FORCE_HANDLERS", "1"), ("ANSIBLE_ASYNC_DIR", "log")];
     let settings = read(config, &environment).0.playbook;
     assert_eq!(settings.get("DEFAULT_FORKS"), Some(7.into()));
     assert_eq!(settings.get("TAGS_SKIP"), Some(vec!["slow", "old"].into()));
     assert!(settings.is_on("DEFAULT_FORCE_HANDLERS"));
     let [invalid, unused, variable] = settings.warnings.as_slice() else { panic!("{settings:?}") };
     assert!(invalid.contains("'soon' is no value for task_timeout"), "{invalid}");
-    assert!(unused.ends_with("these settings have no effect: nocows"), "{unused}");
-    assert_eq!(variable, "ANSIBLE_LOG_PATH has no effect");
+    assert!(unused.ends_with("these settings have no effect: log_filter"), "{unused}");
+    assert_eq!(variable, "ANSIBLE_ASYNC_DIR has no effect");
 }
