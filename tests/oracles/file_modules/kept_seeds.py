@@ -3,7 +3,7 @@
 KEPT_SEEDS = {
     "apt_repository": [5],  # An existing file keeps its mode.
     "archive": [43],  # Two paths name one file.
-    "assemble": [4],  # An empty delimiter.
+    "assemble": [4, 29],  # An empty delimiter, a link.
     "authorized_key": [9, 13, 17, 23, 28],  # The folder of a link, comments, a second line, no key, a missing folder.
     "copy": [7, 21, 23, 37],  # Owners and modes of folders.
     "cron": [5, 9, 25, 35],  # A link, two kinds of times, variables.

@@ -1,6 +1,6 @@
 use crate::argument::FILE_ATTRIBUTES;
 use crate::error::Result;
-use crate::system::{FileKind, System};
+use crate::system::{Attributes, FileKind, System};
 use crate::{Argument, Arguments, Module, ModuleError, Outcome, Pattern, md5_hex, sha1_hex};
 use mesoform_value::text::to_bytes;
 use std::path::Path;
@@ -72,7 +72,9 @@ impl Module for Assemble {
         if let Some(command) = arguments.text("validate") {
             crate::system::validate(system, &dest, &content, &command)?;
         }
-        let attributes = arguments.attributes()?;
+        // Ansible passes the result to `copy` if the fragments come from the operator.
+        let attributes =
+            Attributes { ignores_link: !arguments.flag("remote_src"), ..arguments.attributes()? };
         let write_result =
             system.write_with_backup(&dest, &content, &attributes, arguments.flag("backup"))?;
         let outcome = Outcome::new(write_result.changed)

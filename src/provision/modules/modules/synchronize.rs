@@ -114,10 +114,28 @@ impl Module for Synchronize {
         let mut copier = Copier { arguments, owners: BTreeMap::new() };
         let mut changes = Vec::new();
         let folder = if is_folder { &dest } else { &root };
+        let (top_folder, files) = match files.split_first() {
+            Some((first, rest)) if is_folder && first.path.is_empty() => (Some(first), rest),
+            _ => (None, &files[..]),
+        };
+        let mut outcome = Outcome::default();
+        match (top_folder, system.stat(folder)?) {
+            (Some(top_folder), None) => {
+                system.make_folders(folder.parent().unwrap_or(folder), &Attributes::default())?;
+                copier.copy(top_folder, folder, system)?;
+                changes.push("./".to_owned());
+            }
+            (Some(top_folder), Some(existing)) if existing.mode & !top_folder.mode & 0o001 != 0 => {
+                outcome = outcome.with_warning(format!(
+                    "{source} is private, but all users can enter {}, which keeps its mode; set it with the module file", folder.display()
+                ));
+            }
+            _ => {}
+        }
         if (is_folder || keeps_name) && system.make_folders(folder, &Attributes::default())? {
             changes.push("./".to_owned());
         }
-        for file in &files {
+        for file in files {
             let path = if file.path.is_empty() { dest.clone() } else { dest.join(&file.path) };
             let changed = copier.copy(file, &path, system)?;
             if changed {
@@ -146,7 +164,7 @@ impl Module for Synchronize {
                 ));
             }
         }
-        Ok(Outcome::new(!changes.is_empty())
+        Ok(Outcome { changed: !changes.is_empty(), ..outcome }
             .with("rc", 0)
             .with("msg", changes.join("\n"))
             .with("stdout_lines", changes))
@@ -178,6 +196,11 @@ pub fn synchronized_files(
         return Ok(None);
     }
     let (mut selected, mut excluded) = (Vec::new(), None);
+    selected.extend(path.metadata().ok().filter(|top| top.is_dir()).map(|top| Attachment {
+        mode: top.mode() & 0o7777,
+        origin: Some(Origin::of(&top)),
+        ..Attachment::default()
+    }));
     // The contents of a folder directly follow it.
     for file in files {
         if excluded.as_ref().is_some_and(|folder| Path::new(&file.path).starts_with(folder)) {

@@ -118,6 +118,9 @@ fn compare(seed: u64) -> Result<bool, String> {
             ("a.log", "new/"),
         ],
     );
+    if dest == "new" {
+        fs::set_permissions(site.path("from/app"), Permissions::from_mode(0o700)).unwrap();
+    }
     let path = |side: &str, name: &str| format!("{}/{name}", site.path(side).display());
     let excludes =
         Vec::from_iter((0..rng.random_range(0..4)).map(|_| format!("--exclude={}", pattern(rng))));
