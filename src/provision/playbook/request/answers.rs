@@ -53,8 +53,8 @@ impl Answers {
     pub(crate) fn take_warnings(&self) -> Vec<String> {
         let warning = |name| {
             format!(
-                "the template of '{name}' gives a text that looks like a boolean, list or mapping. Ansible up to 2.18 converted \
-             it, but here even 'False' counts as true. Write one expression, such as {{{{ a > 1 }}}} or {{{{ [a, b] }}}}, or \
+                "the variable '{name}' is a text that looks like a boolean, list or mapping. Ansible up to 2.18 converted \
+             it, but here even 'False' counts as true. Write a value of YAML, or one expression such as {{{{ a > 1 }}}} or {{{{ [a, b] }}}}, or \
              use --dialect legacy"
             )
         };

@@ -76,13 +76,7 @@ impl Scope {
         if (self.context.dialect == Dialect::Legacy || expression.is_some())
             && let Some((inner @ Json::String(_), true)) = self.raw(expression.unwrap_or(text))
         {
-            return self.part_holds(inner, depth + 1).map_err(|error| match error {
-                // Evaluated as an expression, a value such as `yes` is an undefined variable.
-                EvalError::Undefined(cause) if to_bool(inner).is_some() => {
-                    EvalError::Undefined(format!("{cause}; write '{text} | bool'"))
-                }
-                other => other,
-            });
+            return self.variable_holds(expression.unwrap_or(text), inner, depth + 1);
         }
         let value = match expression {
             Some(_) => self.render(&text.into())?,
@@ -90,6 +84,34 @@ impl Scope {
             None => self.expression(text)?,
         };
         self.condition_to_bool(value, condition)
+    }
+
+    /// Evaluates the text of a variable as a condition. Errors do not show it, since it may be a password.
+    fn variable_holds(
+        self: &Arc<Self>,
+        name: &str,
+        value: &Json,
+        depth: usize,
+    ) -> Result<bool, EvalError> {
+        let text = value.as_str().unwrap_or_default().trim();
+        let is_code = is_template(text) || self.raw(text).is_some();
+        let message = || {
+            format!(
+                "the text of the variable '{name}' is no valid condition, or uses an undefined variable; to test for an empty text, write '{name} | length > 0'"
+            )
+        };
+        match self.part_holds(value, depth) {
+            result @ (Ok(_) | Err(EvalError::Unanswered(_))) => result,
+            error if is_code => error,
+            // Evaluated as an expression, a value such as `yes` is an undefined variable.
+            Err(EvalError::Undefined(cause)) if to_bool(value).is_some() => {
+                Err(EvalError::Undefined(format!("{cause}; write '{name} | bool'")))
+            }
+            // As from Ansible 2.12 to 2.18, a word such as `example.com` is true.
+            Err(_) if self.context.dialect == Dialect::Legacy && !text.contains(' ') => Ok(true),
+            Err(EvalError::Undefined(_)) => Err(EvalError::Undefined(message())),
+            Err(_) => Err(EvalError::Failed(message())),
+        }
     }
 
     /// Evaluates a condition that contains `{{ }}`, as old versions of Ansible did. The value of
@@ -135,10 +157,10 @@ impl Scope {
             (other, Dialect::Modern) if !self.context.allows_any_condition => {
                 let kind = type_name(&other);
                 Err(EvalError::Failed(format!(
-                    "the condition {} gives {} of type '{kind}', and conditions must be true or false; for a \
-                     word such as 'yes' write '| bool', or use --dialect legacy for a role from before Ansible 2.19",
+                    "the condition {} gives a value of type '{kind}', and conditions must be true or false; for a \
+                     word such as 'yes' write '| bool'; for a role from before Ansible 2.19, use --dialect legacy, or \
+                     set allow_broken_conditionals in ansible.cfg",
                     mesoform_modules::text_of(condition),
-                    python_text(&other)
                 )))
             }
             (other, _) => Ok(is_truthy(&other)),

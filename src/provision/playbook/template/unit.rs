@@ -147,6 +147,21 @@ fn conditions_depend_on_the_dialect() {
     assert!(error.ends_with("; write 'flag | bool'"), "{error}");
 }
 
+#[test]
+fn errors_of_conditions_show_no_values() {
+    let vars = json!({"word": "sesame!", "phrase": "sesame now", "alias": "{{ word }}"});
+    for condition in ["word", "{{ word }}", "alias", "phrase", "[word]"] {
+        let [modern, legacy] = [Dialect::Modern, Dialect::Legacy]
+            .map(|dialect| scope(vars.clone(), dialect).holds(&json!(condition)));
+        assert!(!format!("{modern:?} {legacy:?}").contains("sesame"), "{modern:?} {legacy:?}");
+        assert_eq!(
+            (modern.ok(), legacy.ok()),
+            (None, (condition != "phrase").then_some(true)),
+            "{condition}"
+        );
+    }
+}
+
 /// With `allow_broken_conditionals`, conditions behave as in Ansible versions before 2.19.
 #[test]
 fn conditions_can_have_values_of_any_type() {

@@ -202,6 +202,7 @@ fn texts_that_older_versions_converted_are_reported() {
     json: '{{ [1] | to_json }}'
     title: '[{{ "web" }}]'
   tasks:
+  - set_fact: flag=no
   - set_fact: {ports: '[{% for n in [1, 2] %}{{ n }},{% endfor %}]'}
   - debug: {msg: '{{ is_on | ternary(1, 0) }} {{ ports | length }} {{ json | length }} {{ title }}'}
   - debug: {msg: '{{ missing is boolean }}'}
@@ -213,7 +214,7 @@ fn texts_that_older_versions_converted_are_reported() {
     };
     let (modern, legacy) = (run(None), run(Some(Dialect::Legacy)));
     let names = Vec::from_iter(modern.warnings.iter().filter_map(|text| text.split('\'').nth(1)));
-    assert_eq!(names, ["ports", "is_on"]);
+    assert_eq!(names, ["flag", "ports", "is_on"]);
     assert!(
         modern.text().contains("a=1 6 3 [web]") && modern.text().contains("--dialect legacy"),
         "{}",

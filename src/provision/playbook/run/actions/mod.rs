@@ -84,9 +84,13 @@ impl Interpreter<'_> {
                 let vars = set_fact(args, scope.context.dialect)?;
                 for (name, value) in &vars {
                     let texts = task.args.get(name).and_then(Value::as_str).zip(value.as_str());
-                    if texts
-                        .and_then(|(template, text)| mesoform_jinja::converted(template, text))
-                        .is_some()
+                    let is_false = value
+                        .as_str()
+                        .is_some_and(|word| matches!(&*word.to_lowercase(), "false" | "no"));
+                    if is_false
+                        || texts
+                            .and_then(|(template, text)| mesoform_jinja::converted(template, text))
+                            .is_some()
                     {
                         scope.context.answers.note_converted_text(name);
                     }
