@@ -109,16 +109,18 @@ fn cloud_config_is_applied_over_ssh() {
         h1.run("cat /root/boots").text() == "boot\nboot"
     });
 
-    write("#cloud-config\nruncmd: ['echo ran >>/root/once', reboot]\n");
-    let mut rebooting =
-        rig.start_mesoform(&["push", "document.yaml", "-i", "cluster.ini", "--limit", "h1"]);
-    eventually("the host shuts down", TIMEOUT, || !h1.has_power());
-    assert!(rebooting.is_running(), "{}", rebooting.stderr());
-    // A reboot ends systemd-nspawn, so the test has to start the host again.
-    h1.boot();
-    rebooting.wait(TIMEOUT).expect_success().expect_no_output("cannot confirm");
-    push(&["--limit", "h1"]).expect_success().expect_output("0 changes");
-    assert_eq!(h1.run("cat /root/once").text(), "ran");
+    for (number, last) in ["reboot", "if true; then reboot; sleep 100; fi"].iter().enumerate() {
+        write(&format!("#cloud-config\nruncmd: ['echo ran >>/root/once{number}', '{last}']\n"));
+        let mut rebooting =
+            rig.start_mesoform(&["push", "document.yaml", "-i", "cluster.ini", "--limit", "h1"]);
+        eventually("the host shuts down", TIMEOUT, || !h1.has_power());
+        assert!(rebooting.is_running(), "{}", rebooting.stderr());
+        // A reboot ends systemd-nspawn, so the test has to start the host again.
+        h1.boot();
+        rebooting.wait(TIMEOUT).expect_success().expect_no_output("cannot confirm");
+        push(&["--limit", "h1"]).expect_success().expect_output("0 changes");
+        assert_eq!(h1.run(&format!("cat /root/once{number}")).text(), "ran");
+    }
     rig.log("`push` has waited for a reboot");
 
     h2.kill();

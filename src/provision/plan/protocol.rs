@@ -44,8 +44,12 @@ pub struct DocumentRequest {
 impl DocumentRequest {
     /// The reason of the change that reboots a host for the last line of `runcmd`.
     pub const REBOOT_REASON: &str = "end of runcmd";
-    /// Exists from that line until the reboot.
-    pub const REBOOT_FILE: &str = "/run/mesoform-reboot";
+
+    /// Whether a script or document has a command such as `reboot`.
+    pub fn may_reboot(text: &str) -> bool {
+        text.split(|c: char| !c.is_alphanumeric() && !"-_@".contains(c))
+            .any(|word| matches!(word, "reboot" | "shutdown"))
+    }
 }
 
 /// A request from the operator's machine to `mesoform apply --session` on a host: one JSON object

@@ -10,6 +10,9 @@ use std::time::Duration;
 /// Time limit for the whole script; large installations take a while.
 pub const TIMEOUT: Duration = Duration::from_secs(3600);
 
+/// Exists from the line of [`with_deferred_reboot`] until the reboot.
+const REBOOT_FILE: &str = "/run/mesoform-reboot";
+
 /// Writes the commands of `runcmd` to a script. As in cloud-init, the script is written in the
 /// config stage and runs in the final stage.
 struct Runcmd {
@@ -41,7 +44,7 @@ fn with_deferred_reboot(script: String) -> String {
         ["reboot"] | ["reboot", "now"] | ["systemctl", "reboot"] | ["shutdown", "-r", "now"]
             if !start.ends_with('\\') =>
         {
-            format!("{start}\n: >{}\n", DocumentRequest::REBOOT_FILE)
+            format!("{start}\n: >{REBOOT_FILE}\n")
         }
         _ => script,
     }
@@ -56,7 +59,7 @@ impl DeferredStep for Reboot {
     }
 
     fn actions(&self, reader: &dyn HostReader, is_check: bool) -> Result<Vec<Action>> {
-        if !is_check && reader.text(Path::new(DocumentRequest::REBOOT_FILE))?.is_none() {
+        if !is_check && reader.text(Path::new(REBOOT_FILE))?.is_none() {
             return Ok(Vec::new());
         }
         Ok(vec![
@@ -90,7 +93,15 @@ impl Module for ScriptsUser {
     }
 
     fn deferred_steps(&self) -> Vec<&dyn DeferredStep> {
-        if self.script.contains(DocumentRequest::REBOOT_FILE) { vec![&Reboot] } else { Vec::new() }
+        if self.script.contains(REBOOT_FILE) { vec![&Reboot] } else { Vec::new() }
+    }
+
+    fn ends_run(&self) -> bool {
+        DocumentRequest::may_reboot(&self.script)
+    }
+
+    fn needs_success(&self) -> bool {
+        false
     }
 
     fn ends_with_user_commands(&self) -> bool {

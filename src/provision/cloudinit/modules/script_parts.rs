@@ -6,7 +6,7 @@ use crate::document_error::ErrorCollector;
 use crate::host::{HostReader, STATE_DIR};
 use crate::user_data::{Script, ScriptKind};
 use crate::{Action, Command, FileAction, Result};
-use mesoform_plan::{ChangeKind, ResourceKind};
+use mesoform_plan::{ChangeKind, DocumentRequest, ResourceKind};
 use std::collections::BTreeMap;
 use std::path::Path;
 
@@ -98,6 +98,14 @@ impl ScriptPart {
 impl Module for ScriptPart {
     fn name(&self) -> &str {
         &self.name
+    }
+
+    fn ends_run(&self) -> bool {
+        DocumentRequest::may_reboot(&self.script.text)
+    }
+
+    fn needs_success(&self) -> bool {
+        false
     }
 
     fn ends_with_user_commands(&self) -> bool {

@@ -17,6 +17,7 @@ mod membership;
 mod operator_folder;
 mod overlay;
 mod preflight;
+mod reboots;
 mod rebuild;
 mod remove_services;
 mod role_moves;

@@ -1,21 +1,14 @@
 //! Applies one document (a `#cloud-config`) on all hosts.
 
-use super::{apply, connect};
+use super::{apply, connect, reboots};
 use crate::hostplan::{BinaryRef, binary_plan};
-use crate::run::{HostRun, Run, RunError, RunSummary, event_reporter};
+use crate::run::{HostRun, Run, RunError, RunSummary};
 use crate::session::Session;
-use crate::{RunEvent, RunObserver};
 use async_recursion::async_recursion as boxed;
 use mesoform_artifact::Artifact;
-use mesoform_plan::{ChangeKind, DocumentRequest, Event, changes};
-use mesoform_transport::{Auth, Connection, TransportError, VERSIONS_DIR};
-use std::collections::BTreeMap;
+use mesoform_plan::{ChangeKind, DocumentRequest, changes};
+use mesoform_transport::VERSIONS_DIR;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
-
-const REBOOT_TIMEOUT: Duration = Duration::from_secs(180);
-const REBOOT_INTERVAL: Duration = Duration::from_secs(3);
 
 /// The released name of this phase in JSON events.
 const UPLOAD_PHASE: &str = "carry";
@@ -141,63 +134,10 @@ async fn apply_document(run: &mut Run, document: &DocumentRequest) -> Result<(),
     let document = Arc::new(document.clone());
     run.for_each_host(move |host| {
         let (observer, id, document) = (Arc::clone(&observer), id.clone(), Arc::clone(&document));
-        Box::pin(async move {
-            let on_event = event_reporter(&host.spec.name, &observer, BTreeMap::new());
-            let reboots = AtomicBool::new(false);
-            let on_event = |event: &Event| {
-                if matches!(event, Event::ChangeDone { change } if change.reasons == [DocumentRequest::REBOOT_REASON]) {
-                    reboots.store(!document.check, Ordering::Relaxed);
-                }
-                on_event(event);
-            };
-            host.session()?.apply_document(&id, (*document).clone(), &on_event).await?;
-            if reboots.into_inner() {
-                wait_for_reboot(host, &observer).await;
-            }
-            Ok(())
-        })
+        Box::pin(async move { reboots::apply_document(host, &id, &document, &observer).await })
     })
     .await;
     run.check_reachable_hosts()
-}
-
-/// A host that does not return is no failure: many documents change the port of SSH, or forbid the login as root.
-async fn wait_for_reboot(host: &mut HostRun, observer: &Arc<dyn RunObserver>) {
-    let (name, auth) = (host.spec.name.clone(), Auth::from_environment());
-    let notice =
-        |text: &str| observer.on_event(RunEvent::Notice { message: format!("{name}: {text}") });
-    notice(&format!(
-        "the document is applied; waiting up to {} s for the reboot",
-        REBOOT_TIMEOUT.as_secs()
-    ));
-    let mut cause = "it has not shut down".to_owned();
-    let wait = async {
-        if let Some(mut session) = host.session.take() {
-            drop(session.unlock().await);
-        }
-        loop {
-            tokio::time::sleep(REBOOT_INTERVAL).await;
-            let has_rebooted = async {
-                let connection =
-                    Connection::open(&host.spec.connection.clone().resolve().await?, &auth).await?;
-                let command = format!("test -e {} || echo rebooted", DocumentRequest::REBOOT_FILE);
-                Ok(connection.exec(&command, &[]).await?.stdout.ends_with(b"rebooted\n"))
-            };
-            match has_rebooted.await {
-                Ok(true) => return true,
-                Ok(false) => {}
-                // After further attempts, fail2ban would lock the operator out.
-                Err(error @ TransportError::Authentication { .. }) => {
-                    cause = error.to_string();
-                    return false;
-                }
-                Err(error) => cause = error.to_string(),
-            }
-        }
-    };
-    if tokio::time::timeout(REBOOT_TIMEOUT, wait).await != Ok(true) {
-        notice(&format!("cannot confirm the reboot: {cause}"));
-    }
 }
 
 #[cfg(test)]
