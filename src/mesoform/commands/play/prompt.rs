@@ -82,6 +82,26 @@ pub fn show_input() {
     }
 }
 
+/// Discards what follows the answer to a prompt, so that the shell does not run the rest of a pasted text. Returns whether
+/// there was more than empty lines.
+pub fn discard_further_lines() -> io::Result<bool> {
+    discard_input(&open_terminal()?)
+}
+
+fn discard_input(terminal: &File) -> io::Result<bool> {
+    let original = tcgetattr(terminal)?;
+    let mut raw = original.clone();
+    raw.local_flags.remove(LocalFlags::ECHO | LocalFlags::ICANON | LocalFlags::ISIG);
+    // The input ends after two tenths of a second without a byte.
+    raw.control_chars[SpecialCharacterIndices::VMIN as usize] = 0;
+    raw.control_chars[SpecialCharacterIndices::VTIME as usize] = 2;
+    tcsetattr(terminal, SetArg::TCSANOW, &raw)?;
+    let count =
+        BufReader::new(terminal).bytes().map_while(Result::ok).filter(u8::is_ascii_graphic).count();
+    tcsetattr(terminal, SetArg::TCSANOW, &original)?;
+    Ok(count > 0)
+}
+
 /// Reads up to the end of the line, or up to Ctrl-C.
 fn read_line(terminal: &File) -> io::Result<Vec<u8>> {
     let mut line = Vec::new();
@@ -99,6 +119,16 @@ fn read_line(terminal: &File) -> io::Result<Vec<u8>> {
 mod tests {
     use super::*;
     use nix::pty::openpty;
+
+    #[test]
+    fn rest_of_a_pasted_text_is_discarded() {
+        let pty = openpty(None, None).unwrap();
+        let (mut operator, terminal) = (File::from(pty.master), File::from(pty.slave));
+        operator.write_all(b"one\ntwo").unwrap();
+        assert_eq!(read_line(&terminal).unwrap(), b"one\n");
+        assert!(discard_input(&terminal).unwrap());
+        assert!(!discard_input(&terminal).unwrap());
+    }
 
     #[test]
     fn ctrl_c_ends_a_hidden_prompt() {

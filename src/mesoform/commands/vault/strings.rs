@@ -16,6 +16,9 @@ pub fn encrypt(args: &VaultStringArgs, key: &VaultKey) -> Result<String> {
         let name = names.next().or_else(|| prompt::line("Variable name (enter for no name): "));
         let ask = if args.show_input { prompt::line } else { prompt::secret };
         let text = ask("String to encrypt: ").context("--prompt needs a terminal")?;
+        if prompt::discard_further_lines()? {
+            anyhow::bail!("--prompt takes one line; for more, use --stdin-name NAME");
+        }
         values.insert(0, (name, text.into_bytes()));
     }
     if values.is_empty() || args.stdin_name.is_some() || args.texts.iter().any(|text| text == "-") {
