@@ -209,6 +209,8 @@ fn plays_stop_when_told_to() {
           loop: [first, second]
       always: [{command: touch /tmp/run/always}]
 ";
+    let next = r#"[{hosts: web, gather_facts: false, tasks: [shell: "! pgrep -f 'until r[m]'"]}]"#;
+    fs::write(rig.dir().join("next.yml"), next).unwrap();
     fs::write(rig.dir().join("stopped.yml"), playbook).unwrap();
     let binary = std::env::var("MESOFORM_BIN").unwrap();
     for (signal, code) in [("INT", 130), ("TERM", 143), ("HUP", 129)] {
@@ -218,10 +220,16 @@ fn plays_stop_when_told_to() {
         play.expect_ready("the first item runs", || h1.run("rm /tmp/run/first").success());
         rig.run("sh", &["-c", &format!("kill -{signal} {}", play.pid())]).expect_success();
         play.wait(TIMEOUT).expect_code(code).expect_output("may still run:\n  h1: shell");
-        h1.run("touch /tmp/go").expect_success();
-        eventually("the item has ended, and the host is unlocked", TIMEOUT, || {
-            !h1.run("pgrep -f 'until r[m]|apply --sessio[n]'").success()
+        eventually("the host is unlocked", TIMEOUT, || {
+            !h1.run("pgrep -f 'apply --sessio[n]'").success()
         });
+        let mut next = rig.start_mesoform(&["play", "next.yml", "-i", "cluster.ini"]);
+        eventually("the next play waits for the item", TIMEOUT, || {
+            assert!(next.is_running(), "{}{}", next.stdout(), next.stderr());
+            next.stderr().contains("still runs a module of an interrupted play")
+        });
+        h1.run("touch /tmp/go").expect_success();
+        next.wait(TIMEOUT).expect_success();
         assert_eq!(h1.run("ls /tmp/run").text(), "", "after SIG{signal}");
     }
 }

@@ -1,6 +1,7 @@
 //! The part of `play` that runs on hosts: `mesoform apply --play`. One process serves a connection for the whole run, as
 //! the user who has logged in. It runs one module for each request, and knows nothing else of the play.
 
+use super::abandoned;
 use super::journal::{self, Journal, JournalPosition};
 use mesoform_modules::{
     Become, Call, ForwardedFiles, Messages, OperatorFiles, PredictedFiles, Worker,
@@ -26,6 +27,8 @@ pub enum HostRequest {
     Follow(JournalPosition),
     /// Do not try this password, which sudo has refused. There is no reply.
     WrongPassword(String),
+    /// Send [`HostReply::Abandoned`].
+    FindAbandoned,
     /// Flush the files, and end.
     Close,
 }
@@ -34,7 +37,12 @@ pub enum HostRequest {
 #[serde(rename_all = "kebab-case")]
 pub enum HostReply {
     /// The first message of the process. The position is that before its first request.
-    Started(JournalPosition),
+    Started {
+        position: JournalPosition,
+        abandoned: Option<u32>,
+    },
+    /// The id of a process that still runs a module for an interrupted play.
+    Abandoned(Option<u32>),
     /// The process of the lost connection has not received the request, and will not run it any more.
     NotStarted,
     /// The result of a module.
@@ -52,7 +60,10 @@ pub fn serve() -> io::Result<()> {
     let messages = Messages::accept_on_stdio()?;
     let operator =
         Arc::new(Operator { files: ForwardedFiles::new(messages), journal: Journal::new() });
-    operator.files.messages().send_reply(&HostReply::Started(operator.journal.start()))?;
+    let parent = std::os::unix::process::parent_id();
+    let started =
+        HostReply::Started { position: operator.journal.start(), abandoned: abandoned::find() };
+    operator.files.messages().send_reply(&started)?;
     let worker = Worker::of_host(Arc::clone(&operator) as _);
     // The files as earlier tasks would have left them, for check mode.
     let mut predicted = PredictedFiles::default();
@@ -64,15 +75,19 @@ pub fn serve() -> io::Result<()> {
         match request {
             HostRequest::Task { mut call, user, predicts } => {
                 call.predicted = std::mem::take(&mut predicted);
-                let (result, files) = worker.run(*call, user.as_ref());
+                let (result, files) =
+                    abandoned::marked(parent, || worker.run(*call, user.as_ref()));
                 if predicts {
                     predicted = files;
                 }
                 operator.reply(&HostReply::Result(with_limited_size(result)));
             }
             HostRequest::Call { call, user } => {
-                operator.reply(&HostReply::Result(worker.run(*call, user.as_ref()).0));
+                operator.reply(&HostReply::Result(
+                    abandoned::marked(parent, || worker.run(*call, user.as_ref())).0,
+                ));
             }
+            HostRequest::FindAbandoned => operator.reply(&HostReply::Abandoned(abandoned::find())),
             HostRequest::Follow(position) => {
                 let reply = journal::follow(&position);
                 operator.reply(&reply.unwrap_or_else(|error| HostReply::Failed(error.to_string())));

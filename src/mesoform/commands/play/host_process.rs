@@ -8,7 +8,7 @@ use mesoform_modules::{Messages, OfferedFiles, OperatorFiles};
 use mesoform_transport::{Channel, ChannelEnd};
 use std::io::{self, Read, Write};
 use std::sync::{Arc, Mutex, PoisonError};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 use tokio::runtime::Handle;
 
@@ -16,6 +16,8 @@ use tokio::runtime::Handle;
 const START_TIMEOUT: Duration = Duration::from_secs(120);
 /// Time limit for unlocking the host. After it, the host releases its lock by itself.
 const UNLOCK_TIMEOUT: Duration = Duration::from_secs(5);
+const ABANDONED_TIMEOUT: Duration = Duration::from_secs(600);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 pub struct HostProcess {
     messages: Messages,
@@ -24,6 +26,8 @@ pub struct HostProcess {
     waiter: Waiter,
     /// Identifies the last request.
     position: JournalPosition,
+    /// See [`HostReply::Abandoned`].
+    abandoned: Option<u32>,
 }
 
 impl HostProcess {
@@ -36,19 +40,38 @@ impl HostProcess {
             Messages::new(Blocking(stdout, waiter.clone()), Blocking(stdin, waiter.clone()));
         let started =
             messages.connect().and_then(|()| messages.receive_reply(&OfferedFiles::default()));
-        let position = match started {
-            Ok(HostReply::Started(position)) => position,
+        let (position, abandoned) = match started {
+            Ok(HostReply::Started { position, abandoned }) => (position, abandoned),
             Ok(_) => return Err("the host sent an unexpected message".to_owned()),
             Err(error) => return Err(with_error_output(&error, &end)),
         };
         waiter.set_limit(None);
         let wrong_password =
             connection.wrong_password().map(|password| password.expose().to_owned());
-        let mut process = Self { messages, end, connection, waiter, position };
+        let mut process = Self { messages, end, connection, waiter, position, abandoned };
         if let Some(password) = wrong_password {
             process.send(&HostRequest::WrongPassword(password))?;
         }
         Ok(process)
+    }
+
+    /// Waits until no module of an interrupted play runs, so that a migration does not run twice at the same time.
+    pub fn wait_for_abandoned_modules(&mut self, host: &str) -> Result<(), String> {
+        let Some(id) = self.abandoned else { return Ok(()) };
+        let cause = format!(
+            "process {id} still runs a module of an interrupted play; if it hangs, end it and its children"
+        );
+        let (deadline, seconds) = (Instant::now() + ABANDONED_TIMEOUT, ABANDONED_TIMEOUT.as_secs());
+        drop(writeln!(io::stderr(), "[WARNING]: {host}: waiting up to {seconds} s, since {cause}"));
+        while let HostReply::Abandoned(Some(_)) =
+            self.ask(&HostRequest::FindAbandoned, &OfferedFiles::default())?
+        {
+            if Instant::now() > deadline {
+                return Err(cause);
+            }
+            std::thread::sleep(POLL_INTERVAL);
+        }
+        Ok(())
     }
 
     /// Whether the process or its connection is known to have ended.

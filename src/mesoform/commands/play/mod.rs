@@ -1,5 +1,6 @@
 //! `mesoform play`: Ansible's playbooks, without Python on the hosts.
 
+mod abandoned;
 pub(super) mod ad_hoc;
 mod connector;
 mod grouped_output;
@@ -76,6 +77,7 @@ struct Setup {
     load_options: LoadOptions,
     inventory: Inventory,
     options: RunOptions,
+    is_ad_hoc: bool,
 }
 
 impl Setup {
@@ -90,7 +92,7 @@ impl Setup {
         inventory.decrypt_values();
         inventory.read_localhost_vars()?;
         let options = options(args, files, &inventory, &load_options)?;
-        Ok(Self { load_options, inventory, options })
+        Ok(Self { load_options, inventory, options, is_ad_hoc: files.playbooks.is_empty() })
     }
 
     async fn run(
@@ -99,7 +101,7 @@ impl Setup {
         playbook: Playbook,
         printer: Printer,
     ) -> anyhow::Result<Exit> {
-        let Self { load_options, mut inventory, mut options } = self;
+        let Self { load_options, mut inventory, mut options, is_ad_hoc } = self;
         let (machines, additional_lines) = find_machines(&inventory, &load_options).await?;
         if machines.is_some() {
             inventory = load_options.load(&additional_lines).map_err(|(errors, _)| errors)?;
@@ -113,7 +115,8 @@ impl Setup {
             .map_err(anyhow::Error::msg)?;
         let host_keys = machines.map(|machines| machines.host_keys()).unwrap_or_default();
         let connector = Connector::new(args, inventory.clone(), host_keys).await?;
-        let sessions = HostSessions::new(connector, args.check);
+        let mut sessions = HostSessions::new(connector, args.check);
+        sessions.is_ad_hoc = is_ad_hoc;
         interrupt::watch(args.output.output == OutputFormat::Json)?;
         let outputs = Arc::new(Outputs { printer, log: LogFile::open(&options).map(Mutex::new) });
         let observer = Arc::clone(&outputs);

@@ -9,7 +9,7 @@ use mesoform_backoff::Backoff;
 use mesoform_modules::{Become, Call, OfferedFiles, PredictedFiles, Worker};
 use mesoform_playbook::run::{Hosts, Target, Unreachable};
 use serde_json::{Map, Value};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 use tokio::sync::OwnedMutexGuard;
@@ -31,6 +31,10 @@ pub struct HostSessions {
     worker: Worker,
     connector: Connector,
     check: bool,
+    /// `mesoform run` does not wait for the modules of interrupted plays, so that it can end them.
+    pub is_ad_hoc: bool,
+    /// The hosts that had a connection. A module that is abandoned later belongs to this run.
+    seen: Mutex<BTreeSet<String>>,
     /// By host, and by the JSON of the target's variables.
     slots: Mutex<BTreeMap<(String, String), Slot>>,
     /// For check mode on this machine: the files as earlier tasks would have left them, by host.
@@ -40,7 +44,15 @@ pub struct HostSessions {
 impl HostSessions {
     pub fn new(connector: Connector, check: bool) -> Self {
         let worker = Worker { program: std::env::current_exe().ok(), ..Worker::default() };
-        Self { worker, connector, check, slots: Mutex::default(), predicted: Mutex::default() }
+        Self {
+            worker,
+            connector,
+            check,
+            is_ad_hoc: false,
+            seen: Mutex::default(),
+            slots: Mutex::default(),
+            predicted: Mutex::default(),
+        }
     }
 
     /// Ends all connections. Returns an error for each host that could not write its files to its disk.
@@ -68,7 +80,19 @@ impl HostSessions {
     }
 
     fn connect(&self, target: &Target) -> Result<HostProcess, String> {
-        HostProcess::start(self.connector.connect(target)?, &self.connector.runtime)
+        let mut process =
+            HostProcess::start(self.connector.connect(target)?, &self.connector.runtime)?;
+        let is_first =
+            self.seen.lock().unwrap_or_else(PoisonError::into_inner).insert(target.host.clone());
+        if is_first
+            && !self.check
+            && !self.is_ad_hoc
+            && let Err(cause) = process.wait_for_abandoned_modules(&target.host)
+        {
+            process.abandon();
+            return Err(cause);
+        }
+        Ok(process)
     }
 
     /// Tries to connect until `timeout` has passed.
