@@ -2,10 +2,12 @@
 
 use crate::error::Result;
 use crate::{Argument, Arguments, ModuleError, System, text_of};
+use flate2::write::MultiGzDecoder;
 use mesoform_download::{ClientSettings, Proxies, Trust};
 use mesoform_value::text::from_bytes;
 use percent_encoding::percent_decode_str;
 use reqwest::{Method, RequestBuilder, Response};
+use std::borrow::Cow;
 use std::ffi::OsString;
 use std::fs::File;
 use std::io::{Read as _, Write as _};
@@ -15,6 +17,10 @@ use std::time::{Duration, Instant};
 
 /// Maximum size of a response that is kept in memory.
 const MAX_RESPONSE: usize = 64 * 1024 * 1024;
+
+const MAX_REDIRECTS: usize = 10;
+/// Compressed data is unpacked in pieces of this many bytes, since it can grow a thousandfold.
+const GZIP_PIECE: usize = 4096;
 
 /// The arguments of all modules that send HTTP requests.
 pub const REQUEST_ARGUMENTS: &[Argument] = &[
@@ -32,8 +38,7 @@ pub const REQUEST_ARGUMENTS: &[Argument] = &[
     Argument::flag("force_basic_auth"),
     // The client has only the strong ciphers of TLS 1.2 and 1.3.
     Argument::any("ciphers").ignored(),
-    // The client does not ask for compressed responses.
-    Argument::flag("decompress").default("yes").ignored(),
+    Argument::flag("decompress").default("yes"),
     Argument::list("unredirected_headers"),
     Argument::flag("use_gssapi"),
     Argument::flag("use_netrc").default("yes"),
@@ -61,6 +66,8 @@ pub struct Request {
     /// Deadline for the whole response, derived from the task's timeout.
     pub deadline: Option<Instant>,
     pub follows_redirects: bool,
+    /// Whether a body with `Content-Encoding: gzip` is unpacked.
+    pub decompresses: bool,
     /// The names of the headers that the target of a redirect does not get.
     pub unredirected_headers: Vec<String>,
     /// The netrc file, for a request without other credentials.
@@ -111,6 +118,7 @@ impl Request {
             timeout,
             deadline: system.deadline(None),
             follows_redirects: true,
+            decompresses: false,
             unredirected_headers: Vec::new(),
             netrc: None,
             validates_certificates: true,
@@ -131,6 +139,7 @@ impl Request {
         request.headers = headers.chain(agent).collect();
         request.user = user.map(|user| (user, arguments.value("url_password")));
         request.unredirected_headers = arguments.list("unredirected_headers");
+        request.decompresses = arguments.flag("decompress");
         request.netrc =
             crate::netrc::path(&system.environment).filter(|_| arguments.flag("use_netrc"));
         request.validates_certificates = arguments.flag("validate_certs");
@@ -209,26 +218,69 @@ impl Request {
             true => format!("The read operation timed out after {} s", self.timeout.as_secs()),
             false => cause(&error),
         };
-        // reqwest cannot remove headers at a redirect, so the first one is then followed here.
-        let removes_headers = self.follows_redirects && !self.unredirected_headers.is_empty();
-        let request = self.request_builder(self.follows_redirects && !removes_headers)?;
-        let mut response = request.send().await.map_err(failure)?;
-        if removes_headers && let Some(next) = self.redirected(&response) {
-            response =
-                next.request_builder(next.follows_redirects)?.send().await.map_err(failure)?;
+        // Redirects are followed here, since reqwest can neither remove headers nor add cookies for them.
+        let (mut request, mut cookies) = (Cow::Borrowed(self), Vec::new());
+        let mut response = request.request_builder()?.send().await.map_err(failure)?;
+        for number in 0.. {
+            let Some(next) = request.redirected(&response).filter(|_| self.follows_redirects)
+            else {
+                break;
+            };
+            if number == MAX_REDIRECTS {
+                return Err("Request failed: <urlopen error too many redirects>".to_owned());
+            }
+            cookies.extend(
+                without_body(&response)
+                    .headers
+                    .into_iter()
+                    .filter(|(name, _)| name == "set-cookie"),
+            );
+            response = next.request_builder()?.send().await.map_err(failure)?;
+            request = Cow::Owned(next);
         }
         let mut result = without_body(&response);
+        result.headers.splice(..0, cookies);
+        let is_gzip = self.decompresses
+            && response.headers().get("content-encoding").is_some_and(|it| it == "gzip");
+        let mut decoder = MultiGzDecoder::new(Vec::new());
         while let Some(part) = response.chunk().await.map_err(failure)? {
             result.length += part.len() as u64;
-            write(&part).map_err(|error| error.to_string())?;
+            let written = match is_gzip {
+                true => part.chunks(GZIP_PIECE).try_for_each(|piece| {
+                    decoder.write_all(piece)?;
+                    write(&std::mem::take(decoder.get_mut()))
+                }),
+                false => write(&part),
+            };
+            written.map_err(|error| error.to_string())?;
+        }
+        if is_gzip && result.length > 0 {
+            decoder.finish().and_then(|rest| write(&rest)).map_err(|error| error.to_string())?;
         }
         Ok(result)
+    }
+
+    /// Adds the cookies of a response. A new one replaces that of its name.
+    fn add_cookies(&mut self, response: &Response) {
+        for header in response.headers().get_all("set-cookie") {
+            let Some(new) = header.to_str().ok().and_then(|it| it.split(';').next()) else {
+                continue;
+            };
+            let old = Vec::from_iter(
+                self.headers.extract_if(.., |(name, _)| name.eq_ignore_ascii_case("cookie")),
+            );
+            let old = old.iter().flat_map(|(_, line)| line.split(';')).map(str::trim);
+            let kept = old.filter(|old| old.split('=').next() != new.split('=').next());
+            self.headers.push(("Cookie".to_owned(), Vec::from_iter(kept.chain([new])).join("; ")));
+        }
     }
 
     /// The request for the target of a redirect. As in reqwest, another server gets no credentials.
     fn redirected(&self, response: &Response) -> Option<Self> {
         let url = response.url().join(response.headers().get("location")?.to_str().ok()?).ok()?;
         let mut next = Self { url: url.to_string(), ..self.clone() };
+        next.user = next.user.or_else(|| login_in(&self.url));
+        next.add_cookies(response);
         let mut removed = Vec::from_iter(self.unredirected_headers.iter().map(|name| name.trim()));
         match (response.status().as_u16(), self.method.as_str()) {
             (301..=303, "HEAD") => {}
@@ -258,10 +310,7 @@ impl Request {
         crate::netrc::login(&std::fs::read_to_string(file).ok()?, url.host_str()?)
     }
 
-    fn request_builder(
-        &self,
-        follows_redirects: bool,
-    ) -> std::result::Result<RequestBuilder, String> {
+    fn request_builder(&self) -> std::result::Result<RequestBuilder, String> {
         let settings = ClientSettings {
             proxies: self.proxies.clone(),
             trust: match self.validates_certificates {
@@ -271,7 +320,7 @@ impl Request {
             identity: self.identity.clone(),
             connect_timeout: self.timeout,
             read_timeout: self.timeout,
-            follows_redirects,
+            follows_redirects: false,
         };
         let client = settings.build(|client| {
             let client = client.user_agent("ansible-httpget");
@@ -300,6 +349,38 @@ impl Request {
             }
             None => request,
         })
+    }
+}
+
+/// The user and the password in a URL.
+fn login_in(url: &str) -> Option<(String, String)> {
+    let url = reqwest::Url::parse(url).ok().filter(|url| !url.username().is_empty())?;
+    let decoded = |text| percent_decode_str(text).decode_utf8_lossy().into_owned();
+    Some((decoded(url.username()), decoded(url.password().unwrap_or_default())))
+}
+
+/// Names the passwords of a request that its result contains, so that the output masks them.
+pub fn with_secrets(
+    result: Result<crate::Outcome>,
+    arguments: &Arguments,
+) -> Result<crate::Outcome> {
+    let url = arguments.value("url");
+    let encoded = reqwest::Url::parse(&url).ok().and_then(|url| url.password().map(str::to_owned));
+    let passwords =
+        [arguments.text("url_password"), login_in(&url).map(|(_, password)| password), encoded];
+    let is_shown = |password: &String| {
+        let content = match &result {
+            Ok(outcome) => outcome.fields.get("content").or(outcome.fields.get("json")),
+            Err(error) => error.field("content"),
+        };
+        url.contains(&format!(":{password}@"))
+            || content.is_some_and(|it| text_of(it).contains(password))
+    };
+    match Vec::from_iter(passwords.into_iter().flatten().filter(is_shown)) {
+        shown if shown.is_empty() => result,
+        shown => result
+            .map(|it| it.with(crate::SECRETS, shown.clone()))
+            .map_err(|it| it.with(crate::SECRETS, shown)),
     }
 }
 

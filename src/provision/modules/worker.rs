@@ -265,7 +265,11 @@ fn run(
         ModuleError::new(format!("there is no module '{name}'{hint}"))
     })?;
     let arguments = Arguments::new(module, arguments, &system.home)?;
-    let outcome = module.run(&arguments, system).map_err(|error| {
+    let mut result = module.run(&arguments, system);
+    if matches!(module.names(), ["get_url" | "uri"]) {
+        result = crate::http::with_secrets(result, &arguments);
+    }
+    let outcome = result.map_err(|error| {
         let path = error.field("path").or_else(|| error.field("dest"));
         let fields = path.and_then(|path| file_fields(path, system)).unwrap_or_default();
         error.with_all(fields)

@@ -11,14 +11,14 @@ use std::net::TcpListener;
 use std::sync::Arc;
 
 /// Starts a server that answers requests until the tests end. Returns its address.
-pub fn serve(response: impl Fn(&str) -> String + Send + 'static) -> String {
+pub fn serve<T: AsRef<[u8]>>(response: impl Fn(&str) -> T + Send + 'static) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap().to_string();
     std::thread::spawn(move || {
         for stream in listener.incoming() {
             let mut stream = stream.unwrap();
             let request = read_request(&stream);
-            let _ = stream.write_all(response(&request).as_bytes());
+            let _ = stream.write_all(response(&request).as_ref());
         }
     });
     address
@@ -276,4 +276,24 @@ fn credentials_reach_only_their_server() {
     assert_eq!(received(&echo, true), [true, true, true]);
     assert_eq!(received(&echo, false), [true, true, false]);
     assert_eq!(received(&redirect, true), [true, false, false]);
+}
+
+#[test]
+fn login_with_a_cookie_and_a_compressed_answer() {
+    let address = serve(|request| {
+        if !(request.contains("cookie: a=b") && request.contains("authorization: Basic")) {
+            return response("302 Found", "Location: /in\r\nSet-Cookie: a=b; Path=/\r\n", "")
+                .into_bytes();
+        }
+        let head = b"HTTP/1.0 200 OK\r\nContent-Encoding: gzip\r\n\r\n".to_vec();
+        let mut encoder = flate2::write::GzEncoder::new(head, flate2::Compression::fast());
+        encoder.write_all(b"hello").unwrap();
+        encoder.finish().unwrap()
+    });
+    let url = format!("http://user:sesame@{address}/");
+    let result = run("uri", json!({ "url": url, "use_proxy": false, "return_content": true }));
+    assert_eq!(
+        [&result["content"], &result["cookies"]["a"], &result[crate::SECRETS][0]],
+        ["hello", "b", "sesame"]
+    );
 }
