@@ -47,6 +47,13 @@ const PLAYBOOK: &str = r#"
   become: true
   vars: {ansible_become_password: correct horse}
   tasks:
+    # A wrong entry leaves the old mount, and a bind mount follows its source.
+    - mount: {path: '/mnt/{{ item.0 }}', src: '{{ item.1 }}', fstype: '{{ item.2 }}', opts: '{{ item.3 }}', state: mounted}
+      loop: [[a, none, tmpfs, size=1m], [a, none, tmpfs, sizee=2m], [b, /usr, none, bind], [b, /etc, none, bind], [b, /missing, none, bind]]
+      register: r
+      ignore_errors: true
+    - assert: {that: "r.results | map(attribute='failed') | list == [false, true, false, false, true]"}
+    - shell: mountpoint /mnt/a && test -e /mnt/b/passwd
     - {copy: {src: large, dest: /tmp/large}, become_user: nobody}
     - ping:
       vars: {ansible_become_password: wrong}

@@ -70,9 +70,10 @@ FAILURES = {
     "copy": "FileExistsError|IsADirectoryError|NotADirectoryError",
     "file": "src does not exist|There was an issue creating|No such file or directory|rmtree failed",
     "ini_file": "TypeError",
-    "openssh_keypair": "Unable to read the key",
+    "openssh_keypair": "Unable to read the key|are too open",
     "pam_limits": "is not writable",
     "uri": "Status code was 304",
+    "user": "home directory does not exist",
 }
 
 
@@ -82,7 +83,7 @@ def is_stated(run):
     if run.ours.failed != run.theirs.failed:
         if run.module == "unarchive":
             return "include" in run.args or run.args["src"].endswith(".zip") and "failed to unpack" in run.theirs.msg
-        if run.module == "openssh_keypair" and run.before["/case/out"].content != run.ours.files["/case/out"].content:
+        if run.module == "openssh_keypair" and run.before["/case/out"].mode.endswith("------"):
             return False
         return run.theirs.failed and run.module in FAILURES and re.search(FAILURES[run.module], run.theirs.msg)
     return all(is_stated_for(run, path) for path in run.paths)

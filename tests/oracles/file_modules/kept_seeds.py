@@ -10,7 +10,7 @@ KEPT_SEEDS = {
     "deb822_repository": [5, 8, 18],  # The name of the file, the mode of the key.
     "file": [29],  # A file with a slash.
     "get_url": [24],  # A link to a private file.
-    "git": [8],  # Another branch with the same commit.
+    "git": [8, 55],  # Another branch or a tag with the same commit.
     "htpasswd": [21],  # A link.
     "ini_file": [13, 30, 31, 33],  # Equal values, options without values, `section_has_values`.
     "known_hosts": [16, 25],  # Another key of the same type, a link.

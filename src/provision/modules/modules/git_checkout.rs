@@ -109,15 +109,15 @@ impl Checkout {
         Ok(RemoteVersion { hash, reference, branches })
     }
 
-    /// Whether the version is a tag that the checkout does not have, or another branch than the current one. Both can be
+    /// Whether the version is a tag that the checkout does not have, or the checkout is on another branch. Both can be
     /// true even if the version's commit is checked out.
     pub fn lacks_reference(&self, wanted: &RemoteVersion, system: &System) -> Result<bool> {
         let Some(name) = &wanted.reference else { return Ok(false) };
+        let branch = self.query(&["symbolic-ref", "--quiet", "HEAD"], system)?;
         Ok(match name.starts_with("refs/tags/") {
+            true if !self.is_bare && !branch.is_empty() => true,
             true => self.query(&["rev-parse", "--verify", "--quiet", name], system)?.is_empty(),
-            false => {
-                !self.is_bare && self.query(&["symbolic-ref", "--quiet", "HEAD"], system)? != *name
-            }
+            false => !self.is_bare && branch != *name,
         })
     }
 

@@ -1,5 +1,5 @@
 use crate::error::Result;
-use crate::system::Attributes;
+use crate::system::{Attributes, file_id};
 use crate::{Argument, Arguments, Command, Module, ModuleError, Outcome, Rule, System, text_of};
 use mesoform_hostfiles::{self as hostfiles, escape_mount_field};
 use mesoform_value::text::to_bytes;
@@ -177,6 +177,13 @@ impl Entry {
         all.map(|field| escape_mount_field(field))
     }
 
+    /// Whether this is a bind mount, and its mount point does not show its source. A remount would keep the old one.
+    fn binds_another_folder(&self) -> bool {
+        let id = |path: &str| std::fs::metadata(path).ok().map(|found| file_id(&found));
+        self.options.split(',').any(|option| matches!(option, "bind" | "rbind"))
+            && id(&self.source) != id(&self.mount_point)
+    }
+
     /// Whether a line is for the same mount point. Swap entries share a mount point, so their source must match too.
     fn is_for(&self, line: &str) -> bool {
         hostfiles::Mount::from_fstab_line(line).is_some_and(|other| {
@@ -202,11 +209,21 @@ impl Fstab {
 
     /// Remounts a file system with its options from this fstab file.
     fn apply(&self, mount_point: &str, system: &System) -> Result<()> {
-        remount(self.mount_command(), mount_point, "defaults", system).or_else(|_| {
-            // Some options cannot change while the file system is mounted, such as the version of NFS.
-            system.run_change(&Command::new("umount").args([mount_point]))?;
-            system.run_change(&self.mount_command().args([mount_point])).map(drop)
+        remount(self.mount_command(), mount_point, "defaults", system).or_else(|error| {
+            let is_in_memory = |it: &hostfiles::Mount| {
+                it.mount_point == mount_point && matches!(&*it.kind, "tmpfs" | "ramfs")
+            };
+            match hostfiles::Mount::current().iter().any(is_in_memory) {
+                true => Err(error),
+                // Some options cannot change while the file system is mounted, such as the version of NFS.
+                false => self.mount_again(mount_point, system),
+            }
         })
+    }
+
+    fn mount_again(&self, mount_point: &str, system: &System) -> Result<()> {
+        system.run_change(&Command::new("umount").args([mount_point]))?;
+        system.run_change(&self.mount_command().args([mount_point])).map(drop)
     }
 
     /// Writes the line of an entry, or removes it if it is not wanted. Returns whether the file has
@@ -281,6 +298,9 @@ fn add_and_mount(
     let is_mounted = mounted_source(&entry.mount_point).is_some();
     let mount_result = match is_mounted {
         false => system.run_change(&fstab.mount_command().args([&entry.mount_point])).map(drop),
+        true if is_fstab_changed && entry.binds_another_folder() => {
+            fstab.mount_again(&entry.mount_point, system)
+        }
         true if is_fstab_changed => fstab.apply(&entry.mount_point, system),
         true => Ok(()),
     };
@@ -289,6 +309,9 @@ fn add_and_mount(
         match old {
             Some(old) => drop(system.write(&fstab.path, &old, &Attributes::default())?),
             None => system.remove(&fstab.path)?,
+        }
+        if is_mounted && mounted_source(&entry.mount_point).is_none() {
+            system.run_change(&fstab.mount_command().args([&entry.mount_point]))?;
         }
     }
     mount_result?;
