@@ -88,6 +88,13 @@ fn cloud_config_is_applied_over_ssh() {
     h2.run("cat /root/ran").expect_output("ran\nran\n");
     assert_eq!(h1.run("cat /root/ran").text(), "ran");
 
+    write(
+        "#cloud-config\nusers: [{name: web, sudo: false, ssh_authorized_keys: [ssh-ed25519 AAAAnew]}]\n",
+    );
+    push(&["--limit", "h1"])
+        .expect_output("web keeps the sudo rule")
+        .expect_output("the other keys of web stay valid");
+
     // A failed host does not delay the others. The next run completes the failed host.
     write("#cloud-config\nruncmd:\n  - test ! -e /root/broken\n");
     h1.run("touch /root/broken").expect_success();
@@ -109,7 +116,9 @@ fn cloud_config_is_applied_over_ssh() {
         h1.run("cat /root/boots").text() == "boot\nboot"
     });
 
-    for (number, last) in ["reboot", "if true; then reboot; sleep 100; fi"].iter().enumerate() {
+    for (number, last) in
+        ["reboot", "true && reboot", "if true; then reboot; sleep 100; fi"].iter().enumerate()
+    {
         write(&format!("#cloud-config\nruncmd: ['echo ran >>/root/once{number}', '{last}']\n"));
         let mut rebooting =
             rig.start_mesoform(&["push", "document.yaml", "-i", "cluster.ini", "--limit", "h1"]);

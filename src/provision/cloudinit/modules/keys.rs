@@ -48,6 +48,15 @@ pub fn actions(
     let owner = Owner::User(user.to_owned());
     let old = reader.text(&path)?.unwrap_or_default();
     let content = merged(&old, keys, options);
+    let is_listed = |old: &AuthorizedKey| keys.iter().any(|key| key.contains(&old.base64));
+    let has_others = options.is_none()
+        && !old.lines().filter_map(AuthorizedKey::parse).all(|key| is_listed(&key));
+    let note = has_others.then(|| {
+        Action::Note(format!(
+            "the other keys of {user} stay valid; to revoke one, remove it from {}",
+            path.display()
+        ))
+    });
     let file = FileAction::new(path, content);
     let file = FileAction { mode: 0o600, owner: owner.clone(), keep_attributes: true, ..file };
     let folder = match folder.starts_with(home) {
@@ -57,7 +66,7 @@ pub fn actions(
             Action::Folder { path: folder, mode: 0o755, owner: Owner::root(), keep_existing: true }
         }
     };
-    Ok(vec![folder, Action::File(file)])
+    Ok([folder, Action::File(file)].into_iter().chain(note).collect())
 }
 
 /// Returns the first per-user path in sshd's `AuthorizedKeysFile`, or sshd's default path.

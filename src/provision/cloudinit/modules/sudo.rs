@@ -54,6 +54,21 @@ pub fn actions(reader: &dyn HostReader, rules: &[(String, Vec<String>)]) -> Resu
     Ok(actions)
 }
 
+/// A note if a user has other rules than the wanted ones. As in cloud-init, they stay.
+pub fn note_about_old_rules(
+    reader: &dyn HostReader,
+    user: &str,
+    wanted: &[String],
+) -> Option<Action> {
+    // A dry run without root cannot read the file.
+    let text = reader.text(Path::new(FILE)).ok()??;
+    let mut old = text.lines().filter_map(|line| line.strip_prefix(user)?.strip_prefix(' '));
+    let rule = old.find(|rule| !wanted.iter().any(|it| it == rule))?;
+    Some(Action::Note(format!(
+        "{user} keeps the sudo rule '{rule}'; to revoke it, remove it from {FILE}"
+    )))
+}
+
 fn includes_folder(text: &str) -> bool {
     let folder = |line: &str| {
         let word = line.trim().trim_start_matches(['#', '@']).strip_prefix("includedir")?;

@@ -216,6 +216,11 @@ impl Module for UsersGroups {
             }
             plan.set_up_user(&name, &user)?;
             names.push(name.clone());
+            plan.add_actions(Vec::from_iter(sudo::note_about_old_rules(
+                reader,
+                &name,
+                user.sudo.as_deref().unwrap_or_default(),
+            )));
             if let Some(wanted) = user.sudo.filter(|rules| !rules.is_empty()) {
                 rules.push((name, wanted));
             }

@@ -32,12 +32,15 @@ pub(super) async fn apply_document(
             .await
             .map(drop)?);
     }
-    let is_announced = AtomicBool::new(false);
+    let (is_announced, has_power_state) = (AtomicBool::new(false), AtomicBool::new(false));
     let on_event = |event: &Event| {
-        if let Event::ChangeDone { change } = event
-            && change.reasons == [DocumentRequest::REBOOT_REASON]
-        {
-            is_announced.store(true, Ordering::Relaxed);
+        if let Event::ChangeDone { change } = event {
+            is_announced
+                .fetch_or(change.reasons == [DocumentRequest::REBOOT_REASON], Ordering::Relaxed);
+            has_power_state.fetch_or(
+                matches!(&*change.subject, "reboot" | "poweroff" | "halt"),
+                Ordering::Relaxed,
+            );
         }
         report(event);
     };
@@ -47,6 +50,10 @@ pub(super) async fn apply_document(
         let result = host.session()?.apply_document(&id, document.clone(), &on_event).await;
         match result {
             Ok(_) if is_announced.load(Ordering::Relaxed) => {}
+            // The result can arrive while the reboot of a script is in progress.
+            Ok(_)
+                if !has_power_state.load(Ordering::Relaxed)
+                    && is_stopping(host.connection()?).await => {}
             Err(SessionError::Lost(_) | SessionError::Incomplete(Outcome::Interrupted { .. })) => {}
             other => return Ok(other.map(drop)?),
         }
@@ -68,6 +75,17 @@ pub(super) async fn apply_document(
     Err(RunError::Failed(format!(
         "the document has rebooted the host {MAX_REBOOTS} times; check its commands"
     )))
+}
+
+async fn is_stopping(connection: &Connection) -> bool {
+    let command =
+        "if [ -d /run/systemd/system ]; then systemctl is-system-running; else echo running; fi";
+    let answer = connection
+        .exec_as_root("sh -s", command.as_bytes())
+        .await
+        .map(|it| it.stdout)
+        .unwrap_or_default();
+    answer.is_empty() || answer.ends_with(b"stopping\n")
 }
 
 async fn boot_id(connection: &Connection) -> Result<Vec<u8>, TransportError> {
