@@ -219,7 +219,10 @@ fn plays_stop_when_told_to() {
         let mut play = rig.start("env", &line);
         play.expect_ready("the first item runs", || h1.run("rm /tmp/run/first").success());
         rig.run("sh", &["-c", &format!("kill -{signal} {}", play.pid())]).expect_success();
-        play.wait(TIMEOUT).expect_code(code).expect_output("may still run:\n  h1: shell");
+        play.wait(TIMEOUT)
+            .expect_code(code)
+            .expect_output("may still run:\n  h1: shell")
+            .expect_output("notify them: handler");
         eventually("the host is unlocked", TIMEOUT, || {
             !h1.run("pgrep -f 'apply --sessio[n]'").success()
         });

@@ -2,6 +2,7 @@
 
 use crate::exit::{CommandError, print_error};
 use nix::sys::signal::{SaFlags, SigAction, SigHandler, SigSet, Signal, raise, sigaction};
+use std::collections::BTreeMap;
 use std::ffi::c_int;
 use std::sync::atomic::{AtomicI32, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -16,6 +17,13 @@ const MESSAGE_TIMEOUT: Duration = Duration::from_secs(2);
 static RECEIVED: AtomicI32 = AtomicI32::new(0);
 /// A line for each [`RunningModule`].
 static RUNNING: Mutex<Vec<String>> = Mutex::new(Vec::new());
+
+/// The names of the notified handlers, by host.
+static HANDLERS: Mutex<BTreeMap<String, Vec<String>>> = Mutex::new(BTreeMap::new());
+
+pub fn pending_handlers() -> MutexGuard<'static, BTreeMap<String, Vec<String>>> {
+    HANDLERS.lock().unwrap_or_else(PoisonError::into_inner)
+}
 
 /// Records that a module runs, until it is dropped.
 pub struct RunningModule(String);
@@ -93,6 +101,12 @@ fn exit(signal: Signal, as_json: bool) -> ! {
     let mut message = format!("interrupted by {signal}; no further task, item or handler begins");
     if !lines.is_empty() {
         message += &format!(". These modules may still run:\n  {}", lines.join("\n  "));
+    }
+    for (host, names) in pending_handlers().iter().filter(|(_, names)| !names.is_empty()) {
+        message += &format!(
+            "\n{host} has not completed these handlers, and the next play will not notify them: {}",
+            names.join(", ")
+        );
     }
     let (done, is_done) = std::sync::mpsc::channel();
     let print = move || done.send(print_error(&CommandError::Interrupted(message).into(), as_json));

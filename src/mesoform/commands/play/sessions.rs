@@ -3,7 +3,7 @@
 use super::connector::Connector;
 use super::host::{HostReply, HostRequest};
 use super::host_process::HostProcess;
-use super::interrupt::RunningModule;
+use super::interrupt::{RunningModule, pending_handlers};
 use super::transfers::Transfers;
 use mesoform_backoff::Backoff;
 use mesoform_modules::{Become, Call, OfferedFiles, PredictedFiles, Worker};
@@ -203,6 +203,10 @@ impl Hosts for HostSessions {
         }
         // `reboot` and `wait_for_connection` have their own time limits.
         self.run_remotely(target, call, Duration::ZERO, |call| HostRequest::Call { call, user })
+    }
+
+    fn set_pending_handlers(&self, host: &str, names: Vec<String>) {
+        pending_handlers().insert(host.to_owned(), names);
     }
 
     fn disconnect(&self, target: &Target) {

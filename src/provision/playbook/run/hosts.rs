@@ -38,6 +38,9 @@ pub trait Hosts: Sync {
         user: Option<Become>,
     ) -> Result<Map<String, Value>, Unreachable>;
 
+    /// Receives the names of the handlers that a host has yet to run, after each of its tasks.
+    fn set_pending_handlers(&self, _host: &str, _names: Vec<String>) {}
+
     /// Closes a connection, for example after a reboot. The next call opens a new one.
     fn disconnect(&self, target: &Target);
 

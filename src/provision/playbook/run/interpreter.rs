@@ -291,6 +291,14 @@ impl Interpreter<'_> {
         if let Some(handler) = state.cursor.handler().filter(|_| at.is_handler) {
             state.notified.remove(&handler);
         }
+        let marked = state
+            .notified
+            .iter()
+            .filter_map(|at| program.tasks.get(*program.handlers.get(*at)?)?.name.clone());
+        self.hosts.set_pending_handlers(
+            &self.segment.host,
+            state.notifications.iter().cloned().chain(marked).collect(),
+        );
         state.progress = Default::default();
         if is_fatal && state.fatal_error.is_none() {
             let rescued_by = state.cursor.rescuing_block(&program);
