@@ -26,6 +26,12 @@ impl<'a> SshHosts<'a> {
             for host in &hosts {
                 // The cloud image is used only because it includes Python.
                 fs::write(host.root().join("etc/cloud/cloud-init.disabled"), "").unwrap();
+                // One bench opens 200 connections.
+                fs::write(
+                    host.root().join("etc/ssh/sshd_config.d/bench.conf"),
+                    "MaxStartups 200\n",
+                )
+                .unwrap();
                 scope.spawn(|| host.boot());
             }
         });
