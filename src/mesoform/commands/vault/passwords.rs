@@ -14,6 +14,8 @@ pub struct Passwords {
     label: Option<String>,
     /// The setting `vault_encrypt_identity`.
     configured_label: Option<String>,
+    /// Whether the options name labels, but not the configured one.
+    has_other_labels: bool,
 }
 
 impl Passwords {
@@ -21,6 +23,12 @@ impl Passwords {
         let settings = AnsibleSettings::from_environment();
         let prompt = args.ask_vault_password.then(|| PathBuf::from(ASK_VAULT_PASS));
         let given = args.vault_id.iter().chain(&args.vault_password_file).chain(&prompt);
+        let start = format!("{}@", settings.vault_encrypt_identity.as_deref().unwrap_or_default());
+        let labelled = Vec::from_iter(
+            args.vault_id.iter().map(|id| id.to_string_lossy()).filter(|id| id.contains('@')),
+        );
+        let has_other_labels =
+            !labelled.is_empty() && !labelled.iter().any(|id| id.starts_with(&start));
         let real = |id: &PathBuf| id.canonicalize().unwrap_or_else(|_| id.clone());
         let mut ids: Vec<PathBuf> = Vec::new();
         for id in given.chain(&settings.vault_ids) {
@@ -35,6 +43,7 @@ impl Passwords {
             all: vault_passwords(ids, Vec::new()),
             label: args.encrypt_vault_id.clone(),
             configured_label: settings.vault_encrypt_identity,
+            has_other_labels,
         }
     }
 
@@ -47,6 +56,13 @@ impl Passwords {
 
     /// The key for new vaults.
     pub fn key(&self) -> Result<VaultKey> {
+        if let (None, Some(label), true) =
+            (&self.label, &self.configured_label, self.has_other_labels)
+        {
+            anyhow::bail!(
+                "vault_encrypt_identity is {label}, but --vault-id names another label; choose one with --encrypt-vault-id"
+            );
+        }
         let label = self.label.as_deref().or(self.configured_label.as_deref());
         self.all.clone().with_prompt(ask_twice).key(label).map_err(Error::msg)
     }

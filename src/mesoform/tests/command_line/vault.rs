@@ -116,3 +116,14 @@ fn links_and_files_from_windows_are_handled() {
     assert_eq!(folder.read("b.yml"), "a: 1\n");
     assert_eq!(folder.path().join("b.yml").metadata().unwrap().mode() & 0o777, 0o600);
 }
+
+#[test]
+fn configured_identity_does_not_silently_replace_the_given_one() {
+    let folder = folder();
+    let mut command = folder.command("vault encrypt --vault-id prod@new a.yml");
+    command
+        .env("ANSIBLE_VAULT_IDENTITY_LIST", "test@old")
+        .env("ANSIBLE_VAULT_ENCRYPT_IDENTITY", "test");
+    CommandOutput::of(&mut command).expect_code(REFUSED).expect_text("--encrypt-vault-id");
+    assert_eq!(folder.read("a.yml"), "a: 1\n");
+}
