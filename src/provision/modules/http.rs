@@ -3,7 +3,7 @@
 use crate::error::Result;
 use crate::{Argument, Arguments, ModuleError, System, text_of};
 use flate2::write::MultiGzDecoder;
-use mesoform_download::{ClientSettings, Proxies, Trust};
+use mesoform_download::{ClientSettings, MAX_REDIRECTS, Proxies, Trust};
 use mesoform_value::text::from_bytes;
 use percent_encoding::percent_decode_str;
 use reqwest::{Method, RequestBuilder, Response};
@@ -18,7 +18,6 @@ use std::time::{Duration, Instant};
 /// Maximum size of a response that is kept in memory.
 const MAX_RESPONSE: usize = 64 * 1024 * 1024;
 
-const MAX_REDIRECTS: usize = 10;
 /// Compressed data is unpacked in pieces of this many bytes, since it can grow a thousandfold.
 const GZIP_PIECE: usize = 4096;
 

@@ -48,6 +48,13 @@ impl Module for Archive {
         let exists = system.lstat(&plan.path)?.is_some();
         let exclude = arguments.list("exclusion_patterns");
         let exclude: Vec<Glob> = exclude.iter().map(|pattern| Glob::new(pattern)).collect();
+        let mut outcome = Outcome::default();
+        if arguments.flag("remove")
+            && !exclude.is_empty()
+            && plan.found.iter().any(|path| Path::new(path).is_dir())
+        {
+            outcome = outcome.with_warning("as in Ansible, remove deletes whole folders, also the files of exclusion_patterns; to keep these, name only files in path");
+        }
         let (mut changed, mut archived, mut state) = (false, Vec::new(), "absent");
         // In check mode, an earlier task that could not be simulated might have created the files.
         if plan.found.is_empty() && !(system.check && system.predicted.is_partial) {
@@ -82,7 +89,7 @@ impl Module for Archive {
         if system.lstat(&plan.path)?.is_some() {
             changed |= system.set_attributes(&plan.path, &attributes)?;
         }
-        Ok(Outcome::new(changed)
+        Ok(Outcome { changed, ..outcome }
             .with("archived", archived)
             .with("arcroot", plan.root)
             .with("dest", plan.dest)

@@ -250,3 +250,11 @@ fn an_archive_with_two_frames_is_unpacked_whole_or_not_at_all() {
         assert_eq!(["out/a", "out/b"].map(|name| path(name).exists()), [is_complete; 2]);
     }
 }
+
+#[test]
+fn check_mode_warns_that_remove_deletes_excluded_files() {
+    let (source, dest) = (folder(), folder());
+    let arguments = json!({ "path": source.path(), "dest": dest.path().join("a.tgz"), "exclusion_patterns": "*.db", "remove": true });
+    let result = super::check("archive", arguments, &mut Default::default());
+    assert!(result["warnings"].to_string().contains("deletes whole folders"), "{result:?}");
+}

@@ -80,7 +80,7 @@ fn respond(method: &str, path: &str, body: Value, objects: &mut Objects) -> (u16
                 "Config": body,
                 "HostConfig": body["HostConfig"],
                 "NetworkSettings": { "Networks": endpoints },
-                "State": { "Running": false },
+                "State": { "Running": false, "Paused": false },
             });
             objects.insert(format!("/containers/{name}"), container);
             (201, json!({ "Id": name }))
