@@ -84,6 +84,14 @@ fn tasks_run_where_and_as_whom_they_say() {
         .expect_output("the SSH option remoteforward has no effect");
     assert!(fs::read(rig.dir().join("fetched")).unwrap() == large);
     h2.run("stat -c '%U %s' /tmp/large").expect_output("nobody 20000000");
+
+    // All names of one host share its lock.
+    let address = format!("ansible_host={}", h1.address());
+    rig.write_inventory(&format!("[names]\nname[1:6] {address}\n"));
+    let ping = || rig.mesoform(&["run", "names", "-i", "cluster.ini", "-m", "ping"]);
+    ping().expect_success();
+    h1.run("echo MaxSessions 1 >>/etc/ssh/sshd_config && systemctl restart ssh").expect_success();
+    ping().expect_unreachable().expect_output("MaxSessions");
 }
 
 #[test]

@@ -33,7 +33,9 @@ pub struct HostProcess {
 impl HostProcess {
     pub fn start(connection: HostConnection, runtime: &Handle) -> Result<Self, String> {
         let channel = runtime.block_on(connection.start("apply --play"));
-        let Channel { stdin, stdout, end } = channel.map_err(|error| error.to_string())?;
+        let Channel { stdin, stdout, end } = channel.map_err(|error| {
+            format!("{error}; if it fails again, check that sshd's MaxSessions is at least 2")
+        })?;
         let waiter = Waiter { runtime: runtime.clone(), limit: Arc::default() };
         waiter.set_limit(Some(START_TIMEOUT));
         let mut messages =

@@ -62,6 +62,11 @@ impl HeldLock {
     /// Renews the lock at once. Fails if another session has taken it.
     pub fn renew(&self) -> Result<Lock> {
         renew(&self.state, &self.held, &self.heartbeat);
+        self.current()
+    }
+
+    /// The lock as it was last taken or renewed.
+    pub fn current(&self) -> Result<Lock> {
         match &*current_lock(&self.held) {
             Ok(lock) => Ok(lock.clone()),
             Err(ApplyError::LockLost { by }) => Err(ApplyError::LockLost { by: by.clone() }),

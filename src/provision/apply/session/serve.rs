@@ -156,7 +156,8 @@ impl Session {
             old.release()?;
         }
         let held_lock = HeldLock::take(&self.state, owner, run_id, self.input.heartbeat())?;
-        let lock = held_lock.renew()?;
+        // If a play has several names for this host, another session of the same run may already have taken over.
+        let lock = held_lock.current()?;
         self.held_lock = Some(held_lock);
         Ok(Reply::Locked { lock })
     }
