@@ -113,6 +113,9 @@ impl Setup {
         options.inventory = Some((load_options, additional_lines));
         playbook_run::check_patterns(&playbook, &inventory, &options)
             .map_err(anyhow::Error::msg)?;
+        // Each host has a thread with its own heap. With huge pages, these would take more than twice the memory.
+        #[cfg(target_os = "linux")]
+        let _ = nix::sys::prctl::set_thp_disable(true);
         let host_keys = machines.map(|machines| machines.host_keys()).unwrap_or_default();
         let connector = Connector::new(args, inventory.clone(), host_keys).await?;
         let mut sessions = HostSessions::new(connector, args.check);
