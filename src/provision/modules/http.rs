@@ -259,7 +259,7 @@ impl Request {
         Ok(result)
     }
 
-    /// Adds the cookies of a response. A new one replaces that of its name.
+    /// Adds the cookies of a response. Each replaces an earlier cookie with the same name.
     fn add_cookies(&mut self, response: &Response) {
         for header in response.headers().get_all("set-cookie") {
             let Some(new) = header.to_str().ok().and_then(|it| it.split(';').next()) else {

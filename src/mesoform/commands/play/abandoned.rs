@@ -1,6 +1,7 @@
 //! Finds the processes on this host that still run a module for an interrupted play. Its lock has ended with its connection.
 //!
-//! During a module, the name of a process has the id of its first parent, the process of sshd for the connection.
+//! While a process runs a module, its name is `play-PID`, with the id of the sshd process that started it. If its parent
+//! has another id, the connection has ended.
 
 use std::fs;
 use std::os::unix::fs::MetadataExt as _;

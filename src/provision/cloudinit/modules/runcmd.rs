@@ -10,7 +10,7 @@ use std::time::Duration;
 /// Time limit for the whole script; large installations take a while.
 pub const TIMEOUT: Duration = Duration::from_secs(3600);
 
-/// Exists from the line of [`with_deferred_reboot`] until the reboot.
+/// The script creates this file to request a reboot, which then removes it.
 const REBOOT_FILE: &str = "/run/mesoform-reboot";
 
 /// Writes the commands of `runcmd` to a script. As in cloud-init, the script is written in the
@@ -50,7 +50,7 @@ fn with_deferred_reboot(script: String) -> String {
     }
 }
 
-/// Reboots the host if the script has reached the line of [`with_deferred_reboot`].
+/// Reboots the host if the script has created [`REBOOT_FILE`].
 struct Reboot;
 
 impl DeferredStep for Reboot {
