@@ -1,70 +1,13 @@
-//! Executes the commands of the API. Each command is fully validated before it changes the state.
+//! Executes Marathon's commands for apps and tasks. Each command is fully validated before it changes the state.
 
 use super::changes::{Draft, PlannedChange, check_scalable};
-use super::{Change, Command, CommandResult, Core, Effect, KillScope, Now, Output, Refusal};
-use crate::model::{Action, AppDefinition, AppId, Goal, Instance, InstanceId, VersionInfo};
-use std::collections::{BTreeMap, BTreeSet};
+use super::{Change, CommandResult, Core, KillScope, Now, Output, Refusal};
+use crate::model::{Action, AppDefinition, AppId, Goal, Instance, VersionInfo};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 impl Core {
-    pub(super) fn handle_command(
-        &mut self,
-        id: u64,
-        command: Command,
-        now: Now,
-        output: &mut Output,
-    ) {
-        let summary = super::history::Summary::of(&command);
-        let answer = match command {
-            Command::Create { change, force } => self.create(*change, force, now, output),
-            Command::Update { changes, partial, may_create, force } => {
-                self.update(changes, partial, may_create, force, now, output)
-            }
-            Command::PutPod { pod, is_new, force } => {
-                self.put_pod(*pod, is_new, force, now, output)
-            }
-            Command::Delete { app, force } => self.delete(&app, force, now, output),
-            Command::ChangeGroup { change, options } => {
-                self.change_group(*change, options, now, output)
-            }
-            Command::DeleteGroup { group, force } => self.delete_group(&group, force, now, output),
-            Command::Deploy { definitions, force, dry_run } => {
-                self.deploy_definitions(definitions, force, dry_run, now, output)
-            }
-            Command::Promote { app } => self.promote(&app, now, output),
-            Command::Restart { app, force } => self.restart(&app, force, now, output),
-            Command::Kill { scope, scale, force } => self.kill(&scope, scale, force, now, output),
-            Command::Wipe { scope } => self.wipe(&scope, now, output),
-            Command::DeleteVolumes { instance, force } => {
-                self.delete_volumes(&instance, force, output)
-            }
-            Command::Transfer { instances, step } => {
-                self.transfer(&instances, &step, output).map(|()| CommandResult::Done)
-            }
-            Command::ConfirmRestore => self.confirm_restore(output).map(|()| CommandResult::Done),
-            Command::Cancel { deployment, force } => self.cancel(&deployment, force, now, output),
-            Command::Job(command) => {
-                self.handle_job_command(command, now, output).map(CommandResult::Job)
-            }
-            Command::ResetDelay { app } => self.reset_delay(app),
-            Command::PushDemand { app, value } => self.push_demand(&app, value, now, output),
-            Command::PauseAutoscaling { app, paused } => {
-                self.pause_autoscaling(&app, paused, now, output)
-            }
-            Command::TagImage(image) => self.tag_image(*image, now, output),
-            Command::RemoveImage { name } => self.remove_image(&name, output),
-            Command::ChangeSecret(change) => self.change_secret(*change, now, output),
-            Command::RemoveSecret { name, force } => self.remove_secret(&name, force, output),
-            Command::Drain { host } => Ok(self.drain(&host, now, output)),
-            Command::Undrain { host } => Ok(self.undrain(&host, output)),
-        };
-        if let (Some(summary), Ok(result)) = (summary, &answer) {
-            self.note_command(summary, result, now);
-        }
-        output.add_effect(Effect::Reply { id, answer });
-    }
-
-    fn create(
+    pub(super) fn create(
         &mut self,
         change: Change,
         force: bool,
@@ -82,7 +25,7 @@ impl Core {
         Ok(CommandResult::Created { app, deployment })
     }
 
-    fn update(
+    pub(super) fn update(
         &mut self,
         changes: Vec<Change>,
         partial: bool,
@@ -97,7 +40,7 @@ impl Core {
         Ok(CommandResult::Deploying { deployment, version, created })
     }
 
-    fn delete(
+    pub(super) fn delete(
         &mut self,
         app: &AppId,
         force: bool,
@@ -111,7 +54,7 @@ impl Core {
         Ok(CommandResult::Deploying { deployment, version, created: false })
     }
 
-    fn restart(
+    pub(super) fn restart(
         &mut self,
         app: &AppId,
         force: bool,
@@ -124,7 +67,7 @@ impl Core {
         Ok(CommandResult::Deploying { deployment, version, created: false })
     }
 
-    fn kill(
+    pub(super) fn kill(
         &mut self,
         scope: &KillScope,
         scale: bool,
@@ -163,28 +106,6 @@ impl Core {
             .collect())
     }
 
-    pub(super) fn all_instances_in(
-        &self,
-        scope: &KillScope,
-    ) -> Result<Vec<Arc<Instance>>, Refusal> {
-        Ok(match scope {
-            KillScope::App { app, host } => {
-                self.existing_app(app)?;
-                let host = host.as_deref().filter(|h| *h != "*");
-                let all = self.state.instances_of(app).chain(self.state.stopped_of(app));
-                all.filter(|i| host.is_none_or(|h| i.host == h)).cloned().collect()
-            }
-            KillScope::Tasks(ids) => {
-                // A request may name a task twice, but must reduce the number of instances only once.
-                let ids: BTreeSet<(InstanceId, AppId)> =
-                    ids.iter().filter_map(|id| InstanceId::of_task(id)).collect();
-                ids.iter()
-                    .filter_map(|(id, app)| self.state.any_instance(app, id).cloned())
-                    .collect()
-            }
-        })
-    }
-
     /// Plans to scale down each app by the number of its instances in `instances`.
     fn plan_scale_down(&self, instances: &[Arc<Instance>], now: Now) -> Vec<PlannedChange> {
         let mut counts: BTreeMap<&AppId, u32> = BTreeMap::new();
@@ -201,19 +122,5 @@ impl Core {
             Some(PlannedChange { app: id.clone(), definition, action: Action::Scale })
         };
         counts.into_iter().filter_map(scaled).collect()
-    }
-
-    pub(super) fn reset_delay(&mut self, app: AppId) -> Result<CommandResult, Refusal> {
-        if self.launch_queue.get(&app).is_none() {
-            return Err(Refusal::NotQueued(app));
-        }
-        self.backoffs.reset(&app);
-        self.dirty.insert(app);
-        Ok(CommandResult::Done)
-    }
-
-    /// The definition of `app`, or an error if the app does not exist.
-    pub(super) fn existing_app(&self, app: &AppId) -> Result<Arc<AppDefinition>, Refusal> {
-        self.state.apps.get(app).cloned().ok_or_else(|| Refusal::NoSuchApp(app.clone()))
     }
 }

@@ -294,6 +294,17 @@ impl Core {
             invalid("/", &format!("Dependency graph has cyclic dependencies: {names}"))
         })
     }
+
+    /// An app must not replace a pod, nor a pod an app.
+    fn check_kind(&self, definition: &AppDefinition) -> Result<(), Refusal> {
+        let id = &definition.id;
+        let kind = match self.state.apps.get(id) {
+            Some(current) if current.is_app() && !definition.is_app() => "an app",
+            Some(current) if !current.is_app() && definition.is_app() => "a pod",
+            _ => return Ok(()),
+        };
+        Err(invalid("/id", &format!("{id} is {kind}; remove it first, or choose another id")))
+    }
 }
 
 /// Apps and groups as they are after a draft is applied.

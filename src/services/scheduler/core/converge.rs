@@ -4,7 +4,6 @@ use super::{Canary, Core, Now, Output, even_groups};
 use crate::model::{
     Action, AppDefinition, AppId, Goal, Instance, InstanceId, KillSelection, RestartRule,
 };
-use mesoform_mesos::TaskState;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -159,19 +158,6 @@ impl Core {
         InstanceDiff { to_kill, to_hand_over, missing }
     }
 
-    pub(super) fn is_outdated(&self, app: &AppDefinition, instance: &Instance) -> bool {
-        instance.config_version != app.config_version() || self.is_on_drained_host(instance)
-    }
-
-    /// Only an instance with volumes returns after its stop.
-    pub(super) fn stop_outdated(&mut self, instance: &Arc<Instance>, output: &mut Output) {
-        self.stop_instance(
-            instance,
-            instance.claim().map_or(Goal::Decommissioned, |_| Goal::Replaced),
-            output,
-        );
-    }
-
     /// The maximum number of instances of `app`. During a scale-down, the previous number is
     /// allowed too, so that the surplus does not delay the replacement of a failed instance.
     fn capacity(&self, app: &AppDefinition) -> usize {
@@ -179,65 +165,6 @@ impl Core {
         let previous = scaling.filter_map(|lock| self.state.definition_of(lock.original?));
         let capacity = app.replacement_strategy().max_capacity(self.state.wanted_instances(app));
         previous.map(|previous| previous.instances as usize).fold(capacity, usize::max)
-    }
-
-    /// Records the new `goal` of `instance`, and schedules a kill.
-    pub(super) fn stop_instance(
-        &mut self,
-        instance: &Arc<Instance>,
-        goal: Goal,
-        output: &mut Output,
-    ) {
-        let current = self.state.instance(&instance.app, &instance.id);
-        if current.is_none_or(|i| i.goal == goal || i.goal == Goal::Decommissioned) {
-            return;
-        }
-        let killed = Arc::new(Instance { goal, ..(**instance).clone() });
-        self.kills.add(&killed.id);
-        self.health.stop(&killed.id);
-        self.store_instance(killed, output);
-    }
-
-    /// Records a new or changed instance.
-    pub(super) fn store_instance(&mut self, instance: Arc<Instance>, output: &mut Output) {
-        output.put_instance(&instance);
-        self.dirty.insert(instance.app.clone());
-        self.state.put_instance(instance);
-    }
-
-    /// Handles an instance whose tasks have all ended, or were given up.
-    pub(super) fn end_instance(
-        &mut self,
-        instance: &Arc<Instance>,
-        state: TaskState,
-        message: &str,
-        now: Now,
-        output: &mut Output,
-    ) {
-        self.end_run(&instance.app, Some(instance.clone()), state, message, now, output);
-        self.rooms.keep(instance);
-        match instance.reservation {
-            Some(_) => self.keep_stopped(instance, state, now, output),
-            None => self.expunge(&instance.app, &instance.id, output),
-        }
-    }
-
-    /// Removes an instance that will not return.
-    pub(super) fn expunge(&mut self, app: &AppId, id: &InstanceId, output: &mut Output) {
-        output.delete_instance(id);
-        self.state.remove_instance(app, id);
-        self.forget_tasks(app, id);
-    }
-
-    /// Ends the kills, checks and timers of an instance whose tasks have ended.
-    pub(super) fn forget_tasks(&mut self, app: &AppId, id: &InstanceId) {
-        self.kills.remove(id);
-        self.health.forget(app, id);
-        self.readiness.results.remove(id);
-        self.unreachable_instances.remove(id);
-        self.reconciliation.stop_asking_about(id);
-        self.on_disconnected_agents.remove(id);
-        self.dirty.insert(app.clone());
     }
 }
 

@@ -2,7 +2,7 @@
 //! hosts, and then stopped.
 
 use super::{CommandResult, Core, Now, Output};
-use crate::model::{AppId, DrainedHost, Instance};
+use crate::model::{AppId, DrainedHost};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -33,10 +33,5 @@ impl Core {
         let apps: BTreeSet<AppId> = instances.map(|instance| instance.app.clone()).collect();
         self.dirty.extend(apps);
         self.recheck_apps_on_every_agent();
-    }
-
-    /// Whether `instance` must be replaced because its host is drained.
-    pub(super) fn is_on_drained_host(&self, instance: &Instance) -> bool {
-        self.state.drained.contains_key(instance.host.as_str())
     }
 }

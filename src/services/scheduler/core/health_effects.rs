@@ -20,14 +20,6 @@ impl Core {
         }
     }
 
-    /// Whether `instance` runs, its health checks pass, and it has passed its readiness checks
-    /// and its start check.
-    pub(super) fn is_ready(&self, instance: &Instance) -> bool {
-        instance.is_running()
-            && self.health.is_healthy(instance)
-            && !self.state.awaits_readiness(instance)
-    }
-
     /// Whether a master answers, and has not reported that the agent of the instance is silent.
     pub(super) fn reaches_agent_of(&self, id: &InstanceId) -> bool {
         self.subscription.is_connected() && !self.on_disconnected_agents.contains_key(id)
@@ -99,5 +91,26 @@ impl Core {
         self.events.add(now, Event::UnhealthyKill { instance: killed, cause: cause.to_owned() });
         let message = format!("Task was killed since health check failed. Reason: {cause}");
         self.record_failure(instance, TaskState::Killed, message, now);
+    }
+
+    /// Copies the health of each container to the result of its check. A container that has
+    /// finished counts as healthy, since it is not checked any more.
+    pub(super) fn update_pod_health(&mut self, instance: &Instance, cause: &str, now: Now) {
+        let launched = self.state.launched_from(instance).filter(|_| instance.is_running());
+        let Some(pod) = launched.as_ref().and_then(|launched| launched.pod()) else { return };
+        self.schedule_health_checks(instance, now);
+        for (index, container) in pod.checked_containers().enumerate() {
+            let task = instance.tasks.iter().find(|task| task.name == container.name);
+            let alive = task.and_then(|task| match task.state {
+                TaskState::Finished => Some(true),
+                _ => task.healthy,
+            });
+            let Some(alive) = alive else { continue };
+            let cause = format!("{}: {cause}", container.name);
+            if self.health.report(instance, Some(index), alive, &cause, now) {
+                self.dirty.insert(instance.app.clone());
+                self.events.add(now, Event::Health { instance: Arc::new(instance.clone()), alive });
+            }
+        }
     }
 }

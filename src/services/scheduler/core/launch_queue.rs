@@ -1,4 +1,5 @@
 use super::deadlines::Deadlines;
+use super::{CommandResult, Refusal};
 use super::{Core, Now, OfferStats, State};
 use crate::model::{AppDefinition, AppId, Timestamp};
 use mesoform_sharedmap::SharedMap;
@@ -124,5 +125,14 @@ impl Core {
             self.request_survey();
             self.subscription.request_revive();
         }
+    }
+
+    pub(super) fn reset_delay(&mut self, app: AppId) -> Result<CommandResult, Refusal> {
+        if self.launch_queue.get(&app).is_none() {
+            return Err(Refusal::NotQueued(app));
+        }
+        self.backoffs.reset(&app);
+        self.dirty.insert(app);
+        Ok(CommandResult::Done)
     }
 }

@@ -11,7 +11,6 @@ mod app_problems;
 mod apps;
 mod autoscale;
 mod backoffs;
-mod canary;
 mod changes;
 mod command;
 mod command_result;
@@ -19,16 +18,14 @@ mod constraints;
 mod converge;
 mod deadlines;
 mod dependencies;
-mod deploy;
-mod deployments;
 mod disconnected_agents;
+mod dispatch;
 mod drain;
 mod effect;
 mod even_groups;
 mod events;
 mod failure_streaks;
 mod fit;
-mod forced;
 mod group_versions;
 mod groups;
 mod health;
@@ -36,10 +33,12 @@ mod health_effects;
 mod history;
 mod images;
 mod input;
+mod instances;
 mod jobs;
 mod kills;
 mod launch_queue;
 mod load;
+mod lookup;
 mod misfits;
 mod mismatch;
 mod now;
@@ -53,13 +52,12 @@ mod placed;
 mod placing;
 mod pod_tasks;
 mod pods;
-mod pre_deploy;
 mod preemption;
 mod random;
 mod readiness;
 mod reconcile;
 mod rejections;
-mod rollbacks;
+mod release;
 mod rooms;
 mod runs;
 mod secrets;
@@ -80,10 +78,8 @@ mod waiting;
 
 pub use app_problems::Kind as ProblemKind;
 pub use autoscale::{Demand, Measurement};
-pub use canary::Canary;
 pub use command::{Change, Command, GroupOptions, KillScope, RequestSource};
 pub use command_result::{CommandResult, Refusal};
-pub use deploy::{AppChange, Definitions, DeployResult};
 pub use effect::{Effect, Launch, TaskRef};
 pub use events::Event;
 pub use fit::FitEstimate;
@@ -98,6 +94,7 @@ pub use offer::{Offer, decimal};
 pub use offer_stats::OfferStats;
 pub use output::Output;
 pub use readiness::{ReadinessProbeResult, ReadinessResponse, ReadinessResult};
+pub use release::{AppChange, Canary, Definitions, DeployResult};
 pub use secrets::{SecretChange, SecretRecords};
 pub use start_check::{Endpoint, PortCheck};
 pub use state::{Instances, State};
@@ -123,7 +120,6 @@ use random::Random;
 use reconcile::Reconciliation;
 use service_ports::ServicePorts;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 use std::time::Duration;
 use subscription::Subscription;
 use unreachable::UnreachableInstances;
@@ -145,11 +141,7 @@ pub struct Core {
     /// The latest version of any app, group or deployment.
     latest_version: Timestamp,
     ports: ServicePorts,
-    /// Apps in deployments that have not reached their goal yet.
-    unfinished: SharedSet<AppId>,
-    /// The apps in `unfinished` by deployment id, each with the number of its deployment step. The
-    /// app is `None` only in the bounds of range queries.
-    unfinished_by_deployment: BTreeMap<Arc<str>, BTreeSet<(u32, Option<AppId>)>>,
+    releases: release::Releases,
     autoscaler: Autoscaler,
     preemption: Preemption,
     handovers: preemption::Handovers,
@@ -163,7 +155,6 @@ pub struct Core {
     kills: Kills,
     health: Health,
     readiness: readiness::Readiness,
-    deployment_deadlines: rollbacks::DeploymentDeadlines,
     fit_checks: misfits::FitChecks,
     /// The apps that broke a rule of the validation when they were loaded.
     invalid_at_load: SharedSet<AppId>,
@@ -204,8 +195,7 @@ impl Core {
             ports,
             job_timers: JobTimers::new(&state.jobs, now),
             invalid_at_load: state.invalid_apps(),
-            unfinished: SharedSet::default(),
-            unfinished_by_deployment: BTreeMap::new(),
+            releases: Default::default(),
             takeover: takeover::Takeover::new(&state),
             state,
             random: Random::new(seed),
@@ -223,7 +213,6 @@ impl Core {
             kills: Kills::default(),
             health: Health::default(),
             readiness: Default::default(),
-            deployment_deadlines: Default::default(),
             fit_checks: Default::default(),
             agents: None,
             new_failures: BTreeSet::new(),
@@ -310,14 +299,9 @@ impl Core {
             .chain(self.unreachable_instances.next())
             .chain(self.silence.next())
             .chain(self.takeover.next())
-            .chain(self.deployment_deadlines.next())
+            .chain(self.releases.next_deadline())
             .chain(checks)
             .min()
-    }
-
-    /// The data for the API. It must only be published after the last output was committed.
-    pub fn view(&self, now: Now) -> View {
-        View::of(self, now)
     }
 
     /// Replaces, launches and kills instances until they match the definitions, and handles expired

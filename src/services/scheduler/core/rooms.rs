@@ -64,7 +64,7 @@ impl Core {
         let highest = std::cell::LazyCell::new(|| {
             self.launch_queue.all().keys().map(|it| self.priority(it)).max()
         });
-        let changing = self.unfinished.keys().filter(|id| {
+        let changing = self.releases.unfinished().keys().filter(|id| {
             !self.rooms.0.contains_key(*id)
                 && self
                     .state

@@ -69,6 +69,23 @@ impl Core {
         output.delete_run(id);
         self.dirty.insert(id.clone());
     }
+
+    /// Handles an instance whose tasks have all ended, or were given up.
+    pub(super) fn end_instance(
+        &mut self,
+        instance: &Arc<Instance>,
+        state: TaskState,
+        message: &str,
+        now: Now,
+        output: &mut Output,
+    ) {
+        self.end_run(&instance.app, Some(instance.clone()), state, message, now, output);
+        self.rooms.keep(instance);
+        match instance.reservation {
+            Some(_) => self.keep_stopped(instance, state, now, output),
+            None => self.expunge(&instance.app, &instance.id, output),
+        }
+    }
 }
 
 /// Whether the master has rejected the launch, or the agent is connected and does not know the task.

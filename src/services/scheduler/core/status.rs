@@ -1,12 +1,9 @@
 //! Handles the status updates of tasks.
 
 use super::{Core, Effect, Event, Now, Output, StatusUpdate, TaskRef};
-use crate::model::{Goal, Instance, TaskFailure, TaskId, delays_next_launch, is_active_state};
+use crate::model::{Goal, Instance, TaskId, delays_next_launch, is_active_state};
 use mesoform_mesos::{TaskState, reason};
 use std::sync::Arc;
-
-/// The limit for the stored message of a failure.
-const MAX_MESSAGE_CHARS: usize = 4096;
 
 impl Core {
     /// Records a task's status, and then acknowledges it.
@@ -169,45 +166,6 @@ impl Core {
             }
         }
         self.end_instance(instance, update.state, &update.message, now, output);
-    }
-
-    /// Stores how a task ended, for `lastTaskFailure`.
-    pub(super) fn record_failure(
-        &mut self,
-        instance: &Instance,
-        state: TaskState,
-        message: String,
-        now: Now,
-    ) {
-        if instance.app.is_job_run() {
-            return;
-        }
-        let message = message.chars().take(MAX_MESSAGE_CHARS).collect();
-        let failed_task = instance.failed_task().map(|task| instance.task_id_of(&task.name));
-        let failure = TaskFailure {
-            app_id: instance.app.clone(),
-            host: instance.host.clone(),
-            message,
-            state,
-            task_id: failed_task.unwrap_or_else(|| instance.task_id()),
-            timestamp: now.wall,
-            version: instance.version,
-            slave_id: instance.agent_id.clone(),
-        };
-        let failure = Arc::new(failure);
-        // A task that succeeds is no failure in Marathon, but can still be part of a crash loop.
-        if state != TaskState::Finished && self.state.apps.contains_key(&instance.app) {
-            self.state.failures.insert(instance.app.clone(), failure.clone());
-            self.new_failures.insert(instance.app.clone());
-        }
-        self.count_failure(instance, failure, now);
-    }
-
-    pub(super) fn store_new_failures(&mut self, output: &mut Output) {
-        let apps = std::mem::take(&mut self.new_failures);
-        apps.iter()
-            .filter_map(|app| self.state.failures.get(app))
-            .for_each(|it| output.put_failure(it));
     }
 }
 

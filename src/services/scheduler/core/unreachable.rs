@@ -3,7 +3,7 @@
 
 use super::deadlines::Deadlines;
 use super::{Core, Effect, Now, Output, StatusUpdate, TaskRef};
-use crate::model::{AppId, Goal, Instance, InstanceId, UnreachableStrategy};
+use crate::model::{AppId, Goal, Instance, InstanceId};
 use mesoform_mesos::TaskState;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -50,6 +50,10 @@ impl UnreachableInstances {
         self.all.remove(id);
         self.reported.remove(id);
     }
+
+    pub fn is_replaced(&self, id: &InstanceId) -> bool {
+        self.all.get(id).is_some_and(|it| it.is_inactive)
+    }
 }
 
 impl Core {
@@ -85,29 +89,6 @@ impl Core {
             self.health.forget(&instance.app, &instance.id);
         }
         true
-    }
-
-    /// After how long an unreachable instance is replaced, and removed; `None`: never.
-    fn unreachable_timeouts(&self, instance: &Instance) -> Option<[Duration; 2]> {
-        let app = self.state.definition(&instance.app);
-        match app.map(|app| app.unreachable_strategy).unwrap_or_default() {
-            UnreachableStrategy::Replace { inactive_after_seconds, expunge_after_seconds }
-                if instance.reservation.is_none() =>
-            {
-                Some([inactive_after_seconds, expunge_after_seconds].map(Duration::from_secs))
-            }
-            _ => None,
-        }
-    }
-
-    /// Whether `instance` was unreachable for long enough to be replaced.
-    pub(super) fn is_unreachable_too_long(&self, instance: &Instance) -> bool {
-        self.unreachable_instances.all.get(&instance.id).is_some_and(|it| it.is_inactive)
-    }
-
-    /// Whether nothing may take the place of `instance` until its agent answers.
-    pub(super) fn waits_for_agent(&self, instance: &Instance) -> bool {
-        self.is_silent(instance) && self.unreachable_timeouts(instance).is_none()
     }
 
     pub(super) fn expire_unreachable(&mut self, now: Now, output: &mut Output) {

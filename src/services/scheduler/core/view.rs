@@ -61,12 +61,19 @@ pub struct View {
     now: Now,
 }
 
+impl Core {
+    /// The data for the API. It must only be published after the last output was committed.
+    pub fn view(&self, now: Now) -> View {
+        View::of(self, now)
+    }
+}
+
 impl View {
     pub(super) fn of(core: &Core, now: Now) -> Self {
         Self {
             state: core.state.clone(),
             launch_queue: core.launch_queue.all().clone(),
-            unfinished: core.unfinished.clone(),
+            unfinished: core.releases.unfinished().clone(),
             fit_checks: core.fit_checks.clone(),
             invalid_at_load: core.invalid_at_load.clone(),
             failure_streaks: core.failure_streaks.clone(),

@@ -177,7 +177,7 @@ impl Core {
         if self.state.is_scaling_paused(id) {
             return scaled.controller.hold(from);
         }
-        if from > 0 && self.unfinished.contains_key(id) {
+        if from > 0 && self.releases.unfinished().contains_key(id) {
             // Without instances, the deployment would end although its version has never worked.
             scaled.controller.note_request(now.monotonic);
         }

@@ -1,5 +1,5 @@
-use super::changes::{Draft, PlannedChange, invalid};
-use super::{CommandResult, Core, Event, Now, Output, Refusal};
+use crate::core::changes::{Draft, PlannedChange, invalid};
+use crate::core::{CommandResult, Core, Event, Now, Output, Refusal};
 use crate::model::{
     AppDefinition, AppId, Deployment, Goal, Group, GroupId, Instance, OriginalApp, OriginalGroup,
     Target, Timestamp,
@@ -19,7 +19,7 @@ const MAX_UNCHECKED_APPS: usize = 1000;
 
 /// How a deployment has ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum End {
+pub(in crate::core) enum End {
     Succeeded,
     Canceled,
 }
@@ -27,7 +27,7 @@ pub(super) enum End {
 impl Core {
     /// Starts a deployment: records it together with the new apps and groups. Returns its id and
     /// version. If no app changes, the deployment completes immediately, as in Marathon.
-    pub(super) fn deploy(
+    pub(in crate::core) fn deploy(
         &mut self,
         draft: Draft,
         force: bool,
@@ -96,7 +96,11 @@ impl Core {
     }
 
     /// Builds the deployment for `draft`.
-    pub(super) fn deployment(&mut self, draft: &Draft, now: Now) -> Result<Deployment, Refusal> {
+    pub(in crate::core) fn deployment(
+        &mut self,
+        draft: &Draft,
+        now: Now,
+    ) -> Result<Deployment, Refusal> {
         self.check_canaries(draft)?;
         let step_numbers = self.step_numbers(draft)?;
         let version = draft.apps.iter().find_map(|p| p.definition.as_ref().map(|d| d.version));
@@ -155,7 +159,7 @@ impl Core {
 
     /// The definition that an app keeps while it waits for its dependencies or a promotion. If it waits already,
     /// that is not its current one.
-    pub(super) fn definition_before(&self, app: &AppId) -> Option<Arc<AppDefinition>> {
+    pub(in crate::core) fn definition_before(&self, app: &AppId) -> Option<Arc<AppDefinition>> {
         let effective = self.state.effective_definition(app);
         // A first version whose command has not succeeded must not run while its correction waits.
         if effective.is_none() && self.state.locks(app).any(|lock| lock.waits_for_command()) {
@@ -165,14 +169,18 @@ impl Core {
     }
 
     /// Stores a deployment whose targets have not changed.
-    pub(super) fn update_deployment(&mut self, deployment: Deployment, output: &mut Output) {
+    pub(in crate::core) fn update_deployment(
+        &mut self,
+        deployment: Deployment,
+        output: &mut Output,
+    ) {
         self.dirty.extend(deployment.targets.iter().map(|target| target.app.clone()));
         output.put_deployment(&deployment);
         self.state.put_deployment(Arc::new(deployment));
     }
 
     /// The ids of the current deployments that change any of these apps.
-    pub(super) fn conflicting_deployments<'a>(
+    pub(in crate::core) fn conflicting_deployments<'a>(
         &self,
         planned: impl IntoIterator<Item = &'a PlannedChange>,
     ) -> BTreeSet<String> {
@@ -211,15 +219,21 @@ impl Core {
         }
     }
 
-    pub(super) fn end_deployment(&mut self, id: &str, end: End, now: Now, output: &mut Output) {
+    pub(in crate::core) fn end_deployment(
+        &mut self,
+        id: &str,
+        end: End,
+        now: Now,
+        output: &mut Output,
+    ) {
         let Some(deployment) = self.state.remove_deployment(id) else { return };
         output.delete_deployment(id);
-        self.unfinished_by_deployment.remove(id);
+        self.releases.unfinished_by_deployment.remove(id);
         self.stop_deadlines(&deployment);
         self.stop_commands(&deployment, now, output);
         for target in &deployment.targets {
             if self.state.locks(&target.app).next().is_none() {
-                self.unfinished.remove(&target.app);
+                self.releases.unfinished.remove(&target.app);
             }
         }
         // Apps that waited in this deployment can change to their new definitions.
@@ -238,7 +252,7 @@ impl Core {
 
     /// Rolls a deployment back by starting a new deployment, or only removes the deployment if
     /// `force` is set.
-    pub(super) fn cancel(
+    pub(in crate::core) fn cancel(
         &mut self,
         id: &str,
         force: bool,
@@ -264,7 +278,7 @@ impl Core {
 
     /// Checks the deployments of the `touched` apps. Ends a deployment if all its apps have reached
     /// their goal, and starts its next step if the current step is complete.
-    pub(super) fn advance_deployments(
+    pub(in crate::core) fn advance_deployments(
         &mut self,
         touched: &BTreeSet<AppId>,
         now: Now,
@@ -281,7 +295,7 @@ impl Core {
             if self.advance_commands(&deployment, now, output) {
                 continue;
             }
-            let Some(unfinished) = self.unfinished_by_deployment.get(&id) else {
+            let Some(unfinished) = self.releases.unfinished_by_deployment.get(&id) else {
                 self.end_deployment(&id, End::Succeeded, now, output);
                 continue;
             };
@@ -307,7 +321,7 @@ impl Core {
 
     /// Records whether `app` has reached its goal. Returns the ids of the
     /// deployments that change it.
-    pub(super) fn record_progress(&mut self, app: &AppId) -> Vec<Arc<str>> {
+    pub(in crate::core) fn record_progress(&mut self, app: &AppId) -> Vec<Arc<str>> {
         let locks = self.state.locks(app);
         let locks: Vec<(Arc<str>, u32)> = locks
             .map(|lock| (lock.deployment.id.as_str().into(), lock.target.step_number))
@@ -317,18 +331,18 @@ impl Core {
         }
         let has_reached_goal = self.has_reached_goal(app);
         match has_reached_goal {
-            true => self.unfinished.remove(app),
-            false => self.unfinished.insert(app.clone(), ()),
+            true => self.releases.unfinished.remove(app),
+            false => self.releases.unfinished.insert(app.clone(), ()),
         };
         for (id, order) in &locks {
-            let unfinished = self.unfinished_by_deployment.entry(id.clone()).or_default();
+            let unfinished = self.releases.unfinished_by_deployment.entry(id.clone()).or_default();
             let target = (*order, Some(app.clone()));
             match has_reached_goal {
                 true => unfinished.remove(&target),
                 false => unfinished.insert(target),
             };
             if unfinished.is_empty() {
-                self.unfinished_by_deployment.remove(id);
+                self.releases.unfinished_by_deployment.remove(id);
             }
         }
         locks.into_iter().map(|(id, _)| id).collect()
@@ -338,7 +352,7 @@ impl Core {
     /// those that its latest version has launched are healthy. As in Marathon, scaling does not
     /// depend on the health of the instances that it keeps, and neither does a rollback, unless
     /// their configuration has never worked.
-    pub(super) fn has_reached_goal(&self, app: &AppId) -> bool {
+    pub(in crate::core) fn has_reached_goal(&self, app: &AppId) -> bool {
         let reachable =
             || self.state.instances_of(app).filter(|i| !self.is_unreachable_too_long(i));
         let Some(wanted) = self.state.apps.get(app) else { return reachable().next().is_none() };

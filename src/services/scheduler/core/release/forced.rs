@@ -1,22 +1,22 @@
 //! What a forced change does to the deployments that lock its apps. As in Marathon, it ends them,
 //! but it never ends a deadline without replacing it.
 
-use super::changes::{Draft, PlannedChange};
 use super::deployments::End;
-use super::{Core, Now, Output};
+use crate::core::changes::{Draft, PlannedChange};
+use crate::core::{Core, Now, Output};
 use crate::model::{Action, AppId, Deployment, InheritedApp, OriginalApp, Target};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 impl Core {
     /// Makes the rollback of a correction with a deadline also undo the deployments that it corrects.
-    pub(super) fn inherit_rollback(&self, new: &mut Deployment, draft: &Draft) {
+    pub(in crate::core) fn inherit_rollback(&self, new: &mut Deployment, draft: &Draft) {
         let mut definitions = draft.apps.iter().filter_map(|it| it.definition.as_ref());
         if !definitions.any(|app| app.deadline_seconds().is_some()) {
             return;
         }
         let changed: BTreeSet<&AppId> = draft.apps.iter().map(|it| &it.app).collect();
-        let is_unfinished = |it: &&PlannedChange| self.unfinished.contains_key(&it.app);
+        let is_unfinished = |it: &&PlannedChange| self.releases.unfinished.contains_key(&it.app);
         for id in self.conflicting_deployments(draft.apps.iter().filter(is_unfinished)) {
             let old = self.state.deployments().get(id.as_str());
             let Some(old) = old.filter(|old| !old.is_rollback) else { continue };
@@ -45,7 +45,13 @@ impl Core {
 
     /// Ends the deployment `id`, which conflicts with `new`. If it has a deadline or a command for another app, it
     /// goes on without the apps of `new`.
-    pub(super) fn give_way(&mut self, id: &str, new: &Deployment, now: Now, output: &mut Output) {
+    pub(in crate::core) fn give_way(
+        &mut self,
+        id: &str,
+        new: &Deployment,
+        now: Now,
+        output: &mut Output,
+    ) {
         let Some(old) = self.state.deployments().get(id).cloned() else { return };
         let changed: BTreeSet<&AppId> = new.targets.iter().map(|it| &it.app).collect();
         let with_commands = old.commands.iter().map(|command| &command.app);
@@ -63,7 +69,7 @@ impl Core {
         rest.inherited.extend(originals.map(|it| self.inherited_app(it)));
         for (target, original) in old.targets.iter().zip(&old.originals) {
             if changed.contains(&target.app) {
-                self.deployment_deadlines.set(&(old.id.clone(), target.app.clone()), None);
+                self.releases.deadlines.set(&(old.id.clone(), target.app.clone()), None);
             } else {
                 rest.targets.push(target.clone());
                 rest.originals.push(original.clone());
@@ -71,7 +77,7 @@ impl Core {
         }
         // Converging them records their progress again.
         self.dirty.extend(rest.targets.iter().map(|it| it.app.clone()));
-        self.unfinished_by_deployment.remove(id);
+        self.releases.unfinished_by_deployment.remove(id);
         self.state.remove_deployment(id);
         output.put_deployment(&rest);
         self.state.put_deployment(Arc::new(rest));
@@ -86,8 +92,8 @@ impl Core {
         deployment: &'a Deployment,
     ) -> impl Iterator<Item = &'a AppId> {
         deployment.targets.iter().map(|target| &target.app).filter(|app| {
-            self.unfinished.contains_key(*app)
-                && self.deployment_deadlines.contains(&(deployment.id.clone(), (*app).clone()))
+            self.releases.unfinished.contains_key(*app)
+                && self.releases.deadlines.contains(&(deployment.id.clone(), (*app).clone()))
         })
     }
 

@@ -1,9 +1,9 @@
 //! Rolls a deployment back, on request or if one of its apps is not ready at its deadline.
 
-use super::changes::{Draft, PlannedChange};
-use super::deadlines::Deadlines;
 use super::deployments::End;
-use super::{CommandResult, Core, Now, Output, Refusal};
+use crate::core::changes::{Draft, PlannedChange};
+use crate::core::deadlines::Deadlines;
+use crate::core::{CommandResult, Core, Now, Output, Refusal};
 use crate::model::{
     Action, AppDefinition, AppId, Deployment, InheritedApp, OriginalApp, Outcome, Rollback,
     Timestamp, VersionInfo,
@@ -25,7 +25,7 @@ pub type DeploymentDeadlines = Deadlines<(String, AppId)>;
 
 impl Core {
     /// Sets the deadlines of a deployment that has begun, also under an earlier leader.
-    pub(super) fn start_deadlines(&mut self, deployment: &Deployment, now: Now) {
+    pub(in crate::core) fn start_deadlines(&mut self, deployment: &Deployment, now: Now) {
         for target in deployment.targets.iter().filter(|_| deployment.may_have_deadline()) {
             let app = self.state.apps.get(&target.app);
             let Some(limit) = app.and_then(|app| app.deadline_seconds()) else { continue };
@@ -35,20 +35,20 @@ impl Core {
             let left = rest(limit, target.since.unwrap_or(deployment.version))
                 .max(rest(limit.min(LEARNING_SECONDS), self.leading_since));
             let key = (deployment.id.clone(), target.app.clone());
-            self.deployment_deadlines.set(&key, Some(now.monotonic + Duration::from_secs(left)));
+            self.releases.deadlines.set(&key, Some(now.monotonic + Duration::from_secs(left)));
         }
     }
 
-    pub(super) fn stop_deadlines(&mut self, deployment: &Deployment) {
+    pub(in crate::core) fn stop_deadlines(&mut self, deployment: &Deployment) {
         for target in &deployment.targets {
-            self.deployment_deadlines.set(&(deployment.id.clone(), target.app.clone()), None);
+            self.releases.deadlines.set(&(deployment.id.clone(), target.app.clone()), None);
         }
     }
 
     /// Without a master, a rollback could not replace anything, so the deadlines wait for one.
-    pub(super) fn roll_back_late_deployments(&mut self, now: Now, output: &mut Output) {
+    pub(in crate::core) fn roll_back_late_deployments(&mut self, now: Now, output: &mut Output) {
         while self.subscription.is_connected()
-            && let Some((_, (id, app))) = self.deployment_deadlines.take_due(now.monotonic)
+            && let Some((_, (id, app))) = self.releases.deadlines.take_due(now.monotonic)
         {
             let Some(deployment) = self.state.deployments().get(id.as_str()).cloned() else {
                 continue;
@@ -63,7 +63,8 @@ impl Core {
                     .any(|it| it.reservation.is_none() && self.waits_for_agent(it))
             };
             if self.created_apps(&id).iter().any(may_still_run) {
-                self.deployment_deadlines
+                self.releases
+                    .deadlines
                     .set(&(id, app), Some(now.monotonic + Duration::from_secs(1)));
                 continue;
             }
@@ -103,7 +104,7 @@ impl Core {
         created.filter_map(|original| self.state.apps.get(&original.app).cloned()).collect()
     }
 
-    pub(super) fn store_rollback(&mut self, rollback: Rollback, output: &mut Output) {
+    pub(in crate::core) fn store_rollback(&mut self, rollback: Rollback, output: &mut Output) {
         output
             .ops
             .push(Op::put(records::rollback_key(rollback.version), records::encode(&rollback)));
@@ -118,7 +119,7 @@ impl Core {
     }
 
     /// Starts a deployment that undoes `undone`.
-    pub(super) fn roll_back(
+    pub(in crate::core) fn roll_back(
         &mut self,
         undone: &Deployment,
         may_remove_inherited: bool,
@@ -139,7 +140,7 @@ impl Core {
     }
 
     /// The states before `deployment`, and before those that it has replaced.
-    pub(super) fn rollback_originals<'a>(
+    pub(in crate::core) fn rollback_originals<'a>(
         &self,
         deployment: &'a Deployment,
         may_remove_inherited: bool,

@@ -3,9 +3,9 @@
 //! Until it has succeeded, the apps of its step keep their old definitions. The deployment's record has the id of the
 //! run, and loses it before the run's record is deleted. So no leader starts a command that has ended.
 
-use super::changes::{Draft, PlannedChange};
-use super::runs::RunEnd;
-use super::{Core, Now, Output, Refusal, State, View};
+use crate::core::changes::{Draft, PlannedChange};
+use crate::core::runs::RunEnd;
+use crate::core::{Core, Now, Output, Refusal, State, View};
 use crate::model::{Action, AppDefinition, AppId, Deployment, PendingCommand, Rollback, Timestamp};
 use mesoform_api::apps::{AppProblem, ProblemKind};
 use mesoform_mesos::TaskState;
@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 impl Core {
     /// The commands of the apps that get a configuration which they have not had. `steps` has one for each app.
-    pub(super) fn plan_commands(
+    pub(in crate::core) fn plan_commands(
         &self,
         draft: &Draft,
         steps: &[u32],
@@ -38,7 +38,7 @@ impl Core {
         Ok(commands)
     }
 
-    pub(super) fn needs_command(
+    pub(in crate::core) fn needs_command(
         &self,
         draft: &Draft,
         PlannedChange { app, definition, action }: &PlannedChange,
@@ -51,7 +51,7 @@ impl Core {
     }
 
     /// Starts the commands that are due. Returns whether the deployment was undone, since one has failed.
-    pub(super) fn advance_commands(
+    pub(in crate::core) fn advance_commands(
         &mut self,
         deployment: &Deployment,
         now: Now,
@@ -77,7 +77,12 @@ impl Core {
         false
     }
 
-    pub(super) fn record_command_end(&mut self, end: &RunEnd, now: Now, output: &mut Output) {
+    pub(in crate::core) fn record_command_end(
+        &mut self,
+        end: &RunEnd,
+        now: Now,
+        output: &mut Output,
+    ) {
         let Some(app) = end.run.pre_deploy_of() else { return };
         self.dirty.insert(app);
         let Some(mut deployment) =
@@ -112,7 +117,12 @@ impl Core {
     }
 
     /// Stops the commands of a deployment that has ended.
-    pub(super) fn stop_commands(&mut self, deployment: &Deployment, now: Now, output: &mut Output) {
+    pub(in crate::core) fn stop_commands(
+        &mut self,
+        deployment: &Deployment,
+        now: Now,
+        output: &mut Output,
+    ) {
         for command in &deployment.commands {
             self.dirty.extend(deployment.targets.iter().map(|target| target.app.clone()));
             self.stop_run(&command.run, now, output);
@@ -169,7 +179,10 @@ impl Core {
 
 impl State {
     /// The deployment that waits for this run.
-    pub(super) fn deployment_of_run(&self, run: &AppDefinition) -> Option<&Arc<Deployment>> {
+    pub(in crate::core) fn deployment_of_run(
+        &self,
+        run: &AppDefinition,
+    ) -> Option<&Arc<Deployment>> {
         let mut all = self.locks(&run.pre_deploy_of()?).map(|lock| lock.deployment);
         all.find(|deployment| {
             deployment.commands.iter().any(|it| it.run == run.id && it.failure.is_none())
@@ -179,7 +192,7 @@ impl State {
 
 impl View {
     /// The command of `app` has found no agent for `seconds`.
-    pub(super) fn command_problem(
+    pub(in crate::core) fn command_problem(
         &self,
         app: &AppId,
         seconds: f64,
@@ -222,7 +235,7 @@ impl View {
 }
 
 impl Refusal {
-    pub(super) fn waits_for_command(app: &AppId) -> Self {
+    pub(in crate::core) fn waits_for_command(app: &AppId) -> Self {
         Self::Conflict(format!(
             "{app} waits for a command before its release; nothing was changed. Wait for it, or end it with `mesoform app rollback {app}`"
         ))

@@ -5,9 +5,9 @@
 //! moved and autoscaled as usual. The promotion turns the deployment into an ordinary update, in
 //! which the canary's instances count as new ones.
 
-use super::changes::{Draft, PlannedChange};
-use super::converge::InstanceDiff;
-use super::{CommandResult, Core, Now, Output, Refusal, State};
+use crate::core::changes::{Draft, PlannedChange};
+use crate::core::converge::InstanceDiff;
+use crate::core::{CommandResult, Core, Now, Output, Refusal, State};
 use crate::model::{Action, AppDefinition, AppId, Deployment, Instance};
 use mesoform_api::labels;
 use std::sync::Arc;
@@ -41,7 +41,10 @@ impl State {
     }
 
     /// The definition that a replacement of `instance` gets.
-    pub(super) fn successor_definition(&self, instance: &Instance) -> Option<Arc<AppDefinition>> {
+    pub(in crate::core) fn successor_definition(
+        &self,
+        instance: &Instance,
+    ) -> Option<Arc<AppDefinition>> {
         let canary = self.canary(&instance.app).filter(|canary| canary.has(instance));
         canary.map(|canary| canary.candidate).or_else(|| self.effective_definition(&instance.app))
     }
@@ -49,7 +52,11 @@ impl State {
 
 impl Core {
     /// Makes `draft` a canary. Returns the app, or why it cannot have one.
-    pub(super) fn plan_canary(&self, draft: &mut Draft, percent: u8) -> Result<AppId, Refusal> {
+    pub(in crate::core) fn plan_canary(
+        &self,
+        draft: &mut Draft,
+        percent: u8,
+    ) -> Result<AppId, Refusal> {
         let refuse = |cause: String| Refusal::Canary(format!("{cause}; nothing was changed"));
         let [PlannedChange { app, definition, action }] = &draft.apps[..] else {
             return Err(refuse(match draft.apps.len() {
@@ -112,7 +119,7 @@ impl Core {
     }
 
     /// Refuses a change after which the version of a canary would replace all instances unasked.
-    pub(super) fn check_canaries(&self, draft: &Draft) -> Result<(), Refusal> {
+    pub(in crate::core) fn check_canaries(&self, draft: &Draft) -> Result<(), Refusal> {
         let keeps_candidate = |planned: &&PlannedChange| {
             let both = self.state.canary(&planned.app).zip(planned.definition.as_ref());
             both.is_some_and(|(canary, new)| canary.candidate.same_configuration(new))
@@ -123,7 +130,7 @@ impl Core {
         }
     }
 
-    pub(super) fn promote(
+    pub(in crate::core) fn promote(
         &mut self,
         app: &AppId,
         now: Now,
@@ -140,7 +147,7 @@ impl Core {
     }
 
     /// The differences between the canary's instances and its definition.
-    pub(super) fn diff_canary(&self, canary: &Canary) -> InstanceDiff {
+    pub(in crate::core) fn diff_canary(&self, canary: &Canary) -> InstanceDiff {
         let all = self.state.instances_of(&canary.candidate.id);
         let own = all.filter(|it| canary.has(it) && !self.is_unreachable_too_long(it));
         let own: Vec<_> = own.cloned().collect();
@@ -167,7 +174,7 @@ impl Refusal {
         ))
     }
 
-    pub(super) fn undecided_canary(app: &AppId) -> Self {
+    pub(in crate::core) fn undecided_canary(app: &AppId) -> Self {
         Self::Canary(format!(
             "{app} has a canary; nothing was changed. First run `mesoform app promote {app}` or `mesoform app rollback {app}`"
         ))

@@ -1,7 +1,7 @@
 //! Makes several apps and groups match their complete definitions, in one deployment.
 
-use super::groups::Edits;
-use super::{CommandResult, Core, Event, Now, Output, Refusal};
+use crate::core::groups::Edits;
+use crate::core::{CommandResult, Core, Event, Now, Output, Refusal};
 use crate::model::{Action, AppDefinition, AppId, Deployment, GroupId, GroupUpdate};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -48,7 +48,7 @@ pub struct AppChange {
 }
 
 impl Core {
-    pub(super) fn deploy_definitions(
+    pub(in crate::core) fn deploy_definitions(
         &mut self,
         definitions: Definitions,
         force: bool,
