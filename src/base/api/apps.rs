@@ -61,6 +61,12 @@ pub struct AppStatus {
     /// The secrets of which some instances have earlier values.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub old_secrets: Vec<String>,
+    /// Of its deployment.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub phase: Option<crate::releases::Phase>,
+    /// The last answer of a check that a new instance has not passed yet.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub pending_check: Option<String>,
 }
 
 impl AppStatus {
@@ -131,6 +137,10 @@ names! {
         Staging = "staging",
         Unreachable = "unreachable",
         Stalled = "stalled",
+        /// Its migration takes long, or has an unknown result.
+        Migration = "migration",
+        /// Its next instance would lack a secret, or get a value with which a release has failed.
+        Secret = "secret",
     }
 }
 

@@ -1,5 +1,8 @@
 //! What a deployment changes.
 
+use crate::jobs::JobPlan;
+use crate::releases::Turn;
+use crate::risks::Risk;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -21,12 +24,33 @@ pub struct DeployPlan {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub canary: Option<String>,
     pub warnings: Vec<String>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub jobs: Vec<JobPlan>,
+    /// The apps that are removed when the others are ready.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub removed_last: Vec<String>,
+    /// The running deployment that already has these definitions.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub attached_to: Option<String>,
+    /// If it is set, the plan is incomplete, and may still change.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub waits: Option<Turn>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub risks: Vec<Risk>,
+    /// Whether the cluster refuses the risks that a request does not allow.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub safeguards: bool,
+    /// The images that the defined apps and jobs now get from a registry.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub registry_images: Vec<String>,
 }
 
 impl DeployPlan {
     pub fn changes(&self) -> usize {
         self.apps.iter().filter(|app| app.action != Action::None).count()
             + self.changed_groups.len()
+            + self.jobs.iter().filter(|job| job.change != Action::None).count()
+            + self.removed_last.len()
     }
 
     pub fn unused_volumes(&self) -> impl Iterator<Item = &String> {
@@ -70,6 +94,9 @@ pub struct AppPlan {
     /// If a command runs before the release: the start of the id of its task.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pre_deploy_task: Option<String>,
+    /// It changes only after the canary of another app is promoted.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub waits_for_promotion: bool,
 }
 
 names! {

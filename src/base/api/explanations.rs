@@ -5,6 +5,8 @@ use crate::images::ContentUsage;
 use crate::jobs::JobProblem;
 use crate::monitoring::{Problem, excerpt};
 
+const NEARLY_FULL_PERCENT: u64 = 90;
+
 impl AppProblem {
     /// `drained` is one of the drained hosts.
     pub fn explained(&self, drained: Option<&str>) -> Problem {
@@ -13,11 +15,14 @@ impl AppProblem {
         let canary = self.canary_percent.map(|it| format!(" --canary {it}%")).unwrap_or_default();
         let change = if self.is_update { "update" } else { "deployment" };
         let (cause, cure) = match self.deployment {
+            None if matches!(self.kind, ProblemKind::Migration | ProblemKind::Secret) => {
+                (format!("the app {app} needs attention: {cause}"), fix)
+            }
             None => (format!("the app {app} does not run as defined: {cause}"), fix),
             Some(_) => (
                 format!("the {change} of the app {app} is stuck: {cause}"),
                 format!(
-                    "{fix}; a change needs `mesoform app deploy FILE{canary} --force`, and `mesoform app rollback {app}` \
+                    "{fix}; `mesoform app deploy FILE{canary}` releases a correction, and `mesoform app rollback {app}` \
                      undoes the {change}"
                 ),
             ),
@@ -65,6 +70,16 @@ impl ContentUsage {
     pub fn problem(&self) -> Option<Problem> {
         let cause = format!("the store lacks content of: {}", self.incomplete.join(", "));
         let cure = "start the other masters, and make room; if it is lost, send it again with `mesoform app deploy FILE --push` or `mesoform image push IMAGE`";
-        (!self.incomplete.is_empty()).then(|| Problem::new("store", "", cause, cure))
+        (!self.incomplete.is_empty())
+            .then(|| Problem::new("store", "", cause, cure))
+            .or_else(|| self.lack_of_room())
+    }
+
+    fn lack_of_room(&self) -> Option<Problem> {
+        let [used, limit] = [self.bytes, self.limit_bytes].map(|bytes| bytes >> 20);
+        let cause = format!("the store of images and files is nearly full: {used} of {limit} MiB");
+        let cure = "run `mesoform image prune --unused-tags 7d`, raise mesoform_store_limit_mb, or free space on the masters' disks";
+        let is_nearly_full = self.bytes > self.limit_bytes / 100 * NEARLY_FULL_PERCENT;
+        is_nearly_full.then(|| Problem::new("store", "space", cause, cure))
     }
 }

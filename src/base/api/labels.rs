@@ -71,6 +71,10 @@ labels! {
     MIN_RUN_SECONDS: Integer<u64> = whole_number(0..=MAX_SECONDS), "5; 0 with health or readiness checks", Replace;
     /// Runs once with the new version's image, files, variables and secrets, before its instances start.
     PRE_DEPLOY: Text = Text("a shell command; or `args` as a JSON list, with `[]` for the app's own command"), "none", Replace;
+    /// Stops the instance for the command of `MESOFORM_PRE_DEPLOY`, which gets its persistent and external volumes.
+    PRE_DEPLOY_VOLUMES: Flag = Flag, "false", Replace;
+    /// The header `Host` of the app's health checks and readiness checks.
+    CHECK_HOST: Text = Text("a host name"), "the address of the instance", Replace;
     /// Whether the later steps of a deployment wait until the app is ready.
     AWAITED: Flag = Flag, "true", Keep;
     /// The names by which the containers of the app's group reach it on any port, if they have this label, too.

@@ -26,6 +26,9 @@ pub struct SecretInfo {
     pub stale_apps: Vec<String>,
     /// Why tasks cannot get it.
     pub problem: Option<String>,
+    /// Whether a rollback can bring an earlier value back.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_previous: bool,
 }
 
 names! {

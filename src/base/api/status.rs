@@ -140,6 +140,9 @@ pub struct SchedulerStatus {
     pub apps_with_old_secrets: AppSample,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub content: Option<crate::images::ContentUsage>,
+    /// Whether the cluster has `mesoform_safeguards=yes`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub safeguards: bool,
 }
 
 /// The number of some apps, and the first ones.

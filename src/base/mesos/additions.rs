@@ -6,6 +6,8 @@ use serde::{Deserialize, Serialize};
 const FIELD: &str = "mesoform_additions";
 /// An earlier agent refuses this type, so it cannot mount an empty folder instead.
 const SHARED_VOLUME: &str = "MESOFORM_PERSISTENT_VOLUME";
+const BORROWED_VOLUME: &str = "MESOFORM_BORROWED_VOLUME";
+const HOST_HEADER: &str = "mesoform_host";
 
 /// The attribute of an agent that names its containerizers.
 pub const CONTAINERIZERS: &str = "containerizers";
@@ -92,9 +94,35 @@ impl Volume {
         }
     }
 
-    /// The role and the id of a volume from [`Self::shared`].
+    /// The role and the id of a volume from [`Self::shared`] or [`Self::borrowed`].
     pub fn as_shared(&self) -> Option<(&str, &str)> {
-        let source = self.source.as_ref().filter(|source| source.kind == SHARED_VOLUME)?;
+        let source = self
+            .source
+            .as_ref()
+            .filter(|source| source.kind == SHARED_VOLUME || self.is_borrowed())?;
         source.extra.get("role")?.as_str().zip(source.extra.get("id")?.as_str())
+    }
+
+    /// Like [`Self::shared`], but mounted at its path, as if it were the task's own.
+    pub fn borrowed(role: &str, id: &str, container_path: &str) -> Self {
+        let shared = Self::shared(role, id, container_path);
+        let source =
+            shared.source.map(|it| VolumeSource { kind: BORROWED_VOLUME.to_owned(), ..it });
+        Self { source, ..shared }
+    }
+
+    pub fn is_borrowed(&self) -> bool {
+        self.source.as_ref().is_some_and(|source| source.kind == BORROWED_VOLUME)
+    }
+}
+
+impl crate::HttpCheck {
+    /// The header `Host`, if that is not the task's address.
+    pub fn host(&self) -> Option<&str> {
+        self.extra.get(HOST_HEADER)?.as_str()
+    }
+
+    pub fn set_host(&mut self, host: &str) {
+        self.extra.insert(HOST_HEADER.to_owned(), host.into());
     }
 }

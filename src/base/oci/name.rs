@@ -58,6 +58,11 @@ impl Tag {
     pub fn pinned(&self, digest: impl fmt::Display) -> String {
         format!("{REGISTRY}/{self}@{digest}")
     }
+
+    /// The tag in a [pinned](Self::pinned) name.
+    pub fn of_pinned(image: &str) -> Option<Self> {
+        Self::parse(in_store(image)?.split_once('@')?.0)
+    }
 }
 
 impl fmt::Display for Tag {

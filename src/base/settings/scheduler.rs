@@ -48,6 +48,15 @@ fn default_secrets() -> PathBuf {
 impl SchedulerSettings {
     /// The default of `secrets`.
     pub const SECRETS: &str = "/etc/mesoform/secrets";
+
+    /// Has `yes` or `no`, once an inventory has set `mesoform_safeguards`. As a file of its own, it stays when an
+    /// inventory omits the variable, and changes without a restart.
+    pub const SAFEGUARDS_FILE: &str = "safeguards";
+
+    /// It is beside the folder of the certificates.
+    pub fn safeguards_file(&self) -> Option<PathBuf> {
+        Some(self.pki.ca.parent()?.with_file_name(Self::SAFEGUARDS_FILE))
+    }
 }
 
 impl Settings for SchedulerSettings {}

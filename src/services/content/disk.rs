@@ -132,6 +132,18 @@ impl Disk {
         }
         Ok(Upload { disk: self.clone(), id, path, size })
     }
+
+    /// Takes the blobs that the operator has copied to the folder `incoming`, from a scheduler that was then removed.
+    pub fn take_in_copies(&self) -> io::Result<()> {
+        let incoming = self.blobs.with_file_name("incoming");
+        for (digest, size) in list(&incoming).unwrap_or_default() {
+            let mut state = self.state();
+            let replaced = self.size(digest).unwrap_or(0);
+            fs::rename(incoming.join(digest.hex()), self.path(digest))?;
+            state.used += size.saturating_sub(replaced);
+        }
+        Ok(())
+    }
 }
 
 impl State {

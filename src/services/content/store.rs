@@ -71,6 +71,7 @@ impl Store {
         let (store, lock) = (self.clone(), self.lock_of(digest));
         let copy = tokio::spawn(async move {
             let _copying = lock.lock().await;
+            store.disk.take_in_copies()?;
             if store.disk.size(digest).is_some() {
                 Ok(())
             } else {
@@ -229,6 +230,23 @@ impl Store {
         let config = Config::parse(&self.document(digest).await.ok()?).ok()?;
         (!matches!(config.platform.architecture.as_str(), "" | "unknown"))
             .then_some((digest, config))
+    }
+
+    /// Whether a file, or a part of an image, is certainly gone. Otherwise pruning spares it like a new upload.
+    pub async fn lacks(self: &Arc<Self>, digest: Digest, is_image: bool) -> bool {
+        let keep = async {
+            let blobs = if is_image { self.image(digest).await?.blobs } else { [digest].into() };
+            self.keep_all(blobs).await
+        };
+        matches!(timeout(QUICK_TIMEOUT, keep).await, Ok(Err(ContentError::UnknownBlob(_))))
+    }
+
+    /// `None` if the image cannot be read.
+    pub async fn has_entry_point(self: &Arc<Self>, image: Digest) -> Option<bool> {
+        let config = self.image(image).await.ok()?.platforms.pop()?.config?;
+        let config: serde_json::Value =
+            serde_json::from_slice(&self.document(config.digest).await.ok()?).ok()?;
+        Some(config["config"]["Entrypoint"][0].is_string())
     }
 }
 

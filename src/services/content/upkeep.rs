@@ -42,7 +42,8 @@ impl Store {
 
     pub(crate) async fn fill(self: &Arc<Self>) -> Result<()> {
         self.disk.remove_abandoned_uploads()?;
-        let (used, mut missing) = (self.used().await?, Vec::new());
+        self.disk.take_in_copies()?;
+        let (used, mut missing) = (self.used(None).await?, Vec::new());
         for digest in &used.blobs {
             missing.extend(self.obtain(*digest).await.err().map(|_| digest));
         }
@@ -57,7 +58,7 @@ impl Store {
     /// # Errors
     /// A scheduler that may have some does not answer.
     pub async fn used_files(self: &Arc<Self>) -> Result<BTreeMap<String, std::path::PathBuf>> {
-        let (Used { blobs, doubt, .. }, mut files) = (self.used().await?, BTreeMap::new());
+        let (Used { blobs, doubt, .. }, mut files) = (self.used(None).await?, BTreeMap::new());
         doubt.map_or(Ok(()), Err)?;
         for digest in blobs {
             match self.obtain(digest).await {
@@ -88,8 +89,10 @@ impl Store {
         Ok(())
     }
 
-    async fn used(self: &Arc<Self>) -> Result<Used> {
-        let named = self.peers.ask_leader(ListUsedContent.call()).await?;
+    /// Unused tags that are older than `tag_age` seconds do not count.
+    async fn used(self: &Arc<Self>, tag_age: Option<u64>) -> Result<Used> {
+        let named =
+            self.peers.ask_leader(ListUsedContent.call().with_each("tagAge", tag_age)).await?;
         let users = named
             .users
             .iter()
@@ -155,10 +158,11 @@ impl Store {
     pub(crate) async fn prune(
         self: &Arc<Self>,
         min_age: Duration,
+        tag_age: Option<u64>,
         is_dry_run: bool,
     ) -> Result<PrunedHost> {
         let cutoff = SystemTime::now().checked_sub(min_age).unwrap_or(SystemTime::UNIX_EPOCH);
-        let Used { blobs: used, doubt, .. } = self.used().await?;
+        let Used { blobs: used, doubt, .. } = self.used(tag_age.filter(|_| is_dry_run)).await?;
         doubt.map_or(Ok(()), Err)?;
         let mut result = PrunedHost::default();
         for (digest, size) in

@@ -104,10 +104,11 @@ impl Probe {
 pub async fn read_page(
     tls: bool,
     address: SocketAddr,
+    host: Option<&str>,
     path: &str,
     max_body: usize,
 ) -> Result<Page, String> {
-    let host = address.ip().to_string();
+    let host = host.map_or_else(|| address.ip().to_string(), str::to_owned);
     let request = http::request(&host, address.port(), tls, path);
     let read = async {
         let stream = TcpStream::connect(address).await?;

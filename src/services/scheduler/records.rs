@@ -15,7 +15,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 /// The latest format of records that this version reads and writes.
-pub const FORMAT: u32 = 4;
+pub const FORMAT: u32 = 5;
 
 /// The prefix of all records.
 pub const PREFIX: &str = "/mesoform/scheduler/";
@@ -62,6 +62,12 @@ pub const IMAGES: &str = "/mesoform/scheduler/images/";
 /// Encrypted secrets, and the changes of those in files. Earlier versions of mesoform ignore these records.
 pub const SECRETS: &str = "/mesoform/scheduler/secrets/";
 
+/// The jobs and secrets of the releases that have succeeded. Earlier versions of mesoform ignore these records.
+pub const RELEASES: &str = "/mesoform/scheduler/releases/";
+/// Migrations and single commands, with their output. Earlier versions of mesoform ignore these records.
+pub const COMMANDS: &str = "/mesoform/scheduler/commands";
+/// The last value of `mesoform_safeguards`. Earlier versions of mesoform ignore this record.
+pub const SAFEGUARDS: &str = "/mesoform/scheduler/safeguards";
 /// The journal, which holds a change that is too large for one transaction while the leader writes
 /// that change (`engine::journal`).
 pub const JOURNAL: &str = "/mesoform/scheduler/journal/";
@@ -172,6 +178,9 @@ pub trait Record: Serialize {
 }
 
 impl Record for &str {}
+impl Record for bool {}
+impl Record for (Timestamp, &crate::model::Release) {}
+impl Record for crate::model::CommandRecord {}
 impl Record for crate::model::QuorumRecord {}
 impl Record for mesoform_api::images::StoredImage {}
 impl Record for crate::model::SecretRecord {}
@@ -194,6 +203,10 @@ impl Record for Instance {
 
 impl Record for AppDefinition {
     fn format(&self) -> u32 {
+        // Earlier versions would run the command without its volumes.
+        if self.borrows_volumes() || self.migrates_volumes() {
+            return 5;
+        }
         // Earlier versions would mount an empty folder.
         if !self.volumes_of().is_empty() {
             return 4;
@@ -212,8 +225,14 @@ impl Record for Deployment {
         let by_version = self.originals.iter().any(|original| original.version.is_some());
         let definitions = self.originals.iter().filter_map(|original| original.definition.as_ref());
         let has_pod = self.targets.iter().any(|target| target.is_pod);
-        // They would also promote a canary, and skip a command.
-        let oldest = if self.canary_percent.is_some() || !self.commands.is_empty() {
+        let has_canary = self.progress.canary_percent().is_some();
+        // They would also drop jobs, give each app a canary or promote it, and skip a command.
+        let oldest = if self.release.has_last_step()
+            || self.removes_first()
+            || has_canary && self.targets.len() > 1
+        {
+            5
+        } else if has_canary || !self.progress.commands().is_empty() {
             4
         } else if has_pod {
             3

@@ -7,6 +7,7 @@ mod call;
 
 pub use call::{Call, Route};
 
+use crate::releases;
 use crate::{Page, agents, apps, cluster, deploy, drain, frameworks, images, jobs, logs};
 use crate::{
     Timestamp, backups, monitoring, requests, scaling, secrets, status, tasks, tokens, volumes,
@@ -126,6 +127,17 @@ const ROLLBACK: Parameters = &[(
     "rollback",
     "`true`: these are earlier versions, which keep their images and run no command before the release",
 )];
+const RISKS: Parameters = &[
+    ("allow", "accepts a kind of risk; can be repeated"),
+    ("risks", "`refuse`: answer other risks with status 409, also without safeguards"),
+];
+const RELEASE: Parameters = &[
+    ("canaryApp", "the app that gets the canary, if several change"),
+    ("ticket", "from `waits` of an earlier answer"),
+];
+const COMMAND_ID: Parameters = &[("id", "the id of one command")];
+const TAG_AGE: Parameters =
+    &[("tagAge", "selects the tags that nothing uses, and that are older than these seconds")];
 const IMAGE: Parameters = &[("name", "`REPOSITORY:TAG`; required")];
 const ENGINE_IMAGE: Parameters = &[("image", "the name of an image")];
 const MIN_AGE: Parameters =
@@ -187,7 +199,15 @@ routes! {
     /// The URLs and DNS names of an app.
     ShowAddresses: GET "/mesoform/addresses/{*app}", Read, () => 200 Json apps::Addresses;
     /// Deploys a complete app, pod or group, or an array of them.
-    Deploy: POST "/mesoform/deploy" [FORCE, DRY_RUN, CANARY, ROLLBACK], Full, Value => 200 Json deploy::DeployPlan;
+    Deploy: POST "/mesoform/deploy" [FORCE, DRY_RUN, CANARY, ROLLBACK, RISKS], Full, Value => 200 Json deploy::DeployPlan;
+    /// Deploys apps together with jobs, secrets and removals. It replaces a failed release without `force`.
+    Release: POST "/mesoform/releases" [FORCE, DRY_RUN, CANARY, ROLLBACK, RELEASE, RISKS], Full, releases::ReleaseRequest => 200 Json deploy::DeployPlan;
+    /// The latest migrations and single commands of an app.
+    ListCommands: GET "/mesoform/commands/{*app}" [COMMAND_ID], Full, () => 200 Json releases::CommandList;
+    /// Runs a command once, with the version that serves.
+    StartCommand: POST "/mesoform/commands/{*app}", Full, releases::CommandRequest => 200 Json releases::StartedCommand;
+    /// Kills a command, or gives it up if its agent does not answer.
+    StopCommand: DELETE "/mesoform/commands/{*app}" [COMMAND_ID, RISKS], Full, () => 204 Empty ();
     /// Converts a text in YAML to JSON.
     ParseYaml: POST "/mesoform/yaml", Full, String => 200 Json Value;
     /// The errors and response times of an app's canary, and of its stable version.
@@ -250,16 +270,20 @@ routes! {
     TagImage: PUT "/mesoform/images", Full, images::StoredImage => 204 Empty ();
     /// Removes a tag. Its content stays until it is pruned.
     RemoveImage: DELETE "/mesoform/images" [IMAGE], Full, () => 204 Empty ();
-    /// The images and files that must stay.
-    ListUsedContent: GET "/mesoform/images/used", Full, () => 200 Json images::UsedContent;
-    /// Removes all other content from the schedulers' disks.
-    PruneContent: POST "/mesoform/images/prune" [MIN_AGE, DRY_RUN], Full, () => 200 Json images::PruneResult;
+    /// Removes the tags that `tagAge` selects, and returns them.
+    RemoveUnusedTags: DELETE "/mesoform/images/unused" [TAG_AGE, DRY_RUN], Full, () => 200 Json images::ImageList;
+    /// The images and files that must stay. The tags that `tagAge` selects do not count.
+    ListUsedContent: GET "/mesoform/images/used" [TAG_AGE], Full, () => 200 Json images::UsedContent;
+    /// Removes all other content from the schedulers' disks. A dry run also counts that of the tags that `tagAge` selects.
+    PruneContent: POST "/mesoform/images/prune" [MIN_AGE, DRY_RUN, TAG_AGE], Full, () => 200 Json images::PruneResult;
 
     /// The stored secrets, and those that definitions name.
     ListSecrets: GET "/mesoform/secrets", Full, () => 200 Json secrets::SecretList;
     /// Sets the value of a secret. Running instances keep the old one.
     SetSecret: PUT "/mesoform/secrets/{*name}", Full, secrets::SecretValue => 200 Json secrets::SecretInfo;
-    /// Removes a stored secret.
+    /// Exchanges the value of a secret with its previous one.
+    RollBackSecret: POST "/mesoform/secret-rollback/{*name}", Full, () => 200 Json secrets::SecretInfo;
+    /// Removes a stored secret, with its previous value.
     RemoveSecret: DELETE "/mesoform/secrets/{*name}" [IN_USE], Full, () => 204 Empty ();
 
     /// The jobs, each with its latest runs.

@@ -25,7 +25,7 @@ const MAX_SECONDS: f64 = 365.0 * 24.0 * 3600.0;
 #[derive(Debug, Clone, PartialEq)]
 pub(super) enum Check {
     Command { command: Vec<String>, environment: Vec<(String, String)> },
-    Http { tls: bool, port: u16, path: String, ipv6: bool },
+    Http { tls: bool, port: u16, path: String, ipv6: bool, host: Option<String> },
     Tcp { port: u16, ipv6: bool },
 }
 
@@ -144,7 +144,13 @@ impl Check {
         };
         let path = http.path.clone().unwrap_or_default();
         let ipv6 = is_ipv6(http.protocol.as_deref());
-        Ok(Self::Http { tls, port: port(http.port)?, path, ipv6 })
+        Ok(Self::Http {
+            tls,
+            port: port(http.port)?,
+            path,
+            ipv6,
+            host: http.host().map(str::to_owned),
+        })
     }
 
     /// The loopback address for the check, and the task's own address (`None` if it uses the host's network).
@@ -163,9 +169,10 @@ impl Check {
         events: &EventSender,
     ) -> Result<Finding, String> {
         let probe = |ip: IpAddr| match self.clone() {
-            Self::Http { tls, port, path, .. } => {
+            Self::Http { tls, port, path, host, .. } => {
+                let host = host.unwrap_or_else(|| ip.to_string());
                 let address = SocketAddr::new(ip, port);
-                Some(Probe::Http { tls, address, host: ip.to_string(), path, ignore_1xx: false })
+                Some(Probe::Http { tls, address, host, path, ignore_1xx: false })
             }
             Self::Tcp { port, .. } => Some(Probe::Tcp { address: SocketAddr::new(ip, port) }),
             Self::Command { .. } => None,

@@ -55,17 +55,19 @@ pub fn shared_volumes(
     paths: &AgentPaths,
 ) -> Result<Vec<TaskFolder>, String> {
     let all = task.container.iter().flat_map(|container| &container.volumes);
-    let task_folder = |((role, id), path): ((&str, &str), &String)| {
+    let task_folder = |((role, id), volume): ((&str, &str), &mesoform_mesos::Volume)| {
         let root = volumes::folder_by_id(paths, role, id);
         if !framework.roles.iter().chain(&framework.role).any(|own| own == role) || !root.is_dir() {
             return Err(format!("this host has no persistent volume '{id}' for the task's role"));
         }
-        let folder = ManagedFolder { root, subfolder: PathBuf::new(), belongs_to_task: false };
-        Ok(TaskFolder { folder, container_path: path.into(), read_only: false })
+        let folder = ManagedFolder {
+            root,
+            subfolder: PathBuf::new(),
+            belongs_to_task: volume.is_borrowed(),
+        };
+        Ok(TaskFolder { folder, container_path: (&volume.container_path).into(), read_only: false })
     };
-    all.filter_map(|volume| Some((volume.as_shared()?, &volume.container_path)))
-        .map(task_folder)
-        .collect()
+    all.filter_map(|volume| Some((volume.as_shared()?, volume))).map(task_folder).collect()
 }
 
 /// Gives a container the parts of `shared` that it mounts, and the `fills` of these and of its `own` volumes.

@@ -59,7 +59,8 @@ pub fn prepare(
     if let Some(group) = group {
         group::join_network(&mut prepared, group, paths);
     }
-    let shared = folders::shared_volumes(task.info(), &task.launch.framework, paths)?;
+    let mut shared = folders::shared_volumes(task.info(), &task.launch.framework, paths)?;
+    folders.extend(shared.extract_if(.., |it| it.folder.belongs_to_task));
     let fills =
         task.info().container.iter().flat_map(|container| container.additions().fills).collect();
     folders::share_and_fill(&folders, &shared, fills, &mut prepared)?;

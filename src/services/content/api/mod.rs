@@ -159,7 +159,8 @@ async fn answer(store: Arc<Store>, target: Target, request: Request) -> Result<R
         (Target::Prune, Method::POST) => {
             let is_dry_run =
                 query.get("dryRun").is_some_and(|it| !it.eq_ignore_ascii_case("false"));
-            Json(store.prune(min_age(&query)?, is_dry_run).await?).into_response()
+            let tag_age = query.get("tagAge").and_then(|seconds| seconds.parse().ok());
+            Json(store.prune(min_age(&query)?, tag_age, is_dry_run).await?).into_response()
         }
         (Target::PruneAll, Method::POST) => {
             let text =

@@ -1,29 +1,31 @@
-//! `POST /mesoform/deploy`: deploys complete definitions of apps and groups together. With `dryRun`,
-//! it only says what would change, and whether that fits on the agents.
+//! `POST /mesoform/deploy` and `/mesoform/releases`: deploy complete definitions together. With `dryRun`,
+//! they only say what would change, and whether that fits on the agents.
 
 use super::access::Access;
 use super::apps::internal_error;
+use super::definitions::{read, read_release};
 use super::differences::differences;
+use super::jobs::own as jobs;
 use super::reply::{self, ErrorResponse, HandlerResult};
 use super::request::ApiRequest;
 use super::role::LeaderHandle;
 use super::server::ApiServer;
 use super::{addresses, canaries, secrets};
 use crate::core::{
-    AppChange, Command, CommandResult, Definitions, DeployResult, FitEstimate, Offer, State,
+    AppChange, Command, CommandResult, Definitions, DeployResult, FitEstimate, Offer, SecretChange,
+    State,
 };
 use crate::model::SecretSource;
-use crate::model::{
-    Action, AppDefinition, AppId, AppUpdate, Extent, GroupChange, GroupId, GroupUpdate, Pod,
-    Problems, StoredApps,
-};
+use crate::model::{Action, AppId, GroupId};
 use crate::secrets::Secrets;
 use futures::future::BoxFuture;
+use http::StatusCode;
 use mesoform_api::deploy::{self, AppPlan, DeployPlan};
 use mesoform_api::labels::PRE_DEPLOY;
+use mesoform_api::releases::ReleaseRequest;
 use mesoform_api::routes::Deploy;
+use mesoform_oci::image_digest;
 use mesoform_settings::DiscoverySettings;
-use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use tokio::task::spawn_blocking;
@@ -33,20 +35,53 @@ pub type FreeResources =
     Arc<dyn Fn(String) -> BoxFuture<'static, Result<Vec<Offer>, String>> + Send + Sync>;
 
 pub async fn serve(api: &ApiServer, handle: &LeaderHandle, request: ApiRequest) -> HandlerResult {
-    let (force, dry_run) = (request.flag_or("force", false), request.flag_or("dryRun", false));
     let (copy, stored) = (request.clone(), handle.view().state.apps.clone());
     // Thousands of apps take long: do not block a thread that serves connections.
     let reading = spawn_blocking(move || Ok::<_, ErrorResponse>(read(&copy.json()?, stored)?));
-    let (definitions, mut warnings) = reading.await.map_err(|_| internal_error())??;
+    let (definitions, warnings) = reading.await.map_err(|_| internal_error())??;
+    execute(api, handle, request, definitions, warnings).await
+}
+
+pub async fn release(api: &ApiServer, handle: &LeaderHandle, request: ApiRequest) -> HandlerResult {
+    let (copy, view, discovery) = (request.clone(), handle.view(), api.feed.settings.clone());
+    let reading = spawn_blocking(move || {
+        // The message of the parser is left out, since it may quote a secret.
+        let expected = "send an object with apps, jobs, secrets, removeFirst or removeLast";
+        let mut body: ReleaseRequest = serde_json::from_slice(&copy.body)
+            .map_err(|_| ErrorResponse::new(StatusCode::BAD_REQUEST, expected))?;
+        let values = std::mem::take(&mut body.secrets);
+        let (mut definitions, warnings) = read_release(body, &view.state)?;
+        definitions.ticket = copy.time("ticket")?;
+        definitions.canary_apps = canaries::preferred_apps(&copy, &view.state, &discovery)?;
+        Ok::<_, ErrorResponse>((definitions, values, warnings))
+    });
+    let (mut definitions, values, warnings) = reading.await.map_err(|_| internal_error())??;
+    // A file of the same name may have the same value.
+    secrets::refresh(&api.secrets, handle, values.keys().cloned().collect()).await;
+    definitions.secrets = secrets::changes(&api.secrets, &handle.view().state, values)?;
+    execute(api, handle, request, definitions, warnings).await
+}
+
+async fn execute(
+    api: &ApiServer,
+    handle: &LeaderHandle,
+    request: ApiRequest,
+    definitions: Definitions,
+    mut warnings: Vec<String>,
+) -> HandlerResult {
+    let (force, dry_run) = (request.flag_or("force", false), request.flag_or("dryRun", false));
+    let (new_secrets, knows_risks) = (definitions.secrets.clone(), definitions.takes_turns);
     let (canary_percent, is_return) =
         (canaries::percent(&request)?, request.flag_or("rollback", false));
     let definitions = Definitions { canary_percent, is_return, ..definitions };
     let named = definitions.apps.iter().flat_map(|app| app.secrets.values());
     secrets::refresh(&api.secrets, handle, named.map(SecretSource::name).collect()).await;
-    let command = Command::Deploy { definitions, force, dry_run };
+    let command = Command::Deploy { definitions: definitions.into(), force, dry_run };
     let CommandResult::Deployed(result) = handle.execute(&request, command).await? else {
         return Err(internal_error());
     };
+    warnings.extend(skipped_entry_points(api, &result).await);
+    warnings.extend(result.risks.iter().filter(|_| !knows_risks).map(|it| it.loss.clone()));
     let view = handle.view();
     let unused = match view.master.clone() {
         _ if !dry_run => Ok(None),
@@ -64,7 +99,17 @@ pub async fn serve(api: &ApiServer, handle: &LeaderHandle, request: ApiRequest) 
             unused.iter().flat_map(|all| FitEstimate::warnings(&view.state, &result.apps, all)),
         );
         warnings.extend(label_warnings(&view.state, &result, &discovery));
-        let answer = answer(&view.state, &secrets, result, unused, warnings);
+        warnings.extend(jobs::warnings_of(
+            &result.jobs,
+            &view.state,
+            &discovery,
+            unused.as_deref(),
+        ));
+        let mut state = view.state.clone();
+        for SecretChange { after, .. } in new_secrets {
+            state.secrets.insert(after.name.as_str().into(), Arc::new(after));
+        }
+        let answer = answer(&state, &secrets, *result, unused, warnings);
         let deployment = answer.deployment_id.clone();
         let response = reply::answer(Deploy, answer);
         match deployment {
@@ -73,6 +118,40 @@ pub async fn serve(api: &ApiServer, handle: &LeaderHandle, request: ApiRequest) 
         }
     };
     spawn_blocking(respond).await.map_err(|_| internal_error())
+}
+
+/// The migrations that start without the entry point of their app. Only for a stored image is it known whether it has one.
+async fn skipped_entry_points(api: &ApiServer, result: &DeployResult) -> Vec<String> {
+    let mut warnings = Vec::new();
+    for AppChange { app, after, .. } in &result.apps {
+        let Some(after) = after
+            .as_ref()
+            .filter(|it| result.commands.contains_key(app) && it.migration_skips_entry_point())
+        else {
+            continue;
+        };
+        let digest = after.images().find_map(|image| image_digest(image));
+        let has_one = match api.store.as_ref().zip(digest) {
+            Some((store, digest)) => store.has_entry_point(digest).await,
+            None => None,
+        };
+        if has_one != Some(false) {
+            warnings.push(format!(r#"{app}: {PRE_DEPLOY} skips the image's ENTRYPOINT, unlike the app; to run through it, write '["sh", "-c", "COMMAND"]'"#));
+        }
+    }
+    warnings
+}
+
+/// Those of the versions that have run, and of jobs.
+fn registry_images(state: &State, result: &DeployResult) -> Vec<String> {
+    let apps =
+        Vec::from_iter(result.apps.iter().flat_map(|it| state.versions_of(&it.app).in_use()));
+    let of_apps =
+        apps.iter().filter(|app| state.outcome(app).counts_as_ready()).flat_map(|app| app.images());
+    let of_jobs =
+        result.jobs.iter().filter_map(|it| Some(&it.before.as_ref()?.container.as_ref()?.image));
+    let all = BTreeSet::from_iter(of_apps.chain(of_jobs));
+    all.into_iter().filter(|image| image_digest(image).is_none()).cloned().collect()
 }
 
 /// The labels of the defined apps that have no effect, and the apps that may become public by mistake. This depends
@@ -130,12 +209,13 @@ fn answer(
     warnings.extend(volumes.values().flatten().cloned());
     let fits = unused.map(|unused| FitEstimate::of(state, &result.apps, unused));
     let mut fits = fits.unwrap_or_default();
+    let registry_images = registry_images(state, &result);
     let app = |AppChange { app, action, before, after }: AppChange| AppPlan {
         action: action.map_or(deploy::Action::None, name_of),
         old_secrets: result.old_secrets.remove(&app).unwrap_or_default(),
         missing_secrets: after
             .iter()
-            .flat_map(|after| secrets::missing(secrets, state, &after.secrets))
+            .flat_map(|after| secrets::missing(secrets, state, after))
             .collect(),
         pre_deploy_task: result.commands.get(&app).map(|run| format!("{}.", run.safe_path())),
         instances: after.as_ref().map_or(0, |after| after.instances as usize),
@@ -144,11 +224,19 @@ fn answer(
             .map(|after| differences(before.as_deref(), &after))
             .unwrap_or_default(),
         fit: fits.remove(&app),
+        waits_for_promotion: result.after_canary.contains(&app),
         unused_volumes: volumes.remove(&app).unwrap_or_default(),
         id: app.to_string(),
     };
     DeployPlan {
         deployment_id: result.deployment,
+        jobs: result.jobs.iter().map(|plan| jobs::describe(plan, secrets, state)).collect(),
+        removed_last: result.removed_last.iter().map(AppId::to_string).collect(),
+        attached_to: result.attached_to,
+        waits: result.waits,
+        risks: result.risks,
+        safeguards: state.safeguards,
+        registry_images,
         apps: result.apps.into_iter().map(app).collect(),
         changed_groups: result
             .groups
@@ -168,98 +256,5 @@ fn name_of(action: Action) -> deploy::Action {
         Action::Restart => deploy::Action::Update,
         Action::Scale => deploy::Action::Scale,
         Action::Stop => deploy::Action::Remove,
-    }
-}
-
-/// Reads an app, a pod, a group, or a list of them. Also returns the warnings.
-fn read(body: &Value, stored: StoredApps) -> Result<(Definitions, Vec<String>), Problems> {
-    let mut reader = Reader { stored, ..Reader::default() };
-    let mut problems = Problems::default();
-    match body.as_array() {
-        None => problems = reader.add(body),
-        Some(items) => {
-            for (index, item) in items.iter().enumerate() {
-                problems.add_at(&format!("({index})"), reader.add(item));
-            }
-        }
-    }
-    let warnings = if problems.is_empty() { problems.take_warnings() } else { Vec::new() };
-    problems.ok_if_empty((reader.definitions, warnings))
-}
-
-fn read_app(item: &Value, stored: &StoredApps) -> Result<(AppDefinition, Vec<String>), Problems> {
-    let (id, update) = AppUpdate::read_with_id(item, "/", Extent::Complete)?;
-    update.apply_with(AppDefinition::with_defaults(id), stored)
-}
-
-#[derive(Default)]
-struct Reader {
-    stored: StoredApps,
-    definitions: Definitions,
-    /// Also the apps in groups.
-    app_ids: BTreeSet<AppId>,
-}
-
-impl Reader {
-    /// Returns the problems and warnings of the item.
-    fn add(&mut self, item: &Value) -> Problems {
-        let is_group = ["apps", "pods", "groups"].iter().any(|name| item.get(name).is_some());
-        let added = if is_group { self.add_group(item) } else { self.add_app(item) };
-        added.map_or_else(
-            |problems| problems,
-            |warnings| Problems::default().with_warnings(warnings),
-        )
-    }
-
-    fn add_app(&mut self, item: &Value) -> Result<Vec<String>, Problems> {
-        let (app, warnings) = if Pod::is_pod(item) {
-            Pod::read_with(item, "/", &self.stored)?
-        } else {
-            read_app(item, &self.stored)?
-        };
-        self.register(&app.id)?;
-        self.definitions.apps.push(app);
-        Ok(warnings)
-    }
-
-    fn add_group(&mut self, item: &Value) -> Result<Vec<String>, Problems> {
-        // Without an id, the group would replace the root group and remove all other apps.
-        if item.get("id").is_none_or(Value::is_null) {
-            return Err(Problems::single("/id", "is missing; a group needs an id"));
-        }
-        let GroupChange::Update(mut group) =
-            GroupChange::read_with(item, &GroupId::root(), &self.stored)?
-        else {
-            return Err(Problems::single("/", "a group needs apps or groups"));
-        };
-        let mut others = self.definitions.groups.iter().map(|other| &other.id);
-        let overlaps = |id: &&GroupId| id.contains_group(&group.id) || group.id.contains_group(id);
-        if let Some(other) = others.find(overlaps) {
-            let message = format!("overlaps with the group {other}; define both in one place");
-            return Err(Problems::single("/id", message));
-        }
-        self.complete(&mut group)?;
-        let warnings = std::mem::take(&mut group.warnings);
-        self.definitions.groups.push(group);
-        Ok(warnings)
-    }
-
-    /// Registers the apps of the group. Omitted dependencies get their default, as in apps.
-    fn complete(&mut self, group: &mut GroupUpdate) -> Result<(), Problems> {
-        group.dependencies.get_or_insert_default();
-        group
-            .apps
-            .iter()
-            .chain(&group.pods)
-            .flatten()
-            .try_for_each(|app| self.register(&app.id))?;
-        group.groups.iter_mut().flatten().try_for_each(|child| self.complete(child))
-    }
-
-    fn register(&mut self, app: &AppId) -> Result<(), Problems> {
-        match self.app_ids.insert(app.clone()) {
-            true => Ok(()),
-            false => Err(Problems::single("/id", format!("{app} is defined more than once"))),
-        }
     }
 }

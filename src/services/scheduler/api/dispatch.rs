@@ -178,7 +178,11 @@ impl ApiServer {
     }
 }
 
-async fn respond(api: &ApiServer, handle: &LeaderHandle, api_request: ApiRequest) -> Response {
+async fn respond(api: &ApiServer, handle: &LeaderHandle, mut api_request: ApiRequest) -> Response {
+    if !api_request.is_read() {
+        api_request.store.clone_from(&api.store);
+        api.safeguards.store(handle).await;
+    }
     let outcome = match api_request.parts()[..] {
         ["mesoform", "changes", "scheduler"] => topics::serve(handle, &api_request),
         ["mesoform", resource, ..] if resource != "apps" => {

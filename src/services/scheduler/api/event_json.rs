@@ -92,7 +92,7 @@ impl Converter<'_> {
     }
 
     fn step_started(&mut self, deployment: &Deployment) {
-        let step = deployment.last_started_step;
+        let step = deployment.progress.step();
         if step > 1 {
             self.add("deployment_step_success", |this| this.step_fields(deployment, step - 1));
         }
@@ -135,7 +135,7 @@ impl Converter<'_> {
             }
         }
         if !deployment.targets.is_empty() {
-            self.add(of_step, |this| this.step_fields(deployment, deployment.last_started_step));
+            self.add(of_step, |this| this.step_fields(deployment, deployment.progress.step()));
         }
         self.add(of_deployment, |this| {
             let mut fields = json!({ "id": deployment.id, "plan": this.plan(deployment) });

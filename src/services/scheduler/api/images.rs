@@ -3,11 +3,12 @@
 use super::reply::{self, ErrorResponse, HandlerResult};
 use super::request::ApiRequest;
 use super::role::LeaderHandle;
-use crate::core::Command;
+use crate::core::{Command, CommandResult};
+use crate::model::Timestamp;
 use axum::response::{IntoResponse as _, Response};
 use http::StatusCode;
 use mesoform_api::images::{ImageList, StoredImage};
-use mesoform_api::routes::{ListImages, ListUsedContent};
+use mesoform_api::routes::{ListImages, ListUsedContent, RemoveUnusedTags};
 use mesoform_oci::{Digest, Tag};
 use serde::Deserialize as _;
 
@@ -22,9 +23,36 @@ pub fn list(handle: &LeaderHandle) -> Response {
     )
 }
 
-pub async fn used(handle: &LeaderHandle) -> Response {
-    let view = handle.view();
-    handle.responses.build(move || reply::answer(ListUsedContent, view.state.used_content())).await
+pub async fn used(handle: &LeaderHandle, request: &ApiRequest) -> HandlerResult {
+    let before = request.param("tagAge").map(|_| tag_cutoff(request)).transpose()?;
+    let mut state = handle.view().state.clone();
+    let respond = move || {
+        for tag in before.map(|before| state.unused_tags(before)).unwrap_or_default() {
+            state.images.remove(tag.name.as_str());
+        }
+        reply::answer(ListUsedContent, state.used_content())
+    };
+    Ok(handle.responses.build(respond).await)
+}
+
+pub async fn remove_unused(handle: &LeaderHandle, request: &ApiRequest) -> HandlerResult {
+    let before = tag_cutoff(request)?;
+    let images = match request.flag_or("dryRun", false) {
+        true => handle.view().state.unused_tags(before),
+        false => match handle.execute(request, Command::RemoveUnusedTags { before }).await? {
+            CommandResult::RemovedTags(tags) => tags,
+            _ => return Err(super::apps::internal_error()),
+        },
+    };
+    Ok(reply::answer(RemoveUnusedTags, ImageList { images }))
+}
+
+fn tag_cutoff(request: &ApiRequest) -> Result<Timestamp, ErrorResponse> {
+    let seconds = request.param("tagAge").and_then(|text| text.parse::<u32>().ok());
+    let seconds = seconds.ok_or_else(|| {
+        ErrorResponse::new(StatusCode::BAD_REQUEST, "tagAge must be a number of seconds")
+    })?;
+    Ok(Timestamp::now().plus_millis(-1000 * i64::from(seconds)))
 }
 
 pub async fn tag(handle: &LeaderHandle, request: &ApiRequest) -> HandlerResult {

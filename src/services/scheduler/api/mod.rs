@@ -5,13 +5,16 @@
 mod access;
 mod access_log;
 mod addresses;
+mod admission;
 mod app_json;
 mod app_list;
 mod apps;
 mod backups;
 mod balancers;
 mod canaries;
+mod commands;
 mod dcos;
+mod definitions;
 mod deploy;
 mod deployments;
 mod differences;
@@ -53,13 +56,15 @@ mod yaml;
 
 use mesoform_http::Limits;
 
+pub use admission::SafeguardsFile;
 pub use backups::Backups;
 pub use balancers::BalancerClient;
+pub use commands::keep_output;
 pub use deploy::FreeResources;
 pub use mesoform_gateway::Proxy;
 pub use monitoring::Monitoring;
 pub use role::{Candidate, ElectedLeader, LeaderHandle, Role};
-pub use secrets::follow_secrets;
+pub use secrets::{app_problems, follow_secrets};
 pub use server::{ApiServer, ConsensusCheck};
 pub use standby::Standby;
 pub use streams::Streams;

@@ -58,7 +58,8 @@ fn app_status(view: &View, id: &AppId, waiting: Option<String>, now: Timestamp) 
     use InstanceState::{Healthy, Running, Staging, Starting, Stopping, Unhealthy};
     let app = view.state.apps.get(id).map(|app| &**app);
     let canary = view.state.canary(id);
-    let stable = canary.as_ref().map(|canary| &*canary.stable).or(app);
+    let serving = view.state.versions_of(id).serving();
+    let stable = app.and(serving.as_deref()).or(app);
     let show = |instance: &Arc<Instance>| match canary.as_ref().is_some_and(|it| it.has(instance)) {
         true => InstanceStatus { canary: true, ..instance_status(view, app, instance, now) },
         false => instance_status(view, stable, instance, now),
@@ -80,7 +81,9 @@ fn app_status(view: &View, id: &AppId, waiting: Option<String>, now: Timestamp) 
     };
     let deployment = view.state.locks(id).next().map(|lock| lock.deployment.id.clone());
     let problem = view.app_problem(id, now);
-    let is_failing = problem.as_ref().is_some_and(|problem| problem.kind != ProblemKind::Waiting);
+    let is_failing = problem.as_ref().is_some_and(|problem| {
+        !matches!(problem.kind, ProblemKind::Waiting | ProblemKind::Migration | ProblemKind::Secret)
+    });
     let last_failure = match &problem {
         Some(AppProblem { kind: ProblemKind::Crashing, .. }) => view.last_end(id),
         _ => view.state.failures.get(id).map(|failure| &**failure),
@@ -91,6 +94,8 @@ fn app_status(view: &View, id: &AppId, waiting: Option<String>, now: Timestamp) 
     let docker = app.and_then(|app| app.container.as_ref()?.docker.as_ref());
     AppStatus {
         id: id.to_string(),
+        phase: view.state.locks(id).next().map(|lock| lock.deployment.progress.phase()),
+        pending_check: view.pending_check(id, now),
         pre_deploy: view.command_state(id, now),
         old_secrets: view.state.old_secrets_of(id),
         version: app.map(|app| app.version.to_string()),

@@ -5,8 +5,8 @@ use super::request::ApiRequest;
 use super::role::LeaderHandle;
 use super::server::ApiServer;
 use super::{
-    access_log, addresses, canaries, deploy, drained, images, instances, jobs, overview, scaling,
-    secrets, transfers, volumes,
+    access_log, addresses, canaries, commands, deploy, drained, images, instances, jobs, overview,
+    scaling, secrets, transfers, volumes,
 };
 use http::Method;
 use mesoform_api::routes::{self, RouteId};
@@ -30,6 +30,10 @@ pub async fn serve(api: &ApiServer, handle: &LeaderHandle, request: ApiRequest) 
             addresses::serve(handle, discovery, &request, argument).await
         }
         RouteId::Deploy => deploy::serve(api, handle, request).await,
+        RouteId::Release => deploy::release(api, handle, request).await,
+        RouteId::ListCommands => commands::list(handle, &request, argument),
+        RouteId::StartCommand => commands::start(handle, &request, argument).await,
+        RouteId::StopCommand => commands::stop(handle, &request, argument).await,
         RouteId::ParseYaml => super::yaml::parse(&request).await,
         RouteId::ShowCanary => canaries::show(api, handle, argument).await,
         RouteId::PromoteCanary => canaries::promote(handle, &request, argument).await,
@@ -57,9 +61,13 @@ pub async fn serve(api: &ApiServer, handle: &LeaderHandle, request: ApiRequest) 
         RouteId::ListImages => Ok(images::list(handle)),
         RouteId::TagImage => images::tag(handle, &request).await,
         RouteId::RemoveImage => images::remove(handle, &request).await,
-        RouteId::ListUsedContent => Ok(images::used(handle).await),
+        RouteId::ListUsedContent => images::used(handle, &request).await,
+        RouteId::RemoveUnusedTags => images::remove_unused(handle, &request).await,
         RouteId::ListSecrets => secrets::list(&api.secrets, handle).await,
         RouteId::SetSecret => secrets::set(&api.secrets, handle, &request, argument).await,
+        RouteId::RollBackSecret => {
+            secrets::roll_back(&api.secrets, handle, &request, argument).await
+        }
         RouteId::RemoveSecret => secrets::remove(handle, &request, argument).await,
         RouteId::ListJobs => Ok(jobs::own::list(handle, &request).await),
         RouteId::ShowJob => jobs::own::show(handle, &request),

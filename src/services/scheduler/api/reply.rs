@@ -97,6 +97,10 @@ impl From<Refusal> for ErrorResponse {
                 let body = json!({ "message": message, "deployments": ids });
                 Self::with_body(StatusCode::CONFLICT, body)
             }
+            Refusal::Risky(open) => {
+                let body = json!({ "message": message, "risks": open.risks, "safeguards": open.safeguards });
+                Self::with_body(StatusCode::CONFLICT, body)
+            }
             Refusal::Exists(_)
             | Refusal::PodExists(_)
             | Refusal::GroupExists(_)

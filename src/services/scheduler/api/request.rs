@@ -1,5 +1,5 @@
 use super::reply::ErrorResponse;
-use crate::core::RequestSource;
+use crate::core::{Consent, RequestSource};
 use crate::model::{AppDefinition, AppId, Timestamp};
 use axum::extract::{ConnectInfo, Query, Request};
 use bytes::Bytes;
@@ -25,6 +25,8 @@ pub struct ApiRequest {
     pub remote: Option<IpAddr>,
     /// Set if the client asks to switch to another protocol.
     pub upgrade: Option<OnUpgrade>,
+    /// For the checks of a change. The leader sets it.
+    pub store: Option<std::sync::Arc<mesoform_content::Store>>,
 }
 
 impl ApiRequest {
@@ -49,6 +51,7 @@ impl ApiRequest {
             body,
             remote: remote.map(|ConnectInfo(address)| address.ip()),
             upgrade: parts.extensions.get().cloned(),
+            store: None,
         })
     }
 
@@ -57,7 +60,12 @@ impl ApiRequest {
             .headers
             .get(mesoform_access::AUTHOR)
             .map(|name| String::from_utf8_lossy(name.as_bytes()).into_owned());
-        RequestSource { client: self.remote, path: self.uri.path().to_owned(), author }
+        let consent = Consent {
+            is_own_route: self.path.first().is_some_and(|first| first == "mesoform"),
+            wants_refusal: self.param("risks") == Some("refuse"),
+            allowed: self.params("allow").map(str::to_owned).collect(),
+        };
+        RequestSource { client: self.remote, path: self.uri.path().to_owned(), author, consent }
     }
 
     pub fn time(&self, name: &str) -> Result<Option<Timestamp>, ErrorResponse> {

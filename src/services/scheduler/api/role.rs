@@ -77,6 +77,9 @@ impl LeaderHandle {
         request: &ApiRequest,
         command: Command,
     ) -> Result<CommandResult, ErrorResponse> {
+        if let Some(store) = &request.store {
+            super::admission::check_content(store, &self.view().state, &command).await?;
+        }
         self.execute_from(request.source(), command).await
     }
 

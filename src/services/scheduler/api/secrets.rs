@@ -3,13 +3,14 @@
 use super::reply::{self, ErrorResponse, HandlerResult};
 use super::request::ApiRequest;
 use super::role::{LeaderHandle, Role};
-use crate::core::{Command, RequestSource, State};
-use crate::model::SecretSource;
+use crate::core::{Command, RequestSource, SecretChange, State, View};
+use crate::model::{AppDefinition, AppId, EnvValue, SecretSource, Timestamp};
 use crate::secrets::Secrets;
 use axum::response::IntoResponse as _;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use http::StatusCode;
 use mesoform_alerts::Receiver;
+use mesoform_api::apps::{AppProblem, ProblemKind};
 use mesoform_api::routes::{ListSecrets, SetSecret};
 use mesoform_api::secrets::{SecretInfo, SecretList, SecretOrigin, SecretValue};
 use std::collections::{BTreeMap, BTreeSet};
@@ -47,18 +48,44 @@ pub async fn refresh(secrets: &Secrets, handle: &LeaderHandle, further: Vec<Stri
     }
 }
 
-/// Why tasks could not get these secrets.
-pub fn missing(
-    secrets: &Secrets,
-    state: &State,
-    sources: &BTreeMap<String, SecretSource>,
-) -> Vec<String> {
-    sources
-        .iter()
-        .filter_map(|(name, source)| {
-            Some(format!("the secret '{name}': {}", secrets.read(source, &state.secrets).err()?))
+/// Why the tasks of `app` could not get their secrets.
+pub fn missing(secrets: &Secrets, state: &State, app: &AppDefinition) -> Vec<String> {
+    let values = secrets.of(app, &state.secrets);
+    let of_containers = app
+        .pod()
+        .into_iter()
+        .flat_map(|pod| &pod.containers)
+        .flat_map(|it| it.environment.values());
+    let variables = Vec::from_iter(app.env.values().chain(of_containers));
+    let cause =
+        |name: &String| match variables.contains(&&EnvValue::Secret { secret: name.clone() }) {
+            true => values.text(name).err(),
+            false => values.bytes(name).err(),
+        };
+    app.secrets.keys().filter_map(cause).collect()
+}
+
+/// At most one problem for each app. It adds those that the core cannot see, since it reads no secret.
+pub fn app_problems(secrets: &Secrets, view: &View, now: Timestamp) -> Vec<AppProblem> {
+    let lacks_secret = |id: &AppId| {
+        let app = view.state.versions_of(id).serving().filter(|app| app.instances > 0)?;
+        Some(AppProblem {
+            cause: format!(
+                "its next start would fail: {}",
+                missing(secrets, &view.state, &app).pop()?
+            ),
+            app: id.to_string(),
+            kind: ProblemKind::Secret,
+            remedy: Some("`mesoform secret list` shows all secrets".to_owned()),
+            ..AppProblem::default()
         })
-        .collect()
+    };
+    let mut problems = Vec::from_iter(view.app_problems(now));
+    let known = BTreeSet::from_iter(problems.iter().map(|it| it.app.clone()));
+    problems.extend(
+        view.state.apps.keys().filter(|id| !known.contains(id.as_str())).filter_map(lacks_secret),
+    );
+    problems
 }
 
 pub async fn list(secrets: &Secrets, handle: &LeaderHandle) -> HandlerResult {
@@ -79,14 +106,67 @@ pub async fn set(
     request: &ApiRequest,
     path: &[&str],
 ) -> HandlerResult {
-    let (name, value) = (name(path)?, value(request)?);
-    if Receiver::SECRETS.contains(&name.as_str()) {
-        Receiver::parse_all(&name, &value).map_err(invalid)?;
+    // The message of the parser is left out, since it may quote the value.
+    let value = decode(serde_json::from_slice(&request.body).unwrap_or_default())?;
+    if value.trim_ascii().is_empty() {
+        return Err(invalid(
+            "the value has only blanks or line breaks, as from a variable that is not set",
+        ));
     }
+    store(secrets, handle, request, name(path)?, &value).await
+}
+
+pub async fn roll_back(
+    secrets: &Secrets,
+    handle: &LeaderHandle,
+    request: &ApiRequest,
+    path: &[&str],
+) -> HandlerResult {
+    let name = name(path)?;
+    let previous =
+        handle.view().state.secrets.get(name.as_str()).and_then(|it| secrets.previous(it));
+    let previous = previous.ok_or_else(|| ErrorResponse::not_found(format!("no previous value of {name} is kept; `mesoform secret list` shows the secrets that have one")))?;
+    store(secrets, handle, request, name, &previous).await
+}
+
+/// The changes that give the secrets of a release their values.
+pub fn changes(
+    secrets: &Secrets,
+    state: &State,
+    values: BTreeMap<String, SecretValue>,
+) -> Result<Vec<SecretChange>, ErrorResponse> {
+    let mut changes = Vec::new();
+    for (path, value) in values {
+        let name = name(&Vec::from_iter(path.split('/').filter(|it| !it.is_empty())))?;
+        changes.extend(change(secrets, state, &name, &decode(value)?)?);
+    }
+    Ok(changes)
+}
+
+fn change(
+    secrets: &Secrets,
+    state: &State,
+    name: &str,
+    value: &[u8],
+) -> Result<Option<SecretChange>, ErrorResponse> {
+    if Receiver::SECRETS.contains(&name) {
+        Receiver::parse_all(name, value).map_err(invalid)?;
+    }
+    secrets
+        .change(name, value, true, &state.secrets)
+        .map_err(|cause| ErrorResponse::new(StatusCode::CONFLICT, cause))
+}
+
+async fn store(
+    secrets: &Secrets,
+    handle: &LeaderHandle,
+    request: &ApiRequest,
+    name: String,
+    value: &[u8],
+) -> HandlerResult {
     // A file of this name may have the same value.
     refresh(secrets, handle, vec![name.clone()]).await;
-    let change = secrets.change(&name, &value, true, &handle.view().state.secrets);
-    if let Some(change) = change.map_err(|cause| ErrorResponse::new(StatusCode::CONFLICT, cause))? {
+    if let Some(change) = change(secrets, &handle.view().state, &name, value)? {
         handle.execute(request, Command::ChangeSecret(Box::new(change))).await?;
     }
     let info = describe(secrets, &handle.view().state, [name].into()).pop();
@@ -120,7 +200,8 @@ fn describe(secrets: &Secrets, state: &State, names: BTreeSet<String>) -> Vec<Se
             changed_at: record.and_then(|record| record.changed_at),
             stale_apps: stale.map(ToString::to_string).collect(),
             apps: users.apps.iter().map(ToString::to_string).collect(),
-            jobs: users.jobs,
+            jobs: Vec::from_iter(users.jobs),
+            has_previous: record.is_some_and(|record| record.previous.is_some()),
             problem,
             name,
         }
@@ -137,15 +218,14 @@ fn name(path: &[&str]) -> Result<String, ErrorResponse> {
         "the name of a secret has up to {MAX_NAME} letters, digits and characters of `._-/`, and no part begins with a dot"
     );
     Some(path.join("/"))
-        .filter(|name| name.len() <= MAX_NAME && path.iter().all(is_part))
+        .filter(|name| (1..=MAX_NAME).contains(&name.len()) && path.iter().all(is_part))
         .ok_or_else(|| invalid(message))
 }
 
-/// The message of the parser is left out, since it may quote the value.
-fn value(request: &ApiRequest) -> Result<Vec<u8>, ErrorResponse> {
-    let value = match serde_json::from_slice(&request.body) {
-        Ok(SecretValue { value: Some(text), base64: None }) => Some(text.into_bytes()),
-        Ok(SecretValue { value: None, base64: Some(text) }) => BASE64_STANDARD.decode(text).ok(),
+fn decode(value: SecretValue) -> Result<Vec<u8>, ErrorResponse> {
+    let value = match value {
+        SecretValue { value: Some(text), base64: None } => Some(text.into_bytes()),
+        SecretValue { value: None, base64: Some(text) } => BASE64_STANDARD.decode(text).ok(),
         _ => None,
     };
     match value.ok_or_else(|| invalid(r#"send {"value": "TEXT"} or {"base64": "BYTES"}"#))? {

@@ -46,6 +46,8 @@ pub struct ApiServer {
     pub leader_wait: Duration,
     /// When this scheduler started.
     pub started: Instant,
+    pub store: Option<Arc<mesoform_content::Store>>,
+    pub safeguards: super::SafeguardsFile,
 }
 
 impl ApiServer {

@@ -24,7 +24,7 @@ pub fn show(api: &ApiServer) -> Response {
             let problems = api.backups.iter().flat_map(|it| it.problems(&handle.view().state));
             SchedulerStatus {
                 backup_problems: problems.take(MAX_APPS).collect(),
-                ..of_leader(&handle)
+                ..of_leader(api, &handle)
             }
         }
         _ => SchedulerStatus::default(),
@@ -52,7 +52,7 @@ fn sample(apps: &[Arc<App>], is_wanted: fn(&App) -> bool) -> AppSample {
     AppSample { count: wanted().count(), ids }
 }
 
-fn of_leader(handle: &LeaderHandle) -> SchedulerStatus {
+fn of_leader(api: &ApiServer, handle: &LeaderHandle) -> SchedulerStatus {
     let (view, now) = (handle.view(), Timestamp::now());
     let waiting = view.waiting(now).map(|it| WaitingApp {
         app: it.app.to_string(),
@@ -68,7 +68,7 @@ fn of_leader(handle: &LeaderHandle) -> SchedulerStatus {
     let invalid = view
         .violations()
         .map(|(app, cause)| InvalidApp { app: app.to_string(), cause: cause.to_string() });
-    let app_problems: Vec<_> = view.app_problems(now).collect();
+    let app_problems = super::app_problems(&api.secrets, &view, now);
     let job_problems: Vec<_> = view.job_problems(now).collect();
     let unused_volumes = unused_volumes(&view);
     let stale = Vec::from_iter(
@@ -80,6 +80,7 @@ fn of_leader(handle: &LeaderHandle) -> SchedulerStatus {
             ids: stale.iter().take(MAX_APPS).map(|it| it.to_string()).collect(),
         },
         leading: true,
+        safeguards: api.safeguards.read().unwrap_or(view.state.safeguards),
         framework_id: view.state.framework_id.clone(),
         connected_master: view.master.clone(),
         refused: handle.read_only_reason.clone(),

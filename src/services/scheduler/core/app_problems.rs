@@ -11,6 +11,8 @@ use mesoform_mesos::TaskState;
 
 /// How long instances may be missing or unreachable, and a new leader may lack health results.
 const MAX_WAIT_SECONDS: f64 = 30.0;
+/// Before this time, a failed check only means that the task is starting.
+const MIN_START_SECONDS: f64 = 5.0;
 /// How long a task may fetch its files and its image.
 const MAX_STAGING_SECONDS: f64 = 120.0;
 /// How long a deployment may launch nothing, beyond the time that its tasks need to start and stop.
@@ -27,10 +29,32 @@ impl View {
     }
 
     pub fn app_problem(&self, id: &AppId, now: Timestamp) -> Option<AppProblem> {
-        if let Some(problem) = self.command_problem(id, MAX_WAIT_SECONDS, now) {
-            return Some(problem);
+        let problem = self
+            .command_problem(id, MAX_WAIT_SECONDS, now)
+            .or_else(|| self.instance_problem(id, now));
+        let problem = problem.or_else(|| self.migration_problem(id, now));
+        let is_failing =
+            problem.as_ref().is_some_and(|it| matches!(it.kind, Kind::Crashing | Kind::Unhealthy));
+        let Some(secret) = self.state.doubtful_secret(id, is_failing) else { return problem };
+        match problem {
+            Some(problem) => Some(AppProblem {
+                remedy: problem
+                    .remedy
+                    .or_else(|| Some(format!("{}; {}", secret.cause, secret.remedy?))),
+                ..problem
+            }),
+            None => Some(secret),
         }
-        let (app, canary) = (self.state.effective_definition(id)?, self.state.canary(id));
+    }
+
+    /// The last answer of a check that a new instance has not passed yet.
+    pub fn pending_check(&self, id: &AppId, now: Timestamp) -> Option<String> {
+        let check = Check { view: self, app: self.state.apps.get(id)?, canary: None, now };
+        check.early_failure(MIN_START_SECONDS).or_else(|| check.not_ready(MAX_WAIT_SECONDS))
+    }
+
+    fn instance_problem(&self, id: &AppId, now: Timestamp) -> Option<AppProblem> {
+        let (app, canary) = (self.state.versions_of(id).serving()?, self.state.canary(id));
         let check =
             |app: &AppDefinition| Check { view: self, app, canary: canary.as_ref(), now }.problem();
         check(&app).or_else(|| {
@@ -98,7 +122,7 @@ impl Check<'_> {
             deployment: deployment.map(|(deployment, _)| deployment.id.clone()),
             is_update: deployment.is_some_and(|(_, action)| action == Action::Restart),
             canary_percent: deployment.and_then(|(deployment, _)| {
-                deployment.canary_percent.filter(|_| self.canary.is_some())
+                deployment.progress.canary_percent().filter(|_| self.canary.is_some())
             }),
             remedy: self.view.volume_remedy(self.app, kind),
         })
@@ -130,7 +154,7 @@ impl Check<'_> {
         let cause =
             self.failing_checks(self.current()).or_else(failed).or_else(|| self.not_ready(0.0));
         let cause = cause.or_else(|| self.view.misfit(&self.app.id, 0.0, self.now));
-        let cause = cause.or_else(waiting).or_else(starting);
+        let cause = cause.or_else(waiting).or_else(|| self.early_failure(0.0)).or_else(starting);
         cause.unwrap_or_else(|| "old instances have not stopped yet".to_owned())
     }
 
@@ -146,6 +170,22 @@ impl Check<'_> {
         let share = self.share(1 + failing.count());
         let kind = if result.is_start_check { "start" } else { "readiness" };
         Some(format!("the {kind} check fails for {share} (on {host}: {})", result.cause))
+    }
+
+    /// A health check that fails in the grace period of an instance that has run for `seconds`.
+    fn early_failure(&self, seconds: f64) -> Option<String> {
+        let mut started =
+            self.current().filter(|it| it.started_at.is_some_and(|at| self.age(at) >= seconds));
+        started.find_map(|instance| {
+            let mut pending = self.results(instance).iter().filter(|it| it.alive.is_none());
+            let cause = pending.find_map(|it| it.early_failure.as_ref())?;
+            let has_path = self.app.health_checks.iter().any(|check| check.path.is_some());
+            let hint = match has_path && self.app.check_host().is_none() {
+                true => " (if the app checks the header Host, set the label MESOFORM_CHECK_HOST)",
+                false => "",
+            };
+            Some(format!("the health check has not passed on {}: {cause}{hint}", instance.host))
+        })
     }
 
     fn crash_loop(&self) -> Option<String> {
@@ -260,6 +300,9 @@ impl Check<'_> {
         let mut locks = self.view.state.locks(&self.app.id);
         let lock =
             locks.find(|lock| !lock.waits_for_dependencies() && !lock.waits_for_command())?;
+        if lock.waits_for_promotion() && self.canary.is_none() {
+            return None;
+        }
         let is_unfinished = self.view.unfinished.contains_key(&self.app.id)
             && (self.canary.is_none() || self.is_candidate());
         is_unfinished.then_some((&**lock.deployment, lock.target.action))

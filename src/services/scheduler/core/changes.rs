@@ -1,11 +1,14 @@
 //! Turns the changes in a request into new definitions of apps and groups.
 
 use super::dependencies::{self, Cycle, Levels};
+use super::image_risks::ImageRisks;
 use super::{Change, Core, Now, Refusal, State};
 use crate::model::{
-    Action, AppDefinition, AppId, AppUpdate, Group, GroupId, Problems, Timestamp, VersionInfo,
+    Action, AppDefinition, AppId, AppUpdate, Group, GroupId, Problems, Release, Timestamp,
+    VersionInfo,
 };
 use mesoform_api::labels::EVERY_AGENT;
+use mesoform_api::risks::Risk;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 use std::sync::Arc;
@@ -43,7 +46,14 @@ pub struct Draft {
     pub is_rollback: bool,
     /// The definitions are earlier versions.
     pub is_return: bool,
-    pub canary_percent: Option<u8>,
+    /// The app that gets a canary, and its share of the requests.
+    pub canary: Option<(AppId, u8)>,
+    /// The other apps wait until the removed ones have ended.
+    pub removes_first: bool,
+    /// `None`: the request says nothing about jobs, so it takes those of the releases that it replaces.
+    pub release: Option<Release>,
+    /// Those that the definitions have by themselves. The admission adds the others.
+    pub risks: Vec<Risk>,
 }
 
 impl PlannedChange {
@@ -53,11 +63,26 @@ impl PlannedChange {
         let definition = Some(Arc::new(AppDefinition { version, version_info, ..app.clone() }));
         Self { app: app.id.clone(), definition, action: Action::Restart }
     }
+
+    /// A new version of `app` that keeps its instances.
+    pub fn keep(app: &AppDefinition, version: Timestamp) -> Self {
+        let version_info = VersionInfo { last_scaling_at: version, ..app.version_info };
+        let definition = Some(Arc::new(AppDefinition { version, version_info, ..app.clone() }));
+        Self { app: app.id.clone(), definition, action: Action::Scale }
+    }
 }
 
 impl Draft {
     pub fn of_apps(apps: Vec<PlannedChange>) -> Self {
         Self { apps, ..Self::default() }
+    }
+
+    pub fn changed_apps(&self) -> BTreeSet<&AppId> {
+        self.apps.iter().map(|planned| &planned.app).collect()
+    }
+
+    pub fn is_canary(&self, app: &AppId) -> bool {
+        self.canary.as_ref().is_some_and(|(canary, _)| canary == app)
     }
 }
 
@@ -113,7 +138,7 @@ impl Core {
         let mut ports = self.ports.taken().clone();
         let defined = definitions.iter().filter_map(|(_, definition)| definition.as_ref());
         defined.flat_map(|app| app.service_ports()).for_each(|port| ports.insert(port));
-        let mut apps = Vec::new();
+        let (mut apps, mut risks, images) = (Vec::new(), Vec::new(), ImageRisks::new(&self.state));
         for (app, definition) in definitions {
             let Some(mut definition) = definition else {
                 let exists = self.state.apps.contains_key(&app);
@@ -124,7 +149,13 @@ impl Core {
                 }));
                 continue;
             };
-            self.state.pin_new_images(&mut definition)?;
+            if !self.state.has_earlier_images(&definition) {
+                let mut before = self.state.apps.get(&app).into_iter().flat_map(|it| it.images());
+                for image in definition.images_mut() {
+                    risks.extend(images.of(&app, before.next(), image));
+                    self.state.pin(image)?;
+                }
+            }
             let current = self.state.apps.get(&app).filter(|it| it.same_configuration(&definition));
             if current.is_some_and(|it| {
                 it.instances != definition.instances && it.instances.min(definition.instances) > 0
@@ -144,7 +175,7 @@ impl Core {
             self.assign_service_ports(&mut definition, &mut ports).map_err(Refusal::Invalid)?;
             apps.extend(self.plan_app_change(app, definition, version));
         }
-        let draft = Draft { apps, groups, ..Draft::default() };
+        let draft = Draft { apps, groups, risks, ..Draft::default() };
         self.check_paths(&draft)?;
         check_size(&draft)?;
         Ok(draft)
@@ -251,14 +282,14 @@ impl Core {
         Ok(())
     }
 
-    /// The deployment step in which each app of `draft` changes, starting at 1; 0 for apps that are deleted.
+    /// The deployment step in which each app of `draft` changes, starting at 1; 0 for deletions that nothing waits for.
     pub(super) fn step_numbers(&self, draft: &Draft) -> Result<Vec<u32>, Refusal> {
         let mut levels = self.levels_after(draft)?;
-        // If a command fails, only the apps that it depends on have been updated.
-        let with_command = draft
-            .apps
-            .iter()
-            .filter(|it| it.action == Action::Restart && self.needs_command(draft, it));
+        // If a command or a canary fails, only the apps that it depends on have been updated.
+        let with_command = draft.apps.iter().filter(|it| {
+            it.action == Action::Restart
+                && (draft.is_canary(&it.app) || self.needs_command(draft, it))
+        });
         let with_command = Vec::from_iter(with_command.flat_map(|it| &it.definition));
         if let Some(last) = with_command.iter().filter_map(|app| levels.get(&app.id).copied()).max()
         {
@@ -276,8 +307,8 @@ impl Core {
         let all: BTreeSet<u32> = draft.apps.iter().map(level).filter(|l| *l > 0).collect();
         // Number the steps consecutively, since unchanged apps leave gaps in the dependency levels.
         let order = |planned: &PlannedChange| match level(planned) {
-            0 => 0,
-            level => all.range(..=level).count() as u32,
+            0 => u32::from(draft.removes_first),
+            level => u32::from(draft.removes_first) + all.range(..=level).count() as u32,
         };
         Ok(draft.apps.iter().map(order).collect())
     }

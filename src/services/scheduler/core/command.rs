@@ -36,6 +36,7 @@ pub struct RequestSource {
     pub client: Option<IpAddr>,
     pub path: String,
     pub author: Option<String>,
+    pub consent: super::Consent,
 }
 
 /// A request for a change.
@@ -75,7 +76,7 @@ pub enum Command {
     },
     /// Make apps and groups match their complete definitions, in one deployment.
     Deploy {
-        definitions: Definitions,
+        definitions: Box<Definitions>,
         force: bool,
         dry_run: bool,
     },
@@ -146,4 +147,24 @@ pub enum Command {
     Undrain {
         host: String,
     },
+    /// Run a command with the version that serves.
+    RunOnce {
+        app: AppId,
+        request: mesoform_api::releases::CommandRequest,
+    },
+    /// Kill such a command or a migration, or give it up.
+    StopOnce {
+        app: AppId,
+        id: String,
+    },
+    /// For the command whose record has this key.
+    StoreOutput {
+        key: String,
+        lines: Vec<String>,
+    },
+    /// Those that were pushed before this time.
+    RemoveUnusedTags {
+        before: crate::model::Timestamp,
+    },
+    SetSafeguards(bool),
 }

@@ -18,7 +18,9 @@ pub enum CommandResult {
         created: bool,
     },
     /// What [`super::Command::Deploy`] has changed, or would change.
-    Deployed(DeployResult),
+    Deployed(Box<DeployResult>),
+    Started(mesoform_api::releases::StartedCommand),
+    RemovedTags(Vec<mesoform_api::images::StoredImage>),
     /// The steps of a dry run.
     Plan(Box<Deployment>),
     /// The instances that are being killed.
@@ -80,6 +82,8 @@ pub enum Refusal {
     Invalid(Problems),
     #[error("a change may include at most {max} apps, this one has {count}; split it")]
     TooMany { count: usize, max: usize },
+    #[error("{0}")]
+    Risky(mesoform_api::risks::OpenRisks),
 }
 
 impl Refusal {

@@ -2,7 +2,7 @@
 
 use super::{Canary, Core, Now, Output, even_groups};
 use crate::model::{
-    Action, AppDefinition, AppId, Goal, Instance, InstanceId, KillSelection, RestartRule,
+    Action, AppDefinition, AppId, Goal, Instance, InstanceId, KillSelection, Phase, RestartRule,
 };
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -47,7 +47,7 @@ impl Core {
         self.placed.remove(app);
         self.update_scaling_policy(app, output);
         self.cancel_deletion_times(app, output);
-        let definition = self.state.effective_definition(app);
+        let definition = self.state.versions_of(app).serving();
         if let Some(definition) = definition.as_ref().filter(|_| !self.takeover.is_restoring) {
             self.disown_unsuitable(definition, output);
         }
@@ -74,12 +74,13 @@ impl Core {
         }
         let canary = self.state.canary(app);
         let diff = match definition {
+            _ if self.state.lends_volumes(app) => self.free_volumes(app, output),
             Some(definition) if definition.is_resident() => {
                 self.converge_resident(&definition, output)
             }
             Some(definition) if definition.restart_rule() == RestartRule::Never => {
-                let is_held = self.state.is_rehearsal()
-                    && self.state.deployment_of_run(&definition).is_none();
+                let is_held = self.state.is_rehearsal() && definition.command_of().is_none();
+                self.record_command(&definition, instances.first(), output);
                 InstanceDiff {
                     missing: usize::from(instances.is_empty() && !is_held),
                     ..Default::default()
@@ -118,7 +119,8 @@ impl Core {
         let wanted = self.state.wanted_instances(app);
         let mut diff = diff.unwrap_or_else(|| self.diff_instances(app, wanted, &instances, &ready));
         // Killed instances count until they have ended, since they may still write data.
-        diff.missing = diff.missing.min(self.capacity(app).saturating_sub(instances.len()));
+        let counted = instances.iter().filter(|it| !self.can_stand_in(app, it)).count();
+        diff.missing = diff.missing.min(self.capacity(app).saturating_sub(counted));
         if self.silence.delays_replacements() && !app.runs_on_every_agent() {
             diff.missing = diff.missing.saturating_sub(replaced.len());
         }
@@ -165,6 +167,29 @@ impl Core {
         let previous = scaling.filter_map(|lock| self.state.definition_of(lock.original?));
         let capacity = app.replacement_strategy().max_capacity(self.state.wanted_instances(app));
         previous.map(|previous| previous.instances as usize).fold(capacity, usize::max)
+    }
+
+    /// The differences between the canary's instances and its definition.
+    fn diff_canary(&self, canary: &Canary) -> InstanceDiff {
+        let all = self.state.instances_of(&canary.candidate.id);
+        let own = all.filter(|it| canary.has(it) && !self.is_unreachable_too_long(it));
+        let own: Vec<_> = own.cloned().collect();
+        let ready = own.iter().filter(|it| self.is_ready(it)).map(|it| &it.id).collect();
+        let diff = self.diff_instances(&canary.candidate, canary.wanted, &own, &ready);
+        // Killed instances count until they have ended.
+        let stable_count = self.state.wanted_instances(&canary.stable);
+        let capacity = canary.candidate.replacement_strategy().max_capacity(stable_count);
+        let count = self
+            .state
+            .instances_of(&canary.candidate.id)
+            .filter(|it| !self.is_unreachable_too_long(it))
+            .count();
+        let room = if canary.deployment.progress.phase() == Phase::Canary {
+            capacity.saturating_sub(count)
+        } else {
+            0
+        };
+        InstanceDiff { missing: diff.missing.min(room), ..diff }
     }
 }
 

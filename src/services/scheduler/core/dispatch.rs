@@ -25,8 +25,13 @@ impl Core {
             }
             Command::DeleteGroup { group, force } => self.delete_group(&group, force, now, output),
             Command::Deploy { definitions, force, dry_run } => {
-                self.deploy_definitions(definitions, force, dry_run, now, output)
+                self.deploy_definitions(*definitions, force, dry_run, now, output)
             }
+            Command::RunOnce { app, request } => self.run_once(&app, &request, now, output),
+            Command::StopOnce { app, id } => self.stop_once(&app, &id, now, output),
+            Command::StoreOutput { key, lines } => Ok(self.store_output(&key, lines, output)),
+            Command::RemoveUnusedTags { before } => self.remove_unused_tags(before, output),
+            Command::SetSafeguards(is_on) => Ok(self.set_safeguards(is_on, output)),
             Command::Promote { app } => self.promote(&app, now, output),
             Command::Restart { app, force } => self.restart(&app, force, now, output),
             Command::Kill { scope, scale, force } => self.kill(&scope, scale, force, now, output),

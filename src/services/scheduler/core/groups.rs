@@ -45,7 +45,7 @@ impl Core {
         }
         let draft = Draft { is_return, ..self.group_draft(edits, now)? };
         if options.dry_run {
-            return Ok(CommandResult::Plan(Box::new(self.deployment(&draft, now)?)));
+            return Ok(CommandResult::Plan(Box::new(self.admit(&draft, now)?.deployment)));
         }
         let (deployment, version) = self.deploy(draft, options.force, now, output)?;
         self.events.add(now, Event::Group { group: id, version });

@@ -35,6 +35,8 @@ pub struct CheckResult {
     pub last_success: Option<Timestamp>,
     pub last_failure: Option<Timestamp>,
     pub last_failure_cause: Option<String>,
+    /// The last failure in the grace period.
+    pub early_failure: Option<String>,
     /// The executor runs this check and reports the result.
     is_run_by_executor: bool,
 }
@@ -62,6 +64,8 @@ pub struct Probe {
     pub host: String,
     /// `None`: the instance does not have the port that the check refers to.
     pub port: Option<u16>,
+    /// The header `Host`, if that is not the address.
+    pub host_header: Option<String>,
 }
 
 /// The result of a [`Probe`] with a health check.
@@ -165,6 +169,7 @@ impl Health {
                 check: Check::Health(Arc::new(check.clone())),
                 host,
                 port,
+                host_header: app.check_host().map(str::to_owned),
             };
             let scheduled = ScheduledCheck {
                 app: instance.app.clone(),
@@ -300,11 +305,16 @@ impl Health {
         if is_recheck && !change.changed {
             return None;
         }
-        // Failures in the grace period are not recorded, as in Marathon.
-        if let (Some(result), Some(healthy)) = (&probed.result, healthy) {
+        if let Some(result) = &probed.result {
             let results = self.results.get_mut(&app)?.get_mut(&probed.instance)?;
             let check_result = Arc::make_mut(results).get_mut(probed.index)?;
-            check_result.update(healthy, result.as_ref().err(), failures, now.wall);
+            match healthy {
+                Some(healthy) => {
+                    check_result.update(healthy, result.as_ref().err(), failures, now.wall)
+                }
+                // Failures in the grace period are no results, as in Marathon.
+                None => check_result.early_failure = result.clone().err(),
+            }
         }
         Some((app, change))
     }

@@ -30,6 +30,15 @@ impl Summary {
                     &app,
                 );
             }
+            Command::RunOnce { app, .. } => return of_app("ran a command", app),
+            Command::StopOnce { app, id } => {
+                return of_app(&format!("stopped the command {id}"), app);
+            }
+            Command::SetSafeguards(true) => "switched the safeguards on".to_owned(),
+            Command::SetSafeguards(false) => "switched the safeguards off".to_owned(),
+            Command::RemoveUnusedTags { before } => {
+                format!("removed the unused tags from before {before}")
+            }
             Command::ConfirmRestore => "confirmed the restore".to_owned(),
             Command::Kill { scale: false, .. } => "killed the instance".to_owned(),
             Command::Wipe { .. } => "wiped the instance".to_owned(),
@@ -120,7 +129,7 @@ impl Core {
     }
 
     fn note_about(&mut self, deployment: &Deployment, predicate: &str, now: Now) {
-        let subject = if deployment.is_rollback { "a rollback" } else { "a deployment" };
+        let subject = if deployment.progress.is_rollback() { "a rollback" } else { "a deployment" };
         let apps = deployment.targets.iter().map(|target| &target.app);
         self.note(
             "deployment",
@@ -131,7 +140,7 @@ impl Core {
         );
     }
 
-    fn note<'a>(
+    pub(super) fn note<'a>(
         &mut self,
         kind: &str,
         apps: impl IntoIterator<Item = &'a AppId>,

@@ -2,16 +2,13 @@
 
 use super::changes::invalid;
 use super::{CommandResult, Core, Now, Op, Output, Refusal, State};
-use crate::model::{AppDefinition, Artifact};
+use crate::model::{AppDefinition, Artifact, Timestamp};
 use crate::records::{IMAGES, encode};
 use mesoform_api::images::{StoredImage, UsedContent};
 use mesoform_oci::{REGISTRY, Tag, file_digest, image_digest};
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 const MAX_TAGS: usize = 5000;
-/// Versions that only scale an app count as one.
-const KEPT_VERSIONS: usize = 5;
 
 impl Core {
     pub(super) fn tag_image(
@@ -43,6 +40,18 @@ impl Core {
         output.ops.push(Op::delete(format!("{IMAGES}{name}")));
         Ok(CommandResult::Done)
     }
+
+    pub(super) fn remove_unused_tags(
+        &mut self,
+        before: Timestamp,
+        output: &mut Output,
+    ) -> Result<CommandResult, Refusal> {
+        let tags = self.state.unused_tags(before);
+        for tag in &tags {
+            self.remove_image(&tag.name, output)?;
+        }
+        Ok(CommandResult::RemovedTags(tags))
+    }
 }
 
 impl State {
@@ -59,27 +68,40 @@ impl State {
         Ok(())
     }
 
-    /// Leaves the images of a definition that is derived from a stored version, so that neither scaling nor a rollback changes one.
-    pub(super) fn pin_new_images(&self, app: &mut AppDefinition) -> Result<(), Refusal> {
-        let versions = self.versions.get(&app.id).into_iter().flat_map(|all| all.values());
-        let is_return = versions
-            .rev()
-            .any(|version| version.version == app.version && version.images().eq(app.images()));
-        if is_return {
-            Ok(())
-        } else {
-            app.images_mut().into_iter().try_for_each(|image| self.pin(image))
-        }
+    /// Whether `app` is derived from a stored version. Then its images stay, so that neither scaling nor a rollback changes one.
+    pub(super) fn has_earlier_images(&self, app: &AppDefinition) -> bool {
+        let stored = self.versions.get(&app.id).and_then(|all| all.get(&app.version));
+        stored.is_some_and(|version| version.images().eq(app.images()))
     }
 
-    /// Makes [`Self::pin_new_images`] leave the images of `app`, if a stored version has them.
+    /// Makes [`Self::has_earlier_images`] true for `app`, if a stored version has its images.
     pub(super) fn mark_as_earlier(&self, app: &mut AppDefinition) {
         let mut versions = self.versions.get(&app.id).into_iter().flat_map(|all| all.values());
         app.version =
             versions.find(|it| it.images().eq(app.images())).map_or(app.version, |it| it.version);
     }
 
+    /// The tags that were pushed before this time, and whose images no app, job or rollback needs.
+    pub fn unused_tags(&self, before: Timestamp) -> Vec<StoredImage> {
+        let used = self.content_of_definitions().images;
+        let unused =
+            self.images.values().filter(|it| it.pushed_at < before && !used.contains(&it.digest));
+        unused.map(|it| StoredImage::clone(it)).collect()
+    }
+
     pub fn used_content(&self) -> UsedContent {
+        let mut used = self.content_of_definitions();
+        for image in self.images.values() {
+            used.images.insert(image.digest.clone());
+            used.users
+                .entry(image.digest.clone())
+                .or_default()
+                .insert(format!("image {}", image.name));
+        }
+        used
+    }
+
+    fn content_of_definitions(&self) -> UsedContent {
         let mut used = UsedContent::default();
         let mut add = |user: Option<String>, images: Vec<&String>, files: Vec<&Artifact>| {
             let images = Vec::from_iter(
@@ -94,69 +116,24 @@ impl State {
             used.images.extend(images);
             used.files.extend(files);
         };
-        for app in self.definitions_in_use() {
-            let is_current = self.apps.get(&app.id).is_some_and(|it| it.version == app.version);
+        for versions in self.all_versions() {
+            for app in versions.in_use() {
+                let user = (!app.id.is_job_run()).then(|| format!("app {}", app.id));
+                add(user, app.images().collect(), app.artifacts().collect());
+            }
+            for app in versions.kept_for_rollback() {
+                add(None, app.images().collect(), app.artifacts().collect());
+            }
+        }
+        let jobs = self.jobs_in_use().map(|job| (Some(format!("job {}", job.name)), job));
+        for (user, job) in jobs.chain(self.jobs_kept_for_rollback().map(|job| (None, job))) {
             add(
-                is_current.then(|| format!("app {}", app.id)),
-                app.images().collect(),
-                app.artifacts().collect(),
+                user,
+                job.container.iter().map(|it| &it.image).collect(),
+                job.fetch.iter().collect(),
             );
-        }
-        for job in self.jobs.all() {
-            let images = job.definition.container.iter().map(|it| &it.image).collect();
-            add(Some(format!("job {}", job.name())), images, job.definition.fetch.iter().collect());
-        }
-        for image in self.images.values() {
-            used.images.insert(image.digest.clone());
-            used.users
-                .entry(image.digest.clone())
-                .or_default()
-                .insert(format!("image {}", image.name));
         }
         used
-    }
-
-    /// Those of tasks, and those to which a rollback may return.
-    fn definitions_in_use(&self) -> Vec<Arc<AppDefinition>> {
-        let mut all = Vec::from_iter(self.apps.values().chain(self.runs.values()).cloned());
-        all.extend(self.apps.values().filter_map(|app| self.last_ready_before(app).cloned()));
-        for versions in self.versions.values() {
-            let mut seen = BTreeSet::new();
-            all.extend(
-                versions
-                    .values()
-                    .rev()
-                    .filter(|it| seen.insert(it.config_version()))
-                    .take(KEPT_VERSIONS)
-                    .cloned(),
-            );
-            // Failed releases and their rollbacks must not displace those that have run.
-            let ready = versions.values().rev().filter(|it| self.outcome(it).counts_as_ready());
-            let mut contents = BTreeSet::new();
-            let is_new = |app: &&Arc<AppDefinition>| {
-                contents.insert(Vec::from_iter(
-                    app.images().chain(app.artifacts().map(|it| &it.uri)).cloned(),
-                ))
-            };
-            all.extend(ready.filter(is_new).take(KEPT_VERSIONS).cloned());
-        }
-        for deployment in self.deployments().values() {
-            let originals = deployment
-                .originals
-                .iter()
-                .chain(deployment.inherited.iter().map(|it| &it.original));
-            all.extend(originals.filter_map(|original| self.definition_of(original)));
-        }
-        for instances in self.instances.values().chain(self.stopped.values()) {
-            let mut seen = BTreeSet::new();
-            all.extend(
-                instances
-                    .values()
-                    .filter(|it| seen.insert(it.version))
-                    .filter_map(|it| self.launched_from(it)),
-            );
-        }
-        all
     }
 }
 

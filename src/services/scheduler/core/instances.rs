@@ -96,4 +96,16 @@ impl Core {
     pub(super) fn waits_for_agent(&self, instance: &Instance) -> bool {
         self.is_silent(instance) && self.unreachable_timeouts(instance).is_none()
     }
+
+    /// Whether a scale-down has taken the index of `instance` away, and it serves. It stays while a lower index does not.
+    pub(super) fn can_stand_in(&self, app: &AppDefinition, instance: &Instance) -> bool {
+        app.has_stable_index()
+            && !app.runs_on_every_agent()
+            && !app.is_single_instance()
+            && instance
+                .index
+                .is_some_and(|index| index as usize >= self.state.wanted_instances(app))
+            && instance.may_be_running()
+            && self.state.has_served(instance)
+    }
 }

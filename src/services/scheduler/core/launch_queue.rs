@@ -82,7 +82,11 @@ impl State {
         app: &AppId,
         is_canary: bool,
     ) -> Option<Arc<AppDefinition>> {
-        if is_canary { self.apps.get(app).cloned() } else { self.effective_definition(app) }
+        if is_canary || self.lends_volumes(app) {
+            self.apps.get(app).cloned()
+        } else {
+            self.versions_of(app).serving()
+        }
     }
 }
 
@@ -134,5 +138,12 @@ impl Core {
         self.backoffs.reset(&app);
         self.dirty.insert(app);
         Ok(CommandResult::Done)
+    }
+
+    /// Only apps with labels for scaling or priorities need surveys.
+    pub(super) fn request_survey(&mut self) {
+        if !self.autoscaler.apps.is_empty() {
+            self.preemption.survey_soon();
+        }
     }
 }

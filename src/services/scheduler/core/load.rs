@@ -1,5 +1,5 @@
 use super::State;
-use super::state::Versions;
+use super::state::History;
 use crate::model::{
     AppDefinition, Deployment, DrainedHost, Group, GroupVersion, Instance, Outcomes, Rollback,
     TaskFailure,
@@ -82,6 +82,13 @@ impl State {
             self.images.insert(name.into(), Arc::new(read(key, value)?));
         } else if let Some(name) = key.strip_prefix(crate::records::SECRETS) {
             self.secrets.insert(name.into(), Arc::new(read(key, value)?));
+        } else if key.starts_with(crate::records::RELEASES) {
+            let (version, release) = read(key, value)?;
+            self.past_releases.insert(version, release);
+        } else if let Some(name) = key.strip_prefix(crate::records::COMMANDS) {
+            self.commands.insert(name.into(), read(key, value)?);
+        } else if key == crate::records::SAFEGUARDS {
+            self.safeguards = read(key, value)?;
         } else if key.starts_with(DRAINED) {
             let drained: DrainedHost = read(key, value)?;
             self.drained.insert(drained.host.as_str().into(), Arc::new(drained));
@@ -95,7 +102,7 @@ impl State {
             Arc::make_mut(versions).insert(app.version, app.clone());
             return;
         }
-        let versions = Versions::from([(app.version, app.clone())]);
+        let versions = History::from([(app.version, app.clone())]);
         self.versions.insert(app.id.clone(), Arc::new(versions));
     }
 }

@@ -94,7 +94,7 @@ impl State {
     /// Whether it is a failure if `app` matches no agent. A new app may wait for its first agent.
     pub(super) fn needs_match(&self, app: &AppDefinition) -> bool {
         let mut locks = self.locks(&app.id);
-        locks.any(|it| it.target.action != Action::Start && !it.deployment.is_rollback)
+        locks.any(|it| it.target.action != Action::Start && !it.deployment.progress.is_rollback())
             || self.instances_of(&app.id).any(|it| it.config_version != app.config_version())
     }
 

@@ -31,6 +31,7 @@ mod groups;
 mod health;
 mod health_effects;
 mod history;
+mod image_risks;
 mod images;
 mod input;
 mod instances;
@@ -58,6 +59,8 @@ mod readiness;
 mod reconcile;
 mod rejections;
 mod release;
+mod risks;
+mod roles;
 mod rooms;
 mod runs;
 mod secrets;
@@ -95,6 +98,7 @@ pub use offer_stats::OfferStats;
 pub use output::Output;
 pub use readiness::{ReadinessProbeResult, ReadinessResponse, ReadinessResult};
 pub use release::{AppChange, Canary, Definitions, DeployResult};
+pub use risks::Consent;
 pub use secrets::{SecretChange, SecretRecords};
 pub use start_check::{Endpoint, PortCheck};
 pub use state::{Instances, State};
@@ -246,7 +250,8 @@ impl Core {
             Input::Command { id, command, source } => {
                 self.source = source;
                 self.handle_command(id, command, now, &mut output);
-                self.source.author = None;
+                // What the scheduler then does by itself has no author, and needs no consent.
+                (self.source.author, self.source.consent) = Default::default();
             }
             Input::Connected { framework_id, master } => {
                 self.handle_connected(framework_id, master, now, &mut output);
@@ -325,6 +330,10 @@ impl Core {
                 touched.insert(app);
             }
             self.advance_deployments(&touched, now, output);
+            // A release that has ended may have changed jobs.
+            if self.job_timers.has_changes() {
+                self.converge_jobs(now, output);
+            }
         }
         self.store_new_failures(output);
         self.request_tasks_if_due(now);

@@ -1,7 +1,7 @@
 //! Records which versions of an app became ready. All rollbacks choose their version from this record.
 
 use super::{Core, Now, Output, State};
-use crate::model::{AppDefinition, AppId, Outcome, Outcomes, Timestamp};
+use crate::model::{AppDefinition, AppId, Goal, Instance, Outcome, Outcomes, Timestamp};
 use crate::records;
 use mesoform_coordination::Op;
 use std::sync::Arc;
@@ -121,5 +121,37 @@ impl Core {
         if self.state.outcomes.remove(app).is_some() {
             output.ops.push(Op::delete(records::outcomes_key(app)));
         }
+    }
+
+    /// Whether the app has exactly the wanted instances, all with its current configuration, and
+    /// those that its latest version has launched are healthy. As in Marathon, scaling does not
+    /// depend on the health of the instances that it keeps, and neither does a rollback, unless
+    /// their configuration has never worked.
+    pub(super) fn has_reached_goal(&self, app: &AppId) -> bool {
+        let reachable =
+            || self.state.instances_of(app).filter(|i| !self.is_unreachable_too_long(i));
+        let Some(wanted) = self.state.apps.get(app) else { return reachable().next().is_none() };
+        if self.state.locks(app).any(|lock| lock.waits_for_command() || lock.waits_for_promotion())
+        {
+            return false;
+        }
+        if wanted.runs_on_every_agent() && self.agents.is_none() || self.may_fit_nowhere(wanted) {
+            return false;
+        }
+        if let Some(required) = self.state.required_instances(wanted) {
+            return self.has_required_instances(wanted, required);
+        }
+        let has_worked = self.state.has_worked(wanted);
+        let is_kept = |i: &Instance| {
+            has_worked
+                && i.version != wanted.version
+                && i.goal == Goal::Running
+                && i.started_at.is_some()
+        };
+        let is_done = |i: &Instance| {
+            i.config_version == wanted.config_version() && (is_kept(i) || self.is_ready(i))
+        };
+        reachable().count() == self.state.wanted_instances(wanted)
+            && reachable().all(|i| is_done(i))
     }
 }

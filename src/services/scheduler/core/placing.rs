@@ -45,7 +45,7 @@ impl Core {
             };
             self.place_app(&id, usable, now, output);
             if let Some(app) =
-                self.state.effective_definition(&id).filter(|app| has_rooms || app.is_resident())
+                self.state.versions_of(&id).serving().filter(|app| has_rooms || app.is_resident())
             {
                 self.set_rooms_aside(&app, &mut offer_plans, &mut aside);
             }

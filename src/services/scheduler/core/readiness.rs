@@ -239,7 +239,14 @@ impl Core {
         let (host, port) = address_of(&app, instance, port_index);
         Some((
             instance.clone(),
-            Probe { instance: id.clone(), index: starting.passed, check, host, port },
+            Probe {
+                instance: id.clone(),
+                index: starting.passed,
+                check,
+                host,
+                port,
+                host_header: app.check_host().map(str::to_owned),
+            },
         ))
     }
 

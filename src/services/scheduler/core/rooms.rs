@@ -68,7 +68,8 @@ impl Core {
             !self.rooms.0.contains_key(*id)
                 && self
                     .state
-                    .effective_definition(id)
+                    .versions_of(id)
+                    .serving()
                     .is_some_and(|app| !self.rollback_room(&app).is_empty())
         });
         let ids = self
@@ -77,7 +78,7 @@ impl Core {
             .keys()
             .chain(changing)
             .filter(|id| !self.is_above_minimum(id) || *highest <= Some(self.priority(id)));
-        let mut apps: Vec<_> = ids.filter_map(|id| self.state.effective_definition(id)).collect();
+        let mut apps: Vec<_> = ids.filter_map(|id| self.state.versions_of(id).serving()).collect();
         // A version that has grown would also take the room of a neighbour.
         let has_grown = |app: &AppDefinition| {
             !self.state.has_worked(app)

@@ -1,6 +1,7 @@
 //! Runs of jobs: specifications with one instance, which is not replaced after it has ended.
 
 use super::{Core, Now, Output, StatusUpdate};
+use super::{Effect, TaskRef};
 use crate::model::{AppDefinition, AppId, Goal, Instance, RunKind, VersionInfo};
 use mesoform_mesos::{TaskState, reason};
 use std::sync::Arc;
@@ -13,6 +14,23 @@ pub struct RunEnd {
     pub instance: Option<Arc<Instance>>,
     pub state: TaskState,
     pub message: String,
+}
+
+impl RunEnd {
+    /// A status of Mesos has the exit code only in its message.
+    pub fn exit_code(&self) -> Option<i32> {
+        let number_after = |prefix: &str| -> Option<i32> {
+            self.message
+                .strip_prefix(prefix)?
+                .split(|c: char| !c.is_ascii_digit())
+                .next()?
+                .parse()
+                .ok()
+        };
+        let signal = || number_after("killed by signal ").map(|signal| signal.saturating_add(128));
+        let success = (self.state == TaskState::Finished).then_some(0);
+        success.or_else(|| number_after("exited with status ")).or_else(signal)
+    }
 }
 
 impl Core {
@@ -84,6 +102,21 @@ impl Core {
         match instance.reservation {
             Some(_) => self.keep_stopped(instance, state, now, output),
             None => self.expunge(&instance.app, &instance.id, output),
+        }
+    }
+
+    /// Kills an instance on a user's request. That also gives it up if its agent is unreachable.
+    pub(super) fn kill_on_request(
+        &mut self,
+        instance: &Arc<Instance>,
+        goal: Goal,
+        now: Now,
+        output: &mut Output,
+    ) {
+        self.stop_instance(instance, goal, output);
+        if instance.state == TaskState::Unreachable && instance.reservation.is_none() {
+            output.effects.extend(TaskRef::all(instance).map(Effect::Kill));
+            self.end_instance(instance, TaskState::Unreachable, "", now, output);
         }
     }
 }

@@ -2,13 +2,16 @@
 
 use super::changes::{Draft, PlannedChange};
 use super::{CommandResult, Core, Now, Op, Output, Refusal, State};
-use crate::model::{Action, AppId, Goal, Instance, SecretRecord, SecretSource, Timestamp};
-use crate::records::{SECRETS, encode};
+use crate::model::{
+    Action, AppDefinition, AppId, Goal, Instance, SecretRecord, SecretSource, Timestamp,
+};
+use crate::records::SECRETS;
+use mesoform_api::apps::{AppProblem, ProblemKind};
 use mesoform_sharedmap::SharedMap;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// For all encrypted values together.
+/// For all encrypted values together, without the previous ones.
 const MAX_BYTES: usize = 32 << 20;
 const MAX_SECRETS: usize = 5000;
 
@@ -22,11 +25,11 @@ pub struct SecretChange {
     pub has_new_value: bool,
 }
 
-/// The definitions that name a secret.
+/// The apps and jobs with a version in use that names a secret.
 #[derive(Debug, Default)]
 pub struct SecretUsers {
-    pub apps: Vec<AppId>,
-    pub jobs: Vec<String>,
+    pub apps: BTreeSet<AppId>,
+    pub jobs: BTreeSet<String>,
 }
 
 impl Core {
@@ -36,30 +39,8 @@ impl Core {
         now: Now,
         output: &mut Output,
     ) -> Result<CommandResult, Refusal> {
-        let SecretChange { before, mut after, has_new_value } = change;
-        if self.state.secrets.get(after.name.as_str()) != before.as_ref() {
-            return Err(Refusal::Conflict(format!(
-                "another client has just changed the secret {}; try again",
-                after.name
-            )));
-        }
-        let others = self
-            .state
-            .secrets
-            .values()
-            .filter(|it| it.name != after.name)
-            .filter_map(|it| it.sealed.as_ref());
-        let (count, bytes) = others
-            .chain(&after.sealed)
-            .fold((0, 0), |(count, bytes), it| (count + 1, bytes + it.len()));
-        if count > MAX_SECRETS || bytes > MAX_BYTES {
-            return Err(Refusal::Conflict(format!(
-                "the cluster keeps at most {MAX_SECRETS} secrets, with 24 MiB together; remove some"
-            )));
-        }
-        after.changed_at =
-            if has_new_value { Some(now.wall) } else { before.and_then(|it| it.changed_at) };
-        self.put_secret(after, output);
+        self.state.set_secret(&change, now.wall)?;
+        self.write_secret(&change.after.name, output);
         Ok(CommandResult::Done)
     }
 
@@ -85,7 +66,10 @@ impl Core {
                 )));
             }
             // The fingerprint shows whether a file of this name has another value.
-            Some(_) => self.put_secret(SecretRecord { sealed: None, ..(*record).clone() }, output),
+            Some(_) => self.put_secret(
+                SecretRecord { sealed: None, previous: None, ..(*record).clone() },
+                output,
+            ),
             None => {
                 output.ops.push(Op::delete(format!("{SECRETS}{name}")));
                 self.state.secrets.remove(name);
@@ -101,9 +85,7 @@ impl Core {
         draft: &mut Draft,
         version: Timestamp,
     ) -> BTreeMap<AppId, Vec<String>> {
-        let old = apps
-            .filter(|app| self.state.canary(app).is_none())
-            .map(|app| (app.clone(), self.state.old_secrets_of(app)));
+        let old = apps.map(|app| (app.clone(), self.state.old_secrets_of(app)));
         let old = BTreeMap::from_iter(old.filter(|(_, names)| !names.is_empty()));
         for app in old.keys() {
             match draft.apps.iter_mut().find(|planned| planned.app == *app) {
@@ -133,6 +115,7 @@ impl Core {
             self.put_secret(
                 SecretRecord {
                     changed_at: Some(instance.staged_at.plus_millis(1)),
+                    earlier_period: None,
                     ..(*record).clone()
                 },
                 output,
@@ -141,28 +124,104 @@ impl Core {
     }
 
     fn put_secret(&mut self, record: SecretRecord, output: &mut Output) {
-        output.ops.push(Op::put(format!("{SECRETS}{}", record.name), encode(&record)));
-        self.state.secrets.insert(record.name.as_str().into(), Arc::new(record));
+        let name = record.name.clone();
+        self.state.secrets.insert(name.as_str().into(), Arc::new(record));
+        self.write_secret(&name, output);
+    }
+
+    pub(super) fn write_secret(&self, name: &str, output: &mut Output) {
+        if let Some(record) = self.state.secrets.get(name) {
+            output.put(format!("{SECRETS}{name}"), &**record);
+        }
     }
 }
 
 impl State {
+    /// Changes only this copy of the state.
+    pub(super) fn set_secret(
+        &mut self,
+        change: &SecretChange,
+        now: Timestamp,
+    ) -> Result<(), Refusal> {
+        let SecretChange { before, after, has_new_value } = change;
+        if self.secrets.get(after.name.as_str()) != before.as_ref() {
+            return Err(Refusal::Conflict(format!(
+                "another client has just changed the secret {}; try again",
+                after.name
+            )));
+        }
+        let others = self
+            .secrets
+            .values()
+            .filter(|it| it.name != after.name)
+            .filter_map(|it| it.sealed.as_ref());
+        let (count, bytes) = others
+            .chain(&after.sealed)
+            .fold((0, 0), |(count, bytes), it| (count + 1, bytes + it.len()));
+        if count > MAX_SECRETS || bytes > MAX_BYTES {
+            return Err(Refusal::Conflict(format!(
+                "the cluster keeps at most {MAX_SECRETS} secrets, with 24 MiB together; remove some"
+            )));
+        }
+        let changed_at =
+            if *has_new_value { Some(now) } else { before.as_ref().and_then(|it| it.changed_at) };
+        self.secrets.insert(
+            after.name.as_str().into(),
+            Arc::new(SecretRecord { changed_at, ..after.clone() }),
+        );
+        Ok(())
+    }
+
     pub fn secret_users(&self) -> BTreeMap<String, SecretUsers> {
         let mut users = BTreeMap::<_, SecretUsers>::new();
-        let names = |secrets: &BTreeMap<String, SecretSource>| {
-            BTreeSet::from_iter(secrets.values().map(SecretSource::name))
-        };
-        for app in self.apps.values() {
-            names(&app.secrets)
-                .into_iter()
-                .for_each(|name| users.entry(name).or_default().apps.push(app.id.clone()));
+        for app in self.all_versions().flat_map(|it| it.in_use()).filter(|it| !it.id.is_job_run()) {
+            for secret in app.secrets.values() {
+                users.entry(secret.name()).or_default().apps.insert(app.id.clone());
+            }
         }
-        for job in self.jobs.all() {
-            names(&job.definition.secrets)
-                .into_iter()
-                .for_each(|name| users.entry(name).or_default().jobs.push(job.name().to_string()));
+        for job in self.jobs_in_use() {
+            for secret in job.secrets.values() {
+                users.entry(secret.name()).or_default().jobs.insert(job.name.to_string());
+            }
         }
         users
+    }
+
+    /// A secret with whose new value a release of the app has failed, and no instance has become ready.
+    /// `is_failing`: the instances of the newest version fail.
+    pub(super) fn doubtful_secret(&self, id: &AppId, is_failing: bool) -> Option<AppProblem> {
+        let (newest, history) = (self.apps.get(id)?, self.versions.get(id)?);
+        let is_ready = |app: &AppDefinition| self.outcome(app).counts_as_ready();
+        let is_doubtful = |record: &&Arc<SecretRecord>| {
+            let Some(changed_at) = record.changed_at else { return false };
+            let users = || {
+                history.values().filter(|it| it.secrets.values().any(|it| it.name() == record.name))
+            };
+            let tried = || users().filter(|it| it.config_version() >= changed_at);
+            let has_failed = is_failing && newest.version >= changed_at
+                || tried().any(|it| it.version < newest.version);
+            has_failed
+                && !tried().any(|it| is_ready(it))
+                && users().any(|it| is_ready(it) && record.has_changed_since(it.version))
+                && record.earlier_period.is_none()
+                && !self.instances_of(id).any(|it| it.was_ready && it.staged_at >= changed_at)
+        };
+        let mut records =
+            newest.secrets.values().filter_map(|it| self.secrets.get(it.name().as_str()));
+        let record = records.find(is_doubtful).filter(|_| newest.instances > 0)?;
+        Some(AppProblem {
+            app: id.to_string(),
+            kind: ProblemKind::Secret,
+            cause: format!(
+                "a release has failed with the new value of the secret {}, and the next start gets that value",
+                record.name
+            ),
+            remedy: Some(format!(
+                "if it is wrong, {}; otherwise deploy or restart the app",
+                way_back(record)
+            )),
+            ..AppProblem::default()
+        })
     }
 
     /// The secrets that have changed since the launch of `instance`.
@@ -173,7 +232,7 @@ impl State {
         let has_changed = |name: &String| {
             self.secrets
                 .get(name.as_str())
-                .is_some_and(|it| it.changed_at > Some(instance.staged_at))
+                .is_some_and(|it| it.has_changed_since(instance.staged_at))
         };
         let app = self.launched_from(instance);
         app.iter()
@@ -195,5 +254,14 @@ impl State {
             .take_while(|_| config.is_some())
             .filter(|it| Some(it.config_version) == config);
         Vec::from_iter(BTreeSet::from_iter(current.flat_map(|instance| self.old_secrets(instance))))
+    }
+}
+
+/// How a user gets the earlier value of a secret.
+pub(super) fn way_back(SecretRecord { name, sealed, previous, .. }: &SecretRecord) -> String {
+    match (previous, sealed) {
+        (Some(_), _) => format!("run `mesoform secret rollback {name}`"),
+        (None, Some(_)) => format!("run `mesoform secret set {name}`"),
+        (None, None) => "correct its file and run `mesoform up`".to_owned(),
     }
 }

@@ -40,7 +40,7 @@ impl Core {
         let mut empty = slots.clone();
         let mut unfilled = slots.clone();
         let (mut to_kill, mut outdated, mut available) = (Vec::new(), Vec::new(), 0);
-        let mut displaced = Vec::new();
+        let (mut displaced, mut stand_ins) = (Vec::new(), Vec::new());
         // The instance that would be killed last keeps a slot.
         for instance in kill_order(app, instances.iter().collect(), ready).into_iter().rev() {
             let slot = match app.runs_on_every_agent() {
@@ -56,6 +56,8 @@ impl Core {
                 continue;
             } else if !slots.contains(&slot) && self.lost_host_by_update(app, instance) {
                 displaced.push(instance.id.clone());
+            } else if !slots.contains(&slot) && self.can_stand_in(app, instance) {
+                stand_ins.push(instance.id.clone());
             } else if !unfilled.remove(&slot) || !(is_current || instance.is_running()) {
                 to_kill.push(instance.id.clone());
             } else if is_current {
@@ -70,6 +72,8 @@ impl Core {
         if available > 0 && available == slots.len() {
             to_kill.extend(displaced);
         }
+        let unserved = slots.len().saturating_sub(available + outdated.len());
+        to_kill.extend(stand_ins.into_iter().skip(unserved));
         let to_hand_over = outdated.into_iter().rev().take(removable).collect();
         Some(InstanceDiff { to_kill, to_hand_over, missing: empty.len() })
     }
@@ -87,7 +91,7 @@ impl Core {
 
     /// Records how many instances an app should have that runs on every agent.
     pub(super) fn count_wanted_hosts(&mut self, id: &AppId) {
-        match self.state.effective_definition(id).filter(|app| app.runs_on_every_agent()) {
+        match self.state.versions_of(id).serving().filter(|app| app.runs_on_every_agent()) {
             Some(app) => {
                 self.state.wanted_hosts.insert(id.clone(), self.wanted_hosts(&app).len());
             }

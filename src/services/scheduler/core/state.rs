@@ -15,7 +15,7 @@ use std::sync::Arc;
 pub type Instances = SharedMap<InstanceId, Arc<Instance>>;
 /// The versions of an app, including the current one. A deleted app keeps only the versions that a deployment or a
 /// group version still refers to.
-pub type Versions = BTreeMap<Timestamp, Arc<AppDefinition>>;
+pub type History = BTreeMap<Timestamp, Arc<AppDefinition>>;
 
 /// The state that is stored in the quorum (the key-value store). Clones are cheap, and the cost of a
 /// lookup does not depend on the number of apps.
@@ -27,9 +27,9 @@ pub struct State {
     pub framework_id: Option<String>,
     /// Even without `mesoform_expose`. False in a cluster that an earlier version has set up.
     pub enforces_privacy: bool,
-    /// Apps and pods.
+    /// The newest definitions of apps and pods, which may never have run. [`Self::versions_of`] says which serve.
     pub apps: SharedMap<AppId, Arc<AppDefinition>>,
-    pub versions: SharedMap<AppId, Arc<Versions>>,
+    pub versions: SharedMap<AppId, Arc<History>>,
     pub outcomes: SharedMap<AppId, Arc<Outcomes>>,
     pub jobs: Jobs,
     /// Runs of jobs that have not ended.
@@ -60,6 +60,10 @@ pub struct State {
     /// By `REPOSITORY:TAG`.
     pub images: SharedMap<Arc<str>, Arc<mesoform_api::images::StoredImage>>,
     pub secrets: super::SecretRecords,
+    /// The releases that have succeeded and had jobs or new secrets, by their version.
+    pub past_releases: SharedMap<Timestamp, Arc<crate::model::Release>>,
+    pub commands: SharedMap<Arc<str>, Arc<crate::model::CommandRecord>>,
+    pub safeguards: bool,
 }
 
 /// A deployment that locks an app.
@@ -74,16 +78,26 @@ pub struct Lock<'a> {
 impl Lock<'_> {
     /// Whether the deployment has not reached the app yet, since the app waits for its dependencies.
     pub fn waits_for_dependencies(&self) -> bool {
-        self.target.step_number > self.deployment.last_started_step
+        self.target.step_number > self.deployment.progress.step()
     }
 
     /// Whether a command before the release, of this step or an earlier one, has not succeeded yet. A removal waits for all.
     pub fn waits_for_command(&self) -> bool {
-        let is_removal = self.target.action == Action::Stop;
+        let is_removal = self.target.action == Action::Stop && self.target.step_number == 0;
         self.deployment
-            .commands
+            .progress
+            .commands()
             .iter()
             .any(|command| is_removal || command.step <= self.target.step_number)
+    }
+
+    pub fn waits_for_promotion(&self) -> bool {
+        self.deployment.progress.awaits_promotion(self.target.step_number)
+    }
+
+    /// Whether the app keeps its old version for now.
+    pub fn is_held(&self) -> bool {
+        self.waits_for_dependencies() || self.waits_for_command() || self.waits_for_promotion()
     }
 }
 
@@ -241,23 +255,6 @@ impl State {
             let target = deployment.targets.get(*index)?;
             Some(Lock { deployment, target, original: deployment.original(*index) })
         })
-    }
-
-    /// The definition that `app` should have at the moment: the old definition while the app's
-    /// deployment step waits for its dependencies, a command or the promotion of a canary, and otherwise the current one.
-    pub fn effective_definition(&self, app: &AppId) -> Option<Arc<AppDefinition>> {
-        let original = self
-            .locks(app)
-            .filter(|lock| {
-                lock.waits_for_dependencies()
-                    || lock.waits_for_command()
-                    || lock.deployment.canary_percent.is_some()
-            })
-            .find_map(|lock| lock.original);
-        match original {
-            Some(original) => self.definition_of(original),
-            None => self.definition(app).cloned(),
-        }
     }
 
     /// The definition that `instance` was launched from, if it is still known.

@@ -126,7 +126,7 @@ impl Core {
             it.incarnation < task.incarnation
                 && !matches!(it.claim(), Some(Claim::Deleting | Claim::Replaced))
         });
-        is_newer.then(|| self.state.effective_definition(&task.app).unwrap_or_else(|| app.clone()))
+        is_newer.then(|| self.state.versions_of(&task.app).serving().unwrap_or_else(|| app.clone()))
     }
 
     pub(super) fn request_tasks_if_due(&mut self, now: Now) {

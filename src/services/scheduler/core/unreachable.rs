@@ -2,7 +2,7 @@
 //! the agent or the master may have failed, an instance keeps its record until its replacement serves.
 
 use super::deadlines::Deadlines;
-use super::{Core, Effect, Now, Output, StatusUpdate, TaskRef};
+use super::{Core, Now, Output, StatusUpdate};
 use crate::model::{AppId, Goal, Instance, InstanceId};
 use mesoform_mesos::TaskState;
 use std::collections::{BTreeMap, BTreeSet};
@@ -67,8 +67,9 @@ impl Core {
         output: &mut Output,
     ) -> bool {
         // The master itself prevents a second task on the same volumes.
-        let must_see_end =
-            instance.reservation.is_none() && self.unreachable_timeouts(instance).is_none();
+        let must_see_end = instance.reservation.is_none()
+            && self.unreachable_timeouts(instance).is_none()
+            || self.state.is_open_command(&instance.app);
         if update.state != TaskState::Unreachable || instance.goal != Goal::Running && !must_see_end
         {
             return false;
@@ -126,6 +127,10 @@ impl Core {
                 waits.extend(later.map(|at| at - age));
                 continue;
             }
+            if self.state.is_open_command(app) {
+                self.stop_waiting_for(&instance, now, output);
+                continue;
+            }
             let message = "the agent did not answer for as long as unreachableStrategy allows";
             self.record_failure(&instance, TaskState::Unreachable, message.to_owned(), now);
             self.end_instance(&instance, TaskState::Unreachable, message, now, output);
@@ -136,7 +141,7 @@ impl Core {
 
     /// The number of ready instances that will stay, and whose agents answer.
     pub(super) fn count_serving(&self, id: &AppId) -> usize {
-        let Some(app) = self.state.effective_definition(id) else { return 0 };
+        let Some(app) = self.state.versions_of(id).serving() else { return 0 };
         let stays = |it: &Instance| !self.is_outdated(&app, it) && it.index < Some(app.instances);
         self.state
             .instances_of(id)
@@ -146,7 +151,7 @@ impl Core {
 
     /// Whether the app would miss an unreachable instance, if that still runs.
     fn is_needed(&self, instance: &Instance, age: Duration, serving: usize) -> bool {
-        let Some(app) = self.state.effective_definition(&instance.app) else { return false };
+        let Some(app) = self.state.versions_of(&instance.app).serving() else { return false };
         if app.instances == 0
             || app.id.is_job_run()
             || instance.goal != Goal::Running
@@ -162,21 +167,6 @@ impl Core {
         match self.is_on_drained_host(instance) {
             true => serving == 0 && age < MAX_KEPT && !app.runs_on_every_agent(),
             false => serving == 0 || lacks_replacement,
-        }
-    }
-
-    /// Kills an instance on a user's request. That also gives it up if its agent is unreachable.
-    pub(super) fn kill_on_request(
-        &mut self,
-        instance: &Arc<Instance>,
-        goal: Goal,
-        now: Now,
-        output: &mut Output,
-    ) {
-        self.stop_instance(instance, goal, output);
-        if instance.state == TaskState::Unreachable && instance.reservation.is_none() {
-            output.effects.extend(TaskRef::all(instance).map(Effect::Kill));
-            self.end_instance(instance, TaskState::Unreachable, "", now, output);
         }
     }
 }

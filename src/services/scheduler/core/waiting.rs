@@ -107,14 +107,14 @@ impl View {
     fn waiting_for_dependencies(&self, deployment: &Deployment) -> Vec<Waiting> {
         // Deletions are in step 0, and no app waits for them.
         let unfinished = deployment.targets.iter().filter(|target| {
-            (1..=deployment.last_started_step).contains(&target.step_number)
+            (1..=deployment.progress.step()).contains(&target.step_number)
                 && self.unfinished.contains_key(&target.app)
                 && self.state.apps.get(&target.app).is_none_or(|it| it.is_awaited())
         });
         let names: Vec<&str> = unfinished.map(|target| target.app.as_str()).take(5).collect();
         let reason = format!("waits for {} to run and be healthy", names.join(", "));
         let waiting_targets =
-            deployment.targets.iter().filter(|t| t.step_number > deployment.last_started_step);
+            deployment.targets.iter().filter(|t| t.step_number > deployment.progress.step());
         let waiting = waiting_targets.map(|target| Waiting {
             app: target.app.clone(),
             instances: self.state.apps.get(&target.app).map_or(0, |app| app.instances as usize),

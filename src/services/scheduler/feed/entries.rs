@@ -74,7 +74,7 @@ impl Entries {
         let (state, old) = (&view.state, self.by_app.get(id));
         // A deleted app stays in the table while its instances drain.
         let definition =
-            state.effective_definition(id).or_else(|| Some(old?.definition.clone())).or_else(
+            state.versions_of(id).serving().or_else(|| Some(old?.definition.clone())).or_else(
                 || state.instances_of(id).find_map(|instance| state.launched_from(instance)),
             )?;
         let (instances, health) = (state.instances.get(id), view.health.get(id));

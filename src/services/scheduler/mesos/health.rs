@@ -14,14 +14,18 @@ pub fn health_check(
     ports: &[AssignedPort<'_>],
 ) -> Option<mesoform_mesos::HealthCheck> {
     let mut checks = app.health_checks.iter().filter(|check| check.protocol.is_run_by_executor());
-    checks.find_map(|check| convert(check, ports)).map(|check| hurried(check, app))
+    checks.find_map(|check| convert(check, ports)).map(|check| with_labels(check, app))
 }
 
-/// Requests may wait for a new instance of an autoscaled app, so the default delay is too long.
-pub fn hurried(
-    check: mesoform_mesos::HealthCheck,
+/// Applies the labels of `app` that change its checks.
+pub fn with_labels(
+    mut check: mesoform_mesos::HealthCheck,
     app: &AppDefinition,
 ) -> mesoform_mesos::HealthCheck {
+    if let Some((http, host)) = check.http.as_mut().zip(app.check_host()) {
+        http.set_host(host);
+    }
+    // Requests may wait for a new instance of an autoscaled app, so the default delay is too long.
     let chosen_delay = check.delay_seconds.filter(|it| *it != f64::from(DEFAULT_DELAY_SECONDS));
     let from = is_autoscaled(&app.labels).then(|| chosen_delay.unwrap_or_default());
     mesoform_mesos::HealthCheck { early_checks_from_seconds: from, ..check }

@@ -22,10 +22,12 @@ pub fn task_info(launch: &Launch, secrets: &Secrets) -> Result<TaskInfo, String>
     let task_id = instance.task_id();
     let ports = app.assigned_ports(instance);
     let mut container = container(app, &task_id, &ports, secrets)?;
-    let shared = launch
-        .shared_volumes
-        .iter()
-        .map(|it| Volume::shared(ROLE, &it.persistence_id, &it.container_path));
+    let shared = launch.shared_volumes.iter().map(|it| {
+        match app.borrowed_paths().any(|path| path == it.container_path) {
+            true => Volume::borrowed(ROLE, &it.persistence_id, &it.container_path),
+            false => Volume::shared(ROLE, &it.persistence_id, &it.container_path),
+        }
+    });
     container.iter_mut().for_each(|container| container.volumes.extend(shared.clone()));
     let environment = environment(app, instance, secrets)?;
     let mut task = TaskInfo::command(

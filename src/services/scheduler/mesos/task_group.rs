@@ -204,7 +204,7 @@ impl TaskBuilder<'_> {
             PodProbe::Exec { command } => health::with_command(check, program(command)),
             _ => health::convert(check, &self.common.assigned_ports(self.instance))?,
         };
-        Some(health::hurried(converted, self.common))
+        Some(health::with_labels(converted, self.common))
     }
 }
 

@@ -1,7 +1,7 @@
 //! The labels that add to what a container can do in Marathon.
 
 use super::{AppDefinition, AppId, Problems, Volume};
-use mesoform_api::labels::{AWAITED, FILL, NAMES, PLAIN, VOLUMES_OF};
+use mesoform_api::labels::{AWAITED, CHECK_HOST, FILL, NAMES, PLAIN, VOLUMES_OF};
 use mesoform_endpoints::names::group_names;
 use mesoform_mesos::{Additions, Fill, GroupNames};
 
@@ -24,18 +24,20 @@ impl AppDefinition {
             .unwrap_or_default()
             .split_whitespace()
             .filter_map(|id| AppId::parse(id).ok())
+            .chain(self.borrowed_paths().next().and_then(|_| self.command_of()))
             .collect()
     }
 
     /// Whether a `hostPath` begins with the name `volume`, which is none of its own persistent volumes.
     pub fn mounts_from_other(&self, volume: &str) -> bool {
         let is_within = |it: &Volume| matches!(it, Volume::Host { host_path, .. } if host_path.trim_start_matches("./").split('/').next() == Some(volume));
-        !self.volume_sizes().contains_key(volume)
-            && self.container.iter().flat_map(|it| &it.volumes).any(is_within)
+        self.borrowed_paths().any(|path| path == volume)
+            || !self.volume_sizes().contains_key(volume)
+                && self.container.iter().flat_map(|it| &it.volumes).any(is_within)
     }
 
     pub fn additions(&self) -> Additions {
-        let names = match self.pre_deploy_of() {
+        let names = match self.command_of() {
             Some(app) => group_names(app.as_str(), &self.labels)
                 .map(|names| GroupNames { own: Vec::new(), ..names }),
             None => group_names(self.id.as_str(), &self.labels),
@@ -44,6 +46,11 @@ impl AppDefinition {
             FILL.text(&self.labels).unwrap_or_default().lines().filter_map(Fill::parse).collect();
         Additions { names, fills, shares_secrets: self.is_plain() }
     }
+
+    /// The header `Host` of its checks, if that is not the address of the instance.
+    pub fn check_host(&self) -> Option<&str> {
+        CHECK_HOST.text(&self.labels).map(str::trim).filter(|host| !host.is_empty())
+    }
 }
 
 pub(super) fn validate(app: &AppDefinition, problems: &mut Problems) {
@@ -51,6 +58,10 @@ pub(super) fn validate(app: &AppDefinition, problems: &mut Problems) {
     super::labels::check(&AWAITED, app, problems);
     let mut refuse =
         |label: &str, message: &str| problems.add(&format!("/labels/{label}"), message);
+    let is_in_name = |c: char| c.is_ascii_alphanumeric() || "-._".contains(c);
+    if app.check_host().is_some_and(|host| !host.chars().all(is_in_name)) {
+        refuse(CHECK_HOST.name, "must be a host name without a port, such as shop.example.com");
+    }
     let given = Vec::from_iter(
         LABELS
             .into_iter()

@@ -1,4 +1,4 @@
-use super::{AppDefinition, AppId, Group, GroupId, PendingCommand, Timestamp};
+use super::{AppDefinition, AppId, Group, GroupId, Progress, Release, Timestamp};
 use mesoform_sharedmap::SharedSet;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -24,7 +24,7 @@ pub struct Target {
     pub app: AppId,
     pub action: Action,
     /// The step in which the app changes, which comes after the steps of its dependencies. Step 0
-    /// starts immediately, and is used for deletions. The field is stored under the name `order`.
+    /// starts immediately, and is used for deletions that nothing waits for. The field is stored under the name `order`.
     #[serde(default, rename = "order")]
     pub step_number: u32,
     #[serde(default, rename = "pod", skip_serializing_if = "std::ops::Not::not")]
@@ -77,7 +77,7 @@ pub struct OriginalGroup {
     pub group: Option<Group>,
 }
 
-/// A current deployment. It locks its apps until it ends.
+/// A release that has not ended, which Marathon calls a deployment. It locks its apps until it ends.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Deployment {
@@ -91,19 +91,10 @@ pub struct Deployment {
     pub inherited: Vec<InheritedApp>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub groups: Vec<OriginalGroup>,
-    /// The latest step ([`Target::step_number`]) that has started. It never decreases: if an app
-    /// fails later, the apps that depend on it are not changed back. The field is stored under the
-    /// name `reached`.
-    #[serde(default, rename = "reached")]
-    pub last_started_step: u32,
-    /// Whether it undoes another deployment. Then it has no deadline.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub is_rollback: bool,
-    /// While it is set, the only target has a canary with this share of the requests.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub canary_percent: Option<u8>,
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub commands: Vec<PendingCommand>,
+    #[serde(flatten)]
+    pub progress: Progress,
+    #[serde(default, skip_serializing_if = "Release::is_empty")]
+    pub release: Release,
 }
 
 /// Targets that change together, each with the action that the API shows.
@@ -111,7 +102,7 @@ type Step<'a> = Vec<(Action, &'a Target)>;
 
 impl Deployment {
     pub fn may_have_deadline(&self) -> bool {
-        !self.is_rollback && self.canary_percent.is_none()
+        !self.progress.is_rollback() && self.progress.canary_percent().is_none()
     }
 
     /// The state that the app `targets[target]` had before the deployment.
@@ -195,7 +186,7 @@ impl Deployment {
     /// not delay other steps, so it is only shown when all other steps have ended.
     fn current_step(&self, steps: &[Step<'_>], unfinished: &SharedSet<AppId>) -> usize {
         let is_in_progress = |target: &Target| {
-            target.step_number <= self.last_started_step && unfinished.contains_key(&target.app)
+            target.step_number <= self.progress.step() && unfinished.contains_key(&target.app)
         };
         let last_with = |actions: &[Action]| {
             steps.iter().rposition(|step| {
@@ -206,5 +197,10 @@ impl Deployment {
         last_with(&[Action::Scale, Action::Restart])
             .or_else(|| last_with(&[Action::Stop]))
             .unwrap_or(steps.len().saturating_sub(1))
+    }
+
+    /// Whether the other apps wait until the removed ones have ended.
+    pub fn removes_first(&self) -> bool {
+        self.targets.iter().any(|it| it.action == Action::Stop && it.step_number > 0)
     }
 }

@@ -1,39 +1,21 @@
-//! The command that runs before a release.
+//! Commands that run once with the definition of an app: the migration before a release, and those of users.
 
 use super::resource_limits::{ResourceLimit, ResourceLimits};
-use super::{AppDefinition, AppId, Problems, Timestamp, UnreachableStrategy, Volume, additions};
-use mesoform_api::labels::PRE_DEPLOY;
-use serde::{Deserialize, Serialize};
+use super::{AppDefinition, AppId, Problems, UnreachableStrategy, Volume, VolumeMode, additions};
+use mesoform_api::labels::{FILL, PRE_DEPLOY, PRE_DEPLOY_VOLUMES, VOLUMES_OF};
+use mesoform_api::releases::CommandRequest;
 
 /// The label of a run, with the id of its app.
 const APP_LABEL: &str = "MESOFORM_PRE_DEPLOY_OF";
+/// The same for the command of a user.
+const SINGLE_RUN_LABEL: &str = "MESOFORM_COMMAND_OF";
+/// The label of a run that has the volumes of its app, with the paths of the persistent ones as lines.
+const VOLUMES_LABEL: &str = "MESOFORM_BORROWED_VOLUMES";
 /// What a command reserves at most, so that it fits beside the old instances. It has their limits.
 const MAX_CPUS: f64 = 0.01;
 const MAX_MEM: f64 = 32.0;
-/// A command whose agent is silent for this long has failed.
+/// A release is undone if the agent of its command is silent for this long.
 const UNREACHABLE_SECONDS: u64 = 60;
-
-/// A command of a deployment that has not succeeded yet. The apps of its step wait for it.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct PendingCommand {
-    pub app: AppId,
-    pub step: u32,
-    pub run: AppId,
-    pub failure: Option<String>,
-}
-
-impl PendingCommand {
-    /// Versions are unique, but one may have several commands, whose apps have the same first letters.
-    pub fn new(app: &AppId, step: u32, version: Timestamp, index: usize) -> Self {
-        let number = version.millis().unsigned_abs() * 10_000 + index as u64;
-        Self {
-            app: app.clone(),
-            step,
-            run: AppId::of_job_run(&format!("pre-deploy{app}"), number),
-            failure: None,
-        }
-    }
-}
 
 impl AppDefinition {
     pub fn pre_deploy_command(&self) -> Option<&str> {
@@ -48,27 +30,94 @@ impl AppDefinition {
         AppId::parse(self.labels.get(APP_LABEL).filter(|_| self.id.is_job_run())?).ok()
     }
 
-    /// Like an instance, without ports, checks, and the volumes that belong to instances.
+    /// The app, if this is the run of its migration, or of a user's command.
+    pub fn command_of(&self) -> Option<AppId> {
+        self.pre_deploy_of().or_else(|| AppId::parse(self.run_label(SINGLE_RUN_LABEL)?).ok())
+    }
+
+    fn run_label(&self, name: &str) -> Option<&String> {
+        self.labels.get(name).filter(|_| self.id.is_job_run())
+    }
+
+    /// Whether the instance stops for the migration, which gets its volumes.
+    pub fn migrates_volumes(&self) -> bool {
+        PRE_DEPLOY_VOLUMES.get_or_default(&self.labels) && self.pre_deploy_command().is_some()
+    }
+
+    /// Whether this is a run that has the volumes of its app.
+    pub fn borrows_volumes(&self) -> bool {
+        self.run_label(VOLUMES_LABEL).is_some()
+    }
+
+    /// The paths of the persistent ones among them.
+    pub fn borrowed_paths(&self) -> impl Iterator<Item = &str> {
+        self.run_label(VOLUMES_LABEL).into_iter().flat_map(|paths| paths.lines())
+    }
+
+    /// Whether the instances start through the entry point of their image, if it has one.
+    fn uses_entry_point(&self) -> bool {
+        self.needs_image() && self.cmd.is_none()
+    }
+
+    /// Whether the migration skips an entry point that the instances would start through.
+    pub fn migration_skips_entry_point(&self) -> bool {
+        self.uses_entry_point()
+            && self.pre_deploy_command().is_some_and(|it| exec_form(it).is_none())
+    }
+
     pub fn pre_deploy_run(&self, id: AppId) -> Self {
-        let mut container = self.container.clone();
-        if let Some(container) = &mut container {
-            container.port_mappings.iter_mut().for_each(Vec::clear);
-            container
-                .volumes
-                .retain(|volume| matches!(volume, Volume::Host { .. } | Volume::Secret { .. }));
-        }
         let (cmd, args) = match self.pre_deploy_command().map(|line| (line, exec_form(line))) {
             Some((_, Some(args))) if !args.is_empty() => (None, args),
             Some((line, None)) => (Some(line.to_owned()), Vec::new()),
             _ => (self.cmd.clone(), self.args.clone()),
         };
+        Self { cmd, args, ..self.command_run(id, APP_LABEL, self.migrates_volumes()) }
+    }
+
+    /// The run of a user's command; `None` if an argument has a zero character.
+    pub fn single_run(&self, id: AppId, request: &CommandRequest) -> Option<Self> {
+        let line = shlex::try_join(request.args.iter().map(String::as_str)).ok()?;
+        let mut run = self.command_run(id, SINGLE_RUN_LABEL, request.volumes);
+        match self.uses_entry_point() && !request.no_entrypoint {
+            true => run.args.clone_from(&request.args),
+            false => run.cmd = Some(format!("exec {line}")),
+        }
+        if !request.volumes {
+            run.labels.retain(|name, _| ![VOLUMES_OF.name, FILL.name].contains(&name.as_str()));
+            run.container.iter_mut().for_each(|it| it.volumes.retain(|it| !self.may_be_in_use(it)));
+        }
+        Some(run)
+    }
+
+    /// Whether `volume` is a folder with the data of an instance, and no copy for each task.
+    fn may_be_in_use(&self, volume: &Volume) -> bool {
+        let Volume::Host { host_path, mode, .. } = volume else { return false };
+        if host_path.starts_with('/') {
+            return *mode == VolumeMode::Rw;
+        }
+        let first = host_path.trim_start_matches("./").split('/').next().unwrap_or_default();
+        let is_sent = self.fetch.iter().any(|file| file.is_stored_at(host_path));
+        self.volume_sizes().contains_key(first) || !self.volumes_of().is_empty() && !is_sent
+    }
+
+    /// Like an instance, without command, ports and checks.
+    fn command_run(&self, id: AppId, app_label: &str, has_volumes: bool) -> Self {
+        let mut container = self.container.clone();
+        if let Some(container) = &mut container {
+            container.port_mappings.iter_mut().for_each(Vec::clear);
+            container.volumes.retain(|volume| match volume {
+                Volume::Host { .. } | Volume::Secret { .. } => true,
+                Volume::External { .. } => has_volumes,
+                Volume::Persistent { .. } => false,
+            });
+        }
+        let paths = Vec::from_iter(self.volume_sizes().into_keys()).join("\n");
+        let borrowed = has_volumes.then(|| (VOLUMES_LABEL.to_owned(), paths));
         let limits = self.resource_limits.unwrap_or_default();
         let inherited = additions::LABELS
             .iter()
             .filter_map(|name| Some(((*name).to_owned(), self.labels.get(*name)?.clone())));
         Self {
-            cmd,
-            args,
             user: self.user.clone(),
             cpus: self.cpus.min(MAX_CPUS),
             mem: self.mem.min(MAX_MEM),
@@ -78,7 +127,10 @@ impl AppDefinition {
             }),
             env: self.env.clone(),
             secrets: self.secrets.clone(),
-            labels: inherited.chain([(APP_LABEL.to_owned(), self.id.to_string())]).collect(),
+            labels: inherited
+                .chain(borrowed)
+                .chain([(app_label.to_owned(), self.id.to_string())])
+                .collect(),
             fetch: self.fetch.clone(),
             container,
             networks: self.networks.clone(),
@@ -102,12 +154,23 @@ pub fn exec_form(command: &str) -> Option<Vec<String>> {
 
 pub(super) fn validate(app: &AppDefinition, problems: &mut Problems) {
     additions::validate(app, problems);
+    super::labels::check(&PRE_DEPLOY_VOLUMES, app, problems);
     let path = format!("/labels/{PRE_DEPLOY}");
     if app.pod().is_some() && app.labels.contains_key(PRE_DEPLOY.name) {
         problems.add(&path, "works only for apps; give it to an app that the pod depends on");
+    } else if app.migrates_volumes() {
+        if app.instances > 1 {
+            problems.add("/instances", format!("must be at most 1 with {PRE_DEPLOY_VOLUMES}"));
+        }
+    } else if PRE_DEPLOY_VOLUMES.get_or_default(&app.labels) {
+        problems.warn(
+            &format!("/labels/{PRE_DEPLOY_VOLUMES}"),
+            &format!("has no effect without {PRE_DEPLOY}"),
+        );
     } else if app.pre_deploy_command().is_some()
+        && !app.labels.contains_key(PRE_DEPLOY_VOLUMES.name)
         && (app.is_resident() || app.has_external_volumes())
     {
-        problems.warn(&path, "the command runs without the app's persistent and external volumes");
+        problems.warn(&path, &format!("the command runs without the app's persistent and external volumes; the label {PRE_DEPLOY_VOLUMES}=true stops the instance and gives them to it, and false ends this warning"));
     }
 }

@@ -4,7 +4,7 @@
 mod keys;
 
 use crate::core::{SecretChange, SecretRecords};
-use crate::model::{AppDefinition, EnvValue, SecretRecord, SecretSource};
+use crate::model::{AppDefinition, EnvValue, PreviousValue, SecretRecord, SecretSource};
 use keys::KeyRing;
 use mesoform_settings::StoreSettings;
 use std::fs::File;
@@ -51,6 +51,11 @@ impl Secrets {
         }
     }
 
+    /// The value before the current one, if it is kept and can be decrypted.
+    pub fn previous(&self, record: &SecretRecord) -> Option<Vec<u8>> {
+        self.keys.get(&record.key).ok()?.open(&record.name, &record.previous.as_ref()?.sealed).ok()
+    }
+
     /// Keeps a copy of the current key, with which a later key can replace it.
     pub fn has_key(&self) -> bool {
         self.keys.current().is_ok()
@@ -83,13 +88,33 @@ impl Secrets {
         }
         let (fingerprint, sealed) =
             (key.fingerprint(name, value), is_stored.then(|| key.seal(name, value)).transpose()?);
-        let after = SecretRecord {
+        let mut after = SecretRecord {
             name: name.to_owned(),
-            key: key.id,
+            key: key.id.clone(),
             sealed,
             fingerprint,
-            changed_at: None,
+            ..SecretRecord::default()
         };
+        if let Some(before) = before.as_ref().filter(|_| is_stored) {
+            let (previous, previous_at) =
+                (self.previous(before), before.previous.as_ref().and_then(|it| it.changed_at));
+            let is_return = has_new_value && previous.as_deref() == Some(value);
+            after.earlier_period = match is_return {
+                true => {
+                    Some(previous_at.unwrap_or_default()..before.changed_at.unwrap_or_default())
+                }
+                false => before.earlier_period.clone().filter(|_| !has_new_value),
+            };
+            let (kept, changed_at) = match has_new_value {
+                true => (
+                    self.read(&SecretSource { source: name.to_owned() }, records).ok(),
+                    before.changed_at,
+                ),
+                false => (previous, previous_at),
+            };
+            let sealed = kept.map(|kept| key.seal(name, &kept)).transpose()?;
+            after.previous = sealed.map(|sealed| PreviousValue { sealed, changed_at });
+        }
         Ok(Some(SecretChange { before, after, has_new_value }))
     }
 
@@ -228,5 +253,12 @@ mod tests {
         assert_eq!(update(&mut records), ["db false", "file false"]);
         std::fs::remove_dir_all(dir.path().join("keys")).unwrap();
         assert_eq!(read("/db", &records).unwrap(), b"hunter2");
+
+        let typo = secrets.change("db", b"typo", true, &records).unwrap().unwrap().after;
+        records.insert("db".into(), Arc::new(typo));
+        std::fs::write(&store.secrets_key, "third").unwrap();
+        update(&mut records);
+        std::fs::remove_dir_all(dir.path().join("keys")).unwrap();
+        assert_eq!(secrets.previous(records.get("db").unwrap()).unwrap(), b"hunter2");
     }
 }

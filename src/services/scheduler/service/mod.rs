@@ -99,6 +99,7 @@ pub async fn run(
     let api_server = ApiServer {
         streams: Some(streams),
         backups: Some(backups),
+        store: store.clone(),
         content,
         monitoring: Some(monitoring),
         ..api_server
@@ -192,6 +193,8 @@ fn api_server(
         feed: EndpointFeed::new(settings.discovery.clone()),
         streams: None,
         backups: None,
+        store: None,
+        safeguards: api::SafeguardsFile(settings.safeguards_file()),
         monitoring: None,
         balancers: Some(api::BalancerClient::new(&balancers_tls)?),
         secrets: Secrets::new(settings.secrets.clone()).with_keys(settings.store.as_ref()),

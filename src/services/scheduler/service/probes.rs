@@ -49,7 +49,11 @@ async fn check(probe: Probe) -> Input {
         Check::Health(check) => {
             let limit = Duration::from_secs(u64::from(check.timeout_seconds)).max(MIN_TIMEOUT);
             let result = match resolve(&probe, check.port_index.unwrap_or(0), limit).await {
-                Ok(address) => health_probe(check, &probe.host, address).run(limit).await,
+                Ok(address) => {
+                    health_probe(check, probe.host_header.as_ref().unwrap_or(&probe.host), address)
+                        .run(limit)
+                        .await
+                }
                 Err(cause) => Some(Err(cause)),
             };
             Input::Probed(ProbeResult { instance, index, result })
@@ -77,7 +81,7 @@ async fn request_readiness(
     let max_body = if check.preserve_last_response { MAX_BODY_BYTES } else { 0 };
     let tls = check.protocol == ReadinessProtocol::Https;
     let Page { status, content_type, body } =
-        read_page(tls, address, &check.path, max_body).await?;
+        read_page(tls, address, probe.host_header.as_deref(), &check.path, max_body).await?;
     Ok(ReadinessResponse {
         status,
         content_type,
@@ -136,7 +140,10 @@ mod tests {
         let (inputs, mut results) = mpsc::channel(1);
         tokio::spawn(run(queue, inputs, CancellationToken::new()));
         let (check, host) = (Check::Health(Arc::new(check)), host.to_owned());
-        probes.send(Probe { instance, index: 0, check, host, port }).await.unwrap();
+        probes
+            .send(Probe { instance, index: 0, check, host, port, host_header: None })
+            .await
+            .unwrap();
         let Some(Input::Probed(probed)) = results.recv().await else { panic!() };
         probed.result.unwrap()
     }

@@ -127,7 +127,11 @@ impl Backups {
         if state.is_rehearsal() {
             add("", REHEARSAL, CONFIRM);
         } else if !state.secrets.contains_key(BACKUP_SECRET) {
-            if let Some(app) = state.apps.values().find(|app| app.backup_method().is_some()) {
+            if let Some(app) = state
+                .all_versions()
+                .filter_map(|it| it.serving())
+                .find(|app| app.backup_method().is_some())
+            {
                 add(
                     "",
                     &format!("{} asks for backups, but none are scheduled", app.id),
@@ -154,8 +158,10 @@ impl Backups {
     pub(super) fn show(&self, state: &State) -> Response {
         let (problems, settings) =
             (self.problems(state), self.settings(state).and_then(Result::ok));
-        let omitted =
-            state.apps.values().filter(|app| app.is_resident() && app.backup_method().is_none());
+        let omitted = state
+            .all_versions()
+            .filter_map(|it| it.serving())
+            .filter(|app| app.is_resident() && app.backup_method().is_none());
         let Progress { catalog, next_at, running_since, last_attempt, .. } =
             &*self.progress.borrow();
         reply::answer(

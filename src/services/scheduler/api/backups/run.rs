@@ -41,7 +41,8 @@ impl Run<'_> {
         let content = self.save_content().await?;
         let (mut volumes, mut causes) = (Vec::new(), BTreeMap::new());
         for instance in view.state.with_reservation() {
-            let method = view.state.apps.get(&instance.app).and_then(|app| app.backup_method());
+            let method =
+                view.state.versions_of(&instance.app).serving().and_then(|app| app.backup_method());
             let Some(method) = method.filter(|_| {
                 instance.claim() == Some(Claim::Held) && instance.has_created_volumes()
             }) else {

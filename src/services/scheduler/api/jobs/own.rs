@@ -8,13 +8,15 @@ use crate::api::reply::{self, ErrorResponse, HandlerResult};
 use crate::api::request::ApiRequest;
 use crate::api::role::LeaderHandle;
 use crate::api::server::ApiServer;
-use crate::core::{DeployMode, FitEstimate, JobCommand, JobPlan, JobResult, Jobs};
+use crate::core::{DeployMode, FitEstimate, JobCommand, JobPlan, JobResult, Jobs, Offer, State};
 use crate::model::job::{Dialect, JobRequest, read_arguments};
 use crate::model::{Problems, Timestamp};
+use crate::secrets::Secrets;
 use axum::response::{IntoResponse, Response};
 use http::StatusCode;
 use mesoform_api::jobs::{self, JobPlanList, RunNumbers, RunRequest};
 use mesoform_api::routes::{DeployJobs, KillRuns, ListJobs, ShowJob, StartRun};
+use mesoform_settings::DiscoverySettings;
 use serde::Deserialize as _;
 use serde_json::Value;
 
@@ -89,32 +91,44 @@ pub async fn deploy(api: &ApiServer, handle: &LeaderHandle, request: &ApiRequest
         None => None,
     };
     let respond = move || {
-        let missing = |plan: &JobPlan| {
-            crate::api::secrets::missing(&secrets, &view.state, &plan.after.secrets)
-        };
-        let jobs = plans.iter().map(|plan| describe(plan, missing(plan))).collect();
-        warnings.extend(plans.iter().filter_map(|JobPlan { before, after, .. }| {
-            let (old, new) = before.as_ref()?.container.as_ref().zip(after.container.as_ref())?;
-            crate::api::images::change_of_source(&after.name, &old.image, &new.image)
-        }));
-        let vips = Vips::of(&view.state, &discovery);
-        for JobPlan { after, .. } in &plans {
-            let run = after.sample_specification();
-            let misfit =
-                agents.as_ref().and_then(|all| FitEstimate::misfit(&view.state, &run, all));
-            let causes = vips.client_warnings(&run).into_iter().chain(misfit);
-            warnings.extend(causes.map(|it| format!("{}: {it}", after.name)));
-        }
+        let jobs = plans.iter().map(|plan| describe(plan, &secrets, &view.state)).collect();
+        warnings.extend(warnings_of(&plans, &view.state, &discovery, agents.as_deref()));
         reply::answer(DeployJobs, JobPlanList { jobs, warnings })
     };
     Ok(handle.responses.build(respond).await)
 }
 
-fn describe(plan: &JobPlan, missing_secrets: Vec<String>) -> jobs::JobPlan {
+/// What the comparison of jobs with the cluster finds.
+pub fn warnings_of(
+    plans: &[JobPlan],
+    state: &State,
+    discovery: &DiscoverySettings,
+    agents: Option<&[Offer]>,
+) -> Vec<String> {
+    let mut warnings =
+        Vec::from_iter(plans.iter().filter_map(|JobPlan { before, after, .. }| {
+            let (old, new) = before.as_ref()?.container.as_ref().zip(after.container.as_ref())?;
+            crate::api::images::change_of_source(&after.name, &old.image, &new.image)
+        }));
+    let vips = Vips::of(state, discovery);
+    for JobPlan { after, .. } in plans {
+        let run = after.sample_specification();
+        let misfit = agents.and_then(|all| FitEstimate::misfit(state, &run, all));
+        let causes = vips.client_warnings(&run).into_iter().chain(misfit);
+        warnings.extend(causes.map(|it| format!("{}: {it}", after.name)));
+    }
+    warnings
+}
+
+pub fn describe(plan: &JobPlan, secrets: &Secrets, state: &State) -> jobs::JobPlan {
     let before = plan.before.as_ref().filter(|before| **before != plan.after);
     jobs::JobPlan {
         name: plan.after.name.to_string(),
-        missing_secrets,
+        missing_secrets: crate::api::secrets::missing(
+            secrets,
+            state,
+            &plan.after.sample_specification(),
+        ),
         change: plan.change,
         runs_at_once: Some(plan.runs_at_once),
         announcement: plan.announcement.clone(),
@@ -127,17 +141,30 @@ fn read_list(body: Value, jobs: &Jobs) -> Result<(Vec<JobRequest>, Vec<String>),
     let Value::Array(items) = body else {
         return Err(bad_request("the body must be a list of jobs"));
     };
-    let (mut problems, mut requests, now) = (Problems::default(), Vec::new(), Timestamp::now());
-    for (index, item) in items.into_iter().enumerate() {
+    let mut problems = Problems::default();
+    let requests = read_jobs((0..).zip(items), jobs, &mut problems);
+    if !problems.is_empty() {
+        return Err(problems.into());
+    }
+    Ok((requests, problems.take_warnings()))
+}
+
+/// Each item has its index in the paths of `problems`.
+pub fn read_jobs(
+    items: impl Iterator<Item = (usize, Value)>,
+    jobs: &Jobs,
+    problems: &mut Problems,
+) -> Vec<JobRequest> {
+    let (mut requests, now) = (Vec::new(), Timestamp::now());
+    for (index, item) in items {
         let mut found = Problems::default();
         requests.extend(JobRequest::read(item, Dialect::V3, now, &mut found).map(|it| (index, it)));
         problems.add_at(&format!("({index})"), found);
     }
     if !problems.is_empty() {
         problems.extend(jobs.check_graph(requests.iter().map(|(index, job)| (*index, job))));
-        return Err(problems.into());
     }
-    Ok((requests.into_iter().map(|(_, job)| job).collect(), problems.take_warnings()))
+    requests.into_iter().map(|(_, job)| job).collect()
 }
 
 fn bad_request(message: &str) -> ErrorResponse {

@@ -105,6 +105,8 @@ pub fn api_server(
         streams: None,
         balancers: None,
         backups: None,
+        store: None,
+        safeguards: Default::default(),
         monitoring: None,
         check_consensus: Arc::new(check_consensus),
         free_resources: Arc::new(|_| Box::pin(std::future::ready(Ok(vec![offer(0, 4000)])))),

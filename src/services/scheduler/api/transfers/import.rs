@@ -33,20 +33,22 @@ impl Operation {
 
     pub(super) async fn import_dump(&mut self) -> io::Result<()> {
         let (app, view) = (&self.instance.app, self.steps.handle.view());
-        let definition = view.state.apps.get(app).filter(|_| self.instance.is_active());
+        let definition =
+            view.state.versions_of(app).serving().filter(|_| self.instance.is_active());
         let cannot_read = || {
             io::Error::other(format!(
                 "to read a dump, {app} must run, and have the label {RESTORE_COMMAND}"
             ))
         };
-        let script = definition.and_then(|it| it.restore_command()).ok_or_else(cannot_read)?;
+        let script =
+            definition.as_ref().and_then(|it| it.restore_command()).ok_or_else(cannot_read)?;
         let transfer = self.steps.begin(std::slice::from_ref(&self.instance)).await?;
         let new = self.reserve().await?;
         transfer.pause().await?;
         transfer.end(TransferStep::Switch { is_loading: true }).await?;
         self.report_switch(&self.instance, &new).await?;
         self.steps.started(&new.id).await?;
-        if definition.is_some_and(|it| !it.health_checks.is_empty()) {
+        if definition.as_ref().is_some_and(|it| !it.health_checks.is_empty()) {
             let _ = self
                 .steps
                 .wait(HEALTH_TIMEOUT, "", |view| {

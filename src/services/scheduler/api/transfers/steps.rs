@@ -115,7 +115,7 @@ impl Steps {
         let destination = host.map_or(others, |host| Destination::Host(host.to_owned()));
         self.take(std::slice::from_ref(&source.id), TransferStep::Reserve(destination)).await?;
         let subject = host.map_or("no other host can".to_owned(), |host| format!("{host} cannot"));
-        let app = self.handle.view().state.apps.get(&source.app).cloned();
+        let app = self.handle.view().state.versions_of(&source.app).serving();
         let constraints = String::from_iter(
             app.iter()
                 .flat_map(|app| &app.constraints)

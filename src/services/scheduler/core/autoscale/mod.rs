@@ -200,7 +200,7 @@ impl Core {
 
     /// Whether only instances of earlier versions serve. They could not be launched again.
     fn depends_on_old_instances(&self, app: &AppDefinition) -> bool {
-        let Some(app) = self.state.effective_definition(&app.id) else { return false };
+        let Some(app) = self.state.versions_of(&app.id).serving() else { return false };
         let mut serving = self
             .state
             .instances_of(&app.id)

@@ -1,10 +1,12 @@
 //! Stores definitions of jobs, and announces the runs that this starts.
 
 use super::{Job, JobResult, Jobs};
+use crate::core::image_risks::ImageRisks;
 use crate::core::{Core, Now, Output, Refusal};
 use crate::model::job::{JobDefinition, JobRequest, Overlap, Schedule};
 use crate::model::{AppId, Timestamp};
 pub use mesoform_api::deploy::Action as JobChange;
+use mesoform_api::risks::Risk;
 use std::sync::Arc;
 
 /// The number of children that an announcement names.
@@ -32,6 +34,13 @@ pub struct JobPlan {
     pub announcement: Option<String>,
 }
 
+/// The jobs after a request, each with its plan.
+pub struct PlannedJobs {
+    pub jobs: Vec<Job>,
+    pub plans: Vec<JobPlan>,
+    pub risks: Vec<Risk>,
+}
+
 impl Core {
     pub(super) fn deploy_jobs(
         &mut self,
@@ -40,14 +49,40 @@ impl Core {
         now: Now,
         output: &mut Output,
     ) -> Result<JobResult, Refusal> {
-        let mut problems = self.state.jobs.check_graph(requests.iter().enumerate());
+        let PlannedJobs { jobs, plans, risks } = self.plan_jobs(requests, 0, mode, now)?;
+        if mode != DeployMode::DryRun {
+            self.take_risks(&risks, now)?;
+            for (job, _) in jobs.iter().zip(&plans).filter(|(_, it)| it.change != JobChange::None) {
+                self.store_job(job.clone(), output);
+                self.update_queued_attempts(job, now, output);
+            }
+        }
+        output.atomic_ops = output.ops.len();
+        Ok(JobResult::Deployed(plans))
+    }
+
+    /// The paths of mistakes number the requests from `first_index`.
+    pub(in crate::core) fn plan_jobs(
+        &self,
+        requests: Vec<JobRequest>,
+        first_index: usize,
+        mode: DeployMode,
+        now: Now,
+    ) -> Result<PlannedJobs, Refusal> {
+        let mut problems = self.state.jobs.check_graph((first_index..).zip(&requests));
+        let (mut risks, images) = (Vec::new(), ImageRisks::new(&self.state));
         let (mut table, mut jobs) = (self.state.jobs.clone(), Vec::new());
         for JobRequest { mut definition, counters, suspect_fields } in requests {
-            definition
-                .container
-                .iter_mut()
-                .try_for_each(|container| self.state.pin(&mut container.image))?;
             let old = self.state.jobs.get(definition.name.as_str()).map(Arc::as_ref);
+            if let Some(container) = &mut definition.container {
+                let before = old.and_then(|it| it.definition.container.as_ref());
+                risks.extend(images.of(
+                    &definition.name,
+                    before.map(|it| &it.image),
+                    &container.image,
+                ));
+                self.state.pin(&mut container.image)?;
+            }
             let mut job = self.redefine(old, definition, mode, now.wall);
             if old.is_none() || mode == DeployMode::Replace {
                 job.state.counters = counters;
@@ -57,20 +92,13 @@ impl Core {
         }
         let plans: Vec<_> =
             jobs.iter().map(|(job, _)| self.plan_job(job, &table, now.wall)).collect();
-        for (index, ((_, suspect_fields), plan)) in jobs.iter().zip(&plans).enumerate() {
+        for (index, ((_, suspect_fields), plan)) in (first_index..).zip(jobs.iter().zip(&plans)) {
             if plan.runs_at_once && mode != DeployMode::Replace {
                 problems.add_at(&format!("({index})"), suspect_fields.clone());
             }
         }
         problems.ok_if_empty(()).map_err(Refusal::Invalid)?;
-        for ((job, _), plan) in jobs.iter().zip(&plans) {
-            if mode != DeployMode::DryRun && plan.change != JobChange::None {
-                self.store_job(job.clone(), output);
-                self.update_queued_attempts(job, now, output);
-            }
-        }
-        output.atomic_ops = output.ops.len();
-        Ok(JobResult::Deployed(plans))
+        Ok(PlannedJobs { jobs: jobs.into_iter().map(|(job, _)| job).collect(), plans, risks })
     }
 
     /// Decides whether storing `job` starts a run. `table` has all jobs after the request.
@@ -153,7 +181,7 @@ impl Core {
     }
 
     /// An attempt that waits for an offer gets the new definition, which may be the one that fits.
-    fn update_queued_attempts(&mut self, job: &Job, now: Now, output: &mut Output) {
+    pub(super) fn update_queued_attempts(&mut self, job: &Job, now: Now, output: &mut Output) {
         for run in &job.state.runs {
             if let Some(id) = run.specification_id()
                 && !self.state.instances.contains_key(id)

@@ -102,7 +102,7 @@ impl Job {
                 TaskState::Unreachable => "its agent was unreachable for too long".to_owned(),
                 _ => end.message.clone(),
             };
-            let exit_code = exit_code(end);
+            let exit_code = end.exit_code();
             let attempt = run.current_attempt(instance);
             run.add_attempt(Attempt { ended_at: Some(now), exit_code, message, ..attempt });
         }
@@ -195,14 +195,4 @@ impl JobRun {
             message: String::new(),
         }
     }
-}
-
-/// A status of Mesos has the exit code only in its message.
-fn exit_code(end: &RunEnd) -> Option<i32> {
-    let number_after = |prefix: &str| -> Option<i32> {
-        end.message.strip_prefix(prefix)?.split(|c: char| !c.is_ascii_digit()).next()?.parse().ok()
-    };
-    let signal = || number_after("killed by signal ").map(|signal| signal.saturating_add(128));
-    let success = (end.state == TaskState::Finished).then_some(0);
-    success.or_else(|| number_after("exited with status ")).or_else(signal)
 }

@@ -12,6 +12,7 @@ mod graph;
 mod job;
 mod parents;
 mod problems;
+mod released;
 mod storage;
 mod table;
 mod triggers;
@@ -66,6 +67,10 @@ impl JobTimers {
         let due = until_due.map(|wait| now.monotonic + wait.min(CLOCK_CHECK_INTERVAL));
         self.next_wake = due.into_iter().chain(self.runs.next()).min();
     }
+
+    pub fn has_changes(&self) -> bool {
+        !self.dirty.is_empty()
+    }
 }
 
 impl Core {
@@ -92,7 +97,7 @@ impl Core {
         self.change_job(name, output, |job| job.end_attempt(end, now.wall));
     }
 
-    /// Marks the jobs whose attempts have changed, and stops attempts that belong to no job or deployment.
+    /// Marks the jobs whose attempts have changed, and stops attempts that belong to no job, deployment or user.
     fn check_changed_attempts(&mut self, now: Now, output: &mut Output) {
         let changed = self.dirty.iter().filter_map(|id| self.state.runs.get(id)).cloned();
         for specification in changed.collect::<Vec<_>>() {
@@ -100,6 +105,7 @@ impl Core {
             match job.filter(|job| job.run_with_attempt(&specification.id).is_some()) {
                 Some(job) => drop(self.job_timers.dirty.insert(job.name().clone())),
                 None if self.state.deployment_of_run(&specification).is_some() => {}
+                None if self.state.record_of(&specification).is_some_and(|it| it.is_open()) => {}
                 None => self.stop_run(&specification.id, now, output),
             }
         }

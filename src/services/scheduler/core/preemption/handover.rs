@@ -32,7 +32,7 @@ impl Handovers {
 
 impl Core {
     pub(in crate::core) fn request_handover(&mut self, app: &AppId, instances: Vec<InstanceId>) {
-        let config = self.state.effective_definition(app).map(|it| it.config_version());
+        let config = self.state.versions_of(app).serving().map(|it| it.config_version());
         let Handovers { waiting, blocked } = &mut self.handovers;
         if blocked
             .get(app)
@@ -52,7 +52,7 @@ impl Core {
     /// Stops the waiting instances for whose replacements `plan` has room.
     pub(super) fn hand_over(&mut self, plan: &mut Plan<'_>, now: Now, output: &mut Output) {
         for (id, waiting) in self.handovers.waiting.clone() {
-            let Some(app) = self.state.effective_definition(&id) else { continue };
+            let Some(app) = self.state.versions_of(&id).serving() else { continue };
             let instances = waiting.iter().filter_map(|it| self.state.instance(&id, it));
             let instances: Vec<_> = instances.filter(|it| !self.is_silent(it)).cloned().collect();
             // Without a fixed agent, a replacement may need the room of several predecessors.

@@ -62,19 +62,16 @@ impl Preemption {
     pub fn lacks_room(&self, app: &AppId) -> bool {
         self.without_room.contains(app)
     }
+
+    pub fn survey_soon(&mut self) {
+        self.due = Some(self.due.map_or(self.earliest, |due| due.min(self.earliest)));
+    }
 }
 
 /// The instances to preempt, by their app. Each group of them has the reason that users see.
 type Victims = BTreeMap<AppId, Vec<(String, Vec<Arc<Instance>>)>>;
 
 impl Core {
-    pub(super) fn request_survey(&mut self) {
-        if !self.autoscaler.apps.is_empty() {
-            let Preemption { due, earliest, .. } = &mut self.preemption;
-            *due = Some(due.map_or(*earliest, |due| due.min(*earliest)));
-        }
-    }
-
     /// The apps whose missing instances can be launched now: the highest priority first, then those
     /// below their minimum, and then the one that has waited longest.
     pub(super) fn launchable_by_priority(&self) -> Vec<AppId> {
@@ -207,7 +204,7 @@ impl Core {
         // A canary takes no room from other instances.
         let is_canary = |id: &AppId| self.launch_queue.get(id).is_some_and(|it| it.is_canary);
         let apps = self.launchable_by_priority().into_iter().filter(|id| !is_canary(id));
-        apps.filter_map(|id| self.state.effective_definition(&id)).filter(is_claimant).collect()
+        apps.filter_map(|id| self.state.versions_of(&id).serving()).filter(is_claimant).collect()
     }
 
     /// The number of instances for which `app` may take room. An app that fills free resources takes

@@ -1,15 +1,15 @@
 //! Canaries: a deployment that waits for its user, while a few instances of the new version run
 //! beside the stable ones.
 //!
-//! Until the promotion, the stable version is the app's effective definition, so it is repaired,
+//! Until the promotion, the stable version serves, so it is repaired,
 //! moved and autoscaled as usual. The promotion turns the deployment into an ordinary update, in
 //! which the canary's instances count as new ones.
 
 use crate::core::changes::{Draft, PlannedChange};
-use crate::core::converge::InstanceDiff;
 use crate::core::{CommandResult, Core, Now, Output, Refusal, State};
 use crate::model::{Action, AppDefinition, AppId, Deployment, Instance};
 use mesoform_api::labels;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 #[derive(Debug, Clone)]
@@ -31,9 +31,9 @@ impl Canary {
 
 impl State {
     pub fn canary(&self, app: &AppId) -> Option<Canary> {
-        let lock = self.locks(app).find(|lock| lock.deployment.canary_percent.is_some())?;
+        let lock = self.locks(app).find(|lock| lock.deployment.progress.is_canary(app))?;
         let (percent, stable) =
-            (lock.deployment.canary_percent?, self.definition_of(lock.original?)?);
+            (lock.deployment.progress.canary_percent()?, self.definition_of(lock.original?)?);
         let (candidate, count) = (self.apps.get(app)?.clone(), self.wanted_instances(&stable));
         let room = candidate.replacement_strategy().max_capacity(count).saturating_sub(count);
         let wanted = (count * usize::from(percent)).div_ceil(100).min(room).max(1);
@@ -46,26 +46,46 @@ impl State {
         instance: &Instance,
     ) -> Option<Arc<AppDefinition>> {
         let canary = self.canary(&instance.app).filter(|canary| canary.has(instance));
-        canary.map(|canary| canary.candidate).or_else(|| self.effective_definition(&instance.app))
+        canary.map(|canary| canary.candidate).or_else(|| self.versions_of(&instance.app).serving())
+    }
+
+    /// The canary for whose promotion `app` waits: its own, or that of another app of its release.
+    pub(super) fn awaited_canary(&self, app: &AppId) -> Option<Canary> {
+        let deployment = self.locks(app).find(|lock| lock.waits_for_promotion())?.deployment;
+        self.canary(
+            &deployment.targets.iter().find(|it| deployment.progress.is_canary(&it.app))?.app,
+        )
     }
 }
 
 impl Core {
-    /// Makes `draft` a canary. Returns the app, or why it cannot have one.
-    pub(in crate::core) fn plan_canary(
+    /// Makes `draft` a canary, or says why it cannot have one. If several apps change, the only one among `preferred`
+    /// gets it.
+    pub(super) fn plan_canary(
         &self,
         draft: &mut Draft,
         percent: u8,
-    ) -> Result<AppId, Refusal> {
+        preferred: &BTreeSet<AppId>,
+    ) -> Result<(), Refusal> {
         let refuse = |cause: String| Refusal::Canary(format!("{cause}; nothing was changed"));
-        let [PlannedChange { app, definition, action }] = &draft.apps[..] else {
+        let is_chosen = |it: &&PlannedChange| {
+            draft.apps.len() == 1 || it.action == Action::Restart && preferred.contains(&it.app)
+        };
+        let [PlannedChange { app, definition, action }] =
+            Vec::from_iter(draft.apps.iter().filter(is_chosen))[..]
+        else {
             return Err(refuse(match draft.apps.len() {
                 0 => "a canary needs a new version, and the definitions change no app".to_owned(),
-                count => format!("a canary is for one app, and the definitions change {count}"),
+                count => format!(
+                    "a canary is for one app, and the definitions change {count}; choose it with --canary-app"
+                ),
             }));
         };
+        if let Some(removed) = draft.apps.iter().find(|it| it.action == Action::Stop) {
+            return Err(refuse(format!("a release with a canary cannot remove {}", removed.app)));
+        }
         let is_unfinished =
-            self.state.locks(app).any(|lock| lock.deployment.canary_percent.is_none());
+            self.state.locks(app).any(|lock| lock.deployment.progress.canary_percent().is_none());
         let obstacle = match (self.definition_before(app), definition) {
             _ if is_unfinished => Some(
                 "it has no stable version while its deployment runs; wait, or roll that back"
@@ -80,8 +100,8 @@ impl Core {
         if let Some(obstacle) = obstacle {
             return Err(refuse(format!("{app} cannot have a canary: {obstacle}")));
         }
-        draft.canary_percent = Some(percent);
-        Ok(app.clone())
+        draft.canary = Some((app.clone(), percent));
+        Ok(())
     }
 
     fn canary_obstacle(&self, stable: &AppDefinition, new: &AppDefinition) -> Option<String> {
@@ -118,16 +138,22 @@ impl Core {
         of_version(stable).or_else(|| of_version(new)).map(str::to_owned).or(of_routes)
     }
 
-    /// Refuses a change after which the version of a canary would replace all instances unasked.
-    pub(in crate::core) fn check_canaries(&self, draft: &Draft) -> Result<(), Refusal> {
-        let keeps_candidate = |planned: &&PlannedChange| {
-            let both = self.state.canary(&planned.app).zip(planned.definition.as_ref());
-            both.is_some_and(|(canary, new)| canary.candidate.same_configuration(new))
-        };
-        match draft.apps.iter().find(keeps_candidate).filter(|_| !draft.is_rollback) {
-            Some(planned) => Err(Refusal::undecided_canary(&planned.app)),
-            None => Ok(()),
+    /// Refuses a change after which a version that waits for a promotion would replace all instances unasked.
+    pub(super) fn check_canaries(&self, draft: &Draft) -> Result<(), Refusal> {
+        let changed = std::cell::LazyCell::new(|| draft.changed_apps());
+        for PlannedChange { app, definition, .. } in
+            draft.apps.iter().filter(|_| !draft.is_rollback)
+        {
+            let Some(canary) = self.state.awaited_canary(app) else { continue };
+            let keeps_candidate = *app == canary.candidate.id
+                && definition.as_ref().is_some_and(|new| canary.candidate.same_configuration(new));
+            if keeps_candidate && !draft.is_canary(app)
+                || !self.has_all_held(&changed, &canary.deployment)
+            {
+                return Err(Refusal::undecided_canary(&canary.candidate.id));
+            }
         }
+        Ok(())
     }
 
     pub(in crate::core) fn promote(
@@ -138,32 +164,13 @@ impl Core {
     ) -> Result<CommandResult, Refusal> {
         self.existing_app(app)?;
         let canary = self.state.canary(app).ok_or_else(|| Refusal::no_canary(app))?;
-        let mut deployment = Deployment { canary_percent: None, ..(*canary.deployment).clone() };
+        let mut deployment = Deployment::clone(&canary.deployment);
+        deployment.progress.promote();
         deployment.targets.iter_mut().for_each(|target| target.since = Some(now.wall));
         self.start_deadlines(&deployment, now);
         let (id, version) = (deployment.id.clone(), deployment.version);
         self.update_deployment(deployment, output);
         Ok(CommandResult::Deploying { deployment: id, version, created: false })
-    }
-
-    /// The differences between the canary's instances and its definition.
-    pub(in crate::core) fn diff_canary(&self, canary: &Canary) -> InstanceDiff {
-        let all = self.state.instances_of(&canary.candidate.id);
-        let own = all.filter(|it| canary.has(it) && !self.is_unreachable_too_long(it));
-        let own: Vec<_> = own.cloned().collect();
-        let ready = own.iter().filter(|it| self.is_ready(it)).map(|it| &it.id).collect();
-        let diff = self.diff_instances(&canary.candidate, canary.wanted, &own, &ready);
-        // Killed instances count until they have ended.
-        let stable_count = self.state.wanted_instances(&canary.stable);
-        let capacity = canary.candidate.replacement_strategy().max_capacity(stable_count);
-        let count = self
-            .state
-            .instances_of(&canary.candidate.id)
-            .filter(|it| !self.is_unreachable_too_long(it))
-            .count();
-        let room =
-            if canary.deployment.commands.is_empty() { capacity.saturating_sub(count) } else { 0 };
-        InstanceDiff { missing: diff.missing.min(room), ..diff }
     }
 }
 

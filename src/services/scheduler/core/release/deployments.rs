@@ -1,21 +1,10 @@
-use crate::core::changes::{Draft, PlannedChange, invalid};
+use super::admit::Plan;
+use super::step::{self, Step};
+use crate::core::changes::{Draft, PlannedChange};
 use crate::core::{CommandResult, Core, Event, Now, Output, Refusal};
-use crate::model::{
-    AppDefinition, AppId, Deployment, Goal, Group, GroupId, Instance, OriginalApp, OriginalGroup,
-    Target, Timestamp,
-};
-use crate::records;
+use crate::model::{AppId, Deployment, Group, GroupId, Release, Timestamp};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-
-/// The maximum size of all definitions in a deployment's record, in bytes. If the previous
-/// definitions are larger, the record refers to their versions in the apps' histories instead.
-const MAX_INLINE_BYTES: usize = 256 * 1024;
-/// The maximum size of a deployment's record, in bytes. The key-value store accepts 1.5 MiB, and
-/// the record grows when it is embedded as a JSON string in the transaction journal.
-const MAX_RECORD_BYTES: usize = 1 << 20;
-/// Deployments with at most this many apps always fit into a record, so their size is not checked.
-const MAX_UNCHECKED_APPS: usize = 1000;
 
 /// How a deployment has ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -34,11 +23,23 @@ impl Core {
         now: Now,
         output: &mut Output,
     ) -> Result<(String, Timestamp), Refusal> {
-        let deployment = self.deployment(&draft, now)?;
-        let conflicting = self.conflicting_deployments(&draft.apps);
+        let plan = self.admit(&draft, now)?;
+        self.begin_deployment(draft, plan, force, now, output)
+    }
+
+    pub(super) fn begin_deployment(
+        &mut self,
+        draft: Draft,
+        plan: Plan,
+        force: bool,
+        now: Now,
+        output: &mut Output,
+    ) -> Result<(String, Timestamp), Refusal> {
+        let Plan { deployment, conflicting, risks, .. } = plan;
         if !force && !conflicting.is_empty() {
             return Err(Refusal::Locked(conflicting.into_iter().collect()));
         }
+        self.take_risks(&risks, now)?;
         draft.apps.iter().for_each(|planned| self.record_last_outcome(&planned.app, now, output));
         let (started_id, version) = (deployment.id.clone(), deployment.version);
         self.totals.deployments += 1;
@@ -91,81 +92,9 @@ impl Core {
         for id in conflicting {
             self.give_way(&id, &deployment, now, output);
         }
+        self.give_up_unknown_migrations(&deployment, now, output);
         output.atomic_ops = output.ops.len();
         Ok((started_id, version))
-    }
-
-    /// Builds the deployment for `draft`.
-    pub(in crate::core) fn deployment(
-        &mut self,
-        draft: &Draft,
-        now: Now,
-    ) -> Result<Deployment, Refusal> {
-        self.check_canaries(draft)?;
-        let step_numbers = self.step_numbers(draft)?;
-        let version = draft.apps.iter().find_map(|p| p.definition.as_ref().map(|d| d.version));
-        let version = version.unwrap_or_else(|| self.next_version(now));
-        let current = |planned: &PlannedChange| self.definition_before(&planned.app);
-        let bytes: usize = draft.apps.iter().filter_map(current).map(|app| app.size()).sum();
-        let original = |planned: &PlannedChange| {
-            let (app, before) = (planned.app.clone(), current(planned));
-            match before {
-                Some(before) if bytes > MAX_INLINE_BYTES => {
-                    OriginalApp { app, definition: None, version: Some(before.version) }
-                }
-                definition => OriginalApp { app, definition, version: None },
-            }
-        };
-        let group = |id: &GroupId| OriginalGroup {
-            id: id.clone(),
-            group: self.state.groups.get(id).map(|group| (**group).clone()),
-        };
-        let targets = draft.apps.iter().zip(&step_numbers);
-        let target = |(planned, order): (&PlannedChange, &u32)| Target {
-            app: planned.app.clone(),
-            action: planned.action,
-            is_pod: planned
-                .definition
-                .clone()
-                .or_else(|| current(planned))
-                .is_some_and(|it| !it.is_app()),
-            step_number: *order,
-            since: None,
-        };
-        let mut deployment = Deployment {
-            targets: targets.map(target).collect(),
-            originals: draft.apps.iter().map(original).collect(),
-            groups: draft.groups.keys().map(group).collect(),
-            // Step 1 starts immediately, as do deletions, which are in step 0.
-            last_started_step: u32::from(step_numbers.iter().any(|order| *order > 0)),
-            is_rollback: draft.is_rollback,
-            canary_percent: draft.canary_percent,
-            commands: self.plan_commands(draft, &step_numbers, version)?,
-            inherited: Vec::new(),
-            id: self.random.uuid().to_string(),
-            version,
-        };
-        if deployment.may_have_deadline() {
-            self.inherit_rollback(&mut deployment, draft);
-        }
-        if (deployment.targets.len() > MAX_UNCHECKED_APPS || !deployment.inherited.is_empty())
-            && records::encode(&deployment).len() > MAX_RECORD_BYTES
-        {
-            let message = "the change has too many apps; split it";
-            return Err(invalid("/", message));
-        }
-        Ok(deployment)
-    }
-
-    /// The definition that an app keeps while it waits for its dependencies or a promotion. If it waits already,
-    /// that is not its current one.
-    pub(in crate::core) fn definition_before(&self, app: &AppId) -> Option<Arc<AppDefinition>> {
-        let effective = self.state.effective_definition(app);
-        // A first version whose command has not succeeded must not run while its correction waits.
-        if effective.is_none() && self.state.locks(app).any(|lock| lock.waits_for_command()) {
-            return None;
-        }
-        effective.filter(|it| self.is_in_history(it)).or_else(|| self.state.apps.get(app).cloned())
     }
 
     /// Stores a deployment whose targets have not changed.
@@ -177,15 +106,6 @@ impl Core {
         self.dirty.extend(deployment.targets.iter().map(|target| target.app.clone()));
         output.put_deployment(&deployment);
         self.state.put_deployment(Arc::new(deployment));
-    }
-
-    /// The ids of the current deployments that change any of these apps.
-    pub(in crate::core) fn conflicting_deployments<'a>(
-        &self,
-        planned: impl IntoIterator<Item = &'a PlannedChange>,
-    ) -> BTreeSet<String> {
-        let locks = planned.into_iter().flat_map(|p| self.state.locks(&p.app));
-        locks.map(|lock| lock.deployment.id.clone()).collect()
     }
 
     fn remove_app(&mut self, app: &AppId, now: Now, output: &mut Output) {
@@ -237,10 +157,10 @@ impl Core {
             }
         }
         // Apps that waited in this deployment can change to their new definitions.
-        let waiting = deployment
-            .targets
-            .iter()
-            .filter(|target| target.step_number > deployment.last_started_step);
+        let progress = &deployment.progress;
+        let waiting = deployment.targets.iter().filter(|it| {
+            it.step_number > progress.step() || progress.awaits_promotion(it.step_number)
+        });
         self.dirty.extend(waiting.map(|target| target.app.clone()));
         for original in deployment.originals.iter().filter(|o| o.version.is_some()) {
             self.prune_versions(&original.app, output);
@@ -262,13 +182,18 @@ impl Core {
         let deployment = self.state.deployments().get(id).cloned();
         let deployment = deployment.ok_or_else(|| Refusal::NoSuchDeployment(id.to_owned()))?;
         if force {
-            if let Some(target) = deployment.canary_percent.and(deployment.targets.first()) {
+            if let Some(target) =
+                deployment.targets.iter().find(|it| deployment.progress.is_canary(&it.app))
+            {
                 return Err(Refusal::undecided_canary(&target.app));
             }
-            if let Some(command) = deployment.commands.first() {
+            if let Some(command) = deployment.progress.commands().first() {
                 return Err(Refusal::waits_for_command(&command.app));
             }
             self.end_deployment(id, End::Canceled, now, output);
+            // The apps keep their new definitions, so the jobs get theirs.
+            let release = Release { removals: BTreeMap::new(), ..deployment.release.clone() };
+            self.take_last_step(&release, deployment.version, now, output);
             return Ok(CommandResult::Done);
         }
         // Clients ask before a rollback removes apps, but they know only those of this deployment.
@@ -292,30 +217,37 @@ impl Core {
         }
         for id in deployments {
             let Some(deployment) = self.state.deployments().get(&id).cloned() else { continue };
-            if self.advance_commands(&deployment, now, output) {
-                continue;
+            let unfinished = self.releases.unfinished_by_deployment.get(&id);
+            for step in step::next(&deployment, &self.state, unfinished) {
+                self.take_step(&deployment, step, now, output);
             }
-            let Some(unfinished) = self.releases.unfinished_by_deployment.get(&id) else {
-                self.end_deployment(&id, End::Succeeded, now, output);
-                continue;
-            };
-            // The steps that have begun, except for deletions (step 0), which do not block later steps.
-            let started_steps = (1, None::<AppId>)..(deployment.last_started_step + 1, None);
-            let mut apps = unfinished.range(started_steps).filter_map(|(_, app)| app.as_ref());
-            if apps.any(|app| self.state.apps.get(app).is_none_or(|it| it.is_awaited())) {
-                continue;
+        }
+    }
+
+    fn take_step(
+        &mut self,
+        deployment: &Deployment,
+        step: Step<'_>,
+        now: Now,
+        output: &mut Output,
+    ) {
+        match step {
+            Step::Migrate(command) => self.start_migration(command, now, output),
+            Step::Undo(failed) => self.undo_from(deployment, failed, now, output),
+            Step::Begin(number) => {
+                let targets = deployment.targets.iter().filter(|it| it.step_number == number);
+                self.dirty.extend(targets.map(|target| target.app.clone()));
+                let mut deployment = deployment.clone();
+                deployment.progress.begin_step(number);
+                output.put_deployment(&deployment);
+                let deployment = Arc::new(deployment);
+                self.state.put_deployment(deployment.clone());
+                self.events.add(now, Event::DeploymentStep(deployment));
             }
-            let orders = deployment.targets.iter().map(|target| target.step_number);
-            let next = orders.filter(|order| *order > deployment.last_started_step).min();
-            let Some(next_step) = next else { continue };
-            let next_targets =
-                deployment.targets.iter().filter(|target| target.step_number == next_step);
-            self.dirty.extend(next_targets.map(|target| target.app.clone()));
-            let deployment =
-                Arc::new(Deployment { last_started_step: next_step, ..(*deployment).clone() });
-            output.put_deployment(&deployment);
-            self.state.put_deployment(deployment.clone());
-            self.events.add(now, Event::DeploymentStep(deployment));
+            Step::Finish => {
+                self.end_deployment(&deployment.id, End::Succeeded, now, output);
+                self.take_last_step(&deployment.release, deployment.version, now, output);
+            }
         }
     }
 
@@ -346,38 +278,5 @@ impl Core {
             }
         }
         locks.into_iter().map(|(id, _)| id).collect()
-    }
-
-    /// Whether the app has exactly the wanted instances, all with its current configuration, and
-    /// those that its latest version has launched are healthy. As in Marathon, scaling does not
-    /// depend on the health of the instances that it keeps, and neither does a rollback, unless
-    /// their configuration has never worked.
-    pub(in crate::core) fn has_reached_goal(&self, app: &AppId) -> bool {
-        let reachable =
-            || self.state.instances_of(app).filter(|i| !self.is_unreachable_too_long(i));
-        let Some(wanted) = self.state.apps.get(app) else { return reachable().next().is_none() };
-        if self.state.canary(app).is_some()
-            || self.state.locks(app).any(|lock| lock.waits_for_command())
-        {
-            return false;
-        }
-        if wanted.runs_on_every_agent() && self.agents.is_none() || self.may_fit_nowhere(wanted) {
-            return false;
-        }
-        if let Some(required) = self.state.required_instances(wanted) {
-            return self.has_required_instances(wanted, required);
-        }
-        let has_worked = self.state.has_worked(wanted);
-        let is_kept = |i: &Instance| {
-            has_worked
-                && i.version != wanted.version
-                && i.goal == Goal::Running
-                && i.started_at.is_some()
-        };
-        let is_done = |i: &Instance| {
-            i.config_version == wanted.config_version() && (is_kept(i) || self.is_ready(i))
-        };
-        reachable().count() == self.state.wanted_instances(wanted)
-            && reachable().all(|i| is_done(i))
     }
 }

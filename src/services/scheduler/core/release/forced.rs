@@ -19,7 +19,7 @@ impl Core {
         let is_unfinished = |it: &&PlannedChange| self.releases.unfinished.contains_key(&it.app);
         for id in self.conflicting_deployments(draft.apps.iter().filter(is_unfinished)) {
             let old = self.state.deployments().get(id.as_str());
-            let Some(old) = old.filter(|old| !old.is_rollback) else { continue };
+            let Some(old) = old.filter(|old| !old.progress.is_rollback()) else { continue };
             // Without a deadline, the old deployment may have been serving in part for a long time.
             let has_deadline = self.late_candidates(old).next().is_some();
             let is_whole = has_deadline && self.late_candidates(old).all(|it| changed.contains(it));
@@ -43,7 +43,7 @@ impl Core {
         }
     }
 
-    /// Ends the deployment `id`, which conflicts with `new`. If it has a deadline or a command for another app, it
+    /// Ends the deployment `id`, which conflicts with `new`. If it must still wait for another app, it
     /// goes on without the apps of `new`.
     pub(in crate::core) fn give_way(
         &mut self,
@@ -54,15 +54,14 @@ impl Core {
     ) {
         let Some(old) = self.state.deployments().get(id).cloned() else { return };
         let changed: BTreeSet<&AppId> = new.targets.iter().map(|it| &it.app).collect();
-        let with_commands = old.commands.iter().map(|command| &command.app);
-        if self.late_candidates(&old).chain(with_commands).all(|app| changed.contains(app)) {
+        if self.ends_for(&old, &changed) {
             return self.end_deployment(id, End::Canceled, now, output);
         }
         // An app that is only scaled still runs the old deployment's release.
         let scaled = new.targets.iter().filter(|it| it.action == Action::Scale);
         let scaled: BTreeSet<&AppId> = scaled.map(|it| &it.app).collect();
         let mut rest = Deployment { targets: Vec::new(), originals: Vec::new(), ..(*old).clone() };
-        rest.commands.retain(|it| !changed.contains(&it.app));
+        rest.progress.drop_commands(|app| changed.contains(app));
         rest.inherited.retain(|it| !changed.contains(&it.original.app));
         let originals = self.rollback_originals(&old, true).into_iter();
         let originals = originals.filter(|it| scaled.contains(&it.app));
@@ -81,9 +80,23 @@ impl Core {
         self.state.remove_deployment(id);
         output.put_deployment(&rest);
         self.state.put_deployment(Arc::new(rest));
-        for command in old.commands.iter().filter(|it| changed.contains(&it.app)) {
-            self.stop_run(&command.run, now, output);
+        for command in old.progress.commands().iter().filter(|it| changed.contains(&it.app)) {
+            self.stop_migration(&command.run, now, output);
         }
+    }
+
+    /// Whether `old` ends if a forced change takes these apps.
+    pub(super) fn ends_for(&self, old: &Deployment, changed: &BTreeSet<&AppId>) -> bool {
+        let with_commands = old.progress.commands().iter().map(|command| &command.app);
+        // The jobs wait for all apps, and a canary for its user.
+        let awaited = old.targets.iter().map(|target| &target.app).filter(|app| {
+            old.progress.is_canary(app)
+                || old.release.has_last_step() && self.releases.unfinished.contains_key(*app)
+        });
+        self.late_candidates(old)
+            .chain(with_commands)
+            .chain(awaited)
+            .all(|app| changed.contains(app))
     }
 
     /// The apps that can still miss their deadline in this deployment.

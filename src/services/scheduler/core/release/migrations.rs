@@ -6,75 +6,104 @@
 use crate::core::changes::{Draft, PlannedChange};
 use crate::core::runs::RunEnd;
 use crate::core::{Core, Now, Output, Refusal, State, View};
-use crate::model::{Action, AppDefinition, AppId, Deployment, PendingCommand, Rollback, Timestamp};
+use crate::model::{
+    Action, AppDefinition, AppId, Deployment, Instance, PendingCommand, Rollback, Target, Timestamp,
+};
 use mesoform_api::apps::{AppProblem, ProblemKind};
+use mesoform_api::releases::CommandState;
+use mesoform_api::risks::{Risk, RiskKind};
 use mesoform_mesos::TaskState;
 use std::sync::Arc;
 
+/// A migration that takes longer is a problem, since it may hang.
+const LONG_MINUTES: f64 = 10.0;
+
 impl Core {
-    /// The commands of the apps that get a configuration which they have not had. `steps` has one for each app.
-    pub(in crate::core) fn plan_commands(
-        &self,
-        draft: &Draft,
-        steps: &[u32],
-        version: Timestamp,
-    ) -> Result<Vec<PendingCommand>, Refusal> {
-        let mut commands = Vec::new();
-        for (planned @ PlannedChange { app, definition, .. }, step) in draft.apps.iter().zip(steps)
-        {
-            let Some(new) = definition.as_ref().filter(|_| !draft.is_rollback) else { continue };
-            // Any change but a correction would release a version whose command has not succeeded, or that of another app.
-            let is_correction =
-                self.state.apps.get(app).is_some_and(|it| !it.same_configuration(new));
-            if self.state.locks(app).any(|lock| {
-                lock.waits_for_command() && !(is_correction && lock.deployment.targets.len() == 1)
-            }) {
-                return Err(Refusal::waits_for_command(app));
-            }
-            if self.needs_command(draft, planned) {
-                commands.push(PendingCommand::new(app, *step, version, commands.len()));
-            }
-        }
-        Ok(commands)
-    }
-
-    pub(in crate::core) fn needs_command(
-        &self,
-        draft: &Draft,
-        PlannedChange { app, definition, action }: &PlannedChange,
-    ) -> bool {
-        let Some(new) = definition.as_ref().filter(|it| it.pre_deploy_command().is_some()) else {
-            return false;
-        };
-        !(draft.is_rollback || draft.is_return || *action == Action::Scale)
-            && self.definition_before(app).is_none_or(|old| !old.same_configuration(new))
-    }
-
-    /// Starts the commands that are due. Returns whether the deployment was undone, since one has failed.
-    pub(in crate::core) fn advance_commands(
+    pub(super) fn start_migration(
         &mut self,
-        deployment: &Deployment,
+        command: &PendingCommand,
         now: Now,
         output: &mut Output,
-    ) -> bool {
-        let is_running = |command: &PendingCommand| self.state.runs.contains_key(&command.run);
-        if let Some(failed) = deployment.commands.iter().find(|command| command.failure.is_some()) {
-            // Killing the other commands could leave a migration half done.
-            return !deployment.commands.iter().any(is_running)
-                && self.undo_from(deployment, failed, now, output);
+    ) {
+        if let Some(app) = self.state.apps.get(&command.app) {
+            self.start_command(app.pre_deploy_run(command.run.clone()), now, output);
         }
-        let due = deployment
-            .commands
-            .iter()
-            .filter(|it| it.step <= deployment.last_started_step && !is_running(it));
-        for PendingCommand { app, run, .. } in Vec::from_iter(due) {
-            let has_predecessor =
-                self.state.runs.values().any(|other| other.pre_deploy_of().as_ref() == Some(app));
-            if let Some(definition) = self.state.apps.get(app).filter(|_| !has_predecessor) {
-                self.start_run(definition.pre_deploy_run(run.clone()), now, output);
+    }
+
+    /// One on a silent agent runs on, since it would only be killed when the agent returns.
+    pub(super) fn stop_migration(&mut self, run: &AppId, now: Now, output: &mut Output) {
+        if !self.state.instances_of(run).any(|it| self.is_silent(it)) {
+            self.stop_run(run, now, output);
+        }
+    }
+
+    pub(super) fn migration_risks(&self, new: &Deployment) -> Vec<Risk> {
+        let risk = |Target { app, .. }: &Target| {
+            let instance = self.state.migration_of(app)?;
+            if !self.is_silent(instance) {
+                let is_awaited =
+                    self.state.deployment_of_run(self.state.runs.get(&instance.app)?).is_some();
+                return is_awaited.then(|| risk_of_killing(app, instance));
+            }
+            new.progress.commands().iter().any(|it| it.app == *app).then(|| Risk::new(RiskKind::BesideUnknownMigration,
+format!("a migration of {app} would start while the last one may still run on {}, which does not answer", instance.host),
+"Wait until that host is back"))
+        };
+        new.targets.iter().filter_map(risk).collect()
+    }
+
+    /// The migrations of `new` would otherwise wait for them.
+    pub(super) fn give_up_unknown_migrations(
+        &mut self,
+        new: &Deployment,
+        now: Now,
+        output: &mut Output,
+    ) {
+        for command in new.progress.commands() {
+            if let Some(instance) =
+                self.state.migration_of(&command.app).filter(|it| self.is_silent(it)).cloned()
+            {
+                self.give_up_command(&instance, now, output);
             }
         }
-        false
+    }
+
+    /// Gives the serving version and the candidate another number of instances, if that is all that `draft` does to an app
+    /// that waits for a migration. Returns the id and the version of the running deployment.
+    pub(in crate::core) fn scale_during_migration(
+        &mut self,
+        draft: &Draft,
+        output: &mut Output,
+    ) -> Option<(String, Timestamp)> {
+        let [PlannedChange { app, definition: Some(scaled), action: Action::Scale }] =
+            &draft.apps[..]
+        else {
+            return None;
+        };
+        let lock = self.state.locks(app).find(|lock| lock.waits_for_command())?;
+        let (serving, candidate) =
+            (self.state.versions_of(app).serving()?, self.state.versions_of(app).candidate()?);
+        let with_count = |app: &AppDefinition| {
+            Arc::new(AppDefinition { instances: scaled.instances, ..app.clone() })
+        };
+        let (serving, candidate) = (with_count(&serving), with_count(&candidate));
+        if !self.source.consent.is_own_route
+            || scaled.labels != candidate.labels
+            || candidate.migrates_volumes()
+            || !serving.violations().is_empty()
+        {
+            return None;
+        }
+        let mut deployment = Deployment::clone(lock.deployment);
+        let original = deployment.originals.iter_mut().find(|it| it.app == *app)?;
+        (original.definition, original.version) = (Some(serving), None);
+        self.pause_if_scaled_by_hand(scaled, output);
+        output.put_app(&candidate);
+        self.state.put_version(&candidate);
+        self.state.apps.insert(app.clone(), candidate);
+        let running = (deployment.id.clone(), deployment.version);
+        self.update_deployment(deployment, output);
+        Some(running)
     }
 
     pub(in crate::core) fn record_command_end(
@@ -83,25 +112,43 @@ impl Core {
         now: Now,
         output: &mut Output,
     ) {
-        let Some(app) = end.run.pre_deploy_of() else { return };
-        self.dirty.insert(app);
+        self.close_command(end, now, output);
+        let result = match end.state {
+            TaskState::Finished => Ok(()),
+            state if end.message.is_empty() => Err(state.to_string()),
+            _ => Err(end.message.clone()),
+        };
+        self.end_migration(&end.run, result, now, output);
+    }
+
+    /// The release ends without the result. The run stays, so that no other migration starts beside it unasked.
+    pub(in crate::core) fn stop_waiting_for(
+        &mut self,
+        command: &Instance,
+        now: Now,
+        output: &mut Output,
+    ) {
+        let Some(run) = self.state.runs.get(&command.app).cloned() else { return };
+        let cause = format!("{} does not answer, so it may still run", command.host);
+        self.end_migration(&run, Err(cause), now, output);
+    }
+
+    fn end_migration(
+        &mut self,
+        run: &AppDefinition,
+        result: Result<(), String>,
+        now: Now,
+        output: &mut Output,
+    ) {
+        self.dirty.extend(run.pre_deploy_of());
         let Some(mut deployment) =
-            self.state.deployment_of_run(&end.run).map(|it| Deployment::clone(it))
+            self.state.deployment_of_run(run).map(|it| Deployment::clone(it))
         else {
             return;
         };
-        if end.state == TaskState::Finished {
-            deployment.commands.retain(|command| command.run != end.run.id);
-        }
-        for command in deployment.commands.iter_mut().filter(|command| command.run == end.run.id) {
-            command.failure = Some(if end.message.is_empty() {
-                end.state.to_string()
-            } else {
-                end.message.clone()
-            });
-        }
+        deployment.progress.end_command(&run.id, result);
         self.update_deployment(deployment.clone(), output);
-        if deployment.commands.is_empty() {
+        if deployment.progress.commands().is_empty() {
             self.complete_removals(&deployment, now, output);
         }
     }
@@ -123,36 +170,39 @@ impl Core {
         now: Now,
         output: &mut Output,
     ) {
-        for command in &deployment.commands {
+        for command in deployment.progress.commands() {
             self.dirty.extend(deployment.targets.iter().map(|target| target.app.clone()));
-            self.stop_run(&command.run, now, output);
+            self.stop_migration(&command.run, now, output);
         }
-        if !deployment.commands.is_empty() {
+        if !deployment.progress.commands().is_empty() {
             self.complete_removals(deployment, now, output);
         }
     }
 
     /// Restores the definitions of the apps that have waited. Earlier steps stay, so no instance is touched.
-    fn undo_from(
+    pub(super) fn undo_from(
         &mut self,
         deployment: &Deployment,
         failed: &PendingCommand,
         now: Now,
         output: &mut Output,
-    ) -> bool {
+    ) {
         let mut rest = deployment.clone();
         let pairs = rest.targets.into_iter().zip(rest.originals);
         (rest.targets, rest.originals) = pairs
-            .filter(|(target, _)| {
-                target.step_number >= failed.step || target.action == Action::Stop
-            })
+            .filter(|(target, _)| target.step_number >= failed.step || target.step_number == 0)
             .unzip();
         rest.inherited.retain(|it| rest.targets.iter().any(|target| target.app == it.original.app));
         if failed.step > 1 {
             rest.groups.clear();
         }
         let (app, cause) = (failed.app.clone(), failed.failure.as_deref().unwrap_or_default());
-        let reason = format!("the command before the release of {app} has failed: {cause}");
+        let is_unknown = self
+            .state
+            .commands_of(&app)
+            .any(|it| it.run == failed.run && it.status.state == CommandState::Unknown);
+        let result = if is_unknown { "has an unknown result" } else { "has failed" };
+        let reason = format!("the command before the release of {app} {result}: {cause}");
         let may_remove_inherited = false;
         if let Err(refusal) = self.roll_back(&rest, may_remove_inherited, now, output) {
             tracing::warn!(
@@ -161,7 +211,7 @@ impl Core {
                 ?refusal,
                 "a deployment cannot be rolled back"
             );
-            return false;
+            return;
         }
         self.store_rollback(
             Rollback {
@@ -173,7 +223,6 @@ impl Core {
             },
             output,
         );
-        true
     }
 }
 
@@ -185,8 +234,33 @@ impl State {
     ) -> Option<&Arc<Deployment>> {
         let mut all = self.locks(&run.pre_deploy_of()?).map(|lock| lock.deployment);
         all.find(|deployment| {
-            deployment.commands.iter().any(|it| it.run == run.id && it.failure.is_none())
+            deployment.progress.commands().iter().any(|it| it.run == run.id && it.failure.is_none())
         })
+    }
+
+    pub(super) fn has_pending_command(&self, app: &AppId) -> bool {
+        self.locks(app)
+            .flat_map(|lock| lock.deployment.progress.commands())
+            .any(|it| it.app == *app)
+    }
+
+    /// The task of the migration of `app` that has not ended, whether a release still waits for it or not.
+    pub(super) fn migration_of(&self, app: &AppId) -> Option<&Arc<Instance>> {
+        let mut open = self.commands_of(app).filter(|it| it.is_open() && it.status.is_migration);
+        open.find_map(|it| self.instances.get(&it.run)?.values().next())
+    }
+
+    /// Whether the app must have no task, since its migration needs its volumes.
+    pub(in crate::core) fn lends_volumes(&self, app: &AppId) -> bool {
+        let is_due = self
+            .locks(app)
+            .flat_map(|it| it.deployment.progress.due_commands())
+            .any(|it| it.app == *app);
+        is_due && self.apps.get(app).is_some_and(|it| it.migrates_volumes())
+            || self
+                .migration_of(app)
+                .and_then(|it| self.runs.get(&it.app))
+                .is_some_and(|it| it.borrows_volumes())
     }
 }
 
@@ -199,7 +273,7 @@ impl View {
         now: Timestamp,
     ) -> Option<AppProblem> {
         let (command, lock) = self.state.locks(app).find_map(|lock| {
-            Some((lock.deployment.commands.iter().find(|it| it.app == *app)?, lock))
+            Some((lock.deployment.progress.commands().iter().find(|it| it.app == *app)?, lock))
         })?;
         let item =
             self.queue_item(&command.run).filter(|item| item.since.seconds_until(now) > seconds)?;
@@ -212,8 +286,39 @@ impl View {
             ),
             deployment: Some(lock.deployment.id.clone()),
             is_update: lock.target.action == Action::Restart,
-            canary_percent: lock.deployment.canary_percent,
+            canary_percent: lock.deployment.progress.canary_percent(),
             remedy: None,
+        })
+    }
+
+    /// A migration that takes long, or whose agent does not answer.
+    pub(in crate::core) fn migration_problem(
+        &self,
+        app: &AppId,
+        now: Timestamp,
+    ) -> Option<AppProblem> {
+        let instance = self.state.migration_of(app)?;
+        let (host, minutes) = (&instance.host, instance.staged_at.seconds_until(now) / 60.0);
+        let stop = format!("`mesoform app run {app} --stop {}`", instance.app.parts().last()?);
+        let (cause, remedy) = match instance.state {
+            TaskState::Unreachable => (
+                format!("the result of its migration is unknown, since {host} does not answer"),
+                format!("repair that host; if it is off for good, {stop} gives the migration up"),
+            ),
+            _ if minutes < LONG_MINUTES => return None,
+            _ => (
+                format!("its migration has run for {minutes:.0} minutes on {host}"),
+                format!(
+                    "`mesoform app logs {app} --command` shows its output; if it hangs, {stop} kills it"
+                ),
+            ),
+        };
+        Some(AppProblem {
+            app: app.to_string(),
+            kind: ProblemKind::Migration,
+            cause,
+            remedy: Some(remedy),
+            ..AppProblem::default()
         })
     }
 
@@ -223,11 +328,22 @@ impl View {
             .state
             .locks(app)
             .find(|lock| lock.waits_for_command() && !lock.waits_for_dependencies())?;
-        let command = lock.deployment.commands.iter().min_by_key(|it| (it.step, it.app != *app))?;
+        let command = lock
+            .deployment
+            .progress
+            .commands()
+            .iter()
+            .min_by_key(|it| (it.step, it.app != *app))?;
         let state =
             match (self.state.instances_of(&command.run).next(), self.queue_item(&command.run)) {
+                (Some(instance), _) if instance.state == TaskState::Unreachable => {
+                    format!("may still run on {}, which does not answer", instance.host)
+                }
                 (Some(instance), _) => format!("runs on {}", instance.host),
                 (None, Some(item)) => format!("waits: {}", self.reason(&item, now)),
+                (None, None) if self.state.lends_volumes(&command.app) => {
+                    "waits for the volumes".to_owned()
+                }
                 (None, None) => "waits for another command".to_owned(),
             };
         Some(format!("the command before the release of {} {state}", command.app))
@@ -237,7 +353,18 @@ impl View {
 impl Refusal {
     pub(in crate::core) fn waits_for_command(app: &AppId) -> Self {
         Self::Conflict(format!(
-            "{app} waits for a command before its release; nothing was changed. Wait for it, or end it with `mesoform app rollback {app}`"
+            "{app} waits for a command before its release; nothing was changed. Wait for it; `mesoform app logs {app} --command` shows its output"
         ))
     }
+}
+
+pub(super) fn risk_of_killing(app: &AppId, migration: &Instance) -> Risk {
+    Risk::new(
+        RiskKind::KillMigration,
+        format!(
+            "this would kill the migration of {app} on {}, which may leave its data half changed",
+            migration.host
+        ),
+        "Wait for its end, as `mesoform app deploy` does without --force",
+    )
 }

@@ -1,11 +1,26 @@
-//! Releases, from their plan to their rollback.
+//! Releases, from their plan to their rollback. `docs/design/releases.md` shows their phases.
+//!
+//! | file | job |
+//! |---|---|
+//! | `request.rs`, `queue.rs` | plan the request of `mesoform app deploy`; decide whether it waits for another release |
+//! | `admit.rs`, `returns.rs` | check the change of any route, and find its risks; the same for a return to an earlier version |
+//! | `step.rs` | decides what a stored release does next |
+//! | `deployments.rs`, `last_step.rs` | begin, advance and end a release; change its jobs, and keep its record |
+//! | `migrations.rs`, `canary.rs`, `rollbacks.rs`, `forced.rs` | the phases, and what a forced change does to them |
+//! | `commands.rs` | the records of migrations and single commands |
 
+mod admit;
 mod canary;
+mod commands;
 mod deployments;
 mod forced;
+mod last_step;
 mod migrations;
+mod queue;
 mod request;
+mod returns;
 mod rollbacks;
+mod step;
 
 pub use canary::Canary;
 pub use request::{AppChange, Definitions, DeployResult};
@@ -26,6 +41,7 @@ pub struct Releases {
     unfinished: SharedSet<AppId>,
     unfinished_by_deployment: BTreeMap<Arc<str>, Unfinished>,
     deadlines: rollbacks::DeploymentDeadlines,
+    queue: queue::Queue,
 }
 
 impl Releases {

@@ -1,9 +1,22 @@
-//! Makes several apps and groups match their complete definitions, in one deployment.
+//! Plans and accepts the request of `mesoform app deploy`: complete definitions of apps, groups and jobs, with secrets
+//! and removals.
 
+use super::admit::{Plan, check_size};
+use super::queue::Verdict;
+use crate::core::changes::Draft;
 use crate::core::groups::Edits;
-use crate::core::{CommandResult, Core, Event, Now, Output, Refusal};
-use crate::model::{Action, AppDefinition, AppId, Deployment, GroupId, GroupUpdate};
+use crate::core::{
+    CommandResult, Core, DeployMode, Event, JobPlan, Now, Output, Refusal, SecretChange,
+};
+use crate::model::job::JobRequest;
+use crate::model::{
+    Action, AppDefinition, AppId, Deployment, GroupId, GroupUpdate, JobUpdate, Release, Timestamp,
+};
+use mesoform_api::deploy::Action as JobChange;
+use mesoform_api::releases::Turn;
+use mesoform_api::risks::Risk;
 use std::collections::{BTreeMap, BTreeSet};
+use std::mem::take;
 use std::sync::Arc;
 
 /// No app is defined twice, and no group contains another one.
@@ -11,13 +24,22 @@ use std::sync::Arc;
 pub struct Definitions {
     pub apps: Vec<AppDefinition>,
     pub groups: Vec<GroupUpdate>,
-    /// The only app that changes gets a canary with this share of the requests.
+    /// One app gets a canary with this share of the requests.
     pub canary_percent: Option<u8>,
     /// They are earlier versions.
     pub is_return: bool,
+    /// If several apps change, one of these gets the canary.
+    pub canary_apps: BTreeSet<AppId>,
+    /// It waits for running releases, and replaces failed ones. Otherwise both refuse it, and it has none of the next fields.
+    pub takes_turns: bool,
+    pub ticket: Option<Timestamp>,
+    pub jobs: Vec<JobRequest>,
+    pub secrets: Vec<SecretChange>,
+    pub remove_first: Vec<AppId>,
+    pub remove_last: Vec<AppId>,
 }
 
-#[derive(Debug, Clone, PartialEq)]
+#[derive(Debug, Clone, Default, PartialEq)]
 pub struct DeployResult {
     /// `None` for a dry run, and if nothing changes.
     pub deployment: Option<String>,
@@ -36,6 +58,14 @@ pub struct DeployResult {
     /// The runs of the commands before the release, by app. Their ids are final only after a deployment.
     pub commands: BTreeMap<AppId, AppId>,
     pub warnings: Vec<String>,
+    pub risks: Vec<Risk>,
+    pub jobs: Vec<JobPlan>,
+    pub removed_last: Vec<AppId>,
+    /// The other apps that wait for the promotion of the canary.
+    pub after_canary: BTreeSet<AppId>,
+    /// The running deployment that already has these definitions.
+    pub attached_to: Option<String>,
+    pub waits: Option<Turn>,
 }
 
 #[derive(Debug, Clone, PartialEq)]
@@ -47,6 +77,16 @@ pub struct AppChange {
     pub after: Option<Arc<AppDefinition>>,
 }
 
+/// A request while it is planned.
+struct Request {
+    draft: Draft,
+    /// The apps that it defines or removes, changed or not.
+    named: BTreeSet<AppId>,
+    groups: Vec<GroupId>,
+    renews_canary: bool,
+    result: DeployResult,
+}
+
 impl Core {
     pub(in crate::core) fn deploy_definitions(
         &mut self,
@@ -56,55 +96,178 @@ impl Core {
         now: Now,
         output: &mut Output,
     ) -> Result<CommandResult, Refusal> {
-        let version = self.next_version(now);
-        let named_groups: Vec<GroupId> = definitions.groups.iter().map(|g| g.id.clone()).collect();
-        let mut edits = Edits::default();
-        for group in definitions.groups {
-            let id = group.id.clone();
-            self.update_group(group, version, &mut edits);
-            self.bump_version(&id, version, &mut edits);
+        // The plan must see the new secrets, but only an accepted release keeps them.
+        let (before, secrets) = (self.state.secrets.clone(), definitions.secrets.clone());
+        let result = secrets.iter().try_for_each(|change| self.state.set_secret(change, now.wall));
+        let result = result.and_then(|()| self.release(definitions, force, dry_run, now, output));
+        if dry_run || result.is_err() {
+            self.state.secrets = before;
+        } else {
+            secrets.iter().for_each(|change| self.write_secret(&change.after.name, output));
+            output.atomic_ops = output.ops.len();
         }
+        result.map(|result| CommandResult::Deployed(Box::new(result)))
+    }
+
+    fn release(
+        &mut self,
+        mut definitions: Definitions,
+        mut force: bool,
+        dry_run: bool,
+        now: Now,
+        output: &mut Output,
+    ) -> Result<DeployResult, Refusal> {
+        let mut request = self.draft_request(&mut definitions, now)?;
+
+        // Only a new value of a secret changes the waiting canary, so that is no other version.
+        force |= request.renews_canary;
+        let Request { draft, named, result, .. } = &mut request;
+        if definitions.takes_turns && !force {
+            match self.find_turn(draft, named, definitions.ticket, now) {
+                Verdict::Proceed => force = true,
+                Verdict::Wait(turn) => result.waits = Some(turn),
+                Verdict::Locked => {}
+            }
+        }
+        if !(force && definitions.takes_turns) {
+            result.locked_by = self.conflicting_deployments(&draft.apps);
+        }
+        if definitions.takes_turns && !force {
+            if !dry_run {
+                return Err(Refusal::Locked(Vec::from_iter(request.result.locked_by)));
+            }
+            self.describe_changes(&mut request, now);
+            return Ok(request.result);
+        }
+        if definitions.takes_turns {
+            self.take_over_unfinished(draft, named, self.next_version(now));
+        }
+        let running = self.attach_or_plan_canary(&definitions, &mut request)?;
+        let plan = self.admit(&request.draft, now)?;
+        self.describe_changes(&mut request, now);
+        request.result.describe(&plan, running.as_ref());
+        if dry_run {
+            return Ok(request.result);
+        }
+        let result = self.accept(request, plan, running, force, now, output)?;
+        self.releases.queue.retain(|ticket, _| Some(*ticket) != definitions.ticket);
+        Ok(result)
+    }
+
+    /// Takes the apps, groups and jobs out of `definitions`, and compares them with the cluster.
+    fn draft_request(&self, definitions: &mut Definitions, now: Now) -> Result<Request, Refusal> {
+        let (version, mut edits) = (self.next_version(now), Edits::default());
+        let first_job = definitions.apps.len() + definitions.groups.len();
+        let groups = Vec::from_iter(definitions.groups.iter().map(|group| group.id.clone()));
+        for (group, id) in take(&mut definitions.groups).into_iter().zip(&groups) {
+            self.update_group(group, version, &mut edits);
+            self.bump_version(id, version, &mut edits);
+        }
+        definitions.remove_first.retain(|app| self.state.apps.contains_key(app));
+        edits.apps.extend(definitions.remove_first.iter().map(|app| (app.clone(), None)));
         // After the groups, which remove the apps that they do not list.
-        edits.apps.extend(definitions.apps.into_iter().map(|app| (app.id.clone(), Some(app))));
+        edits
+            .apps
+            .extend(take(&mut definitions.apps).into_iter().map(|app| (app.id.clone(), Some(app))));
         for app in edits.apps.values_mut().flatten().filter(|_| definitions.is_return) {
             self.state.mark_as_earlier(app);
         }
-        let unchanged = |app: &AppId| {
-            let before = self.state.apps.get(app).cloned();
-            (
-                app.clone(),
-                AppChange { app: app.clone(), action: None, after: before.clone(), before },
-            )
-        };
-        let mut apps: BTreeMap<AppId, AppChange> = edits.apps.keys().map(unchanged).collect();
+        let named = BTreeSet::from_iter(edits.apps.keys().cloned());
         let warnings =
             edits.apps.values().flatten().filter_map(|app| self.state.ignored_count(app)).collect();
-        let mut draft = self.group_draft(edits, now)?;
-        draft.changes_groups = !named_groups.is_empty();
-        draft.is_return = definitions.is_return;
-        let old_secrets = self.replace_old_secrets(apps.keys(), &mut draft, version);
-        let running =
-            apps.keys().find_map(|app| self.state.canary(app)).filter(|_| draft.apps.is_empty());
-        // Success would say that the canary's version is released.
-        let is_undecided = |app: &&AppId| {
-            self.state.canary(app).is_some() && draft.apps.iter().all(|it| it.app != **app)
+        let mut draft = Draft {
+            changes_groups: !groups.is_empty(),
+            is_return: definitions.is_return,
+            removes_first: !definitions.remove_first.is_empty(),
+            ..self.group_draft(edits, now)?
         };
-        if let Some(app) =
-            apps.keys().find(is_undecided).filter(|_| definitions.canary_percent.is_none())
-        {
-            return Err(Refusal::undecided_canary(app));
-        }
-        let canary = match (definitions.canary_percent, &running) {
-            (None, _) => None,
-            (Some(_), Some(running)) => Some(running.candidate.id.clone()),
-            (Some(percent), None) => Some(self.plan_canary(&mut draft, percent)?),
-        };
-        for planned in &draft.apps {
-            if let Some(change) = apps.get_mut(&planned.app) {
-                (change.action, change.after) = (Some(planned.action), planned.definition.clone());
+        let has_canary = |app: &&AppId| self.state.awaited_canary(app).is_some();
+        let keeps_canary = definitions.takes_turns
+            && definitions.canary_percent.is_some()
+            && draft.apps.is_empty();
+        let renewed = named.iter().filter(|app| keeps_canary || !has_canary(app));
+        let old_secrets = self.replace_old_secrets(renewed, &mut draft, version);
+        let renews_canary = keeps_canary && old_secrets.keys().any(|app| has_canary(&app));
+        let jobs =
+            self.plan_jobs(take(&mut definitions.jobs), first_job, DeployMode::Declare, now)?;
+        draft.risks.extend(jobs.risks);
+        let changed =
+            jobs.plans.iter().zip(jobs.jobs).filter(|(plan, _)| plan.change != JobChange::None);
+        let removed = definitions.remove_last.iter().filter(|app| !named.contains(*app));
+        draft.release = definitions.takes_turns.then(|| Release {
+            apps: named.clone(),
+            jobs: Vec::from_iter(changed.map(|(plan, job)| JobUpdate {
+                before: plan.before.clone(),
+                after: job.definition,
+                counters: job.state.counters,
+                is_rollback: false,
+            })),
+            removals: removed
+                .filter_map(|app| Some((app.clone(), self.state.apps.get(app)?.config_version())))
+                .collect(),
+            secrets: BTreeMap::new(),
+        });
+        let result =
+            DeployResult { old_secrets, warnings, jobs: jobs.plans, ..DeployResult::default() };
+        Ok(Request { draft, named, groups, renews_canary, result })
+    }
+
+    /// If a running deployment already has the apps of the request, returns it with the jobs and the share of the request.
+    fn attach_or_plan_canary(
+        &self,
+        definitions: &Definitions,
+        Request { draft, named, result, .. }: &mut Request,
+    ) -> Result<Option<Deployment>, Refusal> {
+        let changed = draft.changed_apps();
+        let waiting = named
+            .iter()
+            .filter(|app| !changed.contains(app))
+            .find_map(|app| self.state.awaited_canary(app));
+        let mut running = match (definitions.canary_percent, waiting) {
+            // Success would say that the canary's version is released.
+            (None, Some(canary)) => return Err(Refusal::undecided_canary(&canary.candidate.id)),
+            (Some(percent), Some(canary)) if changed.is_empty() => {
+                let mut running = Deployment::clone(&canary.deployment);
+                running.progress.change_share(percent);
+                result.canary = Some(canary.candidate.id.clone());
+                running
             }
+            (Some(percent), _) => {
+                self.plan_canary(draft, percent, &definitions.canary_apps)?;
+                result.canary = draft.canary.clone().map(|(app, _)| app);
+                return Ok(None);
+            }
+            (None, None) => {
+                let all =
+                    named.iter().flat_map(|app| self.state.locks(app)).map(|lock| lock.deployment);
+                match all.max_by_key(|it| (!it.progress.commands().is_empty(), it.version)) {
+                    Some(running) if changed.is_empty() && definitions.takes_turns => {
+                        Deployment::clone(running)
+                    }
+                    _ => return Ok(None),
+                }
+            }
+        };
+        if let Some(new) = draft.release.clone() {
+            running.release.jobs.retain(|it| !result.has_job(it));
+            running.release.jobs.extend(new.jobs);
+            running.release.apps.extend(new.apps);
+            running.release.removals.extend(new.removals);
+            check_size(&running)?;
         }
-        let groups = draft.groups.iter().filter_map(|(id, after)| {
+        Ok(Some(running))
+    }
+
+    fn describe_changes(&self, Request { draft, named, result, .. }: &mut Request, now: Now) {
+        let planned = BTreeMap::from_iter(draft.apps.iter().map(|it| (&it.app, it)));
+        let change = |app: &AppId| {
+            let (before, planned) = (self.state.apps.get(app).cloned(), planned.get(app));
+            let after = planned.map_or(before.clone(), |it| it.definition.clone());
+            AppChange { app: app.clone(), action: planned.map(|it| it.action), before, after }
+        };
+        result.apps = named.iter().map(change).collect();
+        result.retried = self.failing(result.apps.iter(), now);
+        result.groups.extend(draft.groups.iter().filter_map(|(id, after)| {
             let action = match (self.state.groups.get(id), after) {
                 (None, Some(_)) => Action::Start,
                 (Some(_), None) => Action::Stop,
@@ -112,49 +275,56 @@ impl Core {
                 _ => return None,
             };
             Some((id.clone(), action))
-        });
-        let mut result = DeployResult {
-            deployment: None,
-            retried: self.failing(apps.values(), now),
-            canary,
-            old_secrets,
-            commands: BTreeMap::new(),
-            warnings,
-            apps: apps.into_values().collect(),
-            groups: groups.collect(),
-            locked_by: self.conflicting_deployments(&draft.apps),
-        };
-        if dry_run {
-            // Finds cycles of dependencies.
-            result.commands = runs_of(&self.deployment(&draft, now)?);
-        } else if !draft.apps.is_empty() || !draft.groups.is_empty() {
-            let (deployment, version) = self.deploy(draft, force, now, output)?;
-            for group in named_groups {
+        }));
+    }
+
+    fn accept(
+        &mut self,
+        request: Request,
+        plan: Plan,
+        running: Option<Deployment>,
+        force: bool,
+        now: Now,
+        output: &mut Output,
+    ) -> Result<DeployResult, Refusal> {
+        let Request { draft, groups, mut result, .. } = request;
+        let (release, version) = (plan.deployment.release.clone(), plan.deployment.version);
+        let changes_apps = !draft.apps.is_empty();
+        if changes_apps || !draft.groups.is_empty() {
+            result.deployment = Some(self.begin_deployment(draft, plan, force, now, output)?.0);
+            for group in groups {
                 self.events.add(now, Event::Group { group, version });
             }
-            result.commands = self
-                .state
-                .deployments()
-                .get(deployment.as_str())
-                .map(|it| runs_of(it))
-                .unwrap_or_default();
-            result.deployment = Some(deployment);
+        } else {
+            self.take_risks(&plan.risks, now)?;
         }
-        if let Some(running) = running.filter(|_| result.canary.is_some() && !dry_run) {
-            let canary_percent = definitions.canary_percent;
-            self.update_deployment(
-                Deployment { canary_percent, ..(*running.deployment).clone() },
-                output,
-            );
-            result.deployment = Some(running.deployment.id.clone());
+        // The latest request for a job counts, whichever release ends last.
+        for other in self.state.deployments().clone().values() {
+            if result.deployment.as_ref() != Some(&other.id)
+                && other.release.jobs.iter().any(|it| result.has_job(it))
+            {
+                let mut other = Deployment::clone(other);
+                other.release.jobs.retain(|it| !result.has_job(it));
+                self.update_deployment(other, output);
+            }
         }
-        for app in result.retried.iter().filter(|_| !dry_run) {
+        match running {
+            Some(running) => {
+                if result.canary.is_some() {
+                    result.deployment = Some(running.id.clone());
+                }
+                self.update_deployment(running, output);
+            }
+            None if changes_apps => {}
+            None => self.take_last_step(&release, version, now, output),
+        }
+        for app in &result.retried {
             self.backoffs.reset(app);
             self.failure_streaks.remove(app);
             self.launch_queue.remove(app);
             self.dirty.insert(app.clone());
         }
-        Ok(CommandResult::Deployed(result))
+        Ok(result)
     }
 
     /// The apps that suffer from failures of the configuration that they have after the change.
@@ -169,6 +339,29 @@ impl Core {
     }
 }
 
-fn runs_of(deployment: &Deployment) -> BTreeMap<AppId, AppId> {
-    deployment.commands.iter().map(|command| (command.app.clone(), command.run.clone())).collect()
+impl DeployResult {
+    fn has_job(&self, update: &JobUpdate) -> bool {
+        self.jobs.iter().any(|plan| plan.after.name == update.after.name)
+    }
+
+    fn describe(&mut self, plan: &Plan, running: Option<&Deployment>) {
+        let Deployment { progress, targets, .. } = running.unwrap_or(&plan.deployment);
+        self.attached_to = running.map(|it| it.id.clone());
+        self.commands.extend(progress.commands().iter().map(|it| (it.app.clone(), it.run.clone())));
+        let held = targets
+            .iter()
+            .filter(|it| progress.awaits_promotion(it.step_number) && !progress.is_canary(&it.app));
+        self.after_canary.extend(held.map(|it| it.app.clone()));
+        self.risks.clone_from(&plan.risks);
+        self.warnings.extend(plan.warnings.iter().cloned());
+        let release = &plan.deployment.release;
+        self.removed_last.extend(release.removals.keys().cloned());
+        self.jobs.extend(release.jobs.iter().filter(|it| it.is_rollback).map(|it| JobPlan {
+            change: JobChange::Update,
+            before: it.before.clone(),
+            after: it.after.clone(),
+            runs_at_once: false,
+            announcement: None,
+        }));
+    }
 }

@@ -130,7 +130,9 @@ impl Core {
         let originals = self.rollback_originals(undone, may_remove_inherited).into_iter();
         let apps = originals.filter_map(|it| self.plan_rollback(it, version)).collect();
         let groups = undone.groups.iter().map(|it| (it.id.clone(), it.group.clone())).collect();
-        let draft = Draft { apps, groups, is_rollback: true, ..Draft::default() };
+        // Two apps with the same data must not overlap on the way back either.
+        let removes_first = undone.removes_first();
+        let draft = Draft { apps, groups, is_rollback: true, removes_first, ..Draft::default() };
         // The rollback changes the same apps, so it must replace this deployment by force.
         let force = true;
         let (deployment, version) = self.deploy(draft, force, now, output)?;

@@ -14,7 +14,7 @@ fn estimate(simulation: &mut Simulation, apps: &[Value]) -> String {
     };
     let definitions =
         Definitions { apps: apps.iter().map(definition).collect(), ..Definitions::default() };
-    let command = Command::Deploy { definitions, force: false, dry_run: true };
+    let command = Command::Deploy { definitions: definitions.into(), force: false, dry_run: true };
     let Ok(CommandResult::Deployed(result)) = simulation.command(command) else { panic!() };
     let unused = simulation.make_offers();
     let fits = FitEstimate::of(&simulation.state(), &result.apps, unused);

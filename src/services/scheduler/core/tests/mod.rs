@@ -30,6 +30,7 @@ mod readiness;
 mod release;
 mod rollbacks;
 mod run_kinds;
+mod second_release;
 mod secrets;
 mod serving;
 mod shared_volumes;

@@ -92,8 +92,12 @@ pub(super) fn deploy(simulation: &mut Simulation, apps: &[Value], dry_run: bool)
     };
     let definitions =
         Definitions { apps: apps.iter().map(definition).collect(), ..Definitions::default() };
-    match simulation.command(Command::Deploy { definitions, force: true, dry_run }) {
-        Ok(CommandResult::Deployed(result)) => result,
+    match simulation.command(Command::Deploy {
+        definitions: definitions.into(),
+        force: true,
+        dry_run,
+    }) {
+        Ok(CommandResult::Deployed(result)) => *result,
         other => panic!("{other:?}"),
     }
 }

@@ -12,7 +12,9 @@ fn with_pod() -> Simulation {
     let apps = vec![Pod::read(&pod, "/").unwrap().0];
     let definitions = Definitions { apps, ..Definitions::default() };
     let mut simulation = Simulation::with_agents(1);
-    simulation.command(Command::Deploy { definitions, force: false, dry_run: false }).unwrap();
+    simulation
+        .command(Command::Deploy { definitions: definitions.into(), force: false, dry_run: false })
+        .unwrap();
     simulation.send_offers();
     simulation
 }

@@ -4,7 +4,7 @@
 use crate::core::constraints::PlacementRules;
 use crate::core::converge::{InstanceDiff, Ready, excess, kill_order};
 use crate::core::{Core, Now, Offer, Output, State};
-use crate::model::{AppDefinition, Claim, Goal, Instance, InstanceId};
+use crate::model::{AppDefinition, AppId, Claim, Goal, Instance, InstanceId};
 use mesoform_mesos::TaskState;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -27,7 +27,8 @@ impl Core {
         }
         let to_hand_over = self.restart_outdated(app, wanted, output);
 
-        let members = self.members(app);
+        let mut members = self.members(app);
+        members.retain(|instance| has_wanted_index(instance, app, wanted));
         if members.iter().filter(|instance| instance.has_created_volumes()).count() >= wanted {
             self.keep_suspended(&app.id, None, output);
         }
@@ -68,7 +69,14 @@ impl Core {
         let mut members = self.members(app);
         let candidates = members.iter().filter(|i| has_wanted_index(i, app, wanted)).collect();
         let excess = excess(app, candidates, wanted, &self.ready_ids(&members));
+        let serves =
+            |it: &Instance| it.is_running() && self.state.has_served(it) && !self.is_silent(it);
+        let serving = members.iter().filter(|it| has_wanted_index(it, app, wanted) && serves(it));
+        let unserved = wanted.saturating_sub(serving.count());
+        let stand_ins = members.iter().filter(|it| self.can_stand_in(app, it)).take(unserved);
+        let stand_ins = Vec::from_iter(stand_ins.map(|it| it.id.clone()));
         members.retain(|i| excess.contains(&i.id) || !has_wanted_index(i, app, wanted));
+        members.retain(|it| !stand_ins.contains(&it.id));
         members
     }
 
@@ -82,7 +90,9 @@ impl Core {
     ) -> Vec<InstanceId> {
         // An instance on a silent agent cannot be stopped, and may still serve.
         let should_run = self.state.instances_of(&app.id).filter(|i| {
-            i.goal == Goal::Running && (!self.is_silent(i) || self.is_on_drained_host(i))
+            has_wanted_index(i, app, wanted)
+                && i.goal == Goal::Running
+                && (!self.is_silent(i) || self.is_on_drained_host(i))
         });
         let (outdated, current): (Vec<_>, Vec<_>) =
             should_run.cloned().partition(|i| self.is_outdated(app, i));
@@ -115,6 +125,23 @@ impl Core {
     fn ready_ids<'a>(&self, instances: &'a [Arc<Instance>]) -> Ready<'a> {
         instances.iter().filter(|i| self.is_ready(i)).map(|i| &i.id).collect()
     }
+
+    /// Stops the instance of an app whose migration needs its volumes. A new app gets volumes, but no task.
+    pub(in crate::core) fn free_volumes(
+        &mut self,
+        id: &AppId,
+        output: &mut Output,
+    ) -> InstanceDiff {
+        let resident = self.state.apps.get(id).filter(|app| app.is_resident()).cloned();
+        let missing = resident.map_or(0, |app| {
+            let missing = self.converge_resident(&app, output).missing;
+            if self.members(&app).iter().any(|it| it.has_created_volumes()) { 0 } else { missing }
+        });
+        for instance in Vec::from_iter(self.state.instances_of(id).cloned()) {
+            self.stop_outdated(&instance, output);
+        }
+        InstanceDiff { missing, ..InstanceDiff::default() }
+    }
 }
 
 impl State {
@@ -125,8 +152,9 @@ impl State {
         app: &AppDefinition,
         wanted: usize,
     ) -> Vec<Arc<Instance>> {
-        let (members, mut spare): (Vec<_>, Vec<_>) =
+        let (mut members, mut spare): (Vec<_>, Vec<_>) =
             self.with_reservation_of(&app.id).partition(|instance| instance.is_active());
+        members.retain(|instance| has_wanted_index(instance, app, wanted));
         spare.retain(|instance| {
             has_wanted_index(instance, app, wanted)
                 && instance.reservation.as_ref().is_some_and(|it| {

@@ -14,7 +14,7 @@ impl Core {
         }
         tracing::info!(instance = %instance.id, host = instance.host, cause, "giving up a reservation");
         if instance.is_active() {
-            let wanted = self.state.effective_definition(&instance.app).map(|app| app.instances);
+            let wanted = self.state.versions_of(&instance.app).serving().map(|app| app.instances);
             self.keep_suspended(&instance.app, wanted, output);
         }
         self.set_claim(instance, Claim::Deleting, Goal::Decommissioned, output);

@@ -76,6 +76,12 @@ impl Core {
         now: Now,
         output: &mut Output,
     ) -> Option<()> {
+        if self.state.lends_volumes(&app.id) {
+            // The migration comes first. This offer proves that the agent has the volumes.
+            let reservation = Reservation { is_created: true, ..stopped.reservation.clone()? };
+            self.set_reservation(stopped, reservation, output);
+            return None;
+        }
         // Plan as if the reservation were released, and then keep what is still needed.
         let reserved = stopped.reserved_part_of(&offer_plan.offer.reserved);
         let reservation = next_reservation(stopped, app, &reserved)?;

@@ -111,12 +111,16 @@ impl State {
 
     /// Refuses the deletion of volumes that another app mounts.
     pub(super) fn check_unshared(&self, owner: &AppId) -> Result<(), Refusal> {
-        let users = Vec::from_iter(
-            self.apps
-                .values()
-                .filter(|app| app.volumes_of().contains(owner))
-                .map(|app| app.id.as_str()),
-        );
+        let all = self.all_versions().flat_map(|it| it.serving().into_iter().chain(it.candidate()));
+        let users = all.filter(|app| app.volumes_of().contains(owner));
+        let mut users =
+            Vec::from_iter(users.map(|app| app.command_of().unwrap_or(app.id.clone()).to_string()));
+        users.dedup();
+        if users.contains(&owner.to_string()) {
+            return Err(Refusal::Conflict(format!(
+                "a command of {owner} uses its volumes; nothing was deleted. `mesoform app show {owner}` lists it"
+            )));
+        }
         // A further instance keeps the users from starting.
         if users.is_empty()
             || self.with_reservation_of(owner).filter(|it| it.has_usable_volumes()).count() > 1

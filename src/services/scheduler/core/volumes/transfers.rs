@@ -253,7 +253,8 @@ impl Core {
         // On the same agent, the copy takes the CPUs and the memory of the source later.
         let app = self
             .state
-            .effective_definition(&source.app)
+            .versions_of(&source.app)
+            .serving()
             .filter(|_| source.claim() == Some(Claim::Held));
         if let Some(app) = app.filter(|_| plan.offer.agent_id != source.agent_id) {
             let others = self.members(&app).into_iter().filter(|it| it.id != source.id);

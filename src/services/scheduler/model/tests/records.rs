@@ -44,9 +44,6 @@ fn apps_with_fields_that_older_versions_would_drop_have_a_newer_format() {
             version: None,
         };
         let deployment = Deployment {
-            canary_percent: None,
-            commands: Vec::new(),
-            is_rollback: false,
             id: "d".to_owned(),
             version: Timestamp::default(),
             targets: vec![Target {
@@ -59,7 +56,8 @@ fn apps_with_fields_that_older_versions_would_drop_have_a_newer_format() {
             originals: vec![original],
             inherited: Vec::new(),
             groups: Vec::new(),
-            last_started_step: 0,
+            progress: Default::default(),
+            release: Default::default(),
         };
         assert_eq!(format(&encode(&deployment)), 2, "{name}");
     }

@@ -2,7 +2,7 @@
 
 mod problems;
 
-use crate::api::{Backups, LeaderHandle, Monitoring, Role};
+use crate::api::{Backups, LeaderHandle, Monitoring, Role, SafeguardsFile, keep_output};
 use crate::feed::EndpointFeed;
 use crate::model::{AppId, Timestamp};
 use mesoform_alerts::{Notifier, Observation};
@@ -44,7 +44,8 @@ impl Monitor {
                 tokio::join!(
                     self.watch(handle, events),
                     self.keep_history(handle, queue),
-                    self.backups.keep_schedule(handle)
+                    self.backups.keep_schedule(handle),
+                    keep_output(&self.backups.agents, &self.shared.secrets, handle)
                 )
             };
             tokio::select! {
@@ -65,6 +66,7 @@ impl Monitor {
         };
         loop {
             let began = Instant::now();
+            SafeguardsFile(self.settings.safeguards_file()).store(handle).await;
             let facts = self.facts(handle, leading_since.elapsed() > SEARCH_TIME).await;
             let objects = facts.agents.len()
                 + facts.view.state.apps.len()
@@ -79,7 +81,7 @@ impl Monitor {
                 // The heartbeats of a copy would hide the failure of the original.
                 receivers.retain(|_| !facts.view.state.is_rehearsal());
                 problems.extend(backups.problems(&facts.view.state));
-                problems.extend(facts.problems(&retired, Timestamp::now()));
+                problems.extend(facts.problems(&retired, &monitoring.secrets, Timestamp::now()));
                 Observation { problems, receivers }
             };
             let Ok(observation) = spawn_blocking(observe).await else { return };

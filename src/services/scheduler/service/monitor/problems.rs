@@ -1,8 +1,10 @@
 //! The problems of `mesoform status` that the leading scheduler can see. No IO.
 
+use crate::api::app_problems;
 use crate::core::View;
 use crate::feed::Followers;
 use crate::model::Timestamp;
+use crate::secrets::Secrets;
 use mesoform_api::agents::{AgentRow, AgentState, Blocked};
 use mesoform_api::cluster::{Health, Member};
 use mesoform_api::images::ContentUsage;
@@ -39,7 +41,12 @@ impl Facts {
     }
 
     /// Causes come before their effects.
-    pub fn problems(&self, retired: &BTreeSet<String>, now: Timestamp) -> Vec<Problem> {
+    pub fn problems(
+        &self,
+        retired: &BTreeSet<String>,
+        secrets: &Secrets,
+        now: Timestamp,
+    ) -> Vec<Problem> {
         let mut problems = self.of_control_plane();
         problems.extend(self.of_agents(retired));
         problems.extend(
@@ -47,7 +54,8 @@ impl Facts {
         );
         problems.extend(self.content.as_ref().and_then(ContentUsage::problem));
         let drained = self.view.state.drained.values().next().map(|it| it.host.as_str());
-        problems.extend(self.view.app_problems(now).map(|it| it.explained(drained)));
+        problems
+            .extend(app_problems(secrets, &self.view, now).iter().map(|it| it.explained(drained)));
         problems.extend(self.view.job_problems(now).map(|it| it.explained()));
         problems
     }

@@ -3,6 +3,7 @@
 use crate::core::random::Random;
 use crate::core::tests::simulation::id;
 use crate::model::{AppDefinition, AppId};
+use mesoform_oci::{Digest, file_uri};
 use serde_json::{Value, json};
 
 pub const DEADLINE_SECONDS: f64 = 40.0;
@@ -170,7 +171,8 @@ impl App {
             "container": { "type": "MESOS", "volumes": volume.as_slice() },
             "healthChecks": list(Feature::HealthCheck, json!({ "intervalSeconds": 10, "gracePeriodSeconds": 30 })),
             "readinessChecks": list(Feature::ReadinessCheck, json!({ "portName": "default" })),
-            "env": { "RELEASE": release.number.to_string() }, "secrets": { "db": { "source": "password" } },
+            "env": { "RELEASE": release.number.to_string() }, "secrets": { "db": { "source": "password" }, "key": { "source": secret_name(release.number) } },
+            "fetch": [{ "uri": file_uri(Digest::of(&release.number.to_le_bytes())), "destPath": "file" }],
             "dependencies": list(Feature::Dependency, json!("/app0")),
         })
     }
@@ -210,4 +212,9 @@ impl App {
 /// For an instance or a command of an app. A restart or a change of routes keeps it.
 pub fn release_number(app: &AppDefinition) -> Option<usize> {
     json!(app.env.get("RELEASE")).as_str()?.parse().ok()
+}
+
+/// Releases take turns with a few secrets.
+pub fn secret_name(release: usize) -> String {
+    format!("key{}", release % 3)
 }

@@ -13,6 +13,7 @@ const MAX_SECONDS: usize = 400;
 impl Scenario<'_> {
     pub fn finish(&mut self) {
         self.cluster.slow_kills = false;
+        self.clients.waiting.clear();
         let instances = self.cluster.state().transfers.keys().cloned().collect();
         self.request(Command::Transfer { instances, step: TransferStep::End });
         for agent in 0..AGENTS {

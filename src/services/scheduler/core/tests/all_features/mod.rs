@@ -7,12 +7,14 @@
 //! To add a feature, give it a field of `App` or a `Step`, and a rule if it promises something.
 
 mod apps;
+mod clients;
 mod ending;
 mod rules;
 mod scenario;
 mod steps;
 
 use crate::core::random::Random;
+use crate::model::Phase;
 use apps::App;
 use rules::Violations;
 use scenario::Scenario;
@@ -22,14 +24,23 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use steps::Step;
 
 const QUICK_SEEDS: u64 = 120;
-const LONG_SEEDS: u64 = 1200;
+const LONG_SEEDS: u64 = 4000;
+/// How often each kind of step must be accepted, and each phase be disturbed.
+const MIN_COUNT: usize = 3;
 /// The generator needs a seed with many set bits.
 const SEED_SPREAD: u128 = 0x9e37_79b9_7f4a_7c15_f39c_c060_5ced_c835;
 
 fn run(apps: &[App], steps: &[Step]) -> Violations {
+    run_counting(apps, steps, &mut BTreeMap::new())
+}
+
+fn run_counting(apps: &[App], steps: &[Step], counts: &mut BTreeMap<String, usize>) -> Violations {
     let mut scenario = Scenario::new(apps);
     let result = catch_unwind(AssertUnwindSafe(|| {
         steps.iter().for_each(|step| scenario.perform(step));
+        for (name, count) in &scenario.counts {
+            *counts.entry(name.clone()).or_default() += count;
+        }
         scenario.finish();
     }));
     if let Err(panic) = result {
@@ -55,12 +66,13 @@ fn shrink(apps: &[App], mut steps: Vec<Step>, rule: &str) -> Vec<Step> {
 
 fn check(seeds: Range<u64>) {
     let only = std::env::var("MESOFORM_SEED").ok().map(|seed| seed.parse::<u64>().unwrap());
+    let mut counts = expected_situations();
     let mut failures: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for seed in only.map_or(seeds, |seed| seed..seed + 1) {
         let mut random = Random::new(u128::from(seed).wrapping_mul(SEED_SPREAD));
         let apps: Vec<_> = (0..=random.below(4)).map(|n| App::random(n, &mut random)).collect();
         let steps = steps::random(apps.len(), &mut random);
-        for rule in run(&apps, &steps).into_keys() {
+        for rule in run_counting(&apps, &steps, &mut counts).into_keys() {
             if !failures.contains_key(rule) {
                 let steps = shrink(&apps, steps.clone(), rule);
                 println!("\nseed {seed}: {rule}: {}", run(&apps, &steps)[rule]);
@@ -70,7 +82,23 @@ fn check(seeds: Range<u64>) {
             failures.entry(rule).or_default().push(seed);
         }
     }
+    println!("{counts:?}");
     assert!(failures.is_empty(), "broken rules, with their seeds: {failures:?}");
+    assert!(
+        only.is_some() || counts.values().all(|count| *count >= MIN_COUNT),
+        "a situation is too rare"
+    );
+}
+
+/// Each with the count 0.
+fn expected_situations() -> BTreeMap<String, usize> {
+    let mut random = Random::new(SEED_SPREAD);
+    let steps =
+        (0..100 * steps::KINDS).map(|it| steps::of_kind(it % steps::KINDS, 1, &mut random).name());
+    let phases = Phase::ALL
+        .iter()
+        .flat_map(|phase| [true, false].map(|it| format!("{phase}, failover: {it}")));
+    steps.chain(phases).chain(["a release after a wait".to_owned()]).map(|it| (it, 0)).collect()
 }
 
 #[test]

@@ -175,7 +175,7 @@ impl<'a> Rules<'a> {
             };
             let is_public =
                 table.get(app.id.as_str()).is_some_and(|it| it.app.privacy == Privacy::Public);
-            if is_public && view.state.effective_definition(&app.id).is_some_and(|it| asks(&it)) {
+            if is_public && view.state.versions_of(&app.id).serving().is_some_and(|it| asks(&it)) {
                 self.report("a private app is not published as public", &app.id);
             }
         }
@@ -207,7 +207,8 @@ impl<'a> Rules<'a> {
             self.report(rule, &app.id);
             history.with_data.clear();
         }
-        let wanted = view.state.effective_definition(&app.id).map_or(0, |it| it.instances as usize);
+        let wanted =
+            view.state.versions_of(&app.id).serving().map_or(0, |it| it.instances as usize);
         let live = cluster.first_tasks(&app.id).filter(|(id, _)| !cluster.killed.contains(*id));
         let used = BTreeSet::from_iter(
             live.flat_map(|(_, it)| it.instance.volumes()).map(|it| it.persistence_id.clone()),
@@ -249,16 +250,13 @@ impl<'a> Rules<'a> {
         });
         let serving = serving.map(|(id, task)| (id.clone(), task.agent)).collect();
         let before = std::mem::replace(&mut history.serving, serving);
-        let current = view.state.effective_definition(&app.id).filter(|it| it.instances > 0);
+        let current = view.state.versions_of(&app.id).serving().filter(|it| it.instances > 0);
         let Some(current) = current else { return history.serving.clear() };
         let is_restored = self.restored_at.seconds_until(cluster.now().wall) < 10.0;
         let is_bound = matches!(app.kind, Kind::Volume | Kind::EveryAgent);
         let is_drained =
             |agent: usize| view.state.drained.contains_key(cluster.agents[agent].host.as_str());
-        // The user has drained its host, or has scaled its index away.
-        let must_go = |task: &String, agent: usize| {
-            is_bound && is_drained(agent) || cluster.indexes.get(task) >= Some(&current.instances)
-        };
+        let must_go = |agent: usize| is_bound && is_drained(agent);
         let is_reachable = |agent: &usize| cluster.agents[*agent].reachable;
         for (task, agent) in before.iter().filter(|(id, _)| !history.serving.contains_key(*id)) {
             let host = &cluster.agents[*agent];
@@ -269,9 +267,13 @@ impl<'a> Rules<'a> {
             let can_start = !(Quality::of(&current).fits_nowhere() || is_bound && is_full);
             let minimum = minimum(app, &current, view, can_start);
             let index = cluster.indexes.get(task);
+            // An index that is scaled away stays until a lower one has served. An update may then stop that one, too.
+let is_wanted = |it: &String| cluster.indexes.get(it) < Some(&current.instances);
+let had_lower = before.keys().any(|it| is_wanted(it) && !self.may_end.contains(it));
+let minimum = if is_wanted(task) || had_lower { minimum } else { minimum.max(1) };
             let is_replaced = index.is_some()
                 && history.serving.keys().any(|it| cluster.indexes.get(it) == index);
-            let is_allowed = is_replaced || self.may_end.contains(task) || must_go(task, *agent);
+            let is_allowed = is_replaced || self.may_end.contains(task) || must_go(*agent);
             // A task that was given up on a silent agent serves again if it returns to its app.
             let returned = history.routed.iter().filter(|id| self.may_end.contains(*id));
             let returned = returned
@@ -308,7 +310,7 @@ impl<'a> Rules<'a> {
         // A replaced instance on a silent agent is not brought back when its replacement ends.
         history.serving.retain(|id, agent| {
             is_reachable(agent)
-                || history.routed.is_empty() && !is_drained(*agent) && !must_go(id, *agent)
+                || history.routed.is_empty() && !is_drained(*agent)
                 || history.routed.contains(id)
                 || is_recorded(cluster, view, id)
         });
@@ -392,11 +394,14 @@ impl<'a> Rules<'a> {
             return;
         }
         let is_released =
-            view.state.effective_definition(&app.id).map(|it| it.config_version()) == before;
+            view.state.versions_of(&app.id).serving().map(|it| it.config_version()) == before;
         let is_asked = match self.step {
             Some(Step::Promote(_) | Step::Restore) => true,
             Some(
                 Step::Deploy { .. }
+                | Step::Release { .. }
+                | Step::Disturb { .. }
+                | Step::Rollback(_)
                 | Step::Canary { .. }
                 | Step::Remove(_)
                 | Step::CancelDeployment { .. },
@@ -425,7 +430,7 @@ impl<'a> Rules<'a> {
             (history.bad_since, history.was_good) = (None, false);
             return;
         };
-        if history.canary.is_some() {
+        if view.state.locks(&app.id).any(|it| it.deployment.progress.canary_percent().is_some()) {
             (history.bad_since, history.instances) = (None, 0);
             return;
         }
@@ -463,7 +468,7 @@ impl<'a> Rules<'a> {
     }
 
     fn check_success(&mut self, deployment: &Deployment, view: &View) {
-        for target in deployment.targets.iter().filter(|_| !deployment.is_rollback) {
+        for target in deployment.targets.iter().filter(|_| !deployment.progress.is_rollback()) {
             let Some(current) = view.state.apps.get(&target.app) else { continue };
             let Some(app) = self.apps.iter().find(|app| app.id == target.app) else { continue };
             let is_excused = match Quality::of(current) {

@@ -1,6 +1,7 @@
 //! Performs steps on a simulated cluster, whose tasks behave as their release says.
 
 use super::apps::{App, Feature, Quality, Release, release_number};
+use super::clients::Clients;
 use super::rules::Rules;
 use super::steps::{AGENTS, READER, Step};
 use crate::core::tests::simulation::{Backup, Simulation, update};
@@ -9,6 +10,7 @@ use crate::core::{
     Change, Command, Definitions, DeployMode, GroupOptions, Input, JobResult, KillScope,
 };
 use crate::model::{GroupChange, GroupId, Pod};
+use mesoform_api::releases::CommandRequest;
 use mesoform_mesos::{TaskState, obstacle};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -20,7 +22,11 @@ pub struct Scenario<'a> {
     pub apps: &'a [App],
     pub cluster: Simulation,
     pub rules: Rules<'a>,
+    pub clients: Clients,
+    /// How often each kind of step was accepted, and each situation occurred.
+    pub counts: BTreeMap<String, usize>,
     backup: Backup,
+    files_in_backup: BTreeSet<String>,
     /// The seconds since each task was launched.
     ages: BTreeMap<String, usize>,
     /// The master learns of the end of their tasks only when they return.
@@ -35,25 +41,35 @@ impl<'a> Scenario<'a> {
             agent.attributes.insert("containerizers".into(), "docker".into());
             agent.address = Some(format!("192.0.2.{}", number + 1));
         }
-        let (backup, ages, dead_hosts) = Default::default();
-        let mut scenario =
-            Self { apps, cluster, rules: Rules::new(apps), backup, ages, dead_hosts };
+        let (clients, counts, backup, files_in_backup, ages, dead_hosts) = Default::default();
+        let mut scenario = Self {
+            apps,
+            cluster,
+            rules: Rules::new(apps),
+            clients,
+            counts,
+            backup,
+            files_in_backup,
+            ages,
+            dead_hosts,
+        };
         scenario.deploy_all(Release::good(0, 2));
         scenario.run(12 + 5 * apps.iter().filter(|app| app.has(Feature::PreDeploy)).count());
         scenario.perform(&Step::Backup);
+        scenario.counts.clear();
         scenario
     }
 
     pub fn deploy_all(&mut self, release: Release) {
         // A command before a release refuses even forced changes.
-        for deployment in
-            self.cluster.state().deployments().values().filter(|it| !it.commands.is_empty())
-        {
+        for deployment in self.cluster.state().deployments().values().filter(|it| {
+            !it.progress.commands().is_empty() || it.progress.canary_percent().is_some()
+        }) {
             self.cluster.last_deployment_id.clone_from(&deployment.id);
             self.perform(&Step::CancelDeployment { force: false });
         }
         let releases = (0..self.apps.len()).map(|app| (app, release)).collect();
-        self.perform(&Step::Deploy { releases, force: true });
+        self.perform(&Step::Release { releases, force: true });
         let state = self.cluster.state();
         assert!(self.apps.iter().all(|app| state.apps.contains_key(&app.id)), "{:?}", self.apps);
     }
@@ -66,15 +82,30 @@ impl<'a> Scenario<'a> {
             }
         }
         self.rules.expect(step, &self.cluster);
+        self.clients.has_bypassed_jobs |=
+            matches!(step, Step::Deploy { .. } | Step::RevertRootGroup | Step::Remove(_));
+        let accepted = self.cluster.accepted;
         let (apps, cluster) = (self.apps, &mut self.cluster);
         let id = |app: usize| apps[app].id.clone();
         let host = |agent: usize| format!("h{}", agent + 1);
         match *step {
             Step::Deploy { ref releases, force } => self.deploy(releases, force),
-            Step::Canary { app, .. } if apps[app].has(Feature::Pod) => {}
-            Step::Canary { app, release, percent, force } => {
-                _ = cluster.deploy_canary(&apps[app].json(release), percent, force);
+            Step::Release { ref releases, force } => self.send(self.release_of(releases), force),
+            Step::Canary { app, release, percent, force } => self.send(
+                Definitions { canary_percent: Some(percent), ..self.release_of(&[(app, release)]) },
+                force,
+            ),
+            Step::Disturb { number, phase, is_failover } => {
+                self.disturb(number, phase, is_failover)
             }
+            Step::Rollback(app) => self.roll_back(app),
+            Step::RunOnce(app) => {
+                let request =
+                    CommandRequest { args: vec!["work".into()], ..CommandRequest::default() };
+                self.request(Command::RunOnce { app: id(app), request });
+            }
+            Step::RemoveSecret(number) => self.remove_secret(number),
+            Step::Prune => self.prune(),
             Step::Promote(app) => self.request(Command::Promote { app: id(app) }),
             Step::Scale { app, instances } => {
                 let changes = vec![Change {
@@ -91,6 +122,11 @@ impl<'a> Scenario<'a> {
             Step::Expose { app, is_public } => self.expose(app, is_public),
             Step::ScaleRootGroup => self.change_root_group(&json!({ "scaleBy": 1.5 })),
             Step::RevertRootGroup => {
+                if cluster.state().group_versions.is_empty() {
+                    self.change_root_group(&json!({ "scaleBy": 1.5 }));
+                    self.run(12);
+                }
+                let cluster = &self.cluster;
                 let Some(oldest) = cluster.state().group_versions.into_keys().next() else {
                     return;
                 };
@@ -154,12 +190,16 @@ impl<'a> Scenario<'a> {
             }
             Step::Failover => _ = cluster.failover(),
             Step::CrashInLaunch { operations } => _ = cluster.crash_between_operations(operations),
-            Step::Backup => self.backup = cluster.records.clone(),
+            Step::Backup => {
+                (self.backup, self.files_in_backup) =
+                    (cluster.records.clone(), self.clients.files.clone())
+            }
             Step::Restore => {
                 // Nothing tells a restored scheduler what is on an agent that is down.
                 (0..AGENTS).for_each(|agent| self.bring_back(agent, false));
                 self.rules.expect(step, &self.cluster);
                 self.cluster.restore(&self.backup);
+                self.clients.files.extend(self.files_in_backup.clone());
             }
             Step::Run { seconds } => self.run(seconds),
             Step::DaysPass => {
@@ -168,13 +208,24 @@ impl<'a> Scenario<'a> {
             }
         }
         self.rules.check(&self.cluster);
+        self.check_launches();
+        self.check_jobs();
+        if step.is_event() || self.cluster.accepted > accepted {
+            self.count(step.name());
+        }
         self.cluster.expect_stored_state();
+    }
+
+    pub fn count(&mut self, situation: String) {
+        *self.counts.entry(situation).or_default() += 1;
     }
 
     pub fn run(&mut self, seconds: usize) {
         for _ in 0..seconds {
             self.rules.check(self.cluster.list_agents().answer_survey());
+            self.ask_again();
             self.cluster.send_offers();
+            self.check_launches();
             self.rules.check(&self.cluster);
             for task in self.cluster.tasks_where(|_| true) {
                 self.advance_task(&task);
@@ -220,7 +271,7 @@ impl<'a> Scenario<'a> {
         }
     }
 
-    fn end_task(&mut self, id: &str, state: TaskState) {
+    pub fn end_task(&mut self, id: &str, state: TaskState) {
         let Some(task) = self.cluster.tasks.get(id) else { return };
         if self.cluster.agents[task.agent].reachable {
             self.rules.allow_end(&task.instance);
@@ -252,7 +303,9 @@ impl<'a> Scenario<'a> {
 
     /// Refusals are part of the scenario.
     pub fn request(&mut self, command: Command) {
-        let _ = self.cluster.command(command);
+        if self.may_return(&command) {
+            let _ = self.cluster.command(command);
+        }
         self.rules.check(&self.cluster);
     }
 
@@ -297,8 +350,11 @@ impl<'a> Scenario<'a> {
             return;
         };
         let definitions = Definitions { apps: vec![(*current).clone()], ..Definitions::default() };
-        let result =
-            self.cluster.command(Command::Deploy { definitions, force: false, dry_run: false });
+        let result = self.cluster.command(Command::Deploy {
+            definitions: definitions.into(),
+            force: false,
+            dry_run: false,
+        });
         let state = self.cluster.state();
         if result.is_ok() && state.canary(id).is_none() && !state.old_secrets_of(id).is_empty() {
             self.rules.report("a deployment leaves an earlier value of a secret", id);
@@ -306,6 +362,7 @@ impl<'a> Scenario<'a> {
     }
 
     fn deploy(&mut self, releases: &[(usize, Release)], force: bool) {
+        self.release_of(releases).apps.iter().for_each(|app| self.upload(app));
         let mut changes = Vec::new();
         for (app, release) in releases {
             let app = &self.apps[*app];

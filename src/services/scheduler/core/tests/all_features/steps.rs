@@ -2,7 +2,9 @@
 
 use super::apps::Release;
 use crate::core::random::Random;
+use crate::model::Phase;
 
+pub const KINDS: usize = 44;
 pub const AGENTS: usize = 3;
 /// The app of [`Step::ShareVolumes`].
 pub const READER: &str = "/reader";
@@ -10,7 +12,23 @@ pub const READER: &str = "/reader";
 /// Unnamed numbers are indexes of apps, tasks, volumes or agents.
 #[derive(Debug, Clone)]
 pub enum Step {
-    /// In one deployment, except for pods.
+    /// The request of `mesoform app deploy`, with a job for each app. While it waits for its turn, further steps follow.
+    Release {
+        releases: Vec<(usize, Release)>,
+        force: bool,
+    },
+    /// Releases all apps. When that has reached `phase`, the leader fails, or else the release.
+    Disturb {
+        number: usize,
+        phase: Phase,
+        is_failover: bool,
+    },
+    /// To the previous ready version.
+    Rollback(usize),
+    RunOnce(usize),
+    RemoveSecret(usize),
+    Prune,
+    /// Through Marathon's routes. In one deployment, except for pods.
     Deploy {
         releases: Vec<(usize, Release)>,
         force: bool,
@@ -94,11 +112,14 @@ pub enum Step {
 
 /// Each scenario leaves out half of the kinds of steps, so that the others meet more often.
 pub fn random(apps: usize, random: &mut Random) -> Vec<Step> {
-    let mut kinds: Vec<usize> = (0..36).filter(|_| random.one_in(2)).collect();
+    let mut kinds: Vec<usize> = (0..KINDS).filter(|_| random.one_in(2)).collect();
     kinds.extend([0, 1]);
     let mut steps = Vec::new();
     for _ in 0..10 + random.below(20) {
         steps.push(of_kind(random.pick(&kinds), apps, random));
+        if let Some(&Step::Canary { app, .. }) = steps.last().filter(|_| random.one_in(2)) {
+            steps.extend([Step::Run { seconds: random.pick(&[1, 12]) }, Step::Promote(app)]);
+        }
         if !random.one_in(3) {
             steps.push(Step::Run { seconds: random.pick(&[1, 2, 4, 12, 12, 45]) });
         }
@@ -106,12 +127,22 @@ pub fn random(apps: usize, random: &mut Random) -> Vec<Step> {
     steps
 }
 
-fn of_kind(kind: usize, apps: usize, random: &mut Random) -> Step {
+pub fn of_kind(kind: usize, apps: usize, random: &mut Random) -> Step {
     let (app, agent, task) = (random.below(apps), random.below(AGENTS), random.below(20));
     let force = !random.one_in(4);
     match kind {
-        0 | 2 => Step::Deploy { releases: vec![(app, Release::random(random))], force },
-        1 => Step::Deploy {
+        0 => Step::Release {
+            releases: vec![(app, Release::random(random))],
+            force: random.one_in(2),
+        },
+        1 => Step::Release {
+            releases: (0..apps).map(|n| (n, Release::random(random))).collect(),
+            force: random.one_in(2),
+        },
+        2 if random.one_in(2) => {
+            Step::Deploy { releases: vec![(app, Release::random(random))], force }
+        }
+        2 => Step::Deploy {
             releases: (0..apps).map(|n| (n, Release::random(random))).collect(),
             force,
         },
@@ -151,6 +182,45 @@ fn of_kind(kind: usize, apps: usize, random: &mut Random) -> Step {
             force,
         },
         34 => Step::Promote(app),
+        35..=38 => Step::Disturb {
+            number: 5 * random.below(200),
+            phase: random.pick(Phase::ALL),
+            is_failover: random.one_in(2),
+        },
+        39 => Step::Rollback(app),
+        40 => Step::RunOnce(app),
+        41 => Step::RemoveSecret(task),
+        42 => Step::Prune,
         _ => Step::DaysPass,
+    }
+}
+
+impl Step {
+    pub fn name(&self) -> String {
+        format!("{self:?}").chars().take_while(char::is_ascii_alphabetic).collect()
+    }
+
+    /// Whether it sends no request that the scheduler could refuse.
+    pub fn is_event(&self) -> bool {
+        use Step::*;
+        matches!(
+            self,
+            Prune
+                | TaskCrashes(_)
+                | OneCheckFails(_)
+                | SlowKills(_)
+                | DiskFull(..)
+                | AgentSilent(_)
+                | AllAgentsSilent
+                | HostDies(_)
+                | AgentReturns { .. }
+                | MasterFails { .. }
+                | Failover
+                | CrashInLaunch { .. }
+                | Backup
+                | Restore
+                | Run { .. }
+                | DaysPass
+        )
     }
 }

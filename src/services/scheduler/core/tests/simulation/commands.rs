@@ -2,10 +2,11 @@
 
 use super::{Simulation, id, update};
 use crate::core::{
-    Change, Command, CommandResult, Core, Definitions, DeployResult, Input, KillScope, Refusal,
-    RequestSource, SecretChange, State,
+    Change, Command, CommandResult, Consent, Core, Definitions, DeployResult, Input, KillScope,
+    Refusal, RequestSource, SecretChange, State,
 };
-use crate::model::{AppDefinition, SecretRecord};
+use crate::model::{AppDefinition, Pod, SecretRecord};
+use mesoform_api::risks::RiskKind;
 use serde_json::{Value, json};
 
 impl Simulation {
@@ -88,23 +89,32 @@ impl Simulation {
             canary_percent: Some(percent),
             ..Definitions::default()
         };
-        self.command(Command::Deploy { definitions, force, dry_run: false })
+        self.command(Command::Deploy { definitions: definitions.into(), force, dry_run: false })
     }
 
-    /// Like `mesoform app deploy`.
+    /// Like `POST /mesoform/deploy`.
     pub fn deploy(&mut self, apps: &[Value]) -> Result<DeployResult, Refusal> {
         let definitions =
             Definitions { apps: apps.iter().map(definition).collect(), ..Definitions::default() };
-        match self.command(Command::Deploy { definitions, force: false, dry_run: false })? {
-            CommandResult::Deployed(result) => Ok(result),
+        match self.command(Command::Deploy {
+            definitions: definitions.into(),
+            force: false,
+            dry_run: false,
+        })? {
+            CommandResult::Deployed(result) => Ok(*result),
             other => panic!("{other:?}"),
         }
     }
 
     pub fn set_secret(&mut self, name: &str) -> &mut Self {
         let (key, fingerprint, sealed) = (String::new(), String::new(), Some(String::new()));
-        let after =
-            SecretRecord { name: name.to_owned(), key, sealed, fingerprint, changed_at: None };
+        let after = SecretRecord {
+            name: name.to_owned(),
+            key,
+            sealed,
+            fingerprint,
+            ..SecretRecord::default()
+        };
         let change = SecretChange {
             before: self.state().secrets.get(name).cloned(),
             after,
@@ -137,18 +147,70 @@ impl Simulation {
     }
 
     pub fn command(&mut self, command: Command) -> Result<CommandResult, Refusal> {
+        self.command_with(command, Consent::default())
+    }
+
+    /// Like the command line, which has each risk refused that is not `allowed`.
+    pub fn own_command(
+        &mut self,
+        command: Command,
+        allowed: &[RiskKind],
+    ) -> Result<CommandResult, Refusal> {
+        let allowed = allowed.iter().map(RiskKind::to_string).collect();
+        self.command_with(command, Consent { is_own_route: true, wants_refusal: true, allowed })
+    }
+
+    /// The request of `mesoform app deploy`.
+    pub fn release_of(&self, apps: &[Value], jobs: &[Value]) -> Definitions {
+        let jobs = jobs.iter().map(|job| self.job_request(job)).collect();
+        Definitions {
+            apps: apps.iter().map(definition).collect(),
+            jobs,
+            takes_turns: true,
+            ..Definitions::default()
+        }
+    }
+
+    /// Asks for the plan, and sends the release unless it must wait.
+    pub fn release(
+        &mut self,
+        release: &Definitions,
+        force: bool,
+        allowed: &[RiskKind],
+    ) -> Result<DeployResult, Refusal> {
+        let mut send = |dry_run| {
+            let command = Command::Deploy { definitions: release.clone().into(), force, dry_run };
+            let CommandResult::Deployed(result) = self.own_command(command, allowed)? else {
+                panic!()
+            };
+            Ok(*result)
+        };
+        send(true).and_then(|plan| if plan.waits.is_some() { Ok(plan) } else { send(false) })
+    }
+
+    pub fn command_with(
+        &mut self,
+        command: Command,
+        consent: Consent,
+    ) -> Result<CommandResult, Refusal> {
+        let is_change = !matches!(command, Command::Deploy { dry_run: true, .. });
         self.commands += 1;
         let id = self.commands;
-        self.input(Input::Command { id, command, source: RequestSource::default() });
+        self.input(Input::Command {
+            id,
+            command,
+            source: RequestSource { consent, ..RequestSource::default() },
+        });
         let answer = self.replies.remove(&id).expect("every command is answered");
+        self.accepted += usize::from(is_change && answer.is_ok());
         if let Ok(
             CommandResult::Created { deployment, .. } | CommandResult::Deploying { deployment, .. },
         ) = &answer
         {
             self.last_deployment_id.clone_from(deployment);
         }
-        if let Ok(CommandResult::Deployed(DeployResult { deployment: Some(deployment), .. })) =
-            &answer
+        if let Ok(CommandResult::Deployed(result)) = &answer
+            && let Some(deployment) = &result.deployment
         {
             self.last_deployment_id.clone_from(deployment);
         }
@@ -157,5 +219,8 @@ impl Simulation {
 }
 
 fn definition(app: &Value) -> AppDefinition {
+    if Pod::is_pod(app) {
+        return Pod::read(app, "/").unwrap().0;
+    }
     update(app).apply_to(AppDefinition::with_defaults(id(app["id"].as_str().unwrap()))).unwrap()
 }

@@ -16,15 +16,16 @@ impl Simulation {
         Ok(result)
     }
 
-    /// Jobs without a command get one.
+    /// A job without a command gets one.
+    pub fn job_request(&self, job: &Value) -> JobRequest {
+        let (mut job, mut problems) = (job.clone(), Problems::default());
+        job.as_object_mut().unwrap().entry("command").or_insert("work".into());
+        let request = JobRequest::read(job, Dialect::V3, self.now.wall, &mut problems);
+        problems.ok_if_empty(request).unwrap().unwrap()
+    }
+
     pub fn deploy_jobs(&mut self, jobs: Value, mode: DeployMode) -> Result<JobResult, Refusal> {
-        let read = |job: &Value| {
-            let (mut job, mut problems) = (job.clone(), Problems::default());
-            job.as_object_mut().unwrap().entry("command").or_insert("work".into());
-            let request = JobRequest::read(job, Dialect::V3, self.now.wall, &mut problems);
-            problems.ok_if_empty(request).unwrap().unwrap()
-        };
-        let requests = jobs.as_array().unwrap().iter().map(read).collect();
+        let requests = jobs.as_array().unwrap().iter().map(|job| self.job_request(job)).collect();
         self.job_command(JobCommand::Deploy { requests, mode })
     }
 

@@ -79,7 +79,7 @@ impl Simulation {
     /// scale-down in progress. Instances count until they have ended.
     pub(super) fn check_capacity(&self, app: &AppId) {
         let state = self.core.view(self.now).state;
-        let Some(definition) = state.effective_definition(app) else { return };
+        let Some(definition) = state.versions_of(app).serving() else { return };
         let reachable = state.instances_of(app).filter(|i| i.state != TaskState::Unreachable);
         // The stable version does not wait for the room of a canary.
         let canary = state.canary(app);

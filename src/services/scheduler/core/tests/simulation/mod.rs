@@ -57,6 +57,8 @@ pub struct Simulation {
     is_list_requested: bool,
     /// The number of commands, which is also the id of the last one.
     commands: u64,
+    /// The number of changes that were not refused.
+    pub accepted: usize,
     replies: BTreeMap<u64, Result<CommandResult, Refusal>>,
     /// Status updates that the core has not received yet.
     updates: VecDeque<StatusUpdate>,
@@ -126,6 +128,7 @@ impl Simulation {
             quorum_id: 0,
             is_list_requested: false,
             commands: 0,
+            accepted: 0,
             replies: BTreeMap::new(),
             updates: VecDeque::new(),
             offered: BTreeMap::new(),

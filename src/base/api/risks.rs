@@ -1,0 +1,57 @@
+//! The risks of a change: requests that somebody may mean, but that are usually accidents.
+//!
+//! To add a kind, name it here, report it where the change is planned, and list it in `docs/operate/safeguards.md`.
+
+use serde::{Deserialize, Serialize};
+use std::fmt;
+
+names! {
+    RiskKind {
+        KillMigration = "kill-migration",
+        BesideUnknownMigration = "beside-unknown-migration",
+        RolledBackImage = "rolled-back-image",
+        RegistryImage = "registry-image",
+        NothingPushed = "nothing-pushed",
+        RollbackPastSecret = "rollback-past-secret",
+        DisableSafeguards = "disable-safeguards",
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+pub struct Risk {
+    /// The value of `allow` that accepts it, such as `kill-migration`. A newer cluster may have further kinds.
+    pub kind: String,
+    /// What would be lost.
+    pub loss: String,
+    pub safe_way: String,
+}
+
+impl Risk {
+    pub fn new(kind: RiskKind, loss: impl Into<String>, safe_way: impl Into<String>) -> Self {
+        Self { kind: kind.to_string(), loss: loss.into(), safe_way: safe_way.into() }
+    }
+}
+
+impl fmt::Display for Risk {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { kind, loss, safe_way } = self;
+        write!(f, "{loss}. {safe_way}, or accept this with --allow {kind}")
+    }
+}
+
+/// The body of status 409 for a change whose risks were not allowed.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OpenRisks {
+    pub risks: Vec<Risk>,
+    /// Whether the cluster has `mesoform_safeguards=yes`.
+    pub safeguards: bool,
+}
+
+impl fmt::Display for OpenRisks {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let risks = Vec::from_iter(self.risks.iter().map(Risk::to_string));
+        write!(f, "nothing was changed, since {}", risks.join(". Also, "))
+    }
+}

@@ -1,0 +1,110 @@
+//! A return to earlier versions of apps: the jobs of their releases return too, and their secrets do not.
+
+use super::admit::Plan;
+use crate::core::changes::Draft;
+use crate::core::secrets::way_back;
+use crate::core::{Command, State};
+use crate::model::{Action, AppDefinition, GroupChange, Release, Timestamp};
+use mesoform_api::risks::{Risk, RiskKind};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+impl State {
+    /// The earlier versions that `command` would run again, with those of jobs as their runs. Only the API can see whether
+    /// their images and files still exist.
+    pub fn returned_by(&self, command: &Command) -> Vec<Arc<AppDefinition>> {
+        let stored = |app, version| self.versions.get(app)?.get(&version).cloned();
+        let mut apps: Vec<Arc<AppDefinition>> = match command {
+            Command::Update { changes, .. } => {
+                changes.iter().filter_map(|it| stored(&it.app, it.update.version?)).collect()
+            }
+            Command::Deploy { definitions, .. } if definitions.is_return => {
+                definitions.apps.iter().cloned().map(Arc::new).collect()
+            }
+            Command::ChangeGroup { change, .. } => {
+                let GroupChange::Version { group, version } = &**change else { return Vec::new() };
+                let Some(old) = self.group_version(group, *version) else { return Vec::new() };
+                let members = old.apps.iter().filter(|(app, _)| group.contains_app(app));
+                members
+                    .filter_map(|(app, version)| self.versions.get(app)?.get(version).cloned())
+                    .collect()
+            }
+            _ => return Vec::new(),
+        };
+        let undone = Vec::from_iter(self.releases_since(apps.iter()).into_values());
+        let jobs = self.undo_jobs(&undone, &mut Vec::new());
+        apps.extend(jobs.iter().map(|it| Arc::new(it.after.sample_specification())));
+        apps
+    }
+
+    pub(super) fn plan_return(&self, draft: &Draft, plan: &mut Plan) {
+        let apps = || {
+            draft
+                .apps
+                .iter()
+                .filter(|it| it.action == Action::Restart)
+                .flat_map(|it| &it.definition)
+        };
+        let undone = Vec::from_iter(self.releases_since(apps()).into_values());
+        let release = &mut plan.deployment.release;
+        release.jobs.extend(self.undo_jobs(&undone, &mut plan.warnings));
+        if !release.jobs.is_empty() {
+            release.apps.extend(apps().map(|app| app.id.clone()));
+        }
+        let revisions = BTreeSet::from_iter(undone.iter().flat_map(|it| &it.secrets));
+        for (name, revision) in revisions {
+            let record = self
+                .secrets
+                .get(name.as_str())
+                .filter(|it| it.changed_at == Some(*revision) && it.earlier_period.is_none());
+            let user = apps().find(|app| app.secrets.values().any(|it| it.name() == *name));
+            let Some((record, app)) = record.zip(user) else { continue };
+            let (id, way_back) = (&app.id, way_back(record));
+            match self.has_only_restarted_since(app, *revision) {
+true => plan.risks.push(Risk::new(RiskKind::RollbackPastSecret,
+format!("the last release of {id} only brought a new value of the secret {name}; this would keep that value, and undo the release before"),
+format!("To get the earlier value, {way_back} and `mesoform app restart {id}`"))),
+false => plan.warnings.push(format!("{id} keeps the new value of the secret {name} for its next start; for the earlier one, {way_back}")),
+}
+        }
+        plan.warnings.extend(apps().filter_map(|app| self.apps_left_behind(app, draft)));
+    }
+
+    /// The releases that a return to these earlier versions undoes.
+    fn releases_since<'a>(
+        &self,
+        apps: impl Iterator<Item = &'a Arc<AppDefinition>>,
+    ) -> BTreeMap<Timestamp, &Release> {
+        let mut releases = BTreeMap::new();
+        for (app, since) in apps.filter_map(|app| Some((app, self.replaced_at(app)?))) {
+            let later =
+                self.past_releases.iter_from(&since).filter(|(_, it)| it.apps.contains(&app.id));
+            releases.extend(later.map(|(version, it)| (*version, &**it)));
+        }
+        releases
+    }
+
+    /// When another configuration last took the place of that of `earlier`; `None` if the app has it now.
+    fn replaced_at(&self, earlier: &AppDefinition) -> Option<Timestamp> {
+        let newest_first = self.versions.get(&earlier.id)?.values().rev();
+        newest_first.take_while(|it| !it.same_configuration(earlier)).last().map(|it| it.version)
+    }
+
+    fn has_only_restarted_since(&self, app: &AppDefinition, time: Timestamp) -> bool {
+        let history = self.versions.get(&app.id);
+        let Some((_, then)) = history.and_then(|all| all.range(..time).next_back()) else {
+            return false;
+        };
+        self.apps.get(&app.id).is_some_and(|now| now.same_configuration(then))
+    }
+
+    /// Names the other apps that have got their configuration together with `app`.
+    fn apps_left_behind(&self, app: &AppDefinition, draft: &Draft) -> Option<String> {
+        // The return of a whole group leaves nothing behind.
+        let config = self.apps.get(&app.id).filter(|_| draft.apps.len() == 1)?.config_version();
+        let others =
+            self.apps.values().filter(|it| it.config_version() == config && it.id != app.id);
+        let names = Vec::from_iter(others.map(|it| it.id.as_str()).take(10)).join(", ");
+        (!names.is_empty()).then(|| format!("the same release has changed {names}; each app needs its own `mesoform app rollback`"))
+    }
+}
