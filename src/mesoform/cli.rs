@@ -23,6 +23,7 @@ mod play;
 mod push;
 mod recovery;
 mod render;
+mod risks;
 mod secret;
 mod serve;
 pub mod service;
@@ -41,7 +42,7 @@ pub use alerts::AlertsArgs;
 pub use api::{ApiOptions, PipeArgs};
 pub use app::{
     AppAction, AppArgs, AutoscaleArgs, ChangeOptions, ComposeOptions, ConvertArgs, DeployArgs,
-    Example, RollbackArgs, WaitOptions, WipeArgs,
+    Example, RollbackArgs, RunOnceArgs, WaitOptions, WipeArgs,
 };
 pub use backups::{BackupAction, BackupSource, S3Options, ScheduleArgs};
 pub use binary::BinaryOptions;
@@ -61,6 +62,7 @@ pub use play::{DialectChoice, PlayArgs, PlayCommandArgs, PlaybookArgs};
 pub use push::{ApplyArgs, DocumentOptions, PushArgs};
 pub use recovery::{BackupArgs, RestoreArgs};
 pub use render::{EnrolAt, NewHostRole, RenderArgs};
+pub use risks::RiskOptions;
 pub use secret::{SecretAction, SecretArgs};
 pub use serve::ServeArgs;
 pub use service::ServiceCommand;
@@ -330,6 +332,8 @@ pub struct UpArgs {
     /// Do not ask before voters or schedulers move to other hosts because of their groups
     #[arg(short, long)]
     pub yes: bool,
+    #[command(flatten)]
+    pub risks: RiskOptions,
     #[command(flatten)]
     pub majority: MajorityOptions,
     #[command(flatten)]

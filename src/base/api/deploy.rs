@@ -49,8 +49,6 @@ impl DeployPlan {
     pub fn changes(&self) -> usize {
         self.apps.iter().filter(|app| app.action != Action::None).count()
             + self.changed_groups.len()
-            + self.jobs.iter().filter(|job| job.change != Action::None).count()
-            + self.removed_last.len()
     }
 
     pub fn unused_volumes(&self) -> impl Iterator<Item = &String> {

@@ -1,4 +1,4 @@
-use super::{ApiOptions, ExecArgs, LogsArgs};
+use super::{ApiOptions, ExecArgs, LogsArgs, RiskOptions};
 use clap::{Args, Subcommand, ValueEnum};
 use std::path::PathBuf;
 
@@ -106,6 +106,8 @@ pub enum AppAction {
     Logs(LogsArgs),
     /// Run a command in an instance
     Exec(ExecArgs),
+    /// Run a command once in a task of its own, with the app's image, files, variables and secrets
+    Run(RunOnceArgs),
     /// Print the events of apps, instances and deployments as they happen; with --since, past ones
     Events {
         /// Only print the events of this app or group
@@ -127,6 +129,7 @@ impl AppAction {
             Self::Wipe(args) => &args.api,
             Self::Logs(args) => &args.api,
             Self::Exec(args) => &args.api,
+            Self::Run(args) => &args.api,
             Self::List { api, .. }
             | Self::Show { api, .. }
             | Self::Scale { api, .. }
@@ -160,6 +163,12 @@ pub struct DeployArgs {
     /// Give the new version this share of the requests, such as 10%, and wait for `app promote` or `app rollback`
     #[arg(long, value_name = "PERCENT", value_parser = parse_percent)]
     pub canary: Option<u8>,
+    /// The app that gets the canary if several change; the others wait for its promotion [default: the only one with a URL]
+    #[arg(long, value_name = "ID", requires = "canary")]
+    pub canary_app: Option<String>,
+    /// Replace ${NAME} and ${NAME:-DEFAULT} in the files with this machine's environment variables, except in commands
+    #[arg(long)]
+    pub substitute: bool,
     /// Do not ask before removing apps that a group's file does not contain, or leaving volumes unused
     #[arg(short, long)]
     pub yes: bool,
@@ -274,11 +283,13 @@ pub struct RollbackArgs {
 }
 
 /// Options of the commands that start a deployment.
-#[derive(Debug, Clone, Copy, Args)]
+#[derive(Debug, Clone, Args)]
 pub struct ChangeOptions {
     /// Replace a running deployment of the same apps
     #[arg(long)]
     pub force: bool,
+    #[command(flatten)]
+    pub risks: RiskOptions,
     #[command(flatten)]
     pub wait: WaitOptions,
 }
@@ -306,6 +317,37 @@ pub struct WipeArgs {
     /// Also wipe during a deployment, and forget wiped volumes whose host is lost
     #[arg(long)]
     pub force: bool,
+    #[command(flatten)]
+    pub api: ApiOptions,
+}
+
+const RUN_EXAMPLES: &str = "\
+Examples:
+  mesoform app run shop -- ./manage.py clearsessions
+  mesoform app run shop -- sh -c 'echo $DATABASE_HOST'
+
+The exit code is that of the command, or 125 if it has none. Ctrl-C stops the command; if only the
+connection is lost, it runs on. It has no input: for a shell, use `mesoform app exec`.";
+
+#[derive(Debug, Args)]
+#[command(after_help = RUN_EXAMPLES)]
+pub struct RunOnceArgs {
+    /// Id of the app
+    pub id: String,
+    /// The program and its arguments
+    #[arg(value_name = "COMMAND", last = true, required_unless_present = "stop")]
+    pub command: Vec<String>,
+    /// Also mount the app's volumes, although its instances use them
+    #[arg(long)]
+    pub volumes: bool,
+    /// Do not pass the command to the image's ENTRYPOINT
+    #[arg(long)]
+    pub no_entrypoint: bool,
+    /// Stop the command or the migration that `app show` lists with this number
+    #[arg(long, value_name = "NUMBER", conflicts_with_all = ["command", "volumes", "no_entrypoint"])]
+    pub stop: Option<String>,
+    #[command(flatten)]
+    pub risks: RiskOptions,
     #[command(flatten)]
     pub api: ApiOptions,
 }

@@ -53,6 +53,9 @@ pub enum ImageAction {
         /// Keep what was uploaded within this time, of at least 1m
         #[arg(long, value_name = "TIME", default_value = "1h", value_parser = parse_seconds)]
         older_than: u64,
+        /// First remove the tags that are older than this time, and that no app, job or recent version uses
+        #[arg(long, value_name = "TIME", value_parser = parse_seconds)]
+        unused_tags: Option<u64>,
         /// Show what it would free
         #[arg(long)]
         check: bool,

@@ -38,6 +38,8 @@ pub enum JobAction {
         #[arg(long, alias = "disabled")]
         suspended: bool,
         #[command(flatten)]
+        risks: super::RiskOptions,
+        #[command(flatten)]
         api: ApiOptions,
     },
     /// List jobs with their state and next run

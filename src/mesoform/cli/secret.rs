@@ -36,7 +36,14 @@ pub enum SecretAction {
         #[command(flatten)]
         api: ApiOptions,
     },
-    /// Remove a stored secret
+    /// Return to the previous value; the current one becomes the previous one
+    Rollback {
+        /// Name of the secret
+        name: String,
+        #[command(flatten)]
+        api: ApiOptions,
+    },
+    /// Remove a stored secret, with its previous value
     #[command(aliases = ["rm", "delete"])]
     Remove {
         /// Name of the secret
@@ -52,7 +59,10 @@ pub enum SecretAction {
 impl SecretAction {
     pub fn api(&self) -> &ApiOptions {
         match self {
-            Self::Set { api, .. } | Self::List { api } | Self::Remove { api, .. } => api,
+            Self::Set { api, .. }
+            | Self::List { api }
+            | Self::Rollback { api, .. }
+            | Self::Remove { api, .. } => api,
         }
     }
 }

@@ -43,6 +43,9 @@ pub struct LogsArgs {
     /// With --requests, only print those that have failed
     #[arg(long, requires = "requests")]
     pub errors: bool,
+    /// Print the output of the app's latest migration or `app run` instead, or of that with this number in `app show`
+    #[arg(long, value_name = "NUMBER", conflicts_with_all = ["container", "stream", "ended", "requests", "tail", "since", "until", "timestamps"])]
+    pub command: Option<Option<String>>,
     /// Whether the lines of stderr are printed to standard error.
     #[arg(skip)]
     pub separates_streams: bool,

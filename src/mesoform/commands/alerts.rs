@@ -1,7 +1,7 @@
 //! `mesoform alerts`.
 
-use super::app::session::Session;
-use super::app::show::age;
+use super::app::status::age;
+use super::session::Session;
 use crate::cli::AlertsArgs;
 use crate::exit::Exit;
 use anyhow::bail;

@@ -1,9 +1,9 @@
-use super::app::session::Session;
 use super::confirm::{confirm_on_terminal, has_terminal};
 use super::find_cluster::find_inventory;
 use super::majority::NoProgress;
 use super::report::service_client;
 use super::run::{OperatorDirUse, RunSettings, finish, until_interrupted};
+use super::session::Session;
 use super::spec::Scope;
 use super::volume::evacuate;
 use crate::cli::{DrainArgs, DrainedAction, DrainedArgs, OutputFormat, UndrainArgs};
@@ -36,11 +36,10 @@ pub async fn run(mut args: DrainArgs) -> anyhow::Result<Exit> {
     let scope = Scope::of(&args.hosts, &*observer).await?;
     if args.check {
         drop(observer);
-        let mut apps = preview(&args, scope).await?;
-        let moved =
-            apps.iter_mut().filter(|app| args.move_volumes && app.effect == DrainEffect::Waits);
-        moved.for_each(|app| app.effect = DrainEffect::Restarts);
-        return print_preview(&args, &apps);
+        return print_preview(&args, &preview(&args, scope).await?);
+    }
+    if !args.yes && has_terminal() {
+        confirm_outages(&args, scope.without_limit()).await?;
     }
     if args.move_volumes {
         let names = args
@@ -50,9 +49,7 @@ pub async fn run(mut args: DrainArgs) -> anyhow::Result<Exit> {
         evacuate(&Session::new(&args.hosts.api(args.output)).await?, &Vec::from_iter(names))
             .await?;
     }
-    if !args.yes && has_terminal() {
-        confirm_outages(&args, scope.without_limit()).await?;
-    }
+
     let settings = RunSettings::new(OperatorDirUse::MayBeMissing).with_timeout(args.timeout);
     let mut run = scope.run(&args.hosts, observer.clone(), settings)?;
     let drained = until_interrupted(&mut run, async |run| drain(run, &args.names).await).await?;
@@ -81,7 +78,11 @@ pub async fn run(mut args: DrainArgs) -> anyhow::Result<Exit> {
 async fn preview(args: &DrainArgs, scope: Scope) -> anyhow::Result<Vec<DrainedApp>> {
     let settings = RunSettings::new(OperatorDirUse::MayBeMissing);
     let mut run = scope.run(&args.hosts, Arc::new(NoProgress), settings)?;
-    until_interrupted(&mut run, async |run| preview_drain(run, &args.names).await).await
+    let mut apps =
+        until_interrupted(&mut run, async |run| preview_drain(run, &args.names).await).await?;
+    let moved = apps.iter_mut().filter(|app| args.move_volumes && app.effect == DrainEffect::Waits);
+    moved.for_each(|app| app.effect = DrainEffect::Restarts);
+    Ok(apps)
 }
 
 fn print_preview(args: &DrainArgs, apps: &[DrainedApp]) -> anyhow::Result<Exit> {

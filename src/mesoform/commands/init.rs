@@ -170,6 +170,8 @@ mesoform_overlay=yes
 mesoform_expose=labelled
 # An app's `mem` is a hard limit, also on hosts with swap.
 mesoform_task_swap=no
+# Likely accidents, such as killing a migration, are refused unless a command has --allow.
+mesoform_safeguards=yes
 # Public apps answer at APP.DOMAIN, on port 80 of the masters. mesoform_acme adds HTTPS.
 {domain}
 "

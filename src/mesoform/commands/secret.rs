@@ -1,14 +1,14 @@
 //! `mesoform secret`.
 
-use super::app::session::{Session, print_event};
-use super::app::show::age;
+use super::app::status::age;
 use super::play::prompt;
+use super::session::{Session, print_event};
 use crate::cli::SecretAction;
 use crate::exit::Exit;
 use crate::render::{self, Table, one_line};
 use anyhow::{Context as _, bail};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
-use mesoform_api::routes::{ListSecrets, RemoveSecret, SetSecret};
+use mesoform_api::routes::{ListSecrets, RemoveSecret, RollBackSecret, SetSecret};
 use mesoform_api::secrets::{SecretInfo, SecretValue};
 use mesoform_api::{Route as _, Timestamp};
 use serde_json::json;
@@ -17,6 +17,8 @@ use std::path::Path;
 
 /// Above the scheduler's limit, which it names itself.
 const MAX_BYTES: u64 = 1 << 20;
+/// A terminal drops the rest of a longer line.
+const MAX_TYPED_BYTES: usize = 4095;
 const BYTE_ORDER_MARKS: [&[u8]; 3] = [b"\xef\xbb\xbf", b"\xff\xfe", b"\xfe\xff"];
 
 pub async fn run(action: SecretAction) -> anyhow::Result<Exit> {
@@ -33,13 +35,11 @@ pub async fn run(action: SecretAction) -> anyhow::Result<Exit> {
                 base64: Some(BASE64_STANDARD.encode(read_value(&name, file.as_deref())?)),
             };
             let info = session.client.ask(SetSecret.at(&[&name]).body(&value)).await?;
-            let stale = match info.stale_apps.join(", ") {
-                apps if apps.is_empty() => apps,
-                apps => format!(
-                    "; instances of {apps} keep an earlier value until `mesoform app deploy` or `mesoform app restart`"
-                ),
-            };
-            session.say(&format!("{} is set{stale}", info.name), "secret", &info)?;
+            report(&session, &info, "is set")?;
+        }
+        SecretAction::Rollback { name, .. } => {
+            let info = session.client.ask(RollBackSecret.at(&[&name])).await?;
+            report(&session, &info, "has its previous value (a second rollback undoes this)")?;
         }
         SecretAction::List { .. } => {
             list(&session, &session.client.ask(ListSecrets.call()).await?.secrets)?
@@ -52,15 +52,30 @@ pub async fn run(action: SecretAction) -> anyhow::Result<Exit> {
     Ok(Exit::Success)
 }
 
+fn report(session: &Session, info: &SecretInfo, result: &str) -> anyhow::Result<()> {
+    let stale = match info.stale_apps.join(", ") {
+        apps if apps.is_empty() => apps,
+        apps => format!(
+            "; instances of {apps} keep an earlier value until `mesoform app deploy` or `mesoform app restart`"
+        ),
+    };
+    session.say(&format!("{} {result}{stale}", info.name), "secret", info)
+}
+
 fn read_value(name: &str, file: Option<&Path>) -> anyhow::Result<Vec<u8>> {
     let source: Box<dyn Read> = match file.filter(|path| path.as_os_str() != "-") {
         Some(path) => Box::new(
             std::fs::File::open(path).with_context(|| format!("cannot read {}", path.display()))?,
         ),
         None if std::io::stdin().is_terminal() => {
-            return prompt::secret(&format!("Value of {}: ", one_line(name)))
-                .map(String::into_bytes)
-                .context("no value was entered");
+            let value = prompt::secret(&format!("Value of {}: ", one_line(name)))
+                .context("no value was entered")?;
+            if prompt::discard_further_lines()? || value.len() >= MAX_TYPED_BYTES {
+                bail!(
+                    "the prompt takes one short line, so nothing was stored; use --file, or a pipe"
+                );
+            }
+            return Ok(value.into_bytes());
         }
         None => Box::new(std::io::stdin()),
     };
@@ -93,7 +108,8 @@ fn list(session: &Session, secrets: &[SecretInfo]) -> anyhow::Result<()> {
         )?);
     }
     let mut table = Table::new(&["NAME", "ORIGIN", "CHANGED", "USED BY"]);
-    for SecretInfo { name, origin, changed_at, apps, jobs, stale_apps, .. } in secrets {
+    for SecretInfo { name, origin, changed_at, apps, jobs, stale_apps, has_previous, .. } in secrets
+    {
         let apps = apps.iter().map(|app| {
             if stale_apps.contains(app) { format!("{app} (earlier value)") } else { app.clone() }
         });
@@ -101,7 +117,7 @@ fn list(session: &Session, secrets: &[SecretInfo]) -> anyhow::Result<()> {
         table.row(vec![
             name.clone(),
             origin.to_string(),
-            changed.unwrap_or_default(),
+            changed.unwrap_or_default() + if *has_previous { " (previous value kept)" } else { "" },
             Vec::from_iter(apps.chain(jobs.clone())).join(", "),
         ]);
     }

@@ -1,16 +1,24 @@
+use super::api::ApiClient;
 use super::confirm::{Confirmation, confirm};
+use super::risks::Consent;
 use super::run::{OperatorDirUse, RunSettings, finish, until_interrupted};
 use super::spec::{CreatedScope, CreationOptions, SpecBuilder, with_existing_machines};
 use super::{exposure, first_steps, warnings};
 use crate::cli::{OutputFormat, OutputOptions, UpArgs};
 use crate::exit::Exit;
 use crate::render::{self, Style, count, seconds};
+use mesoform_api::Route as _;
+use mesoform_api::risks::{OpenRisks, Risk, RiskKind};
+use mesoform_api::routes::Release;
 use mesoform_artifact::ExplicitBinaries;
-use mesoform_cluster::{ClusterSpec, HostSpec, RunObserver, RunSummary, Service, up};
+use mesoform_cluster::{
+    ClusterSpec, HostSpec, OperatorDir, RunObserver, RunSummary, Service, resolve, up,
+};
 use mesoform_settings::Expose;
 use serde::Serialize;
 use serde_json::json;
 use std::sync::Arc;
+use std::time::Duration;
 
 /// `mesoform up -i INV`: creates or updates a cluster on the hosts of an inventory.
 pub async fn run(args: UpArgs) -> anyhow::Result<Exit> {
@@ -20,14 +28,44 @@ pub async fn run(args: UpArgs) -> anyhow::Result<Exit> {
 
 /// Same as [`run`], with these binaries instead of those that `args` names.
 pub async fn run_with(args: UpArgs, binaries: ExplicitBinaries) -> anyhow::Result<Exit> {
-    let observer = render::observer(args.output);
+    let mut observer = render::observer(args.output);
     let builder = SpecBuilder::load(&args.hosts.inventory, &args.hosts.extra_vars, &*observer)?;
     let builder = builder.find_machines().await?;
+    if let Some(open) = risk_of_disabling_safeguards(&args, &builder).await {
+        // Ends the live progress before the question.
+        drop(observer);
+        let consent = Consent::new(&args.risks, args.yes);
+        match args.check {
+            true => _ = consent.preview(open, args.output),
+            false => consent.decide(open, args.output).await?,
+        }
+        observer = render::observer(args.output);
+    }
     let fleet = builder.machines.as_ref().map(|machines| Arc::clone(&machines.fleet));
     match (set_up(args, binaries, builder, observer).await, fleet) {
         (Err(error), Some(fleet)) => Err(with_existing_machines(error, &fleet).await),
         (result, _) => result,
     }
+}
+
+/// Whether the inventory says `no`, and the cluster `yes`. `up` also repairs clusters that do not answer.
+async fn risk_of_disabling_safeguards(args: &UpArgs, builder: &SpecBuilder) -> Option<OpenRisks> {
+    let spec = resolve(&builder.inventory).ok()?;
+    if spec.options.safeguards != Some(false) || !OperatorDir::exists(&spec.state_dir) {
+        return None;
+    }
+    let ask = async {
+        let client = ApiClient::new(&args.hosts.api(args.output)).await?;
+        client.dry_run(Release.call().body(&Default::default())).await
+    };
+    let safeguards =
+        tokio::time::timeout(Duration::from_secs(10), ask).await.ok()?.ok()?.safeguards;
+    let risk = Risk::new(
+        RiskKind::DisableSafeguards,
+        "mesoform_safeguards=no would let all users and pipelines take risks with only a warning",
+        "Remove the variable and give single commands --allow",
+    );
+    safeguards.then(|| OpenRisks { risks: vec![risk], safeguards })
 }
 
 /// Creates the missing machines, sets the hosts up, and prints the summary.
@@ -96,6 +134,13 @@ async fn set_up(
         text.push_str(&format!("{}\n", style.bad(warning)));
     }
     text.push_str(&warnings::of_health(&summary, style));
+    if spec.options.safeguards.is_none()
+        && summary.health.as_ref().is_some_and(|it| it.lacks_safeguards)
+    {
+        text.push_str(
+            "mesoform_safeguards=yes refuses likely accidents, such as killing a migration\n",
+        );
+    }
     if !args.check {
         text.push_str(&format!("\n{}", first_steps::text(&args.hosts.for_messages())));
     }

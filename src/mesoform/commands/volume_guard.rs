@@ -9,7 +9,8 @@ use crate::cli::{ApiOptions, InventoryOptions, OutputOptions};
 use crate::render::{self, one_line};
 use mesoform_api::volumes::VolumeState;
 use mesoform_cluster::{
-    ClusterSpec, HostVolume, OperatorDir, RunEvent, Service, find_volumes, refuse_deletion, resolve,
+    ClusterSpec, HostVolume, OperatorDir, RunEvent, Service, find_volumes, refuse_deletion,
+    resolve, save_store_of,
 };
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,7 +22,7 @@ const SCHEDULER_TIMEOUT: Duration = Duration::from_secs(10);
 /// left the inventory.
 ///
 /// # Errors
-/// A host has persistent volumes.
+/// A host has persistent volumes, or the last copy of an image that no other master can take.
 pub async fn check(
     builder: &SpecBuilder,
     options: &InventoryOptions,
@@ -36,6 +37,11 @@ pub async fn check(
     let settings = RunSettings::new(OperatorDirUse::MayBeMissing);
     let scope = builder.select_all(options);
     let run = scope.and_then(|scope| scope.run(options, Arc::new(NoProgress), settings));
+    if let Ok(mut run) = builder.select_all(options).and_then(|scope| {
+        scope.run(options, Arc::new(NoProgress), RunSettings::new(OperatorDirUse::MayBeMissing))
+    }) {
+        until_interrupted(&mut run, async |run| save_store_of(run, hosts).await).await?;
+    }
     let (mut volumes, unread) = match run {
         Ok(mut run) => {
             until_interrupted(&mut run, async |run| find_volumes(run, hosts).await).await?

@@ -11,7 +11,7 @@ use anyhow::bail;
 use mesoform_artifact::SupportedFormats;
 use std::path::Path;
 
-const LIST: &[u8] = b"quorum=3 master=1 scheduler=4 agent.json=2 images.json=1 launch.json=2 \
+const LIST: &[u8] = b"quorum=3 master=1 scheduler=5 agent.json=2 images.json=1 launch.json=2 \
     progress.json=1 task.json=3 exit.json=1 pulled.json=1 reservations.json=1 plan=2 settings=1";
 
 /// The newest format of each kind of data. Command lines read it from the file of this binary

@@ -141,6 +141,8 @@ pub struct Health {
     /// The ids of the apps whose ports answer everyone, for people.
     #[serde(skip)]
     pub public_apps: Option<String>,
+    #[serde(skip)]
+    pub lacks_safeguards: bool,
 }
 
 impl Health {

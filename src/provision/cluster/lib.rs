@@ -49,8 +49,8 @@ pub use phases::{
     AdoptResult, Confirm, DrainedApp, HostConnection, HostVolume, LogPosition, NewClusterPreview,
     QuorumAcceptance, Removals, RestoreOptions, RestorePreview, VoterData, accept_quorum, adopt,
     backup, check_machines, connect_hosts, diagnose, down, drain, find_volumes, force_new_cluster,
-    has_quorum_data, logs, preview_drain, push, refuse_deletion, restart, restore, status, undrain,
-    up,
+    has_quorum_data, logs, preview_drain, push, refuse_deletion, restart, restore, save_store_of,
+    status, undrain, up,
 };
 pub use preflight::PreflightProblem;
 pub use progress::{RunEvent, RunObserver};

@@ -24,7 +24,7 @@ pub enum ContentError {
     Damaged { expected: Digest, found: Digest },
     #[error(
         "the upload does not fit, and was deleted: this scheduler has room for {} MiB of images and files, and keeps {} MiB; \
-         run `mesoform image prune`, or raise mesoform_store_limit_mb if its disk has room",
+         run `mesoform image prune --unused-tags 7d`, or raise mesoform_store_limit_mb if its disk has room",
         limit >> 20, used >> 20
     )]
     Full { used: u64, limit: u64 },

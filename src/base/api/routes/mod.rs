@@ -133,6 +133,7 @@ const RISKS: Parameters = &[
 ];
 const RELEASE: Parameters = &[
     ("canaryApp", "the app that gets the canary, if several change"),
+    ("validate", "`true`: a dry run that ignores running releases and `canary`"),
     ("ticket", "from `waits` of an earlier answer"),
 ];
 const COMMAND_ID: Parameters = &[("id", "the id of one command")];

@@ -6,6 +6,8 @@ use std::time::Duration;
 
 /// A list of the mistakes in thousands of apps fits.
 const MAX_BYTES: usize = 16 << 20;
+/// Marathon's message, which is part of its API.
+const UNKNOWN_ROUTE: &str = "URI not found";
 const BODY_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A response whose status is not a success.
@@ -27,7 +29,7 @@ impl ErrorResponse {
         let name = &cluster.name;
         let message = match (status, body["message"].as_str()) {
             (StatusCode::UNAUTHORIZED, _) => cluster.access.refusal().to_owned(),
-            (StatusCode::NOT_FOUND, Some("URI not found")) => format!(
+            (StatusCode::NOT_FOUND, Some(UNKNOWN_ROUTE)) => format!(
                 "the hosts of the cluster {name} run a version of mesoform that lacks this \
                  command; `mesoform up` upgrades them"
             ),
@@ -35,5 +37,9 @@ impl ErrorResponse {
             (_, None) => format!("{name} answers with status {status}"),
         };
         Self { status, message, body }
+    }
+
+    pub fn is_unknown_route(&self) -> bool {
+        self.status == StatusCode::NOT_FOUND && self.body["message"] == UNKNOWN_ROUTE
     }
 }

@@ -1,9 +1,9 @@
 //! `mesoform app autoscale`.
 
 use super::lookup::{absolute, find_app};
-use super::session::{Session, print_event};
-use super::status::field;
+use super::status::{field, scaling_remark};
 use crate::cli::AutoscaleArgs;
+use crate::commands::session::{Session, print_event};
 use crate::exit::Exit;
 use crate::render::{self, Table, count, one_line};
 use anyhow::bail;
@@ -41,7 +41,7 @@ pub async fn run(session: &Session, args: &AutoscaleArgs) -> anyhow::Result<Exit
     if !args.pause && !args.resume {
         text += &history(&details);
     }
-    if let Some((label, remark)) = remark(&details.scaling) {
+    if let Some((label, remark)) = scaling_remark(&details.scaling) {
         text += &format!("{} {}\n", session.style.bad(label), one_line(remark));
     }
     render::print_result(&text)?;
@@ -116,14 +116,6 @@ pub fn fields(scaling: &Scaling) -> String {
     field("autoscaling", &rule.unwrap_or_default())
         + &field("demand", &demand.unwrap_or_default())
         + &field("priority", &priority)
-}
-
-/// Why the number of instances does not follow the demand, with a label.
-pub fn remark(scaling: &Scaling) -> Option<(&'static str, &str)> {
-    match scaling.paused {
-        true => Some(("paused:", "autoscaling waits for `mesoform app autoscale ID --resume`")),
-        false => scaling.problem.as_deref().map(|problem| ("metric:", problem)),
-    }
 }
 
 #[cfg(test)]

@@ -1,19 +1,16 @@
-//! `mesoform app promote`, and the wait of `mesoform app deploy --canary` for that decision.
+//! The wait of `mesoform app deploy --canary` for a promotion or a rollback.
 
 use super::goal::Goal;
-use super::lookup::find_app;
-use super::session::{Session, print_event};
 use super::status::{self, Detail, duration};
-use super::wait;
-use crate::cli::WaitOptions;
 use crate::commands::api::ApiClient;
-use crate::exit::{CommandError, Exit};
+use crate::commands::session::{Session, print_event};
+use crate::exit::CommandError;
 use crate::render::{self, Table, one_line};
 use anyhow::bail;
 use mesoform_api::Route as _;
 use mesoform_api::apps::AppStatus;
 use mesoform_api::requests::{CanaryFigures, VersionFigures};
-use mesoform_api::routes::{PromoteCanary, ShowCanary};
+use mesoform_api::routes::ShowCanary;
 use mesoform_cluster::RunError;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
@@ -22,16 +19,6 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// The pause between two reports is a fifth of the time so far, within these limits.
 const MIN_REPORT_PAUSE: Duration = Duration::from_secs(2);
 const MAX_REPORT_PAUSE: Duration = Duration::from_secs(60);
-
-pub async fn promote(session: &Session, id: &str, options: WaitOptions) -> anyhow::Result<Exit> {
-    let app = find_app(&session.client, id).await?;
-    if let Some(trouble) = app.trouble().filter(|_| app.canary.is_some()) {
-        session.warn(trouble);
-    }
-    let started = session.change(PromoteCanary.at(&[&app.id])).await?;
-    let goals = [Goal::running(&app.id, &started.version)];
-    wait::finish(session, Some(&started.deployment_id), &goals, options).await
-}
 
 /// Shows the figures of both versions until the canary of `goal` is promoted. Fails if it is rolled back.
 pub async fn await_decision(session: &Session, goal: &Goal) -> anyhow::Result<()> {

@@ -1,10 +1,10 @@
 //! `mesoform app events`: prints the scheduler's events until Ctrl-C, across leader changes; or lists past ones.
 
 use super::lookup::{absolute, is_at, not_found};
-use super::session::{Session, event_line};
 use super::status::{self, Detail, short_name};
 use crate::cli::Period;
 use crate::commands::api::EventStream;
+use crate::commands::session::{Session, event_line};
 use crate::exit::Exit;
 use crate::render::one_line;
 use mesoform_api::Route as _;

@@ -1,9 +1,9 @@
 //! `mesoform app exec`: connects standard input and output to a command in an instance.
 
 use super::logs::target;
-use super::session::Session;
 use crate::cli::ExecArgs;
 use crate::commands::api::Stream;
+use crate::commands::session::Session;
 use crate::exit::{CommandError, Exit};
 use crate::render::one_line;
 use anyhow::{Context as _, bail};

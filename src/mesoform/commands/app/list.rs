@@ -1,8 +1,8 @@
 //! `mesoform app list`.
 
 use super::lookup::{absolute, not_found};
-use super::session::{Session, print_event};
 use super::status::{self, Detail};
+use crate::commands::session::{Session, print_event};
 use crate::exit::Exit;
 use crate::render::{self, Table, one_line};
 use mesoform_api::apps::{Addresses, AppStatus};

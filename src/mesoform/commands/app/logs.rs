@@ -1,8 +1,8 @@
 //! `mesoform app logs`: prints the output of instances, and resumes after a lost connection.
 
-use super::session::{Session, event_line};
 use crate::cli::{LogsArgs, StreamChoice, Tail};
 use crate::commands::api::{ApiClient, ErrorResponse, EventStream};
+use crate::commands::session::{Session, event_line};
 use crate::exit::Exit;
 use crate::render::{Style, one_line, printable};
 use anyhow::Context as _;

@@ -3,41 +3,40 @@
 //! | file | job |
 //! |---|---|
 //! | `status.rs`, `lookup.rs` | read the state of apps; find an app by its id |
-//! | `definitions.rs`, `plan.rs` | read files; show what the scheduler would change |
+//! | `release.rs`, `plan.rs`, `locked.rs` | send a release; show what it changes; explain a refusal |
 //! | `wait.rs`, `goal.rs`, `progress.rs` | follow a deployment; decide when it is over; display it |
 
 mod autoscale;
 mod canary;
 mod compose;
-pub mod definitions;
-pub mod deploy;
+mod deploy;
 mod events;
 mod exec;
-pub mod export;
-pub mod files;
 mod goal;
 mod history;
-mod images;
 mod list;
+mod locked;
 pub mod logs;
 pub mod lookup;
-pub mod plan;
-mod pre_deploy;
+mod older_cluster;
+mod plan;
 mod progress;
+mod release;
 mod remove;
 mod requests;
 mod rollback;
+mod run;
 mod scale;
-pub mod session;
-pub mod show;
+mod show;
 pub mod status;
 pub mod volumes;
 mod wait;
 pub mod wipe;
 
-use crate::cli::AppAction;
+use super::risks::Consent;
+use super::session::Session;
+use crate::cli::{ApiOptions, AppAction, ChangeOptions};
 use crate::exit::Exit;
-use session::Session;
 
 pub async fn run(action: AppAction) -> anyhow::Result<Exit> {
     match action {
@@ -47,29 +46,60 @@ pub async fn run(action: AppAction) -> anyhow::Result<Exit> {
         AppAction::List { group, api } => list::run(&Session::new(&api).await?, group).await,
         AppAction::Show { id, api } => show::run(&Session::new(&api).await?, &id).await,
         AppAction::Scale { id, instances, change, api } => {
-            scale::run(&Session::new(&api).await?, &id, instances, change).await
+            make_change(&api, &change, false, async |it| {
+                scale::run(it, &id, instances, &change).await
+            })
+            .await
         }
         AppAction::Autoscale(args) => autoscale::run(&Session::new(&args.api).await?, &args).await,
         AppAction::Restart { id, change, api } => {
-            scale::restart(&Session::new(&api).await?, &id, change).await
+            make_change(&api, &change, false, async |it| scale::restart(it, &id, &change).await)
+                .await
         }
         AppAction::Promote { id, wait, api } => {
-            canary::promote(&Session::new(&api).await?, &id, wait).await
+            scale::promote(&Session::new(&api).await?, &id, wait).await
         }
-        AppAction::Rollback(args) => rollback::run(&Session::new(&args.api).await?, &args).await,
+        AppAction::Rollback(args) => {
+            make_change(&args.api, &args.change, args.yes, async |it| {
+                rollback::run(it, &args).await
+            })
+            .await
+        }
         AppAction::Remove { ids, yes, change, api } => {
-            remove::run(&Session::new(&api).await?, &ids, yes, change).await
+            make_change(&api, &change, yes, async |it| remove::run(it, &ids, yes, &change).await)
+                .await
         }
         AppAction::Volumes { id, api } => volumes::run(&Session::new(&api).await?, id).await,
         AppAction::Wipe(args) => wipe::run(&Session::new(&args.api).await?, &args).await,
         AppAction::Logs(args) if args.requests => {
             requests::run(&Session::new(&args.api).await?, &args).await
         }
-        AppAction::Logs(args) => logs::run(&Session::new(&args.api).await?, &args).await,
+        AppAction::Logs(args) => match (Session::new(&args.api).await?, &args.command) {
+            (session, Some(id)) => run::print_logs(&session, &args, id.as_deref()).await,
+            (session, None) => logs::run(&session, &args).await,
+        },
+        AppAction::Run(args) => {
+            let session =
+                Session::new(&args.api).await?.with_consent(Consent::new(&args.risks, false));
+            run::run(&session, &args).await
+        }
         AppAction::Exec(args) => exec::run(&Session::new(&args.api).await?, &args).await,
         AppAction::Events { id, period, api } if period.is_set() => {
             events::list_past(&Session::new(&api).await?, id, period).await
         }
         AppAction::Events { id, api, .. } => events::run(&Session::new(&api).await?, id).await,
+    }
+}
+
+async fn make_change(
+    api: &ApiOptions,
+    options: &ChangeOptions,
+    is_confirmed: bool,
+    change: impl AsyncFnOnce(&Session) -> anyhow::Result<Exit>,
+) -> anyhow::Result<Exit> {
+    let session = Session::for_change(api, options, is_confirmed).await?;
+    match change(&session).await {
+        Ok(exit) => Ok(exit),
+        Err(error) => Err(locked::explain(&session, error).await),
     }
 }

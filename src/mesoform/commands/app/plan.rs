@@ -1,10 +1,9 @@
 //! What a deployment changes, as the scheduler computes it.
 
-use super::deploy::Mode;
 use super::goal::Goal;
+use crate::commands::definitions::diff;
 use crate::render::{Style, count, one_line};
-use mesoform_api::deploy::{Action, AppPlan, DeployPlan, Difference, HIDDEN};
-use serde_json::Value;
+use mesoform_api::deploy::{Action, AppPlan, DeployPlan};
 
 pub fn goals(plan: &DeployPlan) -> Vec<Goal> {
     let goal = |app: &AppPlan| match &app.version {
@@ -19,8 +18,7 @@ pub fn goals(plan: &DeployPlan) -> Vec<Goal> {
 }
 
 /// Only a check shows the fields of new apps, and says that an app fits.
-pub fn text(plan: &DeployPlan, style: Style, mode: Mode) -> String {
-    let is_check = mode.check;
+pub fn text(plan: &DeployPlan, style: Style, is_check: bool, canary_percent: Option<u8>) -> String {
     let name = |id: &str| style.strong(&one_line(&format!("{id}:")));
     let group = |(id, action): (&String, &Action)| {
         let action = match action {
@@ -33,7 +31,7 @@ pub fn text(plan: &DeployPlan, style: Style, mode: Mode) -> String {
     let mut text: String = plan.changed_groups.iter().map(group).collect();
     for app in &plan.apps {
         let instances = count(app.instances, "instance");
-        let share = mode.canary_percent.filter(|_| plan.canary.as_ref() == Some(&app.id));
+        let share = canary_percent.filter(|_| plan.canary.as_ref() == Some(&app.id));
         let share = share.map(|percent| format!("{percent}% of the requests")).unwrap_or_default();
         let action = match app.action {
             Action::None if !share.is_empty() => style.changed(&format!("give the canary {share}")),
@@ -48,6 +46,9 @@ pub fn text(plan: &DeployPlan, style: Style, mode: Mode) -> String {
             }
             Action::Scale => style.changed(&format!("scale to {instances}")),
             Action::Remove => style.bad("remove"),
+            Action::None if plan.attached_to.is_some() => {
+                "unchanged; following its release".to_owned()
+            }
             Action::None => "unchanged".to_owned(),
             Action::Unknown => style.changed("change"),
         };
@@ -68,6 +69,7 @@ pub fn text(plan: &DeployPlan, style: Style, mode: Mode) -> String {
                 .iter()
                 .map(|cause| format!("  {} {}\n", style.bad("cannot start:"), one_line(cause))),
         );
+        text.extend(app.waits_for_promotion.then_some("  it waits for the promotion\n"));
         for volume in &app.unused_volumes {
             text += &format!("  {} {}\n", style.bad("warning:"), one_line(volume));
         }
@@ -84,22 +86,13 @@ pub fn text(plan: &DeployPlan, style: Style, mode: Mode) -> String {
             _ => {}
         }
     }
+    // A check, and a release of only jobs, describe them in full.
+    let jobs = plan
+        .jobs
+        .iter()
+        .filter(|job| job.change != Action::None && !is_check && !plan.apps.is_empty());
+    text.extend(jobs.map(|job| {
+        format!("{} {} the job when the apps are ready\n", name(&job.name), job.change)
+    }));
     text
-}
-
-pub fn diff(differences: &[Difference], style: Style) -> String {
-    style.diff(&differences.iter().map(lines).collect::<String>())
-}
-
-fn lines(Difference { field, before, after }: &Difference) -> String {
-    let line = |sign: char, value: &Value| {
-        let value = match value {
-            Value::Number(number) => number.as_f64().unwrap_or_default().to_string(),
-            Value::String(text) if text == HIDDEN => text.clone(),
-            _ => value.to_string(),
-        };
-        one_line(&format!("{sign} {field}: {value}")) + "\n"
-    };
-    let before = before.iter().map(|value| line('-', value));
-    before.chain(after.iter().map(|value| line('+', value))).collect()
 }

@@ -1,13 +1,14 @@
 //! Displays the progress of apps and their instances.
 
-use super::session::{Session, print_event};
 use super::status::{readiness, short_name};
+use crate::commands::session::{Session, print_event};
 use crate::render::{self, count, one_line};
 use mesoform_api::apps::{AppStatus, InstanceState, InstanceStatus};
 use mesoform_cluster::{RunEvent, RunObserver};
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 /// The last state that was seen of an app.
 #[derive(Default)]
@@ -22,6 +23,7 @@ pub struct Progress {
     /// `None` for JSON.
     observer: Option<Arc<dyn RunObserver>>,
     apps: BTreeMap<String, Seen>,
+    began: Instant,
 }
 
 impl Progress {
@@ -30,7 +32,7 @@ impl Progress {
         if let Some(observer) = &observer {
             observer.on_event(RunEvent::Phase { phase: "deploy", title: "Wait for the instances" });
         }
-        Self { observer, apps: BTreeMap::new() }
+        Self { observer, apps: BTreeMap::new(), began: Instant::now() }
     }
 
     pub fn has_begun(&self) -> bool {
@@ -49,7 +51,8 @@ impl Progress {
         let before = self.apps.remove(id);
         let is_first = before.is_none();
         let mut before = before.unwrap_or_default();
-        let line = app.map_or_else(|| "removed".to_owned(), app_line);
+        let line =
+            app.map_or_else(|| "removed".to_owned(), |app| app_line(app, self.began.elapsed()));
         if line != before.line {
             self.show_app(id, app, &line);
         }
@@ -105,11 +108,12 @@ impl Progress {
     }
 }
 
-fn app_line(app: &AppStatus) -> String {
+fn app_line(app: &AppStatus, waited: Duration) -> String {
     if app.wanted == 0 {
         return format!("{} left", count(app.instances().len(), "instance"));
     }
     // The first offers arrive within milliseconds.
-    let waiting = app.waiting.as_ref().filter(|reason| *reason != "no agent has made an offer yet");
+    let waiting =
+        app.waiting.as_ref().filter(|_| waited.as_secs() > 0).or(app.pending_check.as_ref());
     readiness(app) + &waiting.map(|reason| format!("; {reason}")).unwrap_or_default()
 }

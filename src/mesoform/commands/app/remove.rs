@@ -2,11 +2,11 @@
 
 use super::goal::Goal;
 use super::lookup::{absolute, is_at, not_found};
-use super::session::Session;
 use super::status::{self, Detail};
 use super::{volumes, wait};
 use crate::cli::ChangeOptions;
 use crate::commands::api::ApiClient;
+use crate::commands::session::Session;
 use crate::exit::{CommandError, Exit};
 use crate::render::count;
 use anyhow::bail;
@@ -33,7 +33,7 @@ pub async fn run(
     session: &Session,
     ids: &[String],
     is_confirmed: bool,
-    options: ChangeOptions,
+    options: &ChangeOptions,
 ) -> anyhow::Result<Exit> {
     let all: BTreeSet<String> = ids.iter().map(|id| absolute(id)).collect();
     // An empty variable in a script must not remove all apps.

@@ -1,10 +1,10 @@
 //! `mesoform app logs --requests`: prints the access log of the load balancers.
 
 use super::lookup::{absolute, not_found};
-use super::session::{Session, event_line};
-use super::status::{duration, short_name};
+use super::status::{self, Detail, duration, short_name};
 use crate::cli::{LogsArgs, Tail};
 use crate::commands::api::ErrorResponse;
+use crate::commands::session::{Session, event_line};
 use crate::exit::Exit;
 use crate::render::one_line;
 use anyhow::Context as _;
@@ -72,10 +72,12 @@ async fn print_requests(session: &Session, args: &LogsArgs) -> anyhow::Result<Ex
 }
 
 async fn explain(session: &Session, id: &str, error: anyhow::Error) -> anyhow::Error {
-    let message = error.downcast_ref::<ErrorResponse>().and_then(|it| it.body["message"].as_str());
-    match message.is_some_and(|message| message.starts_with("App '")) {
-        true => not_found(&session.client, id).await,
-        false => error,
+    let is_not_found = error.downcast_ref().is_some_and(|it: &ErrorResponse| it.status == 404);
+    match status::read(&session.client, &[id], Detail::Counts).await {
+        Ok(apps) if is_not_found && apps.is_empty() && id != "/" => {
+            not_found(&session.client, id).await
+        }
+        _ => error,
     }
 }
 

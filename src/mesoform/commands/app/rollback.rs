@@ -1,22 +1,20 @@
 //! `mesoform app rollback`.
 
-use super::definitions::Definition;
-use super::deploy::{self, Mode};
 use super::goal::Goal;
 use super::history::{History, definition};
 use super::lookup::find_app;
-use super::session::Session;
+use super::release::{Mode, Release};
 use super::wait;
 use crate::cli::RollbackArgs;
 use crate::commands::api::query_value;
-use crate::commands::image::upload::keep;
+use crate::commands::definitions::Definition;
+use crate::commands::session::Session;
 use crate::exit::Exit;
 use crate::render::{self, one_line};
 use anyhow::{Context as _, bail};
 use axum::http::Method;
 use mesoform_api::apps::{AppStatus, VersionOutcome};
 use mesoform_api::deploy::Started;
-use mesoform_oci::{file_digest, image_digest};
 use serde::Deserialize;
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -55,13 +53,7 @@ pub async fn run(session: &Session, args: &RollbackArgs) -> anyhow::Result<Exit>
         None => previous(session, &app, &current, &history, args.keep_instances).await?,
     };
     let mut earlier = definition(client, &app.id, version).await?;
-    for digest in stored_content(&earlier) {
-        if !keep(session, &digest).await? {
-            bail!(
-                "the image or the files of the version {version} were pruned; nothing was changed. Deploy them again"
-            );
-        }
-    }
+
     if history.outcome(version) == VersionOutcome::NeverReady {
         session.warn(&format!("the version {version} never became ready"));
     }
@@ -86,21 +78,10 @@ pub async fn run(session: &Session, args: &RollbackArgs) -> anyhow::Result<Exit>
         is_confirmed: args.yes,
         canary_percent: None,
         is_rollback: true,
-        change: args.change,
+        canary_app: None,
+        change: args.change.clone(),
     };
-    deploy::apply(session, &[Definition::new(version, earlier)], &Default::default(), mode).await
-}
-
-/// The digests of the images and files in a definition that the cluster stores.
-fn stored_content(value: &Value) -> Vec<String> {
-    match value {
-        Value::String(text) => {
-            Vec::from_iter(image_digest(text).or(file_digest(text)).map(String::from))
-        }
-        Value::Array(items) => items.iter().flat_map(stored_content).collect(),
-        Value::Object(fields) => fields.values().flat_map(stored_content).collect(),
-        _ => Vec::new(),
-    }
+    Release::new(session, mode, vec![Definition::new(version, earlier)], 0).apply().await
 }
 
 fn named<'a>(app: &str, versions: &'a [String], start: &str) -> anyhow::Result<&'a str> {
@@ -186,12 +167,13 @@ async fn undo_deployment(
             "not confirmed; nothing was changed"
         );
     }
+    let path = format!("/v2/deployments/{}", query_value(id));
+    let started: Started = session.change_at(Method::DELETE, &path, None).await?;
     if !session.is_json() {
         let apps = one_line(&affected.join(", "));
         render::print_result(&format!("undoing the running deployment of {apps}\n"))?;
     }
-    let path = format!("/v2/deployments/{}", query_value(id));
-    let started: Started = session.change_at(Method::DELETE, &path, None).await?;
+
     let goal = |app: &String| match created.contains(&app) {
         true => Goal::removed(app),
         false => Goal::running(app, &started.version),

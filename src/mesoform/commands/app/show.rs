@@ -3,9 +3,9 @@
 use super::canary;
 use super::history::{self, History};
 use super::lookup::find_app;
-use super::session::{Session, print_event};
-use super::status::{self, address, address_fields, field, readiness, short_name};
+use super::status::{self, address, address_fields, age, field, readiness, short_name};
 use super::volumes::{self, MeasuredVolume};
+use crate::commands::session::{Session, print_event};
 use crate::exit::Exit;
 use crate::render::{self, Table, one_line};
 use mesoform_api::Route as _;
@@ -13,8 +13,9 @@ use mesoform_api::apps::{Addresses, AppStatus, ContainerStatus, InstanceStatus};
 use mesoform_api::deploy::HIDDEN;
 use mesoform_api::labels::may_be_secret;
 use mesoform_api::monitoring::Load;
+use mesoform_api::releases::CommandRun;
 use mesoform_api::requests::CanaryFigures;
-use mesoform_api::routes::ShowLoad;
+use mesoform_api::routes::{ListCommands, ShowLoad};
 use mesoform_mesos::TaskState;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -22,6 +23,7 @@ use std::collections::BTreeMap;
 
 /// The number of earlier versions in the text.
 const MAX_VERSIONS: usize = 5;
+const MAX_COMMANDS: usize = 3;
 
 #[derive(Serialize)]
 struct Details {
@@ -37,6 +39,8 @@ struct Details {
     figures: Option<CanaryFigures>,
     #[serde(skip_serializing_if = "Option::is_none")]
     load: Option<Load>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    commands: Vec<CommandRun>,
     /// The definition, under the same name as in Marathon's API, so that `deploy` accepts this object.
     app: Value,
 }
@@ -59,7 +63,11 @@ pub async fn run(session: &Session, id: &str) -> anyhow::Result<Exit> {
     let client = &session.client;
     let status = find_app(client, id).await?;
     let version = status.version.as_deref().unwrap_or_default();
+    // Older schedulers lack the route, and a read-only token cannot use it.
+    let commands =
+        client.ask(ListCommands.at(&[&status.id])).await.into_iter().flat_map(|it| it.commands);
     let details = Details {
+        commands: commands.map(|it| CommandRun { output: None, ..it }).collect(),
         app: history::definition(client, &status.id, version).await?,
         history: History::read(client, &status.id).await?,
         volumes: volumes::with_usage(client, volumes::read_if_supported(client, &status.id).await?)
@@ -117,6 +125,12 @@ fn text(session: &Session, details: &Details) -> String {
         text += &field(if index == 0 { "earlier" } else { "" }, &history.describe(version));
     }
     text += &field("deployment", app.deployment.as_deref().unwrap_or_default());
+    text += &field("phase", app.phase.map_or("", |phase| phase.as_str()));
+    for (name, is_migration) in [("migration", true), ("ran", false)] {
+        let all = details.commands.iter().filter(|it| it.is_migration == is_migration).enumerate();
+        let shown = all.filter(|(index, it)| *index < MAX_COMMANDS || it.ended_at.is_none());
+        text.extend(shown.map(|(_, it)| field(name, &super::run::describe(it))));
+    }
     text += &field("blocked by", &app.blocked_by.join("  "));
     text += &field("deadline", &app.deadline.map(|it| it.to_string()).unwrap_or_default());
     text.extend(
@@ -200,14 +214,5 @@ fn condition(container: &ContainerStatus) -> String {
         (TaskState::Running, Some(true)) => "healthy".to_owned(),
         (TaskState::Running, Some(false)) => "unhealthy".to_owned(),
         (state, _) => state.as_str().trim_start_matches("TASK_").to_lowercase(),
-    }
-}
-
-pub fn age(seconds: u64) -> String {
-    match seconds {
-        0..120 => format!("{seconds} s"),
-        120..7200 => format!("{} min", seconds / 60),
-        7200..172_800 => format!("{} h", seconds / 3600),
-        _ => format!("{} days", seconds / 86_400),
     }
 }

@@ -5,6 +5,7 @@ use crate::render::{count, one_line};
 use mesoform_api::Route as _;
 use mesoform_api::apps::{Addresses, AppStatus, CanaryStatus, InstanceStatus};
 use mesoform_api::routes::{ListAddresses, ListRollbacks, Overview};
+use mesoform_api::scaling::Scaling;
 use std::collections::BTreeMap;
 
 /// With more apps, the query could exceed its limit, so all apps are read.
@@ -101,13 +102,24 @@ pub fn remarks<'a>(
 ) -> impl Iterator<Item = (&'static str, &'a str)> {
     let label = if app.problem.is_some() { "wrong:" } else { "waiting:" };
     let warnings = addresses.warnings.iter().map(|warning| ("warning:", warning.as_str()));
-    let scaling = app.scaling.as_ref().and_then(super::autoscale::remark);
-    let command = app.pre_deploy.as_deref().map(|state| ("waiting:", state));
-    let old = "instances have an earlier value of a secret; `mesoform app deploy` or `mesoform app restart` replaces them";
-    let old = (!app.old_secrets.is_empty()).then_some(("warning:", old));
+    let scaling = app.scaling.as_ref().and_then(scaling_remark);
+    let command =
+        app.pre_deploy.as_deref().or(app.pending_check.as_deref()).map(|state| ("waiting:", state));
+    let old = match app.canary {
+        Some(_) => {
+            "the canary has an earlier value of a secret; repeat its `mesoform app deploy FILE --canary PERCENT`"
+        }
+        None => {
+            "instances have an earlier value of a secret; `mesoform app deploy` or `mesoform app restart` replaces them"
+        }
+    };
+    let old = (!app.old_secrets.is_empty() && app.problem.is_none()).then_some(("warning:", old));
+    let remedy =
+        app.problem.iter().filter_map(|problem| Some(("remedy:", problem.remedy.as_deref()?)));
     app.trouble()
         .map(|trouble| (label, trouble))
         .into_iter()
+        .chain(remedy)
         .chain(command)
         .chain(old)
         .chain(scaling)
@@ -119,4 +131,21 @@ pub fn address_fields(addresses: &Addresses) -> String {
     field("URL", &hint.unwrap_or_else(|| addresses.urls.join("  ")))
         + &field("names", &addresses.names.join("  "))
         + &field("reachable by", &addresses.access)
+}
+
+pub fn age(seconds: u64) -> String {
+    match seconds {
+        0..120 => format!("{seconds} s"),
+        120..7200 => format!("{} min", seconds / 60),
+        7200..172_800 => format!("{} h", seconds / 3600),
+        _ => format!("{} days", seconds / 86_400),
+    }
+}
+
+/// Why the number of instances does not follow the demand, with a label.
+pub fn scaling_remark(scaling: &Scaling) -> Option<(&'static str, &str)> {
+    match scaling.paused {
+        true => Some(("paused:", "autoscaling waits for `mesoform app autoscale ID --resume`")),
+        false => scaling.problem.as_deref().map(|problem| ("metric:", problem)),
+    }
 }

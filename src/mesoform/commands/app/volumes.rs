@@ -2,10 +2,10 @@
 
 use super::goal::Goal;
 use super::lookup::{absolute, find_app, is_at};
-use super::session::{Session, print_event};
-use super::show::age;
+use super::status::age;
 use super::status::short_name;
 use crate::commands::api::{ApiClient, ErrorResponse};
+use crate::commands::session::{Session, print_event};
 use crate::exit::Exit;
 use crate::render::{self, Table, one_line};
 use mesoform_api::routes::{ListReservations, ListVolumes};

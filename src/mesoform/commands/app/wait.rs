@@ -3,21 +3,24 @@
 
 use super::canary;
 use super::goal::{Goal, Verdict};
+use super::history::History;
 use super::progress::Progress;
-use super::session::{Session, print_event};
 use super::status::{self, Detail, address, address_fields, field, readiness, short_name};
 use crate::cli::WaitOptions;
 use crate::commands::api::ApiClient;
+use crate::commands::session::{Session, print_event};
 use crate::exit::{CommandError, Exit};
 use crate::render::{self, one_line, seconds};
 use anyhow::bail;
 use mesoform_api::Route as _;
-use mesoform_api::apps::{Addresses, AppState, AppStatus, InstanceState, ProblemKind};
+use mesoform_api::apps::{
+    Addresses, AppProblem, AppState, AppStatus, InstanceState, ProblemKind, VersionOutcome,
+};
 use mesoform_api::logs::LogEvent;
 use mesoform_api::routes::ReadLogs;
 use mesoform_cluster::RunError;
 use serde_json::json;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tokio::time::{Instant, sleep, sleep_until};
 
@@ -34,6 +37,8 @@ struct Wait<'a> {
     apps: BTreeMap<String, AppStatus>,
     /// Why the last poll has failed.
     unreachable: Option<String>,
+    /// The apps that have reached their goal, and have a later version by now.
+    overtaken: BTreeSet<String>,
 }
 
 /// Waits until the apps have reached their `goals`. `deployment` is `None` if nothing was changed.
@@ -57,7 +62,13 @@ pub async fn finish(
         }
         return Ok(Exit::Success);
     }
-    let mut wait = Wait { session, goals, apps: BTreeMap::new(), unreachable: None };
+    let mut wait = Wait {
+        session,
+        goals,
+        apps: BTreeMap::new(),
+        unreachable: None,
+        overtaken: BTreeSet::new(),
+    };
     let is_late = loop {
         let is_late = tokio::select! {
             result = wait.poll_until_decided() => result.map(|()| false)?,
@@ -112,6 +123,7 @@ impl Wait<'_> {
                 }
                 Err(error) => return Err(error),
             }
+            self.note_overtaken().await;
             let is_reached = goals.iter().all(|goal| self.verdict(goal) == Verdict::Reached);
             if !is_reached || progress.has_begun() {
                 ids.iter().for_each(|id| progress.update(id, self.apps.get(*id)));
@@ -125,7 +137,23 @@ impl Wait<'_> {
     }
 
     fn verdict(&self, goal: &Goal) -> Verdict {
-        goal.verdict(self.apps.get(&goal.app))
+        match self.overtaken.contains(&goal.app) {
+            true => Verdict::Reached,
+            false => goal.verdict(self.apps.get(&goal.app)),
+        }
+    }
+
+    /// A waiting release begins as soon as this one has succeeded, which may be between two polls.
+    async fn note_overtaken(&mut self) {
+        let is_replaced = |goal: &&Goal| self.verdict(goal) == Verdict::Replaced;
+        for goal in Vec::from_iter(self.goals.iter().filter(is_replaced)) {
+            let Ok(history) = History::read(&self.session.client, &goal.app).await else { return };
+            let outcome = history.outcome(goal.version.as_deref().unwrap_or_default());
+            if !matches!(outcome, VersionOutcome::Ready | VersionOutcome::Untested) {
+                return;
+            }
+            self.overtaken.insert(goal.app.clone());
+        }
     }
 
     fn ready_canary(&self) -> Option<&Goal> {
@@ -144,6 +172,7 @@ impl Wait<'_> {
                     let trouble = app
                         .trouble()
                         .or(app.pre_deploy.as_deref())
+                        .or(app.pending_check.as_deref())
                         .map(|it| format!("; {it}"))
                         .unwrap_or_default();
                     format!("not finished after {limit} s (--timeout): {}{trouble}", readiness(app))
@@ -176,19 +205,34 @@ impl Wait<'_> {
                 lines.iter().map(|line| format!("\n  | {}", super::logs::plain_text(line))),
             );
         }
+        let problem = self.apps.get(id).and_then(|app| app.problem.as_ref());
+        text.extend(
+            problem
+                .and_then(secret_warning)
+                .or_else(|| problem?.remedy.clone())
+                .map(|it| format!("\n{}", one_line(&it))),
+        );
         let Some(app) = app else { return text };
+        if app.pre_deploy.is_some() && app.problem.is_none() && app.deadline.is_none() {
+            return format!(
+                "{text}\nthe cluster goes on with the release; the same command follows it again"
+            );
+        }
         if let Some(deadline) = &app.deadline {
             return format!(
                 "{text}\nthe cluster keeps trying until {deadline}, and then rolls back"
             );
         }
+        // Only a failed release gives way to its correction, and not in version 0.4.
+        let gives_way = app.deployment.is_none() || app.problem.is_some() && app.phase.is_some();
+        let force = if gives_way { "" } else { " (with --force)" };
         if app.canary.is_some() {
             let undo = session.command(&format!("rollback {id}"));
             return format!(
-                "{text}\nthe stable version keeps serving; deploy a correction with --canary and --force, or run {undo}"
+                "{text}\nthe stable version keeps serving; deploy a correction with --canary{force}, or run {undo}"
             );
         }
-        let force = if app.deployment.is_some() { " with --force" } else { "" };
+
         let undo = if goal.is_new { "remove" } else { "rollback" };
         let undo = session.command(&format!("{undo} {id}"));
         format!("{text}\nthe cluster keeps trying; deploy a correction{force}, or run {undo}")
@@ -202,7 +246,13 @@ impl Wait<'_> {
         for Goal { app: id, version, .. } in self.goals {
             let (app, addresses) = (self.apps.get(id), addresses.remove(id).unwrap_or_default());
             addresses.warnings.iter().for_each(|it| session.warn_once(&format!("{id}: {it}")));
-            text += &result_lines(session, id, app, &addresses);
+            app.and_then(|app| secret_warning(app.problem.as_ref()?))
+                .iter()
+                .for_each(|it| session.warn(&format!("{id}: {it}")));
+            text += &match self.overtaken.contains(id) {
+                true => one_line(id) + " became ready, and a later release has begun\n",
+                false => result_lines(session, id, app, &addresses),
+            };
             objects.push(json!({
                 "id": id, "version": version, "ready": app.map_or(0, |app| app.ready),
                 "urls": addresses.urls, "names": addresses.names, "private": addresses.private,
@@ -219,6 +269,11 @@ impl Wait<'_> {
         }
         Ok(render::print_result(&text)?)
     }
+}
+
+fn secret_warning(problem: &AppProblem) -> Option<String> {
+    let remedy = problem.remedy.as_ref().filter(|_| problem.kind == ProblemKind::Secret)?;
+    Some(format!("{}; {remedy}", problem.cause))
 }
 
 fn result_lines(session: &Session, id: &str, app: Option<&AppStatus>, known: &Addresses) -> String {

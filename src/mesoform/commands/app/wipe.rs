@@ -1,10 +1,10 @@
 //! `mesoform app wipe`.
 
 use super::lookup::absolute;
-use super::session::{Session, print_event};
 use super::status::short_name;
 use super::volumes::{self, MeasuredVolume, describe};
 use crate::cli::WipeArgs;
+use crate::commands::session::{Session, print_event};
 use crate::exit::Exit;
 use crate::render::{self, one_line};
 use anyhow::bail;

@@ -2,9 +2,9 @@
 
 mod quorum;
 
-use super::app::session::{Session, print_event};
 use super::backup_source::{location, read_key};
 use super::image::upload::size;
+use super::session::{Session, print_event};
 use crate::cli::{BackupAction, BackupArgs, ScheduleArgs};
 use crate::exit::Exit;
 use crate::render::{self, Table, one_line};

@@ -79,6 +79,14 @@ impl Archive {
         }
         let entries = Entries::of(file).context("it is not a tar file, or it is incomplete")?;
         let images = match (entries.get("manifest.json"), entries.get("index.json")) {
+            // With containerd's store, manifest.json has only one platform.
+            (Ok(list), Ok(index)) => {
+                let saved = entries.saved_images(&list.content()?);
+                match entries.layout_images(&index.content()?) {
+                    Ok(all) if saved.is_err() || all.iter().any(|it| it.variants.len() > 1) => all,
+                    _ => saved?,
+                }
+            }
             (Ok(list), _) => entries.saved_images(&list.content()?)?,
             (_, Ok(index)) => entries.layout_images(&index.content()?)?,
             _ => bail!(
@@ -87,6 +95,17 @@ impl Archive {
         };
         ensure!(!images.is_empty(), "it has no image");
         Ok(Self { images })
+    }
+}
+
+impl ArchivedImage {
+    pub fn architectures(&self) -> Vec<&String> {
+        self.variants.iter().map(|it| &it.config.platform.architecture).collect()
+    }
+
+    /// The digests of its configurations.
+    pub fn ids(&self) -> Vec<String> {
+        self.variants.iter().map(|it| Digest::of(&it.config_bytes).to_string()).collect()
     }
 }
 

@@ -27,6 +27,15 @@ pub struct LocalImage {
     /// Podman has it here.
     #[serde(default)]
     healthcheck: serde_json::Value,
+    /// Where it is in registries. containerd's store also lists its own images here, and Podman below `localhost/`.
+    repo_digests: Option<Vec<String>>,
+    /// Only with containerd's store.
+    descriptor: Option<serde_json::Value>,
+    /// Recent versions of Docker say here whether they have built or pulled it.
+    #[serde(default)]
+    identity: serde_json::Value,
+    #[serde(default)]
+    graph_driver: serde_json::Value,
     #[serde(skip)]
     program: &'static str,
 }
@@ -145,5 +154,15 @@ impl LocalImage {
         tokio::task::spawn_blocking(|| Archive::read(file))
             .await?
             .with_context(|| format!("cannot read the image {name}"))
+    }
+
+    pub fn was_pulled(&self) -> bool {
+        self.identity.get("Build").is_none()
+            && self.repo_digests.iter().flatten().any(|it| !it.starts_with("localhost/"))
+    }
+
+    /// Whether it is in containerd's store, where it may have further platforms. Before Docker 28, only the driver shows that.
+    pub fn has_index(&self) -> bool {
+        self.descriptor.is_some() || self.graph_driver["Data"].is_null()
     }
 }

@@ -11,14 +11,14 @@ pub mod engine;
 pub mod push;
 pub mod upload;
 
-use super::app::session::{Session, print_event};
-use super::app::show::age;
+use super::app::status::age;
+use super::session::{Session, print_event};
 use crate::cli::ImageAction;
 use crate::exit::Exit;
 use crate::render::{self, Table};
 use archive::Archive;
 use mesoform_api::images::PrunedHost;
-use mesoform_api::routes::{ListImages, PruneContent, RemoveImage, ShowStatus};
+use mesoform_api::routes::{ListImages, PruneContent, RemoveImage, RemoveUnusedTags, ShowStatus};
 use mesoform_api::status::SchedulerStatus;
 use mesoform_api::{Route as _, Timestamp};
 use mesoform_oci::{Digest, Tag};
@@ -38,16 +38,27 @@ pub async fn run(action: ImageAction) -> anyhow::Result<Exit> {
         }
         ImageAction::List { .. } => list(session).await?,
         ImageAction::Remove { names, .. } => {
-            for name in names {
-                session.client.ask(RemoveImage.call().with("name", &name)).await?;
+            let stored = session.client.ask(ListImages.call()).await?.images;
+            let is_stored = |name: &&String| {
+                Tag::parse(name)
+                    .is_some_and(|tag| stored.iter().any(|it| it.name == tag.to_string()))
+            };
+            let (known, unknown): (Vec<_>, Vec<_>) = names.iter().partition(is_stored);
+            for name in known {
+                session.client.ask(RemoveImage.call().with("name", name)).await?;
                 let line = format!(
                     "the tag {name} was removed; `mesoform image prune` deletes its layers once no app needs them"
                 );
                 session.say(&line, "removed", json!({ "name": name }))?;
             }
+            let unknown = Vec::from_iter(unknown.into_iter().cloned()).join(", ");
+            anyhow::ensure!(
+                unknown.is_empty(),
+                "the cluster has no image {unknown}; `mesoform image list` shows its images"
+            );
         }
-        ImageAction::Prune { older_than, check, .. } => {
-            return prune(session, older_than, check).await;
+        ImageAction::Prune { older_than, unused_tags, check, .. } => {
+            return prune(session, older_than, unused_tags, check).await;
         }
     }
     Ok(Exit::Success)
@@ -89,10 +100,32 @@ async fn list(session: &Session) -> anyhow::Result<()> {
     Ok(render::print_result(&text)?)
 }
 
-async fn prune(session: &Session, min_age: u64, is_check: bool) -> anyhow::Result<Exit> {
+async fn prune(
+    session: &Session,
+    min_age: u64,
+    tag_age: Option<u64>,
+    is_check: bool,
+) -> anyhow::Result<Exit> {
+    if let Some(age) = tag_age {
+        let call = RemoveUnusedTags.call().with("tagAge", age).with("dryRun", is_check);
+        for image in session.client.ask(call).await?.images {
+            let line = format!(
+                "the tag {} {} removed",
+                image.name,
+                if is_check { "would be" } else { "was" }
+            );
+            session.say(&line, "removed", json!({ "name": image.name, "check": is_check }))?;
+        }
+    }
     let hosts = session
         .client
-        .ask(PruneContent.call().with("minAge", min_age).with("dryRun", is_check))
+        .ask(
+            PruneContent
+                .call()
+                .with("minAge", min_age)
+                .with_each("tagAge", tag_age)
+                .with("dryRun", is_check),
+        )
         .await?
         .hosts;
     for host in &hosts {

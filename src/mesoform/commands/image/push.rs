@@ -1,18 +1,22 @@
 use super::archive::{Archive, ArchivedImage, Variant};
 use super::engine::{self, LocalImage};
 use super::upload::{self, Blob, keep, size};
-use crate::commands::app::session::Session;
+use crate::commands::session::Session;
 use crate::render::count;
 use anyhow::{Context as _, bail};
 use axum::http::{Request, header};
 use futures::{StreamExt as _, stream};
+use mesoform_api::deploy::DeployPlan;
 use mesoform_api::images::StoredImage;
 use mesoform_api::routes::{ListAgents, ListImages};
 use mesoform_api::{MAX_LIMIT, Route as _};
-use mesoform_oci::{API, Descriptor, Digest, LAYERS, Manifest, Tag, architecture_of, media_type};
+use mesoform_oci::{
+    API, Descriptor, Digest, LAYERS, Manifest, REGISTRY, Tag, architecture_of, media_type,
+};
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write as _;
+use tokio::sync::OnceCell;
 
 /// Further layers are compressed while one travels.
 const PREPARED_LAYERS: usize = 3;
@@ -25,17 +29,29 @@ pub struct Pusher<'a> {
     allows_any_architecture: bool,
 }
 
-/// An image of the local engine that an agent can run.
+/// An image of the local engine.
 pub struct Found {
     name: String,
     tag: Tag,
     image: LocalImage,
+    /// Only the archive tells all platforms and their ids.
+    archive: OnceCell<Archive>,
 }
 
 impl Found {
     /// `Config` of `docker image inspect`.
     pub fn config(&self) -> &serde_json::Value {
         &self.image.config
+    }
+
+    /// The digest of an image is not known before its push.
+    pub fn provisional_name(&self) -> String {
+        self.tag.pinned(Digest::of(self.image.id.as_bytes()))
+    }
+
+    async fn saved(&self) -> anyhow::Result<&ArchivedImage> {
+        let archive = self.archive.get_or_try_init(|| self.image.save(&self.name)).await?;
+        archive.images.first().context("the archive has no image")
     }
 }
 
@@ -58,41 +74,99 @@ impl<'a> Pusher<'a> {
     pub async fn find(&self, name: &str) -> anyhow::Result<Option<Found>> {
         let tag = parse(name)?;
         let Some(image) = engine::find(name).await? else { return Ok(None) };
-        self.check_architectures(name, &[&image.architecture])?;
-        Ok(Some(Found { name: name.to_owned(), tag, image }))
+        Ok(Some(Found { name: name.to_owned(), tag, image, archive: OnceCell::new() }))
+    }
+
+    pub fn has_tag(&self, name: &str) -> bool {
+        Tag::meant_by(name)
+            .is_some_and(|tag| self.stored.iter().any(|it| it.name == tag.to_string()))
+    }
+
+    /// With safeguards, a copy that this machine has only pulled does not replace a registry's image. Says so.
+    pub fn leaves_to_registry(
+        &self,
+        name: &str,
+        found: &Found,
+        plan: &DeployPlan,
+    ) -> anyhow::Result<bool> {
+        let mut running =
+            plan.registry_images.iter().filter_map(|it| Tag::parse(it.split('@').next()?));
+        let is_left = plan.safeguards
+            && !name.starts_with(REGISTRY)
+            && found.image.was_pulled()
+            && running.any(|it| it.repository == found.tag.repository);
+        if is_left {
+            let line = format!(
+                "{name}: not pushed, since it is from a registry; `mesoform image push {name}` sends this machine's copy"
+            );
+            self.session.say(
+                &line,
+                "image",
+                json!({ "name": name, "local": true, "pulled": true }),
+            )?;
+        }
+        Ok(is_left)
+    }
+
+    /// Sends nothing unless agents can run all. Returns the name with the digest for each key.
+    pub async fn push_found(
+        &self,
+        images: BTreeMap<String, Found>,
+        is_check: bool,
+    ) -> anyhow::Result<BTreeMap<String, String>> {
+        for found in images.values() {
+            let own = &found.image.architecture;
+            // With containerd's store, `inspect` shows only the platform of this machine.
+            let may_have_others =
+                found.image.has_index() && self.architectures.iter().any(|it| it != own);
+            let all =
+                if may_have_others { found.saved().await?.architectures() } else { vec![own] };
+            self.check_architectures(&found.name, &all)?;
+        }
+        let mut pinned = BTreeMap::new();
+        for (key, found) in images {
+            pinned.insert(
+                key,
+                if is_check { self.preview(&found).await? } else { self.push(&found).await? },
+            );
+        }
+        Ok(pinned)
     }
 
     /// Sends nothing unless all are found.
     pub async fn push_all(&self, names: &[String]) -> anyhow::Result<()> {
-        let mut all = Vec::new();
+        let mut all = BTreeMap::new();
         for name in names {
             let hint = if std::path::Path::new(name).is_file() {
                 "for a file, use --archive"
             } else {
                 "build or pull it first"
             };
-            all.push(self.find(name).await?.with_context(|| {
-                format!("no engine on this machine has the image {name}; {hint}")
-            })?);
+            all.insert(
+                name.clone(),
+                self.find(name).await?.with_context(|| {
+                    format!("no engine on this machine has the image {name}; {hint}")
+                })?,
+            );
         }
-        for found in &all {
-            self.push(found).await?;
-        }
-        Ok(())
+        self.push_found(all, false).await.map(drop)
     }
 
     /// Returns the name for a definition, with the digest.
-    pub async fn push(&self, Found { name, tag, image }: &Found) -> anyhow::Result<String> {
+    async fn push(&self, found @ Found { tag, image, .. }: &Found) -> anyhow::Result<String> {
         if let Some(pinned) = self.keep_if_stored(tag, &[&image.id]).await? {
             return Ok(pinned);
         }
-        let archive = image.save(name).await?;
-        self.push_image(tag, archive.images.first().context("the archive has no image")?).await
+        self.push_image(tag, found.saved().await?).await
     }
 
-    /// Like [`Self::push`], without sending. The digest of an image that would travel is not known yet.
-    pub fn preview(&self, Found { tag, image, .. }: &Found) -> anyhow::Result<String> {
-        if let Some(stored) = self.same_as(tag, &[&image.id]) {
+    /// Like [`Self::push`], without sending.
+    async fn preview(&self, found @ Found { tag, image, .. }: &Found) -> anyhow::Result<String> {
+        let ids = match image.has_index() && self.has_tag(&tag.for_definitions()) {
+            true => found.saved().await?.ids(),
+            false => vec![image.id.clone()],
+        };
+        if let Some(stored) = self.same_as(tag, &Vec::from_iter(&ids)) {
             return Ok(tag.pinned(&stored.digest));
         }
         self.session.say(
@@ -100,7 +174,7 @@ impl<'a> Pusher<'a> {
             "image",
             json!({ "name": tag.to_string(), "check": true }),
         )?;
-        Ok(tag.pinned(Digest::of(image.id.as_bytes())))
+        Ok(found.provisional_name())
     }
 
     pub async fn push_archive(&self, archive: Archive, names: &[String]) -> anyhow::Result<()> {
@@ -134,10 +208,7 @@ impl<'a> Pusher<'a> {
             );
         }
         for (tag, image) in &wanted {
-            self.check_architectures(
-                &tag.to_string(),
-                &Vec::from_iter(image.variants.iter().map(|it| &it.config.platform.architecture)),
-            )?;
+            self.check_architectures(&tag.to_string(), &image.architectures())?;
         }
         for (tag, image) in wanted {
             self.push_image(&tag, image).await?;
@@ -185,9 +256,7 @@ impl<'a> Pusher<'a> {
     }
 
     async fn push_image(&self, tag: &Tag, image: &ArchivedImage) -> anyhow::Result<String> {
-        let ids = Vec::from_iter(
-            image.variants.iter().map(|it| Digest::of(&it.config_bytes).to_string()),
-        );
+        let ids = image.ids();
         if let Some(pinned) = self.keep_if_stored(tag, &Vec::from_iter(&ids)).await? {
             return Ok(pinned);
         }

@@ -1,7 +1,7 @@
 //! Sends a blob in parts. The scheduler keeps those that it has received, also for a later command.
 
 use crate::commands::api::ErrorResponse;
-use crate::commands::app::session::Session;
+use crate::commands::session::Session;
 use anyhow::Context as _;
 use axum::body::Body;
 use axum::http::request::Builder;

@@ -1,13 +1,14 @@
 //! `mesoform job deploy`.
 
 use super::status;
-use crate::cli::ApiOptions;
-use crate::commands::app::definitions::{Definition, Files, Mistake};
-use crate::commands::app::deploy::{body, mistakes_in, report, warn};
-use crate::commands::app::export;
-use crate::commands::app::files::LocalFiles;
-use crate::commands::app::plan::diff;
-use crate::commands::app::session::{Session, print_event, print_warning};
+use crate::cli::{ApiOptions, RiskOptions};
+use crate::commands::definitions::diff;
+use crate::commands::definitions::export;
+use crate::commands::definitions::files::LocalFiles;
+use crate::commands::definitions::{Definition, Files, Mistake};
+use crate::commands::definitions::{mistakes_in, report, values, variables, warn};
+use crate::commands::risks::Consent;
+use crate::commands::session::{Session, print_event, print_warning};
 use crate::exit::Exit;
 use crate::render::{self, count, one_line};
 use mesoform_api::Route as _;
@@ -25,14 +26,16 @@ pub async fn run(
     paths: &[PathBuf],
     check: bool,
     suspended: bool,
+    risks: &RiskOptions,
 ) -> anyhow::Result<Exit> {
-    let Files { mut definitions, mut mistakes, warnings, .. } = Files::read_jobs(paths);
+    let Files { mut definitions, mut mistakes, mut warnings, .. } = Files::read_jobs(paths);
+    warnings.extend(variables::warnings(&mut definitions));
     warnings.iter().for_each(|warning| print_warning(api.output, &warning.to_string()));
     if suspended {
         export::disable(&mut definitions);
     }
     let session = match Session::new(api).await {
-        Ok(session) => session,
+        Ok(session) => session.with_consent(Consent::new(risks, false)),
         Err(error) => {
             return Err(if mistakes.is_empty() { error } else { report(api.output, mistakes) });
         }
@@ -50,37 +53,23 @@ pub async fn run(
         return Err(report(api.output, mistakes));
     }
     if suspended && !check {
-        refuse_to_disable(&session, &definitions).await?;
+        export::refuse_to_disable(
+            &send(&session, &definitions, true).await?.map_err(|it| report(api.output, it))?,
+        )?;
     }
-    apply(&session, &definitions, &files, check, check).await
+    files.upload(&session, check).await?;
+    let changes =
+        send(&session, &definitions, check).await?.map_err(|it| report(api.output, it))?;
+    show(&session, &changes, check, check).await
 }
 
-/// A second deployment of an export must not disable the jobs that have moved already.
-pub async fn refuse_to_disable(session: &Session, jobs: &[Definition]) -> anyhow::Result<()> {
-    if jobs.is_empty() {
-        return Ok(());
-    }
-    let plans = send(session, jobs, true).await?.map_err(|it| report(session.output, it))?;
-    let disabled =
-        plans.iter().filter(|job| job.differences.iter().any(|it| it.field == "disabled"));
-    let names = Vec::from_iter(disabled.map(|job| job.name.as_str())).join(", ");
-    anyhow::ensure!(
-        names.is_empty(),
-        "--suspended would disable {names} on this cluster; nothing was changed. Leave moved jobs out, or disable them first"
-    );
-    Ok(())
-}
-
-pub async fn apply(
+/// Prints what has changed, or with `check` what would.
+pub async fn show(
     session: &Session,
-    definitions: &[Definition],
-    files: &LocalFiles,
+    changes: &[JobPlan],
     check: bool,
     needs_secrets: bool,
 ) -> anyhow::Result<Exit> {
-    files.upload(session, check).await?;
-    let changes =
-        send(session, definitions, check).await?.map_err(|it| report(session.output, it))?;
     let missing = Vec::from_iter(
         changes
             .iter()
@@ -100,7 +89,7 @@ pub async fn apply(
         return Ok(exit);
     }
     let mut text = String::new();
-    for JobPlan { name, change, announcement, differences, .. } in &changes {
+    for JobPlan { name, change, announcement, differences, .. } in changes {
         let verb = match (change, check) {
             (Action::Create, true) => "would be created",
             (Action::Create, false) => "was created",
@@ -129,8 +118,8 @@ async fn send(
     definitions: &[Definition],
     check: bool,
 ) -> anyhow::Result<Result<Vec<JobPlan>, Vec<Mistake>>> {
-    let (client, call) = (&session.client, DeployJobs.call().body(&body(definitions)));
-    let result = if check { client.dry_run(call).await } else { client.ask(call).await };
+    let (client, call) = (&session.client, DeployJobs.call().body(&values(definitions).into()));
+    let result = if check { client.dry_run(call).await } else { session.change(call).await };
     match result {
         Ok(JobPlanList { jobs, warnings }) => {
             warn(session, definitions, &warnings);

@@ -6,14 +6,14 @@ mod show;
 mod status;
 mod stop;
 
-use super::app::session::Session;
+use super::session::Session;
 use crate::cli::JobAction;
 use crate::exit::Exit;
 
 pub async fn run(action: JobAction) -> anyhow::Result<Exit> {
     match action {
-        JobAction::Deploy { files, check, suspended, api } => {
-            deploy::run(&api, &files, check, suspended).await
+        JobAction::Deploy { files, check, suspended, risks, api } => {
+            deploy::run(&api, &files, check, suspended, &risks).await
         }
         JobAction::List { api } => show::list(&Session::new(&api).await?).await,
         JobAction::Show { name, api } => show::run(&Session::new(&api).await?, &name).await,

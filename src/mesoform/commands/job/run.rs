@@ -4,7 +4,7 @@ use super::status::{self, find_run, print_with_times};
 use crate::cli::{ApiOptions, LogsArgs, Tail};
 use crate::commands::api::ErrorResponse;
 use crate::commands::app::logs;
-use crate::commands::app::session::{Session, print_event};
+use crate::commands::session::{Session, print_event};
 use crate::exit::{CommandError, Exit};
 use crate::render::{self, Style, one_line};
 use anyhow::{Context as _, bail};
@@ -149,6 +149,7 @@ impl Printer<'_> {
         follow: bool,
     ) -> anyhow::Result<Exit> {
         let args = LogsArgs {
+            command: None,
             container: None,
             id: attempt.task_id.clone(),
             follow,

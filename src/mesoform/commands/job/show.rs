@@ -1,8 +1,8 @@
 //! `mesoform job list` and `mesoform job show`.
 
 use super::status::{self, print_with_times, trigger};
-use crate::commands::app::session::Session;
 use crate::commands::app::status::field;
+use crate::commands::session::Session;
 use crate::exit::Exit;
 use crate::render::{self, Table, count, one_line};
 use mesoform_api::Timestamp;

@@ -1,7 +1,7 @@
 //! Reads jobs and their runs from the scheduler.
 
 use crate::commands::api::{ApiClient, ErrorResponse};
-use crate::commands::app::session::print_event;
+use crate::commands::session::print_event;
 use anyhow::anyhow;
 use axum::http::StatusCode;
 use jiff::Timestamp;

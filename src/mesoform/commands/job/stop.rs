@@ -2,7 +2,7 @@
 
 use super::run::POLL_INTERVAL;
 use super::status::{self, find_run, print_with_times};
-use crate::commands::app::session::{Session, print_event};
+use crate::commands::session::{Session, print_event};
 use crate::exit::Exit;
 use crate::render::{self, count, one_line};
 use mesoform_api::Route as _;

@@ -2,11 +2,11 @@
 
 mod quorum;
 
-use super::app::session::Session;
 use super::app::status::short_name;
 use super::app::volumes;
 use super::backup_source::{Source, to_temporary_file};
 use super::image::upload::{Blob, keep};
+use super::session::Session;
 use super::volume::import;
 use crate::cli::RestoreArgs;
 use crate::exit::Exit;

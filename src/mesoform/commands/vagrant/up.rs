@@ -26,6 +26,7 @@ pub async fn run(folder: &Folder, args: VagrantUpArgs) -> anyhow::Result<Exit> {
     drop((observer, lock));
     let hosts = super::all_hosts(folder);
     let up = UpArgs {
+        risks: Default::default(),
         hosts,
         output: args.output,
         check: false,

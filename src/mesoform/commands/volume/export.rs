@@ -1,7 +1,7 @@
 use super::{find_instance, find_path, open, progress};
 use crate::cli::ExportArgs;
-use crate::commands::app::session::Session;
 use crate::commands::image::upload::size;
+use crate::commands::session::Session;
 use anyhow::{Context as _, bail};
 use flate2::{Compression, write::GzEncoder};
 use mesoform_api::Route as _;

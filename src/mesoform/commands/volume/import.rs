@@ -1,10 +1,10 @@
 use super::{find_instance, find_path, follow, open, progress};
 use crate::cli::ImportArgs;
 use crate::commands::app::lookup::absolute;
-use crate::commands::app::session::Session;
 use crate::commands::app::status::short_name;
 use crate::commands::backup_source::Source;
 use crate::commands::confirm::confirm_on_terminal;
+use crate::commands::session::Session;
 use anyhow::{Context as _, bail, ensure};
 use futures::future::BoxFuture;
 use mesoform_api::backups::SavedVolume;

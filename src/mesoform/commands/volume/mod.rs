@@ -4,9 +4,9 @@ mod export;
 pub mod import;
 
 use super::app::lookup::absolute;
-use super::app::session::Session;
 use super::app::status::short_name;
 use super::app::{volumes, wipe};
+use super::session::Session;
 use crate::cli::VolumeAction;
 use crate::exit::Exit;
 use anyhow::bail;

@@ -19,6 +19,7 @@ impl Health {
         let Some((_, view)) = views.schedulers.iter().find(|(_, view)| view.leading) else {
             return;
         };
+        self.lacks_safeguards = !view.safeguards;
         self.public_apps = names(&view.public_apps);
         if let Some(apps) = names(&view.unprotected_apps) {
             let message = format!(

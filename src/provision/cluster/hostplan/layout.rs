@@ -5,6 +5,7 @@ use super::{BinaryRef, HostContext, PlanBuilder, renewal};
 use crate::{HostPaths, HostSpec, Service};
 use mesoform_identity::{CREDENTIALS, RENEW_BEFORE};
 use mesoform_plan::{Ownership, Step, paths, wants_link};
+use mesoform_settings::SchedulerSettings;
 use sha2::{Digest, Sha256};
 use std::path::Path;
 
@@ -122,6 +123,15 @@ pub(super) fn identity(
             ),
             name: mesoform_identity::SECRETS_KEY.into(),
             sha256: hex::encode(Sha256::digest(key.expose())),
+        });
+    }
+    if let Some(is_on) =
+        host_context.spec.options.safeguards.filter(|_| host_context.host.runs(Service::Scheduler))
+    {
+        steps.push(Step::File {
+            path: host_context.host_paths.etc.join(SchedulerSettings::SAFEGUARDS_FILE),
+            ownership: accounts.root_ownership(0o644),
+            content: if is_on { "yes\n" } else { "no\n" }.to_owned(),
         });
     }
     if let Some(credentials) = builder.credentials {

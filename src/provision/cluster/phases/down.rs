@@ -1,7 +1,7 @@
 //! Removes a cluster from its hosts.
 
 use super::Confirm;
-use super::{apply, connect, preflight, volumes, voter, voter_states, voter_stops};
+use super::{apply, connect, preflight, store, volumes, voter, voter_states, voter_stops};
 use crate::hostplan::{certificate_removal, removal_plan};
 use crate::membership::{Stop, check_stop};
 use crate::run::{Run, RunError, RunSummary};
@@ -64,9 +64,16 @@ async fn remove(
         false => volumes::check_deletion(run, |_| true, "--keep-data to keep it").await?,
     }
     let voters = check_leaving_voters(run).await?;
+    let is_whole = run.hosts.len() == run.spec.hosts.len();
+    if is_whole && !keep_data {
+        store::announce_deletion(run).await?;
+    }
     if !removals.is_empty() || !voters.is_empty() {
         if !confirm.ask(&removals).await {
             return Err(RunError::Refused("nothing was removed".into()));
+        }
+        if !is_whole && !keep_data {
+            store::save(run, |_| true).await?;
         }
         run.drained =
             run.describe_interruptions_as("drain", async |_: &mut Run| move_instances.await).await;

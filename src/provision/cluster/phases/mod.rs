@@ -47,6 +47,7 @@ mod push;
 mod restart;
 mod restore;
 mod status;
+mod store;
 mod up;
 
 pub use accept::{QuorumAcceptance, accept_quorum};
@@ -63,6 +64,7 @@ pub use push::push;
 pub use restart::restart;
 pub use restore::{RestoreOptions, RestorePreview, restore};
 pub use status::status;
+pub use store::save_store_of;
 pub use up::up;
 pub use volumes::{HostVolume, find_volumes, refuse_deletion};
 pub use voter_data::{LogPosition, VoterData, has_quorum_data};

@@ -67,6 +67,7 @@ fn not_removed_message(host: &str, service: Service) -> String {
 
 /// Removes the services that [`compare`] found. Called after all other services have started.
 pub(super) async fn remove_all(run: &mut Run) -> Result<(), RunError> {
+    super::store::save(run, |host| host.services_to_remove.contains(&Service::Scheduler)).await?;
     let agents = removed_agents(run);
     run.drained = agents.iter().map(|(name, _)| name.clone()).collect();
     move_instances_away(run, &agents).await;

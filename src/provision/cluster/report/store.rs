@@ -18,7 +18,7 @@ pub fn store_notes(reports: &Reports) -> Vec<String> {
             let [used, limit, unused] = [bytes, limit_bytes, unused_bytes].map(|bytes| bytes >> 20);
             notes.push(format!(
                 "note: images and files take {used} of {limit} MiB on {host}, of which {unused} MiB are unused; \
-                 `mesoform image remove` makes more unused, and `mesoform image prune` deletes them"
+                 `mesoform image prune` deletes them, and with `--unused-tags 7d` old tags, too"
             ));
         }
         if stale.count > 0 {

@@ -24,6 +24,8 @@ pub struct Options {
     pub task_log_mib: u64,
     /// Limit for the images and files on each scheduler's disk (`mesoform_store_limit_mb`).
     pub store_limit_mib: u64,
+    /// `mesoform_safeguards`. `None` keeps what the cluster has.
+    pub safeguards: Option<bool>,
     /// Whether tasks may use swap in addition to their `mem` (`mesoform_task_swap`). They may if it is not set.
     pub task_swap: Option<bool>,
     /// URL from which hosts download the binary if they are set up by user data
@@ -145,6 +147,7 @@ impl Default for Options {
             task_user: TASK_USER.to_owned(),
             task_log_mib: 10,
             store_limit_mib: 20_480,
+            safeguards: None,
             task_swap: None,
             artifact_url: None,
             join_url: None,

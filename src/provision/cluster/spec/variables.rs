@@ -106,6 +106,7 @@ const KNOWN_VARIABLES: &[&str] = &[
     "scheduler_port",
     "secrets",
     "store_limit_mb",
+    "safeguards",
     "task_log_size",
     "task_swap",
     "task_user",
@@ -155,6 +156,7 @@ pub(super) fn options(hosts: &[&Host], spec_errors: &mut SpecErrors) -> Options 
     reader.word("mesoform_auth", &auth, &mut options.auth);
     reader.user("mesoform_task_user", &mut options.task_user);
     reader.number("mesoform_task_log_size", 1..=1_000_000, &mut options.task_log_mib);
+    options.safeguards = reader.switch("mesoform_safeguards");
     reader.number("mesoform_store_limit_mb", 1..=1 << 30, &mut options.store_limit_mib);
     reader.flag("mesoform_pass_on", &mut options.peer_distribution);
     options.artifact_url = reader.artifact_url("mesoform_artifact_url");

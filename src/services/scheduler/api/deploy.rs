@@ -51,6 +51,7 @@ pub async fn release(api: &ApiServer, handle: &LeaderHandle, request: ApiRequest
             .map_err(|_| ErrorResponse::new(StatusCode::BAD_REQUEST, expected))?;
         let values = std::mem::take(&mut body.secrets);
         let (mut definitions, warnings) = read_release(body, &view.state)?;
+        definitions.only_validates = copy.flag_or("validate", false);
         definitions.ticket = copy.time("ticket")?;
         definitions.canary_apps = canaries::preferred_apps(&copy, &view.state, &discovery)?;
         Ok::<_, ErrorResponse>((definitions, values, warnings))

@@ -71,9 +71,10 @@ fn of_leader(api: &ApiServer, handle: &LeaderHandle) -> SchedulerStatus {
     let app_problems = super::app_problems(&api.secrets, &view, now);
     let job_problems: Vec<_> = view.job_problems(now).collect();
     let unused_volumes = unused_volumes(&view);
-    let stale = Vec::from_iter(
-        view.state.apps.keys().filter(|app| !view.state.old_secrets_of(app).is_empty()),
-    );
+    let stale = Vec::from_iter(view.state.apps.keys().filter(|app| {
+        !view.state.old_secrets_of(app).is_empty()
+            && app_problems.iter().all(|it| it.app != app.as_str())
+    }));
     SchedulerStatus {
         apps_with_old_secrets: AppSample {
             count: stale.len(),

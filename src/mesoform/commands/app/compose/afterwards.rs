@@ -1,6 +1,6 @@
 //! What follows the deployment of a project.
 
-use super::super::session::Session;
+use crate::commands::session::Session;
 use mesoform_api::Route as _;
 use mesoform_api::routes::{ChangeApp, ListSecrets, Overview, RemoveSecret};
 use mesoform_compose::{Project, Surroundings, Translation};

@@ -1,11 +1,12 @@
 //! Builds and pushes the images of a project, and learns which volumes and health checks all its images define.
 
-use crate::commands::app::session::Session;
 use crate::commands::image::engine;
 use crate::commands::image::push::Pusher;
+use crate::commands::session::Session;
 use anyhow::{Context as _, bail};
 use futures::{StreamExt as _, stream};
 use mesoform_api::agents::{AgentRow, AgentState, EngineReport};
+use mesoform_api::deploy::DeployPlan;
 use mesoform_api::routes::{ListAgents, ListImages, ListTasks, ShowEngine};
 use mesoform_api::{MAX_LIMIT, Route as _};
 use mesoform_compose::{Image, ImageFacts};
@@ -51,11 +52,11 @@ impl<'a> Engines<'a> {
         Ok(Self { session, agents })
     }
 
-    /// `pushes_all`: also those without `build`, if this machine has them.
+    /// With the plan of a release with `--push`, also pushes those without `build`, if this machine has them.
     pub async fn provide(
         &self,
         images: &BTreeMap<String, Image>,
-        pushes_all: bool,
+        push_plan: Option<&DeployPlan>,
         is_check: bool,
     ) -> anyhow::Result<BTreeMap<String, ImageFacts>> {
         let (session, pusher, mut local) =
@@ -71,8 +72,13 @@ impl<'a> Engines<'a> {
                 )
                 .await?;
             }
-            if image.build.is_some() || pushes_all && Tag::parse(name).is_some() {
-                local.extend(pusher.find(name).await?.map(|found| (name, found)));
+            if image.build.is_some() {
+                local.extend(pusher.find(name).await?.map(|found| (name.clone(), found)));
+            } else if let Some(plan) = push_plan.filter(|_| Tag::parse(name).is_some())
+                && let Some(found) = pusher.find(name).await?
+                && !pusher.leaves_to_registry(name, &found, plan)?
+            {
+                local.insert(name.clone(), found);
             }
         }
         let stored = session.client.ask(ListImages.call()).await?.images;
@@ -87,7 +93,7 @@ impl<'a> Engines<'a> {
             };
             anyhow::Ok((name.clone(), ImageFacts { pinned: None, config }))
         };
-        let others = stream::iter(images.iter().filter(|(name, _)| !local.contains_key(name)))
+        let others = stream::iter(images.iter().filter(|(name, _)| !local.contains_key(*name)))
             .map(ask)
             .buffered(CONCURRENT_PULLS);
         let (mut facts, mut failures) = (BTreeMap::new(), Vec::new());
@@ -100,13 +106,11 @@ impl<'a> Engines<'a> {
                 failures.join("; ")
             );
         }
-        for (name, found) in local {
-            let pinned =
-                if is_check { pusher.preview(&found)? } else { pusher.push(&found).await? };
-            facts.insert(
-                name.clone(),
-                ImageFacts { pinned: Some(pinned), config: found.config().clone() },
-            );
+        let configs = Vec::from_iter(local.values().map(|found| found.config().clone()));
+        for ((name, pinned), config) in
+            pusher.push_found(local, is_check).await?.into_iter().zip(configs)
+        {
+            facts.insert(name, ImageFacts { pinned: Some(pinned), config });
         }
         Ok(facts)
     }

@@ -4,21 +4,18 @@
 mod afterwards;
 mod images;
 
-use super::definitions::{Definition, Mistake, read_text};
-use super::deploy::{self, Mode, report};
-use super::files::LocalFiles;
-use super::remove;
-use super::session::{Session, print_warning};
-use crate::cli::{
-    ChangeOptions, ComposeOptions, ConvertArgs, DeployArgs, OutputOptions, WaitOptions,
-};
+use super::release::{Mode, Release};
+use crate::cli::{ComposeOptions, ConvertArgs, DeployArgs, OutputOptions};
 use crate::commands::confirm::{Confirmation, confirm, has_terminal};
+use crate::commands::definitions::files::LocalFiles;
+use crate::commands::definitions::{Definition, Mistake, read_text, report};
+use crate::commands::session::{Session, print_warning};
 use crate::exit::Exit;
 use crate::render;
 use anyhow::bail;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use mesoform_api::Route as _;
-use mesoform_api::routes::{ListVolumes, SetSecret};
+use mesoform_api::routes::ListVolumes;
 use mesoform_api::secrets::SecretValue;
 use mesoform_compose::{PathUse, Project, Remarks, Sources, Surroundings, Translation, translate};
 use serde_json::{Value, json};
@@ -63,10 +60,10 @@ pub async fn deploy(args: DeployArgs) -> anyhow::Result<Exit> {
         !args.suspended,
         "--suspended is for definitions of apps and jobs, not for Compose files"
     );
-    let (remarks, output, mode) = (Remarks::default(), args.api.output, Mode::of(&args));
+    let (remarks, output) = (Remarks::default(), args.api.output);
     let (project, mut surroundings) = read(&args.files, &args.compose, output, &remarks);
     surroundings.removes_orphans = args.remove_orphans;
-    let session = Session::new(&args.api).await;
+    let session = Session::for_change(&args.api, &args.change, args.yes).await;
     let known = match &session {
         Ok(session) => add_deployed(session, &project, &mut surroundings).await,
         Err(_) => Ok(()),
@@ -78,11 +75,7 @@ pub async fn deploy(args: DeployArgs) -> anyhow::Result<Exit> {
         bail!("--example excludes a Compose file");
     }
     let engines = images::Engines::find(session).await?;
-    let (definitions, mut files) = definitions_of(session, &project, &first);
-    files.mistakes.extend(deploy::find_mistakes(session, &definitions, &[], mode).await?);
-    if !files.mistakes.is_empty() {
-        return Err(report(output, files.mistakes));
-    }
+    let plan = release_of(session, &args, &project, &first).validate(|_| {}).await?;
 
     for (service, port) in first
         .unpublished
@@ -93,7 +86,7 @@ pub async fn deploy(args: DeployArgs) -> anyhow::Result<Exit> {
             "Publish {service} (HTTP on port {port}) at the load balancer, for everyone? [y/N]"
         );
         if has_terminal()
-            && !mode.check
+            && !args.check
             && !args.yes
             && !session.is_json()
             && confirm(Confirmation { lines: Vec::new(), question, answer: "y".into() }).await
@@ -101,36 +94,15 @@ pub async fn deploy(args: DeployArgs) -> anyhow::Result<Exit> {
             surroundings.published.insert(service.clone(), None);
         }
     }
-    surroundings.images = engines.provide(&first.images, args.push, mode.check).await?;
-    let mut translation = translate(&project, &surroundings, &remarks);
+    surroundings.images =
+        engines.provide(&first.images, args.push.then_some(&plan), args.check).await?;
+    let translation = translate(&project, &surroundings, &remarks);
     finish_reading(&remarks, output)?;
     translation.paths.iter().try_for_each(|path| session.say(&describe(path), "path", path))?;
-    let (definitions, mut files) = definitions_of(session, &project, &translation);
-    if !files.mistakes.is_empty() {
-        return Err(report(output, files.mistakes));
-    }
     explain_what_stays(session, &project, &surroundings, &translation)?;
-    files.secrets = translation.secrets.keys().cloned().collect();
-    for (name, secret) in translation.secrets.iter().filter(|_| !mode.check) {
-        let value = SecretValue { value: None, base64: Some(BASE64_STANDARD.encode(&secret.0)) };
-        let stale = session.client.ask(SetSecret.at(&[name]).body(&value)).await?.stale_apps;
-        if !stale.is_empty() {
-            session.warn(&format!(
-                "the secret {name} has a new value, which stays if this deployment is rolled back"
-            ));
-        }
-    }
-    if !mode.check && !translation.superseded.is_empty() {
-        let change = ChangeOptions {
-            wait: WaitOptions { no_wait: false, ..mode.change.wait },
-            ..mode.change
-        };
-        remove::run(session, &Vec::from_iter(translation.superseded.clone()), true, change).await?;
-        translation.orphans.retain(|id| !translation.superseded.contains(id));
-    }
-    let exit = deploy::apply(session, &definitions, &files, mode).await;
+    let exit = release_of(session, &args, &project, &translation).apply().await;
     let tidied = match exit {
-        _ if mode.check => Ok(()),
+        _ if args.check => Ok(()),
         Ok(Exit::Success) => afterwards::remove_old_configs(session, &translation).await,
         _ => afterwards::suspend_ended(session, &project, &surroundings, &translation).await,
     };
@@ -142,11 +114,8 @@ pub async fn deploy(args: DeployArgs) -> anyhow::Result<Exit> {
         );
         session.say(&line, "private", json!({ "service": service, "port": port }))?;
     }
-    match (&translation.orphans[..], args.remove_orphans, mode.check) {
-        ([], ..) => {}
-        (ids, true, false) if exit == Exit::Success => {
-            return remove::run(session, ids, true, mode.change).await;
-        }
+    match (&translation.orphans[..], args.remove_orphans, args.check) {
+        ([], ..) | (_, true, false) => {}
         (ids, true, true) => session.say(
             &format!("{} would be removed; volumes stay", ids.join(", ")),
             "orphans",
@@ -222,25 +191,35 @@ async fn add_deployed(
     Ok(())
 }
 
-fn definitions_of(
-    session: &Session,
+fn release_of<'a>(
+    session: &'a Session,
+    args: &DeployArgs,
     project: &Project,
     translation: &Translation,
-) -> (Vec<Definition>, LocalFiles) {
+) -> Release<'a> {
     let here = std::env::current_dir().unwrap_or_default();
     let folder = project
         .folder
         .strip_prefix(here)
         .map_or(project.folder.clone(), |rest| PathBuf::from(".").join(rest));
-    let mut definitions = Vec::from_iter(translation.apps.iter().map(|app| {
+    let definitions = Vec::from_iter(translation.apps.iter().map(|app| {
         let mut definition =
             Definition::new(&format!("{}: {}", app.place, app.service), app.definition.clone());
         (definition.folder, definition.is_translated) = (Some(folder.clone()), true);
         definition
     }));
-    let mut files = LocalFiles::default();
-    files.attach(session, &mut definitions);
-    (definitions, files)
+    let mut release = Release::new(session, Mode::of(args), definitions, 0);
+    for (name, secret) in &translation.secrets {
+        let value = SecretValue { value: None, base64: Some(BASE64_STANDARD.encode(&secret.0)) };
+        release.request.secrets.insert(name.clone(), value);
+    }
+    release.request.remove_first.extend(translation.superseded.clone());
+    let orphans = translation
+        .orphans
+        .iter()
+        .filter(|id| args.remove_orphans && !translation.superseded.contains(*id));
+    release.request.remove_last.extend(orphans.cloned());
+    release
 }
 
 /// Names what Compose would do again, and this deployment may not.

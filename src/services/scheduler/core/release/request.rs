@@ -33,6 +33,8 @@ pub struct Definitions {
     /// It waits for running releases, and replaces failed ones. Otherwise both refuse it, and it has none of the next fields.
     pub takes_turns: bool,
     pub ticket: Option<Timestamp>,
+    /// A dry run ends before it looks at running releases.
+    pub only_validates: bool,
     pub jobs: Vec<JobRequest>,
     pub secrets: Vec<SecretChange>,
     pub remove_first: Vec<AppId>,
@@ -119,6 +121,10 @@ impl Core {
     ) -> Result<DeployResult, Refusal> {
         let mut request = self.draft_request(&mut definitions, now)?;
 
+        if dry_run && definitions.only_validates {
+            self.describe_changes(&mut request, now);
+            return Ok(request.result);
+        }
         // Only a new value of a secret changes the waiting canary, so that is no other version.
         force |= request.renews_canary;
         let Request { draft, named, result, .. } = &mut request;

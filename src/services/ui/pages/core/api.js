@@ -13,18 +13,26 @@ const CODES = new Map([
   ["error.path.missing", "is required"],
 ]);
 
+/**
+ * The kinds of risks that the user has accepted for the change that is being sent.
+ * @type {Set<string>}
+ */
+export const allowedRisks = new Set();
+
 /** @typedef {{ path: string, message: string }} Mistake */
 
 export class ApiError extends Error {
   /**
    * @param {number} status 0 if there was no answer
-   * @param {{ message?: string, details?: string | { path: string, errors: string[] }[], deployments?: object[] }} body
+   * @param {{ message?: string, details?: string | { path: string, errors: string[] }[], deployments?: object[],
+   *   risks?: Api.Risk[] }} body
    */
   constructor(status, body) {
     super(body.message ?? `The server answered with status ${status}.`);
     this.status = status;
     /** Whether a running deployment prevents the change. */
     this.isLocked = status === 409 && body.deployments !== undefined;
+    this.risks = body.risks ?? [];
     /** @type {Mistake[]} */
     this.mistakes = (Array.isArray(body.details) ? body.details : []).flatMap(({ path, errors }) =>
       errors.map((error) => ({ path, message: CODES.get(error) ?? error })),
@@ -101,7 +109,9 @@ export async function send(method, path, body, signal) {
 export async function request(method, path, body, cancel) {
   const signal = AbortSignal.any([AbortSignal.timeout(TIMEOUT_MS), ...(cancel ? [cancel] : [])]);
   try {
-    const response = await send(method, path, body, signal);
+    const consent = [...allowedRisks].map((kind) => `&allow=${encodeURIComponent(kind)}`).join("");
+    const query = method === "GET" ? "" : `${path.includes("?") ? "&" : "?"}risks=refuse${consent}`;
+    const response = await send(method, path + query, body, signal);
     return JSON.parse((await response.text()) || "null");
   } catch (error) {
     throw ApiError.from(error);

@@ -178,6 +178,7 @@ async function submit(draft) {
   const removed = draft.dryRun?.apps.filter((app) => app.action === "remove").map((app) => app.id) ?? [];
   try {
     if (removed.length > 0) confirmRemoval(draft, value, removed);
+    else if (draft.dryRun?.risks?.length) confirmRisks(draft, value);
     else if (draft.dryRun) announce(await deploy(draft, value, force));
   } catch (error) {
     draft.error = ApiError.from(error);
@@ -185,6 +186,21 @@ async function submit(draft) {
   draft.isBusy = false;
   afterDrawing(() => focus(document.querySelector('[aria-invalid="true"]')));
   redraw();
+}
+
+/**
+ * The dialog shows each risk when the scheduler has refused it.
+ * @param {Draft} draft
+ * @param {unknown} value
+ */
+function confirmRisks(draft, value) {
+  confirmChange({
+    title: "Deploy despite a risk?",
+    body: () => html`<p>You are asked again before anything is lost.</p>`,
+    verb: "Deploy",
+    isDangerous: true,
+    run: (force) => deploy(draft, value, force || isLocked(draft)),
+  });
 }
 
 /**

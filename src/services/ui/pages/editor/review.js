@@ -1,7 +1,7 @@
 // Shows what the deployment of a draft would do.
 
 import { capitalize, count } from "../core/format.js";
-import { failure } from "../parts/dialog.js";
+import { failure, riskNotice } from "../parts/dialog.js";
 import { differenceList } from "../parts/differences.js";
 import { lines, notice } from "../parts/layout.js";
 import { html, nothing } from "../vendor/lit-html.js";
@@ -36,6 +36,7 @@ export function review(draft, unplaced) {
   return [
     apps.slice(0, MAX_APPS).map(appReview),
     further > 0 ? html`<p class="muted">and ${count(further, "further app")}</p>` : nothing,
+    dryRun.risks?.length ? riskNotice(dryRun.risks) : nothing,
     dryRun.warnings.length > 0 ? notice("warn", "Warnings", lines(dryRun.warnings)) : nothing,
     dryRun.lockedBy.length > 0 ? notice("warn", "A deployment is still running", "This change replaces it.") : nothing,
   ];

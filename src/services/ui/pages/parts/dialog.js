@@ -1,6 +1,6 @@
 // The modal dialog. The browser keeps the focus in it, closes it on Escape, and then restores the focus.
 
-import { ApiError } from "../core/api.js";
+import { ApiError, allowedRisks } from "../core/api.js";
 import { capitalize } from "../core/format.js";
 import { afterDrawing, draw, redraw } from "../core/state.js";
 import { html, nothing } from "../vendor/lit-html.js";
@@ -63,14 +63,20 @@ export function confirmChange({ title, body, verb, isDangerous, run }) {
   /** @type {ApiError | undefined} */
   let error;
   let isBusy = false;
+  let force = false;
+  /** @type {Api.Risk[]} */
+  const accepted = [];
   /** @param {SubmitEvent & { target: HTMLFormElement }} event */
   const submit = async (event) => {
     event.preventDefault();
     if (isBusy) return;
     isBusy = true;
     redraw();
+    force ||= error?.isLocked ?? false;
+    accepted.push(...(error?.risks ?? []));
+    for (const { kind } of accepted) allowedRisks.add(kind);
     try {
-      const message = await run(error?.isLocked ?? false, new FormData(event.target));
+      const message = await run(force, new FormData(event.target));
       error = undefined;
       if (message !== undefined) {
         announce(message);
@@ -80,6 +86,10 @@ export function confirmChange({ title, body, verb, isDangerous, run }) {
       error = ApiError.from(cause);
       if (current?.body !== form) announce(`${verb} failed: ${error.message}`, "bad");
     }
+    allowedRisks.clear();
+    // Enter must not accept a risk.
+    const cancel = event.target.querySelector(".actions button");
+    if (error?.risks.length && cancel instanceof HTMLElement) cancel.focus();
     isBusy = false;
     redraw();
   };
@@ -89,7 +99,7 @@ export function confirmChange({ title, body, verb, isDangerous, run }) {
     <div class="actions">
       ${button("Cancel", closeDialog)}
       <button class="button ${isDangerous ? "danger" : "primary"}" aria-disabled=${isBusy}>
-        ${error?.isLocked ? `${verb} anyway` : verb}
+        ${error?.isLocked || error?.risks.length ? `${verb} anyway` : verb}
       </button>
     </div>
   </form>`;
@@ -100,9 +110,15 @@ export function confirmChange({ title, body, verb, isDangerous, run }) {
  * Explains why a change was not made.
  * @param {ApiError} error
  */
-export function failure({ isLocked, status, message, mistakes }) {
+export function failure({ isLocked, status, message, mistakes, risks }) {
+  if (risks.length > 0) return riskNotice(risks);
   if (isLocked) return notice("warn", "A deployment is still running", "If you continue, this change replaces it.");
   if (status === 0) return notice("bad", message, "The change may have been made. Check this before you repeat it.");
   const details = mistakes.map(({ path, message }) => `${path}: ${message}`);
   return notice("bad", capitalize(message), details.length > 0 ? lines(details) : "");
+}
+
+/** @param {Api.Risk[]} risks */
+export function riskNotice(risks) {
+  return notice("bad", "This change has a risk", lines(risks.map((it) => `${capitalize(it.loss)}. ${it.safeWay}.`)));
 }

@@ -1,7 +1,8 @@
 //! Definitions that another cluster has exported: deploys them without running them, and checks the valid ones.
 
-use super::definitions::{Definition, Mistake};
+use crate::commands::definitions::read::{Definition, Mistake};
 use mesoform_api::deploy::{Action, DeployPlan};
+use mesoform_api::jobs::JobPlan;
 use mesoform_api::labels::{EVERY_AGENT, PRE_DEPLOY, SCALE_METRIC};
 use serde_json::Value;
 
@@ -99,4 +100,16 @@ pub fn obstacles(plan: &DeployPlan) -> impl Iterator<Item = String> {
         )
     });
     plan.warnings.iter().filter(|it| !it.starts_with('(')).cloned().chain(of_apps)
+}
+
+/// Nor must it disable the jobs that have moved.
+pub fn refuse_to_disable(plans: &[JobPlan]) -> anyhow::Result<()> {
+    let disabled =
+        plans.iter().filter(|job| job.differences.iter().any(|it| it.field == "disabled"));
+    let names = Vec::from_iter(disabled.map(|job| job.name.as_str())).join(", ");
+    anyhow::ensure!(
+        names.is_empty(),
+        "--suspended would disable {names} on this cluster; nothing was changed. Leave moved jobs out, or disable them first"
+    );
+    Ok(())
 }

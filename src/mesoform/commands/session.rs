@@ -1,24 +1,26 @@
 //! The client and the output of one command.
 
-use super::status::{self, Detail, readiness};
-use crate::cli::{ApiOptions, OutputFormat, OutputOptions};
-use crate::commands::api::{ApiClient, ErrorResponse};
+use super::risks::Consent;
+use crate::cli::{ApiOptions, ChangeOptions, OutputFormat, OutputOptions};
+use crate::commands::api::{ApiClient, ErrorResponse, query_value};
 use crate::commands::confirm::{Confirmation, confirm};
 use crate::exit::CommandError;
 use crate::render::{self, Style, one_line};
 use anyhow::bail;
 use axum::http::Method;
-use mesoform_api::apps::AppStatus;
+use mesoform_api::risks::OpenRisks;
 use mesoform_api::{Call, Route};
-use serde::Serialize;
 use serde::de::DeserializeOwned;
+use serde::{Deserialize as _, Serialize};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::io::Write as _;
 use std::sync::{Mutex, PoisonError};
 
-/// The number of apps that the message about a running deployment names.
-const MAX_BLOCKERS: usize = 5;
+/// The refusal of a change whose apps these deployments lock.
+#[derive(Debug, thiserror::Error)]
+#[error("a deployment of the same apps is still running; nothing was changed")]
+pub struct Locked(pub Vec<String>);
 
 pub struct Session {
     pub client: ApiClient,
@@ -26,6 +28,7 @@ pub struct Session {
     pub output: OutputOptions,
     /// For standard output.
     pub style: Style,
+    pub consent: Consent,
     printed_warnings: Mutex<BTreeSet<String>>,
 }
 
@@ -62,8 +65,24 @@ impl Session {
             options: options.clone(),
             output,
             style: Style::of_stdout(output.color),
+            consent: Consent::default(),
             printed_warnings: Mutex::default(),
         })
+    }
+
+    /// For a command that changes apps. `is_confirmed` is its `--yes`.
+    pub async fn for_change(
+        options: &ApiOptions,
+        change: &ChangeOptions,
+        is_confirmed: bool,
+    ) -> anyhow::Result<Self> {
+        Ok(Self::new(options)
+            .await?
+            .with_consent(Consent::new(&change.risks, is_confirmed || change.force)))
+    }
+
+    pub fn with_consent(self, consent: Consent) -> Self {
+        Self { consent, ..self }
     }
 
     pub fn is_json(&self) -> bool {
@@ -96,7 +115,7 @@ impl Session {
         }
     }
 
-    /// Sends a request that starts a deployment.
+    /// Sends a change. If it has risks, the scheduler first refuses it, so that the user can be asked.
     pub async fn change<R>(&self, call: Call<R>) -> anyhow::Result<R::Response>
     where
         R: Route<Response: DeserializeOwned>,
@@ -111,55 +130,45 @@ impl Session {
         path: &str,
         body: Option<&Value>,
     ) -> anyhow::Result<T> {
-        let error = tokio::select! {
-            result = self.client.call(method, path, body) => match result {
-                Ok(answer) => return Ok(answer),
-                Err(error) => error,
-            },
+        let send = async {
+            loop {
+                let allowed = self.consent.allowed().clone();
+                let separator = if path.contains('?') { '&' } else { '?' };
+                let kinds = String::from_iter(
+                    allowed.iter().map(|it| format!("&allow={}", query_value(it))),
+                );
+                let target = format!("{path}{separator}risks=refuse{kinds}");
+                let error = match self.client.call(method.clone(), &target, body).await {
+                    Ok(answer) => return Ok(answer),
+                    Err(error) => error,
+                };
+                let Some(ErrorResponse { body: refusal, .. }) = error.downcast_ref() else {
+                    return Err(error);
+                };
+                if let Some(locks) = refusal["deployments"].as_array() {
+                    bail!(Locked(
+                        locks
+                            .iter()
+                            .filter_map(|it| it["id"].as_str())
+                            .map(str::to_owned)
+                            .collect()
+                    ));
+                }
+                match OpenRisks::deserialize(refusal) {
+                    Ok(open) if open.risks.iter().any(|it| !allowed.contains(&it.kind)) => {
+                        self.consent.decide(open, self.output).await?
+                    }
+                    _ => return Err(error),
+                }
+            }
+        };
+        tokio::select! {
+            result = send => result,
             _ = tokio::signal::ctrl_c() => bail!(CommandError::Interrupted(format!(
                 "interrupted; {} shows whether the change was made",
                 self.command("list")
             ))),
-        };
-        let response = error.downcast_ref::<ErrorResponse>();
-        let Some(locks) = response.and_then(|it| it.body["deployments"].as_array()) else {
-            return Err(error);
-        };
-        let ids: Vec<String> =
-            locks.iter().filter_map(|it| Some(it["id"].as_str()?.to_owned())).collect();
-        bail!(self.locked_message(&self.blockers(&ids).await))
-    }
-
-    /// The apps that these deployments wait for, those with problems first.
-    pub async fn blockers(&self, deployments: &[String]) -> Vec<AppStatus> {
-        let mut apps = status::read(&self.client, &[], Detail::Counts).await.unwrap_or_default();
-        apps.retain(|app| {
-            app.blocked_by.is_empty()
-                && app.deployment.as_ref().is_some_and(|id| deployments.contains(id))
-        });
-        apps.sort_by_key(|app| (app.problem.is_none(), app.trouble().is_none()));
-        apps
-    }
-
-    pub fn locked_message(&self, blockers: &[AppStatus]) -> String {
-        let mut text =
-            "a deployment of the same apps is still running; nothing was changed".to_owned();
-        for app in blockers.iter().take(MAX_BLOCKERS) {
-            let cause = app.trouble().map_or_else(|| readiness(app), str::to_owned);
-            text += &format!("\n  it waits for {}", one_line(&format!("{}: {cause}", app.id)));
         }
-        if let Some(app) = blockers.iter().find(|app| app.canary.is_some()) {
-            let choice = super::canary::choice(self, &one_line(&app.id));
-            return format!(
-                "{text}\n{choice}, or replace the canary with `--canary PERCENT --force`"
-            );
-        }
-        text += "\nadd --force to make this change anyway";
-        if let Some(app) = blockers.iter().find(|app| app.version.is_some()) {
-            let undo = self.command(&format!("rollback {}", one_line(&app.id)));
-            text += &format!(", or undo that deployment with {undo}");
-        }
-        text
     }
 
     /// Asks whether the apps or groups that `lines` describe may be removed.

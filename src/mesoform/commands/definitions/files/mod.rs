@@ -5,14 +5,14 @@
 
 mod pack;
 
-use super::definitions::{Definition, Mistake};
-use super::session::Session;
+use crate::commands::definitions::read::{Definition, Mistake};
 use crate::commands::image::upload::{Blob, size};
+use crate::commands::session::Session;
 use mesoform_api::labels::VOLUMES_OF;
 use mesoform_oci::file_uri;
 use pack::{Folder, Packed, relative};
 use serde_json::{Value, json};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 const ARCHIVES: [&str; 10] =
@@ -27,8 +27,6 @@ pub struct LocalFiles {
     /// By the path on this machine, and that in the sandbox.
     packed: BTreeMap<(PathBuf, String), Packed>,
     pub mistakes: Vec<Mistake>,
-    /// The secrets that a check takes for set, since the deployment sets them first.
-    pub secrets: BTreeSet<String>,
 }
 
 /// An app, a job, or a container of a pod.

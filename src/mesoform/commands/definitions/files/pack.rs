@@ -1,6 +1,6 @@
 //! Turns a file or a folder into a blob. Times and owners are left out, so that equal content has one digest.
 
-use crate::commands::app::definitions::read_text;
+use crate::commands::definitions::read::read_text;
 use crate::commands::image::upload::Blob;
 use std::fs::{self, File, Metadata};
 use std::io::{self, Read as _, Write};
