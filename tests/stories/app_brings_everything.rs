@@ -196,3 +196,38 @@ fn engines_are_clients_of_the_store_and_secrets_outlast_a_restore_long() {
     cluster.run(&["app", "deploy", "shop.yml", "--push", "--force"]).expect_success();
     expect_answers(&rig, cluster, 2, "v1 blue sesame");
 }
+
+#[test]
+fn safeguards_keep_a_rejected_build_away_and_images_move_with_the_master() {
+    let Some(rig) = Rig::with_binary("safeguards_keep_a_rejected_build_away") else { return };
+    let laptop = laptop(&rig, rig.docker_host("laptop"), "docker");
+    let ([m1, m2], _agent) = (rig.hosts(["m1", "m2"]), rig.docker_hosts(["a1"]));
+    let inventory = |master: &str| format!("[quorum]\nm1\n[masters]\n{master}\n[agents]\na1\n");
+    let cluster = &rig.cluster(&(inventory("m1") + "[all:vars]\nmesoform_safeguards=yes\n"));
+    cluster.up().expect_success();
+    cluster.run(&["secret", "set", "shop/password", "--file", "password"]).expect_success();
+    for version in ["good", "buggy"] {
+        build(&laptop, "docker", version);
+        deploy(cluster);
+    }
+
+    // This inventory omits the safeguards, so they stay.
+    let (stored, cluster) = (blobs(&m1), &rig.cluster(&inventory("m2")));
+    cluster.run(&["up", "--prune", "--yes"]).expect_success();
+    eventually("the new master has the images", PATIENCE, || blobs(&m2) == stored);
+    cluster.run(&["app", "rollback", "shop"]).expect_success();
+    cluster
+        .run(&["app", "run", "shop", "--", "cat", "/version"])
+        .expect_success()
+        .expect_output("good");
+
+    laptop.run("docker rmi shop/web").expect_success();
+    for (args, kind) in [
+        (&["app", "deploy", "shop.yml"][..], "rolled-back-image"),
+        (&["app", "deploy", "shop.yml", "--push"], "nothing-pushed"),
+        (&["up", "-e", "mesoform_safeguards=no"], "disable-safeguards"),
+    ] {
+        assert!(!cluster.run(args).expect_output(&format!("--allow {kind}")).success());
+    }
+    expect_answers(&rig, cluster, 1, "good blue sesame");
+}

@@ -3,6 +3,7 @@
 mod browser;
 mod canary;
 mod jobs;
+mod risks;
 mod scaling;
 mod second_day;
 mod secrets;

@@ -114,7 +114,11 @@ impl<'a> Release<'a> {
         let goals = plan::goals(&plan);
         let waiting = wait::finish(session, deployment, &goals, options);
         if options.no_wait && deployment.is_some() && !self.is_older_cluster {
-            return waiting.await;
+            waiting.await?;
+            return match session.is_json() {
+                true => self.show_jobs(&plan).await,
+                false => Ok(Exit::Success),
+            };
         }
         if !self.request.apps.is_empty() {
             run::with_output(session, &plan, waiting).await?;

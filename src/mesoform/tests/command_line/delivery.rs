@@ -63,7 +63,7 @@ fn a_program_travels_with_its_files_its_secret_its_migration_and_a_job() {
         .expect_text("/typo is neither an app nor a group");
 
     cluster.set_secret("first-value\n");
-    deploy("--no-wait").expect_code(REFUSED).expect_text("the jobs would not wait");
+
     deploy("").expect_code(0).expect_text("migrating v1 with first-value");
     assert_eq!(cluster.first_line(), "v1 first-value good version");
     cluster.call("job run report --wait").expect_code(0).expect_text("Report: v1");

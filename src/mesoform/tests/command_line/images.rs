@@ -2,6 +2,7 @@
 
 use crate::kit::REFUSED;
 use crate::local_cluster::Cluster;
+use crate::releases::await_text;
 use mesoform_oci::{Digest, architecture_of, media_type};
 use serde_json::{Value, json};
 
@@ -34,7 +35,7 @@ fn saved(config: Vec<u8>, layers: &[&[u8]]) -> Vec<u8> {
     tar(&files)
 }
 
-fn layout(architectures: &[&str], layer: &[u8]) -> Vec<u8> {
+fn layout(architectures: &[&str], layer: &[u8]) -> Vec<(String, Vec<u8>)> {
     let mut files = Vec::new();
     let mut add = |kind: &str, content: Vec<u8>| {
         let descriptor =
@@ -57,7 +58,7 @@ fn layout(architectures: &[&str], layer: &[u8]) -> Vec<u8> {
     let mut root = add("application/vnd.oci.image.index.v1+json", index(manifests.into()));
     root["annotations"] = json!({ "io.containerd.image.name": "docker.io/shop/both:1" });
     files.push(("index.json".into(), index(json!([root]))));
-    tar(&files)
+    files
 }
 
 #[test]
@@ -85,7 +86,7 @@ fn only_missing_layers_travel_and_bad_archives_leave_nothing() {
     push(&image(&[b"base", b"one"])).expect_code(0).expect_text("sent 2 of 2 layers");
     push(&image(&[b"base", b"one"])).expect_text("unchanged");
     push(&image(&[b"base", b"two"])).expect_text("sent 1 of 2 layers");
-    push(&layout(&["amd64", "arm64"], b"base"))
+    push(&tar(&layout(&["amd64", "arm64"], b"base")))
         .expect_code(0)
         .expect_text("shop/both:1: sent 0 of 2 layers");
     cluster
@@ -100,4 +101,40 @@ fn only_missing_layers_travel_and_bad_archives_leave_nothing() {
         .expect_code(0)
         .expect_text("0 bytes were freed")
         .expect_text("too new");
+}
+
+/// With containerd's store, `manifest.json` has only the platform of the machine that has saved the image.
+#[test]
+fn the_index_of_an_archive_comes_before_its_manifest() {
+    let cluster = Cluster::start();
+    let mut files = layout(&["s390x", architecture_of(std::env::consts::ARCH)], b"base");
+    let list =
+        json!([{ "Config": files[0].0, "RepoTags": ["shop/both:1"], "Layers": [files[1].0] }]);
+    files.push(("manifest.json".into(), list.to_string().into()));
+    cluster.folder.write("image.tar", &tar(&files));
+    cluster.call("image push --archive image.tar").expect_code(0);
+    cluster.call("image list").expect_text("s390x");
+}
+
+#[test]
+fn a_nearly_full_store_is_a_problem_and_only_unused_tags_are_pruned_on_request() {
+    let cluster = Cluster::start_with("--data-dir data -e mesoform_store_limit_mb=1");
+    for name in ["web:used", "web:old"] {
+        let layers = [&Vec::from_iter((0..490_000).map(|_| rand::random::<u8>()))[..]];
+        cluster.folder.write(
+            "image.tar",
+            &saved(config(architecture_of(std::env::consts::ARCH), &layers), &layers),
+        );
+        cluster.call(&format!("image push {name} --archive image.tar")).expect_code(0);
+    }
+    cluster
+        .folder
+        .write("web.yml", b"{id: web, instances: 0, container: {docker: {image: 'web:used'}}}");
+    cluster.call("app deploy web.yml").expect_code(0);
+    await_text(&cluster, "status", "is nearly full");
+    for options in ["", "--unused-tags 1h", "--unused-tags 1s --check"] {
+        cluster.call(&format!("image prune {options}")).expect_code(0);
+    }
+    await_text(&cluster, "image prune --unused-tags 1s", "web:old was removed");
+    cluster.call("image list").expect_text("web:used");
 }

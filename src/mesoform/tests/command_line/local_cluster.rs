@@ -71,7 +71,8 @@ impl Cluster {
 
     /// For a cluster from [`Self::start`].
     pub fn call(&self, line: &str) -> CommandOutput {
-        self.folder.call(&format!("{line} --data-dir data"))
+        let (own, command) = line.split_at(line.find(" -- ").unwrap_or(line.len()));
+        self.folder.call(&format!("{own} --data-dir data{command}"))
     }
 
     pub fn address(&self, name: &str) -> String {

@@ -25,6 +25,7 @@ mod play_variables;
 mod playing;
 mod recovery;
 mod references;
+mod releases;
 mod render;
 mod running;
 mod second_day;

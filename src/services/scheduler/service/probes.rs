@@ -141,7 +141,14 @@ mod tests {
         tokio::spawn(run(queue, inputs, CancellationToken::new()));
         let (check, host) = (Check::Health(Arc::new(check)), host.to_owned());
         probes
-            .send(Probe { instance, index: 0, check, host, port, host_header: None })
+            .send(Probe {
+                instance,
+                index: 0,
+                check,
+                host,
+                port,
+                host_header: Some("shop.example".into()),
+            })
             .await
             .unwrap();
         let Some(Input::Probed(probed)) = results.recv().await else { panic!() };
@@ -157,7 +164,8 @@ mod tests {
                 let (mut stream, _) = listener.accept().await.unwrap();
                 let mut request = vec![0; 1024];
                 let length = stream.read(&mut request).await.unwrap_or(0);
-                let is_known = request[..length].starts_with(b"GET /health ");
+                let is_known = request[..length].starts_with(b"GET /health ")
+                    && String::from_utf8_lossy(&request).contains(": shop.example");
                 let status = if is_known { "200 OK" } else { "404 Not Found" };
                 let answer = format!("HTTP/1.1 {status}\r\ncontent-length: 0\r\n\r\n");
                 let _ = stream.write_all(answer.as_bytes()).await;

@@ -268,9 +268,9 @@ impl<'a> Rules<'a> {
             let minimum = minimum(app, &current, view, can_start);
             let index = cluster.indexes.get(task);
             // An index that is scaled away stays until a lower one has served. An update may then stop that one, too.
-let is_wanted = |it: &String| cluster.indexes.get(it) < Some(&current.instances);
-let had_lower = before.keys().any(|it| is_wanted(it) && !self.may_end.contains(it));
-let minimum = if is_wanted(task) || had_lower { minimum } else { minimum.max(1) };
+            let is_wanted = |it: &String| cluster.indexes.get(it) < Some(&current.instances);
+            let had_lower = before.keys().any(|it| is_wanted(it) && !self.may_end.contains(it));
+            let minimum = if is_wanted(task) || had_lower { minimum } else { minimum.max(1) };
             let is_replaced = index.is_some()
                 && history.serving.keys().any(|it| cluster.indexes.get(it) == index);
             let is_allowed = is_replaced || self.may_end.contains(task) || must_go(*agent);
