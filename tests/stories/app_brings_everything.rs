@@ -221,6 +221,10 @@ fn safeguards_keep_a_rejected_build_away_and_images_move_with_the_master() {
         .expect_success()
         .expect_output("good");
 
+    cluster
+        .run(&["app", "deploy", "shop.yml", "--push"])
+        .expect_refused()
+        .expect_output("rolled-back-image");
     laptop.run("docker rmi shop/web").expect_success();
     for (args, kind) in [
         (&["app", "deploy", "shop.yml"][..], "rolled-back-image"),

@@ -13,6 +13,8 @@ names! {
         RegistryImage = "registry-image",
         NothingPushed = "nothing-pushed",
         RollbackPastSecret = "rollback-past-secret",
+        SecondRollback = "second-rollback",
+        JobOfOtherApp = "job-of-other-app",
         DisableSafeguards = "disable-safeguards",
     }
 }

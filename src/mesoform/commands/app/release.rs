@@ -14,7 +14,7 @@ use crate::render::{self, count, one_line};
 use anyhow::{bail, ensure};
 use mesoform_api::deploy::{Action, DeployPlan};
 use mesoform_api::releases::{ReleaseRequest, Turn};
-use mesoform_api::risks::OpenRisks;
+use mesoform_api::risks::{OpenRisks, Risk};
 use mesoform_api::{Call, Route, Timestamp, routes};
 use mesoform_cluster::RunError;
 use serde_json::{Value, json};
@@ -55,6 +55,8 @@ pub struct Release<'a> {
     job_count: usize,
     pub files: LocalFiles,
     pub request: ReleaseRequest,
+    /// Those that only the client can see.
+    pub risks: Vec<Risk>,
     ticket: Option<Timestamp>,
     is_older_cluster: bool,
 }
@@ -75,6 +77,7 @@ impl<'a> Release<'a> {
             job_count,
             files,
             request,
+            risks: Vec::new(),
             ticket: None,
             is_older_cluster: false,
         }
@@ -236,7 +239,10 @@ impl<'a> Release<'a> {
                 render::print_result(&plan::text(plan, session.style, *check, *canary_percent))?
             }
         }
-        Ok(OpenRisks { risks: plan.risks.clone(), safeguards: plan.safeguards })
+        Ok(OpenRisks {
+            risks: [&self.risks[..], &plan.risks].concat(),
+            safeguards: plan.safeguards,
+        })
     }
 
     async fn check(&mut self) -> anyhow::Result<Exit> {

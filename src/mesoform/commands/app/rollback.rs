@@ -15,9 +15,13 @@ use anyhow::{Context as _, bail};
 use axum::http::Method;
 use mesoform_api::apps::{AppStatus, VersionOutcome};
 use mesoform_api::deploy::Started;
+use mesoform_api::risks::{Risk, RiskKind};
 use serde::Deserialize;
 use serde_json::Value;
 use std::collections::BTreeMap;
+
+/// How many versions are searched for an earlier rollback.
+const RECENT_VERSIONS: usize = 10;
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -81,7 +85,18 @@ pub async fn run(session: &Session, args: &RollbackArgs) -> anyhow::Result<Exit>
         canary_app: None,
         change: args.change.clone(),
     };
-    Release::new(session, mode, vec![Definition::new(version, earlier)], 0).apply().await
+    let is_guess = args.version.is_none() && settings(&earlier, false) != settings(&current, false);
+    let mut release = Release::new(session, mode, vec![Definition::new(version, earlier)], 0);
+    if is_guess && has_returned(session, &app.id, &current, &history).await? {
+        let loss = format!(
+            "the last release of {} has been undone already; this would leave the version that it has returned to",
+            app.id
+        );
+        let safe_way =
+            format!("Name a version from {}", session.command(&format!("show {}", app.id)));
+        release.risks.push(Risk::new(RiskKind::SecondRollback, loss, safe_way));
+    }
+    release.apply().await
 }
 
 fn named<'a>(app: &str, versions: &'a [String], start: &str) -> anyhow::Result<&'a str> {
@@ -109,6 +124,25 @@ async fn previous<'a>(
         }
     }
     bail!(no_version(session, &app.id))
+}
+
+/// Whether the app had its `current` definition before, and another one since.
+async fn has_returned(
+    session: &Session,
+    app: &str,
+    current: &Value,
+    history: &History,
+) -> anyhow::Result<bool> {
+    let mut has_changed = false;
+    for version in history.versions().iter().skip(1).take(RECENT_VERSIONS) {
+        let is_same = settings(&definition(&session.client, app, version).await?, false)
+            == settings(current, false);
+        if is_same && has_changed {
+            return Ok(true);
+        }
+        has_changed |= !is_same;
+    }
+    Ok(false)
 }
 
 fn no_version(session: &Session, app: &str) -> String {

@@ -58,9 +58,13 @@ impl<'a> LocalImages<'a> {
             }
         }
         let stored = self.images.keys().find(|name| self.pusher.has_tag(name));
-        Ok(stored.filter(|_| self.images.values().all(Option::is_none)).map(|name| Risk::new(RiskKind::NothingPushed,
-format!("--push has found no image on this machine, so an earlier build of {name} would run"),
-"Build it under this name, leave --push out")))
+        Ok(stored.filter(|_| self.images.values().all(Option::is_none)).map(|name| {
+            Risk::new(
+                RiskKind::NothingPushed,
+                format!("--push has found no image on this machine, so an earlier build of {name} would run"),
+                "Build it under this name, leave --push out",
+            )
+        }))
     }
 
     pub async fn push(self, definitions: &mut [Definition], is_check: bool) -> anyhow::Result<()> {

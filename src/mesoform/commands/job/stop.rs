@@ -74,7 +74,7 @@ pub async fn set_disabled(session: &Session, name: &str, disabled: bool) -> anyh
     job.as_object_mut().map(|fields| fields.insert("disabled".to_owned(), disabled.into()));
     for plan in session.client.ask(DeployJobs.call().body(&json!([job]))).await?.jobs {
         let state = if disabled {
-            "disabled, until it is enabled or its file is deployed again"
+            "disabled; a deployment of its file enables it again, unless the safeguards keep it"
         } else {
             "enabled"
         };

@@ -104,6 +104,7 @@ fn pipelines_take_turns_and_the_cluster_finishes_for_one_that_dies() {
     expect_version(cluster, "v3");
 
     cluster.call("app rollback shop").expect_code(0);
+    cluster.call("app rollback shop").expect_code(REFUSED).expect_text("--allow second-rollback");
     expect_version(cluster, "v2");
 }
 

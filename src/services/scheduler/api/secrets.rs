@@ -125,7 +125,11 @@ pub async fn roll_back(
     let name = name(path)?;
     let previous =
         handle.view().state.secrets.get(name.as_str()).and_then(|it| secrets.previous(it));
-    let previous = previous.ok_or_else(|| ErrorResponse::not_found(format!("no previous value of {name} is kept; `mesoform secret list` shows the secrets that have one")))?;
+    let previous = previous.ok_or_else(|| {
+        ErrorResponse::not_found(format!(
+            "no previous value of {name} is kept; `mesoform secret list` shows the secrets that have one"
+        ))
+    })?;
     store(secrets, handle, request, name, &previous).await
 }
 

@@ -1,7 +1,7 @@
 //! Finds the names of images that no longer mean what their user expects.
 
 use super::State;
-use crate::model::{AppId, Timestamp};
+use crate::model::AppDefinition;
 use mesoform_api::risks::{Risk, RiskKind};
 use mesoform_oci::Tag;
 use std::cell::OnceCell;
@@ -13,8 +13,8 @@ pub(super) struct ImageRisks<'a> {
     rolled_back: OnceCell<RolledBack<'a>>,
 }
 
-/// The images from which an app has returned to an earlier one, with that app and the time.
-type RolledBack<'a> = BTreeMap<&'a String, (&'a AppId, Timestamp)>;
+/// The images from which an app has returned to an earlier one, each with the version that has replaced it.
+type RolledBack<'a> = BTreeMap<&'a String, &'a AppDefinition>;
 
 impl<'a> ImageRisks<'a> {
     pub fn new(state: &'a State) -> Self {
@@ -23,19 +23,32 @@ impl<'a> ImageRisks<'a> {
 
     /// The risk if `user`, an app or a job that runs `before`, asks for the image `name`.
     pub fn of(&self, user: impl Display, before: Option<&String>, name: &str) -> Option<Risk> {
-        let (tag, tag_before) = (Tag::meant_by(name)?, before.and_then(|it| Tag::of_pinned(it)));
+        let by_digest = Tag::of_pinned(name);
+        let (tag, tag_before) = (
+            by_digest.clone().or_else(|| Tag::meant_by(name))?,
+            before.and_then(|it| Tag::of_pinned(it)),
+        );
         let Some(stored) = self.state.images.get(tag.to_string().as_str()) else {
-            return (tag_before?.repository == tag.repository).then(|| Risk::new(RiskKind::RegistryImage,
-format!("the cluster has no image {tag}, so {user} would leave its own image for that of Docker Hub"),
-"Build the image and deploy with --push"));
+            return (by_digest.is_none() && tag_before?.repository == tag.repository).then(|| {
+                Risk::new(
+                    RiskKind::RegistryImage,
+                    format!("the cluster has no image {tag}, so {user} would leave its own image for that of Docker Hub"),
+                    "Build the image and deploy with --push",
+                )
+            });
         };
         let pinned = tag.pinned(&stored.digest);
-        if before == Some(&pinned) {
+        if before == Some(&pinned) || by_digest.is_some() && name != pinned {
             return None;
         }
-        let (app, time) = self.rolled_back.get_or_init(|| rolled_back(self.state)).get(&pinned)?;
+        let successor = self.rolled_back.get_or_init(|| rolled_back(self.state)).get(&pinned)?;
+        let (app, had_finished) = (&successor.id, successor.config_version() == successor.version);
+        // `--push` names the digest. A pipeline may repeat it after a release that was undone before its end.
+        if by_digest.is_some() && !had_finished {
+            return None;
+        }
         let keep = before.map(|image| format!(", name the image {image} to keep the running one"));
-        (stored.pushed_at < *time).then(|| {
+        (stored.pushed_at < successor.version).then(|| {
             Risk::new(
                 RiskKind::RolledBackImage,
                 format!("{user} would get the build of {tag} that {app} was rolled back from"),
@@ -47,7 +60,7 @@ format!("the cluster has no image {tag}, so {user} would leave its own image for
 
 fn rolled_back(state: &State) -> RolledBack<'_> {
     let mut all = RolledBack::new();
-    for (app, history) in state.versions.iter() {
+    for history in state.versions.values() {
         let (mut first_uses, mut left) = (BTreeMap::new(), RolledBack::new());
         let mut before: Vec<&String> = Vec::new();
         for version in history.values() {
@@ -58,7 +71,7 @@ fn rolled_back(state: &State) -> RolledBack<'_> {
             }
             for (old, new) in before.into_iter().zip(&images) {
                 if first_uses.get(new) < first_uses.get(old) {
-                    left.insert(old, (app, version.version));
+                    left.insert(old, version);
                 }
             }
             before = images;

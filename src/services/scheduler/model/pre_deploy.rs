@@ -171,6 +171,9 @@ pub(super) fn validate(app: &AppDefinition, problems: &mut Problems) {
         && !app.labels.contains_key(PRE_DEPLOY_VOLUMES.name)
         && (app.is_resident() || app.has_external_volumes())
     {
-        problems.warn(&path, &format!("the command runs without the app's persistent and external volumes; the label {PRE_DEPLOY_VOLUMES}=true stops the instance and gives them to it, and false ends this warning"));
+        problems.warn(
+            &path,
+            &format!("the command runs without the app's persistent and external volumes; the label {PRE_DEPLOY_VOLUMES}=true stops the instance and gives them to it, and false ends this warning"),
+        );
     }
 }

@@ -181,9 +181,11 @@ impl LocalFiles {
                     items.extend(entry.filter(|entry| !items.contains(entry)));
                     continue;
                 }
-                (true, true, false) => format!(
-                    "is a path in the sandbox; write ./{path} to send the one beside this file"
-                ),
+                (true, true, false) => {
+                    format!(
+                        "is a path in the sandbox; write ./{path} to send the one beside this file"
+                    )
+                }
                 (true, false, true) => "is not sent, since only read-only mounts are".to_owned(),
                 (false, true, _) if !may_be_unpacked => {
                     "is neither beside this file nor fetched, so the task gets an empty folder"

@@ -4,8 +4,9 @@ use super::DeployMode;
 use crate::core::roles::KEPT_VERSIONS;
 use crate::core::{Core, Now, Output, State};
 use crate::model::job::{JobDefinition, JobName, JobRequest};
-use crate::model::{JobUpdate, Release};
-use std::collections::BTreeMap;
+use crate::model::{AppId, JobUpdate, Release};
+use mesoform_api::risks::{Risk, RiskKind};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 impl Core {
@@ -92,6 +93,9 @@ impl State {
             let Some(current) = self.jobs.get(name.as_str()).map(|it| &it.definition) else {
                 continue;
             };
+            if self.job_is(name, earlier.as_deref()) {
+                continue;
+            }
             if !self.job_is(name, Some(latest)) {
                 warnings.push(format!(
                     "the job {name} stays as it is, since it was changed after the release"
@@ -125,5 +129,40 @@ impl State {
         }
         by_name.retain(|name, _| self.jobs.get(name.as_str()).is_some());
         by_name.into_values().flat_map(|all| all.into_iter().rev().take(KEPT_VERSIONS - 1))
+    }
+
+    /// The last finished release that has changed the job, and that change.
+    fn last_release_of(&self, job: &JobName) -> Option<(&Release, &JobUpdate)> {
+        self.jobs.get(job.as_str())?;
+        let all = self.past_releases.values();
+        all.filter_map(|release| {
+            Some((&**release, release.jobs.iter().find(|it| it.after.name == *job)?))
+        })
+        .next_back()
+    }
+
+    /// With safeguards, a release does not undo `mesoform job disable`.
+    pub(in crate::core) fn stays_disabled(&self, new: &JobDefinition) -> bool {
+        self.safeguards
+            && !new.disabled
+            && self.jobs.get(new.name.as_str()).is_some_and(|it| it.definition.disabled)
+            && self.last_release_of(&new.name).is_some_and(|(_, update)| !update.after.disabled)
+    }
+
+    /// The risk if a release of `apps` changes the job of other apps, as a copied file for staging does.
+    pub(in crate::core) fn risk_of_taking(
+        &self,
+        job: &JobName,
+        apps: &BTreeSet<AppId>,
+    ) -> Option<Risk> {
+        let (last, _) = self
+            .last_release_of(job)
+            .filter(|(it, _)| !apps.is_empty() && it.apps.is_disjoint(apps))?;
+        let owner = last.apps.iter().find(|app| self.apps.contains_key(*app))?;
+        Some(Risk::new(
+            RiskKind::JobOfOtherApp,
+            format!("this would replace the job {job}, which was released with {owner}"),
+            "Give the job another name",
+        ))
     }
 }

@@ -45,9 +45,16 @@ impl Core {
                     self.state.deployment_of_run(self.state.runs.get(&instance.app)?).is_some();
                 return is_awaited.then(|| risk_of_killing(app, instance));
             }
-            new.progress.commands().iter().any(|it| it.app == *app).then(|| Risk::new(RiskKind::BesideUnknownMigration,
-format!("a migration of {app} would start while the last one may still run on {}, which does not answer", instance.host),
-"Wait until that host is back"))
+            new.progress.commands().iter().any(|it| it.app == *app).then(|| {
+                Risk::new(
+                    RiskKind::BesideUnknownMigration,
+                    format!(
+                        "a migration of {app} would start while the last one may still run on {}, which does not answer",
+                        instance.host
+                    ),
+                    "Wait until that host is back",
+                )
+            })
         };
         new.targets.iter().filter_map(risk).collect()
     }

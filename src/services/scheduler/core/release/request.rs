@@ -8,7 +8,7 @@ use crate::core::groups::Edits;
 use crate::core::{
     CommandResult, Core, DeployMode, Event, JobPlan, Now, Output, Refusal, SecretChange,
 };
-use crate::model::job::JobRequest;
+use crate::model::job::{JobDefinition, JobRequest};
 use crate::model::{
     Action, AppDefinition, AppId, Deployment, GroupId, GroupUpdate, JobUpdate, Release, Timestamp,
 };
@@ -179,7 +179,7 @@ impl Core {
             self.state.mark_as_earlier(app);
         }
         let named = BTreeSet::from_iter(edits.apps.keys().cloned());
-        let warnings =
+        let mut warnings: Vec<String> =
             edits.apps.values().flatten().filter_map(|app| self.state.ignored_count(app)).collect();
         let mut draft = Draft {
             changes_groups: !groups.is_empty(),
@@ -194,28 +194,68 @@ impl Core {
         let renewed = named.iter().filter(|app| keeps_canary || !has_canary(app));
         let old_secrets = self.replace_old_secrets(renewed, &mut draft, version);
         let renews_canary = keeps_canary && old_secrets.keys().any(|app| has_canary(&app));
-        let jobs =
-            self.plan_jobs(take(&mut definitions.jobs), first_job, DeployMode::Declare, now)?;
-        draft.risks.extend(jobs.risks);
-        let changed =
-            jobs.plans.iter().zip(jobs.jobs).filter(|(plan, _)| plan.change != JobChange::None);
+        let (jobs, updates) = self.draft_jobs(
+            take(&mut definitions.jobs),
+            first_job,
+            &mut draft,
+            &mut warnings,
+            now,
+        )?;
+        let related = BTreeSet::from_iter(named.iter().chain(&definitions.remove_last).cloned());
+        draft.risks.extend(
+            updates.iter().filter_map(|it| self.state.risk_of_taking(&it.after.name, &related)),
+        );
         let removed = definitions.remove_last.iter().filter(|app| !named.contains(*app));
         draft.release = definitions.takes_turns.then(|| Release {
             apps: named.clone(),
-            jobs: Vec::from_iter(changed.map(|(plan, job)| JobUpdate {
-                before: plan.before.clone(),
-                after: job.definition,
-                counters: job.state.counters,
-                is_rollback: false,
-            })),
+            jobs: updates,
             removals: removed
                 .filter_map(|app| Some((app.clone(), self.state.apps.get(app)?.config_version())))
                 .collect(),
             secrets: BTreeMap::new(),
         });
-        let result =
-            DeployResult { old_secrets, warnings, jobs: jobs.plans, ..DeployResult::default() };
+        let result = DeployResult { old_secrets, warnings, jobs, ..DeployResult::default() };
         Ok(Request { draft, named, groups, renews_canary, result })
+    }
+
+    /// The plans of all jobs, and the updates of those that change. `first` is the position of the first in the request.
+    fn draft_jobs(
+        &self,
+        mut requests: Vec<JobRequest>,
+        first: usize,
+        draft: &mut Draft,
+        warnings: &mut Vec<String>,
+        now: Now,
+    ) -> Result<(Vec<JobPlan>, Vec<JobUpdate>), Refusal> {
+        let mut paused = BTreeSet::new();
+        for job in requests
+            .iter_mut()
+            .map(|it| &mut it.definition)
+            .filter(|it| self.state.stays_disabled(it))
+        {
+            job.disabled = true;
+            warnings.push(format!(
+                "the job {0} stays disabled until `mesoform job enable {0}`",
+                job.name
+            ));
+            paused.insert(job.name.clone());
+        }
+        let jobs = self.plan_jobs(requests, first, DeployMode::Declare, now)?;
+        draft.risks.extend(jobs.risks);
+        // An update leaves `disabled` alone if neither of its definitions has it.
+        let as_in_file = |job: Arc<JobDefinition>| match paused.contains(&job.name) {
+            true => Arc::new(JobDefinition { disabled: false, ..JobDefinition::clone(&job) }),
+            false => job,
+        };
+        let changed =
+            jobs.plans.iter().zip(jobs.jobs).filter(|(plan, _)| plan.change != JobChange::None);
+        let updates = Vec::from_iter(changed.map(|(plan, job)| JobUpdate {
+            before: plan.before.clone().map(as_in_file),
+            after: as_in_file(job.definition),
+            counters: job.state.counters,
+            is_rollback: false,
+        }));
+        Ok((jobs.plans, updates))
     }
 
     /// If a running deployment already has the apps of the request, returns it with the jobs and the share of the request.

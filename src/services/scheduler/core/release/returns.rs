@@ -51,6 +51,7 @@ impl State {
         if !release.jobs.is_empty() {
             release.apps.extend(apps().map(|app| app.id.clone()));
         }
+        plan.warnings.extend(apps().flat_map(|app| self.jobs_left_behind(app, release)));
         let revisions = BTreeSet::from_iter(undone.iter().flat_map(|it| &it.secrets));
         for (name, revision) in revisions {
             let record = self
@@ -61,11 +62,15 @@ impl State {
             let Some((record, app)) = record.zip(user) else { continue };
             let (id, way_back) = (&app.id, way_back(record));
             match self.has_only_restarted_since(app, *revision) {
-true => plan.risks.push(Risk::new(RiskKind::RollbackPastSecret,
-format!("the last release of {id} only brought a new value of the secret {name}; this would keep that value, and undo the release before"),
-format!("To get the earlier value, {way_back} and `mesoform app restart {id}`"))),
-false => plan.warnings.push(format!("{id} keeps the new value of the secret {name} for its next start; for the earlier one, {way_back}")),
-}
+                true => plan.risks.push(Risk::new(
+                    RiskKind::RollbackPastSecret,
+                    format!("the last release of {id} only brought a new value of the secret {name}; this would keep that value, and undo the release before"),
+                    format!("To get the earlier value, {way_back} and `mesoform app restart {id}`"),
+                )),
+                false => plan.warnings.push(format!(
+                    "{id} keeps the new value of the secret {name} for its next start; for the earlier one, {way_back}"
+                )),
+            }
         }
         plan.warnings.extend(apps().filter_map(|app| self.apps_left_behind(app, draft)));
     }
@@ -105,6 +110,25 @@ false => plan.warnings.push(format!("{id} keeps the new value of the secret {nam
         let others =
             self.apps.values().filter(|it| it.config_version() == config && it.id != app.id);
         let names = Vec::from_iter(others.map(|it| it.id.as_str()).take(10)).join(", ");
-        (!names.is_empty()).then(|| format!("the same release has changed {names}; each app needs its own `mesoform app rollback`"))
+        (!names.is_empty())
+            .then(|| format!("the same release has changed {names}; each app needs its own `mesoform app rollback`"))
+    }
+
+    /// Names the jobs that keep an image from which `app` returns. They were deployed separately, or by version 0.4.
+    fn jobs_left_behind(&self, app: &AppDefinition, release: &Release) -> Vec<String> {
+        let current = self.apps.get(&app.id).into_iter().flat_map(|it| it.images());
+        let left = &BTreeSet::from_iter(current) - &BTreeSet::from_iter(app.images());
+        let jobs = self.jobs.all().map(|job| &job.definition).filter(|job| {
+            !job.disabled
+                && release.jobs.iter().all(|it| it.after.name != job.name)
+                && job.sample_specification().images().any(|it| left.contains(it))
+        });
+        jobs.map(|job| {
+            format!(
+                "the job {} keeps the image that {} leaves; disable it, or deploy it with another image",
+                job.name, app.id
+            )
+        })
+        .collect()
     }
 }

@@ -3,12 +3,14 @@
 use super::deployments::End;
 use crate::core::changes::{Draft, PlannedChange};
 use crate::core::deadlines::Deadlines;
+use crate::core::state::Lock;
 use crate::core::{CommandResult, Core, Now, Output, Refusal};
 use crate::model::{
-    Action, AppDefinition, AppId, Deployment, InheritedApp, OriginalApp, Outcome, Rollback,
-    Timestamp, VersionInfo,
+    Action, AppDefinition, AppId, Deployment, InheritedApp, Instance, OriginalApp, Outcome, Phase,
+    Rollback, Timestamp, VersionInfo,
 };
 use crate::records;
+use mesoform_api::apps::ProblemKind;
 use mesoform_coordination::Op;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -19,6 +21,8 @@ const MAX_ROLLBACKS: usize = 100;
 /// A new leader knows neither the health of tasks nor their latest states. It waits for this long,
 /// or for the whole time limit of the app if that is shorter.
 const LEARNING_SECONDS: u64 = 60;
+/// The deadline of a release that is given up.
+const AT_ONCE: Duration = Duration::ZERO;
 
 /// By the id of a deployment, and one of its apps.
 pub type DeploymentDeadlines = Deadlines<(String, AppId)>;
@@ -45,10 +49,34 @@ impl Core {
         }
     }
 
+    /// With safeguards, ends a failing release of `mesoform app deploy` when an old instance is lost. Its replacement would fail, too.
+    pub(in crate::core) fn give_up_failing_release(&mut self, lost: &Instance, now: Now) {
+        let Some(app) = self.state.apps.get(&lost.app).filter(|_| self.state.safeguards) else {
+            return;
+        };
+        let Some(Lock { deployment, .. }) = self.state.locks(&app.id).next() else { return };
+        let is_rolling =
+            !deployment.release.apps.is_empty() && deployment.progress.phase() == Phase::Rolling;
+        let was_serving = lost.is_active()
+            && lost.config_version != app.config_version()
+            && self.state.has_served(lost);
+        // The new version may have changed the data in volumes.
+        if !is_rolling || !was_serving || app.is_resident() {
+            return;
+        }
+        let problem = self.view(now).app_problem(&app.id, now.wall);
+        if problem.is_some_and(|it| {
+            it.deployment.is_some()
+                && matches!(it.kind, ProblemKind::Crashing | ProblemKind::Unhealthy)
+        }) {
+            self.releases.deadlines.set(&(deployment.id.clone(), app.id.clone()), Some(AT_ONCE));
+        }
+    }
+
     /// Without a master, a rollback could not replace anything, so the deadlines wait for one.
     pub(in crate::core) fn roll_back_late_deployments(&mut self, now: Now, output: &mut Output) {
         while self.subscription.is_connected()
-            && let Some((_, (id, app))) = self.releases.deadlines.take_due(now.monotonic)
+            && let Some((due, (id, app))) = self.releases.deadlines.take_due(now.monotonic)
         {
             let Some(deployment) = self.state.deployments().get(id.as_str()).cloned() else {
                 continue;
@@ -70,7 +98,12 @@ impl Core {
             }
             let seconds = self.state.apps.get(&app).and_then(|app| app.deadline_seconds());
             let cause = self.view(now).why_unfinished(&app, now.wall);
-            let reason = format!("{app} was not ready within {} s: {cause}", seconds.unwrap_or(0));
+            let reason = match seconds.filter(|_| due != AT_ONCE) {
+                Some(seconds) => format!("{app} was not ready within {seconds} s: {cause}"),
+                None => {
+                    format!("{app} has lost an old instance, and its new version fails: {cause}")
+                }
+            };
             for created in self.created_apps(&id) {
                 self.disown_volumes(&created, output);
             }

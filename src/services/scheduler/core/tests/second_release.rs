@@ -432,3 +432,53 @@ fn an_index_that_is_scaled_away_serves_until_the_lower_one_is_back() {
         assert_eq!(indexes(cluster.go_on().expect_deployed()), [0]);
     }
 }
+
+#[test]
+fn with_safeguards_a_failing_release_ends_when_an_old_instance_is_lost() {
+    for (safeguards, expected) in [(true, "v1"), (false, "v2")] {
+        let mut cluster = Simulation::with_agents(2);
+        cluster.command(Command::SetSafeguards(safeguards)).unwrap();
+        cluster.ship(&[app("/web", "v1")], &[]).go_on().go_on().ship(&[app("/web", "v2")], &[]);
+        (0..4).for_each(|_| _ = cluster.launch().end_all("v2", TaskState::Failed).wait(3.0));
+        assert_eq!(cluster.end_all("v1", TaskState::Failed).go_on().running_commands(), expected);
+    }
+}
+
+#[test]
+fn releases_neither_enable_a_disabled_job_nor_take_that_of_another_app() {
+    let mut cluster = Simulation::with_agents(2);
+    cluster.command(Command::SetSafeguards(true)).unwrap();
+    cluster.ship(&[app("/web", "v1")], &[job("v1")]).go_on().define(with(
+        job("v1"),
+        "disabled",
+        json!(true),
+    ));
+    for version in ["v2", "v3"] {
+        cluster.ship(&[app("/web", version)], &[job(version)]).go_on().go_on();
+        assert!(cluster.job_version() == version && cluster.job("report").definition.disabled);
+    }
+    let copy = cluster.release_of(&[app("/staging", "v4")], &[job("v4")]);
+    assert_eq!(risks(cluster.release(&copy, false, &[])), ["job-of-other-app"]);
+}
+
+#[test]
+fn a_rollback_names_a_separate_job_that_keeps_the_image() {
+    let mut cluster = Simulation::with_agents(1);
+    let version = |image| {
+        with(
+            with(app("/web", "x"), "instances", json!(0)),
+            "container",
+            json!({ "docker": { "image": image } }),
+        )
+    };
+    cluster.ship(&[version("web:1")], &[]).go_on().ship(&[version("web:2")], &[]).go_on();
+    cluster.define(with(job("x"), "container", json!({ "type": "DOCKER", "image": "web:2" })));
+    assert!(
+        cluster
+            .return_to(version("web:1"))
+            .unwrap()
+            .warnings
+            .concat()
+            .contains("report keeps the image")
+    );
+}

@@ -41,6 +41,7 @@ impl<'a> Scenario<'a> {
             agent.attributes.insert("containerizers".into(), "docker".into());
             agent.address = Some(format!("192.0.2.{}", number + 1));
         }
+        cluster.command(Command::SetSafeguards(apps.len().is_multiple_of(2))).unwrap();
         let (clients, counts, backup, files_in_backup, ages, dead_hosts) = Default::default();
         let mut scenario = Self {
             apps,
