@@ -1,6 +1,5 @@
 //! What a deployment changes.
 
-use crate::jobs::JobPlan;
 use crate::releases::Turn;
 use crate::risks::Risk;
 use serde::{Deserialize, Serialize};
@@ -138,4 +137,21 @@ pub struct Fit {
 pub struct Started {
     pub version: String,
     pub deployment_id: String,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+pub struct JobPlan {
+    /// Why its runs could not get their secrets.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub missing_secrets: Vec<String>,
+    pub name: String,
+    pub change: Action,
+    /// Whether the change causes a run that waits for neither a time nor a parent. Release 0.3.0 omits it.
+    pub runs_at_once: Option<bool>,
+    /// Describes the run that the change starts.
+    pub announcement: Option<String>,
+    #[serde(default)]
+    pub differences: Vec<Difference>,
 }

@@ -1,7 +1,7 @@
 //! Jobs and their runs.
 
 use crate::Timestamp;
-use crate::deploy::{Action, Difference};
+pub use crate::deploy::JobPlan;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -182,23 +182,6 @@ pub struct RunNumbers {
 pub struct JobPlanList {
     pub jobs: Vec<JobPlan>,
     pub warnings: Vec<String>,
-}
-
-#[derive(Debug, Serialize, Deserialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-#[serde(rename_all = "camelCase")]
-pub struct JobPlan {
-    /// Why its runs could not get their secrets.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub missing_secrets: Vec<String>,
-    pub name: String,
-    pub change: Action,
-    /// Whether the change causes a run that waits for neither a time nor a parent. Release 0.3.0 omits it.
-    pub runs_at_once: Option<bool>,
-    /// Describes the run that the change starts.
-    pub announcement: Option<String>,
-    #[serde(default)]
-    pub differences: Vec<Difference>,
 }
 
 /// A job that fails, or does not run in time.

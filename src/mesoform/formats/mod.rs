@@ -75,7 +75,7 @@ mod tests {
     fn the_release_refuses_each_format_that_it_cannot_read() {
         let release = SupportedFormats::parse("quorum=3 scheduler=2 agent.json=2 task.json=2");
         let refused_by_services =
-            SupportedFormats::parse("scheduler=4 launch.json=2 task.json=3 reservations.json=1");
+            SupportedFormats::parse("scheduler=5 launch.json=2 task.json=3 reservations.json=1");
         let is_refused = mesoform_quorum::NEWEST_LEVEL > release.newest("quorum");
         for (kind, format) in formats_of_the_crates() {
             let is_rewritten_by_up = matches!(kind, "plan" | "settings");

@@ -113,7 +113,10 @@ fn app_line(app: &AppStatus, waited: Duration) -> String {
         return format!("{} left", count(app.instances().len(), "instance"));
     }
     // The first offers arrive within milliseconds.
-    let waiting =
-        app.waiting.as_ref().filter(|_| waited.as_secs() > 0).or(app.pending_check.as_ref());
+    let waiting = app
+        .waiting
+        .as_ref()
+        .filter(|_| waited.as_secs() > 0 || !app.blocked_by.is_empty())
+        .or(app.pending_check.as_ref());
     readiness(app) + &waiting.map(|reason| format!("; {reason}")).unwrap_or_default()
 }

@@ -187,6 +187,16 @@ impl<'a> Release<'a> {
         {
             export::obstacles(&plan).for_each(|it| session.warn_once(&it));
         }
+        let jobs = routes::DeployJobs.call().body(&self.request.jobs.clone().into());
+        if self.mode.check
+            && let Ok(plan) = session.client.dry_run(jobs).await
+        {
+            definitions::warn(
+                session,
+                &self.definitions[self.request.apps.len()..],
+                &plan.warnings,
+            );
+        }
         Err(report(session.output, mistakes))
     }
 

@@ -132,9 +132,9 @@ fn a_nearly_full_store_is_a_problem_and_only_unused_tags_are_pruned_on_request()
         .write("web.yml", b"{id: web, instances: 0, container: {docker: {image: 'web:used'}}}");
     cluster.call("app deploy web.yml").expect_code(0);
     await_text(&cluster, "status", "is nearly full");
-    for options in ["", "--unused-tags 1h", "--unused-tags 1s --check"] {
+    for options in ["", "--unused-tags 1h", "--unused-tags 1m --check"] {
         cluster.call(&format!("image prune {options}")).expect_code(0);
     }
-    await_text(&cluster, "image prune --unused-tags 1s", "web:old was removed");
+    await_text(&cluster, "image prune --unused-tags 1m", "web:old was removed");
     cluster.call("image list").expect_text("web:used");
 }

@@ -2,6 +2,7 @@
 
 use crate::kit::mesoform;
 use crate::local_cluster::Cluster;
+use mesoform_api::releases::ReleaseRequest;
 use mesoform_api::routes::{self, Content, Permission, RouteId};
 use reqwest::{Client, Method, RequestBuilder};
 use serde_json::{Value, json};
@@ -134,6 +135,11 @@ async fn the_answers_of_all_routes_match_the_openapi_document() {
     let image = json!({ "name": "web:1", "digest": digest, "ids": [], "architectures": [], "bytes": 0, "pushedAt": version });
     api.call("PUT images", Some(image)).await;
     api.call("PUT secrets/shop/password", Some(json!({ "value": "x" }))).await;
+    api.call("PUT secrets/shop/password", Some(json!({ "value": "y" }))).await;
+    let command = json!({ "args": ["sleep", "1000"], "volumes": false, "noEntrypoint": false });
+    let command = text(&api.call("POST commands/web", Some(command)).await["id"]);
+    let release =
+        ReleaseRequest { apps: vec![json!({ "id": "new", "cmd": "x" })], ..Default::default() };
     let reads = format!(
         "overview?instances=true instances addresses addresses/web rollbacks apps apps/pod \
          apps/web/versions/{version} scaling/web reservations jobs job?name=job logs?app=/web agents \
@@ -155,6 +161,11 @@ async fn the_answers_of_all_routes_match_the_openapi_document() {
     for (line, body) in [
         ("POST logs?app=/web", Some(json!({ "positions": {} }))),
         ("POST deploy?dryRun=true", Some(json!({ "id": "new", "cmd": "x", "mem": 1e9 }))),
+        ("POST releases?dryRun=true", Some(json!(release))),
+        ("GET commands/web", None),
+        (&format!("DELETE commands/web?id={command}"), None),
+        ("POST secret-rollback/shop/password", None),
+        ("DELETE images/unused?tagAge=3600", None),
         ("POST promote/stable", None),
         ("POST yaml", Some(json!("id: web"))),
         ("POST problems/test", None),

@@ -105,6 +105,7 @@ declare namespace Api {
     oldSecrets?: Array<string>;
     missingSecrets?: Array<string>;
     preDeployTask?: string | null;
+    waitsForPromotion?: boolean;
   };
   type AppProblem = {
     app: string;
@@ -148,6 +149,8 @@ declare namespace Api {
     instances?: Array<InstanceStatus> | null;
     preDeploy?: string | null;
     oldSecrets?: Array<string>;
+    phase?: Phase | null;
+    pendingCheck?: string | null;
   };
   type Attempt = {
     number: number;
@@ -195,6 +198,23 @@ declare namespace Api {
   type Change = {
     topics: Array<Topic>;
   };
+  type CommandList = {
+    commands: Array<CommandRun>;
+  };
+  type CommandRun = {
+    id: string;
+    app: string;
+    isMigration: boolean;
+    state: CommandState;
+    startedAt: Timestamp;
+    endedAt: Timestamp | null;
+    host: string | null;
+    task: string | null;
+    exitCode: number | null;
+    message: string;
+    output: Array<string> | null;
+  };
+  type CommandState = "waiting" | "running" | "succeeded" | "failed" | "unknown";
   type ContainerEngine = {
     kind: string;
     version: string;
@@ -242,6 +262,13 @@ declare namespace Api {
     retried?: Array<string>;
     canary?: string | null;
     warnings: Array<string>;
+    jobs?: Array<JobPlan>;
+    removedLast?: Array<string>;
+    attachedTo?: string | null;
+    waits?: Turn | null;
+    risks?: Array<Risk>;
+    safeguards?: boolean;
+    registryImages?: Array<string>;
   };
   type Difference = {
     field: string;
@@ -514,13 +541,14 @@ declare namespace Api {
   type PastEventList = {
     events: Array<PastEvent>;
   };
+  type Phase = "migration" | "canary" | "rolling" | "undoing" | "unknown" | "dependencies";
   type Problem = {
     kind: string;
     subject: string;
     cause: string;
     cure: string;
   };
-  type ProblemKind = "crashing" | "unhealthy" | "waiting" | "staging" | "unreachable" | "stalled" | "unknown";
+  type ProblemKind = "crashing" | "unhealthy" | "waiting" | "staging" | "unreachable" | "stalled" | "unknown" | "migration" | "secret";
   type ProblemList = {
     problems: Array<CurrentProblem>;
     receivers: Array<ReceiverStatus>;
@@ -549,6 +577,11 @@ declare namespace Api {
     notices: Array<string>;
   };
   type Reservations = Record<string, unknown>;
+  type Risk = {
+    kind: string;
+    loss: string;
+    safeWay: string;
+  };
   type Rollback = {
     deployment: string;
     version: string;
@@ -647,6 +680,7 @@ declare namespace Api {
     unprotected_apps: AppSample;
     apps_with_old_secrets: AppSample;
     content?: ContentUsage | null;
+    safeguards?: boolean;
   };
   type SecretInfo = {
     name: string;
@@ -656,6 +690,7 @@ declare namespace Api {
     jobs: Array<string>;
     staleApps: Array<string>;
     problem: string | null;
+    hasPrevious?: boolean;
   };
   type SecretList = {
     secrets: Array<SecretInfo>;
@@ -678,6 +713,10 @@ declare namespace Api {
   type Started = {
     version: string;
     deploymentId: string;
+  };
+  type StartedCommand = {
+    id: string;
+    omittedVolumes: Array<string>;
   };
   type StatusRow = {
     state: string;
@@ -772,6 +811,11 @@ declare namespace Api {
   };
   type Topic = "deployments" | "agents" | "tasks" | "frameworks" | "apps" | "jobs" | "health";
   type Trigger = "schedule" | "parents" | "manual" | "unknown";
+  type Turn = {
+    reason: string;
+    isMigration: boolean;
+    ticket: Timestamp;
+  };
   type UnusedVolume = {
     app: string;
     path: string;

@@ -439,7 +439,8 @@ fn with_safeguards_a_failing_release_ends_when_an_old_instance_is_lost() {
         let mut cluster = Simulation::with_agents(2);
         cluster.command(Command::SetSafeguards(safeguards)).unwrap();
         cluster.ship(&[app("/web", "v1")], &[]).go_on().go_on().ship(&[app("/web", "v2")], &[]);
-        (0..4).for_each(|_| _ = cluster.launch().end_all("v2", TaskState::Failed).wait(3.0));
+        (0..4).for_each(|_| _ = cluster.send_offers().end_all("v2", TaskState::Failed).wait(3.0));
+        assert_eq!(cluster.problem_of_web().unwrap().kind, ProblemKind::Crashing);
         assert_eq!(cluster.end_all("v1", TaskState::Failed).go_on().running_commands(), expected);
     }
 }

@@ -120,6 +120,10 @@ impl Scenario<'_> {
         let releases =
             Vec::from_iter((0..self.apps.len()).map(|app| (app, Release::good(number, 2))));
         let release = self.release_of(&releases);
+        if phase == Phase::Canary {
+            self.deploy_all(Release::good(number + 1, 1));
+            self.run(15);
+        }
         let has_canary = matches!(phase, Phase::Canary | Phase::Dependencies);
         // The first of these that the scheduler accepts.
         let canaries = self.apps.iter().rev().filter(|_| has_canary).map(|app| Definitions {

@@ -160,7 +160,7 @@ impl<'a> Scenario<'a> {
             Step::Move { volume, steps } => self.move_volumes(volume, steps),
             Step::ShareVolumes => {
                 let container = json!({ "docker": { "image": "x" }, "volumes": [{ "hostPath": "data", "containerPath": "/data", "mode": "RO" }] });
-                _ = cluster.force_put(READER, json!({ "cpus": 0, "mem": 1, "container": container, "labels": { "MESOFORM_VOLUMES_OF": id(0) } }));
+                _ = cluster.force_put(READER, json!({ "cpus": 0.01, "mem": 16, "container": container, "labels": { "MESOFORM_VOLUMES_OF": id(0) } }));
             }
             Step::Drain(agent) => self.request(Command::Drain { host: host(agent) }),
             Step::Undrain(agent) => self.request(Command::Undrain { host: host(agent) }),

@@ -184,7 +184,8 @@ pub fn of_kind(kind: usize, apps: usize, random: &mut Random) -> Step {
         34 => Step::Promote(app),
         35..=38 => Step::Disturb {
             number: 5 * random.below(200),
-            phase: random.pick(Phase::ALL),
+            // Most apps refuse a canary.
+            phase: random.pick(&[Phase::ALL, &[Phase::Canary; 3], &[Phase::Dependencies]].concat()),
             is_failover: random.one_in(2),
         },
         39 => Step::Rollback(app),
