@@ -306,3 +306,6 @@ impl VersionOutcome {
         matches!(self, Self::Ready | Self::Unknown)
     }
 }
+
+/// Why each app waits in the first moment after its deployment.
+pub const NO_OFFER_YET: &str = "no agent has made an offer yet";

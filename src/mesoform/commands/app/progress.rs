@@ -3,12 +3,12 @@
 use super::status::{readiness, short_name};
 use crate::commands::session::{Session, print_event};
 use crate::render::{self, count, one_line};
+use mesoform_api::apps::NO_OFFER_YET;
 use mesoform_api::apps::{AppStatus, InstanceState, InstanceStatus};
 use mesoform_cluster::{RunEvent, RunObserver};
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
 
 /// The last state that was seen of an app.
 #[derive(Default)]
@@ -23,7 +23,6 @@ pub struct Progress {
     /// `None` for JSON.
     observer: Option<Arc<dyn RunObserver>>,
     apps: BTreeMap<String, Seen>,
-    began: Instant,
 }
 
 impl Progress {
@@ -32,7 +31,7 @@ impl Progress {
         if let Some(observer) = &observer {
             observer.on_event(RunEvent::Phase { phase: "deploy", title: "Wait for the instances" });
         }
-        Self { observer, apps: BTreeMap::new(), began: Instant::now() }
+        Self { observer, apps: BTreeMap::new() }
     }
 
     pub fn has_begun(&self) -> bool {
@@ -51,8 +50,7 @@ impl Progress {
         let before = self.apps.remove(id);
         let is_first = before.is_none();
         let mut before = before.unwrap_or_default();
-        let line =
-            app.map_or_else(|| "removed".to_owned(), |app| app_line(app, self.began.elapsed()));
+        let line = app.map_or_else(|| "removed".to_owned(), app_line);
         if line != before.line {
             self.show_app(id, app, &line);
         }
@@ -108,7 +106,7 @@ impl Progress {
     }
 }
 
-fn app_line(app: &AppStatus, waited: Duration) -> String {
+fn app_line(app: &AppStatus) -> String {
     if app.wanted == 0 {
         return format!("{} left", count(app.instances().len(), "instance"));
     }
@@ -116,7 +114,7 @@ fn app_line(app: &AppStatus, waited: Duration) -> String {
     let waiting = app
         .waiting
         .as_ref()
-        .filter(|_| waited.as_secs() > 0 || !app.blocked_by.is_empty())
+        .filter(|reason| *reason != NO_OFFER_YET)
         .or(app.pending_check.as_ref());
     readiness(app) + &waiting.map(|reason| format!("; {reason}")).unwrap_or_default()
 }

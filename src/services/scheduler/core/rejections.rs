@@ -4,6 +4,7 @@ use super::mismatch::host_ports;
 use super::offer_plan::fixed_ports;
 use super::{Offer, OfferMismatch, decimal};
 use crate::model::{AppDefinition, Timestamp};
+use mesoform_api::apps::NO_OFFER_YET;
 use mesoform_sharedmap::SharedMap;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -88,7 +89,7 @@ impl Rejections {
         let mut clauses: Vec<String> =
             kinds.into_iter().map(|(count, closest)| clause(app, count, closest)).collect();
         match drained {
-            0 if clauses.is_empty() => clauses.push("no agent has made an offer yet".to_owned()),
+            0 if clauses.is_empty() => clauses.push(NO_OFFER_YET.to_owned()),
             0 => {}
             1 => clauses.push("1 host is drained".to_owned()),
             _ => clauses.push(format!("{drained} hosts are drained")),
