@@ -32,7 +32,7 @@ where
     retry_until(Instant::now() + CALL_TIMEOUT, pool, what, attempt_timeout, attempt).await
 }
 
-async fn retry_until<T, F>(
+pub(crate) async fn retry_until<T, F>(
     deadline: Instant,
     pool: &Pool,
     what: &'static str,
