@@ -22,6 +22,7 @@ pub const CHUNK_SIZE: usize = 120 << 10;
 
 /// The limit for a side that sends only pings, for example since its disk hangs.
 const STALL_TIMEOUT: Duration = Duration::from_secs(900);
+const REMARK_BYTES: usize = 1000;
 const QUEUE: usize = 16;
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -39,6 +40,10 @@ pub enum Direction {
     Read,
     /// The volume must be empty. The agent acknowledges each archive when it is on the disk.
     Write,
+    /// A request with data updates a copy on the agent's disk, and is acknowledged. An empty one gets the archive of that copy.
+    Stage,
+    /// The agent sends an error as soon as the disk has no more room for scratch copies. Before that, it sends one empty stream.
+    Guard,
 }
 
 /// One end of a connection. Errors begin with the name of the other end.
@@ -57,8 +62,8 @@ pub struct Sender {
 pub struct Receiver {
     peer: String,
     frames: mpsc::Receiver<Frame>,
-    /// The last remark, which explains the failure of a command.
-    remark: Bytes,
+    /// The end of the remarks, which explains the failure of a command.
+    remark: Vec<u8>,
     runtime: Handle,
 }
 
@@ -94,7 +99,7 @@ impl Channel {
         let (peer, runtime) = (peer.to_owned(), Handle::current());
         Self {
             sender: Sender { peer: peer.clone(), frames: outgoing, runtime: runtime.clone() },
-            receiver: Receiver { peer, frames: incoming, remark: Bytes::new(), runtime },
+            receiver: Receiver { peer, frames: incoming, remark: Vec::new(), runtime },
         }
     }
 
@@ -186,7 +191,8 @@ impl Receiver {
                 )))
             }
             Frame::Stderr(remark) => {
-                self.remark = remark.clone();
+                self.remark.extend_from_slice(&remark);
+                self.remark.drain(..self.remark.len().saturating_sub(REMARK_BYTES));
                 Ok(Some(Frame::Stderr(remark)))
             }
             frame => Ok(Some(frame)),
@@ -224,7 +230,14 @@ impl Read for Reader<'_> {
         while self.chunk.as_ref().is_some_and(Bytes::is_empty) {
             let runtime = self.receiver.runtime.clone();
             self.chunk = runtime
-                .block_on(async { timeout(self.patience, self.receiver.data()).await })??;
+                .block_on(async { timeout(self.patience, self.receiver.data()).await })
+                .map_err(|_| {
+                    io::Error::other(format!(
+                        "{} has sent nothing for {} s",
+                        self.receiver.peer,
+                        self.patience.as_secs()
+                    ))
+                })??;
         }
         self.chunk.as_mut().map_or(Ok(0), |chunk| chunk.reader().read(buffer))
     }

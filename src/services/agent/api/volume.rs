@@ -1,6 +1,8 @@
 //! Sends the content of a volume to the scheduler, or fills a new volume.
 
 use super::Api;
+use crate::paths::AgentPaths;
+use crate::volumes::staging::{StagedCopy, check_room};
 use crate::volumes::{self, archive};
 use axum::extract::State;
 use axum::response::Response;
@@ -14,8 +16,11 @@ use mesoform_streams::upgrade::Upgrade;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::Duration;
 use std::{fs, io};
 use tokio::runtime::Handle;
+
+const GUARD_INTERVAL: Duration = Duration::from_millis(50);
 
 pub async fn open(
     State(api): State<Arc<Api>>,
@@ -47,13 +52,18 @@ pub async fn open(
         }
     }
     tracing::info!(volume = id, ?direction, "transferring a persistent volume");
-    Ok(upgrade.serve("the scheduler", move |channel| async move {
+    Ok(upgrade.serve("the scheduler", move |mut channel| async move {
         let runtime = Handle::current();
         // Not `spawn_blocking`, for which the agent would wait when it stops.
         let _ =
             std::thread::Builder::new().name("transfer".into()).spawn(move || match direction {
                 Direction::Read => send(channel, folder, &runtime),
                 Direction::Write => receive(channel, &folder, &runtime),
+                Direction::Stage => {
+                    let result = stage(&mut channel, &api.paths, folder, &runtime);
+                    runtime.block_on(channel.sender.end(result))
+                }
+                Direction::Guard => runtime.block_on(guard(channel, &folder)),
             });
     }))
 }
@@ -75,4 +85,28 @@ fn receive(mut channel: Channel, folder: &Path, runtime: &Handle) -> io::Result<
             failure => return runtime.block_on(channel.sender.end(failure)),
         }
     }
+}
+
+fn stage(
+    channel: &mut Channel,
+    paths: &AgentPaths,
+    folder: PathBuf,
+    runtime: &Handle,
+) -> io::Result<()> {
+    let mut copy = StagedCopy::new(paths, folder)?;
+    while io::copy(&mut channel.receiver.reader(), &mut io::sink())? > 0 {
+        copy.update()?;
+        runtime.block_on(channel.sender.end(Ok(())))?;
+    }
+    channel.sender.write_stream(|output| copy.pack(output))
+}
+
+async fn guard(mut channel: Channel, folder: &Path) -> io::Result<()> {
+    channel.sender.end(check_room(folder, 0)).await?;
+    while tokio::time::timeout(GUARD_INTERVAL, channel.receiver.finish()).await.is_err() {
+        if let failure @ Err(_) = check_room(folder, 0) {
+            return channel.sender.end(failure).await;
+        }
+    }
+    Ok(())
 }

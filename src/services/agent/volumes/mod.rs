@@ -5,10 +5,12 @@
 //! work_dir/volumes/reservations.json   the reservations and volumes
 //! work_dir/volumes/<id>-<hash>/        the data of a volume
 //! work_dir/volumes/.destroyed/         folders that are being deleted
+//! work_dir/volumes/.staging/           copies that a backup is uploading
 //! ```
 
 pub mod archive;
 mod monitor;
+pub mod staging;
 
 pub use monitor::monitor;
 

@@ -24,6 +24,7 @@ pub async fn monitor(
     mut reserved: watch::Receiver<Resources>,
     events: mpsc::Sender<Event>,
 ) {
+    super::staging::discard_all(&paths);
     loop {
         let (paths, current) = (paths.clone(), reserved.borrow_and_update().clone());
         let has_volumes = current.volumes().next().is_some();
@@ -68,7 +69,7 @@ fn measure(paths: &AgentPaths, reserved: &Resources) -> Vec<VolumeUsage> {
 }
 
 /// Like `du`: follows no symbolic links, and counts a file with several names once. Skips what it cannot read.
-fn used_bytes(root: &Path) -> u64 {
+pub(super) fn used_bytes(root: &Path) -> u64 {
     let (mut folders, mut linked, mut bytes) = (vec![root.to_owned()], HashSet::new(), 0u64);
     while let Some(folder) = folders.pop() {
         for entry in fs::read_dir(folder).into_iter().flatten().flatten() {

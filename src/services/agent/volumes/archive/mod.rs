@@ -17,6 +17,7 @@ use std::path::Path;
 const BEGIN: &str = "27 comment=mesoform volume\n";
 const END: &str = "35 comment=mesoform crc32 ";
 const REMOVAL: u8 = b'R';
+const CAPABILITIES: &str = "security.capability";
 const XATTR: &str = "SCHILY.xattr.";
 /// For values with line breaks, which the crate `tar` cannot read.
 const XATTR_IN_BASE64: &str = "LIBARCHIVE.xattr.";
@@ -27,7 +28,7 @@ fn end_record(checksum: &crc32fast::Hasher) -> String {
 
 /// Labels of SELinux and the like belong to the host.
 fn is_kept_attribute(name: &str) -> bool {
-    name.starts_with("user.") || name.starts_with("system.posix_acl_")
+    name == CAPABILITIES || name.starts_with("user.") || name.starts_with("system.posix_acl_")
 }
 
 fn at(path: &Path) -> impl Fn(io::Error) -> io::Error {

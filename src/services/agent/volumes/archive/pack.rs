@@ -178,7 +178,7 @@ impl Pass<'_> {
                 Err(_) => self.archive.append_link(&mut header, name, target),
             };
         }
-        self.add_attributes(&path_of(handle))?;
+        self.add_attributes(&path_of(handle), metadata)?;
         if kind.is_file() {
             return self.add_file(&File::open(path_of(handle))?, metadata, name);
         }
@@ -186,7 +186,7 @@ impl Pass<'_> {
         self.archive.append_data(&mut header(metadata, kind), name, io::empty())
     }
 
-    fn add_attributes(&mut self, path: &Path) -> io::Result<()> {
+    fn add_attributes(&mut self, path: &Path, metadata: &Metadata) -> io::Result<()> {
         let length = rustix::fs::listxattr(path, &mut self.buffer[..]).unwrap_or(0);
         let (names, mut records) =
             (String::from_utf8_lossy(&self.buffer[..length]).into_owned(), Vec::new());
@@ -203,6 +203,12 @@ impl Pass<'_> {
                 ),
                 value => (format!("{XATTR}{name}"), value.to_vec()),
             });
+        }
+        if metadata.mtime_nsec() > 0 && metadata.mtime() > 0 {
+            records.push((
+                "mtime".to_owned(),
+                format!("{}.{:09}", metadata.mtime(), metadata.mtime_nsec()).into_bytes(),
+            ));
         }
         self.archive
             .append_pax_extensions(records.iter().map(|(key, value)| (key.as_str(), &value[..])))

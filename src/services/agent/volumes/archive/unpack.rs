@@ -1,6 +1,8 @@
 //! Applies an archive to a folder that no task uses. The archive may come from anywhere, so no link is followed.
 
-use super::{BEGIN, END, REMOVAL, XATTR, XATTR_IN_BASE64, at, end_record, is_kept_attribute};
+use super::{
+    BEGIN, CAPABILITIES, END, REMOVAL, XATTR, XATTR_IN_BASE64, at, end_record, is_kept_attribute,
+};
 use base64::prelude::{BASE64_STANDARD_NO_PAD, Engine as _};
 use mesoform_streams::transfer::CHUNK_SIZE;
 use nix::fcntl::AT_FDCWD;
@@ -37,7 +39,7 @@ struct Attributes {
     owner: (u32, u32),
     /// `None` for a link.
     mode: Option<u32>,
-    modified: i64,
+    modified: TimeSpec,
     extended: Vec<(String, Vec<u8>)>,
 }
 
@@ -185,13 +187,18 @@ fn remove(path: &Path) -> io::Result<()> {
 
 impl Attributes {
     fn of(entry: &mut Entry<'_, Input<'_>>) -> io::Result<Self> {
-        let mut extended = Vec::new();
+        let (mut extended, mut nanos) = (Vec::new(), 0);
         for record in entry.pax_extensions()?.into_iter().flatten().flatten() {
             let (key, value) = (record.key().unwrap_or_default(), record.value_bytes());
             if key.starts_with("GNU.sparse.") {
                 return Err(io::Error::other(
                     "sparse files need GNU's format; use `tar --format=gnu`",
                 ));
+            }
+            if let ("mtime", Some((_, fraction))) =
+                (key, record.value().ok().and_then(|it| it.split_once('.')))
+            {
+                nanos = format!("{fraction:0<9.9}").parse::<u32>().unwrap_or(0);
             }
             let decoded =
                 key.strip_prefix(XATTR_IN_BASE64).zip(BASE64_STANDARD_NO_PAD.decode(value).ok());
@@ -207,23 +214,26 @@ impl Attributes {
         Ok(Self {
             owner: (id(header.uid()?)?, id(header.gid()?)?),
             mode,
-            modified: header.mtime()?.try_into().unwrap_or(0),
+            modified: TimeSpec::new(header.mtime()?.try_into().unwrap_or(0), nanos.into()),
             extended,
         })
     }
 
     fn apply(&self, path: &Path) -> io::Result<()> {
         // The agent of a local cluster cannot give files away.
-        if nix::unistd::geteuid().is_root() {
+        let is_root = nix::unistd::geteuid().is_root();
+        if is_root {
             lchown(path, Some(self.owner.0), Some(self.owner.1))?;
         }
         if let Some(mode) = self.mode {
-            for (name, value) in &self.extended {
+            for (name, value) in
+                self.extended.iter().filter(|(name, _)| is_root || name != CAPABILITIES)
+            {
                 rustix::fs::lsetxattr(path, name, value, rustix::fs::XattrFlags::empty())?;
             }
             fs::set_permissions(path, Permissions::from_mode(mode))?;
         }
-        let time = TimeSpec::new(self.modified, 0);
+        let time = self.modified;
         Ok(utimensat(AT_FDCWD, path, &time, &time, UtimensatFlags::NoFollowSymlink)?)
     }
 }
