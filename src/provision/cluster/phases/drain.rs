@@ -107,10 +107,13 @@ pub(super) async fn move_instances(run: &Run, hosts: &[AgentHost]) -> Result<(),
         let deadline = Instant::now() + START_TIMEOUT.min(run.options.deadline);
         let mut start = async || run_drained_command(run, "drain", hostname).await;
         let status = wait_for_scheduler(name, deadline, &*run.observer, &mut start).await?;
-        for volume in status.reserved.volumes().map(volumes::describe) {
-            let message = format!(
-                "{name}: {volume} stays here; unless --move-volumes has copied it, its instance waits for this host"
-            );
+        for volume in status.reserved.volumes() {
+            let fate = if volumes::is_set_aside(volume, &status.reserved) {
+                "is an old copy, which no instance uses"
+            } else {
+                "stays here, and its instance waits for this host"
+            };
+            let message = format!("{name}: {} {fate}", volumes::describe(volume));
             run.observer.on_event(RunEvent::Notice { message });
         }
     }

@@ -12,6 +12,8 @@ use serde::Deserialize;
 
 /// The label in which the scheduler names the app of a reservation.
 const APP_LABEL: &str = "marathon_app_id";
+const INSTANCE_LABEL: &str = "marathon_task_id";
+const MARK_LABEL: &str = "mesoform_set_aside";
 
 /// A persistent volume on a host.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -24,6 +26,13 @@ pub struct HostVolume {
 #[derive(Deserialize)]
 struct ReservationsFile {
     reserved: Resources,
+}
+
+/// Whether the scheduler has marked the volume as the old copy of a move or an import.
+pub(super) fn is_set_aside(volume: &PersistentVolume, reserved: &Resources) -> bool {
+    reserved.reservations().any(|it| {
+        it.label(MARK_LABEL).is_some() && it.label(INSTANCE_LABEL) == volume.label(INSTANCE_LABEL)
+    })
 }
 
 pub(super) fn describe(volume: &PersistentVolume) -> String {
