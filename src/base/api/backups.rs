@@ -2,6 +2,7 @@
 
 use crate::Timestamp;
 use crate::monitoring::Problem;
+use crate::volumes::lineage;
 use serde::{Deserialize, Serialize};
 
 /// The secret that has the [`BackupSettings`].
@@ -14,9 +15,17 @@ pub struct BackupSettings {
     pub location: BackupLocation,
     /// The public key for age.
     pub recipient: String,
-    /// A cron expression, in UTC.
-    pub schedule: String,
-    pub keep_seconds: u64,
+    /// A cron expression, in UTC. If this or a later field is omitted, its stored value stays.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, schemars(with = "String"))]
+    pub schedule: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, schemars(with = "u64"))]
+    pub keep_seconds: Option<u64>,
+    /// Of older backups, only the last one of each day stays.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, schemars(with = "u64"))]
+    pub thin_seconds: Option<u64>,
 }
 
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -29,6 +38,9 @@ pub struct BackupLocation {
     pub region: Option<String>,
     pub access_key_id: Option<String>,
     pub secret_access_key: Option<String>,
+    /// Temporary keys have one. They expire, so the cluster never gets them.
+    #[serde(skip)]
+    pub session_token: Option<String>,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -46,6 +58,21 @@ pub struct BackupStatus {
     pub problems: Vec<Problem>,
     /// The apps with volumes that ask for no backup.
     pub omitted_apps: Vec<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, schemars(with = "String"))]
+    pub schedule: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, schemars(with = "Retention"))]
+    pub retention: Option<Retention>,
+    /// The `writer` of the backups of this cluster.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, schemars(with = "String"))]
+    pub writer: Option<String>,
+    /// The apps whose volumes are being saved.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub running_apps: Vec<String>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
 }
 
 /// Also the content of its `index.json`.
@@ -62,6 +89,27 @@ pub struct Backup {
     pub volumes: Vec<SavedVolume>,
     /// The apps whose volumes could not be saved.
     pub failed_apps: Vec<String>,
+    /// The volumes that belong into it, and are not saved: still running, failed or lost.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unsaved: Vec<UnsavedVolume>,
+    /// The secrets, images and files that could not be read.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub omissions: Vec<String>,
+    /// The public key of its files.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, schemars(with = "String"))]
+    pub recipient: Option<String>,
+    /// Identifies the quorum that has written it. A restore makes a new one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, schemars(with = "String"))]
+    pub writer: Option<String>,
+    /// The setting at that time.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, schemars(with = "Retention"))]
+    pub retention: Option<Retention>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, schemars(with = "Verification"))]
+    pub verification: Option<Verification>,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -70,10 +118,89 @@ pub struct Backup {
 pub struct SavedVolume {
     pub app: String,
     pub instance: String,
-    /// Null for a dump, which stands for all volumes of the instance.
+    /// Null for a dump.
     pub container_path: Option<String>,
     /// In the folder of its backup.
     pub file: String,
     /// Before compression.
     pub bytes: u64,
+    /// The volumes that a dump stands for, if its app has said so.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub covers: Vec<String>,
+    /// When it was read, if that was a later attempt.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, schemars(with = "Timestamp"))]
+    pub retried_at: Option<Timestamp>,
+    /// The size of the last large copy, if this one is much smaller. That copy is not pruned.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, schemars(with = "u64"))]
+    pub shrunk_from: Option<u64>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+pub struct UnsavedVolume {
+    pub app: String,
+    pub instance: String,
+    /// Null for a dump.
+    pub container_path: Option<String>,
+}
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+pub struct Retention {
+    pub keep_seconds: u64,
+    /// Of older backups, only the last one of each day stays.
+    pub thin_seconds: Option<u64>,
+}
+
+/// The result of the last `mesoform backup verify`.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+pub struct Verification {
+    pub time: Timestamp,
+    pub failures: usize,
+    /// The volumes whose files were read, but not restored.
+    pub only_read: usize,
+}
+
+/// What pruning deletes, wholly or in part.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+pub struct PrunedBackups {
+    pub times: Vec<Timestamp>,
+}
+
+/// Identifies a volume or a dump in all backups: the lineage of its instance, and its path.
+pub type VolumeKey = (String, Option<String>);
+
+impl SavedVolume {
+    pub fn key(&self) -> VolumeKey {
+        self.unsaved().key()
+    }
+
+    pub fn unsaved(&self) -> UnsavedVolume {
+        UnsavedVolume {
+            app: self.app.clone(),
+            instance: self.instance.clone(),
+            container_path: self.container_path.clone(),
+        }
+    }
+}
+
+impl UnsavedVolume {
+    pub fn key(&self) -> VolumeKey {
+        (lineage(&self.instance).to_owned(), self.container_path.clone())
+    }
+
+    /// For messages.
+    pub fn name(&self) -> String {
+        self.container_path
+            .as_ref()
+            .map_or("the dump".to_owned(), |path| format!("the volume {path}"))
+    }
 }

@@ -91,8 +91,12 @@ labels! {
     STABLE_INDEX: Flag = Flag, "false", Replace;
     /// How long the persistent volumes are kept after the app was removed.
     VOLUME_RETENTION_SECONDS: Integer<u64> = whole_number(0..=MAX_SECONDS), "until they are wiped", Replace;
-    /// Puts the persistent volumes into scheduled backups: while the instance is stopped, or while they may change.
-    BACKUP: Text = Text("stop or live"), "no backup", Keep;
+    /// Puts the persistent volumes into scheduled backups: as the dump of a database, while the instance is stopped, or while they may change.
+    BACKUP: Text = Text("postgres, mysql, stop or live"), "no backup", Keep;
+    /// How single volumes are saved, as in `data=dump uploads=live cache=none`.
+    BACKUP_VOLUMES: Text = Text("`PATH=METHOD` with dump, stop, live or none, with blanks between them"), "as the app", Keep;
+    /// The time limit for the backup of each volume or dump.
+    BACKUP_TIMEOUT_SECONDS: Integer<u64> = integer(1..=DAY), "86400", Keep;
     /// Runs in each instance during a scheduled backup, which saves its standard output instead of the volumes.
     BACKUP_COMMAND: Text = Text("a shell command"), "none", Keep;
     /// Reads that dump from standard input, in an instance with empty volumes.

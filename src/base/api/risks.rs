@@ -15,6 +15,12 @@ names! {
         RollbackPastSecret = "rollback-past-secret",
         SecondRollback = "second-rollback",
         JobOfOtherApp = "job-of-other-app",
+        RunTwice = "run-twice",
+        EmptyVolumes = "empty-volumes",
+        ShrunkenBackup = "shrunken-backup",
+        ShorterRetention = "shorter-retention",
+        OtherBackupKey = "other-backup-key",
+        SecondWriter = "second-writer",
         DisableSafeguards = "disable-safeguards",
     }
 }
@@ -39,6 +45,10 @@ impl Risk {
 impl fmt::Display for Risk {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { kind, loss, safe_way } = self;
+        // Its safe way says when the option is right.
+        if kind == RiskKind::RunTwice.as_str() {
+            return write!(f, "{loss}. {safe_way}");
+        }
         write!(f, "{loss}. {safe_way}, or accept this with --allow {kind}")
     }
 }

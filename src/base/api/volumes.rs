@@ -33,6 +33,23 @@ pub struct Volume {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[cfg_attr(test, schemars(with = "Timestamp"))]
     pub backed_up_at: Option<Timestamp>,
+    /// For the copies of a move or an import.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, schemars(with = "CopyHistory"))]
+    pub history: Option<CopyHistory>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+pub struct CopyHistory {
+    /// Where its data came from; null for the first volumes of an instance.
+    pub origin: Option<String>,
+    pub created_at: Option<Timestamp>,
+    /// When another copy has taken its place.
+    pub left_at: Option<Timestamp>,
+    /// Its host did not answer then, so it may have later writes.
+    pub may_have_run_on: bool,
 }
 
 impl Volume {

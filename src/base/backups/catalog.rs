@@ -1,4 +1,4 @@
-//! The backups of one cluster, the names of their files, and the rule for pruning. No IO.
+//! The backups of one cluster, and the names of their files. No IO.
 
 use mesoform_api::Timestamp;
 use mesoform_api::backups::{Backup, SavedVolume};
@@ -8,8 +8,13 @@ use std::collections::BTreeSet;
 pub const FORMAT: u32 = 1;
 pub const QUORUM_FILE: &str = "quorum.gz.age";
 pub const SECRETS_FILE: &str = "secrets.json.age";
-/// It is written last, so a backup without it is unfinished.
-pub(crate) const INDEX_FILE: &str = "index.json";
+/// It names only complete files, and is written again after each volume.
+pub const INDEX_FILE: &str = "index.json";
+
+/// A copy with less than this part of the size of its predecessor has shrunk sharply.
+const SHRINK_DIVISOR: u64 = 3;
+/// Smaller ones vary too much.
+const MIN_LARGE_BYTES: u64 = 64 << 10;
 
 /// Oldest first.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -36,41 +41,49 @@ pub(crate) fn is_own(file: &str) -> bool {
 }
 
 impl Catalog {
-    /// The last good backup of an instance, or of one from which it has its data.
-    pub fn last_of(&self, instance: &str) -> Option<(Timestamp, Vec<&SavedVolume>)> {
-        let mut all = self.0.iter().rev().map(|backup| {
-            (
-                backup.time,
-                Vec::from_iter(
-                    backup.volumes.iter().filter(|it| lineage(&it.instance) == lineage(instance)),
-                ),
-            )
-        });
-        all.find(|(_, volumes)| !volumes.is_empty())
+    /// The last good copies of the volumes of an instance, or of one from which it has its data, with the times of their
+    /// backups. An older backup supplies what the last one lacks. A dump comes last.
+    pub fn last_of(&self, instance: &str) -> Vec<(Timestamp, &SavedVolume)> {
+        let is_own = |other: &str| lineage(other) == lineage(instance);
+        let Some(last) =
+            self.0.iter().rfind(|backup| backup.volumes.iter().any(|it| is_own(&it.instance)))
+        else {
+            return Vec::new();
+        };
+        let keys =
+            last.volumes.iter().map(SavedVolume::key).chain(last.unsaved.iter().map(|it| it.key()));
+        let mut found = Vec::from_iter(
+            keys.filter(|(own, _)| is_own(own))
+                .filter_map(|key| self.copies().rfind(|(_, it)| it.key() == key)),
+        );
+        found.sort_by_key(|(_, it)| it.container_path.is_none());
+        found
     }
 
-    /// What stays: the backups from `cutoff` on, the newest one, and the last good copy of each volume.
-    #[must_use]
-    pub fn pruned(&self, cutoff: Timestamp) -> Self {
-        let (mut kept, mut seen) = (Vec::new(), BTreeSet::new());
-        for backup in self.0.iter().rev() {
-            let last = backup
-                .volumes
-                .iter()
-                .filter(|it| seen.insert((lineage(&it.instance), &it.container_path)));
-            let volumes = Vec::from_iter(last.cloned());
-            if kept.is_empty() || backup.time >= cutoff {
-                kept.push(backup.clone());
-            } else if !volumes.is_empty() {
-                kept.push(Backup {
-                    format: backup.format,
-                    time: backup.time,
-                    volumes,
-                    ..Backup::default()
-                });
-            }
-        }
-        Self(kept.into_iter().rev().collect())
+    /// All saved volumes with the times of their backups, oldest first.
+    pub fn copies(&self) -> impl DoubleEndedIterator<Item = (Timestamp, &SavedVolume)> {
+        self.0.iter().flat_map(|backup| backup.volumes.iter().map(|it| (backup.time, it)))
+    }
+
+    /// The value for [`SavedVolume::shrunk_from`]. A new instance is compared with one that `is_gone`, as after a wipe.
+    pub fn shrink_of(&self, new: &SavedVolume, is_gone: impl Fn(&str) -> bool) -> Option<u64> {
+        let of_app = || {
+            self.copies()
+                .map(|(_, it)| it)
+                .filter(|it| it.app == new.app && it.container_path == new.container_path)
+        };
+        let last = of_app()
+            .rfind(|it| it.key() == new.key())
+            .or_else(|| of_app().rfind(|it| is_gone(&it.instance)))?;
+        let large = last.shrunk_from.unwrap_or(last.bytes);
+        (large >= MIN_LARGE_BYTES && new.bytes < large / SHRINK_DIVISOR).then_some(large)
+    }
+
+    /// Removes and returns what another cluster has written since the first backup of `writer`.
+    pub fn split_off_foreign(&mut self, writer: &str) -> Self {
+        let is_own = |backup: &Backup| backup.writer.as_deref() == Some(writer);
+        let first = self.0.iter().position(is_own).unwrap_or(self.0.len());
+        Self(self.0.extract_if(first.., |it| it.writer.is_some() && !is_own(it)).collect())
     }
 
     pub fn files(&self) -> BTreeSet<String> {
@@ -87,5 +100,18 @@ impl Catalog {
             );
         }
         files
+    }
+}
+
+/// Makes `backup` name only the volumes whose files exist.
+pub(crate) fn drop_missing(backup: &mut Backup, files: &BTreeSet<String>) {
+    let time = backup.time;
+    let exists = |name: &str| files.contains(&file_of(time, name));
+    backup.has_quorum &= exists(QUORUM_FILE) && exists(SECRETS_FILE);
+    for lost in backup.volumes.extract_if(.., |it| !exists(&it.file)) {
+        backup.unsaved.push(lost.unsaved());
+        if !backup.failed_apps.contains(&lost.app) {
+            backup.failed_apps.push(lost.app);
+        }
     }
 }

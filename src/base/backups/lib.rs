@@ -2,10 +2,15 @@
 //! them. `docs/operate/backups.md` has the layout.
 
 mod catalog;
+mod client;
+mod encryption;
 mod key;
 mod repository;
+mod retention;
 mod storage;
 
-pub use catalog::{Catalog, FORMAT, QUORUM_FILE, SECRETS_FILE, content_file, file_of};
+pub use catalog::{Catalog, FORMAT, INDEX_FILE, QUORUM_FILE, SECRETS_FILE, content_file, file_of};
+pub use encryption::decrypt;
 pub use key::Key;
-pub use repository::Repository;
+pub use repository::{Contents, Repository};
+pub use retention::Occasion;

@@ -1,32 +1,24 @@
 //! Opens a bucket or a folder.
 
+use crate::client::Client;
 use mesoform_api::backups::BackupLocation;
-use mesoform_download::{ClientSettings, Proxies};
-use object_store::aws::AmazonS3Builder;
-use object_store::client::{HttpClient, HttpConnector};
+use object_store::aws::{AmazonS3Builder, Checksum};
 use object_store::local::LocalFileSystem;
 use object_store::path::Path;
 use object_store::prefix::PrefixStore;
-use object_store::{ClientOptions, ObjectStore};
+use object_store::{BackoffConfig, ObjectStore, RetryConfig};
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// It also limits the upload of one part.
-const READ_TIMEOUT: Duration = Duration::from_secs(300);
+/// How long one request is repeated. Its signature is valid for 15 minutes.
+pub const PATIENCE: Duration = Duration::from_secs(600);
+const MAX_PAUSE: Duration = Duration::from_secs(10);
 
-/// The host's proxies and CA certificates apply, as for all other servers outside of the cluster.
-#[derive(Debug)]
-struct Connector(reqwest::Client);
-
-impl HttpConnector for Connector {
-    fn connect(&self, _: &ClientOptions) -> object_store::Result<HttpClient> {
-        Ok(HttpClient::new(self.0.clone()))
-    }
-}
-
-pub fn open(location: &BackupLocation) -> io::Result<Arc<dyn ObjectStore>> {
-    let BackupLocation { url, endpoint, region, access_key_id, secret_access_key } = location;
+/// A bucket with Object Lock demands `checksums`, and some servers reject them.
+pub fn open(location: &BackupLocation, checksums: bool) -> io::Result<Arc<dyn ObjectStore>> {
+    let BackupLocation { url, endpoint, region, access_key_id, secret_access_key, session_token } =
+        location;
     let invalid = |cause: &str| io::Error::other(format!("{url}: {cause}"));
     if url.starts_with('/') {
         let folder = LocalFileSystem::new_with_prefix(url)
@@ -57,10 +49,8 @@ pub fn open(location: &BackupLocation) -> io::Result<Arc<dyn ObjectStore>> {
     });
     let endpoint = endpoint
         .ok_or_else(|| invalid("the endpoint must be a URL such as https://s3.example.com"))?;
-    let client = ClientSettings::new(Proxies::of_this_process(), READ_TIMEOUT)
-        .build(|it| it)
-        .map_err(io::Error::other)?;
-    let bucket = AmazonS3Builder::new()
+    let backoff = BackoffConfig { max_backoff: MAX_PAUSE, base: 3.0, ..BackoffConfig::default() };
+    let mut bucket = AmazonS3Builder::new()
         .with_endpoint(endpoint.as_str().trim_end_matches('/'))
         .with_allow_http(true)
         .with_bucket_name(bucket)
@@ -69,6 +59,27 @@ pub fn open(location: &BackupLocation) -> io::Result<Arc<dyn ObjectStore>> {
         .with_secret_access_key(key)
         // Google's and some other implementations lack it.
         .with_disable_bulk_delete(true)
-        .with_http_connector(Connector(client));
+        .with_retry(RetryConfig { backoff, max_retries: usize::MAX, retry_timeout: PATIENCE })
+        .with_http_connector(Client::new()?);
+    if checksums {
+        bucket = bucket.with_checksum_algorithm(Checksum::SHA256);
+    }
+    if let Some(token) = session_token {
+        if !token.bytes().all(|byte| byte.is_ascii_graphic()) {
+            return Err(invalid("AWS_SESSION_TOKEN has invalid characters"));
+        }
+        bucket = bucket.with_token(token);
+    }
     Ok(Arc::new(PrefixStore::new(bucket.build()?, Path::parse(path).map_err(io::Error::other)?)))
+}
+
+/// The innermost cause. Of an answer of S3, only its code and its message.
+pub fn describe(error: impl Into<io::Error>) -> io::Error {
+    let error = error.into();
+    let cause = mesoform_errors::cause(&error);
+    let element = |name: &str| Some(cause.split_once(&format!("<{name}>"))?.1.split_once('<')?.0);
+    let answer = element("Code").map(|code| {
+        format!("the bucket answers {code}: {}", element("Message").unwrap_or_default())
+    });
+    io::Error::new(error.kind(), String::from_iter(answer.unwrap_or(cause).chars().take(500)))
 }

@@ -1,4 +1,4 @@
-use super::{ApiOptions, time};
+use super::{ApiOptions, RiskOptions, time};
 use clap::{Args, Subcommand};
 use jiff::{Span, SpanTotal, Timestamp, Unit};
 use std::path::PathBuf;
@@ -12,8 +12,35 @@ pub enum BackupAction {
     /// List the scheduled backups
     #[command(aliases = ["ls", "status"])]
     List(ApiOptions),
+    /// Restore a backup into scratch volumes, beside the running apps
+    Verify(VerifyArgs),
+    /// Delete old backups now, also if new ones fail; the last good copy of each volume stays
+    Prune {
+        /// Use this time once, in place of that of the schedule
+        #[arg(long, value_name = "DURATION", value_parser = parse_seconds)]
+        keep: Option<u64>,
+        /// Only say what would be deleted
+        #[arg(long)]
+        check: bool,
+        #[command(flatten)]
+        risks: RiskOptions,
+        #[command(flatten)]
+        api: ApiOptions,
+    },
+    /// Accept that the last backup of an app is much smaller than those before
+    Accept {
+        /// Id of the app
+        id: String,
+        #[command(flatten)]
+        api: ApiOptions,
+    },
     /// After a restore: let the cluster run jobs and backups, since it replaces the original
-    Confirm(ApiOptions),
+    Confirm {
+        #[command(flatten)]
+        risks: RiskOptions,
+        #[command(flatten)]
+        api: ApiOptions,
+    },
     /// End the schedule; the backups stay
     Unschedule(ApiOptions),
 }
@@ -26,14 +53,33 @@ pub struct ScheduleArgs {
     /// The key that opens the backups; a missing file is created
     #[arg(long, value_name = "FILE")]
     pub backup_key: PathBuf,
-    /// A cron expression in UTC, or @hourly
-    #[arg(long, value_name = "SCHEDULE", default_value = "0 3 * * *")]
-    pub cron: String,
-    /// Delete older backups, except for the last one of each volume
-    #[arg(long, value_name = "DURATION", default_value = "14d", value_parser = parse_seconds)]
-    pub keep: u64,
+    /// A cron expression in UTC, or @hourly [default: as before; at first "0 3 * * *"]
+    #[arg(long, value_name = "SCHEDULE")]
+    pub cron: Option<String>,
+    /// Delete older backups, except for the last one of each volume [default: as before; at first 14d]
+    #[arg(long, value_name = "DURATION", value_parser = parse_seconds)]
+    pub keep: Option<u64>,
+    /// Of older backups, keep only the last one of each day [default: as before; at first all stay]
+    #[arg(long, value_name = "DURATION", value_parser = parse_seconds)]
+    pub thin: Option<u64>,
+    #[command(flatten)]
+    pub risks: RiskOptions,
     #[command(flatten)]
     pub s3: S3Options,
+    #[command(flatten)]
+    pub api: ApiOptions,
+}
+
+#[derive(Debug, Args)]
+#[command(mut_arg("backup_key", |key| key.required(true)))]
+pub struct VerifyArgs {
+    /// The location of the backups [default: that of the schedule, read through the cluster]
+    pub location: Option<PathBuf>,
+    /// Only verify the volumes of this app or group
+    #[arg(long, value_name = "ID")]
+    pub app: Option<String>,
+    #[command(flatten)]
+    pub backup: BackupSource,
     #[command(flatten)]
     pub api: ApiOptions,
 }
@@ -54,20 +100,32 @@ pub struct BackupSource {
     /// The key of scheduled backups
     #[arg(long, value_name = "FILE")]
     pub backup_key: Option<PathBuf>,
-    /// Take the last backup up to this time [default: the last one]
-    #[arg(long, value_name = "TIME", value_parser = time::parse, requires = "backup_key")]
+    /// Take the last backup up to this time; a day means its end [default: the last one]
+    #[arg(long, value_name = "TIME", value_parser = time::parse_end, requires = "backup_key")]
     pub at: Option<Timestamp>,
     #[command(flatten)]
     pub s3: S3Options,
 }
 
 impl BackupAction {
+    pub fn risks(&self) -> RiskOptions {
+        match self {
+            Self::Schedule(ScheduleArgs { risks, .. })
+            | Self::Prune { risks, .. }
+            | Self::Confirm { risks, .. } => risks.clone(),
+            _ => RiskOptions::default(),
+        }
+    }
+
     pub fn api(&self) -> &ApiOptions {
         match self {
             Self::Schedule(ScheduleArgs { api, .. })
             | Self::Now(api)
             | Self::List(api)
-            | Self::Confirm(api)
+            | Self::Verify(VerifyArgs { api, .. })
+            | Self::Prune { api, .. }
+            | Self::Accept { api, .. }
+            | Self::Confirm { api, .. }
             | Self::Unschedule(api) => api,
         }
     }

@@ -41,6 +41,20 @@ pub fn parse(text: &str) -> Result<Timestamp, &'static str> {
     parse_at(text, &ZonedDateTime::now()).ok_or(expected)
 }
 
+/// Like [`parse`], but a day means its last second.
+pub fn parse_end(text: &str) -> Result<Timestamp, &'static str> {
+    end_of_day(text, &ZonedDateTime::now()).map_or_else(|| parse(text), Ok)
+}
+
+fn end_of_day(text: &str, now: &ZonedDateTime) -> Option<Timestamp> {
+    let day = match text.trim().to_lowercase().as_str() {
+        "today" => now.date().to_string(),
+        "yesterday" => now.date().yesterday().ok()?.to_string(),
+        other => other.to_owned(),
+    };
+    parse_at(&format!("{day}T23:59:59"), now)
+}
+
 fn parse_at(text: &str, now: &ZonedDateTime) -> Option<Timestamp> {
     let text = text.trim().to_lowercase().replace(" utc", "z");
     let local =
@@ -99,6 +113,21 @@ mod tests {
         for text in ["", "10", "soon", "25:00", "19000 years", "1h; reboot"] {
             assert_eq!(parsed(text), None, "{text}");
         }
+    }
+
+    #[test]
+    fn a_day_can_mean_its_end() {
+        let end = |text| {
+            Some(
+                end_of_day(text, &"2026-03-10T12:00:00+02:00[+02:00]".parse().unwrap())?
+                    .to_string(),
+            )
+        };
+        assert_eq!(
+            ["Yesterday", "2026-03-09"].map(|it| end(it).unwrap()),
+            ["2026-03-09T21:59:59Z"; 2]
+        );
+        assert_eq!(["2h", "9:30", "2026-03-09 10:00"].map(end), [None, None, None]);
     }
 
     proptest! {

@@ -1,4 +1,4 @@
-use super::{ApiOptions, BackupSource, WipeArgs};
+use super::{ApiOptions, BackupSource, RiskOptions, WipeArgs};
 use clap::{Args, Subcommand};
 use std::path::PathBuf;
 
@@ -7,7 +7,8 @@ Examples:
   mesoform volume move db --to h3
   mesoform volume export db db.tar --stop
   mesoform volume import db db.tar
-  mesoform volume import db s3://backups/shop --backup-key backup.key --at yesterday";
+  mesoform volume import db --backup-key backup.key --at yesterday
+  mesoform volume use 3f2a9c1e";
 
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
@@ -40,6 +41,18 @@ pub enum VolumeAction {
         /// The new host [default: the fitting one with the most free disk]
         #[arg(long, value_name = "HOST")]
         to: Option<String>,
+        #[command(flatten)]
+        api: ApiOptions,
+    },
+    /// Go back to an old copy; the present data is kept as an old copy
+    Use {
+        /// Name of the old copy, from `mesoform volume list`
+        copy: String,
+        /// Do not ask for confirmation (only a terminal is asked)
+        #[arg(short, long)]
+        yes: bool,
+        #[command(flatten)]
+        risks: RiskOptions,
         #[command(flatten)]
         api: ApiOptions,
     },
@@ -79,9 +92,10 @@ pub struct ExportArgs {
 pub struct ImportArgs {
     #[command(flatten)]
     pub volume: VolumeChoice,
-    /// A tar archive, also with gzip, or - for standard input; with --backup-key, the location of backups
-    pub source: PathBuf,
-    /// The source is a dump for the app's MESOFORM_RESTORE_COMMAND
+    /// A tar archive, also with gzip, or - for standard input; with --backup-key, the location of backups [default: that of the schedule, read through the cluster]
+    #[arg(required_unless_present = "backup_key")]
+    pub source: Option<PathBuf>,
+    /// The source is a dump, which the app reads as its labels say
     #[arg(long, conflicts_with_all = ["path", "backup_key"])]
     pub dump: bool,
     /// The host for the new data [default: the instance's, unless it is down]
@@ -96,6 +110,8 @@ pub struct ImportArgs {
     #[command(flatten)]
     pub backup: BackupSource,
     #[command(flatten)]
+    pub risks: RiskOptions,
+    #[command(flatten)]
     pub api: ApiOptions,
 }
 
@@ -104,6 +120,7 @@ impl VolumeAction {
         match self {
             Self::List { api, .. }
             | Self::Move { api, .. }
+            | Self::Use { api, .. }
             | Self::Export(ExportArgs { api, .. })
             | Self::Import(ImportArgs { api, .. })
             | Self::Wipe(WipeArgs { api, .. }) => api,

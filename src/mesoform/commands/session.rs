@@ -130,44 +130,47 @@ impl Session {
         path: &str,
         body: Option<&Value>,
     ) -> anyhow::Result<T> {
-        let send = async {
-            loop {
-                let allowed = self.consent.allowed().clone();
-                let separator = if path.contains('?') { '&' } else { '?' };
-                let kinds = String::from_iter(
-                    allowed.iter().map(|it| format!("&allow={}", query_value(it))),
-                );
-                let target = format!("{path}{separator}risks=refuse{kinds}");
-                let error = match self.client.call(method.clone(), &target, body).await {
-                    Ok(answer) => return Ok(answer),
-                    Err(error) => error,
-                };
-                let Some(ErrorResponse { body: refusal, .. }) = error.downcast_ref() else {
-                    return Err(error);
-                };
-                if let Some(locks) = refusal["deployments"].as_array() {
-                    bail!(Locked(
-                        locks
-                            .iter()
-                            .filter_map(|it| it["id"].as_str())
-                            .map(str::to_owned)
-                            .collect()
-                    ));
-                }
-                match OpenRisks::deserialize(refusal) {
-                    Ok(open) if open.risks.iter().any(|it| !allowed.contains(&it.kind)) => {
-                        self.consent.decide(open, self.output).await?
-                    }
-                    _ => return Err(error),
-                }
-            }
-        };
+        let send = self
+            .with_risks(path, async |target| self.client.call(method.clone(), target, body).await);
         tokio::select! {
             result = send => result,
             _ = tokio::signal::ctrl_c() => bail!(CommandError::Interrupted(format!(
                 "interrupted; {} shows whether the change was made",
                 self.command("list")
             ))),
+        }
+    }
+
+    /// Repeats `request` with the risks that the user accepts.
+    pub async fn with_risks<T>(
+        &self,
+        path: &str,
+        request: impl AsyncFn(&str) -> anyhow::Result<T>,
+    ) -> anyhow::Result<T> {
+        loop {
+            let allowed = self.consent.allowed().clone();
+            let separator = if path.contains('?') { '&' } else { '?' };
+            let kinds =
+                String::from_iter(allowed.iter().map(|it| format!("&allow={}", query_value(it))));
+            let target = format!("{path}{separator}risks=refuse{kinds}");
+            let error = match request(&target).await {
+                Ok(answer) => return Ok(answer),
+                Err(error) => error,
+            };
+            let Some(ErrorResponse { body: refusal, .. }) = error.downcast_ref() else {
+                return Err(error);
+            };
+            if let Some(locks) = refusal["deployments"].as_array() {
+                bail!(Locked(
+                    locks.iter().filter_map(|it| it["id"].as_str()).map(str::to_owned).collect()
+                ));
+            }
+            match OpenRisks::deserialize(refusal) {
+                Ok(open) if open.risks.iter().any(|it| !allowed.contains(&it.kind)) => {
+                    self.consent.decide(open, self.output).await?
+                }
+                _ => return Err(error),
+            }
         }
     }
 

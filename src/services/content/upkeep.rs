@@ -57,15 +57,18 @@ impl Store {
     ///
     /// # Errors
     /// A scheduler that may have some does not answer.
-    pub async fn used_files(self: &Arc<Self>) -> Result<BTreeMap<String, std::path::PathBuf>> {
+    /// A lost blob has no path.
+    pub async fn used_files(
+        self: &Arc<Self>,
+    ) -> Result<BTreeMap<String, Option<std::path::PathBuf>>> {
         let (Used { blobs, doubt, .. }, mut files) = (self.used(None).await?, BTreeMap::new());
         doubt.map_or(Ok(()), Err)?;
         for digest in blobs {
-            match self.obtain(digest).await {
-                Err(ContentError::UnknownBlob(_)) => continue,
-                result => result?,
-            }
-            files.insert(digest.to_string(), self.disk.path(digest));
+            let path = match self.obtain(digest).await {
+                Err(ContentError::UnknownBlob(_)) => None,
+                result => result.map(|()| Some(self.disk.path(digest)))?,
+            };
+            files.insert(digest.to_string(), path);
         }
         Ok(files)
     }

@@ -194,6 +194,10 @@ impl Record for GroupVersion {}
 
 impl Record for Instance {
     fn format(&self) -> u32 {
+        // Earlier versions would let clients write to a copy that a later leader gives up.
+        if self.trial().is_some() {
+            return 5;
+        }
         if self.is_set_aside() || self.is_loading() {
             return 4;
         }
@@ -203,8 +207,8 @@ impl Record for Instance {
 
 impl Record for AppDefinition {
     fn format(&self) -> u32 {
-        // Earlier versions would run the command without its volumes.
-        if self.borrows_volumes() || self.migrates_volumes() {
+        // Earlier versions would run the command without its volumes, or silently make no backup.
+        if self.has_newer_backup_labels() || self.borrows_volumes() || self.migrates_volumes() {
             return 5;
         }
         // Earlier versions would mount an empty folder.

@@ -183,6 +183,11 @@ const VOLUME: Parameters = &[
 ];
 const LIVE: Parameters = &[("live", "`true`: do not stop the instance")];
 const DUMP: Parameters = &[("dump", "`true`: the data is a dump for `MESOFORM_RESTORE_COMMAND`")];
+const ORIGIN: Parameters = &[("origin", "where the data is from, for the list of copies")];
+const REFRESH: Parameters = &[("refresh", "`true`: read the bucket first")];
+const KEEP: Parameters = &[("keep", "seconds, in place of the stored setting")];
+const BACKUP_FILE: Parameters = &[("file", "its path in the cluster's folder; required")];
+const BACKUP_TIME: Parameters = &[("time", "the time of the backup; required")];
 const DESTINATION: Parameters = &[
     ("to", "the host for the new copy"),
     ("avoid", "a host that must not be chosen; can be repeated"),
@@ -251,17 +256,29 @@ routes! {
     /// Sends a volume as a tar archive. This and the next two requests need the header `Upgrade: mesoform-volume`.
     ExportVolume: POST "/mesoform/volumes/{instance}/export" [VOLUME, LIVE], Full, () => 101 Empty ();
     /// Replaces the data of an instance by one archive for each `path`.
-    ImportVolumes: POST "/mesoform/volumes/{instance}/import" [VOLUME, DUMP, DESTINATION], Full, () => 101 Empty ();
+    ImportVolumes: POST "/mesoform/volumes/{instance}/import" [VOLUME, DUMP, DESTINATION, ORIGIN, RISKS], Full, () => 101 Empty ();
+    /// Restores an archive or a dump into scratch volumes, and deletes them. Data in the answer says why that is not possible.
+    VerifyVolume: POST "/mesoform/volumes/{instance}/verify" [VOLUME, DUMP], Full, () => 101 Empty ();
+    /// Lets this old copy take the place of the current one, which is kept.
+    UseVolumes: POST "/mesoform/volumes/{instance}/use" [RISKS], Full, () => 101 Empty ();
     /// Moves the volumes of an instance, and those that an app mounts together with them.
     MoveVolumes: POST "/mesoform/volumes/{instance}/move" [DESTINATION], Full, () => 101 Empty ();
     /// The scheduled backups.
-    ShowBackups: GET "/mesoform/backups", Read, () => 200 Json backups::BackupStatus;
+    ShowBackups: GET "/mesoform/backups" [REFRESH], Read, () => 200 Json backups::BackupStatus;
     /// Checks and stores their settings. Removing the secret `mesoform/backup` ends the schedule.
-    ScheduleBackups: PUT "/mesoform/backups", Full, backups::BackupSettings => 200 Json backups::BackupStatus;
+    ScheduleBackups: PUT "/mesoform/backups" [RISKS], Full, backups::BackupSettings => 200 Json backups::BackupStatus;
     /// Asks for a backup. It is over when `lastAttempt` has reached the returned time.
     StartBackup: POST "/mesoform/backups", Full, () => 202 Json Timestamp;
     /// Lets a restored cluster run jobs, backups and notifications.
-    ConfirmRestore: POST "/mesoform/backups/confirm", Full, () => 200 Json backups::BackupStatus;
+    ConfirmRestore: POST "/mesoform/backups/confirm" [RISKS], Full, () => 200 Json backups::BackupStatus;
+    /// Deletes old backups, except for the last good copy of each volume.
+    PruneBackups: POST "/mesoform/backups/prune" [KEEP, DRY_RUN, RISKS], Full, () => 200 Json backups::PrunedBackups;
+    /// Accepts that the last backup of an app is much smaller than earlier ones.
+    AcceptShrink: POST "/mesoform/backups/accept" [APP], Full, () => 200 Json backups::BackupStatus;
+    /// Sends an encrypted file of the backups, in the protocol of volumes.
+    ReadBackupFile: POST "/mesoform/backups/read" [BACKUP_FILE], Full, () => 101 Empty ();
+    /// Stores the result of `mesoform backup verify`.
+    RecordVerification: PUT "/mesoform/backups/verification" [BACKUP_TIME], Full, backups::Verification => 200 Json backups::BackupStatus;
     /// The reserved resources of all frameworks, and the space that their volumes use.
     ListReservations: GET "/mesoform/reservations", Read, () => 200 Json volumes::Reservations;
 

@@ -1,27 +1,23 @@
 //! The folder of one cluster.
 
-use crate::catalog::{Catalog, FORMAT, INDEX_FILE, file_of, is_own};
-use crate::{Key, storage};
-use flate2::{Compression, read::GzDecoder, write::GzEncoder};
+mod transfer;
+
+use crate::catalog::{Catalog, FORMAT, INDEX_FILE, drop_missing, file_of, is_own};
+use crate::encryption::encryptor;
+use crate::storage::{self, describe};
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use mesoform_api::Timestamp;
 use mesoform_api::backups::{Backup, BackupLocation};
-use object_store::buffered::BufWriter;
 use object_store::prefix::PrefixStore;
 use object_store::{ObjectStore, ObjectStoreExt as _};
-use std::collections::BTreeSet;
-use std::io::{self, Read, Write};
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
 use std::sync::Arc;
-use tokio::io::AsyncWriteExt as _;
-use tokio::runtime::Handle;
-use tokio::task::spawn_blocking;
-use tokio_util::io::{StreamReader, SyncIoBridge};
+use tokio::io::AsyncReadExt as _;
+use tokio_util::io::StreamReader;
 
-/// Shows that the folder belongs to a cluster, and that it is mounted.
+/// Shows that a folder without backups is mounted. No restore needs it.
 const MARKER: &str = "mesoform-backups";
-const COMPRESSED: &str = ".gz.age";
-/// S3 takes 10,000 parts, so a file has at most 312 GiB.
-const PART_BYTES: usize = 32 << 20;
 const MAX_INDEX_BYTES: u64 = 64 << 20;
 const CONCURRENT_READS: usize = 16;
 
@@ -29,29 +25,61 @@ const CONCURRENT_READS: usize = 16;
 pub struct Repository {
     pub url: String,
     store: Arc<dyn ObjectStore>,
+    location: BackupLocation,
+    folder: String,
+}
+
+/// What the folder has at one time.
+#[derive(Debug, Default)]
+pub struct Contents {
+    pub catalog: Catalog,
+    /// The indexes that cannot be read, with the causes.
+    pub unreadable: BTreeMap<String, String>,
+    /// The files that a backup could have written, with the times of their uploads.
+    pub files: BTreeMap<String, Timestamp>,
+    pub has_marker: bool,
+}
+
+impl Contents {
+    pub fn warnings(&self) -> Vec<String> {
+        let count = self.unreadable.len();
+        let last = self.unreadable.last_key_value();
+        Vec::from_iter(last.map(|(file, cause)| {
+            format!("backups that cannot be read are left out, and not pruned ({count}); the last is {file}: {cause}")
+        }))
+    }
 }
 
 impl Repository {
     pub fn open(location: &BackupLocation, folder: &str) -> io::Result<Self> {
+        Self::with_checksums(location, folder, false)
+    }
+
+    fn with_checksums(
+        location: &BackupLocation,
+        folder: &str,
+        checksums: bool,
+    ) -> io::Result<Self> {
         let url = format!("{}/{folder}", location.url.trim_end_matches('/'));
-        Ok(Self { url, store: Arc::new(PrefixStore::new(storage::open(location)?, folder)) })
+        let store = Arc::new(PrefixStore::new(storage::open(location, checksums)?, folder));
+        Ok(Self { url, store, location: location.clone(), folder: folder.to_owned() })
+    }
+
+    pub fn is_folder(&self) -> bool {
+        self.url.starts_with('/')
     }
 
     /// The folder at `location`, or the only one below it.
     pub async fn find(location: &BackupLocation) -> io::Result<Self> {
-        let listed = storage::open(location)?.list_with_delimiter(None).await?;
-        if listed.objects.iter().any(|file| file.location.as_ref() == MARKER) {
-            return Self::open(location, "");
-        }
-        let mut found = Vec::new();
-        for folder in listed.common_prefixes {
-            let repository = Self::open(location, folder.as_ref())?;
-            match repository.store.head(&MARKER.into()).await {
-                Ok(_) => found.push(repository),
-                Err(object_store::Error::NotFound { .. }) => {}
+        let (top, mut found) = (Self::open(location, "")?, Vec::new());
+        let Some(folders) = top.other_folders().await? else { return Ok(top) };
+        for folder in folders {
+            let repository = Self::open(location, &folder)?;
+            match repository.other_folders().await {
+                Ok(None) => found.push(repository),
                 // Such as `lost+found`.
-                Err(_) if location.url.starts_with('/') => {}
-                Err(error) => return Err(error.into()),
+                Err(_) if top.is_folder() => {}
+                result => _ = result?,
             }
         }
         let urls = Vec::from_iter(found.iter().map(|it| it.url.as_str())).join(", ");
@@ -67,145 +95,93 @@ impl Repository {
         }
     }
 
-    /// Marks the folder, which also shows that it can be written.
-    pub async fn prepare(&self, recipient: &str) -> io::Result<()> {
+    /// The subfolders; `None` if this is the folder of a cluster.
+    async fn other_folders(&self) -> io::Result<Option<Vec<String>>> {
+        let listed = self.store.list_with_delimiter(None).await.map_err(describe)?;
+        let folders = Vec::from_iter(listed.common_prefixes.iter().map(ToString::to_string));
+        let has_backups = folders.iter().any(|it| is_own(&format!("{it}/{INDEX_FILE}")));
+        Ok((!has_backups && listed.objects.iter().all(|it| it.location.as_ref() != MARKER))
+            .then_some(folders))
+    }
+
+    /// Marks the folder, and so finds out how it can be written. Call this before any other write.
+    pub async fn prepare(&self, recipient: &str) -> io::Result<Self> {
         encryptor(recipient)?;
-        Ok(self
-            .store
-            .put(&MARKER.into(), "Backups of a mesoform cluster, encrypted with age.\n".into())
-            .await
-            .map(drop)?)
+        let Err(error) = self.mark().await else { return Ok(self.clone()) };
+        let other = Self::with_checksums(&self.location, &self.folder, true)?;
+        other.mark().await.map(|()| other).map_err(|_| error)
     }
 
-    pub async fn files(&self) -> io::Result<BTreeSet<String>> {
-        let files: BTreeSet<_> =
-            self.store.list(None).map_ok(|file| file.location.to_string()).try_collect().await?;
-        if !files.contains(MARKER) {
-            return Err(io::Error::other(format!(
-                "{} lacks the file {MARKER}; mount it on each master, or run `mesoform backup schedule` again",
-                self.url
-            )));
+    async fn mark(&self) -> io::Result<()> {
+        self.put(MARKER, b"Backups of a mesoform cluster, encrypted with age.\n".into()).await
+    }
+
+    async fn put(&self, file: &str, content: Vec<u8>) -> io::Result<()> {
+        self.store.put(&file.into(), content.into()).await.map(drop).map_err(describe)
+    }
+
+    pub async fn contents(&self) -> io::Result<Contents> {
+        let listed = self.store.list(None).map_ok(|it| {
+            (it.location.to_string(), Timestamp::from_millis(it.last_modified.timestamp_millis()))
+        });
+        let mut files: BTreeMap<_, _> = listed.try_collect().await.map_err(describe)?;
+        let has_marker = files.contains_key(MARKER);
+        files.retain(|file, _| is_own(file));
+        let names = BTreeSet::from_iter(files.keys().cloned());
+        let indexes = Vec::from_iter(names.iter().filter(|it| it.ends_with(INDEX_FILE)).cloned());
+        let mut indexes = stream::iter(indexes)
+            .map(|file| async { (self.index(&file).await, file) })
+            .buffered(CONCURRENT_READS);
+        let mut contents = Contents { files, has_marker, ..Contents::default() };
+        while let Some((result, file)) = indexes.next().await {
+            match result {
+                Ok(backup) => contents.catalog.0.push(backup),
+                Err(error) => _ = contents.unreadable.insert(file, error.to_string()),
+            }
         }
-        Ok(files.into_iter().filter(|file| is_own(file)).collect())
+        contents.catalog.0.iter_mut().for_each(|backup| drop_missing(backup, &names));
+        Ok(contents)
     }
 
-    /// An unreadable index is an error, since pruning would delete the files that it names.
-    pub async fn catalog(&self) -> io::Result<Catalog> {
-        let read = |file: String| async move {
-            let found = self.store.get(&file.as_str().into()).await?;
-            let json = if found.meta.size <= MAX_INDEX_BYTES {
-                found.bytes().await?
-            } else {
-                Default::default()
-            };
-            let backup = serde_json::from_slice::<Backup>(&json)
-                .ok()
-                .filter(|it| it.format <= FORMAT && file_of(it.time, INDEX_FILE) == file);
-            backup.ok_or_else(|| {
-                io::Error::other(format!(
-                    "{}/{file} is damaged, or of a newer version; move its folder away",
-                    self.url
-                ))
-            })
-        };
-        let mut indexes = self.files().await?;
-        indexes.retain(|file| file.ends_with(INDEX_FILE));
-        stream::iter(indexes).map(read).buffered(CONCURRENT_READS).try_collect().await.map(Catalog)
+    async fn index(&self, file: &str) -> io::Result<Backup> {
+        let mut json = Vec::new();
+        StreamReader::new(self.download(file)).take(MAX_INDEX_BYTES).read_to_end(&mut json).await?;
+        let backup = serde_json::from_slice::<Backup>(&json).ok();
+        let backup =
+            backup.filter(|it| it.format <= FORMAT && file_of(it.time, INDEX_FILE) == file);
+        backup.ok_or_else(|| io::Error::other("it is damaged, or of a newer version"))
     }
 
     pub async fn commit(&self, backup: &Backup) -> io::Result<()> {
-        Ok(self
-            .store
-            .put(
-                &file_of(backup.time, INDEX_FILE).into(),
-                serde_json::to_vec_pretty(backup)?.into(),
-            )
-            .await
-            .map(drop)?)
+        self.put(&file_of(backup.time, INDEX_FILE), serde_json::to_vec_pretty(backup)?).await
     }
 
-    /// Applies [`Catalog::pruned`], and deletes unfinished backups. No backup may run meanwhile.
-    pub async fn prune(&self, cutoff: Timestamp) -> io::Result<Catalog> {
-        let (files, before) = (self.files().await?, self.catalog().await?);
-        let after = before.pruned(cutoff);
-        // Indexes change first, so that none names a missing file.
-        for backup in &after.0 {
-            if !before.0.contains(backup) {
-                self.commit(backup).await?;
-            }
-        }
-        let mut unused = Vec::from_iter(&files - &after.files());
+    /// Deletes the files of `before` that `kept` does not name, except in the backups that are `running`. It writes nothing, so
+    /// it also works on a full disk. Afterwards, [`Self::commit`] those that have lost a part.
+    pub async fn prune(
+        &self,
+        before: &Contents,
+        kept: &Catalog,
+        running: &[Timestamp],
+    ) -> io::Result<()> {
+        let mut spared = Vec::from_iter(running.iter().map(|time| file_of(*time, "")));
+        spared.extend(before.unreadable.keys().map(|it| it.replace(INDEX_FILE, "")));
+        // It is not known which images they need.
+        spared.extend((!spared.is_empty()).then(|| "content/".to_owned()));
+        let used = kept.files();
+        let mut unused =
+            Vec::from_iter(before.files.keys().filter(|file| {
+                !used.contains(*file) && !spared.iter().any(|it| file.starts_with(it))
+            }));
         unused.sort_by_key(|file| !file.ends_with(INDEX_FILE));
         for file in unused {
-            self.store.delete(&file.into()).await?;
-        }
-        Ok(after)
-    }
-
-    /// Encrypts what `fill` writes on a blocking thread. The file appears only if it is complete.
-    pub async fn write(
-        &self,
-        file: &str,
-        recipient: &str,
-        fill: impl FnOnce(&mut dyn Write) -> io::Result<u64> + Send + 'static,
-    ) -> io::Result<u64> {
-        let (encryptor, is_compressed) = (encryptor(recipient)?, file.ends_with(COMPRESSED));
-        let mut upload = BufWriter::with_capacity(self.store.clone(), file.into(), PART_BYTES)
-            .with_max_concurrency(2);
-        let encrypt = move |output: &mut dyn Write| {
-            let mut encrypted = encryptor.wrap_output(output)?;
-            let bytes = if is_compressed {
-                let mut compressed = GzEncoder::new(&mut encrypted, Compression::fast());
-                fill(&mut compressed).and_then(|bytes| compressed.finish().map(|_| bytes))?
-            } else {
-                fill(&mut encrypted)?
-            };
-            encrypted.finish().map(|_| bytes)
-        };
-        // The upload panics if it is written after an error, as a dropped `GzEncoder` would do. So a pipe is between them.
-        let (mut reader, writer) = tokio::io::duplex(1 << 20);
-        let encrypting = spawn_blocking(move || encrypt(&mut SyncIoBridge::new(writer)));
-        let copied = tokio::io::copy(&mut reader, &mut upload).await;
-        drop(reader);
-        match copied.and(encrypting.await?) {
-            Ok(bytes) => upload.shutdown().await.map(|()| bytes),
-            Err(error) => {
-                let _ = upload.abort().await;
-                Err(error)
+            match self.store.delete(&file.as_str().into()).await {
+                Ok(()) | Err(object_store::Error::NotFound { .. }) => {}
+                Err(error) => return Err(describe(error)),
             }
         }
+        Ok(())
     }
-
-    /// The reader blocks its thread. It fails if the file was changed or cut.
-    pub async fn read(&self, file: &str, key: &Key) -> io::Result<Box<dyn Read + Send>> {
-        let chunks = self.store.get(&file.into()).await?.into_stream();
-        let (source, key) = (
-            SyncIoBridge::new_with_handle(StreamReader::new(chunks), Handle::current()),
-            key.clone(),
-        );
-        let open =
-            move || age::Decryptor::new_buffered(source)?.decrypt(std::iter::once(&key.0 as _));
-        let plain = spawn_blocking(open).await?.map_err(|error| match error {
-            age::DecryptError::NoMatchingKeys => {
-                io::Error::other(format!("{file} was encrypted for another key"))
-            }
-            error => io::Error::other(format!("{file}: {error}")),
-        })?;
-        match file.ends_with(COMPRESSED) {
-            true => Ok(Box::new(spawn_blocking(|| GzDecoder::new(plain)).await?)),
-            false => Ok(Box::new(plain)),
-        }
-    }
-}
-
-#[expect(
-    deprecated,
-    reason = "the `age` of most distributions cannot open files for post-quantum keys"
-)]
-fn encryptor(recipient: &str) -> io::Result<age::Encryptor> {
-    let recipient: age::x25519::Recipient =
-        recipient.parse().map_err(|_| io::Error::other("the recipient is no public key of age"))?;
-    age::Encryptor::with_recipients(std::iter::once(&recipient as _)).map_err(io::Error::other)
 }
 
 #[cfg(test)]

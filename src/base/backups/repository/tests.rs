@@ -1,6 +1,10 @@
 use super::*;
-use mesoform_api::backups::SavedVolume;
+use crate::{Key, Occasion, decrypt};
+use mesoform_api::backups::{Retention, SavedVolume};
+use std::io::{Read, Write};
 use tempfile::TempDir;
+use tokio::task::spawn_blocking;
+use tokio_util::io::SyncIoBridge;
 
 fn location(dir: &TempDir) -> BackupLocation {
     BackupLocation { url: dir.path().display().to_string(), ..BackupLocation::default() }
@@ -37,6 +41,27 @@ async fn save(repository: &Repository, key: &Key, day: i64, instances: &[&str]) 
     time
 }
 
+impl Repository {
+    async fn read(&self, file: &str, key: &Key) -> io::Result<Box<dyn Read + Send>> {
+        let (source, file, key) = (
+            SyncIoBridge::new(StreamReader::new(self.download(file))),
+            file.to_owned(),
+            key.clone(),
+        );
+        spawn_blocking(move || decrypt(&file, &key, source)).await?
+    }
+}
+
+async fn prune(repository: &Repository, now: Timestamp) -> Catalog {
+    let before = repository.contents().await.unwrap();
+    let kept = before.catalog.pruned(Retention::default(), now, Occasion::Request);
+    repository.prune(&before, &kept, &[]).await.unwrap();
+    for backup in &kept.0 {
+        repository.commit(backup).await.unwrap();
+    }
+    kept
+}
+
 #[tokio::test]
 async fn pruning_keeps_the_last_copy_of_each_volume_and_the_files_of_others() {
     let (dir, key) = (tempfile::tempdir().unwrap(), Key::generate());
@@ -46,10 +71,10 @@ async fn pruning_keeps_the_last_copy_of_each_volume_and_the_files_of_others() {
     save(&ours, &key, 1, &["a-db", "a-removed"]).await;
     save(&ours, &key, 2, &["moved-db"]).await;
     std::fs::write(dir.path().join("shop/content/notes.txt"), "").unwrap();
-    assert_eq!(ours.prune(Timestamp::default()).await.unwrap().0.len(), 3);
-    let kept = ours.prune(Timestamp::NEVER).await.unwrap();
+    assert_eq!(prune(&ours, Timestamp::default()).await.0.len(), 3);
+    let kept = prune(&ours, Timestamp::NEVER).await;
     assert_eq!(
-        Vec::from_iter(ours.files().await.unwrap()),
+        Vec::from_iter(ours.contents().await.unwrap().files.into_keys()),
         [
             "1970-01-02T000000.000Z/a-removed.gz.age",
             "1970-01-02T000000.000Z/index.json",
@@ -60,7 +85,13 @@ async fn pruning_keeps_the_last_copy_of_each_volume_and_the_files_of_others() {
             "content/sha256-2.age",
         ]
     );
-    assert_eq!((ours.catalog().await.unwrap(), theirs.files().await.unwrap().len()), (kept, 4));
+    assert_eq!(
+        (
+            ours.contents().await.unwrap().catalog,
+            theirs.contents().await.unwrap().files.into_keys().len()
+        ),
+        (kept, 4)
+    );
     assert!(dir.path().join("shop/content/notes.txt").exists());
     assert!(
         Repository::find(&location(&dir))
@@ -69,7 +100,9 @@ async fn pruning_keeps_the_last_copy_of_each_volume_and_the_files_of_others() {
     );
 
     std::fs::write(dir.path().join("shop/1970-01-02T000000.000Z/index.json"), "{").unwrap();
-    assert!(ours.prune(Timestamp::NEVER).await.unwrap_err().to_string().contains("is damaged"));
+    prune(&ours, Timestamp::NEVER).await;
+    let rest = ours.contents().await.unwrap();
+    assert_eq!((rest.files.len(), rest.catalog.0.len(), rest.unreadable.len()), (7, 1, 1));
 }
 
 #[tokio::test]
@@ -118,9 +151,9 @@ async fn backup_of_release_b3d44e54_is_read_whole() {
     let key = Key::parse(&std::fs::read_to_string(format!("{url}/backup.key")).unwrap()).unwrap();
     let location = BackupLocation { url, ..BackupLocation::default() };
     let repository = Repository::find(&location).await.unwrap();
-    let catalog = repository.catalog().await.unwrap();
+    let catalog = repository.contents().await.unwrap().catalog;
     // Pruning deletes each file that the catalog does not name.
-    assert_eq!(catalog.files(), repository.files().await.unwrap());
+    assert_eq!(catalog.files(), repository.contents().await.unwrap().files.into_keys().collect());
     let [backup] = &catalog.0[..] else { panic!("{catalog:?}") };
     let index = format!("{}/{}", repository.url, file_of(backup.time, INDEX_FILE));
     assert_eq!(
@@ -146,4 +179,23 @@ async fn backup_of_release_b3d44e54_is_read_whole() {
     let blobs = futures::future::join_all(blobs).await;
     assert_eq!(blobs.len(), 4);
     assert!(blobs.iter().any(|blob| blob.contains("blue")));
+}
+
+#[tokio::test]
+async fn a_backup_needs_no_marker_and_names_no_deleted_file() {
+    let (dir, key) = (tempfile::tempdir().unwrap(), Key::generate());
+    let time = save(&prepared(&dir, "shop", &key).await, &key, 0, &["a-db", "a-lost"]).await;
+    for file in [MARKER, &file_of(time, "a-lost.gz.age")] {
+        std::fs::remove_file(dir.path().join("shop").join(file)).unwrap();
+    }
+    let catalog =
+        Repository::find(&location(&dir)).await.unwrap().contents().await.unwrap().catalog;
+    assert_eq!(
+        (
+            catalog.last_of("a-db").len(),
+            catalog.last_of("a-lost").len(),
+            catalog.0[0].unsaved.len()
+        ),
+        (1, 0, 1)
+    );
 }

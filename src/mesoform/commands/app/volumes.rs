@@ -40,6 +40,24 @@ pub fn describe(Volume { container_path, app, host, instance, .. }: &Volume) -> 
     format!("the volume {container_path} of {app} (instance {} on {host})", short_name(instance))
 }
 
+/// The origin and the dates of a copy, in parentheses after a blank; empty if they are not known.
+pub fn history(volume: &Volume) -> String {
+    let Some(history) = &volume.history else { return String::new() };
+    let made = history
+        .origin
+        .as_ref()
+        .zip(history.created_at)
+        .map(|(origin, at)| format!("made at {at} from {origin}"));
+    let parts = [
+        Some(made.unwrap_or("the original".to_owned())),
+        history.left_at.map(|at| format!("in use until {at}")),
+        history
+            .may_have_run_on
+            .then(|| "its host did not answer then, so it may have later writes".to_owned()),
+    ];
+    format!(" ({})", Vec::from_iter(parts.into_iter().flatten()).join(", "))
+}
+
 pub async fn run(session: &Session, id: Option<String>) -> anyhow::Result<Exit> {
     let path = absolute(id.as_deref().unwrap_or_default());
     let volumes = with_usage(&session.client, read(&session.client, &path).await?).await;
@@ -183,14 +201,25 @@ pub fn remarks(session: &Session, volumes: &[MeasuredVolume]) -> String {
                 format!("is kept, but not mounted; to use it, add it to {app} again")
             }
             (VolumeState::Replaced, _) => {
-                format!("is the old copy of a move or an import; {wipe} deletes it")
+                format!(
+                    "is an old copy{}; `mesoform volume use {}` returns to it, and {wipe} deletes it",
+                    history(volume),
+                    short_name(&volume.instance)
+                )
             }
             (VolumeState::Deleting, _) => "is being deleted".to_owned(),
             (VolumeState::Missing, _) => {
                 format!("is missing; restore its folder, or start empty with {wipe}")
             }
-            _ if (*used_bytes)? > volume.size_mib.saturating_mul(MIB) => {
+            _ if used_bytes.unwrap_or(0) > volume.size_mib.saturating_mul(MIB) => {
                 "uses more than its size; raise persistent.size".to_owned()
+            }
+            _ if volume.history.is_some()
+                && volumes.iter().any(|it| {
+                    it.volume.app == *app && it.volume.state == VolumeState::Replaced
+                }) =>
+            {
+                format!("is the current copy{}", history(volume))
             }
             _ => return None,
         };

@@ -1,19 +1,23 @@
 //! `mesoform backup`: the subcommands for scheduled backups, and `quorum` for a file on this machine.
 
 mod quorum;
+mod verify;
 
+use super::app::status::age;
 use super::backup_source::{location, read_key};
 use super::image::upload::size;
+use super::risks::Consent;
 use super::session::{Session, print_event};
 use crate::cli::{BackupAction, BackupArgs, ScheduleArgs};
 use crate::exit::Exit;
 use crate::render::{self, Table, one_line};
 use anyhow::Context as _;
-use mesoform_api::Route as _;
-use mesoform_api::backups::{BACKUP_SECRET, BackupSettings, BackupStatus};
+use mesoform_api::backups::{BACKUP_SECRET, Backup, BackupSettings, BackupStatus};
 use mesoform_api::routes::{
-    ConfirmRestore, RemoveSecret, ScheduleBackups, ShowBackups, StartBackup,
+    AcceptShrink, ConfirmRestore, PruneBackups, RemoveSecret, ScheduleBackups, ShowBackups,
+    StartBackup,
 };
+use mesoform_api::{Route as _, Timestamp};
 use mesoform_backups::Key;
 use serde_json::json;
 use std::collections::BTreeSet;
@@ -25,15 +29,40 @@ const MAX_IDLE_POLLS: u32 = 20;
 
 pub async fn run(mut args: BackupArgs) -> anyhow::Result<Exit> {
     let Some(action) = args.action.take() else { return quorum::run(args).await };
-    let session = &Session::new(action.api()).await?;
+    let session =
+        &Session::new(action.api()).await?.with_consent(Consent::new(&action.risks(), false));
     let result = match action {
         BackupAction::List(_) => {
-            return print(session, &session.client.ask(ShowBackups.call()).await?);
+            return print(
+                session,
+                &session.client.ask(ShowBackups.call().with("refresh", true)).await?,
+            );
         }
         BackupAction::Now(_) => return now(session).await,
         BackupAction::Schedule(args) => schedule(session, args).await?,
-        BackupAction::Confirm(_) => {
-            session.client.ask(ConfirmRestore.call()).await?;
+        BackupAction::Verify(args) => return verify::run(session, &args).await,
+        BackupAction::Accept { id, .. } => {
+            session.client.ask(AcceptShrink.call().with("app", &id)).await?;
+            format!("the smaller backup of {id} counts as good; earlier ones are pruned as usual")
+        }
+        BackupAction::Prune { keep, check, .. } => {
+            let times = session
+                .change(PruneBackups.call().with_each("keep", keep).with("dryRun", check))
+                .await?
+                .times;
+            let period = times
+                .first()
+                .zip(times.last())
+                .map(|(first, last)| format!(", from {first} to {last}"))
+                .unwrap_or_default();
+            format!(
+                "{} {}{period}; the last good copy of each volume stays",
+                if check { "would prune" } else { "pruned" },
+                render::count(times.len(), "backup")
+            )
+        }
+        BackupAction::Confirm { .. } => {
+            session.change(ConfirmRestore.call()).await?;
             "the cluster runs its jobs, backups and notifications".to_owned()
         }
         BackupAction::Unschedule(_) => {
@@ -45,22 +74,87 @@ pub async fn run(mut args: BackupArgs) -> anyhow::Result<Exit> {
 }
 
 async fn schedule(session: &Session, args: ScheduleArgs) -> anyhow::Result<String> {
+    let location = location(&args.location, &args.s3);
+    anyhow::ensure!(
+        location.session_token.is_none(),
+        "keys with AWS_SESSION_TOKEN expire, and the backups would stop; use lasting keys for the schedule"
+    );
+    let is_older_cluster = session.client.ask(ShowBackups.call()).await?.writer.is_none();
+    anyhow::ensure!(
+        !is_older_cluster || args.cron.is_some() && args.keep.is_some() && args.thin.is_none(),
+        "the cluster's scheduler is too old to keep omitted options, and for --thin; give --cron and --keep, or run `mesoform up`"
+    );
     let (file, name) = (&args.backup_key, args.backup_key.display());
     if file.symlink_metadata().is_err() {
         mesoform_files::write_durable(file, Key::generate().to_text().as_bytes(), 0o600)
             .with_context(|| format!("cannot write {name}"))?;
         session.warn(&format!("{name} is a new key; keep a copy away from this machine, since nothing else opens the backups"));
     }
-    let (location, recipient) = (location(&args.location, &args.s3), read_key(file)?.recipient());
-    let settings =
-        BackupSettings { location, recipient, schedule: args.cron, keep_seconds: args.keep };
-    let status = session.client.ask(ScheduleBackups.call().body(&settings)).await?;
+    let recipient = read_key(file)?.recipient();
+    let settings = BackupSettings {
+        location,
+        recipient,
+        schedule: args.cron,
+        keep_seconds: args.keep,
+        thin_seconds: args.thin,
+    };
+    let status = session.change(ScheduleBackups.call().body(&settings)).await?;
     warn_of_omissions(session, &status);
+    let times = describe_schedule(&status).map(|it| format!(" at {it}")).unwrap_or_default();
     Ok(format!(
-        "backups go to {} at {:?} (UTC); `mesoform backup list` shows them",
-        status.url.unwrap_or_default(),
-        settings.schedule
+        "backups go to {}{times}; `mesoform backup list` shows them",
+        status.url.unwrap_or_default()
     ))
+}
+
+fn describe_schedule(status: &BackupStatus) -> Option<String> {
+    let (schedule, retention) = status.schedule.as_ref().zip(status.retention)?;
+    let thin = retention
+        .thin_seconds
+        .filter(|it| *it < retention.keep_seconds)
+        .map(|it| format!(", after {} one a day", age(it)));
+    Some(format!(
+        "{schedule:?} (UTC), kept for {}{}",
+        age(retention.keep_seconds),
+        thin.unwrap_or_default()
+    ))
+}
+
+/// Each with what the backup lacks of it.
+fn apps_of(backup: &Backup, is_running: bool) -> String {
+    let all =
+        backup.volumes.iter().map(|it| &it.app).chain(backup.unsaved.iter().map(|it| &it.app));
+    let describe = |app: &String| {
+        let lacking = Vec::from_iter(
+            backup
+                .unsaved
+                .iter()
+                .filter(|it| it.app == *app)
+                .map(|it| it.container_path.as_deref().unwrap_or("dump")),
+        );
+        let state = if backup.failed_apps.contains(app) {
+            "failed"
+        } else if lacking.is_empty() {
+            return app.clone();
+        } else if is_running {
+            "running"
+        } else {
+            "not saved"
+        };
+        format!("{app} ({})", format!("{} {state}", lacking.join(", ")).trim())
+    };
+    Vec::from_iter(BTreeSet::from_iter(all.chain(&backup.failed_apps)).into_iter().map(describe))
+        .join(", ")
+}
+
+fn verification_of(backup: &Backup) -> String {
+    let Some(result) = &backup.verification else { return "never".to_owned() };
+    let remark = match (result.failures, result.only_read) {
+        (0, 0) => "",
+        (0, _) => " (in part only read)",
+        _ => " (failed)",
+    };
+    format!("{} ago{remark}", age(result.time.seconds_until(Timestamp::now()) as u64))
 }
 
 async fn now(session: &Session) -> anyhow::Result<Exit> {
@@ -81,6 +175,7 @@ async fn now(session: &Session) -> anyhow::Result<Exit> {
 }
 
 fn warn_of_omissions(session: &Session, status: &BackupStatus) {
+    status.warnings.iter().for_each(|it| session.warn(it));
     if !status.omitted_apps.is_empty() {
         session.warn(&format!("the volumes of {} are in no backup; set the label MESOFORM_BACKUP or MESOFORM_BACKUP_COMMAND", status.omitted_apps.join(", ")));
     }
@@ -92,11 +187,8 @@ fn print(session: &Session, status: &BackupStatus) -> anyhow::Result<Exit> {
         print_event("backups", status);
         return Ok(exit);
     }
-    let mut table = Table::new(&["TIME", "CLUSTER", "DATA", "VOLUMES OF"]);
+    let mut table = Table::new(&["TIME", "CLUSTER", "DATA", "VERIFIED", "VOLUMES OF"]);
     for backup in &status.backups {
-        let failed = backup.failed_apps.iter().map(|app| format!("{app} (failed)"));
-        let apps =
-            BTreeSet::from_iter(backup.volumes.iter().map(|it| it.app.clone()).chain(failed));
         let (cluster, bytes) = (
             if backup.has_quorum { "saved" } else { "pruned" },
             backup.volumes.iter().map(|it| it.bytes).sum(),
@@ -105,13 +197,16 @@ fn print(session: &Session, status: &BackupStatus) -> anyhow::Result<Exit> {
             backup.time.to_string(),
             cluster.to_owned(),
             size(bytes),
-            one_line(&Vec::from_iter(apps).join(", ")),
+            verification_of(backup),
+            one_line(&apps_of(backup, status.running_since == Some(backup.time))),
         ]);
     }
     let mut lines = vec![status.url.as_ref().map_or(
         "no backups are scheduled; see `mesoform backup schedule --help`".to_owned(),
         |url| format!("location: {url}"),
     )];
+    lines.extend(describe_schedule(status).map(|it| format!("schedule: {it}")));
+    lines.extend(status.running_apps.iter().map(|app| format!("saving: {app}")));
     lines.extend(status.running_since.map(|time| format!("running since: {time}")));
     lines.extend(status.next_at.map(|time| format!("next: {time}")));
     lines.extend(status.problems.iter().map(|it| format!("problem: {}; {}", it.cause, it.cure)));

@@ -6,13 +6,14 @@ use super::app::status::short_name;
 use super::app::volumes;
 use super::backup_source::{Source, to_temporary_file};
 use super::image::upload::{Blob, keep};
-use super::session::Session;
+use super::session::{Session, print_warning};
 use super::volume::import;
 use crate::cli::RestoreArgs;
 use crate::exit::Exit;
 use anyhow::{Context as _, ensure};
 use mesoform_api::Route as _;
 use mesoform_api::backups::Backup;
+use mesoform_api::risks::RiskKind;
 use mesoform_api::routes::{ImportVolumes, ListReservations, ListSecrets, SetSecret, ShowBackups};
 use mesoform_api::secrets::SecretValue;
 use mesoform_api::volumes::{Volume, VolumeState, lineage};
@@ -28,6 +29,7 @@ pub async fn run(args: RestoreArgs) -> anyhow::Result<Exit> {
     let Some(source) = Source::open(&args.file, &args.backup).await? else {
         return quorum::run(&args, &args.file).await;
     };
+    source.warnings.iter().for_each(|it| print_warning(args.output, it));
     let backup = source
         .catalog
         .0
@@ -40,9 +42,23 @@ pub async fn run(args: RestoreArgs) -> anyhow::Result<Exit> {
         quorum::run(&args, file.path()).await?;
     }
     let session = &Session::new(&args.hosts.api(args.output)).await?;
+    // Only the volumes of hosts that this cluster does not have are replaced, so none of its apps can run twice or lose a file.
+    session
+        .consent
+        .allowed()
+        .extend([RiskKind::RunTwice, RiskKind::EmptyVolumes].map(|it| it.to_string()));
     restore_secrets(session, &source, backup).await.context(CONTINUE)?;
-    restore_content(session, &source, backup).await.context(CONTINUE)?;
-    if !restore_volumes(session, &source).await.context(CONTINUE)? {
+    let mut is_complete = true;
+    for digest in &backup.content {
+        if let Err(error) = restore_blob(session, &source, digest).await {
+            session.warn(&format!(
+                "{}: {error:#}; deploy its app again with --push",
+                content_file(digest)
+            ));
+            is_complete = false;
+        }
+    }
+    if !restore_volumes(session, &source).await.context(CONTINUE)? || !is_complete {
         session.warn(CONTINUE);
         return Ok(Exit::HostFailed);
     }
@@ -75,27 +91,16 @@ async fn restore_secrets(
     Ok(())
 }
 
-async fn restore_content(
-    session: &Session,
-    source: &Source,
-    backup: &Backup,
-) -> anyhow::Result<()> {
-    for digest in &backup.content {
-        if !keep(session, digest).await? {
-            let mut content = source.read(&content_file(digest)).await?;
-            let blob = spawn_blocking(move || {
-                Blob::write(|file| std::io::copy(&mut content, file).map(drop))
-            })
-            .await??;
-            ensure!(
-                blob.digest.to_string() == *digest,
-                "{} has other content",
-                content_file(digest)
-            );
-            blob.upload(session, "images and files").await?;
-        }
+async fn restore_blob(session: &Session, source: &Source, digest: &str) -> anyhow::Result<()> {
+    if keep(session, digest).await? {
+        return Ok(());
     }
-    Ok(())
+    let mut content = source.read(&content_file(digest)).await?;
+    let blob =
+        spawn_blocking(move || Blob::write(|file| std::io::copy(&mut content, file).map(drop)))
+            .await??;
+    ensure!(blob.digest.to_string() == digest, "it has other content");
+    blob.upload(session, "images and files").await.map(drop)
 }
 
 /// Leaves the volumes that an agent has, since they are newer. Returns whether all imports have succeeded.
@@ -119,17 +124,14 @@ async fn restore_volumes(session: &Session, source: &Source) -> anyhow::Result<b
         all.iter().filter(|it| it.is_current()).filter(is_down)
     {
         let name = short_name(instance);
-        session.warn(&format!("{app} waits for its newer data on {host}; if that is lost, run `mesoform volume import {app} LOCATION --backup-key FILE --instance {name}`"));
+        session.warn(&format!("{app} waits for its newer data on {host}; if that host is off for good, run `mesoform volume import {app} --backup-key FILE --instance {name} --allow run-twice`"));
         is_complete = false;
     }
     all.retain(|it| it.is_current() && !present.contains(lineage(&it.instance)));
     all.dedup_by(|one, other| one.instance == other.instance);
     // A dump needs a running app, which may mount the volumes of others.
     all.sort_by_key(|it| {
-        source
-            .catalog
-            .last_of(&it.instance)
-            .is_some_and(|(_, saved)| saved.iter().any(|it| it.container_path.is_none()))
+        source.catalog.last_of(&it.instance).iter().any(|(_, it)| it.container_path.is_none())
     });
     for volume in all {
         let (app, name) = (&volume.app, short_name(&volume.instance));
@@ -137,7 +139,8 @@ async fn restore_volumes(session: &Session, source: &Source) -> anyhow::Result<b
             session.warn(&format!("the volumes of the removed app {app} are not restored; `mesoform volume import` can do that"));
             continue;
         }
-        let Some((time, saved)) = source.catalog.last_of(&volume.instance) else {
+        let saved = source.catalog.last_of(&volume.instance);
+        let Some(time) = saved.iter().map(|(time, _)| time).min() else {
             session.warn(&format!("no backup has the volumes of {app}, so it waits; `mesoform volume import` gives it data, and `mesoform volume wipe {app} {name}` starts it empty"));
             continue;
         };
@@ -148,8 +151,8 @@ async fn restore_volumes(session: &Session, source: &Source) -> anyhow::Result<b
         )?;
         if let Err(error) = import::send(
             session,
-            ImportVolumes.at(&[&volume.instance]),
-            import::parts_of(source, time, &saved),
+            ImportVolumes.at(&[&volume.instance]).with("origin", format!("the backup of {time}")),
+            import::parts_of(source, &saved),
         )
         .await
         {

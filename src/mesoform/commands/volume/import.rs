@@ -1,16 +1,17 @@
-use super::{find_instance, find_path, follow, open, progress};
+use super::{confirm_switch, find_instance, find_path, follow, open, progress};
 use crate::cli::ImportArgs;
 use crate::commands::app::lookup::absolute;
-use crate::commands::app::status::short_name;
+use crate::commands::app::status::{age, short_name};
 use crate::commands::backup_source::Source;
-use crate::commands::confirm::confirm_on_terminal;
+use crate::commands::image::upload::size;
 use crate::commands::session::Session;
 use anyhow::{Context as _, bail, ensure};
 use futures::future::BoxFuture;
 use mesoform_api::backups::SavedVolume;
-use mesoform_api::routes::ImportVolumes;
+use mesoform_api::risks::{OpenRisks, Risk, RiskKind};
+use mesoform_api::routes::{ImportVolumes, Release};
 use mesoform_api::volumes::{Volume, lineage};
-use mesoform_api::{Call, Route as _, Timestamp};
+use mesoform_api::{Call, Route, Timestamp};
 use mesoform_backups::file_of;
 use mesoform_streams::transfer::{CHUNK_SIZE, Channel};
 use std::collections::BTreeMap;
@@ -23,43 +24,95 @@ pub type Part<'a> = (Option<String>, BoxFuture<'a, io::Result<Box<dyn Read + Sen
 pub async fn run(session: &Session, args: ImportArgs) -> anyhow::Result<()> {
     let (first, all) =
         find_instance(session, &args.volume.id, args.volume.instance.as_deref()).await?;
-    let (path, backups) =
-        (args.volume.path.as_deref(), Source::open(&args.source, &args.backup).await?);
+    let (path, backups) = (
+        args.volume.path.as_deref(),
+        Source::of_cluster(session, args.source.as_deref(), &args.backup).await?,
+    );
     let (origin, parts) = match &backups {
         Some(source) => {
-            let (time, mut saved) = choose_backup(source, &first, args.from.as_deref())?;
-            saved.retain(|it| path.is_none() || it.container_path.as_deref() == path);
-            ensure!(
-                !saved.is_empty(),
-                "the backup of {time} has no archive of this path; leave out --path"
-            );
-            (format!("the backup of {time}"), parts_of(source, time, &saved))
+            let mut saved = choose_backup(source, &first, args.from.as_deref())?;
+            saved.retain(|(_, it)| {
+                path.is_none_or(|path| {
+                    it.container_path.iter().chain(&it.covers).any(|it| it == path)
+                })
+            });
+            let time = saved
+                .iter()
+                .map(|(time, _)| time)
+                .max()
+                .context("the backup has no archive of this path; leave out --path")?;
+            show_choice(session, source, &saved, args.backup.at.is_some()).await?;
+            (format!("the backup of {time}"), parts_of(source, &saved))
         }
         None => {
-            let (name, path) = (
-                args.source.display().to_string(),
+            let (file, path) = (
+                args.source.unwrap_or_default(),
                 (!args.dump).then(|| find_path(&all, path)).transpose()?,
             );
-            let content = open_file(&args.source, args.dump)
-                .with_context(|| format!("cannot read {name}"))?;
-            (name, vec![(path, Box::pin(async { Ok(content) }) as _)])
+            let content = open_file(&file, args.dump)
+                .with_context(|| format!("cannot read {}", file.display()))?;
+            (
+                format!("the file {}", file.display()),
+                vec![(path, Box::pin(async { Ok(content) }) as _)],
+            )
         }
     };
-    let plan = format!(
-        "{} restarts with the data of {origin}; its present data is kept as an old copy",
-        first.app
-    );
-    session.say(&plan, "step", serde_json::json!({ "message": plan }))?;
-    ensure!(
-        args.yes
-            || confirm_on_terminal(vec![
-                "Its clients no longer see what they have written since.".to_owned()
-            ])
-            .await,
-        "not confirmed; nothing was changed"
-    );
-    let call = ImportVolumes.at(&[&first.instance]).with_each("to", args.to.as_deref());
+    confirm_switch(session, &first.app, &origin, args.yes).await?;
+    let call = ImportVolumes
+        .at(&[&first.instance])
+        .with_each("to", args.to.as_deref())
+        .with("origin", origin);
     send(session, call.with("mounted", backups.is_none()), parts).await
+}
+
+/// Prints the age and the size of each copy, beside those of its predecessors.
+async fn show_choice(
+    session: &Session,
+    source: &Source,
+    saved: &[(Timestamp, &SavedVolume)],
+    has_time: bool,
+) -> anyhow::Result<()> {
+    let describe = |(time, it): (Timestamp, &SavedVolume)| {
+        let time = it.retried_at.unwrap_or(time);
+        format!(
+            "{} of {time} ({} ago)",
+            size(it.bytes),
+            age(time.seconds_until(Timestamp::now()) as u64)
+        )
+    };
+    let mut risks = Vec::new();
+    for &(time, chosen) in saved {
+        let earlier = || {
+            source.catalog.copies().rev().filter(|(other, it)| {
+                *other < time && it.app == chosen.app && it.container_path == chosen.container_path
+            })
+        };
+        let (name, others) = (
+            chosen.unsaved().name(),
+            String::from_iter(earlier().take(2).map(|it| format!("; before: {}", describe(it)))),
+        );
+        let line = format!("{name}: {}{others}", describe((time, chosen)));
+        session.say(&line, "step", serde_json::json!({ "message": line }))?;
+        if let Some(large) =
+            earlier().find(|(_, it)| Some(it.bytes) == chosen.shrunk_from && !has_time)
+        {
+            risks.push(Risk::new(
+                RiskKind::ShrunkenBackup,
+                format!(
+                    "{name} has only {} in the last backup, after {}",
+                    size(chosen.bytes),
+                    describe(large)
+                ),
+                format!("Add --at {}", large.0),
+            ));
+        }
+    }
+    if risks.is_empty() {
+        return Ok(());
+    }
+    let safeguards =
+        session.client.dry_run(Release.call().body(&Default::default())).await?.safeguards;
+    session.consent.decide(OpenRisks { risks, safeguards }, session.output).await
 }
 
 fn open_file(file: &Path, is_dump: bool) -> anyhow::Result<Box<dyn Read + Send>> {
@@ -69,6 +122,11 @@ fn open_file(file: &Path, is_dump: bool) -> anyhow::Result<Box<dyn Read + Send>>
     match source.fill_buf()? {
         [] => bail!("it is empty"),
         [0x1f, 0x8b, ..] => Ok(Box::new(flate2::bufread::MultiGzDecoder::new(source))),
+        start if start.starts_with(b"age-encryption.org/") => {
+            bail!(
+                "it is an encrypted file of a backup; name the folder of the backups and --backup-key, or decrypt it with `age -d -i KEY`"
+            )
+        }
         start if is_dump || start.get(257..262).is_none_or(|magic| magic == b"ustar") => {
             Ok(Box::new(source))
         }
@@ -83,8 +141,9 @@ fn choose_backup<'a>(
     source: &'a Source,
     volume: &Volume,
     from: Option<&str>,
-) -> anyhow::Result<(Timestamp, Vec<&'a SavedVolume>)> {
-    if let Some(own) = source.catalog.last_of(&volume.instance).filter(|_| from.is_none()) {
+) -> anyhow::Result<Vec<(Timestamp, &'a SavedVolume)>> {
+    let own = source.catalog.last_of(&volume.instance);
+    if from.is_none() && !own.is_empty() {
         return Ok(own);
     }
     let wanted = from.unwrap_or(&volume.app);
@@ -97,14 +156,17 @@ fn choose_backup<'a>(
         "several instances of {wanted} have backups; choose one with --from: {}",
         Vec::from_iter(instances.into_values()).join(", ")
     );
-    instances.keys().find_map(|it| source.catalog.last_of(it)).with_context(|| {
+    instances.keys().next().map(|it| source.catalog.last_of(it)).with_context(|| {
         format!("there is no backup of {wanted} up to that time; `mesoform backup list` shows them")
     })
 }
 
-pub fn parts_of<'a>(source: &'a Source, time: Timestamp, saved: &[&SavedVolume]) -> Vec<Part<'a>> {
+pub fn parts_of<'a>(source: &'a Source, saved: &[(Timestamp, &SavedVolume)]) -> Vec<Part<'a>> {
     let read = |file: String| Box::pin(async move { source.read(&file).await }) as _;
-    saved.iter().map(|it| (it.container_path.clone(), read(file_of(time, &it.file)))).collect()
+    saved
+        .iter()
+        .map(|(time, it)| (it.container_path.clone(), read(file_of(*time, &it.file))))
+        .collect()
 }
 
 pub async fn send(
@@ -112,13 +174,22 @@ pub async fn send(
     call: Call<ImportVolumes>,
     mut parts: Vec<Part<'_>>,
 ) -> anyhow::Result<()> {
-    let is_dump = parts.iter().any(|(path, _)| path.is_none());
-    if let Some((_, content)) = parts.first_mut().filter(|_| is_dump) {
-        // A dump is read only after the instance has left its data, so a damaged one must be noticed before.
+    if let Some((None, content)) = parts.last_mut() {
+        // The app is out of service while it reads a dump, so it must not wait for the bucket then.
         let copy =
             crate::commands::backup_source::to_temporary_file(content.as_mut().await?).await?;
         *content = Box::pin(async { Ok(Box::new(copy.into_file()) as _) });
     }
+    upload(session, call, parts).await.map(drop)
+}
+
+/// Returns what the scheduler answers as data.
+pub async fn upload<R: Route>(
+    session: &Session,
+    call: Call<R>,
+    parts: Vec<Part<'_>>,
+) -> anyhow::Result<Option<String>> {
+    let is_dump = parts.iter().any(|(path, _)| path.is_none());
     let call = call.with_each("path", parts.iter().flat_map(|(path, _)| path));
     let Channel { sender, mut receiver } =
         open(session, &call.with("dump", is_dump).target).await?;

@@ -6,12 +6,14 @@ pub mod import;
 use super::app::lookup::absolute;
 use super::app::status::short_name;
 use super::app::{volumes, wipe};
+use super::confirm::confirm_on_terminal;
+use super::risks::Consent;
 use super::session::Session;
-use crate::cli::VolumeAction;
+use crate::cli::{ImportArgs, VolumeAction};
 use crate::exit::Exit;
-use anyhow::bail;
+use anyhow::{Context as _, bail, ensure};
 use indicatif::{ProgressBar, ProgressStyle};
-use mesoform_api::routes::MoveVolumes;
+use mesoform_api::routes::{MoveVolumes, UseVolumes};
 use mesoform_api::volumes::Volume;
 use mesoform_api::{Call, Route as _};
 use mesoform_cluster::RunError;
@@ -21,12 +23,18 @@ use serde_json::json;
 use std::collections::BTreeMap;
 
 pub async fn run(action: VolumeAction) -> anyhow::Result<Exit> {
-    let session = &Session::new(action.api()).await?;
+    let consent = match &action {
+        VolumeAction::Import(ImportArgs { risks, yes, .. })
+        | VolumeAction::Use { risks, yes, .. } => Consent::new(risks, *yes),
+        _ => Consent::default(),
+    };
+    let session = &Session::new(action.api()).await?.with_consent(consent);
     match action {
         VolumeAction::List { id, .. } => return volumes::run(session, id).await,
         VolumeAction::Wipe(args) => return wipe::run(session, &args).await,
         VolumeAction::Export(args) => export::run(session, args).await?,
         VolumeAction::Import(args) => import::run(session, args).await?,
+        VolumeAction::Use { copy, yes, .. } => go_back(session, &copy, yes).await?,
         VolumeAction::Move { id, instance, to, .. } => {
             let (first, _) = find_instance(session, &id, instance.as_deref()).await?;
             relocate(session, MoveVolumes.at(&[&first.instance]).with_each("to", to)).await?;
@@ -63,7 +71,44 @@ pub async fn evacuate(session: &Session, hosts: &[String]) -> anyhow::Result<()>
 
 async fn relocate(session: &Session, call: Call<MoveVolumes>) -> anyhow::Result<()> {
     let mut channel = open(session, &call.target).await?;
-    follow(session, &mut channel.receiver, &ProgressBar::hidden()).await
+    follow(session, &mut channel.receiver, &ProgressBar::hidden()).await.map(drop)
+}
+
+async fn go_back(session: &Session, name: &str, is_confirmed: bool) -> anyhow::Result<()> {
+    let copy =
+        volumes::read(&session.client, "/").await?.into_iter().find(|it| wipe::has_name(it, name));
+    let copy = copy.with_context(|| {
+        format!(
+            "there is no copy {name:?}; `mesoform volume list` has the names in the column INSTANCE"
+        )
+    })?;
+    confirm_switch(
+        session,
+        &copy.app,
+        &format!("the copy {name} on {}{}", copy.host, volumes::history(&copy)),
+        is_confirmed,
+    )
+    .await?;
+    let mut channel = open(session, &UseVolumes.at(&[&copy.instance]).target).await?;
+    follow(session, &mut channel.receiver, &ProgressBar::hidden()).await.map(drop)
+}
+
+async fn confirm_switch(
+    session: &Session,
+    app: &str,
+    origin: &str,
+    is_confirmed: bool,
+) -> anyhow::Result<()> {
+    let plan = format!(
+        "{app} restarts with the data of {origin}; its present data is kept as an old copy"
+    );
+    session.say(&plan, "step", json!({ "message": plan }))?;
+    let loss = "Its clients no longer see what they have written since.".to_owned();
+    ensure!(
+        is_confirmed || confirm_on_terminal(vec![loss]).await,
+        "not confirmed; nothing was changed"
+    );
+    Ok(())
 }
 
 /// The first volume of the named or only instance, and all its volumes.
@@ -105,27 +150,35 @@ fn find_path(volumes: &[Volume], path: Option<&str>) -> anyhow::Result<String> {
 }
 
 async fn open(session: &Session, target: &str) -> anyhow::Result<Channel> {
-    Ok(Channel::new(session.client.upgrade(target, PROTOCOL).await?, "the scheduler"))
+    let connection =
+        session.with_risks(target, async |target| session.client.upgrade(target, PROTOCOL).await);
+    Ok(Channel::new(connection.await?, "the scheduler"))
 }
 
-/// Prints the scheduler's remarks until it has finished.
+/// Prints the scheduler's remarks until it has finished. Returns the text that it has sent as data.
 async fn follow(
     session: &Session,
     receiver: &mut Receiver,
     bar: &ProgressBar,
-) -> anyhow::Result<()> {
-    let failed = |error| {
-        RunError::Failed(format!(
+) -> anyhow::Result<Option<String>> {
+    let failed = |error: std::io::Error| match error.kind() {
+        std::io::ErrorKind::ConnectionAborted => RunError::Failed(format!(
             "{error}\nno data is lost; `mesoform volume list` shows which copy is in use"
-        ))
+        )),
+        _ => RunError::Failed(error.to_string()),
     };
+    let mut answer = None;
     while let Some(frame) = receiver.frame().await.map_err(failed)? {
-        if let Frame::Stderr(text) = frame {
-            let text = String::from_utf8_lossy(&text);
-            bar.suspend(|| session.say(&text, "step", json!({ "message": text })))?;
+        match frame {
+            Frame::Stderr(text) => {
+                let text = String::from_utf8_lossy(&text);
+                bar.suspend(|| session.say(&text, "step", json!({ "message": text })))?;
+            }
+            Frame::Stdout(text) => answer = Some(String::from_utf8_lossy(&text).into_owned()),
+            _ => {}
         }
     }
-    Ok(())
+    Ok(answer)
 }
 
 fn progress(session: &Session) -> anyhow::Result<ProgressBar> {

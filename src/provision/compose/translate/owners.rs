@@ -53,6 +53,14 @@ pub fn assign<'a>(
     }
     let mut backups = BTreeMap::<String, BTreeSet<String>>::new();
     for draft in drafts.iter_mut().filter(|draft| !draft.data.is_empty()) {
+        // A dump runs in the service itself.
+        if draft
+            .own_labels
+            .get(BACKUP.name)
+            .is_some_and(|it| !["stop", "live"].contains(&it.to_lowercase().trim()))
+        {
+            continue;
+        }
         let Some(method) = draft.own_labels.remove(BACKUP.name) else { continue };
         for data in &draft.data {
             if data.mount.is_none() {

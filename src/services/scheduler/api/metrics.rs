@@ -46,6 +46,7 @@ pub async fn show_as_text(api: &ApiServer) -> Response {
     }
     if let Role::Leading(handle) = api.role() {
         jobs::metrics::add_to(&mut out, &handle.view());
+        api.backups.iter().for_each(|it| it.add_metrics(&mut out, &handle.view().state));
         if let (Some(monitoring), Some(balancers), view) =
             (&api.monitoring, &api.balancers, handle.view())
         {

@@ -42,16 +42,24 @@ pub async fn serve(api: &ApiServer, handle: &LeaderHandle, request: ApiRequest) 
         RouteId::PauseScaling => scaling::pause(handle, &request, argument).await,
         RouteId::PutDemand | RouteId::PostDemand => scaling::push(handle, &request, argument).await,
         RouteId::ListVolumes => volumes::list(&handle.view(), api.backups.as_deref(), &request),
-        RouteId::ExportVolume | RouteId::ImportVolumes | RouteId::MoveVolumes => {
+        RouteId::ExportVolume
+        | RouteId::ImportVolumes
+        | RouteId::MoveVolumes
+        | RouteId::VerifyVolume
+        | RouteId::UseVolumes => {
             let agents =
                 api.streams.as_ref().ok_or_else(ErrorResponse::no_such_route)?.agents.clone();
             let steps =
                 transfers::Steps { handle: handle.clone(), agents, source: request.source() };
             transfers::serve(steps, route.id, name, &request).await
         }
-        RouteId::ShowBackups => Ok(api.backups()?.show(&handle.view().state)),
+        RouteId::ShowBackups => api.backups()?.list(handle, &request).await,
         RouteId::ScheduleBackups => api.backups()?.configure(handle, &request).await,
         RouteId::StartBackup => api.backups()?.start(&handle.view().state),
+        RouteId::PruneBackups => api.backups()?.prune_on_request(handle, &request).await,
+        RouteId::AcceptShrink => api.backups()?.accept_shrink(handle, &request).await,
+        RouteId::RecordVerification => api.backups()?.record_verification(handle, &request).await,
+        RouteId::ReadBackupFile => api.backups()?.send_file(handle, &request),
         RouteId::ConfirmRestore => api.backups()?.confirm(handle, &request).await,
         RouteId::DeleteVolumes => volumes::delete(handle, &request, name).await,
         RouteId::ListDrains => Ok(drained::list(handle)),

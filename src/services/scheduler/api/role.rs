@@ -4,6 +4,7 @@ use super::reply::ErrorResponse;
 use super::request::ApiRequest;
 use crate::core::{Command, CommandResult, RequestSource, View};
 use crate::engine::{CommandError, CommandRequest};
+use mesoform_api::risks::Risk;
 use mesoform_http::SharedResponses;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -81,6 +82,18 @@ impl LeaderHandle {
             super::admission::check_content(store, &self.view().state, &command).await?;
         }
         self.execute_from(request.source(), command).await
+    }
+
+    /// Refuses the request unless it may take these risks.
+    pub async fn take_risks(
+        &self,
+        request: &ApiRequest,
+        risks: Vec<Risk>,
+    ) -> Result<(), ErrorResponse> {
+        if risks.is_empty() {
+            return Ok(());
+        }
+        self.execute(request, Command::TakeRisks(risks)).await.map(drop)
     }
 
     pub async fn execute_from(

@@ -23,7 +23,7 @@ pub fn list(view: &View, backups: Option<&Backups>, request: &ApiRequest) -> Han
     let unused = unused.map(|(_, volume)| volume.persistence_id.as_str()).collect();
     let mut volumes = Vec::from_iter(instances.iter().flat_map(|it| rows(view, it, &unused)));
     for volume in volumes.iter_mut().filter(|it| it.is_current()) {
-        volume.backed_up_at = backups.and_then(|backups| backups.time_of(&volume.instance));
+        volume.backed_up_at = backups.and_then(|backups| backups.time_of(volume, &view.state));
     }
     Ok(reply::answer(ListVolumes, VolumeList { volumes }))
 }
@@ -72,6 +72,7 @@ fn rows(view: &View, instance: &Instance, unused: &BTreeSet<&str>) -> Vec<Volume
             retention_seconds: owner.and_then(|app| app.retention_seconds()),
             app_exists: app.is_some(),
             backed_up_at: None,
+            history: instance.reservation.as_ref().and_then(|it| it.history.as_deref()).cloned(),
         }
     };
     instance.all_volumes().map(row).collect()

@@ -241,7 +241,10 @@ impl Check<'_> {
         // Without room, such an app is updated in steps, and each waits for the one before.
         let is_updating = self.view.state.required_instances(self.app).is_some()
             && (1..self.instances().count()).contains(&self.current().count());
-        if is_updating || self.view.state.lacks_only_optional_instances(self.app) {
+        if is_updating
+            || self.view.state.waits_for_transfer(self.app)
+            || self.view.state.lacks_only_optional_instances(self.app)
+        {
             return None;
         }
         let since = item.since.max(self.app.version);

@@ -167,4 +167,6 @@ pub enum Command {
         before: crate::model::Timestamp,
     },
     SetSafeguards(bool),
+    /// The admission of a change whose risks only the API can see, such as those in a bucket.
+    TakeRisks(Vec<mesoform_api::risks::Risk>),
 }

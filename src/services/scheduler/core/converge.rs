@@ -45,6 +45,7 @@ impl Core {
     pub(super) fn converge(&mut self, app: &AppId, now: Now, output: &mut Output) {
         self.delayed.set(app, None);
         self.placed.remove(app);
+        self.stop_abandoned_run(app, now, output);
         self.update_scaling_policy(app, output);
         self.cancel_deletion_times(app, output);
         let definition = self.state.versions_of(app).serving();
@@ -72,6 +73,7 @@ impl Core {
         if self.takeover.is_restoring {
             return;
         }
+        self.advance_trials(app, now, output);
         let canary = self.state.canary(app);
         let diff = match definition {
             _ if self.state.lends_volumes(app) => self.free_volumes(app, output),
@@ -79,7 +81,9 @@ impl Core {
                 self.converge_resident(&definition, output)
             }
             Some(definition) if definition.restart_rule() == RestartRule::Never => {
-                let is_held = self.state.is_rehearsal() && definition.command_of().is_none();
+                let is_held = self.state.is_rehearsal()
+                    && definition.command_of().is_none()
+                    && definition.scratch_copy().is_none();
                 self.record_command(&definition, instances.first(), output);
                 InstanceDiff {
                     missing: usize::from(instances.is_empty() && !is_held),

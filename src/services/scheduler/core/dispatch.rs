@@ -40,8 +40,9 @@ impl Core {
                 self.delete_volumes(&instance, force, output)
             }
             Command::Transfer { instances, step } => {
-                self.transfer(&instances, &step, output).map(|()| CommandResult::Done)
+                self.transfer(&instances, &step, now, output).map(|()| CommandResult::Done)
             }
+            Command::TakeRisks(risks) => self.take_risks(&risks, now).map(|()| CommandResult::Done),
             Command::ConfirmRestore => self.confirm_restore(output).map(|()| CommandResult::Done),
             Command::Cancel { deployment, force } => self.cancel(&deployment, force, now, output),
             Command::Job(command) => {

@@ -105,7 +105,7 @@ pub use state::{Instances, State};
 pub use takeover::{ListedTask, TaskList};
 pub use totals::Totals;
 pub use view::{QueueItem, View};
-pub use volumes::{Destination, ReservationList, Transfer, TransferStep};
+pub use volumes::{Destination, ReservationList, Switch, Transfer, TransferStep};
 
 use crate::model::{AppId, GroupId, InstanceId, Timestamp};
 use autoscale::Autoscaler;

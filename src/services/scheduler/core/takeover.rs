@@ -124,7 +124,8 @@ impl Core {
         let recorded = self.state.any_instance(&task.app, &task.instance);
         let is_newer = recorded.is_none_or(|it| {
             it.incarnation < task.incarnation
-                && !matches!(it.claim(), Some(Claim::Deleting | Claim::Replaced))
+                && it.claim() != Some(Claim::Deleting)
+                && (it.claim() != Some(Claim::Replaced) || self.takeover.is_restoring)
         });
         is_newer.then(|| self.state.versions_of(&task.app).serving().unwrap_or_else(|| app.clone()))
     }

@@ -90,7 +90,7 @@ impl Entries {
         }
         let running = state
             .instances_of(id)
-            .filter(|i| (i.state == TaskState::Running || i.may_be_running()) && !i.is_loading());
+            .filter(|i| (i.state == TaskState::Running || i.may_be_running()) && !i.is_hidden());
         let converted = running.filter_map(|instance| {
             let launched = state.launched_from(instance).unwrap_or_else(|| definition.clone());
             let results = health.and_then(|all| all.get(&instance.id));

@@ -1,48 +1,179 @@
 //! How an app wants its volumes to be backed up.
 
-use super::{AppDefinition, Problems};
-use mesoform_api::labels::{BACKUP, BACKUP_COMMAND, RESTORE_COMMAND};
+use super::{AppDefinition, Problems, Volume};
+use mesoform_api::labels::{
+    BACKUP, BACKUP_COMMAND, BACKUP_TIMEOUT_SECONDS, BACKUP_VOLUMES, RESTORE_COMMAND,
+};
+use std::collections::BTreeMap;
 
-#[derive(Debug, Clone, PartialEq, Eq)]
+/// Of one volume.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum BackupMethod {
     Stop,
     Live,
-    Dump(String),
+    Dump,
+    None,
+    /// The app has a dump and several volumes, and does not say which the dump covers.
+    Unstated,
+}
+
+/// What writes or reads a dump.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum DumpTool {
+    Postgres,
+    Mysql,
+    Command(String),
+}
+
+impl BackupMethod {
+    fn parse(word: &str) -> Option<Self> {
+        let all = [
+            ("stop", Self::Stop),
+            ("live", Self::Live),
+            ("dump", Self::Dump),
+            ("none", Self::None),
+        ];
+        all.into_iter()
+            .find(|(name, _)| name.eq_ignore_ascii_case(word.trim()))
+            .map(|(_, method)| method)
+    }
 }
 
 impl AppDefinition {
-    pub fn backup_method(&self) -> Option<BackupMethod> {
-        let dump = BACKUP_COMMAND.text(&self.labels).filter(|it| !it.trim().is_empty());
-        match BACKUP.text(&self.labels).map(|text| text.trim().to_lowercase()).as_deref() {
-            Some("stop") => Some(BackupMethod::Stop),
-            Some("live") => Some(BackupMethod::Live),
-            _ => dump.map(|command| BackupMethod::Dump(command.to_owned())),
+    pub fn wants_backups(&self) -> bool {
+        self.backup_methods().values().any(|method| *method != BackupMethod::None)
+    }
+
+    /// The method for the volumes of which the app says nothing else.
+    pub fn default_backup_method(&self) -> BackupMethod {
+        match BACKUP.text(&self.labels).and_then(BackupMethod::parse) {
+            Some(method @ (BackupMethod::Stop | BackupMethod::Live)) => method,
+            _ if self.dump_tool().is_some() => BackupMethod::Unstated,
+            _ => BackupMethod::None,
         }
     }
 
-    pub fn restore_command(&self) -> Option<&str> {
-        RESTORE_COMMAND.text(&self.labels).filter(|it| !it.trim().is_empty())
+    /// By the paths of its persistent volumes.
+    pub fn backup_methods(&self) -> BTreeMap<&str, BackupMethod> {
+        let mut all = BTreeMap::from_iter(
+            self.volume_sizes().into_keys().map(|path| (path, self.default_backup_method())),
+        );
+        all.extend(self.stated_methods().flatten());
+        let is_open = |method: &&mut BackupMethod| {
+            matches!(method, BackupMethod::Dump | BackupMethod::Unstated)
+        };
+        if let [only] = &mut Vec::from_iter(all.values_mut().filter(is_open))[..] {
+            **only = BackupMethod::Dump;
+        }
+        all
+    }
+
+    /// `None` for an invalid word.
+    fn stated_methods(&self) -> impl Iterator<Item = Option<(&str, BackupMethod)>> {
+        let words = BACKUP_VOLUMES
+            .text(&self.labels)
+            .unwrap_or_default()
+            .split_whitespace()
+            .flat_map(|it| it.split_terminator(','));
+        words.map(|word| {
+            let (path, method) = word.rsplit_once('=')?;
+            self.persistent_volume_at(path).zip(BackupMethod::parse(method))
+        })
+    }
+
+    /// The volume that has this path, or that a second entry mounts there.
+    fn persistent_volume_at(&self, path: &str) -> Option<&str> {
+        let is_path = |other: &str| other.trim_end_matches('/') == path.trim_end_matches('/');
+        let mounted =
+            self.container.iter().flat_map(|it| &it.volumes).find_map(|volume| match volume {
+                Volume::Host { container_path, host_path, .. } if is_path(container_path) => {
+                    host_path.trim_start_matches("./").split('/').next()
+                }
+                _ => None,
+            });
+        self.volume_sizes().into_keys().find(|it| is_path(it) || mounted == Some(it))
+    }
+
+    pub fn dump_tool(&self) -> Option<DumpTool> {
+        self.database().or_else(|| self.command_in(BACKUP_COMMAND.name))
+    }
+
+    pub fn restore_tool(&self) -> Option<DumpTool> {
+        self.command_in(RESTORE_COMMAND.name).or_else(|| self.database())
+    }
+
+    fn command_in(&self, label: &str) -> Option<DumpTool> {
+        self.labels.get(label).filter(|it| !it.trim().is_empty()).cloned().map(DumpTool::Command)
+    }
+
+    fn database(&self) -> Option<DumpTool> {
+        match BACKUP.text(&self.labels)?.trim().to_lowercase().as_str() {
+            "postgres" | "postgresql" => Some(DumpTool::Postgres),
+            "mysql" | "mariadb" => Some(DumpTool::Mysql),
+            _ => None,
+        }
+    }
+
+    /// Whether version 0.4 would save less than the app asks for.
+    pub fn has_newer_backup_labels(&self) -> bool {
+        self.database().is_some() || self.labels.contains_key(BACKUP_VOLUMES.name)
     }
 }
 
 pub(super) fn validate(app: &AppDefinition, problems: &mut Problems) {
-    let [has_method, has_command] =
-        [BACKUP.name, BACKUP_COMMAND.name].map(|name| app.labels.contains_key(name));
-    let message = match app.backup_method() {
+    super::labels::check(&BACKUP_TIMEOUT_SECONDS, app, problems);
+    validate_volumes(app, problems);
+    let [has_method, has_command, has_restore] =
+        [BACKUP.name, BACKUP_COMMAND.name, RESTORE_COMMAND.name]
+            .map(|name| app.labels.contains_key(name));
+    let message = match app.default_backup_method() {
         _ if !has_method && !has_command => return,
-        _ if has_method && has_command => format!("excludes {BACKUP_COMMAND}"),
-        None if has_method => format!("must be stop or live; or set {BACKUP_COMMAND} instead"),
-        None => "must not be empty".to_owned(),
-        Some(_) if !app.is_resident() => {
+        _ if has_method && has_command => {
+            format!(
+                "excludes {BACKUP_COMMAND}; {BACKUP_VOLUMES} gives single volumes another method"
+            )
+        }
+        _ if has_restore && app.database().is_some() => {
+            format!("reads its dumps itself; remove {RESTORE_COMMAND}")
+        }
+        BackupMethod::None if has_method => {
+            format!("must be postgres, mysql, stop or live; or set {BACKUP_COMMAND} instead")
+        }
+        BackupMethod::None => "must not be empty".to_owned(),
+        _ if !app.is_resident() => {
             "needs persistent volumes; set it on the app that has them".to_owned()
         }
-        Some(BackupMethod::Dump(_)) if app.restore_command().is_none() => {
+        _ if has_command && app.restore_tool().is_none() => {
             format!("needs {RESTORE_COMMAND}, which reads the dump from standard input")
         }
-        Some(_) => return,
+        _ => return,
     };
     problems.add(
         &format!("/labels/{}", if has_method { BACKUP.name } else { BACKUP_COMMAND.name }),
         message,
     );
+}
+
+fn validate_volumes(app: &AppDefinition, problems: &mut Problems) {
+    let (label, methods) = (format!("/labels/{BACKUP_VOLUMES}"), app.backup_methods());
+    let paths_with = |method| {
+        Vec::from_iter(methods.iter().filter(|(_, it)| **it == method).map(|(path, _)| *path))
+            .join(", ")
+    };
+    let (dumped, unstated) = (paths_with(BackupMethod::Dump), paths_with(BackupMethod::Unstated));
+    if app.stated_methods().any(|it| it.is_none()) {
+        let all = Vec::from_iter(methods.keys());
+        problems
+            .add(&label, format!("must have words of the form PATH=METHOD, with dump, stop, live or none; the app's volumes are {all:?}"));
+    } else if !unstated.is_empty() {
+        problems.warn(
+            &label,
+            &format!("the import of a dump would empty {unstated}; say for each volume how it is saved, as in `data=dump uploads=live`"),
+        );
+    } else if app.is_resident() && dumped.is_empty() == app.dump_tool().is_some() {
+        problems.add(
+            &label,
+            "must give a volume the method dump if the app makes a dump, and only then",
+        );
+    }
 }

@@ -35,7 +35,7 @@ impl AppDefinition {
         self.pre_deploy_of().or_else(|| AppId::parse(self.run_label(SINGLE_RUN_LABEL)?).ok())
     }
 
-    fn run_label(&self, name: &str) -> Option<&String> {
+    pub(super) fn run_label(&self, name: &str) -> Option<&String> {
         self.labels.get(name).filter(|_| self.id.is_job_run())
     }
 
@@ -101,7 +101,7 @@ impl AppDefinition {
     }
 
     /// Like an instance, without command, ports and checks.
-    fn command_run(&self, id: AppId, app_label: &str, has_volumes: bool) -> Self {
+    pub(super) fn command_run(&self, id: AppId, app_label: &str, has_volumes: bool) -> Self {
         let mut container = self.container.clone();
         if let Some(container) = &mut container {
             container.port_mappings.iter_mut().for_each(Vec::clear);

@@ -1,6 +1,7 @@
 //! What an agent keeps for an instance with persistent volumes.
 
 use super::{AppDefinition, AppId, Instance, InstanceId, Timestamp};
+use mesoform_api::volumes::CopyHistory;
 use mesoform_mesos::{PersistentVolume, Resources, VolumeMode};
 use serde::{Deserialize, Serialize};
 
@@ -35,6 +36,35 @@ pub struct Reservation {
     /// The instance has not read its dump completely, so clients must not find it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_loading: bool,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub trial: Option<Box<Trial>>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub history: Option<Box<CopyHistory>>,
+}
+
+/// A copy has taken the place of another, and must show that it works. Until then, clients do not find it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Trial {
+    /// The old copy, which returns after a failure.
+    pub fallback: InstanceId,
+    pub awaits: Awaited,
+    /// A restored record may be older than the end of the trial, so only this quorum may undo it.
+    pub quorum: u64,
+    pub since: Timestamp,
+    pub has_failed: bool,
+}
+
+/// What ends a trial with success.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum Awaited {
+    /// The task starts. The app has run with this data before.
+    Start,
+    /// The task passes its health checks, or has none and keeps running.
+    Readiness,
+    /// The task has read a dump.
+    Dump,
 }
 
 /// Why a reservation is kept.
@@ -86,11 +116,17 @@ impl Reservation {
             suspended_up_to: None,
             activated_in: None,
             is_loading: false,
+            trial: None,
+            history: None,
         }
     }
 
     pub fn all_volumes(&self) -> impl Iterator<Item = &LocalVolume> {
         self.volumes.iter().chain(&self.unmounted)
+    }
+
+    pub fn fail_trial(&mut self) {
+        self.trial.iter_mut().for_each(|trial| trial.has_failed = true);
     }
 
     pub fn volume_at(&self, path: &str) -> Option<&LocalVolume> {
@@ -178,6 +214,15 @@ impl Instance {
 
     pub fn has_usable_volumes(&self) -> bool {
         matches!(self.claim(), Some(Claim::Held | Claim::Retained { .. } | Claim::Unknown))
+    }
+
+    pub fn trial(&self) -> Option<&Trial> {
+        self.reservation.as_ref().filter(|_| self.has_usable_volumes())?.trial.as_deref()
+    }
+
+    /// Whether it gets no names and no requests, since its data may still be given up.
+    pub fn is_hidden(&self) -> bool {
+        self.is_loading() || self.trial().is_some()
     }
 
     pub fn is_loading(&self) -> bool {

@@ -87,6 +87,7 @@ pub async fn run(
         coordination: coordination.clone(),
         store: store.clone(),
         progress: Default::default(),
+        writing: Default::default(),
     });
     let monitor = monitor::Monitor {
         backups: backups.clone(),

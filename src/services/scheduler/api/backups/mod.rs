@@ -1,37 +1,41 @@
-//! Scheduled backups: their routes and their state. `schedule` decides when one is due, and `run` makes it.
+//! Scheduled backups. The settings are a secret, and all else that lasts is in the bucket.
 //!
-//! The settings are a secret, and all else that lasts is in the bucket.
+//! | file | job |
+//! |---|---|
+//! | `schedule.rs` | begins each backup, starts and repeats its volumes, and prunes |
+//! | `cluster.rs`, `unit.rs` | save the quorum, secrets and images; save a volume or a dump |
+//! | `settings.rs`, `requests.rs` | change the settings, with their risks; the other routes that change something |
+//! | `report.rs` | the list, the problems and the metrics |
 
-mod run;
+mod cluster;
+mod report;
+mod requests;
 mod schedule;
+mod settings;
+mod unit;
 
-use super::reply::{self, ErrorResponse, HandlerResult};
-use super::request::ApiRequest;
-use super::role::LeaderHandle;
+use super::reply::ErrorResponse;
 use super::streams::Agents;
-use crate::core::{Command, State};
+use crate::core::State;
 use crate::model::job::CronTimes;
 use crate::model::{SecretSource, Timestamp};
 use crate::secrets::Secrets;
-use axum::response::Response;
 use http::StatusCode;
-use mesoform_api::backups::{BACKUP_SECRET, Backup, BackupSettings, BackupStatus};
-use mesoform_api::monitoring::Problem;
-use mesoform_api::routes::{ShowBackups, StartBackup};
-use mesoform_backups::{Catalog, Repository};
+use mesoform_api::backups::{
+    BACKUP_SECRET, Backup, BackupSettings, Retention, UnsavedVolume, VolumeKey,
+};
+use mesoform_backups::{Catalog, Contents, Occasion, Repository};
 use mesoform_content::Store;
 use mesoform_coordination::Coordination;
 use sha2::{Digest as _, Sha256};
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
-use std::time::Duration;
-use tokio::sync::watch;
-use tokio::time::timeout;
+use tokio::sync::{Mutex, watch};
 
-const CHECK_TIMEOUT: Duration = Duration::from_secs(30);
 const REHEARSAL: &str = "the cluster was restored, so it runs no jobs, backups or notifications";
 const CONFIRM: &str = "if it replaces the original, run `mesoform backup confirm`";
+const DEFAULT_SCHEDULE: &str = "0 3 * * *";
 
 pub struct Backups {
     pub cluster: String,
@@ -40,31 +44,70 @@ pub struct Backups {
     pub coordination: Coordination,
     pub store: Option<Arc<Store>>,
     pub progress: watch::Sender<Progress>,
+    /// Held while the indexes are read or changed.
+    pub writing: Mutex<()>,
 }
 
 /// What this leader knows about the present settings.
 #[derive(Default)]
 pub struct Progress {
     catalog: Catalog,
+    /// The last backup of another cluster that writes to the same folder.
+    foreign_at: Option<Timestamp>,
+    warnings: Vec<String>,
     next_at: Option<Timestamp>,
     overdue_at: Option<Timestamp>,
     running_since: Option<Timestamp>,
     last_attempt: Option<Timestamp>,
     requested_at: Option<Timestamp>,
-    /// Of the last attempt as a whole, and of its apps.
+    /// Of the last backup as a whole.
     error: Option<String>,
-    causes: BTreeMap<String, String>,
+    attempts: BTreeMap<VolumeKey, Attempt>,
 }
 
-fn times(settings: &BackupSettings) -> io::Result<CronTimes> {
-    let times = CronTimes::parse(&settings.schedule, jiff::tz::TimeZone::UTC).ok();
+/// The last attempt to save one volume.
+#[derive(Default)]
+struct Attempt {
+    volume: UnsavedVolume,
+    backup: Timestamp,
+    is_running: bool,
+    /// In this backup.
+    failures: u32,
+    retry_at: Timestamp,
+    error: Option<String>,
+    has_lax_pipe: bool,
+}
+
+fn times(schedule: &str) -> io::Result<CronTimes> {
+    let times = CronTimes::parse(schedule, jiff::tz::TimeZone::UTC).ok();
     let message = format!(
         "{:?} is no schedule; use a cron expression such as \"0 3 * * *\", or @hourly, @daily or @weekly",
-        settings.schedule
+        schedule
     );
     times
         .filter(|it| it.after(jiff::Timestamp::now()).is_some())
         .ok_or_else(|| io::Error::other(message))
+}
+
+fn retention(settings: &BackupSettings) -> Retention {
+    Retention {
+        keep_seconds: settings.keep_seconds.unwrap_or(u64::MAX),
+        thin_seconds: settings.thin_seconds,
+    }
+}
+
+fn writer(state: &State) -> String {
+    format!("{:016x}", state.quorum_id)
+}
+
+/// What pruning keeps. The backups of another cluster displace none of this one.
+fn kept(contents: &Contents, retention: Retention, occasion: Occasion, state: &State) -> Catalog {
+    let mut own = contents.catalog.clone();
+    let foreign = own.split_off_foreign(&writer(state));
+    let mut all =
+        [own, foreign].map(|it| it.pruned(retention, Timestamp::now(), occasion).0).concat();
+    all.sort_by_key(|it| it.time);
+    Catalog(all)
 }
 
 fn conflict(message: impl ToString) -> ErrorResponse {
@@ -100,158 +143,95 @@ impl Backups {
         Repository::open(&settings.location, &folder)
     }
 
-    pub fn time_of(&self, instance: &str) -> Option<Timestamp> {
-        Some(self.progress.borrow().catalog.last_of(instance)?.0)
+    /// Reads the bucket again.
+    async fn refresh(&self, repository: &Repository, state: &State) -> io::Result<Contents> {
+        let _lock = self.writing.lock().await;
+        let contents = repository.contents().await?;
+        if repository.is_folder() && !contents.has_marker && contents.files.is_empty() {
+            return Err(io::Error::other(format!(
+                "{} is empty; mount it on each master, or run `mesoform backup schedule` again",
+                repository.url
+            )));
+        }
+        self.publish(contents.catalog.clone(), state);
+        let of_place = report::warning_about_place(&repository.url).await;
+        self.progress.send_modify(|it| {
+            it.warnings = contents.warnings().into_iter().chain(of_place).collect()
+        });
+        Ok(contents)
     }
 
-    pub fn problems(&self, state: &State) -> Vec<Problem> {
-        let (progress, mut problems) = (self.progress.borrow(), Vec::new());
-        for instance in
-            state.with_reservation().iter().filter(|it| it.is_loading() && it.has_usable_volumes())
-        {
-            let cause = format!(
-                "{} has not read its dump completely, so it has no name and gets no requests",
-                instance.app
-            );
-            problems.push(Problem::new(
-                "import",
-                instance.app.as_str(),
-                cause,
-                "wait for `mesoform volume import`, or run it again",
-            ));
-        }
-        let mut add = |subject: &str, cause: &str, cure: &str| {
-            problems.push(Problem::new("backup", subject, cause, cure))
-        };
-        let again = "remove the cause, and run `mesoform backup now`";
-        if state.is_rehearsal() {
-            add("", REHEARSAL, CONFIRM);
-        } else if !state.secrets.contains_key(BACKUP_SECRET) {
-            if let Some(app) = state
-                .all_versions()
-                .filter_map(|it| it.serving())
-                .find(|app| app.backup_method().is_some())
+    fn publish(&self, mut catalog: Catalog, state: &State) {
+        let foreign_at = catalog.split_off_foreign(&writer(state)).0.last().map(|it| it.time);
+        self.progress.send_modify(|progress| {
+            // The running backup may have no index yet.
+            let running =
+                progress.catalog.0.iter().find(|it| Some(it.time) == progress.running_since);
+            if let Some(running) = running
+                && let Err(index) = catalog.0.binary_search_by_key(&running.time, |it| it.time)
             {
-                add(
-                    "",
-                    &format!("{} asks for backups, but none are scheduled", app.id),
-                    "run `mesoform backup schedule`",
-                );
+                catalog.0.insert(index, running.clone());
             }
-        } else if let Some(error) = &progress.error {
-            add("", &format!("the backup has failed: {error}"), again);
-        } else if progress.overdue_at.is_some_and(|at| at < Timestamp::now()) {
-            add(
-                "",
-                "the backup is overdue",
-                "`mesoform backup list` shows whether one runs; if they take that long, choose a rarer schedule",
-            );
-        }
-        for app in progress.catalog.0.last().iter().flat_map(|last| &last.failed_apps) {
-            let cause =
-                progress.causes.get(app).map_or("see `mesoform logs scheduler`", String::as_str);
-            add(app, &format!("the backup of {app} has failed: {cause}"), again);
-        }
-        problems
+            (progress.catalog, progress.foreign_at) = (catalog, foreign_at);
+        });
     }
 
-    pub(super) fn show(&self, state: &State) -> Response {
-        let (problems, settings) =
-            (self.problems(state), self.settings(state).and_then(Result::ok));
-        let omitted = state
-            .all_versions()
-            .filter_map(|it| it.serving())
-            .filter(|app| app.is_resident() && app.backup_method().is_none());
-        let Progress { catalog, next_at, running_since, last_attempt, .. } =
-            &*self.progress.borrow();
-        reply::answer(
-            ShowBackups,
-            BackupStatus {
-                url: settings.zip(self.folder(state)).map(|(it, folder)| {
-                    format!("{}/{folder}", it.location.url.trim_end_matches('/'))
-                }),
-                next_at: *next_at,
-                running_since: *running_since,
-                last_attempt: *last_attempt,
-                backups: catalog
-                    .0
-                    .iter()
-                    .map(|it| Backup { content: Vec::new(), ..it.clone() })
-                    .collect(),
-                problems,
-                omitted_apps: omitted.map(|app| app.id.to_string()).collect(),
-            },
-        )
-    }
-
-    pub(super) async fn configure(
+    /// Changes the index of the backup of `time`.
+    async fn edit(
         &self,
-        handle: &LeaderHandle,
-        request: &ApiRequest,
-    ) -> HandlerResult {
-        let settings: BackupSettings = serde_json::from_slice(&request.body)
-            .map_err(|error| ErrorResponse::bad_json(&error))?;
-        if self.coordination.is_external_etcd() {
-            return Err(conflict(
-                "scheduled backups need the bundled quorum; save the external etcd with its own tools, and volumes with `mesoform volume export`",
-            ));
-        }
-        let view = handle.view();
-        if self.settings(&view.state).is_some_and(|old| {
-            old.is_ok_and(|old| {
-                old.recipient != settings.recipient && old.location.url == settings.location.url
-            })
-        }) {
-            return Err(conflict(
-                "the backups there have another key; name its file with --backup-key, or choose another path for a new key",
-            ));
-        }
-        let repository = times(&settings)
-            .and_then(|_| self.repository(&settings, &view.state))
-            .map_err(conflict)?;
-        let prepared = timeout(CHECK_TIMEOUT, repository.prepare(&settings.recipient))
-            .await
-            .map_err(io::Error::from)
-            .flatten();
-        let advice = if settings.location.url.starts_with('/') {
-            "; each master needs the folder below /mnt, writable for the user mesoform-scheduler"
-        } else {
-            ""
+        repository: &Repository,
+        time: Timestamp,
+        change: impl FnOnce(&mut Backup),
+    ) -> io::Result<()> {
+        let _lock = self.writing.lock().await;
+        let found = self.progress.borrow().catalog.0.iter().find(|it| it.time == time).cloned();
+        let mut backup = found
+            .ok_or_else(|| io::Error::other(format!("this cluster has no backup of {time}")))?;
+        change(&mut backup);
+        repository.commit(&backup).await?;
+        self.progress.send_modify(|progress| {
+            progress
+                .catalog
+                .0
+                .iter_mut()
+                .filter(|it| it.time == time)
+                .for_each(|it| it.clone_from(&backup))
+        });
+        Ok(())
+    }
+
+    async fn prune(
+        &self,
+        settings: &BackupSettings,
+        occasion: Occasion,
+        state: &State,
+    ) -> io::Result<()> {
+        let (repository, _lock) = (self.repository(settings, state)?, self.writing.lock().await);
+        let before = repository.contents().await?;
+        let running = {
+            let progress = self.progress.borrow();
+            Vec::from_iter(
+                progress
+                    .attempts
+                    .values()
+                    .filter(|it| it.is_running)
+                    .map(|it| it.backup)
+                    .chain(progress.running_since),
+            )
         };
-        prepared.map_err(|error| {
-            conflict(format!("the scheduler cannot write to {}: {error}{advice}", repository.url))
-        })?;
-        let json = serde_json::to_vec(&settings).map_err(conflict)?;
-        if let Some(change) = self
-            .secrets
-            .change(BACKUP_SECRET, &json, true, &view.state.secrets)
-            .map_err(conflict)?
-        {
-            handle.execute(request, Command::ChangeSecret(Box::new(change))).await?;
+        let mut rest = kept(&before, retention(settings), occasion, state);
+        rest.0.retain(|it| !running.contains(&it.time));
+        rest.0.extend(before.catalog.0.iter().filter(|it| running.contains(&it.time)).cloned());
+        rest.0.sort_by_key(|it| it.time);
+        repository.prune(&before, &rest, &running).await?;
+        let (changed, repository) =
+            (before.catalog.lost_in(&rest), repository.prepare(&settings.recipient).await?);
+        for backup in &rest.0 {
+            if changed.contains(&backup.time) {
+                repository.commit(backup).await?;
+            }
         }
-        Ok(self.show(&handle.view().state))
-    }
-
-    pub(super) fn start(&self, state: &State) -> HandlerResult {
-        if state.is_rehearsal() {
-            return Err(conflict(format!("{REHEARSAL}; {CONFIRM}")));
-        }
-        self.settings(state)
-            .ok_or_else(|| conflict("no backups are scheduled; run `mesoform backup schedule`"))?
-            .map_err(conflict)?;
-        let now = Timestamp::now();
-        self.progress.send_modify(|progress| progress.requested_at = Some(now));
-        Ok(reply::answer(StartBackup, now))
-    }
-
-    pub(super) async fn confirm(
-        &self,
-        handle: &LeaderHandle,
-        request: &ApiRequest,
-    ) -> HandlerResult {
-        handle
-            .execute(request, Command::ConfirmRestore)
-            .await
-            .map(|_| self.show(&handle.view().state))
+        self.publish(rest, state);
+        Ok(())
     }
 }

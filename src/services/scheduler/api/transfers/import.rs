@@ -1,66 +1,171 @@
-//! Replaces the data of an instance by archives, or by a dump that its app reads. Its old host may be lost.
+//! Replaces the data of an instance by archives, and by a dump that its app reads. Its old host may be lost.
 
 use super::Operation;
 use super::relocate::Copies;
-use crate::core::TransferStep;
-use crate::model::Instance;
+use super::steps::TASK_TIMEOUT;
+use crate::core::{State, Switch, TransferStep, View};
+use crate::model::{AppDefinition, Awaited, BackupMethod, DumpTool, Instance};
 use mesoform_api::agents::AgentState;
-use mesoform_api::labels::RESTORE_COMMAND;
-use mesoform_streams::exec::{CHUNK_SIZE, Frame, INPUT_WINDOW, Message};
-use mesoform_streams::transfer::{Channel, Direction, Receiver};
+use mesoform_api::labels::{BACKUP, BACKUP_VOLUMES, RESTORE_COMMAND};
+use mesoform_api::risks::{Risk, RiskKind};
+use mesoform_streams::transfer::Direction;
 use std::io;
 use std::sync::Arc;
-use std::time::Duration;
-use tokio::sync::Semaphore;
 
-/// A health check may need the data, so the dump is read after this time in any case.
-const HEALTH_TIMEOUT: Duration = Duration::from_secs(60);
+/// The volumes that start empty for a dump, each with whether the app says that the dump covers it.
+fn emptied<'a>(app: &'a AppDefinition, sent: &[String]) -> Vec<(&'a str, bool)> {
+    let mut methods = app.backup_methods();
+    methods.retain(|path, _| sent.iter().all(|it| it != path));
+    let is_only = methods.len() == 1;
+    methods.retain(|_, method| {
+        app.dump_tool().is_none() || matches!(method, BackupMethod::Dump | BackupMethod::Unstated)
+    });
+    methods
+        .into_iter()
+        .map(|(path, method)| (path, is_only || method == BackupMethod::Dump))
+        .collect()
+}
+
+pub(super) fn risk_of_emptying(
+    state: &State,
+    instance: &Instance,
+    sent: &[String],
+) -> Option<Risk> {
+    let app = state.versions_of(&instance.app).serving()?;
+    let paths = Vec::from_iter(
+        emptied(&app, sent).into_iter().filter(|(_, is_covered)| !is_covered).map(|(path, _)| path),
+    )
+    .join(", ");
+    (!paths.is_empty()).then(|| {
+        Risk::new(
+            RiskKind::EmptyVolumes,
+            format!("the volumes {paths} of {} would start empty, and the dump may not have the data of each", app.id),
+            format!("Give the app the label {BACKUP_VOLUMES}, as in `data=dump uploads=live`"),
+        )
+    })
+}
 
 impl Operation {
-    pub(super) async fn import(&mut self) -> io::Result<()> {
+    /// The client sends an archive for each of its paths, and then the dump.
+    pub(super) async fn import(&mut self, has_dump: bool, origin: String) -> io::Result<()> {
+        let reader = has_dump.then(|| self.reader_of_dump()).transpose()?;
+        if has_dump && !self.instance.is_active() {
+            return Err(io::Error::other(format!(
+                "to read a dump, {} must run; scale it up",
+                self.instance.app
+            )));
+        }
         let transfer = self.steps.begin(std::slice::from_ref(&self.instance)).await?;
         let (new, mut others) = (self.reserve().await?, Copies::default());
-        self.connect(&self.instance, &new, &mut others).await?;
+        self.connect(
+            &self.instance,
+            &new,
+            &self.paths_without_old_data(has_dump).await?,
+            &mut others,
+        )
+        .await?;
+        self.receive_archives(&new).await?;
+        let (_, is_stop_confirmed) = self.copy_and_stop(&transfer, others).await?;
+        let awaits = if has_dump { Awaited::Dump } else { Awaited::Readiness };
+        let switch =
+            TransferStep::Switch(Switch { awaits, origin: Some(origin), is_stop_confirmed });
+        match reader {
+            None => transfer.end(switch).await?,
+            Some((app, tool)) => {
+                let transfer = transfer.continue_as(&new, switch).await?;
+                let loaded = self.load_in_place(&app, &tool, &new).await;
+                let ended = transfer
+                    .end(if loaded.is_ok() { TransferStep::Loaded } else { TransferStep::End })
+                    .await;
+                if let Err(cause) = loaded.and(ended) {
+                    return Err(self.await_undo(&self.instance, &new, &cause.to_string()).await);
+                }
+            }
+        }
+        self.await_result(&self.instance, &new).await.map(drop)
+    }
+
+    pub(super) fn reader_of_dump(&self) -> io::Result<(Arc<AppDefinition>, DumpTool)> {
+        let app = self.steps.handle.view().state.versions_of(&self.instance.app).serving();
+        app.and_then(|app| app.restore_tool().map(|tool| (app, tool))).ok_or_else(|| {
+            io::Error::other(format!(
+                "to read a dump, {} needs the label {RESTORE_COMMAND}, or {BACKUP} with postgres or mysql",
+                self.instance.app
+            ))
+        })
+    }
+
+    pub(super) async fn receive_archives(&mut self, copy: &Instance) -> io::Result<()> {
         for path in &self.paths {
-            self.open_for_client(&new, path, Direction::Write)
+            self.open_for_client(copy, path, Direction::Write)
                 .await?
                 .deliver(&mut self.client.receiver)
                 .await?;
         }
-        self.copy_and_switch(transfer, others).await?;
-        self.report_switch(&self.instance, &new).await
+        Ok(())
     }
 
-    pub(super) async fn import_dump(&mut self) -> io::Result<()> {
-        let (app, view) = (&self.instance.app, self.steps.handle.view());
-        let definition =
-            view.state.versions_of(app).serving().filter(|_| self.instance.is_active());
-        let cannot_read = || {
-            io::Error::other(format!(
-                "to read a dump, {app} must run, and have the label {RESTORE_COMMAND}"
-            ))
+    /// The other volumes keep their data. One that no backup is meant to have starts empty if its host is lost.
+    async fn paths_without_old_data(&self, has_dump: bool) -> io::Result<Vec<String>> {
+        let mut paths = self.paths.clone();
+        let Some(app) = self.steps.handle.view().state.versions_of(&self.instance.app).serving()
+        else {
+            return Ok(paths);
         };
-        let script =
-            definition.as_ref().and_then(|it| it.restore_command()).ok_or_else(cannot_read)?;
-        let transfer = self.steps.begin(std::slice::from_ref(&self.instance)).await?;
-        let new = self.reserve().await?;
-        transfer.pause().await?;
-        transfer.end(TransferStep::Switch { is_loading: true }).await?;
-        self.report_switch(&self.instance, &new).await?;
-        self.steps.started(&new.id).await?;
-        if definition.as_ref().is_some_and(|it| !it.health_checks.is_empty()) {
-            let _ = self
-                .steps
-                .wait(HEALTH_TIMEOUT, "", |view| {
-                    view.state.instance(app, &new.id)?.was_ready.then_some(())
-                })
-                .await;
+        paths.extend(
+            emptied(&app, &self.paths)
+                .into_iter()
+                .filter(|_| has_dump)
+                .map(|(path, _)| path.to_owned()),
+        );
+        for path in Vec::from_iter(self.instance.all_volumes().map(|it| &it.container_path)) {
+            let is_optional = has_dump
+                || app.wants_backups()
+                    && app
+                        .backup_methods()
+                        .get(path.as_str())
+                        .is_none_or(|it| *it == BackupMethod::None);
+            if is_optional
+                && !paths.contains(path)
+                && let Err(cause) = self.steps.open(&self.instance, path, Direction::Read).await
+            {
+                self.say(format!("the volume {path} starts empty: {cause}")).await?;
+                paths.push(path.clone());
+            }
         }
-        let running = self.steps.started(&new.id).await?.ok_or_else(cannot_read)?;
-        self.say(format!("{app} reads the dump; until then, it has no name and gets no requests"))
-            .await?;
-        feed(self.steps.run(&running, script).await?, &mut self.client.receiver).await?;
-        self.steps.take(std::slice::from_ref(&new.id), TransferStep::Loaded).await
+        Ok(paths)
+    }
+
+    async fn load_in_place(
+        &mut self,
+        app: &AppDefinition,
+        tool: &DumpTool,
+        new: &Instance,
+    ) -> io::Result<()> {
+        let find = |view: &View| {
+            view.state
+                .instance_with_volumes(&new.id)
+                .filter(|it| it.trial().is_some_and(|it| !it.has_failed))
+                .cloned()
+        };
+        let started = self.steps.wait(TASK_TIMEOUT, "the instance does not start", |view| {
+            Some(find(view))
+                .filter(|it| it.as_ref().is_none_or(|it| it.is_running() && !it.is_stopped()))
+        });
+        let running = started.await?.ok_or_else(|| io::Error::other(self.last_failure(new)))?;
+        self.say(format!(
+            "{} reads the dump; until then, it has no name and gets no requests",
+            app.id
+        ))
+        .await?;
+        // A health check may need the data, so the dump is read in any case.
+        let _ = self
+            .steps
+            .wait(super::dumps::start_time(app, tool), "", |view| {
+                find(view).is_none_or(|it| it.was_ready).then_some(())
+            })
+            .await;
+        self.steps.load_dump(&running, tool, &mut self.client.receiver).await
     }
 
     /// By default, stays on the host, or joins the volumes that an app mounts together with these.
@@ -78,34 +183,6 @@ impl Operation {
                 host.get_or_insert(instance.host.clone());
             }
         }
-        self.steps.reserve(&self.instance, host.as_deref(), &self.avoided).await
+        self.steps.reserve(&self.instance, self.destination(&self.instance, host)).await
     }
-}
-
-/// Sends one stream to the standard input of a command, which must take all of it, and succeed.
-async fn feed(Channel { sender, mut receiver }: Channel, source: &mut Receiver) -> io::Result<()> {
-    let window = Semaphore::new(INPUT_WINDOW);
-    let send = async {
-        while let Some(mut data) = source.data().await? {
-            while !data.is_empty() {
-                window
-                    .acquire()
-                    .await
-                    .map_err(|_| io::Error::other("the command has not read the whole dump"))?
-                    .forget();
-                // If this fails, the command's exit has the cause.
-                let _ = sender.send(Frame::Stdin(data.split_to(data.len().min(CHUNK_SIZE)))).await;
-            }
-        }
-        let _ = sender.send(Message::EndOfInput.into()).await;
-        Ok::<_, io::Error>(())
-    };
-    let wait = async {
-        while let Some(frame) = receiver.frame().await? {
-            window.add_permits(usize::from(frame == Message::InputTaken.into()));
-        }
-        window.close();
-        Ok(())
-    };
-    tokio::try_join!(send, wait).map(drop)
 }

@@ -1,16 +1,21 @@
-//! Exports, imports and moves volumes. The data passes through this scheduler, and a client that leaves cancels it all.
+//! Exports, imports, verifies and moves volumes. The data passes through this scheduler, and a client that leaves cancels the copying.
 
+mod dumps;
 mod import;
+mod outcome;
 mod relocate;
 mod steps;
+mod verify;
 
+pub use relocate::{MAX_LIVE_PASSES, SHORT_PASS};
 pub use steps::Steps;
 
 use super::reply::{ErrorResponse, HandlerResult};
 use super::request::ApiRequest;
-use crate::core::{Refusal, TransferStep};
-use crate::model::{Instance, InstanceId};
+use crate::core::{Destination, Refusal, State, TransferStep};
+use crate::model::{Claim, Instance, InstanceId};
 use http::StatusCode;
+use mesoform_api::monitoring::excerpt;
 use mesoform_api::routes::RouteId;
 use mesoform_streams::exec::Frame;
 use mesoform_streams::transfer::{Channel, Direction, PROTOCOL};
@@ -44,9 +49,24 @@ pub async fn serve(steps: Steps, route: RouteId, id: &str, request: &ApiRequest)
         ["path", "avoid"].map(|name| Vec::from_iter(request.params(name).map(str::to_owned)));
     let (is_live, is_dump) = (request.flag_or("live", false), request.flag_or("dump", false));
     let is_mounted = request.flag_or("mounted", false);
-    if route != RouteId::MoveVolumes && paths.is_empty() && !is_dump {
+    if ![RouteId::MoveVolumes, RouteId::UseVolumes].contains(&route) && paths.is_empty() && !is_dump
+    {
         return Err(invalid("`path` is missing".to_owned()));
     }
+    let view = steps.handle.view();
+    let current = if route == RouteId::UseVolumes {
+        current_copy(&view.state, &instance)?
+    } else {
+        instance.clone()
+    };
+    if [RouteId::ImportVolumes, RouteId::UseVolumes].contains(&route) {
+        let is_silent = steps.has_stopped(&current, &[]).await.is_none();
+        let twice = view.state.risk_of_running_twice(&current).filter(|_| is_silent);
+        let emptying = import::risk_of_emptying(&view.state, &current, &paths)
+            .filter(|_| is_dump && !is_silent);
+        steps.handle.take_risks(request, twice.into_iter().chain(emptying).collect()).await?;
+    }
+    let origin = excerpt(request.param("origin").unwrap_or("an import"));
     Ok(upgrade.serve("the client", move |client| async move {
         let sender = client.sender.clone();
         let mut operation =
@@ -54,8 +74,9 @@ pub async fn serve(steps: Steps, route: RouteId, id: &str, request: &ApiRequest)
         let work = async move {
             match route {
                 RouteId::ExportVolume => operation.export(is_live).await,
-                RouteId::ImportVolumes if is_dump => operation.import_dump().await,
-                RouteId::ImportVolumes => operation.import().await,
+                RouteId::ImportVolumes => operation.import(is_dump, origin).await,
+                RouteId::VerifyVolume => operation.verify(is_dump).await,
+                RouteId::UseVolumes => operation.go_back(&current).await,
                 _ => operation.relocate().await,
             }
         };
@@ -65,6 +86,18 @@ pub async fn serve(steps: Steps, route: RouteId, id: &str, request: &ApiRequest)
         };
         let _ = sender.end(result).await;
     }))
+}
+
+/// The copy that has taken the place of `old`.
+fn current_copy(state: &State, old: &Instance) -> Result<Arc<Instance>, Refusal> {
+    let mut all =
+        state.with_reservation_of(&old.app).filter(|it| it.id.lineage() == old.id.lineage());
+    let cause = match all.find(|it| it.has_usable_volumes()) {
+        _ if old.claim() != Some(Claim::Replaced) => "is no old copy",
+        Some(current) => return Ok(current.clone()),
+        None => "belongs to an instance that was wiped; export it with --instance, and import that",
+    };
+    Err(Refusal::Conflict(format!("{} {cause}; nothing was changed", old.id.short_name())))
 }
 
 impl Operation {
@@ -100,8 +133,14 @@ impl Operation {
         transfer.end(TransferStep::End).await
     }
 
-    async fn report_switch(&self, old: &Instance, new: &Instance) -> io::Result<()> {
-        let (app, name) = (&old.app, old.id.short_name());
-        self.say(format!("{app} has its data on {} now, as the instance {}; the old copy stays on {} until `mesoform volume wipe {app} {name}`", new.host, new.id.short_name(), old.host)).await
+    fn destination(&self, source: &Instance, host: Option<String>) -> Destination {
+        host.map_or_else(
+            || {
+                Destination::AnyExcept(
+                    [&self.avoided[..], std::slice::from_ref(&source.host)].concat(),
+                )
+            },
+            Destination::Host,
+        )
     }
 }

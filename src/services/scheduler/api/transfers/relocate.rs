@@ -2,15 +2,16 @@
 
 use super::Operation;
 use super::steps::Transfer;
-use crate::core::TransferStep;
-use crate::model::Instance;
+use crate::core::{Switch, TransferStep};
+use crate::model::{Awaited, Instance};
 use mesoform_streams::transfer::{Channel, Direction};
 use std::io;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 /// The instances stop after a pass that took less than this, or after the last pass.
-const SHORT_PASS: Duration = Duration::from_secs(1);
-const MAX_LIVE_PASSES: usize = 3;
+pub const SHORT_PASS: Duration = Duration::from_secs(1);
+pub const MAX_LIVE_PASSES: usize = 3;
 
 /// The old and the new copy of each volume.
 #[derive(Default)]
@@ -30,7 +31,6 @@ impl Copies {
 
 impl Operation {
     pub(super) async fn relocate(&mut self) -> io::Result<()> {
-        self.paths.clear();
         let mut group = self.steps.handle.view().state.companions(&self.instance);
         group.retain(|instance| Some(&instance.host) != self.host.as_ref());
         if group.is_empty() {
@@ -39,20 +39,23 @@ impl Operation {
         let transfer = self.steps.begin(&group).await?;
         let (mut copies, mut successors) = (Copies::default(), Vec::new());
         for old in &group {
-            let new = self.steps.reserve(old, self.host.as_deref(), &self.avoided).await?;
+            let new = self.steps.reserve(old, self.destination(old, self.host.clone())).await?;
             self.say(format!(
                 "copying the volumes of {} from {} to {}",
                 old.app, old.host, new.host
             ))
             .await?;
-            self.connect(old, &new, &mut copies).await?;
+            self.connect(old, &new, &[], &mut copies).await?;
             self.host = Some(new.host.clone());
             successors.push(new);
         }
-        let paused_at = self.copy_and_switch(transfer, copies).await?;
+        let (paused_at, is_stop_confirmed) = self.copy_and_stop(&transfer, copies).await?;
+        let origin = Some(format!("a move from {}", self.instance.host));
+        transfer
+            .end(TransferStep::Switch(Switch { awaits: Awaited::Start, origin, is_stop_confirmed }))
+            .await?;
         for (old, new) in group.iter().zip(&successors) {
-            self.report_switch(old, new).await?;
-            if self.steps.started(&new.id).await?.is_some() {
+            if self.await_result(old, new).await? {
                 self.say(format!(
                     "{} runs again, {:.1} s after it was told to stop",
                     new.app,
@@ -64,15 +67,48 @@ impl Operation {
         Ok(())
     }
 
-    /// Adds the volumes that the client does not send.
+    /// Lets the old copy `self.instance` take the place of `current`.
+    pub(super) async fn go_back(&self, current: &Arc<Instance>) -> io::Result<()> {
+        let (copy, view) = (&self.instance, self.steps.handle.view());
+        let (app, host) = (&copy.app, &copy.host);
+        if view.state.drained.contains_key(host.as_str()) {
+            return Err(io::Error::other(format!(
+                "{host} is drained; first run `mesoform undrain {host}`"
+            )));
+        }
+        if view.state.companions(current).iter().skip(1).any(|it| it.host != *host) {
+            return Err(io::Error::other(format!(
+                "other volumes are mounted together with these; first run `mesoform volume move {app} --to {host}`"
+            )));
+        }
+        for path in Vec::from_iter(copy.all_volumes().map(|it| &it.container_path)) {
+            self.steps.open(copy, path, Direction::Read).await?;
+        }
+        let transfer = self.steps.begin(std::slice::from_ref(current)).await?;
+        self.steps
+            .take(std::slice::from_ref(&current.id), TransferStep::Choose(copy.id.clone()))
+            .await?;
+        let is_stop_confirmed = transfer.pause().await?;
+        transfer
+            .end(TransferStep::Switch(Switch {
+                awaits: Awaited::Start,
+                origin: None,
+                is_stop_confirmed,
+            }))
+            .await?;
+        self.await_result(current, copy).await.map(drop)
+    }
+
+    /// Adds the volumes whose paths are not `skipped`.
     pub(super) async fn connect(
         &self,
         old: &Instance,
         new: &Instance,
+        skipped: &[String],
         copies: &mut Copies,
     ) -> io::Result<()> {
         let paths = Vec::from_iter(
-            new.all_volumes().map(|it| &it.container_path).filter(|it| !self.paths.contains(it)),
+            new.all_volumes().map(|it| &it.container_path).filter(|it| !skipped.contains(it)),
         );
         for path in paths {
             copies.0.push((
@@ -83,13 +119,18 @@ impl Operation {
         Ok(())
     }
 
-    /// Returns when the instances were told to stop.
-    pub(super) async fn copy_and_switch(
+    /// Returns when the instances were told to stop, and whether their agents have confirmed the stop.
+    pub(super) async fn copy_and_stop(
         &self,
-        transfer: Transfer,
+        transfer: &Transfer,
         mut copies: Copies,
-    ) -> io::Result<Instant> {
-        for _ in 0..if copies.0.is_empty() { 0 } else { MAX_LIVE_PASSES } {
+    ) -> io::Result<(Instant, bool)> {
+        let announce = || self.say("stopping the users of the old copy".to_owned());
+        if copies.0.is_empty() {
+            announce().await?;
+            return Ok((Instant::now(), transfer.pause().await?));
+        }
+        for _ in 0..MAX_LIVE_PASSES {
             let began = Instant::now();
             let mebibytes = copies.update().await?.div_ceil(1 << 20);
             self.say(format!("copied {mebibytes} MiB in {:.1} s", began.elapsed().as_secs_f64()))
@@ -98,18 +139,9 @@ impl Operation {
                 break;
             }
         }
-        self.say("stopping the users of the old copy".to_owned()).await?;
+        announce().await?;
         let paused_at = Instant::now();
-        match copies.0.is_empty() {
-            true => transfer.pause().await?,
-            false => transfer.pause_for_reading().await?,
-        }
-        copies.update().await?;
-        transfer
-            .end(TransferStep::Switch {
-                is_loading: self.paths.is_empty() && self.instance.is_loading(),
-            })
-            .await
-            .map(|()| paused_at)
+        transfer.pause_for_reading().await?;
+        copies.update().await.map(|_| (paused_at, true))
     }
 }

@@ -14,9 +14,11 @@ use tokio::time::{sleep, timeout};
 
 const PLACEMENT_TIMEOUT: Duration = Duration::from_secs(20);
 /// For a stop or a start, with grace periods and pulls.
-const TASK_TIMEOUT: Duration = Duration::from_secs(600);
+pub const TASK_TIMEOUT: Duration = Duration::from_secs(600);
 /// How long a restored scheduler may wait for agents.
 const RESTORE_TIMEOUT: Duration = Duration::from_secs(90);
+/// For another transfer of the same volumes.
+const TURN_TIMEOUT: Duration = Duration::from_secs(30);
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 
 #[derive(Clone)]
@@ -52,6 +54,16 @@ impl Steps {
             (!view.is_restoring).then_some(())
         })
         .await?;
+        // After this time, the core names what is in the way.
+        let is_busy = |view: &View, id| {
+            view.state.transfers.contains_key(id)
+                || view.state.instance_with_volumes(id).is_some_and(|it| it.trial().is_some())
+        };
+        let _ = self
+            .wait(TURN_TIMEOUT, "", |view| {
+                (!instances.iter().any(|it| is_busy(view, &it.id))).then_some(())
+            })
+            .await;
         let (steps, instances) =
             (self.clone(), Vec::from_iter(instances.iter().map(|it| it.id.clone())));
         // In a task, so that a caller that leaves meanwhile drops the transfer.
@@ -108,42 +120,57 @@ impl Steps {
     pub async fn reserve(
         &self,
         source: &Instance,
-        host: Option<&str>,
-        avoided: &[String],
+        destination: Destination,
     ) -> io::Result<Arc<Instance>> {
-        let others = Destination::AnyExcept([avoided, std::slice::from_ref(&source.host)].concat());
-        let destination = host.map_or(others, |host| Destination::Host(host.to_owned()));
+        let (subject, cure) = match &destination {
+            Destination::Host(host) => (
+                format!("{host} cannot"),
+                "; wipe old copies there, or choose another host with --to",
+            ),
+            Destination::AnyExcept(_) => (
+                "no other host can".to_owned(),
+                "; if a constraint names its host, first deploy the app without that, with --no-wait",
+            ),
+            Destination::Scratch { .. } => ("no host can".to_owned(), ""),
+        };
         self.take(std::slice::from_ref(&source.id), TransferStep::Reserve(destination)).await?;
-        let subject = host.map_or("no other host can".to_owned(), |host| format!("{host} cannot"));
-        let app = self.handle.view().state.versions_of(&source.app).serving();
-        let constraints = String::from_iter(
-            app.iter()
-                .flat_map(|app| &app.constraints)
-                .map(|it| format!(" meets the constraint {},", serde_json::json!(it))),
-        );
-        let failure = format!(
-            "{subject} take a copy of {}: it needs a connected agent that is not drained,{constraints} and has its CPUs, memory, ports and disk free",
-            source.app
-        );
-        self.wait(PLACEMENT_TIMEOUT, &failure, |view| {
+        let copy = self.wait(PLACEMENT_TIMEOUT, "", |view| {
             view.state.copy_of(&source.id).filter(|it| it.has_created_volumes()).cloned()
+        });
+        copy.await.map_err(|_| {
+            let obstacles = self
+                .handle
+                .view()
+                .state
+                .transfers
+                .get(&source.id)
+                .cloned()
+                .unwrap_or_default()
+                .obstacles;
+            let causes = match obstacles.is_empty() {
+                true => "it needs a connected agent that is not drained".to_owned(),
+                false => Vec::from_iter(
+                    obstacles.iter().take(5).map(|(host, cause)| format!("{host}: {cause}")),
+                )
+                .join("; "),
+            };
+            io::Error::other(format!("{subject} take a copy of {} ({causes}){cure}", source.app))
         })
-        .await
     }
 
-    /// Waits until the instance runs. `None`: it is not meant to run.
-    pub async fn started(&self, id: &InstanceId) -> io::Result<Option<Arc<Instance>>> {
-        self.wait(
-            TASK_TIMEOUT,
-            "the instance does not start on its new volumes; `mesoform app show` says why",
-            |view| {
-                let instance = view.state.instance_with_volumes(id).filter(|it| it.is_active());
-                instance
-                    .is_none_or(|it| it.is_running() && !it.is_stopped())
-                    .then(|| instance.cloned())
-            },
-        )
-        .await
+    /// Whether the agent of `instance` says that no task uses its volumes; `None` if it does not answer.
+    pub async fn has_stopped(&self, instance: &Instance, guests: &[Arc<Instance>]) -> Option<bool> {
+        let users = guests.iter().map(|it| &it.id).chain([&instance.id]);
+        let search = Search {
+            patterns: users.map(|id| IdPattern::StartsWith(id.to_string())).collect(),
+            max_ended: 0,
+        };
+        let tasks = match self.agents.search_on(&instance.agent_id, &search).await {
+            // A host that was installed again has another id.
+            Err(_) => self.agents.search_on(&instance.host, &search).await,
+            tasks => tasks,
+        };
+        tasks.ok().map(|tasks| tasks.is_empty())
     }
 
     pub async fn open(
@@ -178,10 +205,10 @@ impl Steps {
             .map_err(|cause| io::Error::other(format!("{peer}: {cause}")))
     }
 
-    /// Runs a shell command in the instance; of a pod, in the first container.
-    pub async fn run(&self, instance: &Instance, script: &str) -> io::Result<Channel> {
+    /// Runs a program in the instance; of a pod, in the first container.
+    pub async fn run(&self, instance: &Instance, arguments: &[&str]) -> io::Result<Channel> {
         let command = exec::Command {
-            arguments: ["sh", "-c", script].map(String::from).into(),
+            arguments: arguments.iter().copied().map(String::from).collect(),
             terminal: None,
         };
         let exec = Exec { task: task_of(instance.task_id(), &self.handle.view().state), command };
@@ -197,8 +224,10 @@ fn agent_of(instance: &Instance) -> String {
 }
 
 impl Transfer {
-    /// Returns when the scheduler counts all users of the volumes as stopped.
-    pub async fn pause(&self) -> io::Result<()> {
+    /// Stops all users of the volumes. Returns whether their agents confirm that, since the scheduler gives a task up when the
+    /// master cannot reach it.
+    pub async fn pause(&self) -> io::Result<bool> {
+        let before = self.steps.handle.view();
         self.steps.take(&self.instances, TransferStep::Pause).await?;
         self.steps
             .wait(TASK_TIMEOUT, "the instance does not stop", |View { state, .. }| {
@@ -213,38 +242,34 @@ impl Transfer {
                     self.instances.iter().filter_map(|id| state.instance_with_volumes(id));
                 all.all(|it| it.is_stopped() && !has_guests(it)).then_some(())
             })
-            .await
-    }
-
-    /// Also asks the agents, since the scheduler gives a task up when the master cannot reach it.
-    pub async fn pause_for_reading(&self) -> io::Result<()> {
-        let view = self.steps.handle.view();
-        self.pause().await?;
+            .await?;
         for id in &self.instances {
             let Some(instance) =
-                view.state.instance_with_volumes(id).filter(|it| !it.is_set_aside())
+                before.state.instance_with_volumes(id).filter(|it| !it.is_set_aside())
             else {
                 continue;
             };
-            let users = view.state.guests_of(&instance.app).into_iter().chain([instance.clone()]);
-            let search = Search {
-                patterns: users.map(|it| IdPattern::StartsWith(it.id.to_string())).collect(),
-                max_ended: 0,
-            };
-            if !self
-                .steps
-                .agents
-                .search_on(&instance.agent_id, &search)
-                .await
-                .is_ok_and(|tasks| tasks.is_empty())
+            if self.steps.has_stopped(instance, &before.state.guests_of(&instance.app)).await
+                != Some(true)
             {
-                return Err(io::Error::other(format!(
-                    "{} does not confirm that the instance has stopped",
-                    agent_of(instance)
-                )));
+                return Ok(false);
             }
         }
-        Ok(())
+        Ok(true)
+    }
+
+    /// Fails unless the stop is confirmed.
+    pub async fn pause_for_reading(&self) -> io::Result<()> {
+        self.pause().await?.then_some(()).ok_or_else(|| {
+            io::Error::other("its agent does not confirm that the instance has stopped")
+        })
+    }
+
+    /// Takes a step after which the transfer has the id of its `copy`.
+    pub async fn continue_as(self, copy: &Instance, step: TransferStep) -> io::Result<Self> {
+        let next = Self { steps: self.steps.clone(), instances: vec![copy.id.clone()] };
+        // In a task, so that the new id ends after the step, also if the caller leaves.
+        tokio::spawn(async { self.end(step).await.map(|()| next) }).await?
     }
 
     pub async fn end(mut self, step: TransferStep) -> io::Result<()> {

@@ -2,17 +2,45 @@
 
 use super::simulation::{Simulation, id};
 use super::volumes::database;
-use crate::core::{Command, Destination, TransferStep};
-use crate::model::{Claim, Instance};
+use crate::core::{Command, Destination, Refusal, Switch, TransferStep};
+use crate::model::{Awaited, Claim, Instance};
 use mesoform_api::backups::BACKUP_SECRET;
+use mesoform_api::risks::RiskKind;
+use mesoform_mesos::TaskState;
 use serde_json::json;
 use std::sync::Arc;
 
 /// The steps of a move of `old`.
-pub(super) fn commands(old: &Instance) -> [Command; 4] {
+fn commands(old: &Instance) -> [Command; 4] {
     let reserve = TransferStep::Reserve(Destination::AnyExcept(vec![old.host.clone()]));
-    [TransferStep::Begin, reserve, TransferStep::Pause, TransferStep::Switch { is_loading: false }]
+    [TransferStep::Begin, reserve, TransferStep::Pause, switch(Awaited::Start, true)]
         .map(|step| Command::Transfer { instances: vec![old.id.clone()], step })
+}
+
+fn switch(awaits: Awaited, is_stop_confirmed: bool) -> TransferStep {
+    TransferStep::Switch(Switch { awaits, origin: Some("a test".into()), is_stop_confirmed })
+}
+
+impl Simulation {
+    fn step(&mut self, instance: &Instance, step: TransferStep) -> &mut Self {
+        self.command(Command::Transfer { instances: vec![instance.id.clone()], step }).unwrap();
+        self
+    }
+
+    /// All steps before the switch. Returns the copy.
+    fn prepare_switch(&mut self, old: &Instance) -> Arc<Instance> {
+        for command in commands(old).into_iter().take(3) {
+            self.command(command).unwrap();
+            self.settle();
+        }
+        self.state().copy_of(&old.id).unwrap().clone()
+    }
+
+    fn crash_database(&mut self) -> &mut Self {
+        let task = self.tasks_where(|_| true).remove(0);
+        self.set_task_state(&task, TaskState::Failed);
+        self
+    }
 }
 
 fn with_database() -> (Simulation, Arc<Instance>) {
@@ -87,4 +115,63 @@ fn a_restored_cluster_with_backups_runs_no_jobs_until_it_is_confirmed() {
     simulation.restore(&backup).settle().failover().wait(600.0).settle().expect_launches(0);
     simulation.command(Command::ConfirmRestore).unwrap();
     simulation.launch().expect_launches(1);
+}
+
+#[test]
+fn a_dump_that_is_not_read_to_its_end_leaves_only_the_old_data() {
+    for failure in ["client", "leader", "crash"] {
+        let (mut simulation, old) = with_database();
+        let (before, new) = (simulation.volumes(), simulation.prepare_switch(&old));
+        assert_ne!(
+            simulation
+                .step(&old, switch(Awaited::Dump, true))
+                .settle()
+                .expect_running("/db", 1)
+                .mounted_volumes(),
+            before
+        );
+        match failure {
+            "client" => simulation.step(&new, TransferStep::End),
+            "leader" => simulation.failover(),
+            _ => simulation.crash_database(),
+        };
+        assert_eq!(simulation.settle().settle().mounted_volumes(), before, "{failure}");
+        assert_eq!(simulation.volumes(), before, "{failure}");
+    }
+}
+
+#[test]
+fn after_its_trial_only_a_user_returns_to_the_old_copy() {
+    let (mut simulation, old) = with_database();
+    let (before, new) = (simulation.volumes(), simulation.prepare_switch(&old));
+    let in_trial = simulation.step(&old, switch(Awaited::Dump, true)).settle().records.clone();
+    let imported = simulation.step(&new, TransferStep::Loaded).mounted_volumes();
+    assert_eq!(
+        simulation.crash_database().settle().restore(&in_trial).settle().mounted_volumes(),
+        imported
+    );
+
+    let before_return = simulation.records.clone();
+    for step in [
+        TransferStep::Begin,
+        TransferStep::Choose(old.id.clone()),
+        TransferStep::Pause,
+        switch(Awaited::Start, true),
+    ] {
+        simulation.step(&new, step).settle();
+    }
+    assert_eq!((simulation.mounted_volumes(), simulation.volumes().len()), (before.clone(), 2));
+    assert_eq!(simulation.restore(&before_return).settle().settle().mounted_volumes(), before);
+}
+
+#[test]
+fn a_task_on_a_silent_agent_does_not_count_as_stopped() {
+    let (mut simulation, old) = with_database();
+    simulation.agent_lost(usize::from(old.host == "h2")).prepare_switch(&old);
+    let command = Command::Transfer {
+        instances: vec![old.id.clone()],
+        step: switch(Awaited::Readiness, false),
+    };
+    assert!(matches!(simulation.own_command(command.clone(), &[]), Err(Refusal::Risky(_))));
+    simulation.own_command(command, &[RiskKind::RunTwice]).unwrap();
 }

@@ -53,8 +53,9 @@ impl Core {
         }
         let goal = if instance.is_active() { Goal::Running } else { Goal::Decommissioned };
         let stopped_at = Some(now.wall);
-        let stopped =
+        let mut stopped =
             Instance { goal, state, stopped_at, unreachable_since: None, ..instance.clone() };
+        stopped.reservation.iter_mut().for_each(|it| it.fail_trial());
         self.store_instance(Arc::new(stopped), output);
     }
 

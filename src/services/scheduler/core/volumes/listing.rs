@@ -141,6 +141,11 @@ impl Core {
             }
         }
 
+        // Trials have no timer of their own.
+        for instance in instances.iter().filter(|it| it.trial().is_some()) {
+            self.dirty.insert(instance.app.clone());
+            self.reservation_polling.expect_change(now);
+        }
         let polling = &mut self.reservation_polling;
         let is_known =
             list.is_complete || polling.subscribed_at.saturating_add(AGENT_WAIT) <= now.monotonic;

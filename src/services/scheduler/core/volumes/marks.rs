@@ -13,7 +13,8 @@ impl Core {
     pub(super) fn needs_mark(&self, instance: &Instance) -> Option<bool> {
         let reservation = instance.reservation.as_ref()?;
         match reservation.claim {
-            Claim::Replaced => Some(true),
+            // A user may have returned to it after the backup. Then its task is taken over.
+            Claim::Replaced => (!self.takeover.is_restoring).then_some(true),
             Claim::Deleting => Some(false),
             _ => (reservation.activated_in == Some(self.state.quorum_id)).then_some(false),
         }
@@ -51,7 +52,9 @@ impl Core {
                     && (is_marked || !reservation.is_in(reserved)) =>
             {
                 if self.state.transfers.values().all(|it| it.copy.as_ref() != Some(&instance.id)) {
-                    self.begin_deletion(instance, "the copy is incomplete", output);
+                    if self.state.scratch_run_of(&instance.id).is_none() {
+                        self.begin_deletion(instance, "the copy is incomplete", output);
+                    }
                 } else if reservation.is_in(reserved) {
                     self.set_reservation(
                         instance,

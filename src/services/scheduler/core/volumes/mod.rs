@@ -6,6 +6,7 @@
 
 mod claims;
 mod converge;
+mod copies;
 mod deletion;
 mod listing;
 mod marks;
@@ -13,6 +14,7 @@ mod placing;
 mod report;
 mod sharing;
 mod transfers;
+mod trials;
 
 pub use listing::{ReservationList, ReservationPolling};
-pub use transfers::{Destination, Transfer, TransferStep};
+pub use transfers::{Destination, Switch, Transfer, TransferStep};

@@ -7,7 +7,7 @@ use crate::core::{Core, Now, Output};
 use crate::model::{
     AppDefinition, Claim, Instance, InstanceId, LocalVolume, Reservation, owner_of,
 };
-use mesoform_mesos::{Operation, Resources};
+use mesoform_mesos::{Operation, Resources, TaskState};
 use std::sync::Arc;
 
 impl Core {
@@ -76,6 +76,14 @@ impl Core {
         now: Now,
         output: &mut Output,
     ) -> Option<()> {
+        if stopped.trial().is_some_and(|trial| trial.has_failed) {
+            // This offer proves that its last task has ended.
+            self.store_instance(
+                Arc::new(Instance { state: TaskState::Killed, ..stopped.clone() }),
+                output,
+            );
+            return None;
+        }
         if self.state.lends_volumes(&app.id) {
             // The migration comes first. This offer proves that the agent has the volumes.
             let reservation = Reservation { is_created: true, ..stopped.reservation.clone()? };
@@ -163,11 +171,13 @@ fn next_reservation(
     let unmounted =
         present.all_volumes().filter(|it| !sizes.contains_key(it.container_path.as_str()));
     let (unmounted, is_created) = (unmounted.cloned().collect(), true);
-    let Reservation { activated_in, is_loading, .. } = present;
+    let Reservation { activated_in, is_loading, trial, history, .. } = present.clone();
     Some(Reservation {
         unmounted,
         activated_in,
         is_loading,
+        trial,
+        history,
         ..Reservation::new(volumes.collect(), is_created, Claim::Held)
     })
 }

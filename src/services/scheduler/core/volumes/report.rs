@@ -92,16 +92,17 @@ impl View {
             ProblemKind::Unreachable | ProblemKind::Stalled => it.unreachable_since.is_some(),
             _ => false,
         })?;
+        if self.state.is_paused(&instance.id) {
+            return None;
+        }
         let (id, host, name) = (&app.id, &instance.host, instance.id.short_name());
         let paths: Vec<&str> =
             instance.all_volumes().map(|it| it.container_path.as_str()).collect();
         let noun = if paths.len() == 1 { "volume" } else { "volumes" };
         let volumes = format!("the {noun} {}", paths.join(", "));
-        let import = app.backup_method().map(|_| {
-            format!(
-                "`mesoform volume import {id} LOCATION --backup-key FILE` brings its last backup; "
-            )
-        });
+        let import = app
+            .wants_backups()
+            .then(|| format!("if {host} is off for good, `mesoform volume import {id} --backup-key FILE --allow run-twice` brings the last backup, whose age `mesoform volume list` shows; "));
         let import = import.unwrap_or_default();
         let wipe = format!(
             "{import}if the data is lost for good, `mesoform app wipe {id} {name}` starts an empty instance"

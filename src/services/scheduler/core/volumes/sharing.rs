@@ -11,7 +11,9 @@ impl State {
     /// The instance of `owner` whose volumes `app` mounts. There is none while the choice is ambiguous, or a volume is missing.
     fn volume_owner(&self, app: &AppDefinition, owner: &AppId) -> Option<&Arc<Instance>> {
         let mut all = self.with_reservation_of(owner).filter(|it| it.has_usable_volumes());
-        let only = all.next().filter(|it| all.next().is_none() && !self.is_paused(&it.id))?;
+        let only = all
+            .next()
+            .filter(|it| all.next().is_none() && !self.is_paused(&it.id) && it.trial().is_none())?;
         let reservation = only.reservation.as_ref().filter(|it| it.is_created)?;
         let wanted = self.apps.get(owner).map(|it| it.volume_sizes()).unwrap_or_default();
         wanted
@@ -22,6 +24,10 @@ impl State {
     }
 
     pub(in crate::core) fn rules_of<'a>(&self, app: &'a AppDefinition) -> PlacementRules<'a> {
+        if let Some(copy) = app.scratch_copy() {
+            return PlacementRules::of(app)
+                .only_on(self.instance_with_volumes(&copy).map(|it| it.host.clone()));
+        }
         let hosts = Vec::from_iter(
             app.volumes_of().iter().map(|owner| Some(&self.volume_owner(app, owner)?.host)),
         );
@@ -75,7 +81,10 @@ impl State {
             .volumes_of()
             .into_iter()
             .filter_map(|owner| self.volume_owner(app, &owner)?.reservation.as_ref());
+        let scratch =
+            app.scratch_copy().and_then(|id| self.instance_with_volumes(&id)?.reservation.as_ref());
         let mounted = reservations
+            .chain(scratch)
             .flat_map(|it| it.all_volumes())
             .filter(|it| app.mounts_from_other(&it.container_path));
         Launch {

@@ -1,18 +1,13 @@
 //! The steps with which the data of an instance is moved or replaced. The API copies the data between them.
 //!
-//! A transfer fills the volumes of a new instance, and one transaction puts that in the place of the old one. Nothing
-//! else about it is stored: after a failover, the old instance runs again, and the incomplete copy is deleted.
+//! A transfer fills the volumes of a new instance, and one transaction puts that in the place of the old one. After a
+//! failover before that, the old instance runs again, and the incomplete copy is deleted. `trials.rs` has what follows.
 
-use crate::core::constraints::PlacementRules;
-use crate::core::offer_plan::OfferPlan;
-use crate::core::placed::Placed;
-use crate::core::placing::new_instance;
 use crate::core::{Core, Now, Output, Refusal, State};
-use crate::model::{
-    AppDefinition, AppId, Claim, Goal, Instance, InstanceId, LocalVolume, Reservation,
-};
-use mesoform_mesos::{Operation, Resources};
-use std::cmp::Reverse;
+use crate::model::{AppId, Awaited, Claim, Goal, Instance, InstanceId};
+use mesoform_api::risks::{Risk, RiskKind};
+use mesoform_mesos::TaskState;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -20,28 +15,48 @@ pub enum TransferStep {
     Begin,
     /// Creates empty volumes for the copy.
     Reserve(Destination),
+    /// Takes an old copy instead.
+    Choose(InstanceId),
+    /// Frees the instance, and continues the transfer under the id of its scratch copy.
+    Detach {
+        loads_dump: bool,
+    },
     /// Stops the instance and the tasks that mount its volumes, until the transfer ends.
     Pause,
-    /// Ends the transfer, and lets the copy take over. While it `is_loading`, it has no names and gets no requests.
-    Switch {
-        is_loading: bool,
-    },
+    /// Ends the transfer, and lets the copy take over. For a dump, it continues under the id of the copy.
+    Switch(Switch),
     /// Ends the transfer, if there is one, and keeps the old instance.
     End,
+    /// Ends the transfer of a copy that has read its dump.
     Loaded,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Switch {
+    pub awaits: Awaited,
+    /// Where the data of a new copy is from.
+    pub origin: Option<String>,
+    /// Whether the old host's agent has said that no task uses the old copy.
+    pub is_stop_confirmed: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Destination {
     Host(String),
     AnyExcept(Vec<String>),
+    /// Any host, for a copy that never takes over.
+    Scratch {
+        loads_dump: bool,
+    },
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Transfer {
     pub copy: Option<InstanceId>,
     /// Set while the copy waits for an offer.
-    wanted_host: Option<Destination>,
+    pub(super) wanted_host: Option<Destination>,
+    /// Why hosts cannot take it.
+    pub obstacles: BTreeMap<String, String>,
     is_paused: bool,
 }
 
@@ -64,6 +79,31 @@ impl State {
         self.transfers.values().any(|transfer| transfer.wanted_host.is_some())
     }
 
+    /// Whether the app is stopped on purpose, for a transfer of volumes that it mounts.
+    pub(in crate::core) fn waits_for_transfer(&self, app: &crate::model::AppDefinition) -> bool {
+        let is_taken = |owner: &AppId| {
+            self.with_reservation_of(owner)
+                .any(|it| self.is_paused(&it.id) || *owner != app.id && it.trial().is_some())
+        };
+        app.volumes_of().iter().chain([&app.id]).any(is_taken)
+    }
+
+    /// The risk of replacing the volumes of `instance` while its agent does not answer.
+    pub fn risk_of_running_twice(&self, instance: &Instance) -> Option<Risk> {
+        let Instance { app, host, .. } = instance;
+        let has_ended = instance.is_stopped() && instance.state != TaskState::Unreachable;
+        (!has_ended || !self.guests_of(app).is_empty()).then(|| {
+            Risk::new(
+                RiskKind::RunTwice,
+                format!("the agent on {host} does not answer, so {app} may still run there; it would run twice, and its clients would write to the old copy"),
+                format!(
+                    "Start that agent again. If {host} is really off, repeat the command with `--allow {}`",
+                    RiskKind::RunTwice
+                ),
+            )
+        })
+    }
+
     /// The instances of other apps that mount the volumes of `owner`.
     pub fn guests_of(&self, owner: &AppId) -> Vec<Arc<Instance>> {
         let mounts = |it: &Arc<Instance>| {
@@ -81,12 +121,13 @@ impl Core {
         &mut self,
         ids: &[InstanceId],
         step: &TransferStep,
+        now: Now,
         output: &mut Output,
     ) -> Result<(), Refusal> {
         self.subscription.request_revive();
         self.reservation_polling.request_now();
         if *step == TransferStep::End {
-            ids.iter().for_each(|id| drop(self.state.transfers.remove(id)));
+            ids.iter().for_each(|id| self.end_transfer(id));
             return Ok(());
         }
         let check = |id: &InstanceId| {
@@ -104,7 +145,16 @@ impl Core {
             self.obstacle(instance, step)
                 .map_or_else(|| Ok(instance.clone()), |cause| Err(refuse(cause)))
         };
-        for instance in ids.iter().map(check).collect::<Result<Vec<_>, _>>()? {
+        let instances = ids.iter().map(check).collect::<Result<Vec<_>, _>>()?;
+        if matches!(step, TransferStep::Switch(it) if !it.is_stop_confirmed) {
+            self.take_risks(
+                &Vec::from_iter(
+                    instances.iter().filter_map(|it| self.state.risk_of_running_twice(it)),
+                ),
+                now,
+            )?;
+        }
+        for instance in instances {
             let mut transfer = self.state.transfers.get(&instance.id).cloned().unwrap_or_default();
             match step {
                 TransferStep::Begin | TransferStep::End => {}
@@ -121,16 +171,23 @@ impl Core {
                         .chain([&instance])
                         .for_each(|it| self.stop_instance(it, Goal::Replaced, output));
                 }
-                TransferStep::Switch { is_loading } => {
-                    self.switch(&instance, *is_loading, output);
+                TransferStep::Choose(copy) => transfer.copy = Some(copy.clone()),
+                TransferStep::Detach { loads_dump } => {
+                    let Some(copy) = self.state.copy_of(&instance.id).cloned() else { continue };
+                    self.end_transfer(&instance.id);
+                    self.state.transfers.insert(copy.id.clone(), transfer);
+                    if *loads_dump {
+                        self.start_scratch_run(&copy, now, output);
+                    }
+                    continue;
+                }
+                TransferStep::Switch(switch) => {
+                    self.switch(&instance, switch, ids.len() == 1, now, output);
                     continue;
                 }
                 TransferStep::Loaded => {
-                    let loaded = instance
-                        .reservation
-                        .clone()
-                        .map(|it| Reservation { is_loading: false, ..it });
-                    loaded.into_iter().for_each(|it| self.set_reservation(&instance, it, output));
+                    self.pass_trial(&instance, output);
+                    self.end_transfer(&instance.id);
                     continue;
                 }
             }
@@ -146,7 +203,10 @@ impl Core {
             let copy = state.copy_of(&instance.id).and_then(|copy| copy.reservation.as_ref());
             copy.is_some_and(|copy| {
                 copy.is_created
-                    && instance.all_volumes().all(|it| copy.volume_at(&it.container_path).is_some())
+                    && (copy.claim == Claim::Replaced
+                        || instance
+                            .all_volumes()
+                            .all(|it| copy.volume_at(&it.container_path).is_some()))
             })
         };
         Some(match step {
@@ -157,150 +217,62 @@ impl Core {
             TransferStep::Begin if matches!(instance.claim(), Some(Claim::Incomplete { .. })) => {
                 "is an incomplete copy"
             }
-            TransferStep::Begin | TransferStep::Loaded => return None,
+            TransferStep::Begin
+                if instance.trial().is_some()
+                    && !self.is_silent(instance)
+                    && instance.state != TaskState::Unreachable =>
+            {
+                "has not finished a move or an import; try again after that"
+            }
+            TransferStep::Begin => return None,
             _ if !has_begun => "is not being copied any more",
             TransferStep::Reserve(_) if instance.is_set_aside() => {
-                "is an old copy; export it, and import that"
+                "is an old copy; `mesoform volume use COPY` returns to it"
+            }
+            TransferStep::Choose(id)
+                if !state.instance_with_volumes(id).is_some_and(|copy| {
+                    self.can_return(copy) && id.lineage() == instance.id.lineage()
+                }) =>
+            {
+                "cannot take that copy, which is in use or no old copy of it"
+            }
+            TransferStep::Loaded if instance.trial().is_none_or(|it| it.has_failed) => {
+                "has stopped meanwhile"
             }
             TransferStep::Pause
                 if state.guests_of(&instance.app).iter().any(|it| it.app.is_job_run()) =>
             {
                 "has volumes that a command before a release uses; try again after that"
             }
-            TransferStep::Switch { .. }
-                if !instance.is_stopped() || !state.is_paused(&instance.id) =>
-            {
+            TransferStep::Switch(_) if !instance.is_stopped() || !state.is_paused(&instance.id) => {
                 "has not stopped"
             }
-            TransferStep::Switch { .. } if instance.is_set_aside() || !is_copied() => {
+            TransferStep::Switch(_) if instance.is_set_aside() || !is_copied() => {
                 "or its copy has changed meanwhile; try again"
             }
             _ => return None,
         })
     }
 
-    fn switch(&mut self, old: &Instance, is_loading: bool, output: &mut Output) {
-        let (Some(copy), Some(kept)) = (self.state.copy_of(&old.id), &old.reservation) else {
-            return;
-        };
-        let activated_in = Some(self.state.quorum_id);
-        let reservation = copy.reservation.clone().map(|it| Reservation {
-            claim: kept.claim,
-            suspended_up_to: kept.suspended_up_to,
-            activated_in,
-            is_loading,
-            ..it
-        });
-        let new = Instance {
-            reservation,
-            goal: old.goal,
-            index: old.index,
-            stopped_at: old.stopped_at,
-            ..Instance::clone(copy)
-        };
-        self.store_instance(Arc::new(new), output);
-        self.set_claim(old, Claim::Replaced, Goal::Decommissioned, output);
-        self.state.transfers.remove(&old.id);
-        // They can only write to the old copy now, so their successors need not wait for them.
-        for guest in self.state.guests_of(&old.app) {
-            if guest.unreachable_since.is_some() && guest.reservation.is_none() {
-                self.expunge(&guest.app, &guest.id, output);
-            }
-            self.dirty.insert(guest.app.clone());
+    pub(super) fn end_transfer(&mut self, id: &InstanceId) {
+        let was_paused = self.state.is_paused(id);
+        self.state.transfers.remove(id);
+        self.dirty.extend(self.state.scratch_run_of(id).map(|run| run.id.clone()));
+        let Some((_, app)) = InstanceId::parse(id.as_str()) else { return };
+        if was_paused {
+            self.restart_waiting(&app);
         }
-        let _ = self.reset_delay(old.app.clone());
+        self.dirty.insert(app);
     }
 
-    /// Creates the volumes of copies, each on the fitting agent with the most free disk.
-    pub(in crate::core) fn place_copies(
-        &mut self,
-        offer_plans: &mut [OfferPlan],
-        now: Now,
-        output: &mut Output,
-    ) {
-        for (id, transfer) in self.state.transfers.clone().iter() {
-            let (Some(host), Some(source)) =
-                (&transfer.wanted_host, self.state.instance_with_volumes(id).cloned())
-            else {
-                continue;
-            };
-            let mut plans = Vec::from_iter(offer_plans.iter_mut().filter(|plan| match host {
-                Destination::Host(host) => plan.offer.host == *host,
-                Destination::AnyExcept(hosts) => !hosts.contains(&plan.offer.host),
-            }));
-            plans.sort_by_key(|plan| Reverse(plan.offer.resources.scalar("disk") as u64));
-            if let Some(copy) =
-                plans.into_iter().find_map(|plan| self.reserve_copy(plan, &source, now))
-            {
-                self.state.transfers.insert(
-                    id.clone(),
-                    Transfer { copy: Some(copy.id.clone()), wanted_host: None, ..transfer.clone() },
-                );
-                self.store_instance(Arc::new(copy), output);
-                self.reservation_polling.expect_change(now);
-            }
+    /// The time of a planned stop does not count as a wait for a launch.
+    pub(super) fn restart_waiting(&mut self, owner: &AppId) {
+        for app in
+            self.state.apps.values().filter(|it| it.id == *owner || it.volumes_of().contains(owner))
+        {
+            self.launch_queue.remove(&app.id);
+            self.dirty.insert(app.id.clone());
         }
-    }
-
-    fn reserve_copy(
-        &mut self,
-        plan: &mut OfferPlan,
-        source: &Instance,
-        now: Now,
-    ) -> Option<Instance> {
-        let (mut trial, mut needed, mut ports) =
-            (OfferPlan::new(plan.offer.clone()), Resources::new(), Vec::new());
-        // On the same agent, the copy takes the CPUs and the memory of the source later.
-        let app = self
-            .state
-            .versions_of(&source.app)
-            .serving()
-            .filter(|_| source.claim() == Some(Claim::Held));
-        if let Some(app) = app.filter(|_| plan.offer.agent_id != source.agent_id) {
-            let others = self.members(&app).into_iter().filter(|it| it.id != source.id);
-            let others =
-                Vec::from_iter(others.map(|it| self.state.copy_of(&it.id).cloned().unwrap_or(it)));
-            trial
-                .mismatch(&app, &PlacementRules::of(&app), &Placed::of(&app, &others))
-                .is_none()
-                .then_some(())?;
-            ports = trial.reserve_preferring(&app, &source.ports, &mut self.random)?;
-            needed = app.task_resources(&ports);
-        }
-        let id = source.id.of_copy(self.random.uuid());
-        let copied = |volumes: &[LocalVolume]| {
-            Vec::from_iter(
-                volumes
-                    .iter()
-                    .map(|it| LocalVolume::new(&source.app, &id, &it.container_path, it.size)),
-            )
-        };
-        let (claim, is_created) = (Claim::Incomplete { quorum: self.state.quorum_id }, false);
-        let unmounted = copied(&source.reservation.as_ref()?.unmounted);
-        let reservation = Reservation {
-            unmounted,
-            ..Reservation::new(copied(source.volumes()), is_created, claim)
-        };
-        let copy = new_instance(
-            id,
-            &AppDefinition::with_defaults(source.app.clone()),
-            &plan.offer,
-            ports,
-            now.wall,
-        );
-        let (version, config_version) = (source.version, source.config_version);
-        let copy = Instance { goal: Goal::Decommissioned, version, config_version, ..copy }
-            .before_first_launch(reservation);
-        let (volumes, mark) = (copy.resources_of(copy.all_volumes()), copy.mark());
-        needed.add(&volumes.flatten());
-        let mut total = mark.flatten();
-        total.add(&needed);
-        plan.offer.resources.contains(&total).then(|| plan.offer.resources.subtract(&total))?;
-        plan.operations.extend([
-            Operation::reserve(&mark),
-            Operation::reserve(&copy.apply_reservation(needed)),
-            Operation::create(&volumes),
-        ]);
-        Some(copy)
+        self.subscription.request_revive();
     }
 }

@@ -80,7 +80,10 @@ impl Monitor {
                 let (mut receivers, mut problems) = monitoring.receivers(&facts.view);
                 // The heartbeats of a copy would hide the failure of the original.
                 receivers.retain(|_| !facts.view.state.is_rehearsal());
-                problems.extend(backups.problems(&facts.view.state));
+                // The notice of a rehearsal would reach the receivers when it ends.
+                if !facts.view.state.is_rehearsal() {
+                    problems.extend(backups.problems(&facts.view.state));
+                }
                 problems.extend(facts.problems(&retired, &monitoring.secrets, Timestamp::now()));
                 Observation { problems, receivers }
             };

@@ -12,6 +12,7 @@ mod ending;
 mod rules;
 mod scenario;
 mod steps;
+mod transfers;
 
 use crate::core::random::Random;
 use crate::model::Phase;

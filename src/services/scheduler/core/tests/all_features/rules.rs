@@ -30,7 +30,7 @@ pub struct Rules<'a> {
     /// The first tasks of the instances that have crashed, or that a user has stopped.
     may_end: BTreeSet<String>,
     wiped: BTreeSet<String>,
-    /// The volumes whose data has moved.
+    /// The volumes whose place another copy has taken, which clients could find.
     replaced: BTreeSet<String>,
     /// The tasks of [`READER`] so far.
     readers: BTreeSet<String>,
@@ -90,8 +90,8 @@ impl<'a> Rules<'a> {
         self.wiped.extend(instance.volumes().iter().map(|it| it.persistence_id.clone()));
     }
 
-    pub fn forbid_start(&mut self, instance: &Instance) {
-        self.replaced.extend(instance.volumes().iter().map(|it| it.persistence_id.clone()));
+    pub fn allow_return(&mut self, copy: &Instance) {
+        self.replaced.retain(|id| copy.all_volumes().all(|it| it.persistence_id != *id));
     }
 
     pub fn allow_release(&mut self, command: &AppDefinition) {
@@ -209,12 +209,31 @@ impl<'a> Rules<'a> {
         }
         let wanted =
             view.state.versions_of(&app.id).serving().map_or(0, |it| it.instances as usize);
-        let live = cluster.first_tasks(&app.id).filter(|(id, _)| !cluster.killed.contains(*id));
-        let used = BTreeSet::from_iter(
-            live.flat_map(|(_, it)| it.instance.volumes()).map(|it| it.persistence_id.clone()),
-        );
-        if !used.is_disjoint(&self.replaced) {
+        let tasks = Vec::from_iter(cluster.first_tasks(&app.id));
+        // Also a task that was told to stop still writes.
+        if BTreeSet::from_iter(tasks.iter().map(|(_, it)| it.instance.id.lineage())).len()
+            < tasks.len()
+        {
+            self.report("two copies of a volume run at once", &app.id);
+        }
+        if !cluster.mounted_volumes().is_disjoint(&self.replaced) {
             self.report("an old copy runs again", &app.id);
+        }
+        let mut used = BTreeSet::new();
+        for (id, task) in tasks.iter().filter(|(id, it)| {
+            history.routed.contains(*id)
+                || !it.instance.is_hidden() && !cluster.killed.contains(*id)
+        }) {
+            let own = BTreeSet::from_iter(
+                task.instance.all_volumes().map(|it| it.persistence_id.clone()),
+            );
+            let is_other_copy = |it: &&String| {
+                lineage(it) == task.instance.id.lineage()
+                    && !own.contains(*it)
+                    && history.routed.contains(*id)
+            };
+            self.replaced.extend(history.with_data.iter().filter(is_other_copy).cloned());
+            used.extend(own);
         }
         // All copies of a volume count as one.
         let lineages = |all: &BTreeSet<String>| {

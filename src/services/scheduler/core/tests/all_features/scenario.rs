@@ -5,7 +5,7 @@ use super::clients::Clients;
 use super::rules::Rules;
 use super::steps::{AGENTS, READER, Step};
 use crate::core::tests::simulation::{Backup, Simulation, update};
-use crate::core::tests::transfers;
+
 use crate::core::{
     Change, Command, Definitions, DeployMode, GroupOptions, Input, JobResult, KillScope,
 };
@@ -76,12 +76,6 @@ impl<'a> Scenario<'a> {
     }
 
     pub fn perform(&mut self, step: &Step) {
-        // Agents must be up during a restore.
-        if matches!(step, Step::AgentSilent(_) | Step::AllAgentsSilent | Step::HostDies(_)) {
-            while self.cluster.core.view(self.cluster.now()).is_restoring {
-                self.run(2);
-            }
-        }
         self.rules.expect(step, &self.cluster);
         self.clients.has_bypassed_jobs |=
             matches!(step, Step::Deploy { .. } | Step::RevertRootGroup | Step::Remove(_));
@@ -157,7 +151,8 @@ impl<'a> Scenario<'a> {
                 self.rules.allow_wipe(instance);
                 self.request(Command::Wipe { scope: KillScope::Tasks(vec![instance.task_id()]) });
             }
-            Step::Move { volume, steps } => self.move_volumes(volume, steps),
+            Step::Transfer { volume, awaits, steps } => self.transfer(volume, awaits, steps),
+            Step::UseCopy(number) => self.use_copy(number),
             Step::ShareVolumes => {
                 let container = json!({ "docker": { "image": "x" }, "volumes": [{ "hostPath": "data", "containerPath": "/data", "mode": "RO" }] });
                 _ = cluster.force_put(READER, json!({ "cpus": 0.01, "mem": 16, "container": container, "labels": { "MESOFORM_VOLUMES_OF": id(0) } }));
@@ -196,9 +191,6 @@ impl<'a> Scenario<'a> {
                     (cluster.records.clone(), self.clients.files.clone())
             }
             Step::Restore => {
-                // Nothing tells a restored scheduler what is on an agent that is down.
-                (0..AGENTS).for_each(|agent| self.bring_back(agent, false));
-                self.rules.expect(step, &self.cluster);
                 self.cluster.restore(&self.backup);
                 self.clients.files.extend(self.files_in_backup.clone());
             }
@@ -308,25 +300,6 @@ impl<'a> Scenario<'a> {
             let _ = self.cluster.command(command);
         }
         self.rules.check(&self.cluster);
-    }
-
-    fn move_volumes(&mut self, number: usize, steps: usize) {
-        let all = self.cluster.state().with_reservation();
-        let Some(old) = all.get(number % all.len().max(1)) else { return };
-        for (step, command) in transfers::commands(old).into_iter().take(steps).enumerate() {
-            let state = self.cluster.state();
-            if step == 1 && state.copy_of(&old.id).is_some() {
-                continue;
-            }
-            state
-                .instance_with_volumes(&old.id)
-                .into_iter()
-                .for_each(|it| self.rules.allow_end(it));
-            if self.cluster.command(command).is_ok() && step == 3 {
-                self.rules.forbid_start(old);
-            }
-            self.run(4);
-        }
     }
 
     fn expose(&mut self, app: usize, is_public: bool) {

@@ -2,9 +2,9 @@
 
 use super::apps::Release;
 use crate::core::random::Random;
-use crate::model::Phase;
+use crate::model::{Awaited, Phase};
 
-pub const KINDS: usize = 44;
+pub const KINDS: usize = 47;
 pub const AGENTS: usize = 3;
 /// The app of [`Step::ShareVolumes`].
 pub const READER: &str = "/reader";
@@ -68,11 +68,14 @@ pub enum Step {
         scale: bool,
     },
     Wipe(usize),
-    /// The first `steps` of a move. A later one completes it.
-    Move {
+    /// The first `steps` of a move, or of the import of an archive or a dump. A later one completes it.
+    Transfer {
         volume: usize,
+        awaits: Awaited,
         steps: usize,
     },
+    /// `mesoform volume use`, after a move if there is no old copy.
+    UseCopy(usize),
     /// Deploys an app that mounts the volumes of the first one.
     ShareVolumes,
     Drain(usize),
@@ -162,7 +165,12 @@ pub fn of_kind(kind: usize, apps: usize, random: &mut Random) -> Step {
         13 => Step::Undrain(agent),
         14 => Step::DefineJob { period: random.pick(&[20, 50, 7200]), disabled: !force },
         15 => Step::TaskCrashes(task),
-        16 => Step::Move { volume: task, steps: if force { 4 } else { agent + 1 } },
+        16 | 44 | 45 => Step::Transfer {
+            volume: task,
+            awaits: random.pick(&[Awaited::Start, Awaited::Readiness, Awaited::Dump]),
+            steps: random.pick(&[1, 2, 3, 4, 4, 5, 5, 5]),
+        },
+        46 => Step::UseCopy(task),
         17 => Step::OneCheckFails(task),
         18 => Step::SlowKills(force),
         19 => Step::DiskFull(agent, random.one_in(2)),

@@ -1,0 +1,51 @@
+//! The format of the files: age, after gzip if the name says so. Both block their thread.
+
+use crate::Key;
+use flate2::{Compression, read::GzDecoder, write::GzEncoder};
+use std::io::{self, BufRead, Read, Write};
+
+const COMPRESSED: &str = ".gz.age";
+
+/// Returns the size before compression.
+pub fn encrypt(
+    file: &str,
+    recipient: &str,
+    fill: impl FnOnce(&mut dyn Write) -> io::Result<u64>,
+    output: impl Write,
+) -> io::Result<u64> {
+    let mut encrypted = encryptor(recipient)?.wrap_output(output)?;
+    let bytes = if file.ends_with(COMPRESSED) {
+        let mut compressed = GzEncoder::new(&mut encrypted, Compression::fast());
+        fill(&mut compressed).and_then(|bytes| compressed.finish().map(|_| bytes))?
+    } else {
+        fill(&mut encrypted)?
+    };
+    encrypted.finish().map(|_| bytes)
+}
+
+/// The reader fails if the file was changed or cut.
+pub fn decrypt(
+    file: &str,
+    key: &Key,
+    source: impl BufRead + Send + 'static,
+) -> io::Result<Box<dyn Read + Send>> {
+    let plain = age::Decryptor::new_buffered(source)
+        .and_then(|it| it.decrypt(std::iter::once(&key.0 as _)));
+    let plain = plain.map_err(|error| match error {
+        age::DecryptError::NoMatchingKeys => {
+            io::Error::other(format!("{file} was encrypted for another key"))
+        }
+        error => io::Error::other(format!("{file}: {error}")),
+    })?;
+    Ok(if file.ends_with(COMPRESSED) { Box::new(GzDecoder::new(plain)) } else { Box::new(plain) })
+}
+
+#[expect(
+    deprecated,
+    reason = "the `age` of most distributions cannot open files for post-quantum keys"
+)]
+pub fn encryptor(recipient: &str) -> io::Result<age::Encryptor> {
+    let recipient: age::x25519::Recipient =
+        recipient.parse().map_err(|_| io::Error::other("the recipient is no public key of age"))?;
+    age::Encryptor::with_recipients(std::iter::once(&recipient as _)).map_err(io::Error::other)
+}

@@ -1,0 +1,190 @@
+//! The routes that start, confirm, prune, mark and read backups.
+
+use super::settings::{in_time, risk_of_second_writer, risk_of_shortening, within};
+use super::{Backups, CONFIRM, REHEARSAL, conflict, kept, retention};
+use crate::api::reply::{self, ErrorResponse, HandlerResult};
+use crate::api::request::{ApiRequest, app_id};
+use crate::api::role::LeaderHandle;
+use crate::core::{Command, State};
+use crate::model::Timestamp;
+use futures::TryStreamExt as _;
+use mesoform_api::backups::{Backup, BackupSettings, PrunedBackups};
+use mesoform_api::routes::{PruneBackups, StartBackup};
+use mesoform_backups::{Occasion, Repository};
+use mesoform_streams::exec::Frame;
+use mesoform_streams::transfer::{CHUNK_SIZE, PROTOCOL};
+use mesoform_streams::upgrade::Upgrade;
+use std::time::Duration;
+
+/// Below the time for which the command line waits for a list.
+const LIST_TIMEOUT: Duration = Duration::from_secs(7);
+
+impl Backups {
+    fn scheduled(&self, state: &State) -> Result<(BackupSettings, Repository), ErrorResponse> {
+        let settings = self
+            .settings(state)
+            .ok_or_else(|| conflict("no backups are scheduled; run `mesoform backup schedule`"))?
+            .map_err(conflict)?;
+        self.repository(&settings, state).map(|it| (settings, it)).map_err(conflict)
+    }
+
+    fn writable(&self, state: &State) -> Result<(BackupSettings, Repository), ErrorResponse> {
+        if state.is_rehearsal() {
+            return Err(conflict(format!("{REHEARSAL}; {CONFIRM}")));
+        }
+        self.scheduled(state)
+    }
+
+    pub fn start(&self, state: &State) -> HandlerResult {
+        self.writable(state)?;
+        let now = Timestamp::now();
+        self.progress.send_modify(|progress| progress.requested_at = Some(now));
+        Ok(reply::answer(StartBackup, now))
+    }
+
+    /// A bucket that fails must not keep a restored cluster from running its jobs.
+    pub async fn confirm(&self, handle: &LeaderHandle, request: &ApiRequest) -> HandlerResult {
+        let view = handle.view();
+        if view.state.is_rehearsal()
+            && let Ok((_, repository)) = self.scheduled(&view.state)
+            && let Ok(contents) = in_time(repository.contents()).await
+        {
+            handle
+                .take_risks(request, Vec::from_iter(risk_of_second_writer(&contents, &view.state)))
+                .await?;
+        }
+        handle
+            .execute(request, Command::ConfirmRestore)
+            .await
+            .map(|_| self.show(&handle.view().state))
+    }
+
+    /// With `refresh`, the list has what the bucket has at this moment.
+    pub async fn list(&self, handle: &LeaderHandle, request: &ApiRequest) -> HandlerResult {
+        let view = handle.view();
+        if request.flag_or("refresh", false)
+            && let Ok((_, repository)) = self.scheduled(&view.state)
+            && let Err(error) = within(LIST_TIMEOUT, self.refresh(&repository, &view.state)).await
+        {
+            self.progress.send_modify(|it| {
+                it.warnings = vec![format!("the list may be out of date: {error}")]
+            });
+        }
+        Ok(self.show(&view.state))
+    }
+
+    pub async fn prune_on_request(
+        &self,
+        handle: &LeaderHandle,
+        request: &ApiRequest,
+    ) -> HandlerResult {
+        let view = handle.view();
+        let (mut settings, repository) = self.writable(&view.state)?;
+        let (stored, keep) =
+            (retention(&settings), request.param("keep").map(str::parse).transpose());
+        settings.keep_seconds = keep
+            .map_err(|_| conflict("`keep` must be a number of seconds"))?
+            .or(settings.keep_seconds);
+        let contents = in_time(repository.contents()).await.map_err(conflict)?;
+        let times = contents.catalog.lost_in(&kept(
+            &contents,
+            retention(&settings),
+            Occasion::Request,
+            &view.state,
+        ));
+        if !request.flag_or("dryRun", false) {
+            let risk = risk_of_shortening(
+                &contents,
+                stored,
+                retention(&settings),
+                Occasion::Request,
+                &view.state,
+            );
+            handle.take_risks(request, Vec::from_iter(risk)).await?;
+            let pruned = in_time(self.prune(&settings, Occasion::Request, &view.state)).await;
+            pruned.map_err(|error| conflict(format!("{error}; repeat the command to go on")))?;
+        }
+        Ok(reply::answer(PruneBackups, PrunedBackups { times }))
+    }
+
+    pub async fn accept_shrink(
+        &self,
+        handle: &LeaderHandle,
+        request: &ApiRequest,
+    ) -> HandlerResult {
+        let (app, view) = (app_id(&[request.param("app").unwrap_or_default()])?, handle.view());
+        let mut shrunk = self.last_copies(&view.state);
+        shrunk.retain(|(_, it)| it.app == app.as_str() && it.shrunk_from.is_some());
+        if shrunk.is_empty() {
+            return Err(conflict(format!(
+                "the last backup of {app} has not shrunk; nothing was changed"
+            )));
+        }
+        for (time, volume) in shrunk {
+            let accept = |backup: &mut Backup| {
+                backup
+                    .volumes
+                    .iter_mut()
+                    .filter(|it| it.file == volume.file)
+                    .for_each(|it| it.shrunk_from = None)
+            };
+            self.edit_on_request(&view.state, time, accept).await?;
+        }
+        Ok(self.show(&view.state))
+    }
+
+    pub async fn record_verification(
+        &self,
+        handle: &LeaderHandle,
+        request: &ApiRequest,
+    ) -> HandlerResult {
+        let result = serde_json::from_slice(&request.body)
+            .map_err(|error| ErrorResponse::bad_json(&error))?;
+        let time = request
+            .param("time")
+            .and_then(|it| it.parse().ok())
+            .ok_or_else(|| conflict("`time` must be that of a backup"))?;
+        self.edit_on_request(&handle.view().state, time, |it| it.verification = Some(result))
+            .await?;
+        Ok(self.show(&handle.view().state))
+    }
+
+    async fn edit_on_request(
+        &self,
+        state: &State,
+        time: Timestamp,
+        change: impl FnOnce(&mut Backup),
+    ) -> Result<(), ErrorResponse> {
+        let (settings, repository) = self.writable(state)?;
+        in_time(async {
+            self.edit(&repository.prepare(&settings.recipient).await?, time, change).await
+        })
+        .await
+        .map_err(conflict)
+    }
+
+    /// For an operator who cannot reach the bucket or the folder. The file stays encrypted.
+    pub fn send_file(&self, handle: &LeaderHandle, request: &ApiRequest) -> HandlerResult {
+        let upgrade =
+            Upgrade::of(PROTOCOL, &request.headers, request.upgrade.clone()).map_err(conflict)?;
+        let file = request.param("file").unwrap_or_default();
+        if !self.progress.borrow().catalog.files().contains(file) {
+            return Err(ErrorResponse::not_found(format!("no backup has the file {file:?}")));
+        }
+        let mut chunks = self.scheduled(&handle.view().state)?.1.download(file);
+        Ok(upgrade.serve("the client", |client| async move {
+            let send = async {
+                while let Some(mut chunk) = chunks.try_next().await? {
+                    while !chunk.is_empty() {
+                        client
+                            .sender
+                            .send(Frame::Stdout(chunk.split_to(chunk.len().min(CHUNK_SIZE))))
+                            .await?;
+                    }
+                }
+                Ok(())
+            };
+            let _ = client.sender.end(send.await).await;
+        }))
+    }
+}

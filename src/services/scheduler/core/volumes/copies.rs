@@ -1,0 +1,192 @@
+//! Creates the volumes of copies, and runs the task that loads a dump into a scratch copy.
+
+use super::{Destination, Transfer};
+use crate::core::constraints::PlacementRules;
+use crate::core::offer_plan::OfferPlan;
+use crate::core::placed::Placed;
+use crate::core::placing::new_instance;
+use crate::core::{Core, Now, OfferStats, Output, State};
+use crate::model::{
+    AppDefinition, AppId, Claim, Goal, Instance, InstanceId, LocalVolume, Reservation,
+};
+use mesoform_mesos::{Operation, Resources};
+use std::cmp::Reverse;
+use std::sync::Arc;
+
+impl State {
+    pub fn scratch_run_of(&self, copy: &InstanceId) -> Option<&Arc<AppDefinition>> {
+        self.runs.values().find(|run| run.scratch_copy().as_ref() == Some(copy))
+    }
+}
+
+impl Core {
+    pub(super) fn start_scratch_run(&mut self, copy: &Instance, now: Now, output: &mut Output) {
+        self.latest_version = self.next_version(now);
+        let id = AppId::of_job_run(
+            &format!("verify{}", copy.app),
+            self.latest_version.millis().unsigned_abs() * 10_000,
+        );
+        if let Some(run) =
+            self.state.versions_of(&copy.app).serving().and_then(|app| app.scratch_run(id, copy))
+        {
+            self.start_run(run, now, output);
+        }
+    }
+
+    /// Stops the run `id` if it verifies a dump for a client that has left.
+    pub(in crate::core) fn stop_abandoned_run(
+        &mut self,
+        id: &AppId,
+        now: Now,
+        output: &mut Output,
+    ) {
+        if self
+            .state
+            .runs
+            .get(id)
+            .and_then(|run| run.scratch_copy())
+            .is_some_and(|copy| !self.state.transfers.contains_key(&copy))
+        {
+            self.stop_run(id, now, output);
+        }
+    }
+
+    /// Creates the volumes of copies, each on the fitting agent with the most free disk.
+    pub(in crate::core) fn place_copies(
+        &mut self,
+        offer_plans: &mut [OfferPlan],
+        now: Now,
+        output: &mut Output,
+    ) {
+        for (id, transfer) in self.state.transfers.clone().iter() {
+            let (Some(host), Some(source)) =
+                (&transfer.wanted_host, self.state.instance_with_volumes(id).cloned())
+            else {
+                continue;
+            };
+            let mut plans = Vec::from_iter(offer_plans.iter_mut().filter(|plan| match host {
+                Destination::Host(host) => plan.offer.host == *host,
+                Destination::AnyExcept(hosts) => !hosts.contains(&plan.offer.host),
+                Destination::Scratch { .. } => true,
+            }));
+            plans.sort_by_key(|plan| Reverse(plan.offer.resources.scalar("disk") as u64));
+            let mut transfer = Transfer::clone(transfer);
+            for plan in plans {
+                match self.reserve_copy(plan, &source, host, now) {
+                    Ok(copy) => {
+                        (transfer.copy, transfer.wanted_host) = (Some(copy.id.clone()), None);
+                        self.store_instance(Arc::new(copy), output);
+                        self.reservation_polling.expect_change(now);
+                        break;
+                    }
+                    Err(obstacle) => {
+                        _ = transfer.obstacles.insert(plan.offer.host.clone(), obstacle)
+                    }
+                }
+            }
+            self.state.transfers.insert(id.clone(), transfer);
+        }
+    }
+
+    /// What the copy reserves besides its volumes, and its ports. An error says what the agent lacks.
+    fn room_for_task(
+        &mut self,
+        plan: &OfferPlan,
+        source: &Instance,
+        destination: &Destination,
+    ) -> Result<(Resources, Vec<u16>), String> {
+        let (mut trial, app) =
+            (OfferPlan::new(plan.offer.clone()), self.state.versions_of(&source.app).serving());
+        let Some(app) = app.filter(|_| source.claim() == Some(Claim::Held)) else {
+            return Ok(Default::default());
+        };
+        let check = |app: &AppDefinition, placed: &Placed| {
+            let Some(mismatch) = trial.mismatch(app, &PlacementRules::of(app), placed) else {
+                return Ok(());
+            };
+            let mut offers = OfferStats::default();
+            offers.agents.add(app, &plan.offer, mismatch);
+            Err(offers.agents.explain_agent(app, &plan.offer.agent_id).unwrap_or_default())
+        };
+        if let Destination::Scratch { loads_dump } = destination {
+            // The data must not leave the hosts that the constraints allow, nor its task take the memory of others.
+            let run = app.scratch_run(app.id.clone(), source).filter(|_| *loads_dump);
+            let mem = if run.is_some() { app.mem } else { 0.0 };
+            let run = run.unwrap_or_else(|| AppDefinition {
+                cpus: 0.0,
+                mem,
+                constraints: app.constraints.clone(),
+                ..AppDefinition::with_defaults(app.id.clone())
+            });
+            check(&AppDefinition { mem: mem + run.mem, ..run }, &Placed::default())?;
+            return Ok((
+                Resources::new().with_milli("mem", (mem * 1000.0) as u64),
+                source.ports.clone(),
+            ));
+        }
+        // On the same agent, the copy takes the CPUs and the memory of the source later.
+        if plan.offer.agent_id == source.agent_id {
+            return Ok(Default::default());
+        }
+        let others = self.members(&app).into_iter().filter(|it| it.id != source.id);
+        let others =
+            Vec::from_iter(others.map(|it| self.state.copy_of(&it.id).cloned().unwrap_or(it)));
+        check(&app, &Placed::of(&app, &others))?;
+        let ports = trial
+            .reserve_preferring(&app, &source.ports, &mut self.random)
+            .ok_or("its ports are taken")?;
+        Ok((app.task_resources(&ports), ports))
+    }
+
+    fn reserve_copy(
+        &mut self,
+        plan: &mut OfferPlan,
+        source: &Instance,
+        destination: &Destination,
+        now: Now,
+    ) -> Result<Instance, String> {
+        let (mut needed, ports) = self.room_for_task(plan, source, destination)?;
+        let id = source.id.of_copy(self.random.uuid());
+        let copied = |volumes: &[LocalVolume]| {
+            Vec::from_iter(
+                volumes
+                    .iter()
+                    .map(|it| LocalVolume::new(&source.app, &id, &it.container_path, it.size)),
+            )
+        };
+        let (claim, is_created) = (Claim::Incomplete { quorum: self.state.quorum_id }, false);
+        let unmounted = copied(source.reservation.as_ref().map_or(&[], |it| &it.unmounted));
+        let reservation = Reservation {
+            unmounted,
+            ..Reservation::new(copied(source.volumes()), is_created, claim)
+        };
+        let copy = new_instance(
+            id,
+            &AppDefinition::with_defaults(source.app.clone()),
+            &plan.offer,
+            ports,
+            now.wall,
+        );
+        let (version, config_version) = (source.version, source.config_version);
+        let copy = Instance { goal: Goal::Decommissioned, version, config_version, ..copy }
+            .before_first_launch(reservation);
+        let (volumes, mark) = (copy.resources_of(copy.all_volumes()), copy.mark());
+        needed.add(&volumes.flatten());
+        let mut total = mark.flatten();
+        total.add(&needed);
+        if !plan.offer.resources.contains(&total) {
+            return Err(format!(
+                "it lacks disk: {} MiB asked, {} MiB free",
+                total.scalar("disk"),
+                plan.offer.resources.scalar("disk")
+            ));
+        }
+        plan.offer.resources.subtract(&total);
+        plan.operations.extend([
+            Operation::reserve(&mark),
+            Operation::reserve(&copy.apply_reservation(needed)),
+            Operation::create(&volumes),
+        ]);
+        Ok(copy)
+    }
+}
