@@ -62,9 +62,9 @@ pub(crate) fn keepalived_packages() -> PathBuf {
     output_path("tests/rig/keepalived", &[])
 }
 
-/// The folder with Debian's PostgreSQL.
-pub(crate) fn postgres() -> PathBuf {
-    output_path("tests/rig/postgres", &[])
+/// The folder with Debian's `postgres` or `mariadb`.
+pub(crate) fn database(name: &str) -> PathBuf {
+    output_path(&format!("tests/rig/{name}"), &[])
 }
 
 /// The binary of a released commit. `tests/oracles/release.sh` builds it if it is missing.

@@ -104,8 +104,13 @@ impl Host {
 
     /// Copies Debian's PostgreSQL to `/opt/postgres`, which has the folders `bin` and `libraries`.
     pub fn install_postgres(&self) {
+        self.install_database("postgres");
+    }
+
+    /// Copies Debian's `postgres` or `mariadb` to `/opt`.
+    pub fn install_database(&self, name: &str) {
         let mut copy = Command::new("cp");
-        copy.arg("-a").arg(crate::base::postgres()).arg(self.root().join("opt/postgres"));
+        copy.arg("-a").arg(crate::base::database(name)).arg(self.root().join("opt").join(name));
         run(&mut copy, COMMAND_TIMEOUT).expect_success();
     }
 

@@ -17,6 +17,7 @@ mod apps_are_checked;
 mod apps_scale;
 mod apps_through_a_bastion;
 mod as_cloud_init_does;
+mod backup_is_verified;
 mod bad_input;
 mod balancer_serves_tls_and_tcp;
 mod binary_is_copied_between_hosts;

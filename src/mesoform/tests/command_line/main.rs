@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "tests fail by panicking")]
 
 mod apps;
+mod backups;
 mod binary;
 mod bundle;
 mod cloud_hosts;

@@ -193,9 +193,18 @@ async fn the_answers_of_all_routes_match_the_openapi_document() {
     ] {
         api.call(line, body).await;
     }
-    // Only a dead host can be forgotten.
-    let has_body =
-        routes::ALL.iter().filter(|route| route.status != 101 && route.id != RouteId::ForgetHost);
+    let time = cluster.call("backup now -o json").events()[0]["backups"][0]["time"].take();
+    api.read_token.clear();
+    api.call(
+        &format!("PUT backups/verification?time={}", text(&time)),
+        Some(json!({ "time": time, "failures": 0, "onlyRead": 0 })),
+    )
+    .await;
+    api.call("POST backups/prune", None).await;
+    // These need a dead host, and a backup that has shrunk.
+    let has_body = routes::ALL.iter().filter(|route| {
+        route.status != 101 && ![RouteId::ForgetHost, RouteId::AcceptShrink].contains(&route.id)
+    });
     let missed: Vec<_> =
         has_body.map(|route| route.id).filter(|id| !api.called.contains(id)).collect();
     assert_eq!(missed, [], "add requests for these routes");

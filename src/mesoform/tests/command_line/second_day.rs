@@ -4,7 +4,7 @@ use crate::kit::{CommandOutput, HOST_FAILED, REFUSED};
 use crate::local_cluster::Cluster;
 use std::time::{Duration, Instant};
 
-const STORE: &str = "
+pub const STORE: &str = "
 id: store
 cmd: echo start >>data/starts; echo start >>other/starts; exec sleep 1000
 cpus: 0.1
@@ -16,13 +16,13 @@ container:
 ";
 
 impl Cluster {
-    fn deploy_text(&self, definition: &str) -> CommandOutput {
+    pub fn deploy_text(&self, definition: &str) -> CommandOutput {
         self.folder.write("app.yml", definition.as_bytes());
         self.call("app deploy app.yml")
     }
 
     #[track_caller]
-    fn await_output(&self, line: &str, is_awaited: impl Fn(&str) -> bool) -> String {
+    pub fn await_output(&self, line: &str, is_awaited: impl Fn(&str) -> bool) -> String {
         let deadline = Instant::now() + Duration::from_secs(120);
         loop {
             let (options, command) = line.split_at(line.find(" -- ").unwrap_or(line.len()));
@@ -36,7 +36,7 @@ impl Cluster {
     }
 
     #[track_caller]
-    fn expect_starts(&self, data: usize, other: usize) {
+    pub fn expect_starts(&self, data: usize, other: usize) {
         self.await_output("app exec store -- grep -hc start data/starts other/starts", |text| {
             text == format!("{data}\n{other}\n")
         });
@@ -111,8 +111,8 @@ fn a_failed_dump_is_a_problem_and_the_last_good_one_stays() {
     };
     cluster
         .deploy_text(&format!("{STORE}labels: {{MESOFORM_BACKUP: daily}}"))
-        .expect_text("must be stop or live");
-    with_dump("yes start | head -300000");
+        .expect_text("mysql, stop or live");
+    with_dump("seq 300000 | sed s/.*/start/");
     cluster.call("status").expect_code(HOST_FAILED).expect_text("none are scheduled");
     let folder = cluster.folder.path().join("nas");
     let place = format!("{} --backup-key key", folder.display());

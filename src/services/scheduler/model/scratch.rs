@@ -1,4 +1,4 @@
-//! The task that loads a dump into scratch volumes, to verify it. It can reach nothing that the real app has.
+//! The task that loads a dump into new volumes. No client reaches it, and it reaches nothing that the real app has.
 
 use super::{
     AppDefinition, AppId, ContainerKind, EnvValue, Instance, InstanceId, NO_NETWORK, Network,
@@ -9,8 +9,10 @@ use mesoform_mesos::Fill;
 
 /// The label of the run, with the id of the copy.
 const COPY_LABEL: &str = "MESOFORM_SCRATCH_COPY";
+/// The database should write all its files when it stops.
+const STOP_SECONDS: u64 = 60;
 /// The options of Docker that concern only the container itself.
-const KEPT_PARAMETERS: [&str; 16] = [
+const KEPT_PARAMETERS: [&str; 17] = [
     "cap-drop",
     "e",
     "entrypoint",
@@ -21,6 +23,7 @@ const KEPT_PARAMETERS: [&str; 16] = [
     "memory",
     "read-only",
     "shm-size",
+    "stop-signal",
     "tmpfs",
     "u",
     "ulimit",
@@ -40,7 +43,7 @@ impl AppDefinition {
         let mut run = Self {
             cmd: self.cmd.clone(),
             args: self.args.clone(),
-            task_kill_grace_period_seconds: Some(0),
+            task_kill_grace_period_seconds: Some(STOP_SECONDS),
             ..self.command_run(id, COPY_LABEL, true)
         };
         let container = run.container.as_mut().filter(|_| self.is_app())?;

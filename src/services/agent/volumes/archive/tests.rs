@@ -128,3 +128,11 @@ proptest! {
         prop_assert!(unpack(&mut &archive[..], copy.path()).is_err());
     }
 }
+
+#[test]
+fn fractions_of_seconds_are_kept() {
+    let [source, copy] = folders();
+    run(&source, "touch -d @1700000000.012345678 file");
+    unpack(&mut &packed(&mut Packer::new(source.path().into()), LATER)[..], copy.path()).unwrap();
+    assert_eq!(run(&copy, "date -r file +%N"), run(&source, "date -r file +%N"));
+}

@@ -193,7 +193,14 @@ impl Backups {
         warnings
     }
 
+    /// With only the backups that have finished.
     pub(super) fn show(&self, state: &State) -> Response {
+        let mut status = self.status(state);
+        status.backups.retain(|it| Some(it.time) != status.running_since);
+        reply::answer(ShowBackups, status)
+    }
+
+    pub(super) fn status(&self, state: &State) -> BackupStatus {
         let (problems, warnings, settings) =
             (self.problems(state), self.warnings(state), self.settings(state).and_then(Result::ok));
         let omitted = state.all_versions().filter_map(|it| it.serving()).filter(|app| {
@@ -204,7 +211,7 @@ impl Backups {
         let running = BTreeSet::from_iter(
             attempts.values().filter(|it| it.is_running).map(|it| it.volume.app.clone()),
         );
-        let status = BackupStatus {
+        BackupStatus {
             url: settings
                 .as_ref()
                 .zip(self.folder(state))
@@ -224,8 +231,7 @@ impl Backups {
             writer: Some(writer(state)),
             problems,
             warnings,
-        };
-        reply::answer(ShowBackups, status)
+        }
     }
 
     pub fn add_metrics(&self, out: &mut Exposition, state: &State) {

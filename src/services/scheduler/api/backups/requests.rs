@@ -9,7 +9,7 @@ use crate::core::{Command, State};
 use crate::model::Timestamp;
 use futures::TryStreamExt as _;
 use mesoform_api::backups::{Backup, BackupSettings, PrunedBackups};
-use mesoform_api::routes::{PruneBackups, StartBackup};
+use mesoform_api::routes::{PruneBackups, ShowBackups, StartBackup};
 use mesoform_backups::{Occasion, Repository};
 use mesoform_streams::exec::Frame;
 use mesoform_streams::transfer::{CHUNK_SIZE, PROTOCOL};
@@ -62,15 +62,17 @@ impl Backups {
     /// With `refresh`, the list has what the bucket has at this moment.
     pub async fn list(&self, handle: &LeaderHandle, request: &ApiRequest) -> HandlerResult {
         let view = handle.view();
-        if request.flag_or("refresh", false)
-            && let Ok((_, repository)) = self.scheduled(&view.state)
+        if !request.flag_or("refresh", false) {
+            return Ok(self.show(&view.state));
+        }
+        if let Ok((_, repository)) = self.scheduled(&view.state)
             && let Err(error) = within(LIST_TIMEOUT, self.refresh(&repository, &view.state)).await
         {
             self.progress.send_modify(|it| {
                 it.warnings = vec![format!("the list may be out of date: {error}")]
             });
         }
-        Ok(self.show(&view.state))
+        Ok(reply::answer(ShowBackups, self.status(&view.state)))
     }
 
     pub async fn prune_on_request(

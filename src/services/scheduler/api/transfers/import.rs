@@ -49,7 +49,12 @@ impl Operation {
     /// The client sends an archive for each of its paths, and then the dump.
     pub(super) async fn import(&mut self, has_dump: bool, origin: String) -> io::Result<()> {
         let reader = has_dump.then(|| self.reader_of_dump()).transpose()?;
-        if has_dump && !self.instance.is_active() {
+        // A user's command may need the app's network and mounts.
+        let in_place = reader.filter(|(app, tool)| {
+            matches!(tool, DumpTool::Command(_))
+                || app.scratch_run(app.id.clone(), &self.instance).is_none()
+        });
+        if in_place.is_some() && !self.instance.is_active() {
             return Err(io::Error::other(format!(
                 "to read a dump, {} must run; scale it up",
                 self.instance.app
@@ -66,10 +71,17 @@ impl Operation {
         .await?;
         self.receive_archives(&new).await?;
         let (_, is_stop_confirmed) = self.copy_and_stop(&transfer, others).await?;
-        let awaits = if has_dump { Awaited::Dump } else { Awaited::Readiness };
+        if has_dump && in_place.is_none() {
+            self.say("a scratch instance without a network reads the dump".to_owned()).await?;
+            if let Err(cause) = self.load_in_scratch(&self.instance.id.clone(), &new).await {
+                drop(transfer);
+                return Err(self.await_undo(&self.instance, &new, &cause.to_string()).await);
+            }
+        }
+        let awaits = if in_place.is_some() { Awaited::Dump } else { Awaited::Readiness };
         let switch =
             TransferStep::Switch(Switch { awaits, origin: Some(origin), is_stop_confirmed });
-        match reader {
+        match in_place {
             None => transfer.end(switch).await?,
             Some((app, tool)) => {
                 let transfer = transfer.continue_as(&new, switch).await?;

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
 
-const PLACEMENT_TIMEOUT: Duration = Duration::from_secs(20);
+pub const PLACEMENT_TIMEOUT: Duration = Duration::from_secs(20);
 /// For a stop or a start, with grace periods and pulls.
 pub const TASK_TIMEOUT: Duration = Duration::from_secs(600);
 /// How long a restored scheduler may wait for agents.

@@ -2,9 +2,9 @@
 
 use super::Operation;
 use super::dumps::start_time;
-use super::steps::{TASK_TIMEOUT, Transfer};
+use super::steps::{PLACEMENT_TIMEOUT, TASK_TIMEOUT, Transfer};
 use crate::core::{Destination, TransferStep};
-use crate::model::Instance;
+use crate::model::{Instance, InstanceId};
 use mesoform_streams::exec::Frame;
 use mesoform_streams::transfer::{Channel, Direction};
 use std::io;
@@ -22,7 +22,7 @@ impl Operation {
             Ok((_transfer, copy, mut guard)) => {
                 let restore = async {
                     self.receive_archives(&copy).await?;
-                    if has_dump { self.load_in_scratch(&copy).await } else { Ok(()) }
+                    if has_dump { self.load_in_scratch(&copy.id, &copy).await } else { Ok(()) }
                 };
                 tokio::select! {
                     biased;
@@ -57,10 +57,29 @@ impl Operation {
             .unwrap_or_default();
         let mut guard = self.steps.open(&copy, &path, Direction::Guard).await?;
         guard.receiver.finish().await?;
-        Ok((transfer.continue_as(&copy, TransferStep::Detach { loads_dump }).await?, copy, guard))
+        Ok((transfer.continue_as(&copy, TransferStep::Detach).await?, copy, guard))
     }
 
-    async fn load_in_scratch(&mut self, copy: &Instance) -> io::Result<()> {
+    /// `transfer` is the id under which the transfer to `copy` runs.
+    pub(super) async fn load_in_scratch(
+        &mut self,
+        transfer: &InstanceId,
+        copy: &Instance,
+    ) -> io::Result<()> {
+        let transfer = std::slice::from_ref(transfer);
+        self.steps.take(transfer, TransferStep::StartScratch).await?;
+        let is_full = format!(
+            "{} has no room for the task that reads the dump, which reserves 32 MiB",
+            copy.host
+        );
+        self.steps
+            .wait(PLACEMENT_TIMEOUT, &is_full, |view| {
+                view.state
+                    .scratch_run_of(&copy.id)
+                    .is_none_or(|run| view.state.instances.contains_key(&run.id))
+                    .then_some(())
+            })
+            .await?;
         let (app, tool) = self.reader_of_dump()?;
         let failure = "the app does not start with empty volumes and without a network";
         let started = self.steps.wait(TASK_TIMEOUT, failure, |view| {
@@ -98,6 +117,12 @@ impl Operation {
                 "{error}; `mesoform app logs {}` has the output of the scratch instance",
                 task.id.short_name()
             ))
-        })
+        })?;
+        self.steps.take(transfer, TransferStep::StopScratch).await?;
+        self.steps
+            .wait(TASK_TIMEOUT, "the scratch instance does not stop", |view| {
+                view.state.scratch_run_of(&copy.id).is_none().then_some(())
+            })
+            .await
     }
 }

@@ -14,16 +14,26 @@ use std::cmp::Reverse;
 use std::sync::Arc;
 
 impl State {
+    pub(super) fn scratch_run_for(&self, transfer: &InstanceId) -> Option<AppId> {
+        Some(self.scratch_run_of(self.transfers.get(transfer)?.copy.as_ref()?)?.id.clone())
+    }
+
     pub fn scratch_run_of(&self, copy: &InstanceId) -> Option<&Arc<AppDefinition>> {
         self.runs.values().find(|run| run.scratch_copy().as_ref() == Some(copy))
     }
 }
 
 impl Core {
-    pub(super) fn start_scratch_run(&mut self, copy: &Instance, now: Now, output: &mut Output) {
+    pub(super) fn start_scratch_run(
+        &mut self,
+        transfer: &InstanceId,
+        now: Now,
+        output: &mut Output,
+    ) {
+        let Some(copy) = &self.state.copy_of(transfer).cloned() else { return };
         self.latest_version = self.next_version(now);
         let id = AppId::of_job_run(
-            &format!("verify{}", copy.app),
+            &format!("scratch{}", copy.app),
             self.latest_version.millis().unsigned_abs() * 10_000,
         );
         if let Some(run) =
@@ -33,20 +43,16 @@ impl Core {
         }
     }
 
-    /// Stops the run `id` if it verifies a dump for a client that has left.
+    /// Stops the run `id` if it reads a dump for a client that has left.
     pub(in crate::core) fn stop_abandoned_run(
         &mut self,
         id: &AppId,
         now: Now,
         output: &mut Output,
     ) {
-        if self
-            .state
-            .runs
-            .get(id)
-            .and_then(|run| run.scratch_copy())
-            .is_some_and(|copy| !self.state.transfers.contains_key(&copy))
-        {
+        if self.state.runs.get(id).and_then(|run| run.scratch_copy()).is_some_and(|copy| {
+            self.state.transfers.values().all(|it| it.copy.as_ref() != Some(&copy))
+        }) {
             self.stop_run(id, now, output);
         }
     }
@@ -126,7 +132,7 @@ impl Core {
         }
         // On the same agent, the copy takes the CPUs and the memory of the source later.
         if plan.offer.agent_id == source.agent_id {
-            return Ok(Default::default());
+            return Ok((Resources::new(), source.ports.clone()));
         }
         let others = self.members(&app).into_iter().filter(|it| it.id != source.id);
         let others =

@@ -18,9 +18,10 @@ pub enum TransferStep {
     /// Takes an old copy instead.
     Choose(InstanceId),
     /// Frees the instance, and continues the transfer under the id of its scratch copy.
-    Detach {
-        loads_dump: bool,
-    },
+    Detach,
+    /// Runs the app on the copy, cut off from everything else, so that it can read a dump.
+    StartScratch,
+    StopScratch,
     /// Stops the instance and the tasks that mount its volumes, until the transfer ends.
     Pause,
     /// Ends the transfer, and lets the copy take over. For a dump, it continues under the id of the copy.
@@ -172,13 +173,17 @@ impl Core {
                         .for_each(|it| self.stop_instance(it, Goal::Replaced, output));
                 }
                 TransferStep::Choose(copy) => transfer.copy = Some(copy.clone()),
-                TransferStep::Detach { loads_dump } => {
+                TransferStep::StartScratch => self.start_scratch_run(&instance.id, now, output),
+                TransferStep::StopScratch => {
+                    if let Some(run) = self.state.scratch_run_for(&instance.id) {
+                        self.stop_run(&run, now, output);
+                    }
+                }
+                TransferStep::Detach => {
                     let Some(copy) = self.state.copy_of(&instance.id).cloned() else { continue };
                     self.end_transfer(&instance.id);
                     self.state.transfers.insert(copy.id.clone(), transfer);
-                    if *loads_dump {
-                        self.start_scratch_run(&copy, now, output);
-                    }
+
                     continue;
                 }
                 TransferStep::Switch(switch) => {
@@ -244,7 +249,11 @@ impl Core {
             {
                 "has volumes that a command before a release uses; try again after that"
             }
-            TransferStep::Switch(_) if !instance.is_stopped() || !state.is_paused(&instance.id) => {
+            TransferStep::Switch(_)
+                if !instance.is_stopped()
+                    || !state.is_paused(&instance.id)
+                    || state.scratch_run_for(&instance.id).is_some() =>
+            {
                 "has not stopped"
             }
             TransferStep::Switch(_) if instance.is_set_aside() || !is_copied() => {
@@ -256,8 +265,8 @@ impl Core {
 
     pub(super) fn end_transfer(&mut self, id: &InstanceId) {
         let was_paused = self.state.is_paused(id);
+        self.dirty.extend(self.state.scratch_run_for(id));
         self.state.transfers.remove(id);
-        self.dirty.extend(self.state.scratch_run_of(id).map(|run| run.id.clone()));
         let Some((_, app)) = InstanceId::parse(id.as_str()) else { return };
         if was_paused {
             self.restart_waiting(&app);
