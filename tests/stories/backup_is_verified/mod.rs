@@ -95,7 +95,7 @@ fn tell(story: &str, engine: &Engine, megabytes: u32, download_faults: &[Fault])
     cluster.up().expect_success();
     let shop = Shop { rig, cluster, host, engine, acknowledged: Mutex::default() };
     shop.deploy(megabytes);
-    let uploads = shop.inside("cksum /uploads/*");
+    let uploads = shop.inside("md5sum /uploads/*");
     faults.lock().unwrap().uploads = vec![Fault::Reset, Fault::Stall];
     faults.lock().unwrap().downloads = download_faults.to_vec();
 
@@ -133,7 +133,7 @@ fn tell(story: &str, engine: &Engine, megabytes: u32, download_faults: &[Fault])
     shop.inside("rm /uploads/*");
     shop.run(&format!("volume import db {}", shop.bucket())).expect_success();
     assert!(shop.rows().is_superset(&saved) && shop.rows().len() < before.len());
-    assert_eq!(shop.inside("cksum /uploads/*"), uploads);
+    assert_eq!(shop.inside("md5sum /uploads/*"), uploads);
     shop.inside(engine.check);
     engine.tests.iter().for_each(|sql| assert_eq!(shop.query(sql).text(), "1", "{sql}"));
 

@@ -45,7 +45,7 @@ impl Core {
     pub(super) fn converge(&mut self, app: &AppId, now: Now, output: &mut Output) {
         self.delayed.set(app, None);
         self.placed.remove(app);
-        self.stop_abandoned_run(app, now, output);
+
         self.update_scaling_policy(app, output);
         self.cancel_deletion_times(app, output);
         let definition = self.state.versions_of(app).serving();

@@ -72,16 +72,21 @@ impl Operation {
             "{} has no room for the task that reads the dump, which reserves 32 MiB",
             copy.host
         );
-        self.steps
-            .wait(PLACEMENT_TIMEOUT, &is_full, |view| {
-                view.state
-                    .scratch_run_of(&copy.id)
-                    .is_none_or(|run| view.state.instances.contains_key(&run.id))
-                    .then_some(())
-            })
-            .await?;
+        let launched = self.steps.wait(PLACEMENT_TIMEOUT, &is_full, |view| {
+            match view.state.scratch_run_of(&copy.id) {
+                Some(run) => view.state.instances_of(&run.id).next().map(|it| {
+                    format!(
+                        "; `mesoform app logs {}` has the output of the scratch instance",
+                        it.id.short_name()
+                    )
+                }),
+                None => Some(String::new()),
+            }
+        });
+        let hint = launched.await?;
         let (app, tool) = self.reader_of_dump()?;
-        let failure = "the app does not start with empty volumes and without a network";
+        let failure =
+            &*format!("the app does not start with empty volumes and without a network{hint}");
         let started = self.steps.wait(TASK_TIMEOUT, failure, |view| {
             match view.state.scratch_run_of(&copy.id) {
                 Some(run) => {
@@ -112,12 +117,7 @@ impl Operation {
         };
         let _ = timeout(start_time(&app, &tool), healthy).await;
         let loaded = self.steps.load_dump(&task, &tool, &mut self.client.receiver).await;
-        loaded.map_err(|error| {
-            io::Error::other(format!(
-                "{error}; `mesoform app logs {}` has the output of the scratch instance",
-                task.id.short_name()
-            ))
-        })?;
+        loaded.map_err(|error| io::Error::other(format!("{error}{hint}")))?;
         self.steps.take(transfer, TransferStep::StopScratch).await?;
         self.steps
             .wait(TASK_TIMEOUT, "the scratch instance does not stop", |view| {

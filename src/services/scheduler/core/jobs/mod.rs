@@ -106,6 +106,7 @@ impl Core {
                 Some(job) => drop(self.job_timers.dirty.insert(job.name().clone())),
                 None if self.state.deployment_of_run(&specification).is_some() => {}
                 None if self.state.record_of(&specification).is_some_and(|it| it.is_open()) => {}
+                None if self.state.belongs_to_transfer(&specification) => {}
                 None => self.stop_run(&specification.id, now, output),
             }
         }

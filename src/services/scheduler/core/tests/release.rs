@@ -83,7 +83,10 @@ fn secrets_of_release_b3d44e54_are_decrypted() {
     let read = |name: &str| secrets.read(&SecretSource { source: name.into() }, &records).unwrap();
     assert_eq!(read("site/password"), b"sesame");
     let settings: BackupSettings = serde_json::from_slice(&read(BACKUP_SECRET)).unwrap();
-    assert_eq!((&*settings.location.url, &*settings.schedule), ("/mnt/backups", "30 2 29 2 *"));
+    assert_eq!(
+        (&*settings.location.url, settings.schedule.as_deref().unwrap()),
+        ("/mnt/backups", "30 2 29 2 *")
+    );
     assert_eq!(serde_json::to_vec(&settings).unwrap(), read(BACKUP_SECRET));
 }
 

@@ -11,7 +11,7 @@ use serde_json::json;
 use std::sync::Arc;
 
 /// The steps of a move of `old`.
-fn commands(old: &Instance) -> [Command; 4] {
+pub(super) fn commands(old: &Instance) -> [Command; 4] {
     let reserve = TransferStep::Reserve(Destination::AnyExcept(vec![old.host.clone()]));
     [TransferStep::Begin, reserve, TransferStep::Pause, switch(Awaited::Start, true)]
         .map(|step| Command::Transfer { instances: vec![old.id.clone()], step })

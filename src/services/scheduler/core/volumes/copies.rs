@@ -21,6 +21,12 @@ impl State {
     pub fn scratch_run_of(&self, copy: &InstanceId) -> Option<&Arc<AppDefinition>> {
         self.runs.values().find(|run| run.scratch_copy().as_ref() == Some(copy))
     }
+
+    /// Whether `run` reads a dump for a client that is still there.
+    pub(in crate::core) fn belongs_to_transfer(&self, run: &AppDefinition) -> bool {
+        run.scratch_copy()
+            .is_some_and(|copy| self.transfers.values().any(|it| it.copy.as_ref() == Some(&copy)))
+    }
 }
 
 impl Core {
@@ -40,20 +46,6 @@ impl Core {
             self.state.versions_of(&copy.app).serving().and_then(|app| app.scratch_run(id, copy))
         {
             self.start_run(run, now, output);
-        }
-    }
-
-    /// Stops the run `id` if it reads a dump for a client that has left.
-    pub(in crate::core) fn stop_abandoned_run(
-        &mut self,
-        id: &AppId,
-        now: Now,
-        output: &mut Output,
-    ) {
-        if self.state.runs.get(id).and_then(|run| run.scratch_copy()).is_some_and(|copy| {
-            self.state.transfers.values().all(|it| it.copy.as_ref() != Some(&copy))
-        }) {
-            self.stop_run(id, now, output);
         }
     }
 
