@@ -133,7 +133,10 @@ fn a_failed_dump_is_a_problem_and_the_last_good_one_stays() {
     cluster.await_output("alerts", |text| text.contains("the backup of /store has failed"));
     cluster.call("backup now");
     cluster.call("backup list").expect_text("pruned");
-    cluster.call("volume list").expect_text(" ago");
+    assert!(
+        !cluster.call("volume list").stdout.contains(" ago"),
+        "no label says what the dump has"
+    );
     cluster.call(&format!("volume import store {place}")).expect_code(0);
     cluster.expect_starts(300_001, 1);
 }

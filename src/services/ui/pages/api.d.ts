@@ -169,6 +169,12 @@ declare namespace Api {
     content: Array<string>;
     volumes: Array<SavedVolume>;
     failedApps: Array<string>;
+    unsaved?: Array<UnsavedVolume>;
+    omissions?: Array<string>;
+    recipient?: string;
+    writer?: string;
+    retention?: Retention;
+    verification?: Verification;
   };
   type BackupStatus = {
     url: string | null;
@@ -178,6 +184,11 @@ declare namespace Api {
     backups: Array<Backup>;
     problems: Array<Problem>;
     omittedApps: Array<string>;
+    schedule?: string;
+    retention?: Retention;
+    writer?: string;
+    runningApps?: Array<string>;
+    warnings?: Array<string>;
   };
   type Blocked = "all" | "containers";
   type BlockedApp = {
@@ -234,6 +245,12 @@ declare namespace Api {
     unusedBytes: number;
     missing: number;
     incomplete: Array<string>;
+  };
+  type CopyHistory = {
+    origin: string | null;
+    createdAt: Timestamp | null;
+    leftAt: Timestamp | null;
+    mayHaveRunOn: boolean;
   };
   type CreatedToken = {
     name: string;
@@ -556,6 +573,9 @@ declare namespace Api {
   type PruneResult = {
     hosts: Array<PrunedHost>;
   };
+  type PrunedBackups = {
+    times: Array<Timestamp>;
+  };
   type PrunedHost = {
     address: string;
     freedBytes: number;
@@ -577,6 +597,10 @@ declare namespace Api {
     notices: Array<string>;
   };
   type Reservations = Record<string, unknown>;
+  type Retention = {
+    keepSeconds: number;
+    thinSeconds: number | null;
+  };
   type Risk = {
     kind: string;
     loss: string;
@@ -617,6 +641,9 @@ declare namespace Api {
     containerPath: string | null;
     file: string;
     bytes: number;
+    covers?: Array<string>;
+    retriedAt?: Timestamp;
+    shrunkFrom?: number;
   };
   type Scaling = {
     metric: string | null;
@@ -816,6 +843,11 @@ declare namespace Api {
     isMigration: boolean;
     ticket: Timestamp;
   };
+  type UnsavedVolume = {
+    app: string;
+    instance: string;
+    containerPath: string | null;
+  };
   type UnusedVolume = {
     app: string;
     path: string;
@@ -832,6 +864,11 @@ declare namespace Api {
     images: Array<string>;
     files: Array<string>;
     users: Record<string, Array<string>>;
+  };
+  type Verification = {
+    time: Timestamp;
+    failures: number;
+    onlyRead: number;
   };
   type Version = {
     version: string;
@@ -864,6 +901,7 @@ declare namespace Api {
     retentionSeconds: number | null;
     appExists: boolean;
     backedUpAt?: Timestamp;
+    history?: CopyHistory;
   };
   type VolumeList = {
     volumes: Array<Volume>;
