@@ -13,6 +13,8 @@ names! {
         RegistryImage = "registry-image",
         NothingPushed = "nothing-pushed",
         RollbackPastSecret = "rollback-past-secret",
+        RollbackPastJob = "rollback-past-job",
+        EarlierSecret = "earlier-secret",
         SecondRollback = "second-rollback",
         JobOfOtherApp = "job-of-other-app",
         RunTwice = "run-twice",

@@ -22,8 +22,11 @@ pub async fn run(args: DeployArgs) -> anyhow::Result<Exit> {
     let (job_count, output) = (jobs.len(), args.api.output);
     definitions.extend(jobs);
     match args.substitute {
-        true => mistakes
-            .extend(variables::substitute(&mut definitions, &|name| std::env::var(name).ok())),
+        true => {
+            warnings.extend(variables::unset_in_commands(&mut definitions));
+            mistakes
+                .extend(variables::substitute(&mut definitions, &|name| std::env::var(name).ok()))
+        }
         false => warnings.extend(variables::warnings(&mut definitions)),
     }
     warnings.iter().for_each(|warning| print_warning(output, &warning.to_string()));

@@ -3,6 +3,8 @@
 use super::read::{Definition, Mistake};
 use mesoform_api::labels::{BACKUP_COMMAND, PRE_DEPLOY, RESTORE_COMMAND};
 use serde_json::Value;
+use std::cell::RefCell;
+use std::collections::BTreeSet;
 
 /// In these fields, a shell in the task may replace it.
 const COMMANDS: [&str; 7] = [
@@ -27,6 +29,37 @@ pub fn substitute(definitions: &mut [Definition], lookup: Lookup) -> Vec<Mistake
             "the variable {name} is not set, or is empty; set it, or write ${{{name}:-DEFAULT}}"
         ))
     })
+}
+
+/// The variables that are substituted elsewhere, and that a command names although its task lacks them.
+pub fn unset_in_commands(definitions: &mut [Definition]) -> Vec<Mistake> {
+    let names = RefCell::new(BTreeSet::new());
+    for_each_text(definitions, &|text| {
+        names
+            .borrow_mut()
+            .extend(text.split("${").skip(1).filter_map(|it| Some(reference(it)?.0.to_owned())));
+        None
+    });
+    let mut warnings = Vec::new();
+    for definition in definitions {
+        let mut commands = [Definition::new("", definition.value.clone())];
+        for_each_text(&mut commands, &|text| {
+            text.clear();
+            None
+        });
+        let text = commands[0].value.to_string();
+        for name in names.borrow().iter().filter(|it| {
+            text.contains(&format!("${{{it}}}")) && !text.contains(&format!("\"{it}\""))
+        }) {
+            warnings.push(definition.mistake(
+                "/",
+                &format!(
+                    "a command has ${{{name}}}, which is not substituted there; add {name} to env"
+                ),
+            ));
+        }
+    }
+    warnings
 }
 
 /// Without `--substitute`.
@@ -108,7 +141,7 @@ mod tests {
     fn only_a_request_replaces_variables_and_never_in_commands() {
         let env = json!({ "A": "${TAG}${NONE:-b} $${TAG} ${1} $TAG", "B": "${NONE:?needed}" });
         let mut all = [Definition::new("a.yml", json!({ "cmd": "${TAG}", "env": env }))];
-        assert_eq!(warnings(&mut all).len(), 2);
+        assert_eq!((warnings(&mut all).len(), unset_in_commands(&mut all).len()), (2, 1));
         assert_eq!(all[0].value["env"], env);
         let mistakes = substitute(&mut all, &|name| (name == "TAG").then(|| "v$".to_owned()));
         assert_eq!(

@@ -59,7 +59,8 @@ pub async fn release(api: &ApiServer, handle: &LeaderHandle, request: ApiRequest
     let (mut definitions, values, warnings) = reading.await.map_err(|_| internal_error())??;
     // A file of the same name may have the same value.
     secrets::refresh(&api.secrets, handle, values.keys().cloned().collect()).await;
-    definitions.secrets = secrets::changes(&api.secrets, &handle.view().state, values)?;
+    (definitions.secrets, definitions.risks) =
+        secrets::changes(&api.secrets, &handle.view().state, values)?;
     execute(api, handle, request, definitions, warnings).await
 }
 

@@ -11,6 +11,7 @@ use base64::prelude::{BASE64_STANDARD, Engine as _};
 use http::StatusCode;
 use mesoform_alerts::Receiver;
 use mesoform_api::apps::{AppProblem, ProblemKind};
+use mesoform_api::risks::{Risk, RiskKind};
 use mesoform_api::routes::{ListSecrets, SetSecret};
 use mesoform_api::secrets::{SecretInfo, SecretList, SecretOrigin, SecretValue};
 use std::collections::{BTreeMap, BTreeSet};
@@ -138,13 +139,23 @@ pub fn changes(
     secrets: &Secrets,
     state: &State,
     values: BTreeMap<String, SecretValue>,
-) -> Result<Vec<SecretChange>, ErrorResponse> {
-    let mut changes = Vec::new();
+) -> Result<(Vec<SecretChange>, Vec<Risk>), ErrorResponse> {
+    let (mut changes, mut risks) = (Vec::new(), Vec::new());
     for (path, value) in values {
         let name = name(&Vec::from_iter(path.split('/').filter(|it| !it.is_empty())))?;
-        changes.extend(change(secrets, state, &name, &decode(value)?)?);
+        let value = decode(value)?;
+        let Some(change) = change(secrets, state, &name, &value)? else { continue };
+        let previous = state.secrets.get(name.as_str()).and_then(|it| secrets.previous(it));
+        if change.has_new_value && previous.is_some_and(|it| it[..] == value[..]) {
+            risks.push(Risk::new(
+                RiskKind::EarlierSecret,
+                format!("this would bring back the previous value of the secret {name}, which may have leaked"),
+                "Put the current value into its file",
+            ));
+        }
+        changes.push(change);
     }
-    Ok(changes)
+    Ok((changes, risks))
 }
 
 fn change(

@@ -65,6 +65,12 @@ impl Core {
         output: &mut Output,
     ) -> Result<CommandResult, Refusal> {
         let current = self.existing_app(app)?;
+        // A restart is the cure for a rollback that fails because of a secret.
+        let is_stuck = || {
+            self.state.locks(app).all(|it| it.deployment.progress.is_rollback())
+                && self.failure_streak(&current).is_some()
+        };
+        let force = force || self.source.consent.is_own_route && is_stuck();
         let draft = Draft::of_apps(vec![PlannedChange::restart(&current, self.next_version(now))]);
         let (deployment, version) = self.deploy(draft, force, now, output)?;
         Ok(CommandResult::Deploying { deployment, version, created: false })

@@ -1,6 +1,6 @@
 //! The jobs of releases: they change when the apps are ready, and return with them.
 
-use super::DeployMode;
+use super::{DeployMode, JobPlan};
 use crate::core::roles::KEPT_VERSIONS;
 use crate::core::{Core, Now, Output, State};
 use crate::model::job::{JobDefinition, JobName, JobRequest};
@@ -139,6 +139,26 @@ impl State {
             Some((&**release, release.jobs.iter().find(|it| it.after.name == *job)?))
         })
         .next_back()
+    }
+
+    /// Names the jobs that were released with `apps`, and go on although the new request lacks them.
+    pub(in crate::core) fn omitted_jobs(
+        &self,
+        apps: &BTreeSet<AppId>,
+        plans: &[JobPlan],
+    ) -> Vec<String> {
+        let earlier = self
+            .past_releases
+            .values()
+            .filter(|it| it.apps.is_subset(apps))
+            .flat_map(|it| &it.jobs);
+        let mut names = &BTreeSet::from_iter(earlier.map(|it| &it.after.name))
+            - &BTreeSet::from_iter(plans.iter().map(|it| &it.after.name));
+        names.retain(|name| self.jobs.get(name.as_str()).is_some_and(|it| !it.definition.disabled));
+        names
+            .iter()
+            .map(|name| format!("the job {name} was released with these apps, and stays scheduled although the files lack it; `mesoform job remove {name}` ends it"))
+            .collect()
     }
 
     /// With safeguards, a release does not undo `mesoform job disable`.

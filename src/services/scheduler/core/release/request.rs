@@ -37,6 +37,8 @@ pub struct Definitions {
     pub only_validates: bool,
     pub jobs: Vec<JobRequest>,
     pub secrets: Vec<SecretChange>,
+    /// Those that only the API can see.
+    pub risks: Vec<Risk>,
     pub remove_first: Vec<AppId>,
     pub remove_last: Vec<AppId>,
 }
@@ -201,6 +203,10 @@ impl Core {
             &mut warnings,
             now,
         )?;
+        draft.risks.append(&mut definitions.risks);
+        if definitions.takes_turns && !definitions.is_return {
+            warnings.extend(self.state.omitted_jobs(&named, &jobs));
+        }
         let related = BTreeSet::from_iter(named.iter().chain(&definitions.remove_last).cloned());
         draft.risks.extend(
             updates.iter().filter_map(|it| self.state.risk_of_taking(&it.after.name, &related)),

@@ -52,6 +52,7 @@ impl State {
             release.apps.extend(apps().map(|app| app.id.clone()));
         }
         plan.warnings.extend(apps().flat_map(|app| self.jobs_left_behind(app, release)));
+        plan.risks.extend(apps().filter_map(|app| self.risk_of_passing_job(app)));
         let revisions = BTreeSet::from_iter(undone.iter().flat_map(|it| &it.secrets));
         for (name, revision) in revisions {
             let record = self
@@ -73,6 +74,23 @@ impl State {
             }
         }
         plan.warnings.extend(apps().filter_map(|app| self.apps_left_behind(app, draft)));
+    }
+
+    /// The risk if the last release of the app has changed only a job.
+    fn risk_of_passing_job(&self, AppDefinition { id, .. }: &AppDefinition) -> Option<Risk> {
+        let config = self.apps.get(id)?.config_version();
+        let (_, last) = self
+            .past_releases
+            .iter()
+            .rfind(|(version, it)| **version > config && it.apps.contains(id))?;
+        let job = &last.jobs.iter().find(|it| !it.is_rollback)?.after.name;
+        Some(Risk::new(
+            RiskKind::RollbackPastJob,
+            format!(
+                "the last release of {id} has changed the job {job}, and not the app; this would also undo the release before"
+            ),
+            "Deploy the file with the earlier job",
+        ))
     }
 
     /// The releases that a return to these earlier versions undoes.

@@ -97,7 +97,9 @@ impl Core {
                 continue;
             }
             let seconds = self.state.apps.get(&app).and_then(|app| app.deadline_seconds());
-            let cause = self.view(now).why_unfinished(&app, now.wall);
+            let view = self.view(now);
+            let problem = view.app_problem(&app, now.wall).filter(|_| due == AT_ONCE);
+            let cause = problem.map_or_else(|| view.why_unfinished(&app, now.wall), |it| it.cause);
             let reason = match seconds.filter(|_| due != AT_ONCE) {
                 Some(seconds) => format!("{app} was not ready within {seconds} s: {cause}"),
                 None => {

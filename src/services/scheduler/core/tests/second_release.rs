@@ -483,3 +483,24 @@ fn a_rollback_names_a_separate_job_that_keeps_the_image() {
             .contains("report keeps the image")
     );
 }
+
+#[test]
+fn a_release_of_only_a_job_is_not_passed_and_an_omitted_job_is_named() {
+    let mut cluster = Simulation::with_agents(2);
+    for (of_app, of_job) in [("v1", "v1"), ("v2", "v2"), ("v2", "broken")] {
+        cluster.ship(&[app("/web", of_app)], &[job(of_job)]).go_on().go_on();
+    }
+    assert_eq!(risks(cluster.return_to(app("/web", "v1"))), ["rollback-past-job"]);
+    let result =
+        cluster.release(&cluster.release_of(&[app("/web", "v3")], &[]), false, &[]).unwrap();
+    assert!(result.warnings.concat().contains("job remove report"));
+}
+
+#[test]
+fn a_restart_replaces_a_rollback_that_fails() {
+    let mut cluster = Simulation::with_agents(2);
+    cluster.ship(&[app("/web", "v1")], &[]).go_on().go_on().ship(&[app("/web", "v2")], &[]);
+    cluster.end_all("v1", TaskState::Failed).undo().unwrap();
+    cluster.send_offers().end_all("v1", TaskState::Failed);
+    cluster.own_command(Command::Restart { app: id("/web"), force: false }, &[]).unwrap();
+}

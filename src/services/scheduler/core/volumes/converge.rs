@@ -97,8 +97,9 @@ impl Core {
         });
         let (outdated, current): (Vec<_>, Vec<_>) =
             should_run.cloned().partition(|i| self.is_outdated(app, i));
-        let mut available = current.iter().filter(|instance| self.is_ready(instance)).count()
-            + outdated.iter().filter(|instance| instance.is_running()).count();
+        let serves = |it: &Instance| it.is_running() && !it.is_hidden();
+        let mut available =
+            self.ready_ids(&current).len() + outdated.iter().filter(|it| serves(it)).count();
         // There is no room for an additional instance, so one may always be down.
         let minimum = app.upgrade_strategy.min_healthy(wanted).min(wanted.saturating_sub(1));
         let (members, mut to_hand_over) = (self.members(app), Vec::new());
@@ -109,7 +110,7 @@ impl Core {
             // Instances cannot return to a drained host, so they do not wait for each other there.
             let follows =
                 is_drained && members.iter().any(|it| it.is_stopped() && it.host == instance.host);
-            if instance.is_running() {
+            if serves(instance) {
                 if available <= minimum && !follows {
                     continue;
                 }
@@ -124,7 +125,7 @@ impl Core {
     }
 
     fn ready_ids<'a>(&self, instances: &'a [Arc<Instance>]) -> Ready<'a> {
-        instances.iter().filter(|i| self.is_ready(i)).map(|i| &i.id).collect()
+        instances.iter().filter(|i| self.is_ready(i) && !i.is_hidden()).map(|i| &i.id).collect()
     }
 
     /// Stops the instance of an app whose migration needs its volumes. A new app gets volumes, but no task.

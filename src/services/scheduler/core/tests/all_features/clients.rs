@@ -105,11 +105,19 @@ impl Scenario<'_> {
         if !self.may_return(&command) {
             self.rules.report("the last ready version is pruned", &earlier.id);
         }
-        let _ = self.cluster.own_command(command, &[RiskKind::RollbackPastSecret]);
+        let _ = self
+            .cluster
+            .own_command(command, &[RiskKind::RollbackPastSecret, RiskKind::RollbackPastJob]);
     }
 
     pub fn remove_secret(&mut self, number: usize) {
-        self.request(Command::RemoveSecret { name: secret_name(number), force: false });
+        for name in [number, number + 1].map(secret_name) {
+            // It is new if no release has named it yet.
+            if !self.cluster.state().secrets.contains_key(name.as_str()) {
+                self.cluster.set_secret(&name).accepted -= 1;
+            }
+            self.request(Command::RemoveSecret { name, force: false });
+        }
     }
 
     pub fn prune(&mut self) {

@@ -113,6 +113,37 @@ fn the_guarantees_hold_under_random_events_long() {
     check(QUICK_SEEDS..LONG_SEEDS);
 }
 
+#[test]
+fn an_instance_that_reads_a_dump_does_not_count_as_serving_in_an_update() {
+    let app =
+        App { id: super::simulation::id("/app0"), kind: apps::Kind::Volume, features: Vec::new() };
+    let import = Step::Transfer { volume: 0, awaits: crate::model::Awaited::Dump, steps: 4 };
+    assert_eq!(
+        run(&[app], &[import, Step::Restart(0), Step::Run { seconds: 12 }]),
+        Violations::new()
+    );
+}
+
+#[test]
+fn an_index_that_is_scaled_away_does_not_exceed_the_capacity_of_an_update() {
+    use apps::{Feature::*, Release};
+    let app = App {
+        id: super::simulation::id("/app0"),
+        kind: apps::Kind::StableIndex,
+        features: vec![StopsFirst, WaitsForAgent, Pod],
+    };
+    let release =
+        |count| Step::Release { releases: vec![(0, Release::good(count, count))], force: true };
+    let steps = [
+        release(3),
+        Step::Run { seconds: 12 },
+        Step::HostDies(0),
+        release(2),
+        Step::Run { seconds: 12 },
+    ];
+    assert_eq!(run(&[app], &steps), Violations::new());
+}
+
 impl Random {
     fn one_in(&mut self, count: usize) -> bool {
         self.below(count) == 0

@@ -132,6 +132,14 @@ impl<'a> Rules<'a> {
             (self.events, self.leading_since) = ((cluster.seed, 0), cluster.now().wall);
             self.entries = Entries::default();
         }
+        // As the manual says, nothing tells a restored scheduler about the newer tasks of an agent that is down.
+        let is_unknown = |task: &Task| {
+            let recorded = view.state.instance(&task.instance.app, &task.instance.id);
+            view.is_restoring
+                && !cluster.agents[task.agent].reachable
+                && recorded.is_none_or(|it| it.incarnation != task.instance.incarnation)
+        };
+        self.may_end.extend(cluster.tasks_where(is_unknown));
         self.follow_table(&view, cluster.now().wall);
         for app in self.apps {
             let mut history = self.histories.remove(&app.id).unwrap_or_default();
