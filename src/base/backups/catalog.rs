@@ -15,6 +15,8 @@ pub const INDEX_FILE: &str = "index.json";
 const SHRINK_DIVISOR: u64 = 3;
 /// Smaller ones vary too much.
 const MIN_LARGE_BYTES: u64 = 64 << 10;
+/// The headers of a volume without files.
+const EMPTY_ARCHIVE_BYTES: u64 = 4608;
 
 /// Oldest first.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -76,7 +78,10 @@ impl Catalog {
             .rfind(|it| it.key() == new.key())
             .or_else(|| of_app().rfind(|it| is_gone(&it.instance)))?;
         let large = last.shrunk_from.unwrap_or(last.bytes);
-        (large >= MIN_LARGE_BYTES && new.bytes < large / SHRINK_DIVISOR).then_some(large)
+        let is_emptied =
+            new.container_path.is_some() && (new.bytes..large).contains(&EMPTY_ARCHIVE_BYTES);
+        (is_emptied || large >= MIN_LARGE_BYTES && new.bytes < large / SHRINK_DIVISOR)
+            .then_some(large)
     }
 
     /// Removes and returns what another cluster has written since the first backup of `writer`.

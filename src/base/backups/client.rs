@@ -80,6 +80,11 @@ impl Client {
         if cause.contains("certificate") {
             cause += "; for a private CA, add its certificate to the trusted ones of this host";
         }
+        if let Some(host) =
+            error.downcast_ref().and_then(reqwest::Error::url).and_then(|it| it.host_str())
+        {
+            cause = format!("{host}: {cause}");
+        }
         let is_connect = error.downcast_ref().is_some_and(reqwest::Error::is_connect);
         let is_final = is_connect && !self.has_connected.load(Ordering::Relaxed);
         HttpError::new_boxed(

@@ -107,6 +107,10 @@ async fn restore_blob(session: &Session, source: &Source, digest: &str) -> anyho
 async fn restore_volumes(session: &Session, source: &Source) -> anyhow::Result<bool> {
     let agents = session.client.ask(ListReservations.call()).await?.0.agents;
     let mut all = volumes::read(&session.client, "/").await?;
+    let saved = BTreeSet::from_iter(source.catalog.copies().map(|(_, it)| &it.app));
+    for app in saved.into_iter().filter(|app| all.iter().all(|it| it.app != **app)) {
+        session.warn(&format!("the volumes of the removed app {app} are not restored; deploy it, and run `mesoform volume import {app} --backup-key FILE`"));
+    }
     let on_agents = agents.iter().flat_map(|agent| agent.reserved.volumes());
     let usable = on_agents.filter(|found| {
         all.iter()

@@ -31,16 +31,20 @@ pub async fn run(session: &Session, args: ImportArgs) -> anyhow::Result<()> {
     let (origin, parts) = match &backups {
         Some(source) => {
             let mut saved = choose_backup(source, &first, args.from.as_deref())?;
+            let paths = Vec::from_iter(
+                saved
+                    .iter()
+                    .flat_map(|(_, it)| it.container_path.iter().chain(&it.covers))
+                    .cloned(),
+            );
             saved.retain(|(_, it)| {
                 path.is_none_or(|path| {
                     it.container_path.iter().chain(&it.covers).any(|it| it == path)
                 })
             });
-            let time = saved
-                .iter()
-                .map(|(time, _)| time)
-                .max()
-                .context("the backup has no archive of this path; leave out --path")?;
+            let time = saved.iter().map(|(time, _)| time).max().with_context(|| {
+                format!("the backup has no volume with this --path; it has {paths:?}")
+            })?;
             show_choice(session, source, &saved, args.backup.at.is_some()).await?;
             (format!("the backup of {time}"), parts_of(source, &saved))
         }

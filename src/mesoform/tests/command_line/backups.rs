@@ -34,13 +34,15 @@ fn only_a_named_risk_shortens_the_time_that_backups_stay() {
     (0..3).for_each(|_| drop(cluster.call("backup now").expect_code(0)));
     schedule(cluster, "").expect_text(r#""@yearly" (UTC), kept for 90 days"#);
     cluster.call("backup unschedule").expect_code(0);
-    schedule(cluster, "").expect_text("kept for 90 days");
+    schedule(cluster, "").expect_text(r#""@yearly" (UTC), kept for 90 days"#);
     schedule(cluster, "--keep 1s").expect_code(REFUSED).expect_text("--allow shorter-retention");
     cluster.call("backup prune --keep 1s --allow shorter-retention").expect_code(0);
     cluster
         .call("backup verify --backup-key key")
         .expect_code(0)
         .expect_text("the volume other of /store");
+    cluster.call("app exec store -- rm other/starts").expect_code(0);
+    cluster.call("backup now").expect_code(HOST_FAILED).expect_text("has shrunk");
 }
 
 #[test]

@@ -287,6 +287,7 @@ impl Schedule<'_> {
             recipient: Some(target.recipient.clone()),
             writer: Some(writer(&view.state)),
             retention: Some(retention(self.settings)),
+            schedule: self.settings.schedule.clone(),
             ..Backup::default()
         };
         backups.save_cluster(&target.repository, &present, &mut backup, &view.state).await?;

@@ -28,13 +28,15 @@ impl Backups {
         let view = handle.view();
         let (state, old) = (&view.state, self.settings(&view.state).and_then(Result::ok));
         let at_same_place = old.as_ref().filter(|old| old.location.url == new.location.url);
-        if let Some(old) = at_same_place {
+        // The same account is at the same server, also for another path.
+        if let Some(old) = at_same_place
+            .or(old.as_ref().filter(|it| it.location.access_key_id == new.location.access_key_id))
+        {
             new.location.endpoint = new.location.endpoint.or(old.location.endpoint.clone());
             new.location.region = new.location.region.or(old.location.region.clone());
         }
-        let schedule =
-            old.as_ref().and_then(|it| it.schedule.as_deref()).unwrap_or(DEFAULT_SCHEDULE);
-        times(new.schedule.get_or_insert(schedule.to_owned())).map_err(conflict)?;
+        new.schedule = new.schedule.or(old.as_ref().and_then(|it| it.schedule.clone()));
+        new.schedule.as_deref().map(times).transpose().map_err(conflict)?;
         let repository = self.repository(&new, state).map_err(conflict)?;
         let advice = match repository.is_folder() {
             true => {
@@ -47,6 +49,8 @@ impl Backups {
             conflict(format!("the scheduler cannot write to {}: {error}{advice}", repository.url))
         })?;
 
+        let stored = contents.catalog.0.last().and_then(|it| it.schedule.as_deref());
+        new.schedule.get_or_insert(stored.unwrap_or(DEFAULT_SCHEDULE).to_owned());
         let before = at_same_place
             .map_or_else(|| stored_retention(&contents.catalog, old.as_ref()), retention);
         (new.keep_seconds, new.thin_seconds) = (

@@ -60,6 +60,7 @@ impl Operation {
                 self.instance.app
             )));
         }
+        self.name_what_stays(has_dump).await?;
         let transfer = self.steps.begin(std::slice::from_ref(&self.instance)).await?;
         let (new, mut others) = (self.reserve().await?, Copies::default());
         self.connect(
@@ -95,6 +96,26 @@ impl Operation {
             }
         }
         self.await_result(&self.instance, &new).await.map(drop)
+    }
+
+    /// Says what the import does not bring back, although a user may expect it.
+    async fn name_what_stays(&self, has_dump: bool) -> io::Result<()> {
+        let Some(app) = self.steps.handle.view().state.versions_of(&self.instance.app).serving()
+        else {
+            return Ok(());
+        };
+        for owner in app.volumes_of() {
+            self.say(format!(
+                "{} also mounts volumes of {owner}; they stay as they are, unless you import that app, too",
+                app.id
+            ))
+            .await?;
+        }
+        if has_dump && app.restore_tool() == Some(DumpTool::Postgres) {
+            self.say("a dump lacks the settings in the data folder, such as those of ALTER SYSTEM and pg_hba.conf; set them again".to_owned())
+                .await?;
+        }
+        Ok(())
     }
 
     pub(super) fn reader_of_dump(&self) -> io::Result<(Arc<AppDefinition>, DumpTool)> {

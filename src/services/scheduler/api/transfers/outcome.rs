@@ -35,13 +35,38 @@ impl Operation {
             return Err(self.await_undo(old, new, &cause).await);
         };
         let (app, name) = (&old.app, old.id.short_name());
-        let text = format!(
-            "{app} has its data on {} now, as the instance {}; the old copy stays on {} until `mesoform volume wipe {app} {name}`, and `mesoform volume use {name}` returns to it",
+        let (view, host) = (self.steps.handle.view(), &old.host);
+        let mut text = format!(
+            "{app} has its data on {} now, as the instance {}",
             new.host,
-            new.id.short_name(),
-            old.host
+            new.id.short_name()
         );
+        if let Some(old) =
+            view.state.instance_with_volumes(&old.id).filter(|it| !view.lacks_volumes(it))
+        {
+            text += &format!(
+                "; the old copy stays on {host} until `mesoform volume wipe {app} {name}`"
+            );
+            if view.state.companions(old).iter().all(|it| it.app == *app || it.host == *host) {
+                text += &format!(", and `mesoform volume use {name}` returns to it");
+            }
+        }
         self.say(text).await.map(|()| is_running)
+    }
+
+    /// For a copy without a trial. Returns false if it is not meant to run.
+    pub(super) async fn await_start(&self, new: &Instance) -> io::Result<bool> {
+        self.steps
+            .wait(
+                TASK_TIMEOUT,
+                "the instance does not start on its new volumes; `mesoform app show` says why",
+                |view| {
+                    let instance =
+                        view.state.instance_with_volumes(&new.id).filter(|it| it.is_active());
+                    instance.is_none_or(|it| runs(it)).then_some(instance.is_some())
+                },
+            )
+            .await
     }
 
     pub(super) fn last_failure(&self, new: &Instance) -> String {

@@ -55,7 +55,7 @@ impl Operation {
             .end(TransferStep::Switch(Switch { awaits: Awaited::Start, origin, is_stop_confirmed }))
             .await?;
         for (old, new) in group.iter().zip(&successors) {
-            if self.await_result(old, new).await? {
+            if self.await_result(old, new).await? || self.await_start(new).await? {
                 self.say(format!(
                     "{} runs again, {:.1} s after it was told to stop",
                     new.app,
