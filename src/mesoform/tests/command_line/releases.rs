@@ -200,17 +200,17 @@ fn no_rollback_returns_to_files_that_are_gone() {
     assert!(answer.contains("were pruned"), "{answer}");
 }
 
-#[test]
-fn a_compose_file_does_not_bring_a_replaced_secret_back() {
+/// The secrets of a Compose file travel in its release.
+#[tokio::test]
+async fn a_release_does_not_bring_a_replaced_secret_back() {
     let cluster = &start();
-    let file = "{name: shop, services: {web: {image: web, scale: 0, secrets: [pw]}}, secrets: {pw: {file: ./leaked}}}";
-    cluster.folder.write("compose.yaml", file.as_bytes());
     for value in ["leaked", "fresh"] {
         cluster.folder.write(value, value.as_bytes());
-        cluster.call(&format!("secret set shop/secrets/pw --file {value}")).expect_code(0);
+        cluster.call(&format!("secret set pw --file {value}")).expect_code(0);
     }
-    cluster
-        .call("app deploy compose.yaml")
-        .expect_code(REFUSED)
-        .expect_text("--allow earlier-secret");
+    let release = json!({ "apps": [{ "id": "web", "cmd": "x" }], "secrets": { "pw": { "value": "leaked" } } });
+    let url = format!("https://{}/mesoform/releases", cluster.address("scheduler"));
+    let answer =
+        cluster.browser().post(url).json(&release).send().await.unwrap().text().await.unwrap();
+    assert!(answer.contains("--allow earlier-secret"), "{answer}");
 }

@@ -175,6 +175,7 @@ declare namespace Api {
     writer?: string;
     retention?: Retention;
     verification?: Verification;
+    schedule?: string;
   };
   type BackupStatus = {
     url: string | null;

@@ -43,7 +43,7 @@ pub enum Feature {
 pub struct App {
     pub id: AppId,
     pub kind: Kind,
-    features: Vec<Feature>,
+    pub features: Vec<Feature>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
