@@ -84,7 +84,7 @@ fn main() {
     let mut table = Table::default();
     for (name, [time, cpu]) in &samples {
         let [peer_time, peer_cpu] = &samples[name.replace("mesoform", "restic").as_str()];
-        table.row(name, time, format!("{:.2} times restic", time.ratio(peer_time)));
+        table.row(*name, time, format!("{:.2} times restic", time.ratio(peer_time)));
         table.row("  CPU of the machine", cpu, format!("{:.2} times restic", cpu.ratio(peer_cpu)));
     }
     table.print();
