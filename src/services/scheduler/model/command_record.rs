@@ -9,7 +9,7 @@ pub struct CommandRecord {
     pub run: AppId,
     pub status: CommandRun,
     pub agent_id: Option<String>,
-    /// The secrets whose values the stored output must not have.
+    /// The names of the secrets whose values are hidden in the stored output.
     pub secrets: Vec<String>,
 }
 

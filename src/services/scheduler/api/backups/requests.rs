@@ -16,7 +16,7 @@ use mesoform_streams::transfer::{CHUNK_SIZE, PROTOCOL};
 use mesoform_streams::upgrade::Upgrade;
 use std::time::Duration;
 
-/// Below the time for which the command line waits for a list.
+/// The command line waits 10 s for a list, so reading the bucket must end earlier.
 const LIST_TIMEOUT: Duration = Duration::from_secs(7);
 
 impl Backups {

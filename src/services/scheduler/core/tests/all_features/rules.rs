@@ -30,7 +30,7 @@ pub struct Rules<'a> {
     /// The first tasks of the instances that have crashed, or that a user has stopped.
     may_end: BTreeSet<String>,
     wiped: BTreeSet<String>,
-    /// The volumes whose place another copy has taken, which clients could find.
+    /// Old copies of volumes. Clients have reached their successors, so no task may mount them again.
     replaced: BTreeSet<String>,
     /// The tasks of [`READER`] so far.
     readers: BTreeSet<String>,
