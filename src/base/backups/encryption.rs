@@ -1,7 +1,7 @@
 //! The format of the files: age, after gzip if the name says so. Both block their thread.
 
 use crate::Key;
-use flate2::{Compression, read::GzDecoder, write::GzEncoder};
+use flate2::read::GzDecoder;
 use std::io::{self, BufRead, Read, Write};
 
 const COMPRESSED: &str = ".gz.age";
@@ -15,8 +15,7 @@ pub fn encrypt(
 ) -> io::Result<u64> {
     let mut encrypted = encryptor(recipient)?.wrap_output(output)?;
     let bytes = if file.ends_with(COMPRESSED) {
-        let mut compressed = GzEncoder::new(&mut encrypted, Compression::fast());
-        fill(&mut compressed).and_then(|bytes| compressed.finish().map(|_| bytes))?
+        crate::gzip::compress(&mut encrypted, fill)?
     } else {
         fill(&mut encrypted)?
     };

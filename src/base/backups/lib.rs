@@ -4,6 +4,7 @@
 mod catalog;
 mod client;
 mod encryption;
+mod gzip;
 mod key;
 mod repository;
 mod retention;

@@ -34,7 +34,7 @@ impl Repository {
     ) -> io::Result<u64> {
         let mut upload = BufWriter::with_capacity(self.store.clone(), file.into(), PART_BYTES)
             .with_max_concurrency(2);
-        // The upload panics if it is written after an error, as a dropped `GzEncoder` would do. So a pipe is between them.
+        // The upload panics if it is written after an error, as a dropped buffer would do. So a pipe is between them.
         let ((reader, writer), file, recipient) =
             (tokio::io::duplex(PIPE_BYTES), file.to_owned(), recipient.to_owned());
         let encrypting =
