@@ -210,6 +210,7 @@ impl Wait<'_> {
             problem
                 .and_then(secret_warning)
                 .or_else(|| problem?.remedy.clone())
+                .or_else(|| self.changed_secret())
                 .map(|it| format!("\n{}", one_line(&it))),
         );
         let Some(app) = app else { return text };
@@ -236,6 +237,15 @@ impl Wait<'_> {
         let undo = if goal.is_new { "remove" } else { "rollback" };
         let undo = session.command(&format!("{undo} {id}"));
         format!("{text}\nthe cluster keeps trying; deploy a correction{force}, or run {undo}")
+    }
+
+    /// Names a secret whose new value the old instances lack. The scheduler may not count the release as failed yet.
+    fn changed_secret(&self) -> Option<String> {
+        let mut instances = self.apps.values().flat_map(|app| app.instances());
+        let name = instances.find_map(|it| it.old_secrets.first())?;
+        Some(format!(
+            "the secret {name} has a new value, which each further start gets; if it is wrong, run `mesoform secret rollback {name}`"
+        ))
     }
 
     async fn print_summary(&self, deployment: Option<&str>, time: Duration) -> anyhow::Result<()> {

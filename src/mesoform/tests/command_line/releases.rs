@@ -138,8 +138,9 @@ fn a_mistyped_secret_is_named_and_can_be_undone() {
     set("\n").expect_code(REFUSED).expect_text("only blanks");
 
     set("sesmae").expect_code(0);
-    cluster.call("app deploy shop.yml").expect_code(HOST_FAILED);
     let cure = "mesoform secret rollback password";
+    cluster.folder.write("shop.yml", app.replace("env: {", "env: {NEW: x, ").as_bytes());
+    cluster.call("app deploy shop.yml --timeout 1").expect_code(HOST_FAILED).expect_text(cure);
     cluster.call("app rollback shop").expect_code(0).expect_text(cure);
     await_text(cluster, "status", cure);
     cluster.call("secret rollback password").expect_code(0);

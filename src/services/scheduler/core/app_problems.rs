@@ -36,15 +36,9 @@ impl View {
         let is_failing =
             problem.as_ref().is_some_and(|it| matches!(it.kind, Kind::Crashing | Kind::Unhealthy));
         let Some(secret) = self.state.doubtful_secret(id, is_failing) else { return problem };
-        match problem {
-            Some(problem) => Some(AppProblem {
-                remedy: problem
-                    .remedy
-                    .or_else(|| Some(format!("{}; {}", secret.cause, secret.remedy?))),
-                ..problem
-            }),
-            None => Some(secret),
-        }
+        let Some(problem) = problem else { return Some(secret) };
+        let advice = problem.remedy.into_iter().chain([secret.cause]).chain(secret.remedy);
+        Some(AppProblem { remedy: Some(Vec::from_iter(advice).join("; ")), ..problem })
     }
 
     /// The last answer of a check that a new instance has not passed yet.
