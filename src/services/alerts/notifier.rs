@@ -20,6 +20,8 @@ const MAX_RETRY_AFTER: Duration = Duration::from_secs(600);
 const REPEAT_INTERVAL: Duration = Duration::from_secs(60);
 /// From this number of failures in a row, a receiver is a problem itself.
 const MAX_FAILURES: u32 = 3;
+/// How often an alert that is refused on its own is repeated before it is skipped.
+const MAX_REPEATS: u32 = 2;
 
 pub struct Observation {
     /// Most important first.
@@ -44,6 +46,12 @@ struct Channel {
     paused_until: Instant,
     repeat_at: Instant,
     failures: u32,
+    /// The number of alerts in the last call.
+    batch_size: usize,
+    /// Halved by each refusal, until all waiting alerts are delivered.
+    batch_limit: usize,
+    /// Of single alerts, since the last success.
+    refusals: u32,
     error: Option<String>,
 }
 
@@ -136,6 +144,12 @@ fn event(alert: &Alert) -> PastEvent {
     }
 }
 
+fn skip_notice() -> Alert {
+    let cure = "read it with `mesoform app events --since 1h`";
+    let problem = Problem::new("receiver", "", "this webhook has refused an alert", cure);
+    Alert { problem, began: Timestamp::now(), ended: None, number: 0, relapses: 0 }
+}
+
 impl Channel {
     fn new(receiver: Receiver) -> Self {
         let now = Instant::now();
@@ -145,6 +159,9 @@ impl Channel {
             paused_until: now,
             repeat_at: now,
             failures: 0,
+            batch_size: 0,
+            batch_limit: usize::MAX,
+            refusals: 0,
             error: None,
         }
     }
@@ -161,9 +178,15 @@ impl Channel {
             Ok(number) => {
                 (self.failures, self.error, self.repeat_at) =
                     (0, None, Instant::now() + REPEAT_INTERVAL);
+                self.refusals = 0;
                 Some(number)
             }
-            Err(Failure { cause, retry_after }) => {
+            Err(Failure { is_refusal: true, .. }) if self.batch_size > 1 => {
+                self.batch_limit = self.batch_size / 2;
+                None
+            }
+            Err(Failure { cause, retry_after, is_refusal }) => {
+                self.refusals = self.refusals.saturating_add(u32::from(is_refusal));
                 tracing::warn!(
                     receiver = self.receiver.name(),
                     cause,
@@ -182,6 +205,9 @@ impl Channel {
             |alert: &Alert| delivered.map_or(alert.ended.is_none(), |number| alert.number > number);
         let (now, kind, has_news) =
             (Instant::now(), self.receiver.kind, record.alerts.iter().any(is_new));
+        if !has_news {
+            self.batch_limit = usize::MAX;
+        }
         let is_due = match kind {
             Kind::Webhook => has_news,
             Kind::Alertmanager => has_news || self.repeat_at <= now,
@@ -191,11 +217,105 @@ impl Channel {
             let is_sent = |alert: &&Alert| {
                 is_new(alert) || kind == Kind::Alertmanager && alert.ended.is_none()
             };
-            let alerts = Vec::from_iter(record.alerts.iter().filter(is_sent).cloned());
-            let (receiver, cluster, number) =
-                (self.receiver.clone(), cluster.to_owned(), record.last_number());
-            self.call.spawn(async move { receiver.send(&cluster, &alerts).await.map(|()| number) });
+            let mut alerts = Vec::from_iter(record.alerts.iter().filter(is_sent).cloned());
+            let first_postponed = alerts.get(self.batch_limit);
+            let number =
+                first_postponed.map_or(record.last_number(), |it| it.number.saturating_sub(1));
+            alerts.truncate(self.batch_limit);
+            self.batch_size = alerts.len();
+            let may_skip = alerts.len() == 1 && self.refusals >= MAX_REPEATS;
+            let (receiver, cluster) = (self.receiver.clone(), cluster.to_owned());
+            self.call.spawn(async move {
+                match receiver.send(&cluster, &alerts).await {
+                    Err(failure) if failure.is_refusal && may_skip => {
+                        // Some services also answer wrong credentials with 400. They refuse the
+                        // notice too, and the alert is kept.
+                        receiver.send(&cluster, &[skip_notice()]).await?;
+                        tracing::warn!(
+                            receiver = receiver.name(),
+                            cause = failure.cause,
+                            "skipped a refused alert"
+                        );
+                        Ok(number)
+                    }
+                    result => result.map(|()| number),
+                }
+            });
             self.paused_until = now + MIN_PAUSE;
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use mesoform_api::monitoring::WEBHOOK_SECRET;
+    use reqwest::StatusCode;
+    use serde_json::Value;
+    use std::sync::{Arc, Mutex};
+
+    /// Sends the alerts `/1` to `/6` to a webhook, whose status follows from the number of the
+    /// request and its body. Returns the subjects that it has accepted.
+    async fn accepted(status: fn(u32, &str) -> u16) -> Vec<Value> {
+        let state = Arc::new(Mutex::new((0_u32, Vec::<Value>::new())));
+        let shared = Arc::clone(&state);
+        let webhook = move |body: String| {
+            let mut guard = shared.lock().unwrap();
+            let (requests, subjects) = &mut *guard;
+            *requests += 1;
+            let status = StatusCode::from_u16(status(*requests, &body)).unwrap();
+            if status.is_success() {
+                let body: Value = body.parse().unwrap();
+                let alerts = body["alerts"].as_array().unwrap();
+                subjects.extend(alerts.iter().map(|it| it["labels"]["subject"].clone()));
+            }
+            std::future::ready(status)
+        };
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let url = format!("http://{}/", listener.local_addr().unwrap());
+        let routes = axum::Router::new().route("/", axum::routing::post(webhook));
+        tokio::spawn(axum::serve(listener, routes).into_future());
+
+        let alert = |number: u64| {
+            let problem = Problem::new("app", &format!("/{number}"), "x".repeat(500), "wait");
+            Alert { problem, began: Timestamp::default(), ended: None, number, relapses: 0 }
+        };
+        let record = Record { alerts: (1..=6).map(alert).collect(), ..Record::default() };
+        let receiver = Receiver::parse_all(WEBHOOK_SECRET, url.as_bytes()).unwrap().remove(0);
+        let (mut channel, mut delivered) = (Channel::new(receiver), None);
+        for _ in 0..30 {
+            channel.paused_until = Instant::now();
+            channel.call_if_due("shop", &record, delivered);
+            while !channel.call.is_empty() {
+                tokio::time::sleep(Duration::from_millis(1)).await;
+                delivered = channel.finish_call().or(delivered);
+            }
+        }
+        state.lock().unwrap().1.clone()
+    }
+
+    const ALL: [&str; 6] = ["/1", "/2", "/3", "/4", "/5", "/6"];
+
+    #[tokio::test]
+    async fn a_refused_message_arrives_in_parts() {
+        assert_eq!(accepted(|_, body| if body.len() > 4096 { 400 } else { 200 }).await, ALL);
+    }
+
+    #[tokio::test]
+    async fn a_notice_replaces_an_alert_that_stays_refused() {
+        let subjects = accepted(|_, body| if body.contains("/2") { 400 } else { 200 }).await;
+        assert_eq!(subjects, ["/1", "", "/3", "/4", "/5", "/6"]);
+    }
+
+    #[tokio::test]
+    async fn an_outage_loses_no_alert() {
+        let subjects = accepted(|request, _| match request {
+            1..=8 => 400,
+            9 => 401,
+            10 => 429,
+            11 => 502,
+            _ => 200,
+        });
+        assert_eq!(subjects.await, ALL);
     }
 }

@@ -1,17 +1,19 @@
 //! A URL for notifications or heartbeats. Most such URLs contain a password, so no message has more than its host.
 
-use crate::message;
+use crate::message::{self, Format};
 use crate::tracker::Alert;
 use mesoform_api::Timestamp;
 use mesoform_api::monitoring::{HEARTBEAT_SECRET, Problem, ReceiverStatus, WEBHOOK_SECRET};
 use mesoform_download::{ClientSettings, Proxies, cause};
-use reqwest::Url;
-use reqwest::header::RETRY_AFTER;
+use reqwest::header::{CONTENT_TYPE, RETRY_AFTER};
+use reqwest::{Response, Url};
 use sha2::{Digest as _, Sha256};
 use std::time::Duration;
 
 const TIMEOUT: Duration = Duration::from_secs(10);
 const MAX_URLS: usize = 10;
+const MAX_RESPONSE_BYTES: usize = 16 << 10;
+const MAX_EXPLANATION_CHARS: usize = 200;
 
 #[derive(Clone)]
 pub struct Receiver {
@@ -30,6 +32,8 @@ pub(crate) enum Kind {
 pub(crate) struct Failure {
     pub cause: String,
     pub retry_after: Duration,
+    /// A webhook has refused the content, and may accept another message.
+    pub is_refusal: bool,
 }
 
 impl Receiver {
@@ -82,7 +86,7 @@ impl Receiver {
     }
 
     pub(crate) async fn send(&self, cluster: &str, alerts: &[Alert]) -> Result<(), Failure> {
-        let failed = |cause| Failure { cause, retry_after: Duration::ZERO };
+        let failed = |cause| Failure { cause, retry_after: Duration::ZERO, is_refusal: false };
         let mut settings = ClientSettings::new(Proxies::of_this_process(), TIMEOUT);
         // A redirect would turn a POST into a GET, which succeeds without the message.
         settings.follows_redirects = self.kind == Kind::Heartbeat;
@@ -91,7 +95,17 @@ impl Receiver {
             .map_err(|error| failed(error.to_string()))?;
         let request = match (self.kind, self.url.clone()) {
             (Kind::Heartbeat, url) => client.get(url),
-            (Kind::Webhook, url) => client.post(url).json(&message::for_webhook(cluster, alerts)),
+            (Kind::Webhook, mut url) => {
+                let format = Format::of(&url);
+                // Without `wait`, Discord reports no error for a message that it does not store.
+                if format == Format::Discord && url.query_pairs().all(|(name, _)| name != "wait") {
+                    url.query_pairs_mut().append_pair("wait", "true");
+                }
+                client
+                    .post(url)
+                    .header(CONTENT_TYPE, format.content_type())
+                    .body(format.body(cluster, alerts))
+            }
             (Kind::Alertmanager, url) => {
                 client.post(url).json(&message::for_alertmanager(cluster, alerts))
             }
@@ -100,13 +114,62 @@ impl Receiver {
         if response.status().is_success() {
             return Ok(());
         }
-        let seconds =
-            response.headers().get(RETRY_AFTER).and_then(|value| value.to_str().ok()?.parse().ok());
-        Err(Failure {
-            cause: format!("status {}", response.status()),
-            retry_after: Duration::from_secs(seconds.unwrap_or(0)),
-        })
+        Err(self.failure(response).await)
     }
+
+    async fn failure(&self, mut response: Response) -> Failure {
+        let status = response.status();
+        let retry_after = response
+            .headers()
+            .get(RETRY_AFTER)
+            .and_then(|value| Duration::try_from_secs_f64(value.to_str().ok()?.parse().ok()?).ok());
+        let mut body = Vec::new();
+        while body.len() < MAX_RESPONSE_BYTES
+            && let Ok(Some(chunk)) = response.chunk().await
+        {
+            body.extend_from_slice(&chunk);
+        }
+        let explanation = explanation(&String::from_utf8_lossy(&body), &self.url);
+        let separator = if explanation.is_empty() { "" } else { ": " };
+        Failure {
+            cause: format!("status {status}{separator}{explanation}"),
+            retry_after: retry_after.unwrap_or_default(),
+            is_refusal: self.kind == Kind::Webhook && matches!(status.as_u16(), 400 | 413 | 422),
+        }
+    }
+}
+
+/// The start of a response, on one line. Servers often repeat the URL, so its words are hidden.
+fn explanation(body: &str, url: &Url) -> String {
+    let secrets = secret_words(url);
+    let is_secret = |word: &str| {
+        let word = word.to_lowercase();
+        // A short secret is a part of too many other words.
+        secrets.iter().any(|it| word == *it || it.len() > 3 && word.contains(it.as_str()))
+    };
+    let line = Vec::from_iter(body.split_whitespace()).join(" ").replace(char::is_control, "");
+    let mut text = String::new();
+    for piece in line.split_inclusive(is_separator).take(MAX_EXPLANATION_CHARS) {
+        let word = piece.trim_end_matches(is_separator);
+        text += if is_secret(word) { "…" } else { word };
+        text += &piece[word.len()..];
+    }
+    text.chars().take(MAX_EXPLANATION_CHARS).collect()
+}
+
+/// The words of the credentials, the path and the query, with and without percent-encoding.
+fn secret_words(url: &Url) -> Vec<String> {
+    let (password, query) = (url.password().unwrap_or_default(), url.query().unwrap_or_default());
+    let mut text = [url.username(), password, url.path(), query].join("/");
+    // `Url` decodes only queries.
+    let mut decoder = url.clone();
+    decoder.set_query(Some(&text));
+    text.extend(decoder.query_pairs().map(|(name, value)| format!("/{name}/{value}")));
+    text.split(is_separator).filter(|word| !word.is_empty()).map(str::to_lowercase).collect()
+}
+
+fn is_separator(character: char) -> bool {
+    !character.is_alphanumeric()
 }
 
 #[cfg(test)]
@@ -151,5 +214,13 @@ mod tests {
                 wait
             );
         }
+    }
+
+    #[test]
+    fn an_explanation_is_short_and_hides_the_url() {
+        let url: Url = "http://me:pw@chat.example/hunter2/x%20yz?sig=abcd".parse().unwrap();
+        let body = "Cannot POST\n/hunter2/x yz?sig=abcd (%2Fhunter2) as me:pw";
+        assert_eq!(explanation(body, &url), "Cannot POST /…/… …?…=… (%…) as …:…");
+        assert_eq!(explanation(&"long ".repeat(1000), &url).len(), MAX_EXPLANATION_CHARS);
     }
 }
