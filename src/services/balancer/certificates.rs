@@ -44,7 +44,9 @@ impl Certificates {
     /// Only one task may call this.
     pub fn add_issued(&self, certificates: impl IntoIterator<Item = ServerCertificate>) {
         let mut by_name = ByName::clone(&self.issued.load());
-        certificates.into_iter().for_each(|certificate| add(&mut by_name, certificate));
+        certificates
+            .into_iter()
+            .for_each(|certificate| add(&mut by_name, certificate, issue_order));
         self.issued.store(Arc::new(by_name));
     }
 
@@ -72,11 +74,20 @@ impl ResolvesServerCert for Certificates {
     }
 }
 
-/// Of two certificates for a name, the one that expires later stays.
-fn add(by_name: &mut ByName, certificate: ServerCertificate) {
+/// Ranks certificates from the ACME server. The replacement of a revoked one may expire earlier.
+pub(crate) fn issue_order(certificate: &ServerCertificate) -> (Timestamp, Timestamp) {
+    (certificate.not_before, certificate.not_after)
+}
+
+/// Of two certificates for a name, the one with the higher rank stays.
+fn add<R: Ord>(
+    by_name: &mut ByName,
+    certificate: ServerCertificate,
+    rank: impl Fn(&ServerCertificate) -> R,
+) {
     let certificate = Arc::new(certificate);
     for name in &certificate.names {
-        if by_name.get(name).is_none_or(|other| other.not_after <= certificate.not_after) {
+        if by_name.get(name).is_none_or(|other| rank(other) <= rank(&certificate)) {
             by_name.insert(name.clone(), certificate.clone());
         }
     }
@@ -119,7 +130,7 @@ impl OperatorFile {
         if self.loaded != version {
             let mut by_name = ByName::new();
             for certificate in parse_bundle(&std::fs::read_to_string(&self.path)?)? {
-                add(&mut by_name, certificate);
+                add(&mut by_name, certificate, |it| it.not_after);
             }
             certificates.of_operator.store(Arc::new(by_name));
             self.loaded = version;

@@ -4,6 +4,7 @@ use super::order::{Failure, Orderer, is_problem};
 use super::peers::Peers;
 use super::renewal::{self, Renewals};
 use crate::BalancerError;
+use crate::certificates::issue_order;
 use crate::state::State;
 use futures::future::join_all;
 use instant_acme::Error;
@@ -106,8 +107,8 @@ impl Issuer {
         for (host, since) in self.needs.iter().filter_map(|(host, need)| Some((host, need.since?)))
         {
             let answers = self.peers.ask_for(host).await;
-            let own_expiry = self.state.certificates.issued(host).map(|own| own.not_after);
-            match answers.newest.filter(|found| Some(found.not_after) > own_expiry) {
+            let own = self.state.certificates.issued(host).map(|own| issue_order(&own));
+            match answers.newest.filter(|found| Some(issue_order(found)) > own) {
                 Some(newer) => self.install(std::slice::from_ref(host), newer),
                 None if answers.has_earlier_peer && since.elapsed() < PEER_TIME => {}
                 None => ready.push(host.clone()),

@@ -2,6 +2,7 @@
 
 use super::Store;
 use crate::BalancerError;
+use crate::certificates::issue_order;
 use crate::state::State;
 use axum::Router;
 use axum::extract::{Path, State as Shared};
@@ -87,7 +88,7 @@ impl Peers {
         Answers {
             newest: certificates
                 .filter(|found| found.names.iter().any(|name| name == host))
-                .max_by_key(|found| found.not_after),
+                .max_by_key(issue_order),
             has_earlier_peer: answers.iter().take(self.earlier).any(Result::is_ok),
         }
     }

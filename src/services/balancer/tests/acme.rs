@@ -5,6 +5,7 @@ use super::instance::TestInstance;
 use super::test_balancer::{TestBalancer, app, assert_contains};
 use super::tls::{generate, named};
 use crate::acme::Store;
+use crate::certificates::Certificates;
 use mesoform_identity::Authority;
 use mesoform_settings::{AcmeSettings, ExternalAccount};
 use mesoform_skip::Port;
@@ -169,4 +170,18 @@ async fn balancers_share_one_order_and_renew() {
     first.settings.peers.clear();
     first.start(Vec::new());
     assert_eq!(first.curl(&both_names).await, "webweb", "the certificates are on the disk");
+}
+
+#[test]
+fn the_later_issued_certificate_is_used_even_if_it_expires_earlier() {
+    let dir = tempfile::tempdir().unwrap();
+    let [revoked, replacement] = [(1, 6), (2, 4)].map(|(first_month, last_month)| {
+        let mut params = named("site.org");
+        params.not_before = rcgen::date_time_ymd(2027, first_month, 1);
+        params.not_after = rcgen::date_time_ymd(2027, last_month, 1);
+        generate(dir.path(), params).0
+    });
+    let (certificates, expiry) = (Certificates::default(), replacement.not_after);
+    certificates.add_issued([revoked.clone(), replacement, revoked]);
+    assert_eq!(certificates.issued("site.org").unwrap().not_after, expiry);
 }
