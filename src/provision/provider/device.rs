@@ -59,6 +59,8 @@ pub struct NewDevice {
     pub keys: Vec<String>,
     pub user_data: String,
     pub purchase: Purchase,
+    /// Masters should not share a physical machine.
+    pub is_master: bool,
     pub terminate_at: Option<Timestamp>,
 }
 

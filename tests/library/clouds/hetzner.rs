@@ -164,6 +164,10 @@ impl Hetzner {
         (networking.networks.clone(), networking.firewalls.clone())
     }
 
+    pub fn placement_groups(&self) -> Vec<Value> {
+        self.inner.state().networking.placement_groups.clone()
+    }
+
     /// Adds a rule to all firewalls, as an operator does in the web console.
     pub fn add_rule(&self, rule: &Value) {
         for firewall in &mut self.inner.state().networking.firewalls {
@@ -225,7 +229,7 @@ impl Inner {
                 state.keys.push(key.clone());
                 Reply::Json(201, json!({ "ssh_key": key }))
             }
-            (_, [kind @ ("networks" | "firewalls"), rest @ ..]) => {
+            (_, [kind @ ("networks" | "firewalls" | "placement_groups"), rest @ ..]) => {
                 self.networking(kind, rest, request)
             }
             ("GET", ["locations"]) => page(

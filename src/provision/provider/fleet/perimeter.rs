@@ -64,7 +64,7 @@ impl Fleet {
         }
     }
 
-    /// Deletes the network and the firewall, unless a machine is left.
+    /// Deletes the network, the firewall and the placement group, unless a machine is left.
     pub(super) async fn delete_unused_perimeters(&self) -> Result<(), FleetError> {
         let id = self.file.read()?.id;
         for account in self.accounts.iter().filter(|it| it.kind == ProviderKind::Hetzner) {

@@ -52,6 +52,7 @@ mod tests {
             tags: Vec::new(),
             keys: Vec::new(),
             user_data: String::new(),
+            is_master: false,
             purchase: Purchase::OnDemand,
             terminate_at: None,
         };

@@ -3,6 +3,7 @@
 mod catalog;
 mod keys;
 mod perimeter;
+mod placement;
 mod read;
 mod remedies;
 mod write;
@@ -63,7 +64,8 @@ impl Hetzner {
         if key_cache.0 != device.keys {
             *key_cache = (&device.keys, self.add_missing_keys(&device.keys).await?);
         }
-        let body = write::server(device, &key_cache.1, membership);
+        let group = self.placement_group(device).await?;
+        let body = write::server(device, &key_cache.1, membership, group);
         self.client.call(Call::post("/servers", Some(&body))).await
     }
 

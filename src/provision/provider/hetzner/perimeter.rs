@@ -2,7 +2,7 @@
 //! any firewall of the server allows it.
 
 use super::Hetzner;
-use super::write::PREFIX;
+use super::write::{PREFIX, cluster_labels};
 use crate::http::Call;
 use crate::{Perimeter, Protection, ProviderError};
 use serde_json::{Value, json};
@@ -62,9 +62,7 @@ impl Hetzner {
             }
         };
         let name = format!("{}-{}", wanted.cluster, wanted.cluster_id);
-        let labels = json!({
-            format!("{PREFIX}cluster"): wanted.cluster, format!("{PREFIX}cluster-id"): wanted.cluster_id,
-        });
+        let labels = cluster_labels(&wanted.cluster, &wanted.cluster_id);
         let (rules, mut requests) = (rules(wanted), Vec::new());
         let ports: Vec<String> = wanted.open_ports.iter().map(u16::to_string).collect();
         let ports = ports.join(", ");
@@ -122,7 +120,7 @@ impl Hetzner {
     }
 
     pub(super) async fn remove_perimeter(&self, cluster_id: &str) -> Result<(), ProviderError> {
-        for kind in ["firewalls", "networks"] {
+        for kind in ["firewalls", "networks", "placement_groups"] {
             let found = match self.of_cluster(kind, cluster_id).await {
                 Err(error) if error.is_missing() => None,
                 found => found?,
@@ -143,7 +141,11 @@ impl Hetzner {
         Ok(())
     }
 
-    async fn of_cluster(&self, kind: &str, id: &str) -> Result<Option<Value>, ProviderError> {
+    pub(super) async fn of_cluster(
+        &self,
+        kind: &str,
+        id: &str,
+    ) -> Result<Option<Value>, ProviderError> {
         let selector = format!("{PREFIX}cluster-id={id}");
         let found = self.list(&format!("/{kind}"), &[("label_selector", &selector)], kind).await?;
         Ok(found.into_iter().next())

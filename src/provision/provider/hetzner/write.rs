@@ -18,6 +18,11 @@ pub(super) fn labels(labels: &Labels, others: &[String]) -> Map<String, Value> {
     others.chain(ours).collect()
 }
 
+/// For the resources that the servers of a cluster share.
+pub(super) fn cluster_labels(cluster: &str, id: &str) -> Value {
+    json!({ format!("{PREFIX}cluster"): cluster, format!("{PREFIX}cluster-id"): id })
+}
+
 /// The API takes an integer for an id, and a string for a name.
 fn id_or_name(text: &str) -> Value {
     text.parse::<u64>().map_or_else(|_| json!(text), Value::from)
@@ -27,6 +32,7 @@ pub(super) fn server(
     device: &NewDevice,
     keys: &[ProjectKey],
     membership: Option<&Membership>,
+    placement_group: Option<u64>,
 ) -> Value {
     // Names, since the published definition allows only strings, and the API does not read an id
     // from a string.
@@ -43,6 +49,9 @@ pub(super) fn server(
     if let Some(Membership { network, firewall }) = membership {
         body["networks"] = json!([network]);
         body["firewalls"] = json!([{ "firewall": firewall }]);
+    }
+    if let Some(id) = placement_group {
+        body["placement_group"] = json!(id);
     }
     body
 }

@@ -38,6 +38,7 @@ pub(super) fn read(
         tags: variables.list("mesoform_hetzner_labels"),
         keys: Vec::new(),
         user_data: String::new(),
+        is_master: false,
         purchase: Purchase::OnDemand,
         terminate_at: None,
     };

@@ -39,6 +39,7 @@ pub(super) fn read(variables: &mut Variables<'_>) -> (Account, NewDevice, Option
         tags: variables.list("mesoform_metal_tags"),
         keys: Vec::new(),
         user_data: String::new(),
+        is_master: false,
         purchase,
         terminate_at: variables.termination_time("mesoform_metal_termination_time"),
     };

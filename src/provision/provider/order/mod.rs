@@ -11,7 +11,7 @@ pub use account::{Account, ProviderKind};
 pub use counted::counted_hosts;
 
 use crate::{NewDevice, Purchase};
-use mesoform_cluster::{ClusterSpec, SpecError, SpecErrors, inventory_folder};
+use mesoform_cluster::{ClusterSpec, Service, SpecError, SpecErrors, inventory_folder};
 use mesoform_inventory::Inventory;
 use serde_json::Value;
 use std::collections::BTreeSet;
@@ -83,6 +83,7 @@ pub fn orders(inventory: &Inventory, spec: &ClusterSpec) -> Result<Vec<Order>, S
             variables.add_error_at(metal::RESERVATION_VARIABLE, cause, remedy);
         }
         device.keys = keys;
+        device.is_master = host_spec.runs(Service::Master);
         device.labels.cluster.clone_from(&spec.name);
         host.name().clone_into(&mut device.labels.host);
         let user = host_spec.connection.user.clone().unwrap_or_else(|| DEFAULT_USER.to_owned());

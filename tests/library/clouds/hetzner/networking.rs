@@ -1,4 +1,4 @@
-//! Networks and firewalls, after `schema/network.go`, `schema/firewall.go` and `error.go` of hcloud-go.
+//! Networks, firewalls and placement groups, after `schema/` and `error.go` of hcloud-go.
 
 use super::{Inner, Reply, Request, error, invalid_input, page};
 use serde_json::{Value, json};
@@ -9,13 +9,18 @@ const CREATED: &str = "2026-01-01T00:00:00Z";
 pub(super) struct Networking {
     pub networks: Vec<Value>,
     pub firewalls: Vec<Value>,
+    pub placement_groups: Vec<Value>,
     /// The firewalls of deleted servers. The API refuses to delete each once.
     pub detaching: Vec<Value>,
 }
 
 impl Networking {
     fn of_kind(&mut self, kind: &str) -> &mut Vec<Value> {
-        if kind == "networks" { &mut self.networks } else { &mut self.firewalls }
+        match kind {
+            "networks" => &mut self.networks,
+            "firewalls" => &mut self.firewalls,
+            _ => &mut self.placement_groups,
+        }
     }
 
     /// Returns the name of an invalid field of a new server, and the reason.
@@ -30,6 +35,11 @@ impl Networking {
             if !subnets.into_iter().flatten().any(|subnet| subnet["network_zone"] == *zone) {
                 return Err(("networks", "no subnet in the network zone of the server"));
             }
+        }
+        if let Some(id) = order.get("placement_group")
+            && self.placement_groups.iter().all(|it| it["id"] != *id)
+        {
+            return Err(("placement_group", "placement group not found"));
         }
         let is_known = |id| self.firewalls.iter().any(|it| it["id"] == id);
         firewalls_of(order).all(is_known).then_some(()).ok_or(("firewalls", "firewall not found"))
@@ -58,6 +68,12 @@ impl Inner {
             let (object, answer) = if kind == "networks" {
                 let network = network(id, body);
                 (network.clone(), json!({ "network": network }))
+            } else if kind == "placement_groups" {
+                let group = json!({
+                    "id": id, "name": body["name"], "labels": body["labels"], "created": CREATED,
+                    "type": body["type"], "servers": [],
+                });
+                (group.clone(), json!({ "placement_group": group }))
             } else {
                 let Some(rules) = rules(body) else {
                     return invalid_input("rules", "invalid rule");

@@ -349,3 +349,22 @@ async fn a_server_type_that_is_sold_out_is_neither_ordered_nor_suggested() {
         "{error}"
     );
 }
+
+#[tokio::test]
+async fn masters_share_a_placement_group_until_the_cluster_is_deleted() {
+    let hetzner = Hetzner::on_loopback();
+    let prism = Prism::on_loopback(&hetzner.url(), "hetzner/hcloud.json");
+    let operator = operator_at(&prism.url());
+    operator.add_variables("[agents]\na1");
+    let found = operator.create().await.unwrap();
+    let groups = hetzner.placement_groups();
+    assert_eq!((groups.len(), groups[0]["type"].as_str()), (1, Some("spread")));
+    for name in NAMES {
+        assert_eq!(hetzner.order(name)["placement_group"], groups[0]["id"]);
+    }
+    assert_eq!(hetzner.order("cloud-a1").get("placement_group"), None);
+
+    let all: Vec<_> = found.devices().map(|(_, device)| device.clone()).collect();
+    operator.fleet().delete_all(&found, &all).await.unwrap();
+    assert!(hetzner.placement_groups().is_empty());
+}
