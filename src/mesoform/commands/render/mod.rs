@@ -116,6 +116,12 @@ pub async fn run(mut args: RenderArgs) -> anyhow::Result<Exit> {
             since such images install no packages; if there is none, `mesoform up` installs one";
         observer.on_event(RunEvent::Notice { message: message.to_owned() });
     }
+    if matches!(format, Format::Document(Dialect::Coreos | Dialect::Ignition, _)) {
+        let message = "Flatcar and Fedora CoreOS reboot after their updates, without a drain, and \
+            possibly several masters at once; give each host its own reboot window \
+            (/etc/flatcar/update.conf or /etc/zincati/config.d)";
+        observer.on_event(RunEvent::Notice { message: message.to_owned() });
+    }
     Ok(Exit::Success)
 }
 

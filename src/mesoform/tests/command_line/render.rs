@@ -192,3 +192,13 @@ fn custom_templates_override_embedded_ones() {
         "{result:?}"
     );
 }
+
+#[test]
+fn formats_for_flatcar_warn_about_automatic_reboots() {
+    let folder = Folder::with_binaries(HOSTS);
+    for (format, warns) in [("ignition", true), ("coreos", true), ("cloud-config", false)] {
+        let output =
+            folder.call_with_binaries(&format!("render --{format} -i hosts.ini")).expect_code(0);
+        assert_eq!(output.stderr.contains("reboot window"), warns, "{output:?}");
+    }
+}
