@@ -37,6 +37,11 @@ pub enum PreflightProblem {
          host"
     )]
     OldSystemd(u32),
+    #[error(
+        "it has a 32-bit system on a 64-bit kernel, and a 32-bit systemd blocks the system calls \
+         of the 64-bit services; install the 64-bit edition of the operating system"
+    )]
+    Userland32Bit,
     #[error("{}; {CLOCK_REMEDY}", clock_difference(*.0))]
     ClockSkew(i64),
     #[error(
@@ -179,7 +184,7 @@ fn check_systemd(facts: &Facts) -> Option<PreflightProblem> {
     match facts.systemd {
         None => Some(PreflightProblem::NoSystemd),
         Some(version) if version < SYSTEMD_MIN => Some(PreflightProblem::OldSystemd(version)),
-        Some(_) => None,
+        Some(_) => facts.has_32_bit_userland.then_some(PreflightProblem::Userland32Bit),
     }
 }
 

@@ -14,6 +14,9 @@ pub struct Facts {
     pub os_version: String,
     /// `uname -m`, for example `x86_64`.
     pub arch: String,
+    /// Whether systemd is a 32-bit program, which it can also be on a 64-bit kernel.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_32_bit_userland: bool,
     /// `uname -r`.
     pub kernel: String,
     pub hostname: String,

@@ -25,6 +25,8 @@ pub(super) fn check(diagnosis: &mut Diagnosis, host: &ExaminedHost) {
             OtherCa { .. } => there(Check::Machine, diagnosis.mesoform("adopt")).cured_here(),
             NoSystemd => there(Check::System, host.install("systemd")),
             OldSystemd(_) => there(Check::System, upgrade_command(&facts.os_id).to_owned()),
+            // No command converts the system, so the host must leave the inventory.
+            Userland32Bit => in_inventory(Check::System),
             NoTaskUser(user) => {
                 there(Check::System, format!("useradd --system -- {}", shell_word(user)))
             }

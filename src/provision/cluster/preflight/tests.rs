@@ -214,3 +214,9 @@ fn unusable_engine_is_reported() {
         problems_with(&extra, "mesoform-task", |_, observed| with_invalid_settings(observed));
     assert_eq!(messages, [""; 0]);
 }
+
+#[test]
+fn a_32_bit_userland_is_refused() {
+    let facts = Facts { systemd: Some(252), has_32_bit_userland: true, ..Facts::default() };
+    assert_eq!(check_systemd(&facts), Some(PreflightProblem::Userland32Bit));
+}

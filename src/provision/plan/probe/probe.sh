@@ -34,6 +34,10 @@ system() {
     version=$(systemctl --version)
     version=${version#systemd }
     echo "@systemd ${version%% *}"
+    # The start of a 32-bit ELF file. `uname` describes only the kernel.
+    case $(od -An -tx1 -N5 "$(command -v systemctl)") in
+      *'7f 45 4c 46 01'*) echo "@userland 32" ;;
+    esac
   fi
   os=/etc/os-release
   [ -r "$os" ] || os=/usr/lib/os-release

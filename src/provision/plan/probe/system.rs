@@ -25,6 +25,7 @@ impl System {
             "time" => facts.epoch_ms = epoch_ms(record)?,
             "uid" => facts.uid = number(record)?,
             "systemd" => facts.systemd = leading_number(record.rest),
+            "userland" => facts.has_32_bit_userland = number::<u32>(record)? == 32,
             "os" => self.os.add_line(record.rest),
             "mem" => facts.mem_total_mib = number::<u64>(record)? / 1024,
             "cpus" => facts.cpus = number(record)?,
