@@ -35,6 +35,7 @@ const BASE: &[&str] = &[
     "subnets",
     "streams",
     "backups",
+    "disks",
     "coordination",
     "http",
     "identity",

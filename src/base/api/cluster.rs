@@ -46,6 +46,9 @@ pub struct Member {
     /// Null for the cluster's own voters, which tell only the version of etcd's API.
     pub version: Option<String>,
     pub problem: Option<String>,
+    /// Warnings about the disk of a voter.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub findings: Vec<crate::monitoring::Problem>,
 }
 
 #[derive(Debug, Serialize, Deserialize)]

@@ -27,14 +27,14 @@ impl AppProblem {
                 ),
             ),
         };
-        Problem { kind: "app".into(), subject: app.clone(), cause, cure }
+        Problem { kind: "app".into(), subject: app.clone(), cause, cure, warning: false }
     }
 
     fn usual_remedy(&self, drained: Option<&str>) -> String {
         let app = &self.app;
         match self.kind {
         ProblemKind::Crashing => {
-            format!("correct the app (`mesoform app logs {app}` shows its output)")
+            format!("correct the app (`mesoform app logs {app}` shows its output); if the cause is gone, `mesoform app restart {app}` tries again at once")
         }
         ProblemKind::Unhealthy => {
             "correct the app or its health check, or raise `gracePeriodSeconds`".into()
@@ -62,7 +62,13 @@ impl JobProblem {
     pub fn explained(&self) -> Problem {
         let Self { job, kind, cause, remedy, .. } = self;
         let cause = format!("the job {job} is {kind}: {}", excerpt(cause));
-        Problem { kind: "job".into(), subject: job.clone(), cause, cure: remedy.clone() }
+        Problem {
+            kind: "job".into(),
+            subject: job.clone(),
+            cause,
+            cure: remedy.clone(),
+            warning: false,
+        }
     }
 }
 

@@ -18,6 +18,9 @@ pub struct Problem {
     pub subject: String,
     pub cause: String,
     pub cure: String,
+    /// An early warning: nothing fails yet.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub warning: bool,
 }
 
 impl Problem {
@@ -28,6 +31,27 @@ impl Problem {
             subject: subject.to_owned(),
             cause: excerpt(cause.as_ref()),
             cure: excerpt(cure.as_ref()),
+            warning: false,
+        }
+    }
+
+    #[must_use]
+    pub fn into_warning(self) -> Self {
+        Self { warning: true, ..self }
+    }
+
+    /// Makes the finding of a host a problem of the cluster.
+    #[must_use]
+    pub fn on_host(&self, host: &str) -> Self {
+        let subject = excerpt(&format!("{host} {}", self.subject));
+        Self {
+            warning: self.warning,
+            ..Self::new(
+                &excerpt(&self.kind),
+                &subject,
+                format!("{host}: {}", self.cause),
+                &self.cure,
+            )
         }
     }
 }
@@ -52,6 +76,8 @@ pub struct CurrentProblem {
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct ProblemList {
     pub problems: Vec<CurrentProblem>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<CurrentProblem>,
     pub receivers: Vec<ReceiverStatus>,
 }
 

@@ -138,6 +138,9 @@ pub struct SchedulerStatus {
     pub unprotected_apps: AppSample,
     /// The apps with instances that have an earlier value of a secret.
     pub apps_with_old_secrets: AppSample,
+    /// The apps whose instances share one host, although nothing binds them to it.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub apps_on_one_host: Vec<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub content: Option<crate::images::ContentUsage>,
     /// Whether the cluster has `mesoform_safeguards=yes`.
@@ -238,6 +241,9 @@ pub struct AgentStatus {
     /// The host ports of the tasks whose labels ask for privacy, with the id of each task.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub private_ports: Vec<(u16, String)>,
+    /// What the agent has measured on its host.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub findings: Vec<crate::monitoring::Problem>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

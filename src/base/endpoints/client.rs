@@ -4,6 +4,7 @@ use crate::interfaces::own_addresses;
 use crate::protocol::{NotLeading, POLL_PATH, Poll, REPORT_PATH, Report, Update};
 use crate::traffic::Traffic;
 use crate::{Acknowledgement, Encoded, FeedStatus, Table, replica};
+use mesoform_api::monitoring::Problem;
 use mesoform_backoff::Backoff;
 use mesoform_errors::cause;
 use reqwest::{Response, StatusCode};
@@ -39,6 +40,7 @@ pub(crate) struct Client {
     pub tables: watch::Sender<Option<Arc<Table>>>,
     /// The client sets `scheduler` and `error`.
     pub status: watch::Sender<FeedStatus>,
+    pub findings: watch::Receiver<Vec<Problem>>,
 }
 
 /// Why a scheduler sends no table.
@@ -219,6 +221,7 @@ impl Client {
             acknowledgement,
             traffic,
             api_port: *self.api_port.borrow(),
+            findings: self.findings.borrow().clone(),
             ..report
         }
     }

@@ -4,6 +4,8 @@ use crate::client::Client;
 use crate::protocol::Report;
 use crate::traffic::Traffic;
 use crate::{Acknowledgement, FeedStatus, Table, copy, status};
+use mesoform_api::monitoring::Problem;
+use mesoform_disks::DiskWatch;
 use mesoform_identity::{Identity, IdentityError, Role};
 use mesoform_settings::FeedSettings;
 use std::sync::Arc;
@@ -32,6 +34,8 @@ pub struct Feed {
     pub host: Arc<str>,
     /// Whether a scheduler sends the table, or why not.
     pub status: watch::Receiver<FeedStatus>,
+    /// What the service has measured on its host, for `mesoform status` and alerts.
+    pub findings: watch::Sender<Vec<Problem>>,
 }
 
 /// A service cannot follow the table.
@@ -54,6 +58,10 @@ impl Feed {
         let (feed, client) = Self::new(settings, role, copy::load(&settings.data_dir))?;
         let mut statuses = feed.status.clone();
         feed.spawn_copying(settings, client.status.clone(), shutdown);
+        // A balancer may have a host without an agent or a voter, which watch their disks themselves.
+        if role == Role::Balancer {
+            feed.spawn_disk_watch(settings, shutdown);
+        }
         feed.spawn_status_socket(settings, statuses.clone(), shutdown);
         tokio::spawn(shutdown.clone().run_until_cancelled_owned(client.run()));
         let has_tried = |status: &FeedStatus| status.scheduler.is_some() || status.error.is_some();
@@ -96,6 +104,7 @@ impl Feed {
             traffic: watch::Sender::default(),
             api_port: watch::Sender::default(),
             warnings: watch::Sender::default(),
+            findings: watch::Sender::default(),
             host: identity.host().into(),
             status,
         };
@@ -113,11 +122,23 @@ impl Feed {
             traffic: feed.traffic.subscribe(),
             api_port: feed.api_port.subscribe(),
             warnings: feed.warnings.subscribe(),
+            findings: feed.findings.subscribe(),
             pki: settings.pki.clone(),
             tables: table_sender,
             status: status_sender,
         };
         Ok((feed, client))
+    }
+
+    fn spawn_disk_watch(&self, settings: &FeedSettings, shutdown: &CancellationToken) {
+        let (folder, findings) = (settings.data_dir.clone(), self.findings.clone());
+        let disks = DiskWatch::start(move || vec![folder.clone()]);
+        tokio::spawn(shutdown.clone().run_until_cancelled_owned(async move {
+            loop {
+                findings.send_replace(disks.warnings());
+                tokio::time::sleep(crate::protocol::POLL_TIME).await;
+            }
+        }));
     }
 
     fn spawn_copying(
@@ -146,8 +167,10 @@ impl Feed {
         shutdown: &CancellationToken,
     ) {
         let (tables, warnings) = (self.tables.clone(), self.warnings.subscribe());
+        let findings = self.findings.subscribe();
         let current = move || {
             let mut status = statuses.borrow().clone();
+            status.findings = findings.borrow().clone();
             status.warnings.extend(warnings.borrow().iter().cloned());
             if let Some(table) = &*tables.borrow() {
                 status.has_table = true;

@@ -8,6 +8,7 @@ use crate::Position;
 use crate::changes::Changes;
 use crate::interfaces::MAX_ADDRESSES;
 use crate::traffic::Traffic;
+use mesoform_api::monitoring::Problem;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -58,6 +59,9 @@ pub struct Report {
     /// The number of hosts in the follower's table; 0 from balancers, whose silence must be noticed soon.
     #[serde(default)]
     pub known_hosts: u32,
+    /// What the follower has measured on its host.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub findings: Vec<Problem>,
 }
 
 impl Report {

@@ -1,5 +1,6 @@
 //! The state of a follower, which `mesoform report` reads from a socket in the service's folder.
 
+use mesoform_api::monitoring::Problem;
 use serde::{Deserialize, Serialize};
 use std::fs::File;
 use std::io;
@@ -27,6 +28,8 @@ pub struct FeedStatus {
     pub instances: usize,
     /// Each has a cause and a cure.
     pub warnings: Vec<String>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub findings: Vec<Problem>,
 }
 
 impl FeedStatus {

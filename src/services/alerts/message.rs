@@ -220,7 +220,7 @@ mod tests {
     #[test]
     fn only_warnings_have_a_severity() {
         let problem = Problem::new("disk", "h1", "almost full", "delete files");
-        let alerts = [problem.clone().as_warning(), problem].map(begun);
+        let alerts = [problem.clone().into_warning(), problem].map(begun);
         assert_eq!(sentence(&alerts[0]), "Warning: almost full. Cure: delete files");
         let body = for_alertmanager("shop", &alerts);
         assert_eq!(body[0]["labels"]["severity"], "warning");

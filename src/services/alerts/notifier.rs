@@ -117,10 +117,9 @@ impl Notifier {
     pub fn list(&self) -> ProblemList {
         let status =
             |it: &Channel| ReceiverStatus { name: it.receiver.name(), error: it.error.clone() };
-        ProblemList {
-            problems: self.tracker.current(),
-            receivers: self.channels.values().map(status).collect(),
-        }
+        let (warnings, problems) =
+            self.tracker.current().into_iter().partition(|it| it.problem.warning);
+        ProblemList { problems, warnings, receivers: self.channels.values().map(status).collect() }
     }
 
     async fn store(&self) -> Option<CasResult> {
@@ -128,6 +127,10 @@ impl Notifier {
             serde_json::to_string(&self.tracker.record).ok()?,
             self.coordination.get(KEY).await.ok()?,
         );
+        // On a slow disk, the last write succeeds after its time limit.
+        if entry.as_ref().is_some_and(|it| it.value == value.as_bytes()) {
+            return Some(CasResult::Done);
+        }
         self.coordination.compare_and_swap(KEY, value, entry.as_ref(), Vec::new()).await.ok()
     }
 }

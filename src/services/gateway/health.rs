@@ -106,6 +106,7 @@ async fn check_candidates(leaders: &LeaderClient, path: &str) -> Vec<Member> {
             checks.push(async move {
                 let answer = get_json(leaders.proxy.client(), &address, path, TIMEOUT).await;
                 Member {
+                    findings: Vec::new(),
                     host: candidate.host,
                     address,
                     leader: is_elected && answer.is_ok(),
@@ -125,6 +126,7 @@ fn voter(address: String, status: Result<VoterStatus, String>, external_etcd: bo
     let host = address.rsplit_once(':').map_or(address.as_str(), |(host, _)| host).to_owned();
     match status {
         Ok(status) => Member {
+            findings: serde_json::from_str(&status.disk_warnings).unwrap_or_default(),
             host: status.name.unwrap_or(host),
             address,
             leader: status.is_leader,
@@ -133,6 +135,7 @@ fn voter(address: String, status: Result<VoterStatus, String>, external_etcd: bo
             problem: (!status.errors.is_empty()).then(|| status.errors.join("; ")),
         },
         Err(cause) => Member {
+            findings: Vec::new(),
             host,
             address,
             leader: false,

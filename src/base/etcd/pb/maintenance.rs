@@ -80,6 +80,9 @@ pub struct StatusResponse {
     /// The highest format level that this member supports. Only mesoform sets this field.
     #[prost(uint32, tag = "1002")]
     pub newest_level: u32,
+    /// Not in etcd: what the voter has noticed about its disk, as a JSON list of problems.
+    #[prost(string, tag = "1003")]
+    pub disk_warnings: String,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, prost::Message)]

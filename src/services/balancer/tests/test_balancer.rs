@@ -93,6 +93,7 @@ impl TestBalancer {
         let (acknowledgement, traffic, warnings, api_port) = Default::default();
         let status = tokio::sync::watch::Sender::default().subscribe();
         let feed = Feed {
+            findings: Default::default(),
             tables: receiver,
             acknowledgement,
             traffic,

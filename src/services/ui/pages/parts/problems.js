@@ -24,7 +24,7 @@ export function problems() {
   if (!health?.schedulers.some(({ leader }) => leader)) return health?.problems.map(capitalize) ?? [];
   /** @type {Resource<Api.ProblemList>} */
   const list = load("/mesoform/problems", { every: 2000 });
-  return list.data?.problems.map(line) ?? [];
+  return [...(list.data?.problems ?? []), ...(list.data?.warnings ?? [])].map(line);
 }
 
 /** @param {Api.CurrentProblem} problem */
