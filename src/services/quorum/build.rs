@@ -28,6 +28,7 @@ fn main() {
         // `GiveWay` is the wire name of `support_candidate`. Voters of different versions call each
         // other, so the names of routes never change.
         .method(method("support_candidate", "GiveWay", "SupportRequest", "SupportResponse").build())
+        .method(method("confirm", "Confirm", "ConfirmRequest", "ConfirmResponse").build())
         .method(method("renew", "Renew", "RenewRequest", "RenewResponse").build())
         .build();
     Builder::new().compile(&[peer]);

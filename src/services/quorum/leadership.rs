@@ -58,6 +58,8 @@ struct RaftView {
     /// count as the leader if no majority has answered it for twice this time.
     election_timeout: Duration,
     last_contact: Arc<Mutex<Option<Instant>>>,
+    /// When a majority has last confirmed this voter as its leader outside of Raft.
+    last_confirmation: Arc<Mutex<Option<Instant>>>,
 }
 
 impl Leadership {
@@ -69,6 +71,7 @@ impl Leadership {
             own_id,
             election_timeout,
             last_contact: Arc::default(),
+            last_confirmation: Arc::default(),
         };
         let (status_sender, status) = watch::channel(view.status());
         let changes = Arc::new(Counter::default());
@@ -86,6 +89,15 @@ impl Leadership {
         let mut last_contact =
             self.raft.last_contact.lock().unwrap_or_else(PoisonError::into_inner);
         *last_contact = Some(Instant::now());
+    }
+
+    pub fn record_confirmation(&self, asked_at: Instant) {
+        *self.raft.last_confirmation.lock().unwrap_or_else(PoisonError::into_inner) =
+            Some(asked_at);
+    }
+
+    pub fn election_timeout(&self) -> Duration {
+        self.raft.election_timeout
     }
 
     /// Time since the last message from a leader; `None` if there was none.
@@ -218,8 +230,9 @@ impl RaftView {
     fn own_leadership(&self, metrics: &RaftMetrics<u64, Member>) -> Leader {
         let since_quorum_ack = metrics.millis_since_quorum_ack.map(Duration::from_millis);
         let is_only_voter = metrics.membership_config.membership().voter_ids().count() == 1;
-        let has_contact =
-            is_only_voter || since_quorum_ack.is_some_and(|time| time < self.election_timeout * 2);
+        let confirmed = *self.last_confirmation.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut ages = since_quorum_ack.into_iter().chain(confirmed.map(|at| at.elapsed()));
+        let has_contact = is_only_voter || ages.any(|age| age < self.election_timeout * 2);
         if metrics.state == ServerState::Leader && has_contact {
             Leader::ThisVoter
         } else {
@@ -261,6 +274,8 @@ async fn follow_metrics(
             last_leader = status.leader.clone();
             changes.add_one();
         }
+        // Only followers must notice a silence at once.
+        let interval = CHECK_INTERVAL * if status.leader == Leader::ThisVoter { 4 } else { 1 };
         let has_stopped = status.stop_reason.is_some();
         status_sender.send_if_modified(|published| {
             let changed = *published != status;
@@ -273,7 +288,7 @@ async fn follow_metrics(
         tokio::select! {
             // When Raft has stopped, the loop publishes its last state before it returns.
             changed = server_metrics.changed() => is_raft_running = changed.is_ok(),
-            () = tokio::time::sleep(CHECK_INTERVAL) => {}
+            () = tokio::time::sleep(interval) => {}
             () = status_sender.closed() => return,
         }
     }

@@ -12,6 +12,7 @@
 // Utilities, formats and errors.
 mod blocking;
 mod commands;
+mod confirmation;
 mod data_dir;
 mod database;
 mod error;

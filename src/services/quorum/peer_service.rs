@@ -9,10 +9,11 @@ use crate::propose::{ProposeError, Proposer};
 use crate::raft::{Raft, support_candidate};
 use crate::read_index::ReadIndex;
 use crate::wire::{
-    AppendRequest, AppendResponse, Envelope, ForwardRequest, ForwardResponse, HELLO_PROTOCOL,
-    HelloRequest, HelloResponse, JoinRequest, JoinResponse, MembersRequest, MembersResponse, Peer,
-    ReadIndexRequest, ReadIndexResponse, RenewRequest, RenewResponse, SnapshotChunk,
-    SnapshotResponse, SupportRequest, SupportResponse, VoteRequest, VoteResponse,
+    AppendRequest, AppendResponse, ConfirmRequest, ConfirmResponse, Envelope, ForwardRequest,
+    ForwardResponse, HELLO_PROTOCOL, HelloRequest, HelloResponse, JoinRequest, JoinResponse,
+    MembersRequest, MembersResponse, Peer, ReadIndexRequest, ReadIndexResponse, RenewRequest,
+    RenewResponse, SnapshotChunk, SnapshotResponse, SupportRequest, SupportResponse, VoteRequest,
+    VoteResponse,
 };
 use futures::StreamExt;
 use openraft::raft::AppendEntriesResponse;
@@ -224,6 +225,20 @@ impl Peer for PeerService {
             request.vote.ok_or_else(|| Status::invalid_argument("the request has no `vote`"))?;
         support_candidate(&self.raft, self.node_id, vote.into()).await.map_err(unavailable)?;
         Ok(Response::new(SupportResponse {}))
+    }
+
+    async fn confirm(
+        &self,
+        request: Request<ConfirmRequest>,
+    ) -> Result<Response<ConfirmResponse>, Status> {
+        let (request, peers) = (request.into_inner(), &self.members.peers);
+        self.check_envelope(request.envelope)?;
+        let is_confirmed =
+            request.vote.is_some_and(|vote| crate::confirmation::supports(peers, vote.into()));
+        if is_confirmed {
+            peers.leadership.record_leader_contact();
+        }
+        Ok(Response::new(ConfirmResponse { is_confirmed }))
     }
 
     async fn renew(

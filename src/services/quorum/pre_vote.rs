@@ -10,11 +10,9 @@ use crate::bootstrap::PeerDiscovery;
 use crate::leader_transfer::leaves_election_to_others;
 use crate::leadership::Leader;
 use crate::peer::Peers;
-use crate::raft::Member;
-use crate::wire::{HELLO_PROTOCOL, HelloRequest};
-use futures::StreamExt;
-use futures::stream::FuturesUnordered;
-use std::collections::BTreeSet;
+use crate::raft::{Member, Vote};
+use crate::wire::{HELLO_PROTOCOL, HelloRequest, SupportRequest};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -24,54 +22,81 @@ const INTERVAL: Duration = Duration::from_millis(50);
 /// Enables Raft's election timer while this voter may start an election. Never returns.
 pub async fn control_elections(peers: Peers, discovery: PeerDiscovery) {
     let started_at = Instant::now();
+    let (mut waiting_since, mut leadership) = (started_at, peers.leadership.clone());
     peers.raft.runtime_config().elect(false);
     loop {
-        let may_campaign = peers.leadership.current() == Leader::None
-            && !leaves_election_to_others(&peers, started_at)
-            && majority_has_no_leader(&peers, &discovery).await;
-        peers.raft.runtime_config().elect(may_campaign);
+        let lacks_leader = peers.leadership.current() == Leader::None
+            && !leaves_election_to_others(&peers, started_at);
+        let write_time =
+            if lacks_leader { leaderless_majority(&peers, &discovery).await } else { None };
+        // openraft waits for a quarter of the timeout, in which each voter must store its vote.
+        let slow_write = write_time.filter(|time| *time > peers.leadership.election_timeout() / 5);
+        peers.raft.runtime_config().elect(write_time.is_some() && slow_write.is_none());
+        if !lacks_leader {
+            leadership
+                .wait_for(Instant::now() + Duration::from_secs(60), |it| *it == Leader::None)
+                .await;
+            waiting_since = Instant::now();
+        } else if let Some(time) = slow_write
+            && has_turn(&peers, time, waiting_since)
+        {
+            campaign_slowly(&peers).await;
+            waiting_since = Instant::now();
+        }
         sleep(INTERVAL).await;
     }
 }
 
-/// Asks the other voters. Returns as soon as a majority has no leader, since the former leader may
-/// never answer.
-async fn majority_has_no_leader(peers: &Peers, discovery: &PeerDiscovery) -> bool {
-    let stored = peers.leadership.metrics().membership_config;
-    let membership = stored.membership();
-    let is_voter = |id: u64| membership.voter_ids().any(|voter| voter == id);
-    if !is_voter(peers.own_id) {
-        return false;
-    }
-    let others = membership.nodes().filter(|(id, _)| **id != peers.own_id && is_voter(**id));
-    let mut answers = FuturesUnordered::new();
-    for (id, member) in others {
-        answers.push(id_if_leaderless(peers, discovery, *id, member));
-    }
-    let mut leaderless = BTreeSet::from([peers.own_id]);
-    // During a change of the voters, both the old and the new ones must have a majority.
-    while !membership.get_joint_config().iter().all(|voters| is_majority(&leaderless, voters)) {
-        let Some(answer) = answers.next().await else { return false };
-        leaderless.extend(answer);
-    }
-    true
+/// Slow voters campaign one after the other, since an election takes three writes. The order changes with each term.
+fn has_turn(peers: &Peers, write_time: Duration, waiting_since: Instant) -> bool {
+    let metrics = peers.leadership.metrics();
+    let voters = Vec::from_iter(metrics.membership_config.voter_ids());
+    let Some(place) = voters.iter().position(|id| *id == peers.own_id) else { return false };
+    let rank = (place as u64 + metrics.current_term) % voters.len() as u64;
+    let step = write_time + peers.leadership.election_timeout() / 4;
+    waiting_since.elapsed().min(peers.log.write_times.idle_for()) >= step * (3 + rank as u32)
 }
 
-fn is_majority(ids: &BTreeSet<u64>, voters: &BTreeSet<u64>) -> bool {
-    ids.intersection(voters).count() * 2 > voters.len()
+/// Lets the others store the vote first, so that they can answer Raft's request at once.
+async fn campaign_slowly(peers: &Peers) {
+    let vote = Vote::new(peers.leadership.term() + 1, peers.own_id);
+    let ask = |id, member: &Member| {
+        let request = SupportRequest { envelope: peers.envelope(id), vote: Some(vote.into()) };
+        let client = peers.client(member);
+        async move {
+            let Ok(mut client) = client else { return false };
+            client.support_candidate(request).await.is_ok()
+        }
+    };
+    let is_supported =
+        timeout(peers.longest_write() * 2, peers.majority_agrees(ask)).await == Ok(true);
+    if is_supported && peers.leadership.term() < vote.leader_id.term {
+        // This fails only if Raft has stopped.
+        let _ = peers.raft.trigger().elect().await;
+    }
 }
 
-/// Returns `id` if this voter answers in time that it has no leader.
-async fn id_if_leaderless(
-    peers: &Peers,
-    discovery: &PeerDiscovery,
-    id: u64,
-    member: &Member,
-) -> Option<u64> {
-    let request = HelloRequest { protocol: HELLO_PROTOCOL, from: Some(discovery.own_info()) };
-    let mut client = peers.client(member).ok()?;
-    // A short limit, so that a voter that never answers does not delay the next round for long.
-    let limit = Duration::from_millis(discovery.settings.election_timeout_ms / 2);
-    let answer = timeout(limit, client.hello(request)).await.ok()?.ok()?.into_inner().from?;
-    (answer.node_id == id && answer.leader == 0).then_some(id)
+/// If a majority has no leader, returns how long the slowest of these voters takes for a write.
+async fn leaderless_majority(peers: &Peers, discovery: &PeerDiscovery) -> Option<Duration> {
+    let (own, slowest) = (discovery.own_info(), &AtomicU64::new(0));
+    let own_millis = own.write_millis;
+    let ask = |id, member: &Member| {
+        let request = HelloRequest { protocol: HELLO_PROTOCOL, from: Some(own.clone()) };
+        let client = peers.client(member);
+        // A short limit, so that a voter that never answers does not delay the next round for long.
+        let limit = peers.leadership.election_timeout() / 2;
+        let answer = async move {
+            timeout(limit, client.ok()?.hello(request)).await.ok()?.ok()?.into_inner().from
+        };
+        async move {
+            let Some(other) = answer.await.filter(|it| it.node_id == id && it.leader == 0) else {
+                return false;
+            };
+            slowest.fetch_max(other.write_millis.max(own_millis), Ordering::Relaxed);
+            true
+        }
+    };
+    let agrees = peers.majority_agrees(ask).await;
+    agrees
+        .then(|| Duration::from_millis(slowest.load(Ordering::Relaxed)).min(peers.longest_write()))
 }

@@ -21,7 +21,6 @@ const APPLY_TIMEOUT: Duration = Duration::from_secs(5);
 const LEADER_TIMEOUT: Duration = Duration::from_secs(3);
 /// Pause between two attempts.
 const RETRY_INTERVAL: Duration = Duration::from_millis(20);
-const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Why a linearizable read is not possible.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
@@ -135,9 +134,8 @@ struct ReadIndexClient(Peers);
 
 impl ReadIndexClient {
     async fn read_index(&mut self) -> ReadIndexResult {
-        let start = Instant::now();
+        let deadline = Instant::now() + self.0.patience(LEADER_TIMEOUT);
         loop {
-            let deadline = start + LEADER_TIMEOUT;
             let leader =
                 self.0.leadership.wait_for(deadline, |leader| *leader != Leader::None).await;
             let answer = match leader {
@@ -146,7 +144,7 @@ impl ReadIndexClient {
                 Leader::Other { id, member } => self.query_leader(id, &member).await,
             };
             match answer {
-                Err(error) if start.elapsed() >= LEADER_TIMEOUT => return Err(error),
+                Err(error) if Instant::now() >= deadline => return Err(error),
                 Err(_) => {
                     self.0.leadership.wait_for_change(Instant::now() + RETRY_INTERVAL).await;
                 }
@@ -156,17 +154,24 @@ impl ReadIndexClient {
     }
 
     async fn query_own_raft(&self) -> ReadIndexResult {
-        match tokio::time::timeout(ATTEMPT_TIMEOUT, self.0.raft.get_read_log_id()).await {
-            Ok(Ok((read, _))) => Ok(read.map_or(0, |id| id.index)),
-            Ok(Err(_)) => Err(ReadError::NoLeader),
-            Err(_) => Err(ReadError::TimedOut),
-        }
+        let heartbeat = Duration::from_millis(self.0.raft.config().heartbeat_interval);
+        let error = match tokio::time::timeout(heartbeat * 2, self.0.raft.get_read_log_id()).await {
+            Ok(Ok((read, _))) => return Ok(read.map_or(0, |id| id.index)),
+            Ok(Err(_)) => ReadError::NoLeader,
+            Err(_) => ReadError::TimedOut,
+        };
+        crate::confirmation::read_index(&self.0).await.ok_or(error)
     }
 
     async fn query_leader(&self, id: u64, member: &Member) -> ReadIndexResult {
         let Ok(mut client) = self.0.client(member) else { return Err(ReadError::NoLeader) };
         let request = ReadIndexRequest { envelope: self.0.envelope(id) };
-        match tokio::time::timeout(ATTEMPT_TIMEOUT, client.read_index(request)).await {
+        match tokio::time::timeout(
+            self.0.leadership.election_timeout().max(Duration::from_secs(1)),
+            client.read_index(request),
+        )
+        .await
+        {
             Ok(Ok(response)) => {
                 let response = response.into_inner();
                 if response.not_leader { Err(ReadError::NoLeader) } else { Ok(response.index) }

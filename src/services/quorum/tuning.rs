@@ -1,5 +1,6 @@
 use crate::disk_space::FreeSpace;
 use crate::levels::LevelRange;
+use mesoform_disks::DiskWatch;
 
 /// Cache sizes and log limits. The defaults suit clusters of any size; only tests change them.
 #[derive(Debug, Clone)]
@@ -24,6 +25,7 @@ pub struct Tuning {
     /// The levels (versions of the data format, see [`crate::levels`]) that this voter supports.
     /// Tests use a smaller range to simulate older versions.
     pub levels: LevelRange,
+    pub disk_watch: DiskWatch,
 }
 
 impl Default for Tuning {
@@ -37,6 +39,7 @@ impl Default for Tuning {
             bytes_to_keep: 16 * 1024 * 1024,
             free_space: FreeSpace::default(),
             can_pause: true,
+            disk_watch: DiskWatch::default(),
             levels: LevelRange::default(),
         }
     }

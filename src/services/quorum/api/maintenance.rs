@@ -36,6 +36,7 @@ impl Maintenance for Api {
             raft_applied_index: progress.applied.map_or(0, |id| id.index),
             errors: no_leader.into_iter().chain(disk_alarms).collect(),
             db_size_in_use: size.in_use.cast_signed(),
+            disk_warnings: serde_json::to_string(&self.disk_watch.warnings()).unwrap_or_default(),
             is_learner: metrics.state.is_learner(),
             level: self.headers.directory.cluster_level().level(),
             newest_level: self.headers.directory.cluster_level().own_levels().newest(),

@@ -28,6 +28,7 @@ use crate::propose::Proposer;
 use crate::read_index::ReadIndex;
 use crate::state_machine::State;
 use crate::watch::EventBuffer;
+use mesoform_disks::DiskWatch;
 use mesoform_etcd::server::{
     ClusterServer, ElectionServer, HealthServer, KvServer, LeaseServer, LockServer,
     MaintenanceServer, WatchServer,
@@ -67,6 +68,7 @@ pub struct Api {
     pub progress_interval: Duration,
     /// Ends the streams when this voter stops.
     pub stop_token: CancellationToken,
+    pub disk_watch: DiskWatch,
 }
 
 impl Api {

@@ -51,6 +51,7 @@ impl PeerDiscovery {
             oldest,
             newest,
             level: cluster_level.level(),
+            write_millis: self.log.write_times.expected().as_millis() as u64,
         }
     }
 

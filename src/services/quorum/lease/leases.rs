@@ -6,7 +6,7 @@ use crate::mvcc;
 use crate::peer::Peers;
 use crate::propose::{ProposeError, Proposer};
 use crate::read_index::ReadIndex;
-use crate::state_machine::State;
+use crate::state_machine::{DecodedEntries, State};
 use crate::wire::{RenewRequest, RenewResponse};
 use mesoform_etcd::pb::LeaseRevokeRequest;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -21,6 +21,7 @@ const RENEWAL_TIMEOUT: Duration = Duration::from_secs(3);
 const RETRY_INTERVAL: Duration = Duration::from_millis(30);
 /// Largest number of leases that are revoked with one log entry.
 const MAX_REVOCATIONS_PER_ENTRY: usize = 256;
+const MAX_INSPECTED_ENTRIES: u64 = 16;
 
 /// The value of [`RenewRequest::peek`] that returns the remaining time without renewing the lease.
 pub const PEEK: bool = true;
@@ -85,7 +86,7 @@ impl Leases {
     }
 
     async fn ask_leader(&self, lease: i64, peek: bool) -> Result<RenewResponse, RenewError> {
-        let deadline = Instant::now() + RENEWAL_TIMEOUT;
+        let deadline = Instant::now() + self.peers.patience(RENEWAL_TIMEOUT);
         let mut leadership = self.peers.leadership.clone();
         loop {
             let leader = leadership.wait_for(deadline, |leader| *leader != Leader::None).await;
@@ -124,7 +125,7 @@ impl Leases {
         let Some(index) = self.read_index.index_as_leader().await else {
             return RenewResponse { not_leader: true, ..Default::default() };
         };
-        if self.state.current().applied.is_none_or(|id| id.index < index) {
+        if self.lacks_lease_changes(index) {
             // A lease that was granted under an earlier leader may not be applied yet.
             if self.read_index.wait().await.is_err() {
                 return RenewResponse { not_leader: true, ..Default::default() };
@@ -151,6 +152,20 @@ impl Leases {
             remaining_ms: u64::try_from(remaining.as_millis()).unwrap_or(u64::MAX),
             granted: granted.as_secs().cast_signed(),
         }
+    }
+
+    /// Whether entries up to `index` may grant or revoke leases, and are not applied yet. A renewal waits for no
+    /// other entries, since the state machine may be flushing.
+    fn lacks_lease_changes(&self, index: u64) -> bool {
+        let first = self.state.current().applied.map_or(0, |id| id.index + 1);
+        let count = (index + 1).saturating_sub(first);
+        if count == 0 || count > MAX_INSPECTED_ENTRIES {
+            return count > 0;
+        }
+        let entries = self.peers.log.read(first..index + 1).unwrap_or_default();
+        let levels = self.peers.directory.cluster_level().own_levels();
+        entries.len() as u64 != count
+            || DecodedEntries::decode(entries, levels).map_or(true, |it| it.changes_leases())
     }
 
     /// Revokes expired leases while this voter leads. Never returns.

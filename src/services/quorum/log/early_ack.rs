@@ -8,7 +8,7 @@
 //!
 //! - The leader neither applies such an entry nor tells other voters that it is committed before it has
 //!   flushed the entry: `save_committed`, and `append_entries` in `peer::network`, wait for
-//!   [`LogStore::wait_until_flushed`].
+//!   [`LogStore::announce_commit`].
 //! - A former leader answers appends of its successor only after it has flushed its own entries, since
 //!   openraft reports entries that are already in the log without another flush: `peer_service` waits for
 //!   [`LogStore::wait_until_all_flushed`].
@@ -66,6 +66,17 @@ impl LogStore {
         let done = flushed.wait_for(is_done).await;
         let error = done.map_err(|_| "the log's writer has stopped".to_owned())?.error.clone();
         error.map_or(Ok(()), Err)
+    }
+
+    /// Must return before the entries up to `committed` are applied, or another voter learns of their commit.
+    ///
+    /// # Errors
+    /// The storage failed.
+    pub async fn announce_commit(&self, committed: Option<LogId>) -> Result<(), String> {
+        self.wait_until_flushed(committed).await?;
+        let mut shared = self.shared();
+        shared.announced_commit = shared.announced_commit.max(committed);
+        Ok(())
     }
 
     /// Waits until all entries that were acknowledged early are on disk.

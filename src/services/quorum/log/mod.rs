@@ -18,6 +18,7 @@ mod size_limit;
 mod storage;
 mod store;
 mod watermark;
+mod write_times;
 mod writer;
 
 pub use backpressure::LogBackpressure;

@@ -71,7 +71,7 @@ impl RaftLogStorage<Config> for LogStore {
 
     async fn save_committed(&mut self, committed: Option<LogId>) -> Result<(), StorageError> {
         // Raft applies the entries when this function returns, so they must be on disk by then.
-        self.wait_until_flushed(committed).await.map_err(storage_error(ErrorVerb::Write))?;
+        self.announce_commit(committed).await.map_err(storage_error(ErrorVerb::Write))?;
         let queued = committed.map_or(Ok(()), |committed| self.send(LogOp::Committed(committed)));
         queued.map_err(storage_error(ErrorVerb::Write))
     }

@@ -3,6 +3,7 @@ use super::cache::Cache;
 use super::early_ack::Flushed;
 use super::entry_sizes::EntrySizes;
 use super::ops::{LogOp, ResultSender};
+use super::write_times::WriteTimes;
 use super::writer::{self, LogWriter};
 use crate::database::{self, Owner};
 use crate::error::{QuorumError, Result};
@@ -43,6 +44,7 @@ pub struct LogStore {
     pub(super) early_ack_node_id: Option<u64>,
     /// How much of the log is on disk.
     pub(super) flushed: watch::Receiver<Flushed>,
+    pub write_times: WriteTimes,
 }
 
 /// Passes operations to the log's writer.
@@ -89,6 +91,8 @@ pub(super) struct Shared {
     /// Raft has purged the entries up to this one, but they stay on disk until the state machine
     /// has installed the snapshot that contains them.
     pub pending_purge: Option<LogId>,
+    /// The last entry that this voter has applied as committed, or has told others about.
+    pub announced_commit: Option<LogId>,
 }
 
 impl LogStore {
@@ -107,6 +111,7 @@ impl LogStore {
         let flushed = flushed_sender.subscribe();
         let log_writer = LogWriter::new(database.clone(), fsyncs.clone(), flushed_sender);
         let shared = Arc::new(Mutex::new(shared));
+        let write_times = log_writer.times.clone();
         let op_sender =
             OpSender::start_writer(log_writer, queue, ops).map_err(|e| fail(e.to_string()))?;
         let (watermark, early_ack_node_id) = (None, None);
@@ -119,6 +124,7 @@ impl LogStore {
             byte_size,
             early_ack_node_id,
             flushed,
+            write_times,
         })
     }
 
@@ -158,6 +164,15 @@ impl LogStore {
     /// Whether the log has never contained an entry.
     pub fn is_empty(&self) -> bool {
         self.shared().last.is_none()
+    }
+
+    pub fn stored_vote(&self) -> Option<Vote> {
+        self.shared().vote
+    }
+
+    /// While this voter leads, no client can have seen a later entry.
+    pub fn announced_commit(&self) -> Option<LogId> {
+        self.shared().announced_commit
     }
 
     pub fn last_log_id(&self) -> Option<LogId> {
@@ -234,7 +249,16 @@ impl Shared {
         let sizes = stored_sizes(database)?;
         let vote = read_meta(database, VOTE)?;
         let (cache, early_acked, pending_purge) = (Cache::default(), None, None);
-        Ok(Self { cache, sizes, purged, last, vote, early_acked, pending_purge })
+        Ok(Self {
+            cache,
+            sizes,
+            purged,
+            last,
+            vote,
+            early_acked,
+            pending_purge,
+            announced_commit: None,
+        })
     }
 }
 

@@ -1,6 +1,7 @@
 use super::early_ack::Flushed;
 use super::ops::LogOp;
 use super::store::{COMMITTED, LOG, META, PURGED, VOTE};
+use super::write_times::WriteTimes;
 use crate::metrics::Histogram;
 use crate::raft::LogId;
 use redb::{Database, ReadableTable, Table, WriteTransaction};
@@ -33,6 +34,7 @@ pub struct LogWriter {
     committed: CommittedHint,
     fsyncs: Arc<Histogram>,
     flushed: watch::Sender<Flushed>,
+    pub times: WriteTimes,
 }
 
 impl LogWriter {
@@ -41,14 +43,28 @@ impl LogWriter {
         fsyncs: Arc<Histogram>,
         flushed: watch::Sender<Flushed>,
     ) -> Self {
-        Self { database, error: None, committed: CommittedHint::default(), fsyncs, flushed }
+        Self {
+            database,
+            error: None,
+            committed: CommittedHint::default(),
+            fsyncs,
+            flushed,
+            times: WriteTimes::default(),
+        }
     }
 
     pub fn write(&mut self, batch: Vec<LogOp>) {
         self.committed.update(&batch);
         let result = match &self.error {
             Some(cause) => Err(cause.clone()),
-            None => write(&self.database, &batch, &mut self.committed, &self.fsyncs),
+            // The id of the last committed entry alone is not worth a flush: a later batch writes it.
+            None if batch.iter().all(|op| op.committed().is_some()) => Ok(()),
+            None => {
+                self.times.begin();
+                let result = write(&self.database, &batch, &mut self.committed, &self.fsyncs);
+                self.times.end();
+                result
+            }
         };
         self.error = result.as_ref().err().cloned();
         // Publish the progress before the callers receive the result, since they may then wait for
@@ -103,10 +119,6 @@ fn write(
     committed: &mut CommittedHint,
     fsyncs: &Histogram,
 ) -> Result<(), String> {
-    // The id of the last committed entry alone is not worth a flush: a later batch writes it.
-    if batch.iter().all(|op| op.committed().is_some()) {
-        return Ok(());
-    }
     let transaction = database.begin_write().map_err(|e| e.to_string())?;
     write_all(&transaction, batch, committed.take_due()).map_err(|e| e.to_string())?;
     fsyncs.time(|| transaction.commit()).map_err(|e| e.to_string())

@@ -19,6 +19,9 @@ use tokio::time::sleep;
 /// Pause before another attempt to send a snapshot to a voter whose disk is nearly full.
 const DISK_RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
+/// After this many heartbeats without an answer, repeated entries are sent once more.
+const LATE_HEARTBEATS: u32 = 10;
+
 /// Creates Raft's connections to the other voters.
 #[derive(Clone)]
 pub struct Network {
@@ -52,6 +55,7 @@ impl RaftNetworkFactory<Config> for Network {
             log: self.log.clone(),
             higher_votes: self.higher_votes.clone(),
             inflight: None,
+            was_cancelled: false,
         }
     }
 }
@@ -64,7 +68,7 @@ impl RaftNetwork<Config> for Connection {
     ) -> Result<AppendEntriesResponse<u64>, RaftRpcError> {
         // The append tells the voter which entries are committed. These entries may not be on this
         // leader's own disk yet (see `log::early_ack`).
-        self.log.wait_until_flushed(rpc.leader_commit).await.map_err(unreachable_error)?;
+        self.log.announce_commit(rpc.leader_commit).await.map_err(unreachable_error)?;
         if !rpc.entries.is_empty() {
             // A new leader does not know yet whether the voter has disk space for the entries, so
             // it asks with an empty append. If the voter refuses the empty append, for example
@@ -84,7 +88,14 @@ impl RaftNetwork<Config> for Connection {
         if is_large(&rpc) {
             return self.append_large(rpc, option.hard_ttl() / 4).await;
         }
-        self.append(&rpc).await
+        // openraft drops this future after one heartbeat, and the flag then stays set.
+        let answer =
+            match std::mem::replace(&mut self.was_cancelled, true) && !rpc.entries.is_empty() {
+                true => self.append_patiently(&rpc, option.hard_ttl() * LATE_HEARTBEATS).await,
+                false => self.append(&rpc).await,
+            };
+        self.was_cancelled = false;
+        answer
     }
 
     async fn vote(

@@ -1,4 +1,4 @@
-use super::inflight_append::InflightAppend;
+use super::inflight_append::{InflightAppend, is_large};
 use super::reachability::{Reachability, ReachabilityChange};
 use super::{Connections, LastResponses, MemberDirectory};
 use crate::disk_space::{Alarms, DiskSpace, MemberSpace};
@@ -37,8 +37,10 @@ pub struct Connection {
     pub(super) logged_refusal: Option<String>,
     pub(super) log: LogStore,
     pub(super) higher_votes: mpsc::Sender<Vote>,
-    /// Large entries that are being sent to the voter.
+    /// Large or late entries that are being sent to the voter.
     pub(super) inflight: Option<InflightAppend>,
+    /// Whether openraft has stopped waiting for the last append.
+    pub(super) was_cancelled: bool,
 }
 
 pub type RaftRpcError = RPCError<u64, Member, RaftError<u64>>;
@@ -128,27 +130,35 @@ impl Connection {
         mut rpc: AppendEntriesRequest<Config>,
         max_wait: Duration,
     ) -> Result<AppendEntriesResponse<u64>, RaftRpcError> {
-        let inflight = match self.inflight.take().filter(|inflight| inflight.starts_like(&rpc)) {
-            Some(inflight) => inflight,
-            None => self.start_inflight(&rpc)?,
-        };
-        // Keep the transfer in `self`, since openraft may drop this future at any time and send the
-        // same request again.
-        let inflight = self.inflight.insert(inflight);
-        if let Ok(response) = timeout(max_wait, &mut inflight.response).await {
-            let (address, success) = (inflight.address.clone(), inflight.response_to(&rpc));
-            self.inflight = None;
-            let response = response.unwrap_or_else(|e| Err(Status::internal(e.to_string())));
-            return match self.handle_response(&address, response)? {
-                AppendEntriesResponse::Success => Ok(success),
-                other => Ok(other),
-            };
+        if let Ok(answer) = timeout(max_wait, self.append_patiently(&rpc, Duration::MAX)).await {
+            return answer;
         }
         rpc.entries.clear();
         match self.append(&rpc).await? {
             AppendEntriesResponse::Success => {
                 Ok(AppendEntriesResponse::PartialSuccess(rpc.prev_log_id))
             }
+            other => Ok(other),
+        }
+    }
+
+    /// Sends the entries only once, however often openraft drops this future and repeats `rpc`. So a late answer counts.
+    pub(super) async fn append_patiently(
+        &mut self,
+        rpc: &AppendEntriesRequest<Config>,
+        limit: Duration,
+    ) -> Result<AppendEntriesResponse<u64>, RaftRpcError> {
+        let inflight = match self.inflight.take().filter(|inflight| inflight.starts_like(rpc)) {
+            Some(inflight) => inflight,
+            None => self.start_inflight(rpc, limit)?,
+        };
+        let inflight = self.inflight.insert(inflight);
+        let response = (&mut inflight.response).await;
+        let (address, success) = (inflight.address.clone(), inflight.response_to(rpc));
+        self.inflight = None;
+        let response = response.unwrap_or_else(|e| Err(Status::internal(e.to_string())));
+        match self.handle_response(&address, response)? {
+            AppendEntriesResponse::Success => Ok(success),
             other => Ok(other),
         }
     }
@@ -194,11 +204,18 @@ impl Connection {
     fn start_inflight(
         &self,
         rpc: &AppendEntriesRequest<Config>,
+        limit: Duration,
     ) -> Result<InflightAppend, RaftRpcError> {
         let (connections, address) = (self.connections.clone(), self.address().to_owned());
         let (request, to) = (self.append_request(rpc)?, address.clone());
-        let answer =
-            async move { Ok(connections.bulk_client(&to)?.append(request).await?.into_inner()) };
+        let is_large = is_large(rpc);
+        let answer = async move {
+            if is_large {
+                return Ok(connections.bulk_client(&to)?.append(request).await?.into_inner());
+            }
+            let answer = timeout(limit, connections.append(&to, request)).await;
+            answer.unwrap_or_else(|_| Err(Status::deadline_exceeded("the voter does not answer")))
+        };
         Ok(InflightAppend::new(rpc, address, AbortOnDropHandle::new(tokio::spawn(answer))))
     }
 

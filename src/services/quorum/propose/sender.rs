@@ -71,12 +71,9 @@ impl ProposalSender {
 
     /// Proposes commands that have waited since `queued_at`, or forwards them to the leader.
     pub async fn forward_or_propose(mut self, batch: Batch, queued_at: Instant) -> ProposeResult {
-        let start = Instant::now();
+        let deadline = Instant::now() + self.peers.patience(LEADER_TIMEOUT);
         loop {
-            let leader = self
-                .peers
-                .leadership
-                .wait_for(start + LEADER_TIMEOUT, |leader| *leader != Leader::None);
+            let leader = self.peers.leadership.wait_for(deadline, |leader| *leader != Leader::None);
             let result = match leader.await {
                 Leader::None => return Err(ProposeError::NoLeader),
                 Leader::ThisVoter => match self.begin_proposal(queued_at).await {
@@ -87,7 +84,7 @@ impl ProposalSender {
             };
             match result {
                 // Nothing was proposed, so another attempt is safe.
-                Err(ProposeError::NoLeader) if start.elapsed() < LEADER_TIMEOUT => {
+                Err(ProposeError::NoLeader) if Instant::now() < deadline => {
                     self.peers.leadership.wait_for_change(Instant::now() + RETRY_INTERVAL).await;
                 }
                 result => return result,
@@ -149,7 +146,7 @@ impl ProposalSender {
         let leadership = self.peers.leadership.clone();
         let lost = leadership.wait_until_false(LEADER_LOST_AFTER, move |other| *other == leader);
         tokio::select! {
-            done = timeout(PROPOSAL_TIMEOUT, done) => done.map_err(|_| ProposeError::TimedOut),
+            done = timeout(self.peers.patience(PROPOSAL_TIMEOUT), done) => done.map_err(|_| ProposeError::TimedOut),
             () = lost => Err(ProposeError::LeaderLost),
         }
     }

@@ -9,6 +9,8 @@
 //! | [`uncommit_vote`] | a leader that restarts with a committed vote keeps leading without an election |
 //! | [`election_timeouts`] | a voter refuses votes for the maximum timeout after it has heard from its leader |
 //! | `pre_vote` | with `elect(false)` only the timer starts no election; `trigger().elect()` still does |
+//! | `pre_vote` | a request for a vote that is already stored is answered without a write |
+//! | `confirmation` | a vote is stored before it is granted |
 //! | `log::early_ack` | the leader replicates entries only after its own log has acknowledged them |
 //! | `log::purge` | the log is purged before the state machine has installed a snapshot |
 //! | `peer::inflight_append` | an append that takes longer than a heartbeat is sent again |

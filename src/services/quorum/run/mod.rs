@@ -14,6 +14,7 @@ use crate::peer::Connections;
 use crate::tuning::Tuning;
 use async_recursion::async_recursion as boxed;
 use futures::future::BoxFuture;
+use mesoform_disks::DiskWatch;
 use mesoform_identity::{Identity, Role};
 use mesoform_notify::Notifier;
 use mesoform_settings::QuorumSettings;
@@ -42,7 +43,10 @@ const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
 pub async fn run(settings: QuorumSettings, shutdown: CancellationToken) -> Result<()> {
     let peer_port = listen(settings.listen_peer)?;
     let client_port = listen(settings.listen_client)?;
-    serve(settings, Tuning::default(), peer_port, client_port, shutdown).await
+    let folder = settings.data_dir.clone();
+    let disk_watch = DiskWatch::start(move || vec![folder.clone()]);
+    serve(settings, Tuning { disk_watch, ..Tuning::default() }, peer_port, client_port, shutdown)
+        .await
 }
 
 /// Like [`run`], but with the given limits, on ports that are already bound.

@@ -94,6 +94,7 @@ impl RaftNode {
             connections,
             directory,
             proposal_gate: Arc::default(),
+            log: log.clone(),
             alarms: alarms.clone(),
         };
         Ok(Self {

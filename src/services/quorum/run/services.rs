@@ -90,6 +90,7 @@ impl Services {
             members: self.members,
             leader_transfer: self.leader_transfer,
             alarms: node.alarms.clone(),
+            disk_watch: node.tuning.disk_watch.clone(),
             min_ttl: min_ttl(&node.settings),
             progress_interval: Duration::from_millis(node.settings.progress_ms),
             stop_token: stop_token.clone(),

@@ -3,6 +3,7 @@ use super::services::{Services, discovery, log_size_limit};
 use crate::api::{Api, READ_ROLES};
 use crate::bootstrap::{self, PeerDiscovery};
 use crate::compactor;
+use crate::confirmation::keep_contact;
 use crate::error::Result;
 use crate::grpc_server::GrpcServer;
 use crate::leader_transfer::{LeaderTransfer, avoid_leading_without_space};
@@ -114,6 +115,10 @@ impl VoterServer {
         tasks.spawn(infallible(control_elections(self.peers.clone(), self.discovery.clone())));
         tasks.spawn(infallible(api.leases.clone().revoke_expired_leases()));
         tasks.spawn(infallible(self.log_size_limit.run()));
+        tasks.spawn(infallible(keep_contact(
+            self.peers.clone(),
+            self.members.last_responses.clone(),
+        )));
         tasks.spawn(infallible(self.members.finish_interrupted_changes()));
         tasks.spawn(infallible(self.level_raiser.run()));
         tasks.spawn(infallible(follow_higher_votes(

@@ -18,6 +18,8 @@ thread_local! {
 pub struct Simulation {
     pub network: Network,
     pub bug: SimulatedBug,
+    /// Added to each flush of a log.
+    pub flush_millis: std::sync::atomic::AtomicU64,
     rng: Mutex<SeededRng>,
     files: Mutex<BTreeMap<PathBuf, Arc<Mutex<FileContent>>>>,
     /// The power switch of each voter's current run, by data folder.
@@ -41,6 +43,7 @@ impl Simulation {
     /// Starts a simulation in this thread.
     pub fn start(rng: SeededRng, bug: SimulatedBug) -> Arc<Self> {
         let simulation = Arc::new(Self {
+            flush_millis: 0.into(),
             network: Network::default(),
             bug,
             rng: Mutex::new(rng),

@@ -1,5 +1,7 @@
 use super::context::Simulation;
 use crate::log::{LogOp, LogWriter};
+use std::sync::atomic::Ordering;
+use std::time::Duration;
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::time::sleep;
 
@@ -13,6 +15,11 @@ pub async fn write(mut log_writer: LogWriter, mut ops: UnboundedReceiver<LogOp>)
         let mut batch = vec![first];
         while let Ok(op) = ops.try_recv() {
             batch.push(op);
+        }
+        let millis = Simulation::current().map_or(0, |it| it.flush_millis.load(Ordering::Relaxed));
+        if millis > 0 && batch.iter().any(|op| op.committed().is_none()) {
+            log_writer.times.begin();
+            sleep(Duration::from_millis(millis)).await;
         }
         log_writer.write(batch);
     }

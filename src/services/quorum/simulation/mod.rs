@@ -25,6 +25,7 @@ mod returning_voters;
 mod rounds;
 mod scenario;
 mod seeds;
+mod slow_disks;
 mod versions;
 mod voter;
 

@@ -79,6 +79,11 @@ impl DecodedEntries {
         self.commands().all(takes_bounded_time)
     }
 
+    pub fn changes_leases(&self) -> bool {
+        self.commands()
+            .any(|it| matches!(it.kind, Some(Kind::LeaseGrant(_) | Kind::LeaseRevoke(_))))
+    }
+
     fn commands(&self) -> impl Iterator<Item = &Command> {
         let batches = self.entries.iter().filter_map(|(_, content)| match content {
             EntryContent::Commands(batch) => Some(&batch.commands),

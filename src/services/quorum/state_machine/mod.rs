@@ -14,6 +14,7 @@ mod usage;
 
 pub use auto_defragment::defragment_when_full;
 pub use defragment::{DefragmentError, defragment};
+pub use entries::DecodedEntries;
 pub use raft_adapter::StateMachine;
 pub use state::State;
 pub use usage::Size;

@@ -67,6 +67,9 @@ pub struct VoterInfo {
     /// The cluster's level according to the voter's state.
     #[prost(uint32, tag = "14")]
     pub level: u32,
+    /// How long a flush of its log takes at the moment.
+    #[prost(uint64, tag = "15")]
+    pub write_millis: u64,
 }
 
 impl VoterInfo {
@@ -383,6 +386,21 @@ pub struct ReadIndexResponse {
     pub not_leader: bool,
     #[prost(uint64, tag = "2")]
     pub index: u64,
+}
+
+/// Asks a voter whether it still follows the leader with this vote.
+#[derive(Clone, PartialEq, prost::Message)]
+pub struct ConfirmRequest {
+    #[prost(message, optional, tag = "1")]
+    pub envelope: Option<Envelope>,
+    #[prost(message, optional, tag = "2")]
+    pub vote: Option<WireVote>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
+pub struct ConfirmResponse {
+    #[prost(bool, tag = "1")]
+    pub is_confirmed: bool,
 }
 
 /// Asks the leader to renew a lease, or for its remaining time.
