@@ -3,6 +3,8 @@
 
 use crate::pool::{Pool, VoterConnection};
 use crate::{CoordinationError, Result};
+use futures::StreamExt as _;
+use futures::stream::FuturesUnordered;
 use mesoform_backoff::Backoff;
 use std::error::Error;
 use std::time::Duration;
@@ -14,12 +16,14 @@ pub(crate) const CALL_TIMEOUT: Duration = Duration::from_secs(5);
 /// Time limit of one attempt at one voter.
 pub(crate) const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(1);
 
+/// How much longer a call waits while its voter works. A slow disk delays a write by several flushes.
+pub(crate) const EXTRA_TIME: Duration = Duration::from_secs(10);
 const BACKOFF: Backoff = Backoff::from_millis(20, 500);
 
-/// Repeats `attempt`, usually at another voter, until one answers, for at most [`CALL_TIMEOUT`].
+/// Repeats `attempt`, usually at another voter, until one answers, for about [`CALL_TIMEOUT`].
 ///
-/// Only for idempotent requests. `what` names the request in errors. `attempt_timeout` limits each
-/// attempt.
+/// Only for idempotent requests. `what` names the request in errors. After `attempt_timeout`, the next
+/// attempt begins, but a late answer still counts.
 pub(crate) async fn retry<T, F>(
     pool: &Pool,
     what: &'static str,
@@ -29,11 +33,18 @@ pub(crate) async fn retry<T, F>(
 where
     F: Future<Output = std::result::Result<Response<T>, Status>>,
 {
-    retry_until(Instant::now() + CALL_TIMEOUT, pool, what, attempt_timeout, attempt).await
+    retry_until(
+        Instant::now() + pool.patience.adapt(CALL_TIMEOUT),
+        pool,
+        what,
+        attempt_timeout,
+        attempt,
+    )
+    .await
 }
 
 pub(crate) async fn retry_until<T, F>(
-    deadline: Instant,
+    mut deadline: Instant,
     pool: &Pool,
     what: &'static str,
     attempt_timeout: Duration,
@@ -44,11 +55,24 @@ where
 {
     let mut backoff = BACKOFF;
     let mut earlier_cause = None;
+    let (latest, mut attempt_timeout) =
+        (deadline + pool.patience.adapt(EXTRA_TIME), pool.patience.adapt(attempt_timeout));
+    let mut attempts = FuturesUnordered::new();
     loop {
         let connection = pool.connection();
         let limit = attempt_timeout.min(deadline.saturating_duration_since(Instant::now()));
-        let result = timeout(limit, attempt(connection.clone())).await;
+        let (asked, answer) = (connection.clone(), attempt(connection.clone()));
+        attempts.push(async move { (asked, answer.await) });
+        let (connection, result) = match timeout(limit, attempts.next()).await {
+            Ok(Some((asked, answer))) => (asked, Ok(answer)),
+            _ => (connection, Err(())),
+        };
         let (cause, keep_voter) = match result {
+            Err(()) if pool.is_working(&connection) => {
+                attempt_timeout *= 2;
+                deadline = deadline.max(latest.min(Instant::now() + attempt_timeout));
+                (no_answer_within(limit), true)
+            }
             Ok(Ok(response)) => return Ok(response.into_inner()),
             Ok(Err(status)) if is_permanent(&status) => {
                 return Err(CoordinationError::Refused { what, cause: describe_status(&status) });

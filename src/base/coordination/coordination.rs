@@ -23,7 +23,7 @@ const CONSENSUS_KEY: &str = "/mesoform/consensus";
 /// A client of the quorum (the key-value store), whose servers are called voters. Clones share one
 /// connection.
 ///
-/// Each call tries one voter after another, for at most 5 s. Reads are linearizable.
+/// Each call tries one voter after another, for 5 s, or for 15 s at a voter that works but is slow. Reads are linearizable.
 #[derive(Clone)]
 pub struct Coordination {
     pool: Arc<Pool>,
@@ -38,6 +38,13 @@ impl Coordination {
         let pool = Pool::new(settings, identity)?;
         health_check::start(&pool);
         Ok(Self { pool })
+    }
+
+    /// Lets all time limits grow with a TTL above the default.
+    #[must_use]
+    pub fn with_leadership_ttl(self, ttl: Duration) -> Self {
+        self.pool.patience.set_ttl(ttl);
+        self
     }
 
     /// Checks with a linearizable read whether the quorum has a leader and a reachable majority.
@@ -65,8 +72,8 @@ impl Coordination {
     ) -> Vec<(String, std::result::Result<VoterStatus, String>)> {
         let endpoints = self.pool.endpoints();
         let mut reads = Vec::new();
-        for endpoint in endpoints {
-            reads.push(voters::status(endpoint.clone(), limit));
+        for index in 0..endpoints.len() {
+            reads.push(voters::status(&self.pool, index, limit));
         }
         let statuses = join_all(reads).await;
         endpoints.iter().map(|endpoint| endpoint.name().to_owned()).zip(statuses).collect()

@@ -1,3 +1,4 @@
+use crate::patience::Patience;
 use crate::{CoordinationError, Result};
 use http::Uri;
 use hyper_util::rt::TokioIo;
@@ -18,7 +19,7 @@ use tonic::transport::{Channel, Endpoint};
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 /// etcd closes the connections of clients that ping more often than every 5 s.
 const PING_INTERVAL: Duration = Duration::from_secs(6);
-const PING_TIMEOUT: Duration = Duration::from_secs(2);
+const PING_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The encryption of a connection.
 #[derive(Clone)]
@@ -74,9 +75,7 @@ impl VoterEndpoint {
         }
         ServerName::try_from(host_of(&uri))
             .map_err(|_| invalid("the host is neither a name nor an address"))?;
-        let endpoint = Endpoint::from(uri)
-            .http2_keep_alive_interval(PING_INTERVAL)
-            .keep_alive_timeout(PING_TIMEOUT);
+        let endpoint = Endpoint::from(uri).http2_keep_alive_interval(PING_INTERVAL);
         Ok(Self { name: name.to_owned(), endpoint, security })
     }
 
@@ -86,11 +85,12 @@ impl VoterEndpoint {
     }
 
     /// A channel that connects at the first call. The connector adds TLS, so tonic uses plain HTTP/2.
-    pub(crate) fn channel(&self) -> Channel {
-        let security = self.security.clone();
-        self.endpoint.connect_with_connector_lazy(tower::service_fn(move |uri: Uri| {
-            let security = security.clone();
-            async move { connect(uri, security).await.map(TokioIo::new) }
+    pub(crate) fn channel(&self, patience: &Patience) -> Channel {
+        let (security, patience) = (self.security.clone(), patience.clone());
+        let endpoint = self.endpoint.clone().keep_alive_timeout(patience.adapt(PING_TIMEOUT));
+        endpoint.connect_with_connector_lazy(tower::service_fn(move |uri: Uri| {
+            let (security, limit) = (security.clone(), patience.adapt(CONNECT_TIMEOUT));
+            async move { connect(uri, security, limit).await.map(TokioIo::new) }
         }))
     }
 }
@@ -100,7 +100,7 @@ trait ByteStream: AsyncRead + AsyncWrite + Unpin + Send {}
 
 impl<T: AsyncRead + AsyncWrite + Unpin + Send> ByteStream for T {}
 
-async fn connect(uri: Uri, security: Security) -> io::Result<Box<dyn ByteStream>> {
+async fn connect(uri: Uri, security: Security, limit: Duration) -> io::Result<Box<dyn ByteStream>> {
     let host = host_of(&uri);
     let port = uri.port_u16().ok_or_else(|| io::Error::other("the endpoint has no port"))?;
     let name = ServerName::try_from(host.clone()).map_err(io::Error::other)?;
@@ -114,7 +114,7 @@ async fn connect(uri: Uri, security: Security) -> io::Result<Box<dyn ByteStream>
             }
         })
     };
-    timeout(CONNECT_TIMEOUT, open).await.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))
+    timeout(limit, open).await.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))
 }
 
 /// The host without the brackets of an IPv6 address.
@@ -127,7 +127,7 @@ fn host_of(uri: &Uri) -> String {
 /// # Errors
 /// The endpoint is invalid, or the certificates are unusable.
 pub fn dial(endpoint: &str, identity: &Identity) -> Result<Channel> {
-    Ok(VoterEndpoint::new(endpoint, Security::for_voters(identity)?)?.channel())
+    Ok(VoterEndpoint::new(endpoint, Security::for_voters(identity)?)?.channel(&Patience::default()))
 }
 
 /// Like [`dial`], but for a member of an external etcd.
@@ -135,7 +135,8 @@ pub fn dial(endpoint: &str, identity: &Identity) -> Result<Channel> {
 /// # Errors
 /// The endpoint is invalid, or the certificates are unusable.
 pub fn dial_etcd(endpoint: &str, etcd: &EtcdSettings) -> Result<Channel> {
-    Ok(VoterEndpoint::new(endpoint, Security::for_external_etcd(etcd)?)?.channel())
+    Ok(VoterEndpoint::new(endpoint, Security::for_external_etcd(etcd)?)?
+        .channel(&Patience::default()))
 }
 
 #[cfg(test)]

@@ -7,7 +7,7 @@ use mesoform_etcd::client::MaintenanceClient;
 use mesoform_etcd::pb::StatusRequest;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 use tonic::Code;
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
@@ -23,7 +23,7 @@ pub(crate) fn start(pool: &Arc<Pool>) {
 async fn run(pool: Weak<Pool>) {
     let mut failures = 0;
     while let Some(pool) = pool.upgrade() {
-        failures = match check_or_switch(&pool).await {
+        failures = match check_or_switch(&pool, failures + 1 >= pool.voter_count()).await {
             true => 0,
             false => failures + 1,
         };
@@ -33,10 +33,15 @@ async fn run(pool: Weak<Pool>) {
     }
 }
 
-/// Returns whether the voter in use is healthy. If not, switches to another one.
-async fn check_or_switch(pool: &Pool) -> bool {
-    let connection = pool.connection();
-    match find_problem(&connection).await {
+/// Returns whether the voter in use is healthy. If not, switches to another one. `is_last`: all others have failed.
+async fn check_or_switch(pool: &Pool, is_last: bool) -> bool {
+    let (connection, began) = (pool.connection(), Instant::now());
+    let problem = find_problem(pool, &connection).await;
+    // One voter that hangs is no sign of an overload.
+    if problem.is_none() || is_last {
+        pool.patience.record_answer(began.elapsed());
+    }
+    match problem {
         None => true,
         Some(cause) => {
             pool.switch_voter(&connection, &cause);
@@ -46,11 +51,14 @@ async fn check_or_switch(pool: &Pool) -> bool {
 }
 
 /// Returns why the voter is unhealthy. A rejected status request does not count, since other requests may work.
-async fn find_problem(connection: &VoterConnection) -> Option<String> {
+async fn find_problem(pool: &Pool, connection: &VoterConnection) -> Option<String> {
     let mut client = MaintenanceClient::new(connection.channel.clone());
-    match timeout(TIMEOUT, client.status(StatusRequest {})).await {
-        Ok(Ok(status)) if status.get_ref().leader == 0 => Some("the voter knows no leader".into()),
-        Ok(Ok(_)) => None,
+    match timeout(pool.patience.adapt(TIMEOUT), client.status(StatusRequest {})).await {
+        Ok(Ok(status)) => {
+            let has_leader = status.get_ref().leader != 0;
+            pool.record_status(connection.endpoint_index, has_leader);
+            (!has_leader).then(|| "the voter knows no leader".into())
+        }
         // tonic reports a broken connection as `Unknown`.
         Ok(Err(status)) if matches!(status.code(), Code::Unavailable | Code::Unknown) => {
             Some(status.message().into())

@@ -18,6 +18,7 @@ mod keys;
 mod list;
 mod observe;
 mod op;
+mod patience;
 mod pool;
 mod position;
 mod snapshot;

@@ -1,12 +1,19 @@
 use crate::endpoint::{Security, VoterEndpoint};
+use crate::patience::Patience;
 use crate::{CoordinationError, Result};
 use mesoform_identity::Identity;
 use mesoform_settings::QuorumClientSettings;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 use tokio::sync::watch;
+use tokio::time::Instant;
 use tokio_util::task::TaskTracker;
 use tonic::transport::Channel;
+
+/// A connection without an answer for this long is replaced. Earlier, a new handshake would only add to an overload.
+const MAX_SILENCE: Duration = Duration::from_secs(3);
 
 /// The voters (the servers of the quorum, the key-value store) and the connection to one of them.
 /// All calls use this connection until a call fails.
@@ -19,6 +26,23 @@ pub(crate) struct Pool {
     pub(crate) external_etcd: Option<ExternalEtcd>,
     /// The tasks of all candidacies, until they are withdrawn.
     pub(crate) candidacies: TaskTracker,
+    pub(crate) patience: Patience,
+    /// One for each endpoint.
+    links: Mutex<Vec<Link>>,
+}
+
+struct Link {
+    channel: Channel,
+    created_at: Instant,
+    answered_at: Option<Instant>,
+    /// Whether the last answer has named a leader.
+    has_leader: bool,
+}
+
+impl Link {
+    fn new(channel: Channel) -> Self {
+        Self { channel, created_at: Instant::now(), answered_at: None, has_leader: false }
+    }
 }
 
 /// The state of the checks in [`crate::external_etcd`].
@@ -34,7 +58,7 @@ pub(crate) struct ExternalEtcd {
 pub(crate) struct VoterConnection {
     pub(crate) channel: Channel,
     number: u64,
-    endpoint_index: usize,
+    pub(crate) endpoint_index: usize,
 }
 
 impl Pool {
@@ -51,8 +75,10 @@ impl Pool {
         }
         // A random start spreads the clients across the voters.
         let endpoint_index = rand::random_range(0..endpoints.len());
+        let patience = Patience::default();
+        let links = Vec::from_iter(endpoints.iter().map(|it| Link::new(it.channel(&patience))));
         let connection = VoterConnection {
-            channel: endpoints[endpoint_index].channel(),
+            channel: links[endpoint_index].channel.clone(),
             number: 0,
             endpoint_index,
         };
@@ -65,6 +91,8 @@ impl Pool {
             prefix: settings.etcd.as_ref().map(|etcd| etcd.prefix.clone()).unwrap_or_default(),
             external_etcd: settings.etcd.as_ref().map(external),
             candidacies: TaskTracker::new(),
+            patience,
+            links: Mutex::new(links),
         }))
     }
 
@@ -94,8 +122,36 @@ impl Pool {
         self.endpoints.len()
     }
 
-    /// Connects to the next voter, unless another call has already replaced `connection`. If there is only one
-    /// voter, connects to it again.
+    /// The channel to the endpoint with this index.
+    pub(crate) fn channel(&self, index: usize) -> Channel {
+        let link = &mut self.links()[index];
+        if link.answered_at.unwrap_or(link.created_at).elapsed() > self.patience.adapt(MAX_SILENCE)
+        {
+            *link = Link::new(self.endpoints[index].channel(&self.patience));
+        }
+        link.channel.clone()
+    }
+
+    /// Records a voter's answer to a request for its status.
+    pub(crate) fn record_status(&self, index: usize, has_leader: bool) {
+        let link = &mut self.links()[index];
+        (link.answered_at, link.has_leader) = (Some(Instant::now()), has_leader);
+    }
+
+    /// Whether the voter has just reported a leader. Then an unanswered request is only slow.
+    pub(crate) fn is_working(&self, connection: &VoterConnection) -> bool {
+        let link = &self.links()[connection.endpoint_index];
+        link.has_leader
+            && link
+                .answered_at
+                .is_some_and(|at| at.elapsed() < self.patience.adapt(Duration::from_secs(1)))
+    }
+
+    fn links(&self) -> MutexGuard<'_, Vec<Link>> {
+        self.links.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Goes on to the next voter, unless another call has already replaced `connection`.
     pub(crate) fn switch_voter(&self, connection: &VoterConnection, cause: &str) {
         self.current.send_if_modified(|current| {
             if current.number != connection.number {
@@ -108,7 +164,7 @@ impl Pool {
                 cause,
                 "switching to another voter"
             );
-            let channel = self.endpoints[endpoint_index].channel();
+            let channel = self.channel(endpoint_index);
             *current = VoterConnection { channel, number: current.number + 1, endpoint_index };
             true
         });

@@ -1,7 +1,7 @@
 //! Asks each voter (each server of the key-value store) for its own state.
 
 use crate::call::describe_status;
-use crate::endpoint::VoterEndpoint;
+use crate::pool::Pool;
 use mesoform_etcd::client::{ClusterClient, MaintenanceClient};
 use mesoform_etcd::pb::{MemberListRequest, StatusRequest};
 use std::time::Duration;
@@ -17,14 +17,17 @@ pub struct VoterStatus {
     pub version: String,
     /// Alarms, and the lack of a leader.
     pub errors: Vec<String>,
+    /// See `StatusResponse::disk_warnings`.
+    pub disk_warnings: String,
 }
 
 /// The error is the cause.
 pub(crate) async fn status(
-    endpoint: VoterEndpoint,
+    pool: &Pool,
+    index: usize,
     limit: Duration,
 ) -> Result<VoterStatus, String> {
-    let channel = endpoint.channel();
+    let (channel, limit) = (pool.channel(index), pool.patience.adapt(limit));
     let (mut maintenance, mut cluster) =
         (MaintenanceClient::new(channel.clone()), ClusterClient::new(channel));
     let read = async {
@@ -34,6 +37,7 @@ pub(crate) async fn status(
     let no_answer = |_| format!("no answer within {} s", limit.as_secs_f64());
     let (status, members) = tokio::time::timeout(limit, read).await.map_err(no_answer)?;
     let status = status.map_err(|error| describe_status(&error))?.into_inner();
+    pool.record_status(index, status.leader != 0);
     let id = status.header.map(|header| header.member_id);
     let members = members.map(|list| list.into_inner().members).unwrap_or_default();
     Ok(VoterStatus {
@@ -42,5 +46,6 @@ pub(crate) async fn status(
         knows_leader: status.leader != 0,
         version: status.version,
         errors: status.errors,
+        disk_warnings: status.disk_warnings,
     })
 }

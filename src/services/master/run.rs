@@ -55,7 +55,8 @@ async fn start(
 ) -> Result<(), MasterError> {
     let identity = Identity::load(&settings.pki)?.require(Role::Master, &settings.cluster)?;
     let http_servers = bind_http_servers(&settings, &identity).await?;
-    let coordination = Coordination::connect(&settings.quorum, &identity)?;
+    let coordination = Coordination::connect(&settings.quorum, &identity)?
+        .with_leadership_ttl(Duration::from_millis(settings.leadership_ttl_ms));
     let mut parts = MasterParts::new(&settings, Quorum::new(coordination.clone()));
     let limits = &mut parts.leader_loop.limits;
     match agent_routes {

@@ -40,7 +40,7 @@ pub(crate) enum Effect {
     FindPredecessor { revision: i64 },
     /// Watch `key` from the position `from` on, until it is deleted.
     WatchPredecessor { key: Vec<u8>, from: Position },
-    /// Renew `lease` within `timeout`.
+    /// Renew `lease`, with a further attempt after `timeout`.
     Renew { lease: i64, timeout: Duration },
 }
 

@@ -8,6 +8,7 @@ use crate::op::created_at_revision;
 use crate::pool::{Pool, VoterConnection};
 use crate::watch::wait_until_deleted;
 use crate::{CoordinationError, Result};
+use futures::stream::FuturesUnordered;
 use mesoform_etcd::client::{KvClient, LeaseClient};
 use mesoform_etcd::pb::request_op::Request;
 use mesoform_etcd::pb::response_op::Response;
@@ -86,6 +87,16 @@ impl Candidacy {
             LeaseClient::new(connection.channel).lease_grant(LeaseGrantRequest { ttl, id: 0 }).await
         })
         .await?;
+        // After a slow grant, little of the lease's time would be left.
+        let sent = match sent.elapsed() > self.ttl / 6 {
+            true => {
+                match timeout(self.ttl, self.renew_at(self.pool.connection(), granted.id)).await {
+                    Ok(Input::Renewed { sent }) => sent,
+                    _ => sent,
+                }
+            }
+            false => sent,
+        };
         Ok(Input::Granted { lease: granted.id, sent })
     }
 
@@ -140,20 +151,32 @@ impl Candidacy {
         Ok(Input::PredecessorFound { key, at })
     }
 
-    /// Renews the lease with a single attempt at one voter. After an error the next call uses
-    /// another voter.
-    async fn renew(&self, lease: i64, max_wait: Duration) -> Input {
-        let (connection, sent) = (self.pool.connection(), Instant::now());
-        let cause =
-            match timeout(max_wait.min(ATTEMPT_TIMEOUT), keep_alive(&connection, lease)).await {
-                Ok(Ok(Some(ttl))) if ttl > 0 => return Input::Renewed { sent },
-                // etcd reports a TTL of 0 if the lease does not exist.
-                Ok(Ok(Some(_))) => return Input::LeaseGone,
-                Ok(Ok(None)) => "no answer to the renewal".to_owned(),
-                Ok(Err(status)) if status.code() == Code::NotFound => return Input::LeaseGone,
-                Ok(Err(status)) => describe_status(&status),
-                Err(_) => "no answer to the renewal in time".to_owned(),
-            };
+    /// Begins a further attempt after each `interval`, and takes the first answer. The candidacy's end limits this.
+    async fn renew(&self, lease: i64, interval: Duration) -> Input {
+        let mut attempts = FuturesUnordered::new();
+        loop {
+            let connection = self.pool.connection();
+            attempts.push(self.renew_at(connection.clone(), lease));
+            if let Ok(Some(answer)) = timeout(interval, attempts.next()).await {
+                return answer;
+            }
+            if !self.pool.is_working(&connection) {
+                self.pool.switch_voter(&connection, "no answer to the renewal in time");
+            }
+        }
+    }
+
+    /// After an error, the next call uses another voter.
+    async fn renew_at(&self, connection: VoterConnection, lease: i64) -> Input {
+        let sent = Instant::now();
+        let cause = match keep_alive(&connection, lease).await {
+            Ok(Some(ttl)) if ttl > 0 => return Input::Renewed { sent },
+            // etcd reports a TTL of 0 if the lease does not exist.
+            Ok(Some(_)) => return Input::LeaseGone,
+            Ok(None) => "no answer to the renewal".to_owned(),
+            Err(status) if status.code() == Code::NotFound => return Input::LeaseGone,
+            Err(status) => describe_status(&status),
+        };
         tracing::debug!(election = self.election, cause, "the lease was not renewed");
         self.pool.switch_voter(&connection, &cause);
         Input::NotRenewed

@@ -2,7 +2,7 @@ use super::effects::Candidacy;
 use super::task::CandidacyState;
 use super::write_fence::WriteFence;
 use crate::call::{
-    ATTEMPT_TIMEOUT, CALL_TIMEOUT, describe_status, is_overloaded, is_permanent,
+    ATTEMPT_TIMEOUT, CALL_TIMEOUT, EXTRA_TIME, describe_status, is_overloaded, is_permanent,
     is_retryable_refusal,
 };
 use crate::op::{created_at_revision, modified_at_revision};
@@ -17,7 +17,7 @@ use std::sync::Arc;
 use std::time::Instant;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
-use tokio::time::{sleep, timeout_at};
+use tokio::time::{sleep, sleep_until};
 use tokio_util::sync::{CancellationToken, DropGuard};
 use tonic::{Code, Status};
 
@@ -185,7 +185,7 @@ impl Leadership {
     /// effect. [`CALL_TIMEOUT`] limits all attempts together.
     async fn send(&self, request: &TxnRequest) -> Result<TxnResponse, WriteError> {
         let pool = &self.candidacy.pool;
-        let deadline = Instant::now() + CALL_TIMEOUT;
+        let deadline = Instant::now() + pool.patience.adapt(CALL_TIMEOUT);
         let mut attempts = 0;
         loop {
             let connection = pool.connection();
@@ -217,21 +217,33 @@ impl Leadership {
         }
     }
 
-    /// Returns the response of `call`, or `Err(None)` on timeout. If another call finds that the
-    /// voter hangs, waits at most [`ATTEMPT_TIMEOUT`] longer.
+    /// Returns the response of `call`, or `Err(None)` on timeout. The wait ends early if another call finds that the
+    /// voter hangs, and late if the voter works.
     async fn wait_for_answer<T>(
         &self,
         connection: &VoterConnection,
         deadline: Instant,
         call: impl Future<Output = Result<T, Status>>,
     ) -> Result<T, Option<Status>> {
+        let pool = &self.candidacy.pool;
         let voter_hangs = async {
-            self.candidacy.pool.wait_until_replaced(connection).await;
-            sleep(ATTEMPT_TIMEOUT).await;
+            pool.wait_until_replaced(connection).await;
+            sleep(pool.patience.adapt(ATTEMPT_TIMEOUT)).await;
+        };
+        let give_up = async {
+            tokio::select! {
+                () = voter_hangs => {}
+                () = sleep_until(deadline.into()) => {}
+            }
+            while pool.is_working(connection)
+                && Instant::now() < deadline + pool.patience.adapt(EXTRA_TIME)
+            {
+                sleep(ATTEMPT_TIMEOUT).await;
+            }
         };
         tokio::select! {
-            answer = timeout_at(deadline.into(), call) => answer.map_err(|_| None)?.map_err(Some),
-            () = voter_hangs => Err(None),
+            answer = call => answer.map_err(Some),
+            () = give_up => Err(None),
         }
     }
 

@@ -81,7 +81,12 @@ async fn read_events(
     cursor: &mut Cursor,
     events: &Sender<WatchEvent>,
 ) -> StreamEnd {
-    let mut answers = match timeout(ATTEMPT_TIMEOUT, open_stream(connection, cursor)).await {
+    let mut answers = match timeout(
+        pool.patience.adapt(ATTEMPT_TIMEOUT),
+        open_stream(connection, cursor),
+    )
+    .await
+    {
         Ok(Ok(answers)) => answers,
         Ok(Err(status)) => return StreamEnd::Failed(describe_status(&status)),
         Err(_) => return StreamEnd::Failed("the voter does not answer".into()),
