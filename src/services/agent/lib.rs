@@ -24,6 +24,7 @@ mod error;
 mod event;
 pub mod executor;
 mod executor_api;
+mod findings;
 mod formats;
 mod gc;
 mod host;

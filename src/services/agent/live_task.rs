@@ -16,6 +16,8 @@ pub struct LiveTask {
     /// The IP addresses of its container. Empty if the task uses the host's network, or has not started.
     pub addresses: Vec<IpAddr>,
     pub process: Option<MainProcess>,
+    /// Why its health check could not be run for a long time.
+    pub unchecked: Option<String>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -37,6 +39,7 @@ impl LiveTask {
         Self {
             key: key.clone(),
             is_private: info.is_private(),
+            unchecked: running.and_then(|it| it.troubles.unchecked.clone()),
             ports: ports.chain(published).collect(),
             addresses: running.map(|it| it.addresses.clone()).unwrap_or_default(),
             process: running.map(|it| it.pid).filter(|pid| *pid > 0).map(process),

@@ -105,7 +105,11 @@ pub async fn run_with(
         containers: crate::prepare::ContainerDefaults::of(&settings),
         lookups: Default::default(),
         loads: Default::default(),
+        findings: privacy.feed.as_ref().map(|feed| feed.findings.clone()).unwrap_or_default(),
     };
+    let measuring =
+        crate::findings::keep_current(api.clone(), settings.clone(), privacy.feed.clone());
+    tokio::spawn(shutdown.clone().run_until_cancelled_owned(measuring));
     tokio::spawn(
         shutdown.clone().run_until_cancelled_owned(api::load::keep_measuring(api.clone())),
     );
@@ -220,6 +224,15 @@ fn core(settings: &AgentSettings, store: &Store, stored: &AgentState) -> Result<
     let tasks = store.load_tasks()?;
     store.erase_leftover_secrets(&tasks);
     let core = Core::new(host, id, stored.newest_leader(), tasks, Binary::new_uuid);
+    let is_only_here = |all: &[String]| match all {
+        [only] => only
+            .rsplit_once(':')
+            .is_some_and(|(host, _)| host.trim_matches(['[', ']']) == settings.address),
+        _ => false,
+    };
+    let core = core.on_host_of_only_master(
+        is_only_here(&settings.masters) && is_only_here(&settings.schedulers),
+    );
     Ok(core.with_reservations(volumes::load(&store.paths)?))
 }
 

@@ -37,8 +37,14 @@ impl Probe {
     pub async fn run(&self, timeout: Duration) -> Option<Result<(), String>> {
         match self.status(0, timeout).await {
             Ok(Some(100..=199)) if matches!(self, Self::Http { ignore_1xx: true, .. }) => None,
+            Err(_) if !Self::can_run() => None,
             status => Some(status.and_then(Self::judge)),
         }
+    }
+
+    /// False if this process gets no socket. A failure is then not the fault of the app.
+    pub fn can_run() -> bool {
+        tokio::net::TcpSocket::new_v4().is_ok()
     }
 
     /// Follows redirects as Mesos does, and returns the status of the last response; `None` for TCP.

@@ -116,7 +116,8 @@ impl Tracker {
         (self.healthy.is_none() && at < self.next_probe.min(self.grace_ends)).then_some(at)
     }
 
-    fn schedule_next(&mut self, now: Duration) {
+    /// Ends the due probe without a result.
+    pub fn schedule_next(&mut self, now: Duration) {
         let regular = self.next_probe.saturating_add(self.timing.interval);
         self.next_probe = regular.max(now.saturating_add(MIN_PAUSE));
     }

@@ -47,6 +47,7 @@ impl AgentLoop {
                 let grace_ms = u64::try_from(grace.as_millis()).unwrap_or(u64::MAX);
                 self.send_request(&key, ExecutorRequest::Kill { grace_ms });
             }
+            Effect::Instruct { key, request } => self.send_request(&key, request),
             Effect::Release { key } => {
                 self.send_request(&key, ExecutorRequest::Acknowledge);
                 self.executor_watches.remove(&key);
@@ -103,7 +104,8 @@ impl AgentLoop {
         let docker = task.info().container.iter().flat_map(|container| &container.docker);
         let mut parameters = docker.flat_map(|docker| &docker.parameters);
         let has_own_weight = parameters.any(|it| ["cpu-shares", "c"].contains(&it.key.as_str()));
-        if task.has_image() && task.running.is_none() && !has_own_weight {
+        let is_new = task.running.as_ref().is_none_or(|earlier| earlier.pid != running.pid);
+        if task.has_image() && is_new && !has_own_weight {
             let cpus = launcher::amount(&task.info().resources, "cpus");
             tokio::spawn(launcher::set_container_weight(running.pid, cpus));
         }

@@ -68,6 +68,7 @@ pub struct Api {
     pub containers: crate::prepare::ContainerDefaults,
     pub lookups: engine::Lookups,
     pub loads: watch::Sender<load::Loads>,
+    pub findings: watch::Sender<Vec<mesoform_api::monitoring::Problem>>,
 }
 
 /// The routes of the API.

@@ -32,6 +32,7 @@ pub fn of(view: &View, api: &Api) -> AgentStatus {
         tasks,
         privacy_problem: privacy.problem,
         private_ports: privacy.ports,
+        findings: api.findings.borrow().clone(),
         pending_updates: view.tasks.iter().map(|task| task.pending_updates).sum(),
     }
 }

@@ -49,6 +49,7 @@ impl TestApi {
             responses: SharedResponses::default(),
             containers: crate::prepare::tests::unprivileged().containers,
             loads: Default::default(),
+            findings: Default::default(),
             lookups: Default::default(),
         });
         Self { router, events, changes, connection, _condition }

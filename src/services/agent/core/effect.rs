@@ -1,4 +1,5 @@
 use super::{Launch, Progress, ReservationChange, Task, TaskKey, ToExecutor};
+use crate::executor::protocol::ExecutorRequest;
 use mesoform_mesos::AgentId;
 use mesoform_mesos::agent_protocol::{FencingToken, Pong, Report};
 use std::time::Duration;
@@ -36,6 +37,11 @@ pub enum Effect {
     Kill {
         key: TaskKey,
         grace: Duration,
+    },
+    /// Tell the executor of an instance how to keep it alive, or that it may end.
+    Instruct {
+        key: TaskKey,
+        request: ExecutorRequest,
     },
     /// Tell the executor that the exit of its task is stored, so that it may stop.
     Release {

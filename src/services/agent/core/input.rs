@@ -1,5 +1,6 @@
 use super::TaskKey;
 use crate::executor::Exit;
+use crate::executor::protocol::Troubles;
 use mesoform_mesos::agent_protocol::MasterMessage;
 use std::net::IpAddr;
 use std::time::Duration;
@@ -52,4 +53,5 @@ pub struct Running {
     pub health_message: Option<String>,
     /// Mesos' `CheckStatusInfo`.
     pub check_status: Option<Box<serde_json::Value>>,
+    pub troubles: Box<Troubles>,
 }

@@ -74,6 +74,9 @@ impl Core {
             effects.push(Effect::StoreAgentId(agent_id));
         }
         self.registered_leader = Some(revision);
+        if !std::mem::replace(&mut self.has_registered, true) {
+            effects.extend(self.tasks.keys().filter_map(|key| self.instruct_executor(key)));
+        }
         (self.reservations.applied, self.reservations.have_diverged) = (None, false);
         self.tasks.values_mut().for_each(Task::reset_backoff);
         effects.extend(self.send_due_updates(now));
@@ -196,6 +199,7 @@ impl Core {
             return vec![];
         }
         let mut effects = vec![Effect::store_progress(&key, task)];
+        effects.extend(super::keeping::permit_end(&key, task));
         effects.extend(self.send_due_updates(now));
         effects
     }

@@ -7,6 +7,7 @@ mod custom;
 mod effect;
 mod group;
 mod input;
+mod keeping;
 mod key;
 mod launch_timer;
 mod messages;
@@ -70,6 +71,9 @@ pub struct Core {
     ended_tasks: BTreeMap<TaskState, u64>,
     /// Set once a master has requested a shutdown. The agent stops when all tasks have ended.
     shutdown_reason: Option<String>,
+    is_only_master: bool,
+    /// Whether this process was ever registered.
+    has_registered: bool,
 }
 
 impl Core {
@@ -99,6 +103,8 @@ impl Core {
             reservations: Reservations::default(),
             ended_tasks: BTreeMap::new(),
             shutdown_reason: None,
+            is_only_master: false,
+            has_registered: false,
         }
     }
 
@@ -250,7 +256,12 @@ impl Core {
         }
         let ended = matches!(executor_event, ExecutorEvent::Ended(_));
         let mut effects = Vec::new();
-        let statuses = status::apply_event(task, &executor_event, &self.boot_id);
+        let mut statuses = status::apply_event(task, &executor_event, &self.boot_id);
+        if let ExecutorEvent::Running(running) = &executor_event
+            && !task.is_ended()
+        {
+            statuses.extend(keeping::statuses(task, running));
+        }
         if !statuses.is_empty() {
             for status in statuses {
                 let update = self.status_builder.update(status, task, self.agent_id.as_ref(), now);
@@ -264,6 +275,7 @@ impl Core {
         if ended {
             effects.push(Effect::Release { key: key.clone() });
         }
+        effects.extend(self.instruct_executor(key));
         effects.extend(self.send_due_updates(now));
         effects.extend(self.complete_shutdown());
         effects

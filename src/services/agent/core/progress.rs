@@ -59,6 +59,9 @@ pub struct Progress {
     pub statuses: Vec<TaskStatus>,
     #[serde(default, skip_serializing_if = "is_default")]
     pub custom: CustomProgress,
+    /// The reported restarts by its executor.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub restarts: u32,
 }
 
 /// The state of a custom executor, or of one of its tasks.
@@ -135,6 +138,7 @@ impl Default for Progress {
             started_ms: None,
             is_overdue: false,
             healthy: None,
+            restarts: 0,
             statuses: Vec::new(),
             custom: CustomProgress::default(),
         }

@@ -3,7 +3,7 @@ use super::{GroupRole, Launch, Now, Progress, Running};
 use crate::executor::Exit;
 use mesoform_backoff::Backoff;
 use mesoform_mesos::agent_protocol::{StatusUpdate, TaskReport};
-use mesoform_mesos::{Binary, TaskInfo, TaskState, capability};
+use mesoform_mesos::{Binary, Keeping, TaskInfo, TaskState, capability};
 use std::time::Duration;
 
 /// Time after which an unacknowledged update is sent again. The delay doubles with each resend.
@@ -42,8 +42,9 @@ impl Task {
     }
 
     pub(super) fn recovered(launch: Launch, progress: Progress) -> Self {
-        let (due, resend_backoff) =
-            (Duration::ZERO, Backoff::new(FIRST_RESEND_DELAY, MAX_RESEND_DELAY));
+        // The end of an instance waits for an acknowledgement.
+        let longest = Keeping::of(&launch.task).map_or(MAX_RESEND_DELAY, |_| FIRST_RESEND_DELAY);
+        let (due, resend_backoff) = (Duration::ZERO, Backoff::new(FIRST_RESEND_DELAY, longest));
         let is_member = matches!(launch.group, Some(GroupRole::Member { .. }));
         Self {
             waits_for_owner: is_member && progress.state == TaskState::Staging,
@@ -160,6 +161,15 @@ impl Task {
         if self.progress.pending.is_empty() {
             self.due = now.monotonic;
             self.resend_backoff.reset();
+        }
+        // An instance may change for days without a scheduler. Only the first pending update is on its way.
+        let is_outdated = |it: &StatusUpdate| {
+            (it.status.state, &it.status.reason) == (update.status.state, &update.status.reason)
+        };
+        if Keeping::of(self.info()).is_some()
+            && let Some(index @ 1..) = self.progress.pending.iter().rposition(is_outdated)
+        {
+            self.progress.pending.remove(index);
         }
         self.progress.pending.push(update);
     }

@@ -28,6 +28,10 @@ pub enum Event {
     Ended(Ended),
     /// The result of the health checks changed.
     Health(Health),
+    /// The health check has failed too often in a row. `None`: it passes again.
+    Unfit(Option<Failure>),
+    /// Why the health check could not be run for a long time. `None`: it runs again.
+    Unchecked(Option<String>),
     /// A new `CheckStatusInfo`.
     Checked(serde_json::Value),
     /// The task must end because of a failure. It gets SIGTERM, and SIGKILL after `grace`.
@@ -36,8 +40,7 @@ pub enum Event {
     Execute(Execute),
     /// Start the command of a session beside a plain process.
     Spawn(Spawn),
-    /// The time limit of an [`Event::Execute`] has expired, and the caller has dropped the receiver
-    /// of the result.
+    /// The time limit of an [`Event::Execute`] has expired.
     CommandTimedOut,
     /// The runtime has removed everything that it created for the task.
     ContainerRemoved,
@@ -84,9 +87,25 @@ pub struct Execute {
     pub command: Vec<String>,
     /// Variables in addition to the task's own.
     pub environment: Vec<(String, String)>,
-    /// Receives the exit status, or the reason why the command could not be run. To kill the command, drop the receiver
-    /// and send [`Event::CommandTimedOut`].
-    pub reply: oneshot::Sender<Result<i32, String>>,
+    /// The command is killed after this time. An engine's delays do not count.
+    pub limit: Duration,
+    /// Receives the exit status.
+    pub reply: oneshot::Sender<Result<i32, CheckError>>,
+}
+
+/// Why a check has no exit status or response.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum CheckError {
+    /// It counts against the app.
+    Failed(String),
+    /// The engine, the host or mesoform is at fault, so the app's health is unknown.
+    NotRun(String),
+}
+
+impl CheckError {
+    pub fn timed_out(limit: Duration) -> Self {
+        Self::Failed(format!("timed out after {limit:?}"))
+    }
 }
 
 /// A command to run with the task's environment, working directory and user.

@@ -6,7 +6,7 @@ use super::events::{self, Ended, Event, EventSender, Events, Health, Started};
 use super::lifecycle::{Effect, Input, Lifecycle};
 use super::oom::MemoryWatch;
 use super::output::Output;
-use super::protocol::{ExecutorMessage, ExecutorRequest};
+use super::protocol::{ExecutorMessage, ExecutorRequest, Troubles};
 use super::runtime::{self, Runtime};
 use super::session::Sessions;
 use super::signals::{SignalKind, Signals};
@@ -17,6 +17,7 @@ use super::{
 use crate::disk;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use std::mem::ManuallyDrop;
+use std::net::IpAddr;
 use std::os::fd::{AsFd as _, FromRawFd as _, OwnedFd};
 use std::os::unix::net::UnixListener;
 use std::path::{Path, PathBuf};
@@ -62,6 +63,11 @@ pub struct ExecutorLoop {
     /// The task's present state, which new clients get first.
     last_message: Option<ExecutorMessage>,
     stopping: bool,
+    troubles: Troubles,
+    /// The end before a restart that has not succeeded yet.
+    last_crash: Option<String>,
+    /// The task's own address in its last run.
+    last_address: Option<IpAddr>,
 }
 
 impl ExecutorLoop {
@@ -92,6 +98,9 @@ impl ExecutorLoop {
             recording_failures: 0,
             last_message: None,
             stopping: false,
+            troubles: Troubles::default(),
+            last_crash: None,
+            last_address: None,
             task,
         })
     }
@@ -110,11 +119,40 @@ impl ExecutorLoop {
 
     /// Handles expired timers, and checks whether all clients have acknowledged the exit.
     fn update_lifecycle(&mut self) {
+        if self.clients.is_empty() {
+            self.handle(Input::AgentLeft);
+        }
+        self.handle(Input::Tick);
+        if self.runtime.is_clean() {
+            self.handle(Input::Clean);
+        }
+        self.report_troubles();
         // The lifecycle ignores this input until the exit is recorded.
         if self.runtime.is_clean() && self.clients.iter().all(|client| client.acknowledged) {
             self.handle(Input::AllAcknowledged);
         }
-        self.handle(Input::Tick);
+    }
+
+    fn report_troubles(&mut self) {
+        self.troubles.reason_to_end = self.lifecycle.reason_to_end().cloned();
+        if let Some(ExecutorMessage::Running { troubles, .. }) = &mut self.last_message
+            && **troubles != self.troubles
+        {
+            **troubles = self.troubles.clone();
+            self.send_last_message();
+        }
+    }
+
+    /// Clients still have the old address, since nobody can tell them a new one. It may be taken by now, so only the
+    /// first attempt asks for it.
+    fn restart(&mut self, cause: String) {
+        tracing::warn!(task = self.task.task, cause, "no scheduler answers; restarting the task");
+        self.last_crash.get_or_insert(cause);
+        match self.runtime.restart(&mut self.background, self.last_address.take()) {
+            Ok(Some(started)) => self.handle_started(started),
+            Ok(None) => {}
+            Err(message) => self.handle_failed_start(message),
+        }
     }
 
     /// Fetches the task's files, if it has any, and then starts the task.
@@ -152,6 +190,14 @@ impl ExecutorLoop {
     }
 
     fn handle_started(&mut self, mut started: Started) {
+        self.last_address = started.addresses.first().copied();
+        if let Some(last_crash) = self.last_crash.take() {
+            self.troubles = Troubles {
+                restarts: self.troubles.restarts + 1,
+                last_crash,
+                ..Troubles::default()
+            };
+        }
         if let Some(network) = &self.task.network {
             started.addresses.clone_from(&network.addresses);
         }
@@ -159,8 +205,7 @@ impl ExecutorLoop {
             self.memory_watch = MemoryWatch::of_container(started.pid, container.memory_limit());
         }
         if let Some(check) = self.task.health_check.clone() {
-            let kill_grace = Duration::from_millis(self.task.grace_ms);
-            let work = health::run(check, started.clone(), kill_grace, self.event_sender.clone());
+            let work = health::run(check, started.clone(), self.event_sender.clone());
             self.start_check(work);
         }
         if let Some(check) = self.task.check.clone() {
@@ -173,6 +218,7 @@ impl ExecutorLoop {
             healthy: None,
             health_message: None,
             check_status: None,
+            troubles: self.troubles.clone().into(),
         });
     }
 
@@ -225,6 +271,9 @@ impl ExecutorLoop {
                     self.send_last_message();
                 }
             }
+            Event::Unfit(failure) => self
+                .handle(Input::Unfit { failure, grace: Duration::from_millis(self.task.grace_ms) }),
+            Event::Unchecked(cause) => self.troubles.unchecked = cause,
             Event::Health(health) => self.update_health(health),
             Event::Fail { failure, grace } => self.handle(Input::Fail { failure, grace }),
             Event::Execute(execute) => self.runtime.execute(execute),
@@ -333,6 +382,7 @@ impl ExecutorLoop {
         let sent = self.last_message.as_ref().map_or(Ok(()), |message| client.send(message));
         if sent.is_ok() {
             self.clients.push(client);
+            self.handle(Input::AgentConnected);
         }
     }
 
@@ -349,9 +399,14 @@ impl ExecutorLoop {
             !client.is_closed
         });
         for request in requests {
-            if let ExecutorRequest::Kill { grace_ms } = request {
-                self.handle(Input::Kill { grace: Duration::from_millis(grace_ms) });
-            }
+            self.handle(match request {
+                ExecutorRequest::Kill { grace_ms } => {
+                    Input::Kill { grace: Duration::from_millis(grace_ms) }
+                }
+                ExecutorRequest::Keep { restart } => Input::Keep(restart),
+                ExecutorRequest::PermitEnd => Input::PermitEnd,
+                ExecutorRequest::Acknowledge | ExecutorRequest::Unknown => continue,
+            });
         }
     }
 
@@ -393,6 +448,7 @@ impl ExecutorLoop {
             }
             Effect::Record(exit) => self.record(&exit),
             Effect::Report(exit) => self.broadcast(ExecutorMessage::Exited(exit)),
+            Effect::Restart(cause) => self.restart(cause),
             Effect::Stop => self.stopping = true,
         }
     }

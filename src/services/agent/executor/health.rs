@@ -1,7 +1,7 @@
 //! Health checks that the executor runs, as in Mesos' `HealthCheck`.
 
 use super::FailureReason;
-use super::events::{Event, EventSender, Execute, Failure, Health, Started};
+use super::events::{CheckError, Event, EventSender, Execute, Failure, Health, Started};
 use mesoform_health::{Probe, Timing, Tracker};
 use mesoform_mesos::{CommandInfo, HealthCheck, HealthCheckType, HttpCheck};
 use nix::sched::{CloneFlags, setns};
@@ -20,6 +20,9 @@ const DEFAULT_GRACE: f64 = 10.0;
 const DEFAULT_MAX_FAILURES: u32 = 3;
 /// Durations are capped at a year. Some frameworks express "never" with a value that would overflow the clock.
 const MAX_SECONDS: f64 = 365.0 * 24.0 * 3600.0;
+
+/// A check that cannot be run for this long is a problem. An upgrade of the engine takes less.
+const MAX_UNCHECKED: Duration = Duration::from_secs(90);
 
 /// A valid health check.
 #[derive(Debug, Clone, PartialEq)]
@@ -41,9 +44,8 @@ pub fn invalid_reason(check: &HealthCheck) -> Option<String> {
     Check::parse(check).err()
 }
 
-/// Runs the health check of a task until the check has failed too many times in a row. The executor
-/// then sends SIGTERM to the task, and SIGKILL after `kill_grace`.
-pub async fn run(check: HealthCheck, task: Started, kill_grace: Duration, events: EventSender) {
+/// Runs the health check of a task, and reports its results.
+pub async fn run(check: HealthCheck, task: Started, events: EventSender) {
     let start = Instant::now();
     // The agent rejects invalid checks.
     let Ok(parsed) = Check::parse(&check) else { return };
@@ -51,15 +53,29 @@ pub async fn run(check: HealthCheck, task: Started, kill_grace: Duration, events
     let early = check.early_checks_from_seconds.and_then(|it| Duration::try_from_secs_f64(it).ok());
     let early_probe = |tracker: &Tracker| tracker.next_early_probe(early?, start.elapsed());
     let mut recheck = early_probe(&tracker);
+    let mut unchecked_since = None;
     loop {
         sleep_until(start + recheck.unwrap_or(tracker.next_probe())).await;
         let began = start.elapsed();
         let result = parsed.run(&task, tracker.timeout(), &events).await;
-        let result = result.and_then(|finding| match finding {
-            Finding::ExitCode(0) => Ok(()),
-            Finding::ExitCode(status) => Err(format!("exited with status {status}")),
-            Finding::Status(status) => Probe::judge(status),
-        });
+        let result = match result {
+            Ok(Finding::ExitCode(0)) => Ok(()),
+            Ok(Finding::ExitCode(status)) => Err(format!("exited with status {status}")),
+            Ok(Finding::Status(status)) => Probe::judge(status),
+            Err(CheckError::Failed(cause)) => Err(cause),
+            Err(CheckError::NotRun(cause)) => {
+                if start.elapsed() >= *unchecked_since.get_or_insert(began) + MAX_UNCHECKED {
+                    events.send(Event::Unchecked(Some(cause))).await;
+                }
+                if recheck.take().is_none() {
+                    tracker.schedule_next(start.elapsed());
+                }
+                continue;
+            }
+        };
+        if unchecked_since.take().is_some() {
+            events.send(Event::Unchecked(None)).await;
+        }
         let change = match recheck {
             Some(_) => tracker.record_uncounted(&result, start.elapsed()),
             None => tracker.record(&result, start.elapsed()),
@@ -72,13 +88,16 @@ pub async fn run(check: HealthCheck, task: Started, kill_grace: Duration, events
         };
         if change.changed {
             let healthy = result.is_ok();
+            if healthy {
+                events.send(Event::Unfit(None)).await;
+            }
             events.send(Event::Health(Health { healthy, message: message.clone() })).await;
         }
         if change.must_kill {
             let failures = tracker.consecutive_failures();
             let message = format!("unhealthy: {message} ({failures} in a row)");
             let failure = Failure { reason: FailureReason::Unhealthy, message };
-            return events.send(Event::Fail { failure, grace: kill_grace }).await;
+            events.send(Event::Unfit(Some(failure))).await;
         }
     }
 }
@@ -167,7 +186,7 @@ impl Check {
         task: &Started,
         limit: Duration,
         events: &EventSender,
-    ) -> Result<Finding, String> {
+    ) -> Result<Finding, CheckError> {
         let probe = |ip: IpAddr| match self.clone() {
             Self::Http { tls, port, path, host, .. } => {
                 let host = host.unwrap_or_else(|| ip.to_string());
@@ -182,28 +201,37 @@ impl Check {
         let Some(loopback_probe) = probe(loopback) else {
             return self.execute(limit, events).await.map(Finding::ExitCode);
         };
-        let Some(own_probe) = own_address.and_then(probe) else {
-            return loopback_probe.final_status(limit).await.map(Finding::Status);
+        let status = match own_address.and_then(probe) {
+            None => loopback_probe.final_status(limit).await,
+            // As in Mesos, the probe runs in the task's network namespace, since an app may listen only on loopback.
+            Some(own_probe) => match run_in_namespace(task.pid, loopback_probe, limit).await {
+                Some(result) => result,
+                // Only root can enter the namespace, so fall back to the task's own address.
+                None => own_probe.final_status(limit).await,
+            },
         };
-        // As in Mesos, the probe runs in the task's network namespace, since an app may listen only on loopback.
-        match run_in_namespace(task.pid, loopback_probe, limit).await {
-            Some(result) => result.map(Finding::Status),
-            // Only root can enter the namespace, so fall back to the task's own address.
-            None => own_probe.final_status(limit).await.map(Finding::Status),
-        }
+        status.map(Finding::Status).map_err(|cause| match Probe::can_run() {
+            true => CheckError::Failed(cause),
+            false => CheckError::NotRun(cause),
+        })
     }
 
     /// Runs the command of the check in the task's environment.
-    async fn execute(&self, limit: Duration, events: &EventSender) -> Result<i32, String> {
+    async fn execute(&self, limit: Duration, events: &EventSender) -> Result<i32, CheckError> {
         let Self::Command { command, environment } = self.clone() else { return Ok(0) };
-        let (reply, result) = oneshot::channel();
-        events.send(Event::Execute(Execute { command, environment, reply })).await;
-        // At the time limit, the receiver `result` is dropped, which tells the runtime to kill the command.
-        let Ok(result) = timeout(limit, result).await else {
-            events.send(Event::CommandTimedOut).await;
-            return Err(format!("timed out after {limit:?}"));
-        };
-        result.map_err(|_| "the task ended")?
+        let (reply, mut answer) = oneshot::channel();
+        events.send(Event::Execute(Execute { command, environment, limit, reply })).await;
+        // Only the runtime knows when the command has really started.
+        let mut wait = limit;
+        loop {
+            match timeout(wait, &mut answer).await {
+                Ok(result) => {
+                    return result.map_err(|_| CheckError::NotRun("the task ended".into()))?;
+                }
+                Err(_) => events.send(Event::CommandTimedOut).await,
+            }
+            wait = Duration::from_millis(100);
+        }
     }
 }
 

@@ -2,7 +2,9 @@
 //! when to stop.
 
 use super::events::{Ended, Failure};
-use super::{Exit, StopCause};
+use super::protocol::Restart;
+use super::{Exit, FailureReason, StopCause};
+use mesoform_backoff::Backoff;
 use std::time::Duration;
 
 /// Time for the agent to acknowledge the exit. After that, the executor stops, since the exit is
@@ -13,6 +15,13 @@ const ACKNOWLEDGE_TIMEOUT: Duration = Duration::from_secs(10);
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 /// Time between SIGTERM and SIGKILL after [`Input::SupervisorEnded`].
 const SUPERVISOR_GRACE: Duration = Duration::from_secs(1);
+
+/// Pauses before restarts. The first one is the time in which a scheduler must answer.
+const RESTART_BACKOFF: Backoff = Backoff::from_millis(5000, 60_000);
+/// After a run of this length, the pauses begin again.
+const LONG_RUN: Duration = Duration::from_secs(120);
+/// An agent of version 0.4 never permits an end. It shows by sending no [`Input::Keep`] within this time.
+const INSTRUCTION_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// An event for the executor. The `grace` periods are the time between SIGTERM and SIGKILL.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -41,6 +50,17 @@ pub enum Input {
     /// All connected clients have acknowledged the exit, or there are none.
     AllAcknowledged,
     Tick,
+    /// The health check demands the end of the task, or does so no longer.
+    Unfit {
+        failure: Option<Failure>,
+        grace: Duration,
+    },
+    AgentConnected,
+    AgentLeft,
+    Keep(Restart),
+    PermitEnd,
+    /// The runtime has removed all of the last run, so the task can start again.
+    Clean,
 }
 
 /// An action of the executor.
@@ -58,6 +78,8 @@ pub enum Effect {
     Report(Exit),
     /// Stop the executor.
     Stop,
+    /// Start the task again after this end.
+    Restart(String),
 }
 
 /// Times are relative to the executor's start.
@@ -65,29 +87,60 @@ pub enum Effect {
 enum Phase {
     /// Waiting for the task to end.
     Running { kill_at: Option<Duration>, cause: Option<StopCause>, failure: Option<Failure> },
+    /// The task has crashed. It starts again, unless its end is permitted first.
+    Held { exit: Exit, restart_at: Option<Duration> },
     /// Writing the exit to the disk.
     Recording { exit: Exit, retry_at: Duration, is_reported: bool },
     /// Waiting for clients to acknowledge the exit.
     Reported { stop_at: Duration },
 }
 
+const RUNNING: Phase = Phase::Running { kill_at: None, cause: None, failure: None };
+
 /// The state machine of an executor.
 #[derive(Debug)]
 pub struct Lifecycle {
     phase: Phase,
+    /// `None`: the task ends without a permission.
+    keeping: Option<Restart>,
+    instruction_due: Option<Duration>,
+    /// See [`Input::Unfit`].
+    unfit: Option<(Failure, Duration)>,
+    backoff: Backoff,
+    started_at: Duration,
+    /// Whether anybody has asked the task to stop, also after a failure.
+    was_stopped: bool,
 }
 
 impl Lifecycle {
     pub fn new() -> Self {
-        Self { phase: Phase::Running { kill_at: None, cause: None, failure: None } }
+        Self {
+            phase: RUNNING,
+            keeping: None,
+            instruction_due: None,
+            unfit: None,
+            backoff: RESTART_BACKOFF,
+            started_at: Duration::ZERO,
+            was_stopped: false,
+        }
     }
 
     /// When [`Input::Tick`] is due.
     pub fn wake_at(&self) -> Option<Duration> {
-        match &self.phase {
-            Phase::Running { kill_at, .. } => *kill_at,
+        let of_phase = match &self.phase {
+            Phase::Running { kill_at: at, .. } | Phase::Held { restart_at: at, .. } => *at,
             Phase::Recording { retry_at, .. } => Some(*retry_at),
             Phase::Reported { stop_at } => Some(*stop_at),
+        };
+        of_phase.into_iter().chain(self.instruction_due).min()
+    }
+
+    /// Why the task would end at [`Input::PermitEnd`].
+    pub fn reason_to_end(&self) -> Option<&String> {
+        match &self.phase {
+            Phase::Held { exit, .. } => Some(&exit.message),
+            Phase::Running { kill_at: None, .. } => self.unfit.as_ref().map(|(it, _)| &it.message),
+            _ => None,
         }
     }
 
@@ -104,12 +157,64 @@ impl Lifecycle {
                 vec![Effect::Stop]
             }
             Input::AllAcknowledged => vec![],
+            Input::Tick if self.instruction_due.is_some_and(|at| at <= now) => self.keep(None, now),
             Input::Tick => self.tick(now),
+            Input::Unfit { failure, grace } => {
+                self.unfit = failure.map(|failure| (failure, grace));
+                if self.keeping.is_some() { vec![] } else { self.permit_end(now) }
+            }
+            Input::AgentConnected => {
+                self.instruction_due = self.keeping.map(|_| now + INSTRUCTION_TIMEOUT);
+                vec![]
+            }
+            Input::AgentLeft if self.keeping == Some(Restart::WithAgent) => {
+                self.keep(Some(Restart::Never), now)
+            }
+            Input::AgentLeft => self.keep(self.keeping, now),
+            Input::Keep(restart) => self.keep(Some(restart), now),
+            Input::PermitEnd => self.permit_end(now),
+            Input::Clean => self.restart_if_due(now),
         }
+    }
+
+    fn keep(&mut self, keeping: Option<Restart>, now: Duration) -> Vec<Effect> {
+        (self.keeping, self.instruction_due) = (keeping, None);
+        match (keeping, &self.phase) {
+            (None, _) | (Some(Restart::Never), Phase::Held { .. }) => self.permit_end(now),
+            _ => vec![],
+        }
+    }
+
+    fn permit_end(&mut self, now: Duration) -> Vec<Effect> {
+        match (&self.phase, self.unfit.take()) {
+            (Phase::Held { exit, .. }, _) => vec![self.record(exit.clone(), now)],
+            (_, Some((failure, grace))) => self.fail(failure, grace, now),
+            _ => vec![],
+        }
+    }
+
+    fn restart_if_due(&mut self, now: Duration) -> Vec<Effect> {
+        let Phase::Held { exit, restart_at: None } = &self.phase else { return vec![] };
+        let effect = Effect::Restart(exit.message.clone());
+        (self.phase, self.unfit, self.started_at) = (RUNNING, None, now);
+        vec![effect]
+    }
+
+    fn record(&mut self, exit: Exit, now: Duration) -> Effect {
+        self.phase = Phase::Recording {
+            exit: exit.clone(),
+            retry_at: now + RETRY_PAUSE,
+            is_reported: false,
+        };
+        Effect::Record(exit)
     }
 
     /// Ends the task on request. Only the first cause is recorded.
     fn kill(&mut self, new_cause: StopCause, grace: Duration, now: Duration) -> Vec<Effect> {
+        if matches!(self.phase, Phase::Held { .. }) {
+            return self.permit_end(now);
+        }
+        self.was_stopped = true;
         let Phase::Running { cause, failure, .. } = &mut self.phase else { return vec![] };
         if failure.is_none() {
             cause.get_or_insert(new_cause);
@@ -146,10 +251,16 @@ impl Lifecycle {
         };
         let mut exit = Exit::now(ended.outcome, *cause, message);
         exit.reason = reason;
-        let retry_at = now + RETRY_PAUSE;
-        self.phase = Phase::Recording { exit: exit.clone(), retry_at, is_reported: false };
+        let may_restart = matches!(self.keeping, Some(Restart::Always | Restart::WithAgent));
         // The clean-up kills remaining processes of the task.
-        vec![Effect::CleanUp, Effect::Record(exit)]
+        if !may_restart || self.was_stopped || reason == Some(FailureReason::Unhealthy) {
+            return vec![Effect::CleanUp, self.record(exit, now)];
+        }
+        if now >= self.started_at + LONG_RUN {
+            self.backoff.reset();
+        }
+        self.phase = Phase::Held { exit, restart_at: Some(now + self.backoff.next_pause()) };
+        vec![Effect::CleanUp]
     }
 
     fn report_exit(&mut self, now: Duration) -> Vec<Effect> {
@@ -180,6 +291,10 @@ impl Lifecycle {
                 *retry_at = now + RETRY_PAUSE;
                 vec![Effect::Record(exit.clone())]
             }
+            Phase::Held { restart_at, .. } => {
+                restart_at.take_if(|at| *at <= now);
+                vec![]
+            }
             Phase::Reported { stop_at } if *stop_at <= now => vec![Effect::Stop],
             _ => vec![],
         }
@@ -189,13 +304,68 @@ impl Lifecycle {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::executor::{FailureReason, Outcome};
+    use crate::executor::Outcome;
 
     const SECOND: Duration = Duration::from_secs(1);
 
     fn ended(lifecycle: &mut Lifecycle, now: Duration) -> Vec<Effect> {
         let ended = Ended { outcome: Outcome::Code(0), message: "x".into(), reason: None };
         lifecycle.handle(Input::Ended(ended), now)
+    }
+
+    fn kept(restart: Restart) -> Lifecycle {
+        let mut lifecycle = Lifecycle::new();
+        lifecycle.handle(Input::Keep(restart), SECOND);
+        lifecycle
+    }
+
+    #[test]
+    fn a_kept_task_restarts_with_growing_pauses() {
+        let (mut lifecycle, mut now) = (kept(Restart::Always), SECOND);
+        lifecycle.handle(Input::AgentLeft, now);
+        for seconds in [5, 10, 20, 40, 60, 60] {
+            assert_eq!(ended(&mut lifecycle, now), [Effect::CleanUp]);
+            assert_eq!(lifecycle.handle(Input::Clean, now), []);
+            now += seconds * SECOND;
+            assert_eq!(lifecycle.wake_at(), Some(now));
+            lifecycle.handle(Input::Tick, now);
+            assert_eq!(lifecycle.handle(Input::Clean, now), [Effect::Restart("x".into())]);
+        }
+        assert_eq!(lifecycle.handle(Input::PermitEnd, now), [], "it has recovered");
+    }
+
+    #[test]
+    fn no_restart_follows_a_stop_a_downgrade_or_the_loss_of_a_needed_agent() {
+        for inputs in [
+            vec![Input::Kill { grace: SECOND }],
+            vec![Input::Terminate { grace: SECOND }],
+            vec![Input::AgentLeft],
+            vec![Input::Keep(Restart::Never)],
+            vec![Input::AgentConnected, Input::Tick],
+        ] {
+            for is_crash_first in [false, true] {
+                let mut lifecycle = kept(Restart::WithAgent);
+                let mut effects =
+                    if is_crash_first { ended(&mut lifecycle, SECOND) } else { vec![] };
+                for (input, minute) in inputs.iter().zip(1..) {
+                    effects.extend(lifecycle.handle(input.clone(), minute * 60 * SECOND));
+                }
+                effects.extend(ended(&mut lifecycle, 180 * SECOND));
+                assert!(matches!(effects.last(), Some(Effect::Record(_))), "{inputs:?}");
+            }
+        }
+    }
+
+    #[test]
+    fn failed_checks_end_a_kept_task_only_with_a_permission() {
+        let failure = Some(Failure { reason: FailureReason::Unhealthy, message: "x".into() });
+        for (last, expected) in [(None, vec![]), (failure.clone(), vec![Effect::Terminate])] {
+            let mut lifecycle = kept(Restart::Never);
+            for failure in [failure.clone(), last] {
+                assert_eq!(lifecycle.handle(Input::Unfit { failure, grace: SECOND }, SECOND), []);
+            }
+            assert_eq!(lifecycle.handle(Input::PermitEnd, SECOND), expected);
+        }
     }
 
     #[test]

@@ -69,3 +69,16 @@ impl AsFd for Output {
         self.pipe.as_fd()
     }
 }
+
+/// The task's ends of the pipes for `stdout` and `stderr`. They stay open for a restart.
+#[derive(Debug)]
+pub struct TaskEnds(pub [OwnedFd; 2]);
+
+impl TaskEnds {
+    pub fn copies(&self) -> Result<(OwnedFd, OwnedFd), String> {
+        let copy = |end: &OwnedFd| {
+            end.try_clone().map_err(|error| format!("cannot read the task's output: {error}"))
+        };
+        Ok((copy(&self.0[0])?, copy(&self.0[1])?))
+    }
+}

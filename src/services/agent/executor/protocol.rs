@@ -37,6 +37,8 @@ pub enum ExecutorMessage {
         /// Mesos' `CheckStatusInfo`.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         check_status: Option<Box<serde_json::Value>>,
+        #[serde(default, skip_serializing_if = "Troubles::is_empty")]
+        troubles: Box<Troubles>,
     },
     /// The task has ended. With a full disk, the exit is recorded in `exit.json` later.
     Exited(Exit),
@@ -45,12 +47,46 @@ pub enum ExecutorMessage {
     Unknown,
 }
 
+/// What has gone wrong with a task that still counts as running.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Troubles {
+    /// Set while the executor waits for [`ExecutorRequest::PermitEnd`].
+    pub reason_to_end: Option<String>,
+    pub restarts: u32,
+    /// How the task had ended before its last restart.
+    pub last_crash: String,
+    /// Why its health check could not be run for a long time.
+    pub unchecked: Option<String>,
+}
+
+impl Troubles {
+    fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
+}
+
+/// When the executor may restart a crashed task.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Restart {
+    Always,
+    /// While the agent that has sent this is connected.
+    WithAgent,
+    #[serde(other)]
+    Never,
+}
+
 /// A request to the executor. `order` is the name of the tag in the wire format.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "order", rename_all = "kebab-case")]
 pub enum ExecutorRequest {
     /// Send SIGTERM now, and SIGKILL to all remaining processes after the grace period.
     Kill { grace_ms: u64 },
+    /// Keep the task alive until [`Self::PermitEnd`]. An agent sends this on each new connection.
+    Keep { restart: Restart },
+    /// The scheduler can replace the task. Ignored if the task has recovered.
+    PermitEnd,
     /// The agent has stored the exit, so the executor may stop.
     Acknowledge,
     /// An unknown request from a newer version.

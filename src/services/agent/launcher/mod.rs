@@ -15,7 +15,7 @@ mod systemd;
 
 pub use process::ProcessLauncher;
 pub use systemd::{SystemdLauncher, unit_name};
-pub use systemd::{set_container_weight, stop_all_tasks};
+pub use systemd::{set_container_weight, stop_all_tasks, write_kernel_setting};
 
 use futures::future::BoxFuture;
 use mesoform_mesos::Resource;

@@ -113,6 +113,16 @@ impl Launcher for SystemdLauncher {
     }
 }
 
+/// The agent's own unit may not write below `/proc/sys`.
+pub async fn write_kernel_setting(path: &str, value: &str) -> Result<(), LaunchError> {
+    let script = format!("echo {value} >{path}");
+    run(
+        "systemd-run",
+        ["--quiet", "--wait", "--collect", "/bin/sh", "-c", &script].map(OsString::from).into(),
+    )
+    .await
+}
+
 /// Waits until the executors have ended their tasks. systemd limits the time for each.
 pub async fn stop_all_tasks() {
     let mut command = Command::new("systemctl");

@@ -13,7 +13,14 @@ use std::time::Duration;
 fn task(port: u16, is_private: bool) -> LiveTask {
     let task = format!("shop_db.instance-{port}.sidecar.2");
     let key = TaskKey { framework: "marathon".into(), task, run: 0 };
-    LiveTask { key, is_private, ports: [port].into(), addresses: Vec::new(), process: None }
+    LiveTask {
+        key,
+        is_private,
+        ports: [port].into(),
+        addresses: Vec::new(),
+        process: None,
+        unchecked: None,
+    }
 }
 
 /// A table with the instances that have these ports.

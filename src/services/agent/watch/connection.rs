@@ -41,9 +41,11 @@ impl ExecutorConnection {
                     healthy,
                     health_message,
                     check_status,
+                    troubles,
                     ..
                 } => {
-                    let running = Running { pid, addresses, healthy, health_message, check_status };
+                    let running =
+                        Running { pid, addresses, healthy, health_message, check_status, troubles };
                     return Some(ExecutorEvent::Running(running));
                 }
                 ExecutorMessage::Exited(exit) => return Some(ExecutorEvent::Ended(exit)),

@@ -164,7 +164,7 @@ impl ApiServer {
     fn lost_consensus(&self, cause: &str) -> ErrorResponse {
         let advice = match self.uses_external_etcd {
             false => {
-                "Bring a majority of the quorum's hosts back, or run `mesoform restart quorum`"
+                "Bring a majority of the quorum's hosts back, or run `mesoform restart quorum`; `mesoform status` shows if they are only slow"
             }
             true => {
                 "The quorum is an etcd that mesoform does not run (mesoform_quorum_endpoints): \

@@ -3,7 +3,7 @@ use super::role::{Candidate, LeaderHandle, Role};
 use super::server::ApiServer;
 use super::task_counts::{is_running, is_staged};
 use crate::core::View;
-use crate::model::Timestamp;
+use crate::model::{AppDefinition, Operator, Timestamp};
 use axum::response::Response;
 use mesoform_api::routes::ShowStatus;
 use mesoform_api::status::{
@@ -81,6 +81,14 @@ fn of_leader(api: &ApiServer, handle: &LeaderHandle) -> SchedulerStatus {
             ids: stale.iter().take(MAX_APPS).map(|it| it.to_string()).collect(),
         },
         leading: true,
+        apps_on_one_host: view
+            .state
+            .apps
+            .values()
+            .filter(|app| is_on_one_host(&view, app))
+            .take(MAX_APPS)
+            .map(|app| app.id.to_string())
+            .collect(),
         safeguards: api.safeguards.read().unwrap_or(view.state.safeguards),
         framework_id: view.state.framework_id.clone(),
         connected_master: view.master.clone(),
@@ -100,6 +108,15 @@ fn of_leader(api: &ApiServer, handle: &LeaderHandle) -> SchedulerStatus {
         invalid_apps: invalid.take(MAX_APPS).collect(),
         ..SchedulerStatus::default()
     }
+}
+
+fn is_on_one_host(view: &View, app: &AppDefinition) -> bool {
+    let is_free =
+        !app.has_data_volume() && app.constraints.iter().all(|it| it.operator == Operator::GroupBy);
+    let hosts = || view.state.instances_of(&app.id).map(|it| &it.host);
+    is_free
+        && app.instances > 1
+        && hosts().nth(1).is_some_and(|second| hosts().all(|host| host == second))
 }
 
 /// First those that are deleted first.

@@ -2,7 +2,7 @@
 
 use super::{Core, Effect, Event, Now, Output, StatusUpdate, TaskRef};
 use crate::model::{Goal, Instance, TaskId, delays_next_launch, is_active_state};
-use mesoform_mesos::{TaskState, reason};
+use mesoform_mesos::{Keeping, TaskState, reason};
 use std::sync::Arc;
 
 impl Core {
@@ -98,6 +98,17 @@ impl Core {
         self.reconciliation.stop_asking_about(&instance.id);
         let same_addresses =
             update.addresses.is_empty() || update.addresses == instance.task_addresses;
+        let reason = update.reason.as_deref().filter(|_| update.uuid.is_some());
+        if reason == Some(Keeping::RESTARTED) {
+            self.record_failure(instance, TaskState::Failed, update.message.clone(), now);
+            if !same_addresses {
+                self.health.forget(&instance.app, &instance.id);
+            }
+        }
+        // The acknowledgement follows the write, so only a scheduler that can replace the task lets it end.
+        if reason == Some(Keeping::ASKS_TO_END) {
+            output.put_instance(instance);
+        }
         if instance.state == update.state && same_addresses {
             return self.update_health(instance, update, now);
         }

@@ -1,9 +1,12 @@
 //! Which services of each host report to the leader, and the problems that they name. Does no IO.
 
+use mesoform_api::monitoring::Problem;
 use mesoform_endpoints::Report;
 use mesoform_identity::{Peer, Role};
 use std::collections::BTreeMap;
 use tokio::time::Instant;
+
+const MAX_FINDINGS: usize = 16;
 
 /// By the name of the host.
 #[derive(Debug, Clone, Default)]
@@ -15,6 +18,7 @@ pub struct Follower {
     pub is_leaving: bool,
     /// See [`Report::problem`].
     pub problem: Option<String>,
+    pub findings: Vec<Problem>,
 }
 
 impl Followers {
@@ -25,6 +29,12 @@ impl Followers {
             Follower {
                 expires_at: now + 2 * report.poll_time(),
                 is_leaving: report.is_leaving,
+                findings: report
+                    .findings
+                    .iter()
+                    .take(MAX_FINDINGS)
+                    .map(|it| it.on_host(&peer.host))
+                    .collect(),
                 problem,
             },
         );

@@ -2,8 +2,10 @@
 //! master's list.
 
 use crate::core::{ListedTask, TaskList};
-use crate::model::{AppDefinition, Instance, LocalVolume};
-use mesoform_mesos::{Extra, Offer, Port, Resources, TaskInfo, TaskState};
+use crate::model::{
+    AppDefinition, Instance, LocalVolume, RestartRule, UnreachableStrategy, Volume,
+};
+use mesoform_mesos::{Extra, Keeping, Offer, Port, Resources, TaskInfo, TaskState};
 use serde::Deserialize;
 
 /// Fields of `TaskInfo` that masters and agents keep, and that no public API shows.
@@ -29,7 +31,22 @@ pub fn takeover_fields(app: &AppDefinition, instance: &Instance) -> Extra {
     fingerprint
         .into_iter()
         .chain(instance.index.map(|index| (INDEX.to_owned(), index.into())))
+        .chain(keeping(app, instance).map(Keeping::field))
         .collect()
+}
+
+fn keeping(app: &AppDefinition, instance: &Instance) -> Option<Keeping> {
+    let mut volumes = app.container.iter().flat_map(|it| &it.volumes);
+    let is_unique = instance.reservation.is_some()
+        || volumes.any(|it| matches!(it, Volume::External { .. }))
+        || app.is_single_instance()
+        || app.has_stable_index()
+        || matches!(app.unreachable_strategy, UnreachableStrategy::Wait(_));
+    (app.restart_rule() == RestartRule::Always).then_some(if is_unique {
+        Keeping::Unique
+    } else {
+        Keeping::MayOverlap
+    })
 }
 
 pub fn read_task_list(list: LiveTasks) -> TaskList {

@@ -50,7 +50,8 @@ pub async fn run(
 ) -> Result<(), SchedulerError> {
     let identity =
         Identity::load(&settings.pki)?.require(CertRole::Scheduler, &settings.cluster)?;
-    let coordination = Coordination::connect(&settings.quorum, &identity)?;
+    let coordination = Coordination::connect(&settings.quorum, &identity)?
+        .with_leadership_ttl(Duration::from_millis(settings.leadership_ttl_ms));
     let (role, roles) = watch::channel(Role::Starting);
     let own_candidate = candidate(&settings);
     let limits = api::limits().keeping_idle_clients(&settings.http);

@@ -1,6 +1,7 @@
 mod custom_executors;
 mod ending;
 mod groups;
+mod keeping;
 mod launching;
 mod masters;
 mod recovering;

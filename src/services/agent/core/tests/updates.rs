@@ -95,7 +95,7 @@ fn a_change_of_health_is_reported_once() {
             addresses,
             healthy: Some(healthy),
             health_message,
-            check_status: None,
+            ..Running::default()
         })
     };
     let status = sent(&agent.executor_event(health(false))).remove(0);

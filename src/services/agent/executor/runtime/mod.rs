@@ -3,7 +3,7 @@
 //! and select it in [`of`]. The executor's main thread calls all methods, and none may block for
 //! longer than a few milliseconds. Longer work must use the background thread
 //! ([`Background::spawn`]) and report with an [`Event`](super::events::Event). A runtime
-//! - reports `Ended` once, after the task's main process has ended and all of its output was
+//! - reports `Ended` once for each start, after the task's main process has ended and all of its output was
 //!   written;
 //! - starts children only on the calling thread, and is informed of their end by
 //!   [`Runtime::child_ended`];
@@ -26,12 +26,20 @@ use super::events::{EventSender, Execute, Spawn, Started};
 use super::exit::Outcome;
 use super::output::Output;
 use nix::unistd::Pid;
+use std::net::IpAddr;
 use std::sync::Arc;
 
 /// Runs one task.
 pub trait Runtime {
     /// Starts the task. The error becomes the message of the status update.
     fn start(&mut self, background: &mut Background) -> Result<StartResult, String>;
+
+    /// Starts the task again after its clean-up, with the same logs, and with `address` where that can be chosen.
+    fn restart(
+        &mut self,
+        background: &mut Background,
+        address: Option<IpAddr>,
+    ) -> Result<Option<Started>, String>;
 
     /// Sends the stop signal. The task may not be running yet.
     fn terminate(&mut self);
@@ -62,8 +70,7 @@ pub trait Runtime {
     /// engine instead.
     fn spawn(&mut self, _spawn: Spawn) {}
 
-    /// Kills the commands whose reply channel is closed. A runtime that detects closed channels by
-    /// itself does not need to implement this method.
+    /// Kills the commands whose time is up. A runtime with its own timers does not need this.
     fn kill_timed_out_commands(&mut self) {}
 }
 

@@ -5,8 +5,8 @@ use super::{Runtime, StartResult, sandbox_files, shared_network};
 use crate::container::ManagedFolder;
 use crate::executor::account::Account;
 use crate::executor::background::Background;
-use crate::executor::events::{Execute, Spawn, Spawned, Started};
-use crate::executor::output::Output;
+use crate::executor::events::{CheckError, Execute, Spawn, Spawned, Started};
+use crate::executor::output::{Output, TaskEnds};
 use crate::executor::{Outcome, Program, TaskFile, etc_files, reap_one, tree};
 use mesoform_streams::exec;
 use nix::errno::Errno;
@@ -17,6 +17,7 @@ use nix::sys::wait::{Id, WaitPidFlag, waitid};
 use nix::unistd::{Pid, getpgid};
 use std::collections::BTreeMap;
 use std::io;
+use std::net::IpAddr;
 use std::os::fd::OwnedFd;
 use std::os::unix::process::CommandExt as _;
 use std::path::Path;
@@ -38,8 +39,9 @@ pub struct Process {
     /// Between SIGTERM and SIGKILL, the task ends with its last process and not with its main
     /// process, which may be a shell that does not wait for its children.
     is_in_grace_period: bool,
-    /// Additional commands, such as health checks, and the reply channels for their exit codes.
-    commands: BTreeMap<Pid, oneshot::Sender<Result<i32, String>>>,
+    /// Additional commands, such as health checks, and when they have started.
+    commands: BTreeMap<Pid, (Execute, Instant)>,
+    pipes: Option<TaskEnds>,
     /// The commands of sessions, and the channels for their outcomes.
     sessions: BTreeMap<Pid, oneshot::Sender<Outcome>>,
 }
@@ -49,6 +51,7 @@ impl Process {
         Self {
             task,
             pid: None,
+            pipes: None,
             outcome: None,
             is_in_grace_period: false,
             commands: BTreeMap::new(),
@@ -58,11 +61,25 @@ impl Process {
 }
 
 impl Runtime for Process {
-    fn start(&mut self, _background: &mut Background) -> Result<StartResult, String> {
-        let (pid, outputs) = start(&self.task)?;
-        self.pid = Some(pid);
-        let started = Started { pid: pid.as_raw(), addresses: Vec::new() };
-        Ok(StartResult { outputs, started: Some(started) })
+    fn start(&mut self, background: &mut Background) -> Result<StartResult, String> {
+        let (pipes, outputs) = prepare(&self.task)?;
+        self.pipes = Some(pipes);
+        Ok(StartResult { outputs, started: self.restart(background, None)? })
+    }
+
+    fn restart(
+        &mut self,
+        _: &mut Background,
+        _: Option<IpAddr>,
+    ) -> Result<Option<Started>, String> {
+        let (stdout, stderr) = self.pipes.as_ref().ok_or("the task was not prepared")?.copies()?;
+        let mut command = command(&self.task.program);
+        configure_command(&mut command, &self.task, account(&self.task)?);
+        let child =
+            command.stdout(stdout).stderr(stderr).spawn().map_err(|e| explain(&e, &self.task))?;
+        let pid = child.id().cast_signed();
+        (self.pid, self.is_in_grace_period) = (Some(Pid::from_raw(pid)), false);
+        Ok(Some(Started { pid, addresses: Vec::new() }))
     }
 
     /// Also sends SIGCONT, since a stopped process does not handle SIGTERM until it continues.
@@ -98,10 +115,10 @@ impl Runtime for Process {
     }
 
     fn child_ended(&mut self, pid: Pid, outcome: Outcome) {
-        if let Some(reply) = self.commands.remove(&pid) {
-            let _ = reply.send(match outcome {
+        if let Some((execute, _)) = self.commands.remove(&pid) {
+            let _ = execute.reply.send(match outcome {
                 Outcome::Code(code) => Ok(code),
-                other => Err(other.describe()),
+                other => Err(CheckError::Failed(other.describe())),
             });
         }
         if let Some(session) = self.sessions.remove(&pid) {
@@ -118,7 +135,7 @@ impl Runtime for Process {
 
     fn execute(&mut self, execute: Execute) {
         match spawn_for_task(&self.task, &execute) {
-            Ok(pid) => drop(self.commands.insert(pid, execute.reply)),
+            Ok(pid) => drop(self.commands.insert(pid, (execute, Instant::now()))),
             Err(error) => drop(execute.reply.send(Err(error))),
         }
     }
@@ -136,13 +153,13 @@ impl Runtime for Process {
     }
 
     fn kill_timed_out_commands(&mut self) {
-        self.commands.retain(|pid, reply| {
-            let has_timed_out = reply.is_closed();
-            if has_timed_out {
-                let _ = killpg(*pid, Signal::SIGKILL);
-            }
-            !has_timed_out
-        });
+        let all = std::mem::take(&mut self.commands).into_iter();
+        let (late, running) = all.partition(|(_, (it, since))| since.elapsed() >= it.limit);
+        self.commands = running;
+        for (pid, (execute, _)) in late {
+            let _ = killpg(pid, Signal::SIGKILL);
+            let _ = execute.reply.send(Err(CheckError::timed_out(execute.limit)));
+        }
     }
 }
 
@@ -152,8 +169,8 @@ fn has_children() -> bool {
     waitid(Id::All, flags) != Err(Errno::ECHILD)
 }
 
-/// Starts the task's main process.
-fn start(task: &TaskFile) -> Result<(Pid, Vec<Output>), String> {
+/// Creates the task's logs and mounts.
+fn prepare(task: &TaskFile) -> Result<(TaskEnds, Vec<Output>), String> {
     let account = account(task)?;
     let (stdout, to_stdout) = output(task, "stdout", account.as_ref())?;
     let (stderr, to_stderr) = output(task, "stderr", account.as_ref())?;
@@ -171,27 +188,31 @@ fn start(task: &TaskFile) -> Result<(Pid, Vec<Output>), String> {
     let targets: Vec<&Path> = mounts.map(|mount| Path::new(&mount.target)).collect();
     etc_files::mount(dir, &targets)
         .map_err(|error| format!("the task's own files cannot be mounted in /etc: {error}"))?;
-    let mut command = command(&task.program);
-    configure_command(&mut command, task, account);
-    command.stdout(to_stdout).stderr(to_stderr);
-    let child = command.spawn().map_err(|e| explain(&e, task))?;
-    let pid = i32::try_from(child.id()).map(Pid::from_raw).map_err(|e| e.to_string())?;
-    Ok((pid, vec![stdout, stderr]))
+    Ok((TaskEnds([to_stdout, to_stderr]), vec![stdout, stderr]))
 }
 
 /// Starts a command with the task's environment, working directory and user. Its output is
 /// discarded.
-fn spawn_for_task(task: &TaskFile, execute: &Execute) -> Result<Pid, String> {
-    let (program, arguments) = execute.command.split_first().ok_or("the command is empty")?;
+fn spawn_for_task(task: &TaskFile, execute: &Execute) -> Result<Pid, CheckError> {
+    let (program, arguments) =
+        execute.command.split_first().ok_or(CheckError::Failed("the command is empty".into()))?;
     let mut command = Command::new(program);
-    configure_command(&mut command, task, account(task)?);
+    configure_command(&mut command, task, account(task).map_err(CheckError::NotRun)?);
     command
         .args(arguments)
         .envs(execute.environment.iter().map(|(name, value)| (name, value)))
         .stdout(Stdio::null())
         .stderr(Stdio::null());
-    let child = command.spawn().map_err(|e| format!("{program}: cannot be run: {e}"))?;
-    i32::try_from(child.id()).map(Pid::from_raw).map_err(|e| e.to_string())
+    let child = command.spawn().map_err(|error| {
+        let cause = format!("{program}: cannot be run: {error}");
+        match error.raw_os_error() {
+            Some(libc::EMFILE | libc::ENFILE | libc::ENOMEM | libc::EAGAIN) => {
+                CheckError::NotRun(cause)
+            }
+            _ => CheckError::Failed(cause),
+        }
+    })?;
+    Ok(Pid::from_raw(child.id().cast_signed()))
 }
 
 /// Starts a command like the task's main process, with `stdio` as its standard streams.

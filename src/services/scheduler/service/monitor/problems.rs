@@ -6,6 +6,7 @@ use crate::feed::Followers;
 use crate::model::Timestamp;
 use crate::secrets::Secrets;
 use mesoform_api::agents::{AgentRow, AgentState, Blocked};
+use mesoform_api::apps::{AppProblem, ProblemKind};
 use mesoform_api::cluster::{Health, Member};
 use mesoform_api::images::ContentUsage;
 use mesoform_api::monitoring::Problem;
@@ -49,15 +50,33 @@ impl Facts {
     ) -> Vec<Problem> {
         let mut problems = self.of_control_plane();
         problems.extend(self.of_agents(retired));
+        problems.extend(self.of_hosts());
         problems.extend(
             self.followers.iter().filter(|_| self.has_waited).flat_map(|it| self.of_followers(it)),
         );
         problems.extend(self.content.as_ref().and_then(ContentUsage::problem));
         let drained = self.view.state.drained.values().next().map(|it| it.host.as_str());
-        problems
-            .extend(app_problems(secrets, &self.view, now).iter().map(|it| it.explained(drained)));
+        problems.extend(
+            app_problems(secrets, &self.view, now)
+                .into_iter()
+                .map(|it| without_last_resort(it).explained(drained)),
+        );
         problems.extend(self.view.job_problems(now).map(|it| it.explained()));
+        // The number of alerts is limited.
+        problems.sort_by_key(|problem| problem.warning);
         problems
+    }
+
+    /// What hosts have measured. Services that share a disk report the same problem.
+    fn of_hosts(&self) -> Vec<Problem> {
+        let followers = self.followers.iter().flat_map(Followers::iter);
+        let mut found = Vec::from_iter(followers.flat_map(|(.., it)| it.findings.clone()));
+        for voter in &self.health.quorum {
+            let is_there = |it: &&Member| without_port(&it.address) == without_port(&voter.address);
+            let host = &self.health.masters.iter().find(is_there).unwrap_or(voter).host;
+            found.extend(voter.findings.iter().map(|it| it.on_host(host)));
+        }
+        found
     }
 
     fn active_hosts(&self) -> BTreeSet<&str> {
@@ -185,6 +204,19 @@ impl Facts {
         });
         silent.chain(reported).collect()
     }
+}
+
+/// `status` also says how to give up a host's volumes. An alert comes within seconds, while the host may only be rebooting.
+fn without_last_resort(mut problem: AppProblem) -> AppProblem {
+    let waits_for_host = matches!(
+        problem.kind,
+        ProblemKind::Waiting | ProblemKind::Unreachable | ProblemKind::Stalled
+    );
+    if waits_for_host && problem.remedy.is_some() {
+        problem.remedy =
+            Some("check the host that has its volumes; if this does not pass, `mesoform status` says how to go on".into());
+    }
+    problem
 }
 
 fn without_port(address: &str) -> &str {

@@ -1,5 +1,6 @@
 use crate::engine::{Engine, EngineError, REQUEST_TIMEOUT};
-use crate::executor::events::Execute;
+use crate::executor::events::{CheckError, Execute};
+use crate::executor::tree;
 use bollard::Docker;
 use bollard::exec::{CreateExecOptions, StartExecResults};
 use bollard::models::ExecInspectResponse;
@@ -7,14 +8,19 @@ use futures::StreamExt as _;
 use nix::sys::signal::{Signal, kill, killpg};
 use nix::unistd::{Pid, getpgid};
 use std::time::Duration;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 
 /// Pause between two requests for the state of a command.
 pub const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
+/// What runtimes say if the command itself is wrong.
+const COMMAND_FAULTS: [&str; 4] =
+    ["executable file", "exec: \"", "permission denied", "exec format error"];
+
 /// Runs a command in the container, with the container's environment, user and working directory.
-pub async fn run(engine: Engine, name: String, execute: Execute) {
-    let Execute { command, environment, mut reply } = execute;
+/// `is_local`: the engine's process ids are those of this host.
+pub async fn run(engine: Engine, name: String, is_local: bool, execute: Execute) {
+    let Execute { command, environment, limit, mut reply } = execute;
     let variables = environment.iter().map(|(name, value)| format!("{name}={value}"));
     let options = CreateExecOptions {
         cmd: Some(command),
@@ -28,7 +34,7 @@ pub async fn run(engine: Engine, name: String, execute: Execute) {
     });
     let id = match created.await {
         Ok(created) => created.id,
-        Err(error) => return drop(reply.send(Err(error.to_string()))),
+        Err(error) => return drop(reply.send(Err(blame(error)))),
     };
     if reply.is_closed() {
         return;
@@ -37,18 +43,57 @@ pub async fn run(engine: Engine, name: String, execute: Execute) {
     let started = match start(&engine, &id).await {
         Ok(started) => started,
         Err(error) => {
-            let _ = reply.send(Err(error.to_string()));
+            let _ = reply.send(Err(blame(error.clone())));
             if !error.is_response() {
                 kill_command(&engine, &id).await;
             }
             return;
         }
     };
-    let result = tokio::select! {
-        result = wait_for_status(&engine, &id, started) => result.map_err(|e| e.to_string()),
+    let (mut start_of_output, began) = (String::new(), Instant::now());
+    tokio::select! {
+        _ = timeout(limit, read_output(started, &mut start_of_output)) => {}
         () = reply.closed() => return kill_command(&engine, &id).await,
-    };
+    }
+    let (is_late, state) = (began.elapsed() >= limit, inspect(&engine, &id).await);
+    let result = state.map_err(blame).and_then(|state| {
+        let pid = state.pid.unwrap_or_default() as i32;
+        match (state.running == Some(true), state.exit_code) {
+            (true, _) if is_late && pid > 0 && (!is_local || tree::is_alive(pid)) => {
+                Err(CheckError::timed_out(limit))
+            }
+            // Docker reports in this way that it could not start a process.
+            (false, Some(126 | 128)) if pid == 0 && !start_of_output.is_empty() => {
+                Err(blame_by_text(start_of_output))
+            }
+            (false, Some(code)) => Ok(code as i32),
+            _ => Err(CheckError::NotRun(
+                "the container engine reports no result of the command".into(),
+            )),
+        }
+    });
+    let may_be_running = result.is_err();
     let _ = reply.send(result);
+    if may_be_running {
+        kill_command(&engine, &id).await;
+    }
+}
+
+fn blame(error: EngineError) -> CheckError {
+    match error {
+        EngineError::Conflict { message } if message.contains("paused") => {
+            CheckError::Failed(message)
+        }
+        error if error.is_response() => blame_by_text(error.to_string()),
+        error => CheckError::NotRun(error.to_string()),
+    }
+}
+
+fn blame_by_text(text: String) -> CheckError {
+    match COMMAND_FAULTS.iter().any(|fault| text.to_lowercase().contains(fault)) {
+        true => CheckError::Failed(text),
+        false => CheckError::NotRun(text),
+    }
 }
 
 async fn start(engine: &Engine, id: &str) -> Result<StartExecResults, EngineError> {
@@ -56,17 +101,14 @@ async fn start(engine: &Engine, id: &str) -> Result<StartExecResults, EngineErro
     engine.send_request(REQUEST_TIMEOUT, start).await
 }
 
-async fn wait_for_status(
-    engine: &Engine,
-    id: &str,
-    started: StartExecResults,
-) -> Result<i32, EngineError> {
-    if let StartExecResults::Attached { mut output, .. } = started {
-        // The output stream ends when the command exits.
-        while output.next().await.is_some_and(|chunk| chunk.is_ok()) {}
+/// The output ends when the command exits.
+async fn read_output(started: StartExecResults, start: &mut String) {
+    let StartExecResults::Attached { mut output, .. } = started else { return };
+    while let Some(Ok(chunk)) = output.next().await {
+        if start.is_empty() {
+            *start = mesoform_api::monitoring::excerpt(&chunk.to_string());
+        }
     }
-    let exit_code = inspect(engine, id).await?.exit_code;
-    Ok(exit_code.and_then(|code| i32::try_from(code).ok()).unwrap_or(-1))
 }
 
 pub async fn inspect(engine: &Engine, id: &str) -> Result<ExecInspectResponse, EngineError> {
@@ -162,8 +204,13 @@ mod tests {
 
         let engine = Engine::connect(&socket).await.unwrap();
         let (reply, caller) = oneshot::channel();
-        let execute = Execute { command: vec!["sleep".into()], environment: vec![], reply };
-        tokio::spawn(run(engine, "c".into(), execute));
+        let execute = Execute {
+            command: vec!["sleep".into()],
+            environment: vec![],
+            limit: REQUEST_TIMEOUT,
+            reply,
+        };
+        tokio::spawn(run(engine, "c".into(), true, execute));
         step.subscribe().wait_for(|step| *step == Step::Starting).await.unwrap();
         drop(caller);
         step.send_replace(Step::Started);

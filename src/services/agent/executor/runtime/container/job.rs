@@ -266,7 +266,7 @@ impl Job {
                     end = &mut end => break end,
                     _ = self.desired.changed() => {}
                     Some(execute) = self.commands.recv() => {
-                        work.spawn(exec::run(engine.clone(), name.clone(), execute));
+                        work.spawn(exec::run(engine.clone(), name.clone(), pid.is_some(), execute));
                     }
                     Some(_) = work.join_next() => {}
                 }

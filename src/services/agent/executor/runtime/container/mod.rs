@@ -36,9 +36,10 @@ use super::{Runtime, StartResult};
 use crate::container::Container;
 use crate::executor::TaskFile;
 use crate::executor::background::Background;
-use crate::executor::events::{EventSender, Execute};
-use crate::executor::output::Output;
+use crate::executor::events::{CheckError, EventSender, Execute, Started};
+use crate::executor::output::{Output, TaskEnds};
 use job::Job;
+use std::net::IpAddr;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -65,17 +66,51 @@ pub struct EngineRuntime {
     commands: Option<mpsc::Sender<Execute>>,
     /// Whether the container was removed or never created.
     is_clean: Arc<AtomicBool>,
+    pipes: Option<TaskEnds>,
 }
 
 impl EngineRuntime {
     pub fn new(task: Arc<TaskFile>, container: Container, events: EventSender) -> Self {
         let (desired, _) = watch::channel(DesiredState::Run);
         let is_clean = Arc::new(AtomicBool::new(true));
-        Self { task, container: Arc::new(container), events, desired, commands: None, is_clean }
+        Self {
+            task,
+            container: Arc::new(container),
+            events,
+            desired,
+            commands: None,
+            is_clean,
+            pipes: None,
+        }
     }
 
     fn request_state(&self, desired: DesiredState) {
         self.desired.send_modify(|current| *current = desired.max(*current));
+    }
+
+    fn run_job(
+        &mut self,
+        background: &mut Background,
+        container: Arc<Container>,
+    ) -> Result<(), String> {
+        let (to_stdout, to_stderr) =
+            self.pipes.as_ref().ok_or("the task was not prepared")?.copies()?;
+        let (commands, receiver) = mpsc::channel(MAX_COMMANDS);
+        let job = Job {
+            dir: self.task.sandbox.parent().unwrap_or(Path::new("/")).to_owned(),
+            task: self.task.clone(),
+            container,
+            events: self.events.clone(),
+            desired: self.desired.subscribe(),
+            commands: receiver,
+            is_clean: self.is_clean.clone(),
+            may_be_running: false,
+        };
+        self.is_clean.store(false, Ordering::Release);
+        let spawned = background.spawn(job.run(to_stdout, to_stderr));
+        spawned.map_err(|e| format!("the executor cannot start a thread: {e}"))?;
+        self.commands = Some(commands);
+        Ok(())
     }
 }
 
@@ -88,22 +123,22 @@ impl Runtime for EngineRuntime {
         };
         let (stdout, to_stdout) = output("stdout")?;
         let (stderr, to_stderr) = output("stderr")?;
-        let (commands, receiver) = mpsc::channel(MAX_COMMANDS);
-        let job = Job {
-            dir: self.task.sandbox.parent().unwrap_or(Path::new("/")).to_owned(),
-            task: self.task.clone(),
-            container: self.container.clone(),
-            events: self.events.clone(),
-            desired: self.desired.subscribe(),
-            commands: receiver,
-            is_clean: self.is_clean.clone(),
-            may_be_running: false,
-        };
-        self.is_clean.store(false, Ordering::Release);
-        let spawned = background.spawn(job.run(to_stdout, to_stderr));
-        spawned.map_err(|e| format!("the executor cannot start a thread: {e}"))?;
-        self.commands = Some(commands);
+        self.pipes = Some(TaskEnds([to_stdout, to_stderr]));
+        self.run_job(background, self.container.clone())?;
         Ok(StartResult { outputs: vec![stdout, stderr], started: None })
+    }
+
+    fn restart(
+        &mut self,
+        background: &mut Background,
+        address: Option<IpAddr>,
+    ) -> Result<Option<Started>, String> {
+        let mut container = Container { force_pull: false, ..Container::clone(&self.container) };
+        if let Some(address) = address.filter(|_| container.overlay.is_some()) {
+            overlay::request_address(&mut container, address);
+        }
+        self.desired = watch::Sender::new(DesiredState::Run);
+        self.run_job(background, container.into()).map(|()| None)
     }
 
     fn terminate(&mut self) {
@@ -128,7 +163,10 @@ impl Runtime for EngineRuntime {
             None => Err(mpsc::error::TrySendError::Closed(execute)),
         };
         if let Err(error) = sent {
-            let _ = error.into_inner().reply.send(Err("the container accepts no commands".into()));
+            let _ = error
+                .into_inner()
+                .reply
+                .send(Err(CheckError::NotRun("the container accepts no commands".into())));
         }
     }
 }

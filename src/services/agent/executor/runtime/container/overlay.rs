@@ -94,6 +94,17 @@ pub async fn check_unused(engine: &Engine, container: &Container) -> Result<(), 
     }
 }
 
+pub fn request_address(container: &mut Container, address: std::net::IpAddr) {
+    let networks = container
+        .body
+        .networking_config
+        .get_or_insert_default()
+        .endpoints_config
+        .get_or_insert_default();
+    let endpoint = networks.entry(ENGINE_NETWORK.to_owned()).or_default();
+    endpoint.ipam_config.get_or_insert_default().ipv4_address = Some(address.to_string());
+}
+
 fn read(network_file: &Path) -> Option<HostNetwork> {
     serde_json::from_slice(&std::fs::read(network_file).ok()?).ok()
 }

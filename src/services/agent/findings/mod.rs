@@ -1,0 +1,60 @@
+//! Measures what apps would notice on this host: its disks, kernel settings, health checks, and the overlay network.
+
+mod kernel;
+mod overlay;
+
+use crate::api::Api;
+use crate::event::Event;
+use crate::live_task::LiveTask;
+use mesoform_api::monitoring::Problem;
+use mesoform_disks::DiskWatch;
+use mesoform_endpoints::Feed;
+use mesoform_settings::{AgentSettings, Launcher};
+use std::time::Duration;
+use tokio::sync::watch;
+use tokio::time::sleep;
+
+const INTERVAL: Duration = Duration::from_secs(2);
+
+/// Keeps `api.findings` current, for `mesoform status` and alerts. Never returns.
+pub async fn keep_current(api: Api, settings: AgentSettings, feed: Option<Feed>) {
+    let (paths, condition) = (api.paths.clone(), api.condition.clone());
+    let disks = DiskWatch::start(move || {
+        let of_engine = condition.borrow().last_engine.clone().unwrap_or_default().data_dirs;
+        [paths.work_dir.clone(), paths.volumes()].into_iter().chain(of_engine).collect()
+    });
+    let (has_overlay, of_overlay) =
+        (settings.containers.overlay.is_some(), watch::Sender::default());
+    let probe = async {
+        if let Some(feed) = feed.filter(|_| has_overlay) {
+            overlay::keep_probing(&feed, &of_overlay).await;
+        }
+    };
+    let collect = async {
+        loop {
+            let tasks = api.ask(Event::LiveTasks).await.unwrap_or_default();
+            let mut found = disks.warnings();
+            // Docker closes the host to other forwarded packets only if it switches forwarding on itself, at its start.
+            let forwards = has_overlay && api.condition.borrow().engine().is_some()
+                || tasks.iter().any(|it| !it.addresses.is_empty());
+            if forwards && settings.launcher == Launcher::Systemd {
+                found.extend(kernel::restore_settings().await);
+            }
+            found.extend(unchecked(&tasks).into_iter().chain(of_overlay.borrow().clone()));
+            api.findings.send_replace(found);
+            sleep(INTERVAL).await;
+        }
+    };
+    tokio::join!(probe, collect);
+}
+
+fn unchecked(tasks: &[LiveTask]) -> Option<Problem> {
+    let (task, cause) = tasks.iter().find_map(|it| Some((&it.key.task, it.unchecked.as_ref()?)))?;
+    let cause = format!("health checks cannot be run, such as that of {task}: {cause}");
+    Some(Problem::new(
+        "checks",
+        "",
+        cause,
+        "repair the host or its container engine; until then, the last results count",
+    ))
+}
