@@ -40,6 +40,7 @@ pub use scheduler::{SchedulerSettings, StoreSettings};
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 use std::path::Path;
 
 /// The content of a settings file. Each has the field `format`.
@@ -74,6 +75,47 @@ pub fn parse<S: Settings>(text: &str, path: &Path) -> Result<S, SettingsError> {
     }
     serde_saphyr::from_str(text)
         .map_err(|e| SettingsError::Parse { path: path.to_owned(), cause: e.to_string() })
+}
+
+/// Adds the keys of `wanted` that `text` lacks, and checks the result. Keeps the text if that would change no setting.
+///
+/// # Errors
+/// See [`load`].
+pub fn complete<S: Settings>(
+    text: String,
+    wanted: &S,
+    path: &Path,
+) -> Result<String, SettingsError> {
+    let as_value = |settings: &S| serde_json::to_value(settings).unwrap_or_default();
+    let (own, wanted) = (parse::<S>(&text, path).map(|it| as_value(&it)), as_value(wanted));
+    if own.as_ref().ok() == Some(&wanted) {
+        return Ok(text);
+    }
+    let merged = serde_saphyr::from_str(&text).ok().and_then(|mut keys| {
+        add_missing(&mut keys, own.as_ref().unwrap_or(&Value::Null), &wanted);
+        serde_json::from_value::<S>(keys).ok()
+    });
+    match merged.filter(|it| own.as_ref().ok() != Some(&as_value(it))) {
+        Some(merged) => to_yaml(&merged).and_then(|text| parse::<S>(&text, path).map(|_| text)),
+        // The error has the line in the template.
+        None => own.map(|_| text),
+    }
+}
+
+/// `typed` has the values as the service reads them: YAML alone takes the text `22.10` for a number.
+fn add_missing(keys: &mut Value, typed: &Value, wanted: &Value) {
+    match (keys, wanted) {
+        (Value::Object(keys), Value::Object(wanted)) => {
+            for (name, value) in keys.iter_mut() {
+                add_missing(value, &typed[name], wanted.get(name).unwrap_or(&Value::Null));
+            }
+            for (name, value) in wanted {
+                keys.entry(name).or_insert_with(|| value.clone());
+            }
+        }
+        (value, _) if !typed.is_null() => *value = typed.clone(),
+        _ => {}
+    }
 }
 
 /// Converts settings to the YAML text of their file.

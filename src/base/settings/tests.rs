@@ -91,3 +91,19 @@ fn a_newer_format_is_refused_also_with_unknown_keys() {
         assert!(matches!(read, Err(SettingsError::Format { .. })), "{read:?}");
     }
 }
+
+#[test]
+fn an_old_template_gets_the_keys_that_it_lacks_and_keeps_its_own() {
+    let (path, newest) = (Path::new("agent.yml"), include_str!("fixtures/b3d44e54/agent.yml"));
+    let wanted: AgentSettings = parse(newest, path).unwrap();
+    assert_eq!(complete(newest.into(), &wanted, path).unwrap(), newest);
+    let old =
+        include_str!("fixtures/90fa4a5d/agent.yml").replace("task_log_mib: 10", "task_log_mib: 77");
+    let merged: AgentSettings =
+        parse(&complete(old.clone(), &wanted, path).unwrap(), path).unwrap();
+    assert_eq!(
+        (merged.task_log_mib, merged.privacy.as_ref()),
+        (77, Some(wanted.privacy.as_ref().unwrap()))
+    );
+    assert!(complete(old + "typo: 1\n", &wanted, path).unwrap_err().to_string().contains("typo"));
+}

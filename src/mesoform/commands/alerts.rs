@@ -47,6 +47,10 @@ async fn list(session: &Session) -> anyhow::Result<bool> {
             current,
         )?;
     }
+    for current in &list.warnings {
+        let Problem { cause, cure, .. } = &current.problem;
+        session.say(&format!("warning: {cause}; {cure}"), "early-warning", current)?;
+    }
     if list.problems.is_empty() {
         session.say("the cluster knows of no problem", "well", json!({}))?;
     }

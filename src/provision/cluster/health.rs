@@ -11,6 +11,7 @@ mod crash_loops;
 mod discovery;
 mod disks;
 mod etcd;
+mod findings;
 mod jobs;
 mod leaders;
 mod lost;
@@ -88,8 +89,7 @@ impl From<Problem> for HealthProblem {
 pub(crate) const NOT_INSTALLED: &str = "mesoform is not installed there";
 
 /// The suggested fix if the quorum has no leader, although enough voters can run.
-/// `zookeeper-equivalent` is an alias of the quorum service, for operators who know ZooKeeper.
-const RESTART_QUORUM: &str = "restart it with `mesoform restart zookeeper-equivalent`";
+const RESTART_QUORUM: &str = "restart it with `mesoform restart quorum`";
 
 fn is_not_installed(report: &Result<HostReport, RunError>) -> bool {
     matches!(report, Err(RunError::Failed(cause)) if cause == NOT_INSTALLED)
@@ -221,6 +221,8 @@ impl Health {
         self.check_standbys(spec, &views);
         self.check_obstacles(spec, &views);
         self.check_privacy(spec, &views);
+        self.check_findings(reports);
+        self.check_addresses(spec, reports);
         self
     }
 

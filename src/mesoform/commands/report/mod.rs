@@ -22,11 +22,14 @@ use mesoform_cluster::{Service, has_quorum_data};
 use mesoform_coordination::describe_status;
 use mesoform_identity::Role;
 use mesoform_plan::inputs_file;
-use mesoform_settings::{AgentSettings, CertificatesSettings, QuorumSettings, load};
+use mesoform_settings::{
+    AgentSettings, CertificatesSettings, MasterSettings, QuorumSettings, load,
+};
 use nix::sys::statvfs::statvfs;
 use std::collections::BTreeMap;
 use std::error::Error as _;
 use std::io::{self, ErrorKind};
+use std::net::{IpAddr, SocketAddr, UdpSocket};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use systemd::UnitState;
@@ -130,6 +133,7 @@ async fn report(etc: &Path, mut states: BTreeMap<Service, UnitState>, depth: Dep
         old_data_dirs: replaced_data(&etc.join("quorum.yml")),
         voter_lost,
         unoptimised: false,
+        missing_address: missing_address(etc),
         failed_connections,
     }
 }
@@ -204,6 +208,16 @@ fn certificates(pki: &Path, installed: &[Service]) -> Vec<CertificateView> {
     let issuer = Some(CertificateView::of_role(pki, Role::Issuer));
     let issuer = issuer.filter(|certificate| certificate.path.exists());
     services.chain(issuer).chain([CertificateView::of_ca(pki)]).collect()
+}
+
+fn missing_address(etc: &Path) -> Option<IpAddr> {
+    let http = load::<MasterSettings>(&etc.join("master.yml")).map(|it| it.http);
+    let http =
+        http.or_else(|_| load::<AgentSettings>(&etc.join("agent.yml")).map(|it| it.http)).ok()?;
+    let address = http.advertise.parse::<SocketAddr>().ok()?.ip();
+    UdpSocket::bind((address, 0))
+        .is_err_and(|it| it.kind() == ErrorKind::AddrNotAvailable)
+        .then_some(address)
 }
 
 /// The folder with the agent's data, if its disk is full.

@@ -41,6 +41,7 @@ pub async fn query(config: &Path) -> anyhow::Result<QuorumView> {
         // A format level is a version of the format of the stored data and messages. These fields
         // are an extension of etcd's API.
         format_level: status.level,
+        findings: serde_json::from_str(&status.disk_warnings).unwrap_or_default(),
         newest_format_level: status.newest_level,
         // The store raises alarms only for full disks.
         full_disk_voters: alarms.unwrap_or_default().iter().map(|alarm| alarm.member_id).collect(),

@@ -22,6 +22,7 @@ pub enum Check {
     Clocks,
     Disks,
     Memory,
+    Kernel,
     Selinux,
     Engine,
 }
@@ -53,6 +54,7 @@ impl Check {
             Self::Containers => "containers",
             Self::Privacy => "private ports",
             Self::Memory => "memory limits",
+            Self::Kernel => "kernel settings",
             Self::Mtu => "MTU",
             Self::Clocks => "clocks",
             Self::Disks => "disks",

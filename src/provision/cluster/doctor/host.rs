@@ -5,6 +5,7 @@ use super::system::{Disk, Engine};
 use super::{Check, Diagnosis, ExaminedHost};
 use crate::preflight::VAR_FREE_MIN_MIB;
 use crate::{ClusterSpec, PreflightProblem, Service, clock};
+use mesoform_hostfiles::{KERNEL_SETTINGS, KernelSetting};
 use mesoform_transport::shell_word;
 use std::collections::BTreeMap;
 
@@ -23,6 +24,36 @@ pub(super) fn check(diagnosis: &mut Diagnosis, spec: &ClusterSpec, host: &Examin
     if host.spec.runs(Service::Agent) {
         check_memory(diagnosis, spec, host);
         check_engine(diagnosis, host);
+        if host.spec.engine.is_some() || host.system.engine != Engine::Missing {
+            check_kernel(diagnosis, host);
+        }
+    }
+}
+
+fn check_kernel(diagnosis: &mut Diagnosis, host: &ExaminedHost) {
+    for setting @ KernelSetting { name, value, effect, .. } in KERNEL_SETTINGS {
+        let Some(found) = host.system.kernel.get(&setting.path()) else { continue };
+        if found == value {
+            diagnosis.observe(Check::Kernel, format!("{name}={value}"), 1);
+        } else if host.system.containers.is_empty() {
+            diagnosis.observe(Check::Kernel, format!("the agent will set {name}={value}"), 1);
+        } else {
+            diagnosis.add(host.finding(
+                Check::Kernel,
+                Problem,
+                format!("{name} is not {value}, so {effect}"),
+                format!("sysctl {name}={value}"),
+            ));
+        }
+        if let Some(file) = setting.undone_by(&host.system.sysctl_files) {
+            let message = format!("{file} undoes {name}={value}, without which {effect}");
+            diagnosis.add(host.finding(
+                Check::Kernel,
+                Warning,
+                message,
+                format!("${{EDITOR:-vi}} {}", shell_word(file)),
+            ));
+        }
     }
 }
 

@@ -2,6 +2,7 @@
 
 use super::firewall::Firewall;
 use crate::network::Container;
+use mesoform_hostfiles::{KERNEL_SETTINGS, SYSCTL_FILES, SYSCTL_FOLDERS};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
@@ -38,6 +39,10 @@ pub(crate) struct SystemState {
     /// The file with the kernel's arguments, on a Raspberry Pi that lacks that controller.
     pub kernel_arguments: Option<String>,
     pub has_swap: bool,
+    /// The values of the kernel settings that we need, by their paths.
+    pub kernel: BTreeMap<String, String>,
+    /// The paths and assignments of the files with kernel settings.
+    pub sysctl_files: Vec<(String, String)>,
 }
 
 #[derive(Debug, Clone, PartialEq)]
@@ -70,7 +75,15 @@ impl Engine {
 }
 
 impl SystemState {
-    pub const SCRIPT: &str = include_str!("system.sh");
+    pub fn script() -> String {
+        let settings = KERNEL_SETTINGS.map(|it| it.path()).join(" ");
+        let (folders, files) =
+            (SYSCTL_FOLDERS.map(|it| format!("{it}/*.conf")).join(" "), SYSCTL_FILES.join(" "));
+        format!(
+            "settings='{settings}'\nsysctl_files='{folders} {files}'\n{}",
+            include_str!("system.sh")
+        )
+    }
 
     /// Skips lines that it does not know.
     pub fn parse(output: &str) -> Self {
@@ -86,6 +99,12 @@ impl SystemState {
                 ["@no-memory-controller", ref file @ ..] => {
                     state.lacks_memory_controller = true;
                     state.kernel_arguments = file.first().map(|it| (*it).to_owned());
+                }
+                ["@kernel", path, value] => {
+                    drop(state.kernel.insert(path.to_owned(), value.to_owned()))
+                }
+                ["@sysctl", path, ref lines @ ..] => {
+                    state.sysctl_files.push((path.to_owned(), lines.join("\n")))
                 }
                 ["@swap"] => state.has_swap = true,
                 ["@time-source"] => state.has_time_source = true,

@@ -102,8 +102,17 @@ engine() {
   fi
 }
 
+# system.rs sets the two variables.
+kernel() {
+  for path in ${settings:-}; do echo "@kernel $path $(cat "$path")"; done
+  for path in ${sysctl_files:-}; do
+    [ ! -e "$path" ] || echo "@sysctl $path $(sed 's/[#;].*//' "$path" | tr -d ' \t\r' | tr '\n' ' ')"
+  done
+}
+
 {
   system
+  kernel
   firewall
   selinux
   for folder in /etc/mesoform /opt/mesoform /var/lib/mesoform/quorum /var/lib/mesoform/agent; do disk $folder; done

@@ -23,6 +23,16 @@ impl Health {
             let remedy = "`mesoform status --output json` lists up to 100, as `app_problems`";
             self.problems.push(HealthProblem::new(message, remedy).made_permanent());
         }
+        if self.agents_registered > view.drained.len() + 1 {
+            self.warnings.extend(view.apps_on_one_host.iter().take(MAX_APPS).map(|app| {
+                HealthProblem::new(
+                    format!("all instances of {app} run on one host"),
+                    &format!(
+                        "`mesoform app restart {app}` spreads them, if the other agents have room"
+                    ),
+                )
+            }));
+        }
         self.check_jobs(view);
         self.problems.extend(view.backup_problems.iter().cloned().map(HealthProblem::from));
     }

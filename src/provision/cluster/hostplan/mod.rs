@@ -10,6 +10,7 @@ pub(crate) mod etcd;
 mod extras;
 pub(crate) mod frameworks;
 mod layout;
+mod needrestart;
 mod overlay;
 mod removal;
 mod renewal;

@@ -2,10 +2,10 @@
 
 use super::accounts::Accounts;
 use super::layout::service_link;
-use super::{HostContext, PlanBuilder, balancer, dns, frameworks, overlay};
+use super::{HostContext, PlanBuilder, balancer, dns, frameworks, needrestart, overlay};
 use crate::{HostPaths, HostPlanError, Service};
 use mesoform_plan::Step;
-use mesoform_settings::{Settings, parse};
+use mesoform_settings::{Settings, complete};
 use serde::Serialize;
 use std::path::{Path, PathBuf};
 
@@ -44,7 +44,8 @@ pub(super) fn further_steps(
         Service::Dns => dns::steps(builder, host_context, accounts),
         Service::Balancer => balancer::steps(builder, host_context, accounts),
         Service::Master => Ok(frameworks::steps(host_context, accounts)),
-        Service::Quorum | Service::Scheduler | Service::Agent => Ok(Vec::new()),
+        Service::Quorum | Service::Scheduler => Ok(Vec::new()),
+        Service::Agent => Ok(needrestart::steps()),
     }
 }
 
@@ -54,7 +55,8 @@ pub(super) fn further_removal(paths: &HostPaths, service: Service) -> Vec<Step> 
         Service::Overlay => overlay::removal(paths),
         Service::Dns => dns::removal(paths),
         Service::Balancer => balancer::removal(paths),
-        Service::Quorum | Service::Master | Service::Scheduler | Service::Agent => Vec::new(),
+        Service::Quorum | Service::Master | Service::Scheduler => Vec::new(),
+        Service::Agent => needrestart::removal(),
     }
 }
 
@@ -69,7 +71,7 @@ struct SettingsContext<'a, S> {
 }
 
 /// Renders the template `etc/NAME.yml` and parses the result, so that wrong settings are detected
-/// before they reach a host.
+/// before they reach a host. A custom template gets the keys that it lacks.
 pub(super) fn render_settings<S: Settings>(
     builder: &PlanBuilder,
     name: &str,
@@ -79,8 +81,7 @@ pub(super) fn render_settings<S: Settings>(
     let template = format!("etc/{name}.yml");
     let context = SettingsContext { cluster: &builder.spec.name, settings };
     let text = builder.templates.render(&template, context)?;
-    parse::<S>(&text, path)?;
-    Ok(text)
+    Ok(complete(text, settings, path)?)
 }
 
 #[derive(Serialize)]

@@ -61,7 +61,7 @@ async fn inspect(run: &mut Run) -> Result<BTreeMap<String, SystemState>, RunErro
 
 async fn query_system(host: &HostRun) -> Result<SystemState, RunError> {
     let connection = host.connection()?;
-    let output = connection.exec_as_root("sh -s", SystemState::SCRIPT.as_bytes()).await?;
+    let output = connection.exec_as_root("sh -s", SystemState::script().as_bytes()).await?;
     Ok(SystemState {
         clock_offset: clock::offset(connection).await,
         ..SystemState::parse(&output.text())

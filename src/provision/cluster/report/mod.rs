@@ -66,6 +66,9 @@ pub struct HostReport {
     pub unoptimised: bool,
     /// Only with `--diagnose`.
     pub failed_connections: Vec<FailedConnection>,
+    /// The address in the settings of its services, if none of its interfaces has it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub missing_address: Option<std::net::IpAddr>,
 }
 
 impl HostReport {
@@ -200,6 +203,9 @@ pub struct QuorumView {
     pub full_disk_voters: Vec<u64>,
     /// Data folder of the voter.
     pub data_dir: Option<PathBuf>,
+    /// Warnings about its disk.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub findings: Vec<mesoform_api::monitoring::Problem>,
 }
 
 impl QuorumView {

@@ -63,7 +63,7 @@ fn each_problem_has_a_remedy() {
             "leader_id: 0",
             // `zookeeper-equivalent` is an alias of the quorum service.
             "the quorum has no consensus: no voter knows a leader (1 of 1 must run); restart it \
-             with `mesoform restart zookeeper-equivalent`",
+             with `mesoform restart quorum`",
         ),
         (
             "leading: true\n",

@@ -49,7 +49,7 @@ fn stopped_services_of_a_host_are_combined() {
     insta::assert_snapshot!(health.messages().join("\n"), @r"
     m1: these services are not running: quorum, master, scheduler, agent, dns; `mesoform up` starts them; `journalctl -u 'mesoform-*'` there shows why they stopped
     a1.example.org: these services are not running: agent, dns; `mesoform up` starts them; `journalctl -u 'mesoform-*'` there shows why they stopped
-    the quorum has no consensus: no voter knows a leader (1 of 1 must run); restart it with `mesoform restart zookeeper-equivalent`
+    the quorum has no consensus: no voter knows a leader (1 of 1 must run); restart it with `mesoform restart quorum`
     ");
 }
 
