@@ -14,6 +14,7 @@ mod agents_with_obstacles;
 mod ansible_suite;
 mod app_brings_everything;
 mod apps_are_checked;
+mod apps_outlast_outages;
 mod apps_scale;
 mod apps_through_a_bastion;
 mod as_cloud_init_does;

@@ -3,6 +3,7 @@
 mod clients;
 mod scenarios;
 mod site;
+mod slow_hosts;
 
 use std::collections::VecDeque;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -30,11 +31,14 @@ pub fn select(wanted: &[String]) -> Option<VecDeque<&'static Scenario>> {
 
 pub fn run(mut queue: VecDeque<&Scenario>) -> ExitCode {
     let (mut table, mut has_failed) = (format!("{:20}  {}", "event", COLUMNS.join("  ")), false);
-    while !queue.is_empty() {
+    while let Some(&&Scenario { has_three_masters, .. }) = queue.front() {
         let Some(rig) = Rig::with_binary("drill") else { return ExitCode::FAILURE };
         let _registry = rig.start_registry();
-        let mut site = Site::start(&rig);
-        while let Some(scenario) = queue.pop_front() {
+        let mut site = Site::start(&rig, has_three_masters);
+        while let Some(scenario) =
+            queue.front().copied().filter(|it| it.has_three_masters == has_three_masters)
+        {
+            queue.pop_front();
             rig.log(scenario.name);
             let outcome = measure(&mut site, scenario);
             rig.log(&outcome.row);

@@ -1,5 +1,6 @@
 //! The events, and what each may cost. An event repairs its fault before it returns.
 
+use super::slow_hosts;
 use std::fs;
 use std::thread::sleep;
 use std::time::Duration;
@@ -15,6 +16,7 @@ pub struct Scenario {
     pub name: &'static str,
     pub run: fn(&Site<'_>),
     pub limits: Limits,
+    pub has_three_masters: bool,
 }
 
 /// No event may lose a record.
@@ -31,7 +33,7 @@ const DATABASE_STOPS: Limits = Limits { stops_database: true, ..NOTHING };
 const OPEN_REQUESTS: Limits = Limits { failed_requests: WEB_CLIENTS, ..NOTHING };
 const LATEST_RUN: Limits = Limits { repeated_runs: 1, ..NOTHING };
 
-pub static SCENARIOS: [Scenario; 15] = [
+pub static SCENARIOS: [Scenario; 20] = [
     event("update", update, NOTHING),
     event("failed-check", failed_check, NOTHING),
     event("silent-agents", silent_agents, NOTHING),
@@ -47,10 +49,19 @@ pub static SCENARIOS: [Scenario; 15] = [
     event("dead-volume-host", dead_volume_host, Limits { stops_database: true, ..OPEN_REQUESTS }),
     event("dead-host", dead_host, OPEN_REQUESTS),
     event("interrupted-upgrade", interrupted_upgrade, NOTHING),
+    with_three_masters("no-majority", slow_hosts::crash_without_majority, OPEN_REQUESTS),
+    with_three_masters("slow-sync", slow_hosts::slow_sync, NOTHING),
+    with_three_masters("cpu-quota", slow_hosts::cpu_quota, NOTHING),
+    with_three_masters("stopped-docker", slow_hosts::stopped_docker, NOTHING),
+    with_three_masters("hung-docker", slow_hosts::hung_docker, NOTHING),
 ];
 
 const fn event(name: &'static str, run: fn(&Site<'_>), limits: Limits) -> Scenario {
-    Scenario { name, run, limits }
+    Scenario { name, run, limits, has_three_masters: false }
+}
+
+const fn with_three_masters(name: &'static str, run: fn(&Site<'_>), limits: Limits) -> Scenario {
+    Scenario { name, run, limits, has_three_masters: true }
 }
 
 fn update(site: &Site<'_>) {

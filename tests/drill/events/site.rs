@@ -29,10 +29,11 @@ pub struct Site<'a> {
     pub acknowledged: BTreeSet<String>,
     /// For the row of the current event.
     pub remark: Cell<Option<String>>,
+    more_masters: Vec<Host>,
 }
 
 impl<'a> Site<'a> {
-    pub fn start(rig: &'a Rig) -> Self {
+    pub fn start(rig: &'a Rig, has_three_masters: bool) -> Self {
         let ([m1, b1], [a1, a2]) = (rig.hosts(["m1", "b1"]), rig.docker_hosts(["a1", "a2"]));
         // A disk that an event can fill, until the host's next boot.
         a2.run(
@@ -42,15 +43,34 @@ impl<'a> Site<'a> {
         for agent in [&a1, &a2] {
             agent.run(&format!("install -m 666 /dev/null /{RUNS}")).expect_success();
         }
-        let (cluster, hosts) = (rig.cluster(INVENTORY), [m1, b1, a1, a2]);
+        let (mut inventory, mut more_masters, mut database) =
+            (INVENTORY.to_owned(), Vec::new(), database());
+        if has_three_masters {
+            (inventory, more_masters) =
+                (inventory.replace("m1", "m1\nm2\nm3"), rig.hosts(["m2", "m3"]).into());
+            // As in a Docker that `up` installs, and with a check that needs the daemon.
+            a2.run(r#"sed -i 's/^{/{"live-restore": true, /' /etc/docker/daemon.json && systemctl restart docker"#).expect_success();
+            database["healthChecks"] = json!([{ "protocol": "COMMAND", "command": { "value": "true" }, "intervalSeconds": 10, "timeoutSeconds": 4 }]);
+        }
+        let (cluster, hosts) = (rig.cluster(&inventory), [m1, b1, a1, a2]);
         cluster.up().expect_success();
-        let site =
-            Self { rig, cluster, hosts, acknowledged: BTreeSet::new(), remark: Cell::new(None) };
+        let site = Self {
+            rig,
+            cluster,
+            hosts,
+            acknowledged: BTreeSet::new(),
+            remark: Cell::new(None),
+            more_masters,
+        };
         let command = format!("echo $CHRONOS_JOB_RUN_TIME >>/{RUNS}");
-        site.deploy("app", &json!([web("1"), database()]));
+        site.deploy("app", &json!([web("1"), database]));
         site.deploy("job", &job("tick", &command, 0.1));
         site.wait_until_well();
         site
+    }
+
+    pub fn masters(&self) -> impl Iterator<Item = &Host> + Clone {
+        self.hosts[..1].iter().chain(&self.more_masters)
     }
 
     pub fn agents(&self) -> &[Host] {
