@@ -128,8 +128,8 @@ mod tests {
     fn tasks_end_with_a_removed_agent() {
         assert_eq!(
             stop_plan("c", "h1", Service::Agent).steps.len(),
-            3,
-            "the unit of the agent, and two slices with its tasks"
+            4,
+            "the unit of the agent, two slices with its tasks, and the rule for needrestart"
         );
         assert_eq!(stop_plan("c", "h1", Service::Master).steps.len(), 1);
     }

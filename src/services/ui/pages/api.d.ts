@@ -71,6 +71,7 @@ declare namespace Api {
     pending_updates: number;
     privacy_problem?: string | null;
     private_ports?: Array<Array<unknown>>;
+    findings?: Array<Problem>;
   };
   type AgentTotals = {
     agents: number;
@@ -266,6 +267,7 @@ declare namespace Api {
     subject: string;
     cause: string;
     cure: string;
+    warning?: boolean;
     since: Timestamp;
   };
   type DemandResult = {
@@ -539,6 +541,7 @@ declare namespace Api {
     reachable: boolean;
     version: string | null;
     problem: string | null;
+    findings?: Array<Problem>;
   };
   type NextRun = {
     time: Timestamp;
@@ -565,10 +568,12 @@ declare namespace Api {
     subject: string;
     cause: string;
     cure: string;
+    warning?: boolean;
   };
   type ProblemKind = "crashing" | "unhealthy" | "waiting" | "staging" | "unreachable" | "stalled" | "unknown" | "migration" | "secret";
   type ProblemList = {
     problems: Array<CurrentProblem>;
+    warnings?: Array<CurrentProblem>;
     receivers: Array<ReceiverStatus>;
   };
   type PruneResult = {
@@ -707,6 +712,7 @@ declare namespace Api {
     public_apps: AppSample;
     unprotected_apps: AppSample;
     apps_with_old_secrets: AppSample;
+    apps_on_one_host?: Array<string>;
     content?: ContentUsage | null;
     safeguards?: boolean;
   };
