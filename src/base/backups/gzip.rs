@@ -1,10 +1,11 @@
 //! Writes gzip, and spends no time on parts that do not shrink, such as pictures.
 
-use flate2::{Compression, Crc, write::DeflateEncoder};
+use flate2::{Compress, Compression, Crc, FlushCompress};
 use std::io::{self, BufWriter, Write};
 
 /// RFC 1952, without a name or a time. There is only one member, since version 0.4 reads no further ones.
 const HEADER: [u8; 10] = [0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 0, 255];
+const END_OF_FLUSH: [u8; 4] = [0, 0, 0xff, 0xff];
 const PART_BYTES: usize = 256 << 10;
 const SAMPLE_BYTES: usize = 4 << 10;
 
@@ -13,7 +14,7 @@ pub fn compress<T>(
     fill: impl FnOnce(&mut dyn Write) -> io::Result<T>,
 ) -> io::Result<T> {
     output.write_all(&HEADER)?;
-    let encoder = DeflateEncoder::new(Vec::new(), Compression::fast());
+    let encoder = Compress::new(Compression::fast(), false);
     let mut parts =
         BufWriter::with_capacity(PART_BYTES, Parts { output, encoder, sum: Crc::new() });
     let result = fill(&mut parts)?;
@@ -25,18 +26,23 @@ pub fn compress<T>(
 
 struct Parts<W> {
     output: W,
-    encoder: DeflateEncoder<Vec<u8>>,
+    encoder: Compress,
     sum: Crc,
 }
 
 impl<W> Parts<W> {
     /// Blocks that refer to no earlier ones, and end at a whole byte.
     fn deflate(&mut self, bytes: &[u8]) -> io::Result<Vec<u8>> {
-        self.encoder.write_all(bytes)?;
-        self.encoder.flush()?;
-        let blocks = std::mem::take(self.encoder.get_mut());
-        self.encoder.reset(Vec::new())?;
-        Ok(blocks)
+        // A flush is only complete if room is left, which `DeflateEncoder::flush` does not ensure.
+        let mut blocks = Vec::with_capacity(2 * bytes.len() + 1024);
+        self.encoder.reset();
+        self.encoder.compress_vec(bytes, &mut blocks, FlushCompress::Sync)?;
+        let is_complete = self.encoder.total_in() == bytes.len() as u64
+            && blocks.len() < blocks.capacity()
+            && blocks.ends_with(&END_OF_FLUSH);
+        is_complete
+            .then_some(blocks)
+            .ok_or_else(|| io::Error::other("the compression is incomplete"))
     }
 }
 
@@ -73,6 +79,18 @@ mod tests {
     use super::*;
     use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
     use std::io::Read as _;
+
+    #[test]
+    fn parts_are_complete_wherever_the_compressors_last_block_begins() {
+        let hash = BuildHasherDefault::<DefaultHasher>::new();
+        let noise = Vec::from_iter((0..PART_BYTES).map(|it| hash.hash_one(it) as u8 % 128));
+        for size in (30_000..PART_BYTES).step_by(997) {
+            let (mut packed, mut read) = (Vec::new(), Vec::new());
+            compress(&mut packed, |to| to.write_all(&noise[..size])).unwrap();
+            flate2::read::GzDecoder::new(&packed[..]).read_to_end(&mut read).unwrap();
+            assert!(read == noise[..size], "{size}");
+        }
+    }
 
     #[test]
     fn any_mix_of_text_and_noise_is_one_member_in_which_the_text_shrinks() {
