@@ -39,6 +39,9 @@ pub fn wants_link(unit: &str) -> PathBuf {
     Path::new(SYSTEMD_UNIT_DIR).join("multi-user.target.wants").join(unit)
 }
 
+/// Its two folders are removed with it, if they are empty.
+pub const NEEDRESTART_FILE: &str = "/etc/needrestart/conf.d/mesoform.conf";
+
 pub fn unit_file(unit: &str) -> PathBuf {
     Path::new(SYSTEMD_UNIT_DIR).join(unit)
 }

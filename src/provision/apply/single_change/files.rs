@@ -1,5 +1,6 @@
 use crate::accounts::Accounts;
 use crate::{ApplyError, Host, Result};
+use mesoform_plan::paths::NEEDRESTART_FILE;
 use mesoform_plan::{BinaryVersions, FileKind, Ownership, sha256_hex};
 use std::path::Path;
 
@@ -30,9 +31,14 @@ pub fn link(host: &mut Host, path: &Path, target: &Path) -> Result<()> {
 pub fn remove(host: &mut Host, path: &Path, recursive: bool) -> Result<()> {
     schedule_unit_reload(host, path);
     match recursive {
-        true => host.tree.remove_recursively(path),
-        false => host.tree.remove(path),
+        true => host.tree.remove_recursively(path)?,
+        false => host.tree.remove(path)?,
     }
+    if path == Path::new(NEEDRESTART_FILE) {
+        // These fail if the program is installed.
+        path.ancestors().skip(1).take(2).for_each(|folder| drop(host.tree.remove(folder)));
+    }
+    Ok(())
 }
 
 /// Removes the folder of a version of mesoform's binary. Does nothing if `path` is not a version
