@@ -13,8 +13,8 @@ pub(super) struct ImageRisks<'a> {
     rolled_back: OnceCell<RolledBack<'a>>,
 }
 
-/// The images from which an app has returned to an earlier one, each with the version that has replaced it.
-type RolledBack<'a> = BTreeMap<&'a String, &'a AppDefinition>;
+/// The images from which an app has returned to an earlier one, each with the versions that have replaced it.
+type RolledBack<'a> = BTreeMap<&'a String, Vec<&'a AppDefinition>>;
 
 impl<'a> ImageRisks<'a> {
     pub fn new(state: &'a State) -> Self {
@@ -41,12 +41,12 @@ impl<'a> ImageRisks<'a> {
         if before == Some(&pinned) || by_digest.is_some() && name != pinned {
             return None;
         }
-        let successor = self.rolled_back.get_or_init(|| rolled_back(self.state)).get(&pinned)?;
-        let (app, had_finished) = (&successor.id, successor.config_version() == successor.version);
+        let successors = self.rolled_back.get_or_init(|| rolled_back(self.state)).get(&pinned)?;
         // `--push` names the digest. A pipeline may repeat it after a release that was undone before its end.
-        if by_digest.is_some() && !had_finished {
-            return None;
-        }
+        let counted =
+            successors.iter().filter(|it| by_digest.is_none() || it.config_version() == it.version);
+        let successor = counted.max_by_key(|it| it.version)?;
+        let app = &successor.id;
         let keep = before.map(|image| format!(", name the image {image} to keep the running one"));
         (stored.pushed_at < successor.version).then(|| {
             Risk::new(
@@ -61,13 +61,13 @@ impl<'a> ImageRisks<'a> {
 fn rolled_back(state: &State) -> RolledBack<'_> {
     let mut all = RolledBack::new();
     for history in state.versions.values() {
-        let (mut first_uses, mut left) = (BTreeMap::new(), RolledBack::new());
+        let (mut first_uses, mut left) = (BTreeMap::new(), BTreeMap::new());
         let mut before: Vec<&String> = Vec::new();
         for version in history.values() {
             let images = Vec::from_iter(version.images());
             for image in &images {
                 first_uses.entry(*image).or_insert(version.version);
-                left.remove(image);
+                left.remove(*image);
             }
             for (old, new) in before.into_iter().zip(&images) {
                 if first_uses.get(new) < first_uses.get(old) {
@@ -76,7 +76,9 @@ fn rolled_back(state: &State) -> RolledBack<'_> {
             }
             before = images;
         }
-        all.extend(left);
+        for (image, successor) in left {
+            all.entry(image).or_default().push(successor);
+        }
     }
     all
 }

@@ -13,7 +13,7 @@ impl Core {
     pub(in crate::core) fn inherit_rollback(&self, new: &mut Deployment, draft: &Draft) {
         let mut definitions = draft.apps.iter().filter_map(|it| it.definition.as_ref());
         if !definitions.any(|app| app.deadline_seconds().is_some()) {
-            return;
+            return self.inherit_failed_release(new, draft);
         }
         let changed: BTreeSet<&AppId> = draft.apps.iter().map(|it| &it.app).collect();
         let is_unfinished = |it: &&PlannedChange| self.releases.unfinished.contains_key(&it.app);
@@ -40,6 +40,28 @@ impl Core {
             let app = self.state.apps.get(&target.app).filter(|app| !self.state.has_worked(app));
             let lock = app.and_then(|app| self.state.locks(&app.id).next());
             target.since = lock.map(|lock| lock.target.since.unwrap_or(lock.deployment.version));
+        }
+    }
+
+    /// Makes the rollback of a corrected file also undo the failed release of that file, so that its apps stay at one version.
+    fn inherit_failed_release(&self, new: &mut Deployment, draft: &Draft) {
+        let Some(file) = draft
+            .release
+            .as_ref()
+            .filter(|_| !draft.is_return && new.progress.canary_percent().is_none())
+        else {
+            return;
+        };
+        for id in self.conflicting_deployments(draft.apps.iter()) {
+            let old = self.state.deployments().get(id.as_str()).filter(|old| {
+                old.release.apps.len() > 1
+                    && file.apps.is_superset(&old.release.apps)
+                    && !old.progress.is_rollback()
+            });
+            let originals = old.into_iter().flat_map(|old| self.rollback_originals(old, false));
+            let existing = originals
+                .filter(|it| file.apps.contains(&it.app) && self.state.definition_of(it).is_some());
+            new.inherited.extend(existing.map(|it| self.inherited_app(it)));
         }
     }
 

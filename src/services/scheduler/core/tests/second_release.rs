@@ -504,3 +504,61 @@ fn a_restart_replaces_a_rollback_that_fails() {
     cluster.send_offers().end_all("v1", TaskState::Failed);
     cluster.own_command(Command::Restart { app: id("/web"), force: false }, &[]).unwrap();
 }
+
+#[test]
+fn the_rollback_of_a_failed_correction_returns_all_apps_of_the_file() {
+    let mut cluster = Simulation::with_agents(2);
+    let file = |version: &str| [app("/web", version), app("/worker", &format!("work-{version}"))];
+    cluster.ship(&file("v1"), &[]).go_on();
+    for version in ["v2", "v3"] {
+        cluster.ship(&file(version), &[]);
+        for _ in 0..8 {
+            cluster
+                .send_offers()
+                .end_all(&format!("work-{version}"), TaskState::Failed)
+                .run_all_tasks()
+                .wait(5.0);
+        }
+        assert!(cluster.running_commands().starts_with(&format!("{version} work-v1")));
+    }
+    cluster.undo().unwrap();
+    assert_eq!(cluster.go_on().go_on().running_commands(), "v1 work-v1");
+}
+
+#[test]
+fn with_safeguards_a_failing_release_ends_when_the_host_of_an_old_instance_is_lost() {
+    let mut cluster = Simulation::with_agents(2);
+    cluster.command(Command::SetSafeguards(true)).unwrap();
+    cluster.ship(&[app("/web", "v1")], &[]).go_on();
+    let agent = cluster.tasks.values().next().unwrap().agent;
+    cluster.ship(&[app("/web", "v2")], &[]);
+    (0..4).for_each(|_| _ = cluster.send_offers().end_all("v2", TaskState::Failed).wait(5.0));
+    cluster.agent_lost(agent).wait(1.0);
+    assert_eq!(cluster.state().apps.get("/web").unwrap().cmd.as_deref(), Some("v1"));
+}
+
+#[test]
+fn an_undone_release_of_another_app_does_not_hide_the_rollback_of_a_build() {
+    let digest = |build: u8| Digest::of(&[build]).to_string();
+    let shop = |name: &str, build, instances: u8| {
+        let image = mesoform_oci::Tag::meant_by("shop").unwrap().pinned(digest(build));
+        json!({ "id": name, "instances": instances, "container": { "docker": { "image": image } } })
+    };
+    let mut cluster = Simulation::with_agents(1);
+    for build in [1, 2] {
+        let image = StoredImage {
+            name: "shop:latest".into(),
+            digest: digest(build),
+            ..StoredImage::default()
+        };
+        cluster.wait(1.0).command(Command::TagImage(image.into())).unwrap();
+        cluster
+            .ship(&[shop("/web", build, 0)], &[])
+            .ship(&[shop("/web-staging", build, build - 1)], &[]);
+    }
+    cluster.wait(1.0).undo().unwrap();
+    let first = *cluster.state().versions.get("/web").unwrap().keys().next().unwrap();
+    cluster.wait(1.0).patch(json!({ "version": first }), false);
+    let again = cluster.release_of(&[shop("/web", 2, 0)], &[]);
+    assert_eq!(risks(cluster.release(&again, false, &[])), ["rolled-back-image"]);
+}
