@@ -79,7 +79,7 @@ fn measure(site: &mut Site<'_>, scenario: &Scenario) -> Outcome {
     let verdicts = [
         (is_aborted, "aborted"),
         (requests.failures.len() > limits.failed_requests, "requests"),
-        (!writes.failures.is_empty() && !limits.stops_database, "writes"),
+        (writes.failures.len() > limits.failed_writes && !limits.stops_database, "writes"),
         (lost.is_none(), "the database cannot be read"),
         (lost.is_some_and(|lost| lost > 0), "records"),
         (repeated > limits.repeated_runs, "runs"),

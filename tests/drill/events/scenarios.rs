@@ -25,9 +25,12 @@ pub struct Limits {
     /// The database has one instance, so writes fail while it restarts.
     pub stops_database: bool,
     pub repeated_runs: usize,
+    /// If the database keeps running.
+    pub failed_writes: usize,
 }
 
-const NOTHING: Limits = Limits { failed_requests: 0, stops_database: false, repeated_runs: 0 };
+const NOTHING: Limits =
+    Limits { failed_requests: 0, stops_database: false, failed_writes: 0, repeated_runs: 0 };
 const DATABASE_STOPS: Limits = Limits { stops_database: true, ..NOTHING };
 /// An instance that dies may break off one answer to each client.
 const OPEN_REQUESTS: Limits = Limits { failed_requests: WEB_CLIENTS, ..NOTHING };
@@ -52,7 +55,12 @@ pub static SCENARIOS: [Scenario; 20] = [
     with_three_masters("no-majority", slow_hosts::crash_without_majority, OPEN_REQUESTS),
     with_three_masters("slow-sync", slow_hosts::slow_sync, NOTHING),
     with_three_masters("cpu-quota", slow_hosts::cpu_quota, NOTHING),
-    with_three_masters("stopped-docker", slow_hosts::stopped_docker, NOTHING),
+    // A starting Docker removes its rules for host ports, and writes them again within a second or two.
+    with_three_masters(
+        "stopped-docker",
+        slow_hosts::stopped_docker,
+        Limits { failed_writes: 8, ..NOTHING },
+    ),
     with_three_masters("hung-docker", slow_hosts::hung_docker, NOTHING),
 ];
 
