@@ -104,6 +104,8 @@ fn tell(story: &str, engine: &Engine, megabytes: u32, download_faults: &[Fault])
         || {
             let (saved, task) = (shop.expect_all_rows(), shop.inside("hostname"));
             shop.run(&format!("backup schedule {}", shop.bucket())).expect_success();
+            // The server is kept.
+            shop.run("backup schedule s3://safe/backups --backup-key key").expect_success();
             shop.run("backup now").expect_success();
             shop.run("backup verify --backup-key key")
                 .expect_success()
@@ -131,7 +133,8 @@ fn tell(story: &str, engine: &Engine, megabytes: u32, download_faults: &[Fault])
     let old = shop.run("volume list -o json").event("volume")["instance"].take();
     let before = shop.rows();
     shop.inside("rm /uploads/*");
-    shop.run(&format!("volume import db {}", shop.bucket())).expect_success();
+    let import = shop.run(&format!("volume import db {}", shop.bucket())).expect_success();
+    assert_eq!(import.has_output("ALTER SYSTEM"), engine.name == POSTGRES.name);
     assert!(shop.rows().is_superset(&saved) && shop.rows().len() < before.len());
     assert_eq!(shop.inside("md5sum /uploads/*"), uploads);
     shop.inside(engine.check);
