@@ -16,6 +16,8 @@ pub enum Format {
     Slack,
     Discord,
     Teams,
+    /// Of Power Automate or Azure. It may post a card to Teams, or read the fields of [`Self::Generic`].
+    Workflow,
     GoogleChat,
     Ntfy,
 }
@@ -24,8 +26,8 @@ const DOMAINS: [(&str, Format); 7] = [
     ("hooks.slack.com", Format::Slack),
     ("discord.com", Format::Discord),
     ("discordapp.com", Format::Discord),
-    ("api.powerplatform.com", Format::Teams),
-    ("logic.azure.com", Format::Teams),
+    ("api.powerplatform.com", Format::Workflow),
+    ("logic.azure.com", Format::Workflow),
     ("webhook.office.com", Format::Teams),
     ("chat.googleapis.com", Format::GoogleChat),
 ];
@@ -58,6 +60,12 @@ impl Format {
             Self::Slack | Self::GoogleChat => json!({ "text": text }),
             Self::Discord => json!({ "content": text, "allowed_mentions": { "parse": [] } }),
             Self::Teams => adaptive_card(&text),
+            Self::Workflow => {
+                let mut body = adaptive_card(&text);
+                body["text"] = json!(Self::Generic.text(cluster, alerts));
+                body["alerts"] = for_alertmanager(cluster, alerts);
+                body
+            }
         };
         body.to_string()
     }
@@ -98,7 +106,7 @@ impl Format {
                 .replace('>', "&gt;")
                 .replace('@', "@\u{200b}"),
             // Mentions are `<users/all>` and `<at>`.
-            Self::GoogleChat | Self::Teams => text.replace('<', "<\u{200b}"),
+            Self::GoogleChat | Self::Teams | Self::Workflow => text.replace('<', "<\u{200b}"),
             Self::Discord | Self::Ntfy => text.to_owned(),
         }
     }
@@ -201,6 +209,9 @@ mod tests {
         );
         let teams = parsed("https://a.environment.api.powerplatform.com/a");
         assert_eq!(teams["attachments"][0]["content"]["body"][0]["text"], text);
+        for field in ["text", "alerts"] {
+            assert_eq!(teams[field], parsed("https://example.org/a")[field]);
+        }
         for url in [
             "https://discord.com/api/webhooks/1/a/slack",
             "https://ntfy.sh/a?tpl=1",
