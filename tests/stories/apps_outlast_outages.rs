@@ -87,6 +87,9 @@ fn replaced_database_is_not_restarted_long() {
     eventually("its executor has ended", TIMEOUT, || {
         old.run("systemctl list-units --no-legend 'mesoform-task-*'").text().is_empty()
     });
+    eventually("`status` names it", TIMEOUT, || {
+        cluster.status().has_output("no scheduler replaces them: db.")
+    });
     rig.connect(&m1, old);
     cluster.expect_healthy();
     assert_eq!(containers(old), "");

@@ -29,6 +29,8 @@ pub enum Event {
     LatestRuns(Vec<TaskKey>, oneshot::Sender<Vec<u32>>),
     /// Asks for the tasks that have not ended, without the owners of groups.
     LiveTasks(oneshot::Sender<Vec<LiveTask>>),
+    /// Asks for the instances that have ended, and that no scheduler has taken note of.
+    Unreplaced(oneshot::Sender<Vec<TaskKey>>),
     /// Asks for a snapshot of the agent's state, for the HTTP API.
     View(oneshot::Sender<View>),
 }

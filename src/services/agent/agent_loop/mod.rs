@@ -226,6 +226,10 @@ impl AgentLoop {
                 let _ = reply.send(live.map(|(key, task)| LiveTask::of(key, task)).collect());
                 Ok(())
             }
+            Event::Unreplaced(reply) => {
+                let _ = reply.send(self.core.unreplaced());
+                Ok(())
+            }
             Event::View(reply) => {
                 let _ = reply.send(View::of(&self.core, &self.store.paths));
                 Ok(())

@@ -9,8 +9,7 @@ use std::process::Stdio;
 use tokio::process::Command;
 
 /// `doctor` looks for the start of this text in the status of the agent's unit.
-pub const RULES_LOST: &str =
-    "Docker's firewall rules are gone, which containers outside the host's network need";
+pub const RULES_LOST: &str = "Docker's firewall rules are gone, which also cuts off running containers outside the host's network";
 
 /// The files of the host's own Docker. A rootless one, or one in a virtual machine, has its rules elsewhere.
 const SOCKETS: [&str; 2] = ["/run/docker.sock", "/var/run/docker.sock"];

@@ -27,6 +27,17 @@ impl Core {
         };
         Some(Effect::Instruct { key: key.clone(), request: ExecutorRequest::Keep { restart } })
     }
+
+    /// The instances that have ended without a request, and whose end no scheduler has acknowledged.
+    pub fn unreplaced(&self) -> Vec<TaskKey> {
+        let is_unreplaced = |task: &Task| {
+            task.is_ended()
+                && !task.progress.killing
+                && !task.progress.pending.is_empty()
+                && Keeping::of(task.info()).is_some()
+        };
+        self.tasks().filter(|(_, task)| is_unreplaced(task)).map(|(key, _)| key.clone()).collect()
+    }
 }
 
 /// After an acknowledgement.

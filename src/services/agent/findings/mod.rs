@@ -1,7 +1,8 @@
-//! Measures what apps would notice on this host: its disks, kernel settings, health checks, and the overlay network.
+//! Measures what apps would notice on this host: its disks, kernel settings, instances, and the overlay network.
 
 mod kernel;
 mod overlay;
+mod unreplaced;
 
 use crate::api::Api;
 use crate::event::Event;
@@ -31,6 +32,7 @@ pub async fn keep_current(api: Api, settings: AgentSettings, feed: Option<Feed>)
         }
     };
     let collect = async {
+        let mut ended = unreplaced::Watch::default();
         loop {
             let tasks = api.ask(Event::LiveTasks).await.unwrap_or_default();
             let mut found = disks.warnings();
@@ -41,6 +43,7 @@ pub async fn keep_current(api: Api, settings: AgentSettings, feed: Option<Feed>)
                 found.extend(kernel::restore_settings().await);
             }
             found.extend(unchecked(&tasks).into_iter().chain(of_overlay.borrow().clone()));
+            found.extend(ended.problem(api.ask(Event::Unreplaced).await.unwrap_or_default()));
             api.findings.send_replace(found);
             sleep(INTERVAL).await;
         }

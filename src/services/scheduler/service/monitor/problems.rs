@@ -153,6 +153,9 @@ impl Facts {
             let obstacle = obstacles.first()?;
             let (tasks, cure) = match obstacle.blocks {
                 Blocked::All => ("tasks", "free some space there, or see `mesoform logs agent`"),
+                Blocked::Containers if obstacle.reason.contains("firewall rules") => {
+                    ("containers", "run `systemctl restart docker` there")
+                }
                 Blocked::Containers => (
                     "containers",
                     "start or restart its container engine, or free some space for it",
