@@ -96,6 +96,9 @@ impl Tracker {
             let patience =
                 if FOUND_LATE.contains(&problem.kind.as_str()) { 0.5 } else { BEGIN_SECONDS };
             let mut since = earlier.get(&id).map_or(now, |it| it.since);
+            if self.end_other_obstacle(&problem, now) {
+                since = now;
+            }
             match self.record.alerts.iter().rfind(|alert| key(&alert.problem) == id) {
                 Some(Alert { ended: None, began, .. }) => since = *began,
                 last if since.seconds_until(now) >= patience
@@ -120,6 +123,19 @@ impl Tracker {
         }
         self.end_absent(now);
         self.record.alerts.iter().filter(|alert| alert.number > before).cloned().collect()
+    }
+
+    /// All obstacles of an agent have one key. One that needs another cure must not hide behind the open alert.
+    fn end_other_obstacle(&mut self, problem: &Problem, now: Timestamp) -> bool {
+        let is_other = |it: &&Alert| {
+            problem.kind == "obstacle"
+                && key(&it.problem) == key(problem)
+                && it.problem.cure != problem.cure
+        };
+        let Some(alert) = self.record.open().find(is_other).cloned() else { return false };
+        let seen = self.last_seen.remove(&key(problem)).unwrap_or(now);
+        self.record.push(Alert { ended: Some(seen), ..alert });
+        true
     }
 
     fn end_absent(&mut self, now: Timestamp) {
@@ -175,6 +191,20 @@ mod tests {
         seconds
             .filter(|it| !tracker.observe(Vec::from_iter(problems(*it)), at(*it)).is_empty())
             .collect()
+    }
+
+    #[test]
+    fn another_obstacle_is_another_alert() {
+        let mut tracker = Tracker::new(Record::default(), at(0));
+        for second in 0..20 {
+            let cure = if second < 10 { "free some space" } else { "start the engine" };
+            tracker.observe(
+                vec![Problem::new("obstacle", "h1", format!("for {second} s"), cure)],
+                at(second),
+            );
+        }
+        let times = Vec::from_iter(tracker.record.alerts.iter().map(|it| (it.began, it.ended)));
+        assert_eq!(times, [(at(0), Some(at(9))), (at(10), None)]);
     }
 
     #[test]
