@@ -14,7 +14,6 @@ fn apps_outlast_outages() {
     let Some(rig) = Rig::with_binary("apps_outlast_outages") else { return };
     let _registry = rig.start_registry();
     let [h1, h2] = &rig.docker_hosts(["h1", "h2"]);
-    h2.run(r#"sed -i 's/^{/{"live-restore": true, /' /etc/docker/daemon.json && systemctl restart docker"#).expect_success();
     let cluster =
         &rig.cluster("[masters]\nh1\n[agents]\nh1\nh2\n[all:vars]\nmesoform_overlay=yes\n");
     cluster.up().expect_success();
@@ -22,6 +21,11 @@ fn apps_outlast_outages() {
         (create(cluster, "/db", Some(h1), true), create(cluster, "/web", Some(h2), false));
     let (tasks, first) = ([db.tasks(), web.tasks()], containers(h2));
 
+    eventually("`status` warns", TIMEOUT, || cluster.status().has_output("lacks `live-restore`"));
+    for host in [h1, h2] {
+        host.run(r#"sed -i 's/^{/{"live-restore": true, /' /etc/docker/daemon.json && systemctl reload docker"#).expect_success();
+    }
+    eventually("the cure works", TIMEOUT, || !cluster.status().has_output("live-restore"));
     h2.run("systemctl stop docker.socket docker").expect_success();
     sleep(QUIET_TIME);
     h2.run("systemctl start docker").expect_success();

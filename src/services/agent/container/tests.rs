@@ -16,6 +16,7 @@ fn engine() -> EngineInfo {
         data_dirs: Vec::new(),
         selinux: false,
         uses_system_slices: false,
+        lacks_live_restore: false,
     }
 }
 

@@ -86,6 +86,7 @@ fn describe(socket: &Path, version: SystemVersion, system: SystemInfo) -> Engine
         version: version.version.unwrap_or_default(),
         data_dirs,
         selinux: options.iter().any(|option| option.contains("selinux")),
+        lacks_live_restore: system.live_restore_enabled == Some(false),
         uses_system_slices: system.cgroup_driver == Some(SystemInfoCgroupDriverEnum::SYSTEMD)
             && system.cgroup_version == Some(SystemInfoCgroupVersionEnum::_2)
             && !options.iter().any(|option| option.contains("rootless")),

@@ -48,6 +48,8 @@ pub struct EngineInfo {
     pub selinux: bool,
     /// Whether containers are units of the host's systemd, in cgroup v2.
     pub uses_system_slices: bool,
+    /// Whether a restart of the daemon ends all containers. Means nothing for Podman, which has none.
+    pub lacks_live_restore: bool,
 }
 
 impl EngineInfo {

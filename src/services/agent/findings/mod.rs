@@ -5,13 +5,14 @@ mod overlay;
 mod unreplaced;
 
 use crate::api::Api;
+use crate::engine::EngineInfo;
 use crate::event::Event;
 use crate::live_task::LiveTask;
 use mesoform_api::monitoring::Problem;
 use mesoform_disks::DiskWatch;
 use mesoform_endpoints::Feed;
 use mesoform_settings::{AgentSettings, Launcher};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use tokio::sync::watch;
 use tokio::time::sleep;
 
@@ -42,8 +43,20 @@ pub async fn keep_current(api: Api, settings: AgentSettings, feed: Option<Feed>)
             if forwards && settings.launcher == Launcher::Systemd {
                 found.extend(kernel::restore_settings().await);
             }
+            if settings.launcher == Launcher::Systemd && !tasks.is_empty() {
+                found.extend(api.condition.borrow().last_engine.as_ref().and_then(fragile_engine));
+            }
             found.extend(unchecked(&tasks).into_iter().chain(of_overlay.borrow().clone()));
-            found.extend(ended.problem(api.ask(Event::Unreplaced).await.unwrap_or_default()));
+            found.extend(
+                ended.problem(
+                    api.ask(Event::Unreplaced)
+                        .await
+                        .unwrap_or_default()
+                        .iter()
+                        .map(|it| it.task.to_string()),
+                    Instant::now(),
+                ),
+            );
             api.findings.send_replace(found);
             sleep(INTERVAL).await;
         }
@@ -60,4 +73,11 @@ fn unchecked(tasks: &[LiveTask]) -> Option<Problem> {
         cause,
         "repair the host or its container engine; until then, the last results count",
     ))
+}
+
+fn fragile_engine(engine: &EngineInfo) -> Option<Problem> {
+    let cause = "Docker lacks `live-restore`, so each of its updates ends all containers";
+    let cure = r#"add `"live-restore": true` to /etc/docker/daemon.json, and run `systemctl reload docker`, which ends none"#;
+    (engine.lacks_live_restore && !engine.is_podman())
+        .then(|| Problem::new("live-restore", "", cause, cure).into_warning())
 }

@@ -150,6 +150,7 @@ fn the_agents_files_are_hidden_from_commands_and_downloads() {
         data_dirs: Vec::new(),
         selinux: false,
         uses_system_slices: false,
+        lacks_live_restore: false,
     };
     let hides_agent_files = |image: Option<&str>, uris: Vec<CommandUri>| {
         let command = CommandInfo { uris, ..CommandInfo::shell("true") };
