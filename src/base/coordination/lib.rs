@@ -21,6 +21,7 @@ mod op;
 mod patience;
 mod pool;
 mod position;
+mod request_stream;
 mod snapshot;
 mod voters;
 mod watch;

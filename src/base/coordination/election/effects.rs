@@ -7,7 +7,7 @@ use crate::list::{position_of, range};
 use crate::op::created_at_revision;
 use crate::pool::{Pool, VoterConnection};
 use crate::watch::wait_until_deleted;
-use crate::{CoordinationError, Result};
+use crate::{CoordinationError, Result, request_stream};
 use futures::stream::FuturesUnordered;
 use mesoform_etcd::client::{KvClient, LeaseClient};
 use mesoform_etcd::pb::request_op::Request;
@@ -19,7 +19,7 @@ use mesoform_etcd::pb::{
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::time::{sleep, timeout};
-use tokio_stream::{StreamExt, iter, pending};
+use tokio_stream::StreamExt;
 use tonic::{Code, Status};
 
 const RETRY_DELAY: Duration = Duration::from_millis(200);
@@ -227,7 +227,7 @@ async fn keep_alive(
     id: i64,
 ) -> std::result::Result<Option<i64>, Status> {
     // As in etcd's client, the stream of requests stays open until the response.
-    let requests = iter([LeaseKeepAliveRequest { id }]).chain(pending());
+    let (requests, _open) = request_stream::open_with(LeaseKeepAliveRequest { id });
     let mut client = LeaseClient::new(connection.channel.clone());
     let mut answers = client.lease_keep_alive(requests).await?.into_inner();
     Ok(answers.message().await?.map(|answer| answer.ttl))

@@ -4,7 +4,7 @@ use crate::call::{ATTEMPT_TIMEOUT, describe_status};
 use crate::keys::prefix_end;
 use crate::list::{MAX_RESPONSE_BYTES, position_of, range};
 use crate::pool::{Pool, VoterConnection};
-use crate::{Position, Result};
+use crate::{Position, Result, request_stream};
 use mesoform_backoff::Backoff;
 use mesoform_etcd::client::WatchClient;
 use mesoform_etcd::pb::watch_request::RequestUnion;
@@ -13,7 +13,8 @@ use std::sync::Arc;
 use tokio::sync::mpsc::{Sender, channel};
 use tokio::time::{sleep, timeout};
 use tokio_stream::wrappers::ReceiverStream;
-use tokio_stream::{Stream, StreamExt, iter, pending};
+use tokio_stream::{Stream, StreamExt};
+use tokio_util::sync::DropGuard;
 use tonic::{Request, Status, Streaming, metadata::MetadataValue};
 
 /// Maximum number of events that are queued for a slow reader.
@@ -81,13 +82,13 @@ async fn read_events(
     cursor: &mut Cursor,
     events: &Sender<WatchEvent>,
 ) -> StreamEnd {
-    let mut answers = match timeout(
+    let (mut answers, _open) = match timeout(
         pool.patience.adapt(ATTEMPT_TIMEOUT),
         open_stream(connection, cursor),
     )
     .await
     {
-        Ok(Ok(answers)) => answers,
+        Ok(Ok(stream)) => stream,
         Ok(Err(status)) => return StreamEnd::Failed(describe_status(&status)),
         Err(_) => return StreamEnd::Failed("the voter does not answer".into()),
     };
@@ -122,16 +123,17 @@ async fn read_events(
 async fn open_stream(
     connection: &VoterConnection,
     cursor: &Cursor,
-) -> std::result::Result<Streaming<WatchResponse>, Status> {
+) -> std::result::Result<(Streaming<WatchResponse>, DropGuard), Status> {
     let create = RequestUnion::CreateRequest(cursor.request());
     let first = WatchRequest { request_union: Some(create) };
     // The stream of requests must stay open, since its end would end the watch.
-    let mut request = Request::new(iter([first]).chain(pending()));
+    let (requests, open) = request_stream::open_with(first);
+    let mut request = Request::new(requests);
     // With this header, the voter ends the watch when it has no leader.
     request.metadata_mut().insert("hasleader", MetadataValue::from_static("true"));
     let client = WatchClient::new(connection.channel.clone());
     let answers = client.max_decoding_message_size(MAX_RESPONSE_BYTES).watch(request).await?;
-    Ok(answers.into_inner())
+    Ok((answers.into_inner(), open))
 }
 
 /// Waits until `key` (with its prefix) was deleted at `from` or later. A key that was restored into

@@ -192,3 +192,27 @@ async fn restarted_process_revokes_its_old_leadership() {
     // If the old lease of an hour still existed, this election would time out.
     assert!(become_leader(&client, "master", "two", MINUTE).await.revision() > first);
 }
+
+/// Each open call has a task that sends its requests.
+#[tokio::test]
+#[ignore = "needs etcd"]
+async fn renewals_and_watches_leave_no_open_calls() {
+    let Some(etcd) = Etcd::start(1).await else { return };
+    let client = etcd.client(Role::Master);
+    let tasks = || tokio::runtime::Handle::current().metrics().num_alive_tasks();
+    let first = become_leader(&client, "master", "one", MINUTE).await;
+    let while_leading = tasks();
+    with_timeout(first.resign()).await;
+    for _ in 0..6 {
+        let leader = become_leader(&client, "master", "one", 3 * SECOND).await;
+        // Long enough for a renewal.
+        tokio::time::sleep(SECOND * 5 / 4).await;
+        with_timeout(leader.resign()).await;
+    }
+    with_timeout(async {
+        while tasks() > while_leading {
+            tokio::time::sleep(SECOND / 20).await;
+        }
+    })
+    .await;
+}
