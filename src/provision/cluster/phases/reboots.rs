@@ -8,7 +8,7 @@ use mesoform_transport::{Auth, Connection, TransportError, UploadMode};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 const REBOOT_TIMEOUT: Duration = Duration::from_secs(180);
 const POLL_INTERVAL: Duration = Duration::from_secs(3);
@@ -70,11 +70,24 @@ pub(super) async fn apply_document(
         host.connection = Some(Arc::new(connection));
         // The host has a journal for the old id.
         id = format!("{run_id}-{number}");
-        host.session.insert(Session::open(channel).await?).lock(&Run::owner(), &id).await?;
+        lock_again(host.session.insert(Session::open(channel).await?), run_id, &id).await?;
     }
     Err(RunError::Failed(format!(
         "the document has rebooted the host {MAX_REBOOTS} times; check its commands"
     )))
+}
+
+/// A sudden reboot leaves this run's own lock, which must expire first.
+async fn lock_again(session: &mut Session, run_id: &str, id: &str) -> Result<(), SessionError> {
+    let began = Instant::now();
+    loop {
+        match session.lock(&Run::owner(), id).await {
+            Err(SessionError::Busy { lock, .. })
+                if lock.run_id.starts_with(run_id) && began.elapsed() < REBOOT_TIMEOUT => {}
+            result => return result,
+        }
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
 }
 
 async fn is_stopping(connection: &Connection) -> bool {
