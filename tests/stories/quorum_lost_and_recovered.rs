@@ -78,7 +78,7 @@ fn quorum_lost_and_recovered() {
 }
 
 /// The command that `status` suggests. `zookeeper-equivalent` is another name of the quorum.
-const RESTART_QUORUM: &str = "mesoform restart zookeeper-equivalent";
+const RESTART_QUORUM: &str = "mesoform restart quorum";
 
 /// The answers to repeated attempts to make a change.
 #[derive(Default)]
