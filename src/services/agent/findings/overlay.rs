@@ -16,7 +16,7 @@ const INTERVAL: Duration = Duration::from_secs(5);
 const TIMEOUT: Duration = Duration::from_millis(1500);
 /// That of the discard protocol, on which hardly any container listens.
 const CLOSED_PORT: u16 = 9;
-/// A host probes only those that follow it by name, so that the cost does not grow with the cluster.
+/// Each host probes only the next hosts in alphabetical order, so its cost does not grow with the cluster.
 const MAX_HOSTS: usize = 8;
 const MAX_CONTAINERS: usize = 3;
 /// A host is reported after this many failed rounds in a row. By then, the table lacks the containers of a dead host.
