@@ -24,7 +24,9 @@ mod push;
 mod recovery;
 mod render;
 mod risks;
+mod rotate;
 mod secret;
+mod selection;
 mod serve;
 pub mod service;
 mod staging;
@@ -63,6 +65,7 @@ pub use push::{ApplyArgs, DocumentOptions, PushArgs};
 pub use recovery::{BackupArgs, RestoreArgs};
 pub use render::{EnrolAt, NewHostRole, RenderArgs};
 pub use risks::RiskOptions;
+pub use rotate::RotateArgs;
 pub use secret::{SecretAction, SecretArgs};
 pub use serve::ServeArgs;
 pub use service::ServiceCommand;
@@ -130,6 +133,7 @@ impl Cli {
             Command::Drain(args) => args.output,
             Command::Undrain(args) => args.output,
             Command::Adopt(args) => args.output,
+            Command::Rotate(args) => args.output,
             Command::Backup(args) => args.output(),
             Command::Restore(args) => args.output,
             Command::Apply(args) => args.options.output,
@@ -192,6 +196,8 @@ pub enum Command {
     Undrain(UndrainArgs),
     /// Get credentials for a running cluster, after losing its folder or as another operator
     Adopt(AdoptArgs),
+    /// Replace all keys and the password, to end the access of a lost laptop or a former colleague
+    Rotate(RotateArgs),
     /// Schedule backups of the whole cluster, or save the quorum to a file
     Backup(BackupArgs),
     /// Restore the cluster from a scheduled backup, or its quorum from a file
@@ -369,6 +375,15 @@ pub struct StatusArgs {
     /// Data folder of the cluster on this machine (without an inventory)
     #[arg(long, value_name = "DIR")]
     pub data_dir: Option<PathBuf>,
+    /// Ask a scheduler, such as https://h1:8080, instead of all hosts; needs no SSH
+    #[arg(long, env = "MESOFORM_URL", value_delimiter = ',', hide_env_values = true)]
+    pub url: Vec<String>,
+    /// Certificate of the cluster's CA (ca.crt)
+    #[arg(long, value_name = "FILE", env = "MESOFORM_CA_FILE")]
+    pub ca_file: Option<PathBuf>,
+    /// File with a token or the admin password [default: $MESOFORM_TOKEN]
+    #[arg(long, value_name = "FILE")]
+    pub token_file: Option<PathBuf>,
 }
 
 #[derive(Debug, Args)]
@@ -431,6 +446,9 @@ pub struct DownArgs {
 
 #[derive(Debug, Args)]
 pub struct AdoptArgs {
+    /// Any host of the cluster. This also writes an inventory: hosts.ini, or the file of -i
+    #[arg(value_name = "[USER@]HOST[:PORT]", conflicts_with = "limit")]
+    pub host: Option<String>,
     #[command(flatten)]
     pub hosts: InventoryOptions,
     #[command(flatten)]
@@ -528,7 +546,10 @@ pub fn parse(args: impl Iterator<Item = OsString>) -> Result<Cli, clap::Error> {
     }
     let command = args.get(1).and_then(|word| word.to_str()).map(str::to_owned);
     let mut cli = groups::with_grouped_help(Cli::command());
-    let matches = cli.try_get_matches_from_mut(args);
+    let mut matches = cli.try_get_matches_from_mut(&args);
+    if matches.as_ref().is_ok_and(selection::has_conflict) {
+        matches = selection::without_environment(Cli::command()).try_get_matches_from(&args);
+    }
     matches
         .and_then(|mut it| {
             Cli::from_arg_matches_mut(&mut it).map_err(|error| error.format(&mut cli))

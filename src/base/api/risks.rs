@@ -24,6 +24,13 @@ names! {
         OtherBackupKey = "other-backup-key",
         SecondWriter = "second-writer",
         DisableSafeguards = "disable-safeguards",
+        TakeName = "take-name",
+        UndoChange = "undo-change",
+        DisableHttps = "disable-https",
+        DisablePrivacy = "disable-privacy",
+        DisableOverlay = "disable-overlay",
+        SharedCredentials = "shared-credentials",
+        RevokeAppToken = "revoke-app-token",
     }
 }
 

@@ -29,6 +29,9 @@ pub struct SecretInfo {
     /// Whether a rollback can bring an earlier value back.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_previous: bool,
+    /// It is not yet encrypted with the cluster's current key.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_old_key: bool,
 }
 
 names! {

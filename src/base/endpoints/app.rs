@@ -1,6 +1,6 @@
 use crate::names::{NamedApp, NamedPort, Naming};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// The parts of an app's definition that decide its names and routes.
@@ -16,6 +16,12 @@ pub struct App {
     pub privacy: Privacy,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub canary: Option<Canary>,
+    /// The routes that it asks for, and that another app holds; see [`crate::routes::claims`].
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub lost_routes: BTreeSet<String>,
+    /// Its instances only finish their requests, so any other app may have its routes.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_removed: bool,
 }
 
 /// A new version that gets a share of the requests. The rest of the [`App`] is the stable version.

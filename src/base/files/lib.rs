@@ -70,6 +70,43 @@ pub fn normalize(path: &Path) -> PathBuf {
     normalized
 }
 
+/// Keeps all files in `folder` out of git, unless it has its own rules.
+///
+/// # Errors
+/// The folder is missing, or cannot be written to.
+pub fn hide_folder_from_git(folder: &Path) -> io::Result<()> {
+    let rules = folder.join(".gitignore");
+    if rules.exists() { Ok(()) } else { write_atomic(&rules, b"*\n", 0o644) }
+}
+
+/// Adds `file` to the `.gitignore` in its folder.
+///
+/// # Errors
+/// That file cannot be written.
+pub fn hide_from_git(file: &Path) -> io::Result<()> {
+    let name = file.file_name().unwrap_or_default().to_string_lossy();
+    let escaped =
+        name.chars().flat_map(|c| "\\*?[ ".contains(c).then_some('\\').into_iter().chain([c]));
+    let (rule, path) =
+        (format!("/{}", String::from_iter(escaped)), folder_of(file).join(".gitignore"));
+    let rules = String::from_utf8_lossy(&std::fs::read(&path).unwrap_or_default()).into_owned();
+    if rules.lines().any(|line| line == rule) {
+        return Ok(());
+    }
+    let separator = if rules.is_empty() || rules.ends_with('\n') { "" } else { "\n" };
+    writeln!(OpenOptions::new().create(true).append(true).open(path)?, "{separator}{rule}")
+}
+
+/// Like [`hide_from_git`], but leaves folders alone that are in no checkout.
+///
+/// # Errors
+/// See [`hide_from_git`].
+pub fn hide_if_in_checkout(file: &Path) -> io::Result<()> {
+    let is_in_checkout =
+        folder_of(file).canonicalize()?.ancestors().any(|it| it.join(".git").exists());
+    if is_in_checkout { hide_from_git(file) } else { Ok(()) }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -1,3 +1,4 @@
+use crate::Root;
 use crate::grant::random_serial;
 use crate::key_request::verified_key;
 use crate::peer::{CA_NAME_PREFIX, check_cluster, cluster_of};
@@ -51,7 +52,7 @@ impl Authority {
     /// The name is invalid, or the system's random number generator failed.
     pub fn create(cluster: &str) -> Result<Self> {
         let key_pem = KeyRequest::generate()?.key_pem;
-        let pem = self_signed(cluster, &key_pem)?;
+        let pem = self_signed(cluster, &key_pem, None)?;
         Self::from_pem(pem, Some(key_pem), CaPaths::without_dir())
     }
 
@@ -139,6 +140,17 @@ impl Authority {
             paths,
             pem,
         })
+    }
+
+    /// Writes `ca.crt` and `ca.key` of a root that replaces this one into the folder `dir`.
+    ///
+    /// # Errors
+    /// A file cannot be written.
+    pub fn create_successor(&self, dir: &Path) -> Result<()> {
+        let newest = Root::all(&self.pem).into_iter().max_by_key(|root| root.generation);
+        let (paths, key) = (CaPaths::in_dir(dir), KeyRequest::generate()?.key_pem);
+        write_secret(&paths.key, key.expose().as_bytes())?;
+        write_public(&paths.cert, self_signed(&self.cluster, &key, newest.as_ref())?.as_bytes())
     }
 
     /// Whether the root's key is available.
@@ -300,7 +312,7 @@ impl CaPaths {
             let key = KeyRequest::generate()?.key_pem;
             write_secret(&self.key, key.expose().as_bytes())?;
         }
-        let pem = self_signed(cluster, &files::read_secret(&self.key)?)?;
+        let pem = self_signed(cluster, &files::read_secret(&self.key)?, None)?;
         write_public(&self.cert, pem.as_bytes())
     }
 }
@@ -311,11 +323,17 @@ fn is_missing(path: &Path) -> bool {
     path.symlink_metadata().is_err_and(|error| error.kind() == ErrorKind::NotFound)
 }
 
-fn self_signed(cluster: &str, key_pem: &Secret) -> Result<String> {
+fn self_signed(cluster: &str, key_pem: &Secret, predecessor: Option<&Root>) -> Result<String> {
     check_cluster(cluster)?;
     let key = KeyPair::from_pem(key_pem.expose()).map_err(IdentityError::creation_failed)?;
     let mut params = CertificateParams::default();
     params.distinguished_name.push(DnType::CommonName, format!("{CA_NAME_PREFIX}{cluster}"));
+    if let Some(root) = predecessor {
+        params.distinguished_name.push(DnType::OrganizationName, &root.origin);
+        params
+            .distinguished_name
+            .push(DnType::OrganizationalUnitName, root.generation.saturating_add(1).to_string());
+    }
     // The path length of 1 allows one intermediate CA below the root: a master's CA.
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(1));
     params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];

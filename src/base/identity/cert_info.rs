@@ -1,3 +1,4 @@
+use crate::Root;
 use crate::peer::{cluster_of, peer_in};
 use crate::{IdentityError, Peer, Result, Role, files, x509};
 use jiff::Timestamp;
@@ -49,6 +50,12 @@ pub fn inspect(cert_pem: &str, ca_pem: &str) -> Result<CertInfo> {
     verify_chain(&chain, &root)?;
     let leaf = x509::parse(&chain[0])?;
     describe(&leaf, &chain[0])
+}
+
+/// Like [`inspect`], but any root in `ca_pem` may have signed the certificate, not only the first one.
+pub(crate) fn inspect_trusted(cert_pem: &str, ca_pem: &str) -> Result<CertInfo> {
+    let by_other = || Root::all(ca_pem).iter().find_map(|root| inspect(cert_pem, &root.pem).ok());
+    inspect(cert_pem, ca_pem).or_else(|error| by_other().ok_or(error))
 }
 
 /// Like [`inspect`], but for files.

@@ -1,3 +1,4 @@
+use crate::Root;
 use crate::reload::ReloadingKey;
 use crate::verifier::RoleVerifier;
 use crate::{IdentityError, Peer, Result, Role, files, tls, x509};
@@ -27,7 +28,7 @@ pub enum ClientCertificates {
 pub struct Identity {
     key_pair: Arc<ReloadingKey>,
     roots: Arc<RootCertStore>,
-    ca_fingerprint: Arc<str>,
+    trusted: Arc<[Root]>,
 }
 
 impl Identity {
@@ -40,9 +41,10 @@ impl Identity {
     pub fn load(paths: &PkiPaths) -> Result<Self> {
         let ca_pem = files::read_text(&paths.ca)?;
         let roots = x509::certificates(&ca_pem, &paths.ca.display().to_string())?;
+        let trusted = Root::all(&ca_pem).into();
         let key_pair = Arc::new(ReloadingKey::load(paths, ca_pem)?);
-        let ca_fingerprint = x509::fingerprint(&roots[0]).into();
-        Ok(Self { key_pair, roots: tls::root_store(roots)?, ca_fingerprint })
+
+        Ok(Self { key_pair, roots: tls::root_store(roots)?, trusted })
     }
 
     /// Checks that this is the identity of `role` in `cluster`. Each service calls this when it starts, since
@@ -81,9 +83,16 @@ impl Identity {
         &self.key_pair.peer().host
     }
 
-    /// SHA-256 of the cluster's root certificate (DER), hex. It differs for two clusters with the same name.
+    /// SHA-256 of the cluster's first root certificate (DER), hex. It differs for two clusters with the same name, and
+    /// stays when the root is replaced.
     pub fn ca_fingerprint(&self) -> &str {
-        &self.ca_fingerprint
+        self.trusted.first().map_or("", |root| &root.origin)
+    }
+
+    /// Whether this process accepts the certificates of one root only, which is still the one in the file `ca`.
+    pub fn trusts_only(&self, ca: &std::path::Path) -> bool {
+        self.trusted.len() == 1
+            && files::read_text(ca).is_ok_and(|pem| Root::all(&pem) == *self.trusted)
     }
 
     /// The TLS configuration of a server with the protocols `alpn` (such as `b"h2"`).

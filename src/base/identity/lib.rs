@@ -23,6 +23,7 @@ mod reload;
 mod reloaded_files;
 mod renewal;
 mod role;
+mod roots;
 mod service_names;
 mod tls;
 mod verifier;
@@ -57,6 +58,7 @@ pub use renewal::{
     renewal_time,
 };
 pub use role::Role;
+pub use roots::Root;
 
 #[cfg(test)]
 mod tests;

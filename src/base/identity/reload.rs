@@ -1,4 +1,5 @@
-use crate::{CertInfo, IdentityError, Peer, ReloadedFiles, Result, files, inspect, tls, x509};
+use crate::cert_info::inspect_trusted;
+use crate::{CertInfo, IdentityError, Peer, ReloadedFiles, Result, files, tls, x509};
 use jiff::Timestamp;
 use mesoform_settings::PkiPaths;
 use rustls::SignatureScheme;
@@ -79,7 +80,7 @@ impl ReloadingKey {
 fn read_pair(paths: &PkiPaths, ca_pem: &str) -> Result<(Arc<CertifiedKey>, Peer)> {
     let pem = files::read_text(&paths.cert)?;
     let chain = x509::certificates(&pem, &paths.cert.display().to_string())?;
-    let info = inspect(&pem, ca_pem)?;
+    let info = inspect_trusted(&pem, ca_pem)?;
     check_validity(Timestamp::now(), &info, &paths.cert)?;
     let secret = files::read_secret(&paths.key)?;
     let pair = tls::certified_key((chain, &paths.cert), (&secret, &paths.key))?;

@@ -1,6 +1,7 @@
 use crate::{FeedSettings, HttpSettings, Settings};
 use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::path::PathBuf;
 
@@ -21,6 +22,9 @@ pub struct RouteSettings {
     /// The default of the label `HAPROXY_{n}_REDIRECT_TO_HTTPS`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub redirect_to_https: bool,
+    /// The names in the operator's certificates. Only schedulers have them, to show URLs.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub certified_names: BTreeSet<String>,
 }
 
 /// `balancer.yml`.

@@ -60,3 +60,8 @@ impl SchedulerSettings {
 }
 
 impl Settings for SchedulerSettings {}
+
+impl StoreSettings {
+    /// Beside `secrets_key`: the keys from before `mesoform rotate`, one on each line. A restore writes it.
+    pub const FORMER_KEYS_FILE: &str = "scheduler-former-secrets.key";
+}

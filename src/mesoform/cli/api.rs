@@ -39,6 +39,9 @@ pub struct ApiOptions {
     /// Ask for the password of the user who logs in
     #[arg(short = 'k', long, help_heading = HEADING)]
     pub ask_pass: bool,
+    /// The stored credentials count, even if `MESOFORM_TOKEN` is set.
+    #[arg(skip)]
+    pub is_operator: bool,
 }
 
 impl ApiOptions {
@@ -64,6 +67,7 @@ impl InventoryOptions {
             extra_vars: self.extra_vars.clone(),
             data_dir: None,
             url: Vec::new(),
+            is_operator: true,
             ca_file: None,
             token_file: None,
             user: self.login.user.clone(),

@@ -145,9 +145,12 @@ impl AppAction {
 
 #[derive(Debug, Args)]
 pub struct DeployArgs {
-    /// JSON or YAML with an app, a pod, a group, a job, or a list of them; or Compose files; - is standard input
-    #[arg(value_name = "FILE", required_unless_present = "example")]
+    /// JSON or YAML with an app, a pod, a group, a job, or a list of them; or Compose files; - is standard input [default: compose.yaml]
+    #[arg(value_name = "FILE")]
     pub files: Vec<PathBuf>,
+    /// Same as FILE, as in Compose
+    #[arg(short, long, value_name = "FILE", conflicts_with = "files")]
+    pub file: Vec<PathBuf>,
     /// Deploy an example that is built into mesoform
     #[arg(long, value_name = "NAME")]
     pub example: Option<Example>,
@@ -199,7 +202,7 @@ pub struct ConvertArgs {
 #[derive(Debug, Default, PartialEq, Eq, Args)]
 pub struct ComposeOptions {
     /// The name of the group; by default that in the file, or that of its folder
-    #[arg(long, value_name = "NAME", help_heading = COMPOSE)]
+    #[arg(short, long, value_name = "NAME", help_heading = COMPOSE)]
     pub project_name: Option<String>,
     /// Also deploy the services of this profile
     #[arg(long, value_name = "NAME", help_heading = COMPOSE)]

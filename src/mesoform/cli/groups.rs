@@ -8,7 +8,7 @@ const GROUPS: [(&str, &[&str]); 5] = [
         "Cluster",
         &["init", "up", "vagrant", "status", "alerts", "doctor", "logs", "restart", "down"],
     ),
-    ("Maintenance", &["drain", "undrain", "backup", "restore", "token", "adopt"]),
+    ("Maintenance", &["drain", "undrain", "backup", "restore", "token", "adopt", "rotate"]),
     ("Hosts", &["play", "run", "vault", "push", "apply", "render", "serve", "hosts", "inventory"]),
     ("Other commands", &[]),
 ];

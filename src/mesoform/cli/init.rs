@@ -13,6 +13,9 @@ pub struct InitArgs {
     /// Public apps answer at APP.NAME
     #[arg(long, value_name = "NAME")]
     pub domain: Option<String>,
+    /// The name of the cluster in messages, alerts and backups [default: that of the file]
+    #[arg(long, value_name = "NAME")]
+    pub name: Option<String>,
     /// The file to create
     #[arg(short, long, value_name = "FILE", default_value = "hosts.ini")]
     pub inventory: PathBuf,

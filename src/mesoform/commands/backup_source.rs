@@ -77,7 +77,16 @@ impl Source {
                     warnings: status.warnings,
                 })
             }
-            _ => Self::open(place.context("name the source")?, options).await?,
+            _ => {
+                let place = place.context("name the source")?;
+                // Several clusters may share the place, each with its own folder.
+                let own = status.url.as_deref().map(Path::new).filter(|own| {
+                    own.parent() == Some(place)
+                        && own.exists() == place.exists()
+                        && !status.backups.is_empty()
+                });
+                Self::open(own.unwrap_or(place), options).await?
+            }
         };
         if let Some(source) = &mut source {
             source.warnings.iter().for_each(|it| session.warn(it));

@@ -21,6 +21,23 @@ pub async fn confirm_on_terminal(lines: Vec<String>) -> bool {
     lines.is_empty() || !has_terminal() || confirm(Confirmation { lines, question, answer }).await
 }
 
+/// Also asks if standard input is a pipe, such as the value of a secret. `None`: nobody can answer.
+pub async fn confirm_beside_input(line: String) -> Option<bool> {
+    if has_terminal() {
+        return Some(confirm_on_terminal(vec![line]).await);
+    }
+    let terminal =
+        std::fs::File::open("/dev/tty").ok().filter(|_| std::io::stderr().is_terminal())?;
+    print(&format!("{}\nEnter yes to continue: ", one_line(&line)));
+    let read = move || {
+        std::io::BufReader::new(terminal)
+            .lines()
+            .next()
+            .is_some_and(|it| it.is_ok_and(|it| it.trim() == "yes"))
+    };
+    Some(tokio::task::spawn_blocking(read).await.unwrap_or(false))
+}
+
 /// Whether a person can see a question, and answer it.
 pub fn has_terminal() -> bool {
     std::io::stdin().is_terminal() && std::io::stderr().is_terminal()

@@ -38,6 +38,7 @@ async fn destroy(args: DownArgs) -> anyhow::Result<Exit> {
     let devices = devices.filter(|device| is_selected(&device.labels.host));
     let devices: Vec<Device> = devices.cloned().collect();
     let spec = resolve(inventory)?;
+    super::find_cluster::announce_change_of(&spec);
     let cluster = spec.name;
     let machine_hosts: BTreeSet<&str> = machines.fleet.hosts().collect();
     let non_cloud_hosts = spec.hosts.into_iter().map(|host| host.name);
@@ -117,6 +118,7 @@ fn add_unreachable_hint(error: anyhow::Error) -> anyhow::Error {
 async fn remove(args: &DownArgs, yes: bool) -> anyhow::Result<Exit> {
     let observer = render::observer(args.output);
     let scope = Scope::of(&args.hosts, &*observer).await?;
+    super::find_cluster::announce_change_of(&scope.spec);
     let cluster = scope.spec.name.clone();
     let etcd_data = scope.spec.etcd.as_ref().map(EtcdLeftover::of);
     // With `--limit`, other agents may remain, and instances are moved to them first. Draining

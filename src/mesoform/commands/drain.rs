@@ -1,5 +1,5 @@
 use super::confirm::{confirm_on_terminal, has_terminal};
-use super::find_cluster::find_inventory;
+use super::find_cluster::{announce_change_of, find_inventory};
 use super::majority::NoProgress;
 use super::report::service_client;
 use super::run::{OperatorDirUse, RunSettings, finish, until_interrupted};
@@ -38,6 +38,7 @@ pub async fn run(mut args: DrainArgs) -> anyhow::Result<Exit> {
         drop(observer);
         return print_preview(&args, &preview(&args, scope).await?);
     }
+    announce_change_of(&scope.spec);
     if !args.yes && has_terminal() {
         confirm_outages(&args, scope.without_limit()).await?;
     }
@@ -137,6 +138,7 @@ pub async fn run_undrain(mut args: UndrainArgs) -> anyhow::Result<Exit> {
     find_inventory(&mut args.hosts.inventory)?;
     let observer = render::observer(args.output);
     let scope = Scope::of(&args.hosts, &*observer).await?;
+    announce_change_of(&scope.spec);
     let settings = RunSettings::new(OperatorDirUse::MayBeMissing);
     let mut run = scope.run(&args.hosts, observer.clone(), settings)?;
     let summary = until_interrupted(&mut run, async |run| undrain(run, &args.names).await).await?;

@@ -108,18 +108,7 @@ pub async fn report(args: &UpArgs, spec: &ClusterSpec, observer: &dyn RunObserve
 }
 
 async fn ask(args: &UpArgs) -> anyhow::Result<Before> {
-    let options = ApiOptions {
-        output: args.output,
-        inventory: args.hosts.inventory.clone(),
-        extra_vars: args.hosts.extra_vars.clone(),
-        data_dir: None,
-        url: Vec::new(),
-        ca_file: None,
-        token_file: None,
-        user: args.hosts.login.user.clone(),
-        private_key: args.hosts.login.private_key.clone(),
-        ask_pass: false,
-    };
+    let options = ApiOptions { ask_pass: false, ..args.hosts.api(args.output) };
     let client = ApiClient::new(&options).await?;
     let Definitions { apps } = client.get("/v2/apps").await?;
     let pods: Vec<Definition> = if_offered(client.get("/v2/pods").await)?;

@@ -3,7 +3,7 @@
 
 use super::local::{data_dir, is_running};
 use super::spec::load::NO_INVENTORY;
-use crate::cli::{InventoryOptions, StatusArgs};
+use crate::cli::InventoryOptions;
 use crate::exit::CommandError;
 use crate::render::printable;
 use anyhow::bail;
@@ -47,16 +47,8 @@ pub fn find_inventory(sources: &mut Vec<String>) -> anyhow::Result<()> {
     }
 }
 
-/// Whether `status` is about the cluster on this machine; otherwise it has an inventory afterwards.
+/// Whether the command is about the cluster on this machine; otherwise it has an inventory afterwards.
 /// A running cluster on this machine has priority, since scripts rely on that.
-///
-/// # Errors
-/// Same as [`find`].
-pub fn is_local_for_status(args: &mut StatusArgs) -> anyhow::Result<bool> {
-    is_local(&mut args.hosts, args.data_dir.as_deref())
-}
-
-/// Same as [`is_local_for_status`], for any command with these options.
 ///
 /// # Errors
 /// Same as [`find`].
@@ -98,7 +90,14 @@ fn choose(sources: &mut Vec<String>, local: Option<PathBuf>) -> anyhow::Result<F
             Ok(FoundCluster::Local(data_dir))
         }
         ([file], None) => {
-            note(&format!("using {file}"));
+            note(&format!(
+                "using {file}{}",
+                if has_url_variable() {
+                    ", since this command does not use MESOFORM_URL"
+                } else {
+                    ""
+                }
+            ));
             sources.push((*file).to_owned());
             Ok(FoundCluster::Inventory)
         }
@@ -117,7 +116,7 @@ fn choose(sources: &mut Vec<String>, local: Option<PathBuf>) -> anyhow::Result<F
     }
 }
 
-fn running_local_cluster() -> Option<PathBuf> {
+pub fn running_local_cluster() -> Option<PathBuf> {
     data_dir(None).ok().filter(|dir| is_running(dir))
 }
 
@@ -156,4 +155,18 @@ fn as_options(files: &[&str]) -> String {
 /// Writes to standard error, since other programs read standard output. Ignores a closed terminal.
 pub fn note(message: &str) {
     let _ = writeln!(std::io::stderr().lock(), "note: {}", printable(message));
+}
+
+pub fn has_url_variable() -> bool {
+    std::env::var_os("MESOFORM_URL").is_some_and(|url| !url.is_empty())
+}
+
+/// Names the cluster before the command's first change. `name` has its quotation marks, unless it is a URL.
+pub fn announce_change(name: &str) {
+    static ONCE: std::sync::Once = std::sync::Once::new();
+    ONCE.call_once(|| crate::render::without_progress(|| note(&format!("on the cluster {name}"))));
+}
+
+pub fn announce_change_of(spec: &mesoform_cluster::ClusterSpec) {
+    announce_change(&format!("{:?}", spec.name));
 }

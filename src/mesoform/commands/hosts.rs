@@ -28,6 +28,11 @@ pub async fn run(mut args: HostsArgs) -> anyhow::Result<Exit> {
     let Some(machines) = &builder.machines else {
         bail!(CommandError::Usage("no host of the inventory has mesoform_provider".to_owned()));
     };
+    if !matches!(args.action, HostsAction::List { .. } | HostsAction::Events { .. }) {
+        mesoform_cluster::resolve_hosts(&builder.inventory)
+            .iter()
+            .for_each(super::find_cluster::announce_change_of);
+    }
     check_majority(&builder, machines, &args.action).await?;
     if let HostsAction::Reinstall { hosts, delete_volumes: false, .. }
     | HostsAction::Delete { hosts, delete_volumes: false, .. } = &args.action

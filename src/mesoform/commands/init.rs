@@ -7,7 +7,7 @@ use anyhow::{Context as _, bail};
 use mesoform_endpoints::routes::is_host_name;
 use mesoform_inventory::{ExtraVars, Inventory};
 use mesoform_transport::shell_word;
-use std::fs::{self, DirBuilder, File};
+use std::fs::{DirBuilder, File};
 use std::io::{ErrorKind, Write as _};
 use std::net::IpAddr;
 use std::os::unix::fs::DirBuilderExt as _;
@@ -17,16 +17,21 @@ use std::path::Path;
 const HOSTS_FOR_FIVE_MASTERS: usize = 15;
 
 #[derive(Debug, PartialEq)]
-struct Host {
-    user: Option<String>,
-    address: String,
-    port: Option<u16>,
+pub struct Host {
+    pub user: Option<String>,
+    pub address: String,
+    pub port: Option<u16>,
 }
 
 pub fn run(args: &InitArgs) -> anyhow::Result<Exit> {
     let (hosts, domain) =
         read_arguments(args).map_err(|all| CommandError::Usage(all.join("\n")))?;
-    let (path, text) = (&args.inventory, inventory(&hosts, domain.as_deref()));
+    let (path, mut text) = (&args.inventory, inventory(&hosts, domain.as_deref()));
+    text.extend(
+        args.name
+            .iter()
+            .map(|name| format!("# A copy of this file for other hosts needs another name.\nmesoform_cluster_name=\"{name}\"\n")),
+    );
     let parsed = Inventory::parse(&text, path, &ExtraVars::default())?;
     mesoform_cluster::resolve(&parsed).context("nothing was written")?;
     let file = shell_word(path.display());
@@ -88,6 +93,15 @@ fn read_arguments(args: &InitArgs) -> Result<(Vec<Host>, Option<String>), Vec<St
             "--domain {domain:?} is not a name such as example.com, without scheme, port or `*`"
         ));
     }
+    let is_cluster_name = |name: &str| {
+        name.len() < 64
+            && name
+                .split(['-', '_'])
+                .all(|part| !part.is_empty() && part.chars().all(|c| c.is_ascii_alphanumeric()))
+    };
+    if let Some(name) = args.name.as_ref().filter(|it| !is_cluster_name(it)) {
+        mistakes.push(format!("--name {name:?} is not a name such as shop-staging, of up to 63 letters, digits, - and _"));
+    }
     let is_yaml_or_toml = ["yml", "yaml", "json", "toml"]
         .iter()
         .any(|it| args.inventory.extension() == Some(it.as_ref()));
@@ -105,7 +119,7 @@ fn is_name(text: &str) -> bool {
 }
 
 impl Host {
-    fn parse(word: &str) -> Option<Self> {
+    pub fn parse(word: &str) -> Option<Self> {
         let word = word.strip_prefix("ssh://").unwrap_or(word);
         let (user, rest) =
             word.rsplit_once('@').map_or((None, word), |(user, rest)| (Some(user), rest));
@@ -181,8 +195,7 @@ mesoform_safeguards=yes
 /// `up` keeps the cluster's keys and password in `folder`.
 fn hide_from_git(folder: &Path) -> std::io::Result<()> {
     DirBuilder::new().recursive(true).mode(0o700).create(folder)?;
-    let path = folder.join(".gitignore");
-    if path.exists() { Ok(()) } else { fs::write(path, "*\n") }
+    mesoform_files::hide_folder_from_git(folder)
 }
 
 #[cfg(test)]

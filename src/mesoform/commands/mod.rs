@@ -40,6 +40,7 @@ mod report;
 mod restart;
 mod restore;
 mod risks;
+mod rotate;
 mod run;
 mod secret;
 mod serve;
@@ -91,6 +92,7 @@ pub fn run(cli: Cli) -> anyhow::Result<Exit> {
         Command::Drain(args) => run_async(drain::run(args)),
         Command::Undrain(args) => run_async(drain::run_undrain(args)),
         Command::Adopt(args) => run_async(adopt::run(args)),
+        Command::Rotate(args) => run_async(rotate::run(args)),
         Command::Render(args) => run_async(render::run(args)),
         Command::Serve(args) => run_async(serve::run(args)),
         Command::Push(args) => run_async(push::run(args)),

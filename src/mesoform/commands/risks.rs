@@ -58,6 +58,14 @@ impl Consent {
         Ok(())
     }
 
+    /// For the risks that a run finds on the hosts. It refuses by itself, so only the answer counts.
+    pub async fn accepts(&self, open: &OpenRisks, is_check: bool, output: OutputOptions) -> bool {
+        if is_check {
+            self.preview(open.clone(), output);
+        }
+        is_check || self.decide(open.clone(), output).await.is_ok()
+    }
+
     fn without_allowed(&self, mut open: OpenRisks, output: OutputOptions) -> OpenRisks {
         if output.output == OutputFormat::Json {
             open.risks.iter().for_each(|risk| print_event("risk", risk));

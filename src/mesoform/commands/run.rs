@@ -36,6 +36,11 @@ impl Scope {
             deadline: settings.deadline,
         };
         let operator_dir = operator_dir(&self.spec, settings.operator_dir)?;
+        if !settings.check
+            && matches!(settings.operator_dir, OperatorDirUse::Create | OperatorDirUse::MustExist)
+        {
+            super::find_cluster::announce_change_of(&self.spec);
+        }
         let state_dir = &self.spec.state_dir;
         let observer: Arc<dyn RunObserver> = match settings.operator_dir {
             OperatorDirUse::MayBeMissing | OperatorDirUse::Adopt => observer,

@@ -1,5 +1,6 @@
 //! `mesoform status`: queries all hosts, and shows services, leaders and problems.
 
+mod by_api;
 mod last_run;
 mod leaders;
 mod local;
@@ -19,7 +20,8 @@ use mesoform_cluster::report::{
     drained_hosts, foreign_tasks, quorum_views, waiting_apps,
 };
 use mesoform_cluster::{
-    ClusterSpec, Health, HealthProblem, HostSpec, Reports, RunError, Service, etcd_members, status,
+    AppliedSettings, ClusterSpec, Health, HealthProblem, HostSpec, Reports, RunError, Service,
+    etcd_members, status,
 };
 use serde_json::{Map, Value, json};
 
@@ -30,7 +32,10 @@ const MAX_WAITING_APPS: usize = 10;
 
 /// Shows the cluster of an inventory, or the cluster on this machine.
 pub async fn run(mut args: StatusArgs) -> anyhow::Result<Exit> {
-    if find_cluster::is_local_for_status(&mut args)? {
+    if let Some(options) = by_api::options(&args).await {
+        return by_api::run(&options, args.services).await;
+    }
+    if find_cluster::is_local(&mut args.hosts, args.data_dir.as_deref())? {
         return local::run(args).await;
     }
     let observer = render::observer(args.output);
@@ -40,6 +45,7 @@ pub async fn run(mut args: StatusArgs) -> anyhow::Result<Exit> {
     let mut run = scope.run(&args.hosts, observer.clone(), settings)?;
     let (health, reports) = until_interrupted(&mut run, async |run| status(run).await).await?;
     let health = if args.services { health } else { health.with_apps(&reports) };
+    let applied = run.applied.take();
     // Ends the live progress.
     drop(run);
     drop(observer);
@@ -47,10 +53,19 @@ pub async fn run(mut args: StatusArgs) -> anyhow::Result<Exit> {
         OutputFormat::Json => render::json_line(&json!({
             "event": "status", "cluster": spec.name, "health": health, "hosts": reports_json(&reports),
             "warnings": warnings::of(&spec), "notes": notes::of(&reports),
+            "settings": applied.map(|it| json!({ "revision": it.revision, "by": it.author.by, "at": it.author.at })),
         })),
         OutputFormat::Text => {
             let style = Style::of_stdout(args.output.color);
             render::print_result(&table(&spec, &reports).text(render::width()))?;
+            if let Some(AppliedSettings { revision, author, cluster, .. }) = applied {
+                render::print_result(&format!(
+                    "\n{}",
+                    render::one_line(&format!(
+                        "the cluster {cluster:?} has settings {revision}, applied {author}"
+                    ))
+                ))?;
+            }
             render::print_result(&summary(&spec, &health, &reports, args.services, style))?;
             if args.verbose {
                 render::print_result(&details(&reports))?;

@@ -41,6 +41,13 @@ pub async fn run_with(args: UpArgs, binaries: ExplicitBinaries) -> anyhow::Resul
         }
         observer = render::observer(args.output);
     }
+    if let Some(spec) = resolve(&builder.inventory).ok().filter(|_| !args.check) {
+        super::find_cluster::announce_change_of(&spec);
+        if !args.diff && !OperatorDir::exists(&spec.state_dir) {
+            drop(observer);
+            observer = render::brief_observer(args.output);
+        }
+    }
     let fleet = builder.machines.as_ref().map(|machines| Arc::clone(&machines.fleet));
     match (set_up(args, binaries, builder, observer).await, fleet) {
         (Err(error), Some(fleet)) => Err(with_existing_machines(error, &fleet).await),
@@ -109,7 +116,9 @@ async fn set_up(
     let run = run.with_majority_loss(args.majority.allow_majority_loss || lacks_machines);
     let mut run = run.with_binaries(binaries.clone());
     let list_apps = Box::pin(exposure::report(&args, &spec, &*observer));
-    let summary = until_interrupted(&mut run, async |run| up(run, list_apps).await).await;
+    let consent = Consent::new(&args.risks, args.yes);
+    let risks = async |open: &OpenRisks| consent.accepts(open, args.check, args.output).await;
+    let summary = until_interrupted(&mut run, async |run| up(run, list_apps, &risks).await).await;
     let summary = match summary {
         Err(error) if !args.yes && !args.check && !run.role_moves.is_empty() => {
             let moves = std::mem::take(&mut run.role_moves);

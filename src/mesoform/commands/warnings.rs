@@ -9,6 +9,8 @@ const NO_ENCRYPTION: &str = "warning: the HTTP APIs are not encrypted (mesoform_
 const TASKS_AS_ROOT: &str = "warning: tasks run as root (mesoform_task_user=root): each task has full \
     control of its host, and can read the keys of the cluster";
 
+const UNFINISHED_ROTATION: &str =
+    "warning: `mesoform rotate` has not finished, so the old keys may still work; run it again";
 const INSECURE_ETCD: &str = "warning: the connection to the external etcd uses no TLS or no client \
     certificate (mesoform_quorum_insecure): everybody with access to it can control the cluster";
 
@@ -19,6 +21,7 @@ pub fn of(spec: &ClusterSpec) -> Vec<&'static str> {
         (options.auth == Auth::None, NO_AUTHENTICATION),
         (options.scheme == Scheme::Http, NO_ENCRYPTION),
         (options.task_user == "root", TASKS_AS_ROOT),
+        (mesoform_cluster::Rotation::is_unfinished(&spec.state_dir), UNFINISHED_ROTATION),
         (spec.etcd.as_ref().is_some_and(EtcdSpec::lacks_client_certificate), INSECURE_ETCD),
     ];
     insecure_settings

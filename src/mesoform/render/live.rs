@@ -12,6 +12,8 @@ pub struct Live {
     style: Style,
     bars: MultiProgress,
     lines: Mutex<Lines>,
+    /// Changes and phases leave no lines.
+    is_brief: bool,
 }
 
 #[derive(Default)]
@@ -41,10 +43,10 @@ pub fn without_progress<T>(ask: impl FnOnce() -> T) -> T {
 }
 
 impl Live {
-    pub fn new(style: Style) -> Self {
+    pub fn new(style: Style, is_brief: bool) -> Self {
         let bars = MultiProgress::new();
         *ACTIVE_BARS.lock().unwrap_or_else(PoisonError::into_inner) = Some(bars.clone());
-        Self { style, bars, lines: Mutex::default() }
+        Self { style, bars, is_brief, lines: Mutex::default() }
     }
 
     fn show_phase(&self, title: &str) {
@@ -102,6 +104,9 @@ impl RunObserver for Live {
                 self.show_host(host, format!("uploading the binary: {sent} of {total} KiB"));
             }
             _ => {}
+        }
+        if self.is_brief && matches!(event, RunEvent::Change { .. } | RunEvent::PhaseDone { .. }) {
+            return;
         }
         if let Some(line) = plain::line(self.style, &event) {
             // Ignore errors, so that a closed terminal does not stop a run.

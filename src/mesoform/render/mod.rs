@@ -26,10 +26,19 @@ use std::sync::Arc;
 /// Returns the observer for these options. Before you print a result, drop the observer and the run
 /// that shares it, which removes the progress lines from the terminal.
 pub fn observer(options: OutputOptions) -> Arc<dyn RunObserver> {
+    observer_with(options, false)
+}
+
+/// For a run with hundreds of expected changes. A terminal then keeps only notes and failures.
+pub fn brief_observer(options: OutputOptions) -> Arc<dyn RunObserver> {
+    observer_with(options, true)
+}
+
+fn observer_with(options: OutputOptions, is_brief: bool) -> Arc<dyn RunObserver> {
     match options.output {
         OutputFormat::Json => Arc::new(Json),
         OutputFormat::Text if std::io::stderr().is_terminal() && !is_dumb_terminal() => {
-            Arc::new(Live::new(Style::of(options.color)))
+            Arc::new(Live::new(Style::of(options.color), is_brief))
         }
         OutputFormat::Text => Arc::new(Plain::new(Style::of(options.color))),
     }

@@ -4,6 +4,7 @@
 //! Inventory ──resolve──▶ ClusterSpec ──PlanBuilder──▶ one Plan per host ──phases──▶ running services
 //! ```
 
+mod applied;
 mod artifact;
 mod clock;
 mod distribution;
@@ -34,6 +35,7 @@ mod session;
 mod signing;
 mod spec;
 
+pub use applied::AppliedSettings;
 pub use artifact::{build_reporter, download_url, find_artifact, set_release_url};
 pub use error::HostPlanError;
 pub use formats::{FormatReport, StoredFormat};
@@ -44,13 +46,13 @@ pub use host_paths::HostPaths;
 pub use hostplan::{BinaryRef, PlanBuilder, removal_plan};
 pub use join_claims::{JoinClaimsError, join_claims, join_claims_for_new_hosts};
 pub use local_cluster::{LocalCluster, LocalClusterError, LocalService};
-pub use operator_dir::{AdminCredential, OperatorDir, OperatorDirError};
+pub use operator_dir::{AdminCredential, OperatorDir, OperatorDirError, Rotation, RotationStage};
 pub use phases::{
     AdoptResult, Confirm, DrainedApp, HostConnection, HostVolume, LogPosition, NewClusterPreview,
     QuorumAcceptance, Removals, RestoreOptions, RestorePreview, VoterData, accept_quorum, adopt,
     backup, check_machines, connect_hosts, diagnose, down, drain, find_volumes, force_new_cluster,
-    has_quorum_data, logs, preview_drain, push, refuse_deletion, restart, restore, save_store_of,
-    status, undrain, up,
+    has_quorum_data, logs, preview_drain, push, read_settings, refuse_deletion, restart, restore,
+    save_store_of, status, undrain, up,
 };
 pub use preflight::PreflightProblem;
 pub use progress::{RunEvent, RunObserver};

@@ -3,13 +3,17 @@
 
 mod credential;
 mod master_files;
+mod rotation;
 
 pub use credential::AdminCredential;
 pub(crate) use master_files::MasterFiles;
+pub use rotation::{Rotation, RotationStage};
 
 use crate::report::CertificateView;
 use jiff::Timestamp;
 use mesoform_identity::{Authority, IdentityError, Role, Secret, lock_folder};
+use std::fs::DirBuilder;
+use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use thiserror::Error;
@@ -45,6 +49,8 @@ pub struct OperatorDir {
     is_new: bool,
 }
 
+/// Prefix of the folders with keys that `mesoform adopt` or `mesoform rotate` has replaced.
+const REPLACED_PREFIX: &str = "replaced-";
 const SECRETS_KEY_FILE: &str = "secrets.key";
 /// Placeholder for the CA's fingerprint and certificate until the first `up` creates the CA.
 pub(crate) const PLACEHOLDER: &str = "(created by the first `mesoform up`)";
@@ -56,6 +62,7 @@ impl OperatorDir {
     /// # Errors
     /// The folder belongs to another cluster, or its files are not valid.
     pub fn open_or_create(dir: &Path, cluster: &str) -> Result<Self, OperatorDirError> {
+        make_folder(dir)?;
         let authority = Arc::new(Authority::load_or_create(dir, cluster)?);
         // Two simultaneous first runs must not create two passwords. `Authority::load_or_create`
         // takes the same lock to create the CA.
@@ -138,6 +145,13 @@ fn credential_file(dir: &Path) -> PathBuf {
 
 fn malformed(path: &Path, cause: &dyn std::fmt::Display) -> OperatorDirError {
     OperatorDirError::Malformed { path: path.to_owned(), cause: cause.to_string() }
+}
+
+/// Creates a folder for keys, which neither other users nor git can see.
+fn make_folder(dir: &Path) -> Result<(), OperatorDirError> {
+    let created = DirBuilder::new().recursive(true).mode(0o700).create(dir);
+    let hidden = created.and_then(|()| mesoform_files::hide_folder_from_git(dir));
+    hidden.map_err(|source| IdentityError::Write { path: dir.to_owned(), source }.into())
 }
 
 #[cfg(test)]

@@ -5,6 +5,9 @@ use mesoform_identity::{
 use mesoform_plan::Step;
 use std::collections::BTreeMap;
 
+/// The name of the keys that open the secrets in backups from before `mesoform rotate`.
+pub(crate) const FORMER_KEYS: &str = "former-secrets-keys";
+
 /// Contents of secret files by their names in plans.
 #[derive(Debug, Clone, Default)]
 pub struct Secrets(BTreeMap<String, Secret>);
@@ -23,6 +26,7 @@ impl Secrets {
         all.extend(
             operator_dir.secrets_key().map(|key| (mesoform_identity::SECRETS_KEY.to_owned(), key)),
         );
+        all.extend(operator_dir.former_secrets_keys().map(|keys| (FORMER_KEYS.to_owned(), keys)));
         if let Some((_, key)) = etcd.and_then(|files| files.client.as_ref()) {
             all.insert(ETCD_KEY.to_owned(), key.clone());
         }

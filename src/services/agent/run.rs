@@ -223,6 +223,7 @@ fn core(settings: &AgentSettings, store: &Store, stored: &AgentState) -> Result<
     let id = stored.agent_id.clone();
     let tasks = store.load_tasks()?;
     store.erase_leftover_secrets(&tasks);
+    crate::prepare::refresh_ca(&settings.pki.ca, &store.paths.tasks());
     let core = Core::new(host, id, stored.newest_leader(), tasks, Binary::new_uuid);
     let is_only_here = |all: &[String]| match all {
         [only] => only

@@ -68,6 +68,8 @@ pub const RELEASES: &str = "/mesoform/scheduler/releases/";
 pub const COMMANDS: &str = "/mesoform/scheduler/commands";
 /// The last value of `mesoform_safeguards`. Earlier versions of mesoform ignore this record.
 pub const SAFEGUARDS: &str = "/mesoform/scheduler/safeguards";
+/// The routes that an app asks for, and another one holds. Earlier versions of mesoform ignore these records.
+pub const LOST_ROUTES: &str = "/mesoform/scheduler/lost-routes";
 /// The journal, which holds a change that is too large for one transaction while the leader writes
 /// that change (`engine::journal`).
 pub const JOURNAL: &str = "/mesoform/scheduler/journal/";
@@ -179,6 +181,7 @@ pub trait Record: Serialize {
 
 impl Record for &str {}
 impl Record for bool {}
+impl Record for (&AppId, &std::collections::BTreeSet<String>) {}
 impl Record for (Timestamp, &crate::model::Release) {}
 impl Record for crate::model::CommandRecord {}
 impl Record for crate::model::QuorumRecord {}

@@ -17,9 +17,11 @@ use crate::App;
 use ipnet::IpNet;
 use mesoform_crypt::Hash;
 use mesoform_settings::RouteSettings;
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::time::Duration;
 
+pub use conflicts::shown;
 pub use headers::{HeaderAction, HeaderRule};
 pub use labels::{is_host_name, parse_network};
 pub use privacy::{PrivacyRules, Reason};
@@ -134,6 +136,18 @@ pub fn assign(apps: &[&App], settings: &RouteSettings) -> Vec<AppRoutes> {
     routes
 }
 
+/// The routes that `app` asks for, such as `www.example.com/` and `service port 10000`.
+pub fn claims(app: &App, settings: &RouteSettings) -> BTreeSet<String> {
+    app::routes(settings, app).claims()
+}
+
+impl AppRoutes {
+    /// These routes in the form of [`claims`].
+    pub fn claims(&self) -> BTreeSet<String> {
+        self.ports.iter().flat_map(conflicts::claims_of).map(|(claim, _)| claim).collect()
+    }
+}
+
 /// Describes each app, in the same order. Without `settings`, the cluster has no balancer.
 pub fn describe_all(apps: &[&App], settings: Option<&RouteSettings>) -> Vec<Exposure> {
     let Some(settings) = settings else { return apps.iter().map(|app| unexposed(app)).collect() };
@@ -170,7 +184,12 @@ fn urls(routes: &AppRoutes, settings: &RouteSettings) -> Vec<String> {
     let mut urls = Vec::new();
     for port in &routes.ports {
         for HttpRoute { host, path, .. } in &port.http {
-            let has_certificate = settings.has_acme && can_get_certificate(host);
+            let wildcard = host.split_once('.').map(|(_, parent)| format!("*.{parent}"));
+            let has_certificate = settings.has_acme && can_get_certificate(host)
+                || wildcard
+                    .iter()
+                    .chain([host])
+                    .any(|name| settings.certified_names.contains(name));
             let (scheme, number, usual) = match settings.https_port {
                 Some(number) if port.options.redirect_to_https || has_certificate => {
                     ("https", number, 443)

@@ -64,6 +64,13 @@ impl Access {
         }
         let pki = PkiPaths::in_dir(dir, Role::Operator.as_str());
         let mut access = Self { tls: Some(trusting(Some(&pki.ca))?), ..Self::plain(options)? };
+        // Beside a `MESOFORM_URL` that an option overrides, `MESOFORM_TOKEN` belongs to that other cluster.
+        let is_foreign = options.url.is_empty()
+            && options.token_file.is_none()
+            && crate::commands::find_cluster::has_url_variable();
+        if (options.is_operator || is_foreign) && pki.key.exists() {
+            (access.is_token, access.authorization) = (false, None);
+        }
         if access.is_token {
             return Ok(access);
         }
@@ -113,7 +120,7 @@ fn tls_cause(error: &std::io::Error) -> String {
     use CertificateError::{BadSignature, UnknownIssuer};
     match error.get_ref().and_then(|inner| inner.downcast_ref()) {
         Some(rustls::Error::InvalidCertificate(UnknownIssuer | BadSignature)) => {
-            "its certificate is from another CA; --ca-file names the ca.crt of the cluster".into()
+            "its certificate is from another CA; --ca-file names the ca.crt of the cluster. After `mesoform rotate`, get the new file, or run `mesoform adopt`".into()
         }
         Some(rustls::Error::InvalidMessage(_)) => "the port does not use TLS".into(),
         _ => mesoform_errors::cause(error),

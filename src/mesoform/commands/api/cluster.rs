@@ -4,12 +4,15 @@ use super::access::Access;
 use super::tunnel::Tunnel;
 use super::url::SchedulerUrl;
 use crate::cli::{ApiOptions, InventoryOptions};
-use crate::commands::spec::Scope;
+use crate::commands::confirm::confirm_beside_input;
+use crate::commands::spec::{Scope, SpecBuilder};
 use crate::commands::{find_cluster, local};
 use crate::exit::CommandError;
 use anyhow::bail;
 use axum::http::HeaderValue;
-use mesoform_cluster::{ClusterSpec, HostPaths, RunError, RunEvent, RunObserver, Service};
+use mesoform_cluster::{
+    ClusterSpec, HostPaths, OperatorDir, RunError, RunEvent, RunObserver, Service, resolve,
+};
 use mesoform_settings::{SchedulerSettings, load};
 use mesoform_transport::shell_word;
 use std::io::Write as _;
@@ -82,6 +85,48 @@ pub async fn find(options: &ApiOptions) -> anyhow::Result<Cluster> {
         secrets: spec.secrets.map(|folder| folder.path),
         remedy: format!("`mesoform status{}` shows the state of the hosts", hosts.for_messages()),
         options: selection,
+    })
+}
+
+/// Asks before a change of the cluster on this machine, in a folder with the inventory of another one.
+pub async fn confirm_local(doubt: &str) -> anyhow::Result<()> {
+    if let Some(is_confirmed) = confirm_beside_input(doubt.to_owned()).await {
+        anyhow::ensure!(is_confirmed, "not confirmed; nothing was changed");
+        return Ok(());
+    }
+    for file in find_cluster::inventories() {
+        let spec = SpecBuilder::load(&[file.to_owned()], &[], &Silent)
+            .ok()
+            .and_then(|it| resolve(&it.inventory).ok());
+        if spec.is_some_and(|it| {
+            it.options.safeguards == Some(true) && OperatorDir::exists(&it.state_dir)
+        }) {
+            let dir = shell_word(local::data_dir(None)?.display());
+            bail!(CommandError::Usage(format!(
+                "nothing was changed, since there are two clusters; choose one with `-i {file}`, or that on this machine with `--data-dir {dir}`"
+            )));
+        }
+    }
+    Ok(())
+}
+
+/// Whether the URLs name the cluster that a command would also find without them, and its operator's keys are here.
+pub async fn is_cluster_of_folder(options: &ApiOptions) -> bool {
+    let Ok(urls) =
+        options.url.iter().map(|url| SchedulerUrl::parse(url)).collect::<Result<Vec<_>, _>>()
+    else {
+        return false;
+    };
+    if options.inventory.is_empty() && find_cluster::running_local_cluster().is_some() {
+        return on_this_machine(options).is_ok_and(|local| {
+            urls.iter().all(|url| {
+                url.is_loopback() && local.schedulers.iter().any(|it| it.port == url.port)
+            })
+        });
+    }
+    let spec = spec_in_folder(options.hosts()).await.ok().flatten();
+    spec.is_some_and(|spec| {
+        is_own_cluster(&spec, &urls, options) && spec.state_dir.join("operator.key").exists()
     })
 }
 

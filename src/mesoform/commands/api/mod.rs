@@ -19,6 +19,7 @@ mod url;
 #[cfg(test)]
 mod tests;
 
+pub use cluster::is_cluster_of_folder;
 pub use error::ErrorResponse;
 pub use events::EventStream;
 
@@ -129,15 +130,20 @@ impl ApiClient {
         path: &str,
         body: Option<&Value>,
     ) -> anyhow::Result<T> {
-        let mut doubt = self.1.lock().await;
-        anyhow::ensure!(
-            super::confirm::confirm_on_terminal(Vec::from_iter(doubt.clone())).await,
-            "not confirmed; nothing was changed"
-        );
-        *doubt = None;
-        drop(doubt);
+        self.begin_change().await?;
         let response = self.send(json_request(method, path, body)?).await?;
         read_json(self.check_status(response).await?).await
+    }
+
+    /// Names the cluster, and makes sure that it is the one that the user means.
+    pub async fn begin_change(&self) -> anyhow::Result<()> {
+        let mut doubt = self.1.lock().await;
+        if let Some(doubt) = doubt.as_deref() {
+            cluster::confirm_local(doubt).await?;
+        }
+        *doubt = None;
+        super::find_cluster::announce_change(self.cluster());
+        Ok(())
     }
 
     /// Returns the body of a `GET`, which may stream for any time.

@@ -5,7 +5,7 @@ use crate::cli::{ComposeOptions, DeployArgs};
 use crate::commands::definitions::images::LocalImages;
 use crate::commands::definitions::{Files, export, report, variables};
 use crate::commands::session::{Session, print_warning};
-use crate::exit::Exit;
+use crate::exit::{CommandError, Exit};
 use anyhow::bail;
 use mesoform_api::risks::OpenRisks;
 
@@ -54,4 +54,19 @@ pub async fn run(args: DeployArgs) -> anyhow::Result<Exit> {
     };
     images.push(&mut release.definitions, args.check).await?;
     release.apply().await.map(|exit| if is_refused { Exit::HostFailed } else { exit })
+}
+
+/// Without a file, takes the one that Compose would take.
+pub fn find_files(args: &mut DeployArgs) -> Result<(), CommandError> {
+    args.files.append(&mut args.file);
+    if args.files.is_empty() && args.example.is_none() {
+        let names = ["compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml"];
+        let found = names.into_iter().map(std::path::PathBuf::from).find(|file| file.is_file());
+        args.files.push(found.ok_or_else(|| {
+            CommandError::Usage(
+                "this folder has no compose.yaml; name a FILE, or try --example hello".to_owned(),
+            )
+        })?);
+    }
+    Ok(())
 }

@@ -38,7 +38,10 @@ use super::session::Session;
 use crate::cli::{ApiOptions, AppAction, ChangeOptions};
 use crate::exit::Exit;
 
-pub async fn run(action: AppAction) -> anyhow::Result<Exit> {
+pub async fn run(mut action: AppAction) -> anyhow::Result<Exit> {
+    if let AppAction::Deploy(args) = &mut action {
+        deploy::find_files(args)?;
+    }
     match action {
         AppAction::Deploy(args) if compose::is_meant(&args.files) => compose::deploy(args).await,
         AppAction::Deploy(args) => deploy::run(args).await,

@@ -86,7 +86,10 @@ async fn schedule(session: &Session, args: ScheduleArgs) -> anyhow::Result<Strin
     );
     let (file, name) = (&args.backup_key, args.backup_key.display());
     if file.symlink_metadata().is_err() {
-        mesoform_files::write_durable(file, Key::generate().to_text().as_bytes(), 0o600)
+        mesoform_files::hide_from_git(file)
+            .and_then(|()| {
+                mesoform_files::write_durable(file, Key::generate().to_text().as_bytes(), 0o600)
+            })
             .with_context(|| format!("cannot write {name}"))?;
         session.warn(&format!("{name} is a new key; keep a copy away from this machine, since nothing else opens the backups"));
     }

@@ -36,6 +36,7 @@ pub async fn run(mut args: BackupArgs) -> anyhow::Result<Exit> {
     drop(run);
     drop(observer);
     let info = save(partial_file, &target, &host)?;
+    mesoform_files::hide_if_in_checkout(&target).context("cannot keep the backup out of git")?;
     match output.output {
         OutputFormat::Json => render::json_line(&json!({
             "event": "summary", "file": file.display().to_string(), "host": host, "about": info,

@@ -133,6 +133,7 @@ pub async fn keep(session: &Session, digest_and_query: &str) -> anyhow::Result<b
 }
 
 pub async fn send(session: &Session, request: Builder, body: Vec<u8>) -> anyhow::Result<HeaderMap> {
+    session.client.begin_change().await?;
     let response = session
         .client
         .send(request.header(header::CONTENT_LENGTH, body.len()).body(body.into())?)

@@ -23,6 +23,7 @@ pub async fn restart(data_dir: &Path, args: &RestartArgs) -> anyhow::Result<Exit
     }
     let (service, started_at, dir) = (args.service, Instant::now(), data_dir.display());
     let cluster = LocalCluster::new(data_dir, &ExtraVars::default())?.as_started();
+    crate::commands::find_cluster::announce_change_of(&cluster.spec);
     let connection = match control::connect(data_dir).await {
         Ok(connection) => connection,
         Err(error) if error.kind() == ErrorKind::PermissionDenied => {

@@ -77,6 +77,11 @@ impl DocumentOutput {
         }
         let error_text = |path: &Path| format!("cannot write {}", path.display());
         fs::create_dir_all(folder).with_context(|| error_text(folder))?;
+        if self.has_tokens {
+            let name = self.format.extension().map_or(host.to_owned(), |it| format!("{host}.{it}"));
+            mesoform_files::hide_if_in_checkout(&folder.join(name))
+                .with_context(|| error_text(&folder.join(".gitignore")))?;
+        }
         match (rendered, self.format.extension()) {
             (Rendered::Text(text), extension) => {
                 let path = folder.join(format!("{host}.{}", extension.unwrap_or_default()));

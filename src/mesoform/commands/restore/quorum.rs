@@ -21,6 +21,7 @@ pub async fn run(args: &RestoreArgs, file: &Path) -> anyhow::Result<Exit> {
     let observer = render::observer(args.output);
     let scope = Scope::of(&args.hosts, &*observer).await?;
     let cluster = scope.spec.name.clone();
+    let rotation = mesoform_cluster::Rotation::last(&scope.spec.state_dir);
     check_cluster_name(args, &info, &cluster)?;
     let settings = RunSettings::new(OperatorDirUse::Create).with_timeout(args.timeout);
     let mut run = scope.run(&args.hosts, observer.clone(), settings)?.with_binaries(binaries);
@@ -36,6 +37,9 @@ pub async fn run(args: &RestoreArgs, file: &Path) -> anyhow::Result<Exit> {
     // Ends the live progress.
     drop(run);
     drop(observer);
+    if let Some(rotation) = rotation {
+        crate::commands::rotate::revoke_again(&rotation, &args.hosts.api(args.output)).await;
+    }
     let object = json!({
         "event": "summary", "cluster": cluster, "restored": info, "hosts": summary.hosts,
         "changed": summary.changed, "unreachable": summary.unreachable, "millis": summary.millis(),

@@ -197,7 +197,7 @@ impl SpecBuilder {
 }
 
 /// The cluster of a complete inventory, with the login options and `--limit` of the command line.
-fn select_in(inventory: &Inventory, options: &InventoryOptions) -> anyhow::Result<Scope> {
+pub fn select_in(inventory: &Inventory, options: &InventoryOptions) -> anyhow::Result<Scope> {
     let (mut spec, limit) = match (resolve(inventory), limit(inventory, options)) {
         (Ok(spec), Ok(limit)) => (spec, limit),
         (Err(spec_errors), Err(errors)) => bail!("{spec_errors}\n{errors}"),

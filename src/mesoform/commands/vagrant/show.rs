@@ -32,7 +32,16 @@ pub async fn run(folder: &Folder, output: OutputOptions) -> anyhow::Result<Exit>
         return Ok(Exit::Success);
     }
     let hosts = super::all_hosts(folder);
-    let status = StatusArgs { hosts, output, services: false, verbose: false, data_dir: None };
+    let status = StatusArgs {
+        hosts,
+        output,
+        services: false,
+        verbose: false,
+        data_dir: None,
+        url: Vec::new(),
+        ca_file: None,
+        token_file: None,
+    };
     crate::commands::status::run(status).await
 }
 

@@ -53,7 +53,8 @@ pub(super) fn settings(host_context: &HostContext) -> BalancerSettings {
     }
 }
 
-/// The files for TLS. The balancer reloads them, so they are no inputs of its unit.
+/// The files for TLS. The balancer reloads them, so they are no inputs of its unit. The keys stay when HTTPS
+/// goes off, since the operator may have no other copy.
 pub(super) fn steps(
     _builder: &PlanBuilder,
     host_context: &HostContext,
@@ -62,16 +63,16 @@ pub(super) fn steps(
     let [certificates, key_file, ca] = tls_files(host_context.host_paths);
     let tls = host_context.spec.options.balancer.tls.as_ref();
     let user = accounts.user_of(Service::Balancer);
-    let secret = |(path, secret): (PathBuf, Option<(String, &Secret)>)| match secret {
-        Some((name, secret)) => Step::Credential {
+    let secret = |(path, secret): (PathBuf, Option<(String, &Secret)>)| {
+        secret.map(|(name, secret)| Step::Credential {
             path,
             ownership: Ownership::new(user, user, 0o600),
             name,
             sha256: sha256_hex(secret.expose()),
-        },
-        None => absent(path),
+        })
     };
-    let secrets = [certificates, key_file].into_iter().zip(secrets(host_context.spec)).map(secret);
+    let secrets =
+        [certificates, key_file].into_iter().zip(secrets(host_context.spec)).filter_map(secret);
     let ca = match tls.and_then(|tls| tls.acme.as_ref()?.ca.clone()) {
         Some(content) => {
             Step::File { path: ca, ownership: accounts.root_ownership(0o644), content }

@@ -4,9 +4,11 @@ use super::accounts::Accounts;
 use super::layout::service_link;
 use super::{HostContext, PlanBuilder, balancer, dns, frameworks, needrestart, overlay};
 use crate::{HostPaths, HostPlanError, Service};
+use mesoform_identity::Root;
 use mesoform_plan::Step;
 use mesoform_settings::{Settings, complete};
 use serde::Serialize;
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 pub(super) fn settings(
@@ -29,7 +31,17 @@ pub(super) fn settings(
             render_settings(builder, name, &balancer::settings(host_context), &path)?
         }
     };
+    let content = content + &trusted_roots(builder.ca_pem);
     Ok(vec![Step::File { path, ownership: accounts.root_ownership(0o644), content }])
+}
+
+/// A service reads `ca.crt` only at its start. This comment restarts it when `mesoform rotate` adds or removes a root.
+fn trusted_roots(ca_pem: &str) -> String {
+    let generations = BTreeSet::from_iter(Root::all(ca_pem).iter().map(|root| root.generation));
+    match generations.last() {
+        Some(1..) => format!("\n# Trusted generations of the cluster's CA: {generations:?}\n"),
+        _ => String::new(),
+    }
 }
 
 /// What `service` needs on a host besides its user, certificate, settings and unit.

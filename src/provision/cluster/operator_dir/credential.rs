@@ -35,9 +35,17 @@ struct AdminFile {
 
 impl AdminCredential {
     pub(super) fn generate() -> Self {
+        Self::random("admin".into())
+    }
+
+    pub(super) fn with_new_password(&self) -> Self {
+        Self::random(self.user.clone())
+    }
+
+    fn random(user: String) -> Self {
         let mut random = rand::rng();
         let password = Secret::new(Alphanumeric.sample_string(&mut random, PASSWORD_LENGTH));
-        Self::new("admin".into(), password, &rand::random::<[u8; 16]>())
+        Self::new(user, password, &rand::random::<[u8; 16]>())
     }
 
     fn new(user: String, password: Secret, salt: &[u8]) -> Self {

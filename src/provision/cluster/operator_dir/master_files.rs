@@ -1,20 +1,16 @@
 //! Credentials for a running cluster, from the files of one of its masters.
 
 use super::{
-    AdminCredential, OperatorDir, OperatorDirError, SECRETS_KEY_FILE, credential_file, malformed,
+    AdminCredential, OperatorDir, OperatorDirError, REPLACED_PREFIX, SECRETS_KEY_FILE,
+    credential_file, make_folder, malformed, rotation,
 };
 use jiff::Timestamp;
 use mesoform_identity::{
     Authority, CaInfo, IdentityError, Secret, inspect, inspect_ca_file, lock_folder,
 };
-use std::fs::DirBuilder;
 use std::io::ErrorKind;
-use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-
-/// Prefix of the folder to which `mesoform adopt` moves the files of another cluster.
-const REPLACED_PREFIX: &str = "replaced-";
 
 /// Files of a master's host, read over SSH by an operator without the key of the root CA.
 #[derive(Debug)]
@@ -85,6 +81,7 @@ impl OperatorDir {
         }
         // This writes `ca.crt` and comes last: from then on, the folder belongs to this cluster.
         signer.issue_operator(dir)?;
+        mesoform_identity::write_public(&dir.join("ca.crt"), files.ca_pem.as_bytes())?;
         drop(lock);
         Ok((Self::read(dir, cluster)?, replaced))
     }
@@ -103,11 +100,6 @@ impl OperatorDir {
     }
 }
 
-fn make_folder(dir: &Path) -> Result<(), OperatorDirError> {
-    let created = DirBuilder::new().recursive(true).mode(0o700).create(dir);
-    created.map_err(|source| IdentityError::Write { path: dir.to_owned(), source }.into())
-}
-
 /// Moves the CA, certificates and password of another cluster to a new subfolder, and returns its
 /// path.
 fn move_aside(dir: &Path) -> Result<PathBuf, OperatorDirError> {
@@ -116,8 +108,15 @@ fn move_aside(dir: &Path) -> Result<PathBuf, OperatorDirError> {
     make_folder(&backup_dir)?;
     // `ca.crt` is moved last: until then, the folder belongs to the other cluster, and a new
     // attempt moves the rest.
-    for name in ["admin.yml", SECRETS_KEY_FILE, "operator.crt", "operator.key", "ca.key", "ca.crt"]
-    {
+    for name in [
+        rotation::FOLDER,
+        "admin.yml",
+        SECRETS_KEY_FILE,
+        "operator.crt",
+        "operator.key",
+        "ca.key",
+        "ca.crt",
+    ] {
         let path = dir.join(name);
         match std::fs::rename(&path, backup_dir.join(name)) {
             Err(source) if source.kind() != ErrorKind::NotFound => {

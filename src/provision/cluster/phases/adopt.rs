@@ -2,7 +2,7 @@
 //! root on that host can already sign certificates with the master's CA. No host stores the root
 //! CA's key, so that key cannot be recovered.
 
-use super::{connect, master_ca};
+use super::{applied, connect, master_ca, trust};
 use crate::operator_dir::OperatorDir;
 use crate::run::{HostRun, Run, RunError};
 use crate::{Auth, HostPaths, Service};
@@ -41,6 +41,8 @@ pub async fn adopt(run: &mut Run, new_password: bool) -> Result<AdoptResult, Run
         Ok(())
     })
     .await?;
+    applied::read(run).await;
+    keep_masters_with_newest_ca(run);
     let mut failure = None;
     for host in masters(run)? {
         match adopt_from(run, host, new_password).await {
@@ -56,6 +58,38 @@ pub async fn adopt(run: &mut Run, new_password: bool) -> Result<AdoptResult, Run
     Err(RunError::Refused(
         "no cluster runs on these hosts; `mesoform up` creates one, without `adopt`".into(),
     ))
+}
+
+/// Reads the settings that `up` has left on the hosts of the run.
+///
+/// # Errors
+/// A host cannot be reached as root, or has no such record.
+#[boxed(?Send)]
+pub async fn read_settings(run: &mut Run) -> Result<crate::AppliedSettings, RunError> {
+    connect::inspect(run).await;
+    run.check_hosts()?;
+    applied::read(run).await;
+    let message = match run.hosts.iter().find_map(|host| host.facts.cluster.as_ref()) {
+        Some(cluster) => {
+            format!(
+                "this host does not have the settings of the cluster {:?}, which the next `mesoform up` stores; try a master, or name an inventory with -i",
+                cluster.name
+            )
+        }
+        None => "this host belongs to no cluster; `mesoform init` and `mesoform up` create one"
+            .to_owned(),
+    };
+    run.applied.take().ok_or(RunError::Refused(message))
+}
+
+/// A master that was down during `mesoform rotate` still has the old CA.
+fn keep_masters_with_newest_ca(run: &mut Run) {
+    let progress = |host: &HostRun| {
+        let generations = Vec::from_iter(trust::roots_of(host).iter().map(|root| root.generation));
+        (generations.iter().max().copied(), generations.first().copied(), generations.len() == 1)
+    };
+    let newest = run.hosts.iter().map(progress).max();
+    run.hosts.retain(|host| host.failure.is_some() || Some(progress(host)) == newest);
 }
 
 async fn adopt_from(

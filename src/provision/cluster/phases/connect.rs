@@ -118,6 +118,7 @@ async fn query_hosts(run: &mut Run, names: &BTreeSet<String>) {
             query.users.insert(task_user.to_string());
             etcd.extend_query(&host.spec, &mut query);
             remove_services::extend_query(host, &mut query);
+            super::applied::extend_query(host, &mut query);
             observe(host, check, &query, &observer, &auth).await
         })
     })

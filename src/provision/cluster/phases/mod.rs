@@ -1,6 +1,7 @@
 //! The commands, and the phases that they consist of.
 
 // Phases, and functions that several phases use.
+mod applied;
 mod apply;
 mod batch_health;
 mod batches;
@@ -24,6 +25,7 @@ mod role_moves;
 mod rollback;
 mod rollout;
 mod start;
+mod trust;
 mod units;
 mod unselected_hosts;
 mod volumes;
@@ -51,7 +53,7 @@ mod store;
 mod up;
 
 pub use accept::{QuorumAcceptance, accept_quorum};
-pub use adopt::{AdoptResult, adopt};
+pub use adopt::{AdoptResult, adopt, read_settings};
 pub use backup::backup;
 pub use confirm::Confirm;
 pub use doctor::diagnose;

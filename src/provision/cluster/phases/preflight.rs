@@ -1,12 +1,14 @@
 //! Refuses hosts that are not ready for the run.
 
-use super::{etcd, overlay};
+use super::{etcd, overlay, trust};
 use crate::HostPaths;
 use crate::preflight::{self, ExpectedHost, PreflightProblem};
 use crate::run::{HostRun, Run, RunError};
+use mesoform_identity::Root;
 
 /// Checks all hosts before any is changed, and reports all problems together.
 pub(super) async fn check(run: &mut Run) -> Result<(), RunError> {
+    trust::refuse_during_other_rotation(run)?;
     let problems = find_problems(run).await;
     refuse(run, problems)
 }
@@ -40,10 +42,19 @@ fn check_each(
 ) -> Vec<Vec<PreflightProblem>> {
     let fingerprint = run.operator_dir.fingerprint();
     let ports = run.spec.options.ports_of_services();
+    let ours = Root::all(run.operator_dir.certificate_pem());
     let check_host = |host: &HostRun| {
+        // A host may have missed a rotation, or a part of it.
+        let found = host.facts.cluster.as_ref().map(|it| &it.fingerprint);
+        let is_known = |found: &&String| {
+            trust::roots_of(host)
+                .iter()
+                .chain(&ours)
+                .any(|it| it.fingerprint == **found && trust::is_known(it, &ours))
+        };
         let expected = ExpectedHost {
             cluster: &run.spec.name,
-            ca_fingerprint: &fingerprint,
+            ca_fingerprint: found.filter(is_known).unwrap_or(&fingerprint),
             state_dir: &run.operator_dir.dir,
             ports: &ports,
             task_user: &run.spec.options.task_user,

@@ -66,6 +66,7 @@ pub async fn restore(
     }
     operator_folder::create_folder_or_renew_certificate(run).await?;
     master_ca::use_if_root_key_is_missing(run).await?;
+    super::trust::add_former_keys(run);
     // `open_sessions` skips hosts without changes. Mark all hosts as changing, since each host
     // needs a session so that its voter can be stopped.
     run.hosts.iter_mut().for_each(|host| host.in_membership_change = true);

@@ -122,6 +122,11 @@ impl HostRun {
             .as_mut()
             .ok_or_else(|| RunError::Failed("there is no session with this host".into()))
     }
+
+    /// The content of a file, if the inspection has read it.
+    pub fn text_of(&self, path: &std::path::Path) -> Option<&str> {
+        self.observed.paths.get(path)?.text.as_deref()
+    }
 }
 
 /// Forwards the events of a host to the observer. Adds `diffs` to the changes: the diffs of files,
@@ -135,6 +140,8 @@ pub(crate) fn event_reporter(
     move |event| {
         let host = host.clone();
         observer.on_event(match event {
+            // The record of the settings describes the changes, and is none of them.
+            Event::ChangeDone { change } if change.subject == crate::applied::FILE => return,
             Event::ChangeStarted { change } => RunEvent::Host { host, text: change.to_string() },
             Event::ChangeDone { change } => {
                 // The same step may also create parent folders, which have no diff.

@@ -90,6 +90,10 @@ pub struct Run {
     pub artifacts: FoundBinaries,
     /// Binaries that are used without a search, such as those of `--binary`.
     binaries: ExplicitBinaries,
+    /// The settings that the hosts had last received before this run. `up` and `status` read them.
+    pub applied: Option<crate::AppliedSettings>,
+    /// Set for `mesoform rotate`: the hosts that it may miss.
+    pub rotation_without: Option<BTreeSet<String>>,
 }
 
 impl Run {
@@ -122,6 +126,8 @@ impl Run {
             etcd: None,
             membership_changes: Vec::new(),
             drained: Vec::new(),
+            applied: None,
+            rotation_without: None,
             artifacts: FoundBinaries::default(),
             binaries: ExplicitBinaries::default(),
             spec,
@@ -348,7 +354,11 @@ impl Run {
     /// # Errors
     /// A host has failed.
     pub(crate) fn end(&mut self) -> Result<RunSummary, RunError> {
-        self.check_hosts()?;
+        if self.rotation_without.is_some() {
+            self.check_reachable_hosts()?;
+        } else {
+            self.check_hosts()?;
+        }
         self.summary.changed = self.changes.count();
         Ok(self.summary.clone())
     }

@@ -53,6 +53,7 @@ impl BalancerOptions {
             https_port: self.tls.as_ref().map(|tls| tls.port),
             has_acme: self.tls.as_ref().is_some_and(|tls| tls.acme.is_some()),
             redirect_to_https: self.redirect_to_https,
+            certified_names: Default::default(),
         }
     }
 
@@ -63,6 +64,18 @@ impl BalancerOptions {
             .into_iter()
             .chain(self.tls.as_ref().map(|tls| (tls.port, "balancer_https_port")))
             .collect()
+    }
+
+    /// A balancer must not restart for a new certificate, so only schedulers get the names.
+    pub fn routes_with_certified_names(&self) -> RouteSettings {
+        let bundle = self
+            .tls
+            .as_ref()
+            .and_then(|tls| mesoform_tlscert::parse_bundle(tls.bundle.as_ref()?.expose()).ok());
+        RouteSettings {
+            certified_names: bundle.into_iter().flatten().flat_map(|it| it.names).collect(),
+            ..self.routes()
+        }
     }
 }
 

@@ -76,7 +76,7 @@ impl ClusterSpec {
         let balancers: Vec<String> = hosts.map(|host| host.hostname.clone()).collect();
         DiscoverySettings {
             names: dns.names(),
-            routes: (!balancers.is_empty()).then(|| balancer.routes()),
+            routes: (!balancers.is_empty()).then(|| balancer.routes_with_certified_names()),
             balancers,
             overlay: overlay.is_on().then_some(overlay.range),
             expose: privacy.expose,

@@ -27,6 +27,7 @@ mod reader;
 mod resolve;
 mod roles;
 mod secrets;
+pub(crate) mod shared;
 mod variables;
 mod voters;
 
@@ -79,6 +80,7 @@ pub struct ClusterSpec {
     /// The operator's folder of this cluster, with the root CA, the admin credentials and the logs
     /// of runs.
     pub state_dir: PathBuf,
+    pub(crate) shared: shared::SharedInventory,
 }
 
 impl ClusterSpec {

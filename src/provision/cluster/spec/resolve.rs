@@ -49,6 +49,7 @@ pub fn resolve(inventory: &Inventory) -> Result<ClusterSpec, SpecErrors> {
     let frameworks = super::frameworks::read(&mut reader, &inventory_folder(inventory));
     let secrets = secrets::read(&mut reader, &inventory_folder(inventory));
     let spec = ClusterSpec {
+        shared: super::shared::SharedInventory::of(inventory, &hosts),
         name,
         hosts,
         former_roles: FormerRoles::of(inventory, &roles),
@@ -99,6 +100,7 @@ fn without_services<'a>(
         name,
         hosts,
         former_roles: None,
+        shared: Default::default(),
         options: Options::default(),
         etcd: None,
         templates: None,

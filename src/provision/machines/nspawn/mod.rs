@@ -99,7 +99,9 @@ impl Nspawn {
     ) -> Result<(), MachineError> {
         self.check()?;
         let network = self.network();
-        std::fs::create_dir_all(&self.dir).map_err(MachineError::file(&self.dir))?;
+        std::fs::create_dir_all(&self.dir)
+            .and_then(|()| mesoform_files::hide_folder_from_git(&self.dir))
+            .map_err(MachineError::file(&self.dir))?;
         let image = image::base_image(&self.dir, self.options.image.as_deref(), report);
         let base = timed("", "base image", image).await?;
         let keys = timed("", "operator's key", Keys::load_or_generate(&self.dir)).await?;

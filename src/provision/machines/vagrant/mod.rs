@@ -141,6 +141,11 @@ impl Vagrant {
     }
 
     async fn bring_up(&self, machines: &[Machine], report: Report<'_>) -> Result<(), MachineError> {
+        // Vagrant keeps the machines' private keys there.
+        let state = self.folder.join(".vagrant");
+        std::fs::create_dir_all(&state)
+            .and_then(|()| mesoform_files::hide_folder_from_git(&state))
+            .map_err(MachineError::file(&state))?;
         if machines.iter().all(|machine| machine.state == State::Running) {
             return Ok(());
         }

@@ -12,6 +12,7 @@ pub mod tests;
 mod volumes;
 
 pub use defaults::{ContainerDefaults, TaskDefaults};
+pub use names::refresh_ca;
 
 use crate::container::SecretFile;
 use crate::core::{Group, Task, TaskKey};

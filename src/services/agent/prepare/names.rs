@@ -38,6 +38,23 @@ pub fn provide(prepared: &mut Prepared, defaults: &TaskDefaults) -> Result<(), S
     Ok(())
 }
 
+/// Gives running tasks the CA that has replaced theirs. Containers mount the file itself, so it is changed in place.
+pub fn refresh_ca(ca: &Path, tasks: &Path) {
+    let Ok(content) = std::fs::read(ca) else { return };
+    for copy in std::fs::read_dir(tasks)
+        .into_iter()
+        .flatten()
+        .flatten()
+        .map(|task| task.path().join("ca.crt"))
+    {
+        if std::fs::read(&copy).is_ok_and(|old| old != content)
+            && let Err(error) = std::fs::write(&copy, &content)
+        {
+            tracing::warn!(%error, "cannot update {}", copy.display());
+        }
+    }
+}
+
 fn add_to_container(container: &mut Container, ca: Option<PathBuf>, defaults: &TaskDefaults) {
     let is_mounted =
         |path| container.mounts.iter().any(|it| Path::new(path).starts_with(&it.target));

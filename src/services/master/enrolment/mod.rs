@@ -57,6 +57,7 @@ struct CertificateIssuer {
     ca: PkiPaths,
     /// Limits the renewals of each service, by role and host, since signing is expensive.
     limiter: Mutex<RateLimiter<(Role, String)>>,
+    identity: Identity,
 }
 
 impl EnrolmentServer {
@@ -82,7 +83,8 @@ impl EnrolmentServer {
             ..Limits::default()
         };
         let limiter = Mutex::new(RateLimiter::new(RENEWAL_BURST, RENEWAL_INTERVAL, MAX_SERVICES));
-        let issuer = CertificateIssuer { ca: settings.issuer.clone(), limiter };
+        let issuer =
+            CertificateIssuer { ca: settings.issuer.clone(), identity: identity.clone(), limiter };
         Ok(Self { server: server.with_limits(limits), issuer: Arc::new(issuer) })
     }
 
@@ -136,6 +138,12 @@ impl CertificateIssuer {
             (StatusCode::SERVICE_UNAVAILABLE, message)
         };
         let authority = MasterCa::load(&self.ca).map_err(|e| no_authority(&e))?;
+        // The owner of the old CA's key must not exchange a certificate for one of the new CA.
+        if !self.identity.trusts_only(&self.ca.ca) {
+            return Err(no_authority(
+                &"the cluster's CA is being replaced; finish `mesoform rotate`",
+            ));
+        }
         let now = Timestamp::now();
         let approved = approve_renewal(&certificate, &request.csr_pem, &authority, now).map_err(
             |refusal| {

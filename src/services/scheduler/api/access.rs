@@ -2,7 +2,7 @@
 
 use crate::core::State;
 use crate::model::{AppDefinition, HealthProtocol};
-use mesoform_endpoints::routes::{Exposure, PrivacyRules, Reason, describe};
+use mesoform_endpoints::routes::{Exposure, PrivacyRules, Reason, claims, describe};
 use mesoform_endpoints::{App, Privacy};
 use mesoform_settings::DiscoverySettings;
 
@@ -22,6 +22,31 @@ impl<'a> Access<'a> {
             true => App { privacy: Privacy::Private, ..definition.published() },
             false => self.rules.apply(definition.published()),
         }
+    }
+
+    /// Sets the routes that the app has lost. Those that its serving version lacks may have a holder, too.
+    pub fn with_lost_routes(&self, mut app: App, definition: &AppDefinition) -> App {
+        app.lost_routes.extend(
+            self.state
+                .lost_routes
+                .get(&definition.id)
+                .into_iter()
+                .flat_map(|all| all.iter().cloned()),
+        );
+        let serving = self.state.versions_of(&definition.id).serving();
+        if let Some(routes) = self
+            .settings
+            .routes
+            .as_ref()
+            .filter(|_| serving.as_ref().is_none_or(|it| it.version != definition.version))
+        {
+            let old = serving
+                .map(|it| claims(&self.rules.apply(it.published()), routes))
+                .unwrap_or_default();
+            let new = claims(&app, routes);
+            app.lost_routes.extend(&new - &old);
+        }
+        app
     }
 
     pub fn describe(&self, app: &App, exposure: &Exposure) -> String {

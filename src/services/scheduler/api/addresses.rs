@@ -42,8 +42,21 @@ pub async fn serve(
 }
 
 pub fn of_all(state: &State, settings: &DiscoverySettings) -> BTreeMap<String, Addresses> {
-    let access = Access::new(state, settings);
-    let apps: Vec<App> = state.apps.values().map(|definition| access.app(definition)).collect();
+    after_change(state, state, settings)
+}
+
+/// The addresses in `state`, which a change makes of `before`.
+pub fn after_change(
+    before: &State,
+    state: &State,
+    settings: &DiscoverySettings,
+) -> BTreeMap<String, Addresses> {
+    let (access, earlier) = (Access::new(state, settings), Access::new(before, settings));
+    let apps: Vec<App> = state
+        .apps
+        .values()
+        .map(|definition| earlier.with_lost_routes(access.app(definition), definition))
+        .collect();
     let exposures = routes::describe_all(&Vec::from_iter(&apps), settings.routes.as_ref());
     let vips = Vips::of(state, settings);
     let all = state.apps.values().zip(&apps).zip(exposures);

@@ -172,7 +172,7 @@ fn label_warnings(
     }
     // The warnings are about the end of the deployment, when no old instance runs.
     changed.instances = Default::default();
-    let all = addresses::of_all(&changed, discovery);
+    let all = addresses::after_change(state, &changed, discovery);
     let access = Access::new(state, discovery);
     let mut warnings = Vec::new();
     for AppChange { app, before, after, .. } in changes {

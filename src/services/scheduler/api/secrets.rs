@@ -216,6 +216,7 @@ fn describe(secrets: &Secrets, state: &State, names: BTreeSet<String>) -> Vec<Se
             stale_apps: stale.map(ToString::to_string).collect(),
             apps: users.apps.iter().map(ToString::to_string).collect(),
             jobs: Vec::from_iter(users.jobs),
+            has_old_key: record.is_some_and(|record| secrets.has_old_key(record)),
             has_previous: record.is_some_and(|record| record.previous.is_some()),
             problem,
             name,

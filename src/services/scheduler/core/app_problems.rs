@@ -93,13 +93,17 @@ impl Check<'_> {
     fn problem(&self) -> Option<AppProblem> {
         let as_kind = |kind, cause: Option<String>| Some((kind, cause?));
         let min_run = self.app.min_run().as_secs_f64();
+        let is_delayed =
+            || self.view.queue_item(&self.app.id).is_some_and(|it| it.delayed_until.is_some());
         let blocking = as_kind(Kind::Crashing, self.crash_loop())
             .or_else(|| as_kind(Kind::Unhealthy, self.failing_checks(self.current())))
             .or_else(|| as_kind(Kind::Unhealthy, self.killed_as_unhealthy()))
             .or_else(|| {
                 as_kind(Kind::Waiting, self.view.misfit(&self.app.id, MAX_WAIT_SECONDS, self.now))
             })
-            .or_else(|| as_kind(Kind::Waiting, self.long_wait()))
+            .or_else(|| {
+                as_kind(if is_delayed() { Kind::Crashing } else { Kind::Waiting }, self.long_wait())
+            })
             .or_else(|| as_kind(Kind::Waiting, self.blocked_handover()))
             .or_else(|| as_kind(Kind::Staging, self.long_staging()))
             .or_else(|| as_kind(Kind::Unreachable, self.unreachable()))

@@ -87,6 +87,9 @@ impl State {
             self.past_releases.insert(version, release);
         } else if let Some(name) = key.strip_prefix(crate::records::COMMANDS) {
             self.commands.insert(name.into(), read(key, value)?);
+        } else if key.starts_with(crate::records::LOST_ROUTES) {
+            let (app, routes) = read(key, value)?;
+            self.lost_routes.insert(app, routes);
         } else if key == crate::records::SAFEGUARDS {
             self.safeguards = read(key, value)?;
         } else if key.starts_with(DRAINED) {

@@ -62,6 +62,7 @@ mod release;
 mod risks;
 mod roles;
 mod rooms;
+mod route_holders;
 mod runs;
 mod secrets;
 mod service_ports;
@@ -150,6 +151,8 @@ pub struct Core {
     preemption: Preemption,
     handovers: preemption::Handovers,
     rooms: rooms::Rooms,
+    /// `None`: the cluster has no balancer.
+    claims: Option<route_holders::Claims>,
     silence: silence::Silence,
     takeover: takeover::Takeover,
     backoffs: Backoffs,
@@ -210,6 +213,7 @@ impl Core {
             preemption: Preemption::default(),
             handovers: Default::default(),
             rooms: Default::default(),
+            claims: None,
             silence: Default::default(),
             backoffs: Backoffs::default(),
             failure_streaks: SharedMap::default(),
@@ -242,6 +246,7 @@ impl Core {
     pub fn handle(&mut self, input: Input, now: Now) -> Output {
         let mut output = Output::default();
         self.totals.add_input(&input);
+        self.load_route_holders(&mut output);
         let is_frequent = matches!(
             input,
             Input::Offers(_) | Input::Update(_) | Input::Probed(_) | Input::ReadinessProbed(_)
@@ -329,6 +334,7 @@ impl Core {
                 self.converge(&app, now, output);
                 touched.insert(app);
             }
+            self.update_route_holders(&touched, output);
             self.advance_deployments(&touched, now, output);
             // A release that has ended may have changed jobs.
             if self.job_timers.has_changes() {

@@ -64,6 +64,7 @@ pub struct State {
     pub past_releases: SharedMap<Timestamp, Arc<crate::model::Release>>,
     pub commands: SharedMap<Arc<str>, Arc<crate::model::CommandRecord>>,
     pub safeguards: bool,
+    pub lost_routes: super::route_holders::LostRoutes,
 }
 
 /// A deployment that locks an app.

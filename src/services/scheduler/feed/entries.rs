@@ -81,8 +81,13 @@ impl Entries {
         let canary = state.canary(id);
         let share = (canary.as_ref())
             .map(|it| Canary { version: it.candidate.version.to_string(), percent: it.percent });
+        let lost_routes = state.lost_routes.get(id).map(|all| (**all).clone()).unwrap_or_default();
+        let is_removed = state.versions_of(id).serving().is_none();
         let old = old.filter(|old| {
-            Arc::ptr_eq(&old.definition, &definition) && old.entry.app.canary == share
+            Arc::ptr_eq(&old.definition, &definition)
+                && old.entry.app.canary == share
+                && old.entry.app.lost_routes == lost_routes
+                && old.entry.app.is_removed == is_removed
         });
         if old.is_some_and(|old| is_same(&old.instances, instances) && is_same(&old.health, health))
         {
@@ -123,10 +128,19 @@ impl Entries {
         let stays_private = state.replaces_private_instances(&definition, &self.privacy);
         let app = match old {
             Some(old) if old.stays_private == stays_private => old.entry.app.clone(),
-            _ if stays_private => {
-                Arc::new(App { privacy: Privacy::Private, canary: share, ..definition.published() })
-            }
-            _ => Arc::new(App { canary: share, ..self.privacy.apply(definition.published()) }),
+            _ if stays_private => Arc::new(App {
+                privacy: Privacy::Private,
+                canary: share,
+                lost_routes,
+                is_removed,
+                ..definition.published()
+            }),
+            _ => Arc::new(App {
+                canary: share,
+                lost_routes,
+                is_removed,
+                ..self.privacy.apply(definition.published())
+            }),
         };
         let entry = AppEntry { app, instances: keep_last_instances(converted.collect()) };
         // Most changes are only the times of health checks.

@@ -37,7 +37,7 @@ impl AppDefinition {
             ),
             has_health_checks: !self.health_checks.is_empty(),
             privacy: Privacy::Public,
-            canary: None,
+            ..App::default()
         }
     }
 }

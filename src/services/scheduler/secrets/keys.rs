@@ -41,7 +41,10 @@ impl KeyRing {
 
     pub fn get(&self, id: &str) -> Result<Key, String> {
         let files = [&self.current, &self.all.join(id)].map(std::fs::read);
-        files.into_iter().flatten().map(|bytes| Key::new(&bytes)).find(|key| key.id == id).ok_or_else(|| {
+        let former =
+            std::fs::read_to_string(self.current.with_file_name(StoreSettings::FORMER_KEYS_FILE))
+                .unwrap_or_default();
+        files.into_iter().flatten().chain(former.lines().map(Vec::from)).map(|bytes| Key::new(&bytes)).find(|key| key.id == id).ok_or_else(|| {
             "this scheduler lacks the key that has encrypted it; run `mesoform up` with that cluster's ca.key, or set the secret again".to_owned()
         })
     }

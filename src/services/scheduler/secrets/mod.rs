@@ -56,6 +56,10 @@ impl Secrets {
         self.keys.get(&record.key).ok()?.open(&record.name, &record.previous.as_ref()?.sealed).ok()
     }
 
+    pub fn has_old_key(&self, record: &SecretRecord) -> bool {
+        record.sealed.is_some() && self.keys.current().is_ok_and(|key| key.id != record.key)
+    }
+
     /// Keeps a copy of the current key, with which a later key can replace it.
     pub fn has_key(&self) -> bool {
         self.keys.current().is_ok()

@@ -291,7 +291,7 @@ impl LeaderLoop {
         let (probe_sender, probe_queue) = mpsc::channel(MAX_PROBES);
         let inbox = Inbox { commands: command_queue, inputs: input_queue };
         let seed = Uuid::new_v4().as_u128();
-        let core = |now| Core::new(state, seed, now);
+        let core = |now| Core::new(state, seed, now).with_routes(&self.settings.discovery);
         let engine = Engine::new(core, leadership, inbox, effects, probe_sender, view_sender);
         let probing = tokio::spawn(probes::run(probe_queue, inputs.clone(), end_of_term.clone()));
         let listing = agent_list::run(

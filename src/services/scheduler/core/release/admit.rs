@@ -45,6 +45,7 @@ impl Core {
         if draft.is_return && self.source.consent.is_own_route {
             self.state.plan_return(draft, &mut plan);
         }
+        self.plan_routes(draft, &mut plan.risks, &mut plan.warnings);
         self.inherit_last_step(draft, &mut plan);
         self.note_new_secrets(draft, &mut plan.deployment.release);
         let Deployment { targets, inherited, release, .. } = &plan.deployment;

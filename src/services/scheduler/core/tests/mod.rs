@@ -29,6 +29,7 @@ mod preemption;
 mod readiness;
 mod release;
 mod rollbacks;
+mod route_holders;
 mod run_kinds;
 mod second_release;
 mod secrets;

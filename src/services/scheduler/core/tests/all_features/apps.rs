@@ -195,6 +195,7 @@ impl App {
             }
         };
         labels["release"] = release.number.to_string().into();
+        labels["HAPROXY_0_VHOST"] = format!("name{}.test", release.number % 2).into();
         labels["quality"] = (release.quality as usize).to_string().into();
         if self.has(Feature::Deadline) {
             labels["MESOFORM_DEADLINE_SECONDS"] = DEADLINE_SECONDS.to_string().into();

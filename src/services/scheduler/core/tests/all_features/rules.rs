@@ -11,7 +11,7 @@ use crate::feed::{Addresses, Entries};
 use crate::model::{Action, AppDefinition, AppId, Deployment, Instance, Timestamp, milli};
 use mesoform_api::volumes::lineage;
 use mesoform_endpoints::Health;
-use mesoform_endpoints::Privacy;
+use mesoform_endpoints::{Privacy, routes};
 use mesoform_mesos::obstacle;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -41,6 +41,8 @@ pub struct Rules<'a> {
     restored_at: Timestamp,
     /// The leader whose events are read, and the number of the next one.
     events: (u128, usize),
+    /// The app to which balancers have sent each host name at the last check.
+    holders: BTreeMap<String, String>,
 }
 
 /// What earlier checks have seen of an app.
@@ -123,6 +125,7 @@ impl<'a> Rules<'a> {
         }
         if matches!(step, Step::Restore) {
             self.restored_at = cluster.now().wall;
+            self.holders.clear();
         }
     }
 
@@ -168,6 +171,7 @@ impl<'a> Rules<'a> {
             return;
         }
         let table = self.entries.of(view, &mut Addresses::default());
+        self.check_holders(&Vec::from_iter(table.values().map(|it| &*it.app)));
         let is_learning = self.leading_since.seconds_until(now) < LEARNING_SECONDS;
         for app in self.apps {
             let history = self.histories.entry(app.id.clone()).or_default();
@@ -513,6 +517,23 @@ impl<'a> Rules<'a> {
             {
                 self.report("a release succeeds without running", &app.id);
             }
+        }
+    }
+
+    fn check_holders(&mut self, apps: &[&mesoform_endpoints::App]) {
+        let settings = Default::default();
+        let before = std::mem::take(&mut self.holders);
+        for (app, assigned) in
+            apps.iter().zip(routes::assign(apps, &settings)).filter(|(app, _)| !app.is_removed)
+        {
+            let held = assigned.claims();
+            if routes::claims(app, &settings)
+                .difference(&held)
+                .any(|name| before.get(name).is_some_and(|it| **it == *app.id))
+            {
+                self.report("an app has lost a host name that it still claims", &app.id);
+            }
+            self.holders.extend(held.into_iter().map(|name| (name, app.id.to_string())));
         }
     }
 }

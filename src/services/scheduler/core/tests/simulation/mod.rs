@@ -119,7 +119,7 @@ impl Simulation {
             reserved: Resources::new(),
         };
         let mut simulation = Self {
-            core: Core::new(State::default(), 7, now),
+            core: Core::new(State::default(), 7, now).with_routes(&discovery()),
             records: BTreeMap::new(),
             agents: (0..count).map(agent).collect(),
             tasks: BTreeMap::new(),
@@ -152,4 +152,8 @@ impl Simulation {
         simulation.connect();
         simulation
     }
+}
+
+pub fn discovery() -> mesoform_settings::DiscoverySettings {
+    mesoform_settings::DiscoverySettings { routes: Some(Default::default()), ..Default::default() }
 }

@@ -1,3 +1,5 @@
+mod from_host;
+
 use super::run::{OperatorDirUse, RunSettings, until_interrupted};
 use super::spec::Scope;
 use crate::cli::{AdoptArgs, OutputFormat};
@@ -10,7 +12,14 @@ use std::path::Path;
 /// `mesoform adopt`: gets credentials for a running cluster from one of its masters.
 pub async fn run(args: AdoptArgs) -> anyhow::Result<Exit> {
     let observer = render::observer(args.output);
-    let mut scope = Scope::of(&args.hosts, &*observer).await?;
+    let mut source = match &args.host {
+        Some(host) => Some(from_host::Source::read(host, &args.hosts, &observer).await?),
+        None => None,
+    };
+    let mut scope = match &source {
+        Some(source) => source.masters(&args.hosts)?,
+        None => Scope::of(&args.hosts, &*observer).await?,
+    };
     let machines = scope.machines.take();
     let (cluster, dir) = (scope.spec.name.clone(), scope.spec.state_dir.clone());
     let uses_passwords = scope.spec.options.auth == Auth::Basic;
@@ -18,6 +27,7 @@ pub async fn run(args: AdoptArgs) -> anyhow::Result<Exit> {
     let mut run = scope.run(&args.hosts, observer.clone(), settings)?;
     let adopted =
         until_interrupted(&mut run, async |run| adopt(run, args.new_password).await).await?;
+    let written = source.as_mut().map(|source| source.write(run.applied.take())).transpose()?;
     // Dropping the observer ends the live progress display.
     drop(run);
     drop(observer);
@@ -28,7 +38,7 @@ pub async fn run(args: AdoptArgs) -> anyhow::Result<Exit> {
     }
     match args.output.output {
         OutputFormat::Json => render::json_line(&json!({
-            "event": "summary", "cluster": cluster, "host": adopted.host,
+            "event": "summary", "inventory": written, "cluster": cluster, "host": adopted.host,
             "state_dir": dir.display().to_string(),
             "has_ca_key": adopted.has_key, "has_password": adopted.has_password,
             "replaced": adopted.replaced.as_ref().map(|dir| dir.display().to_string()),
@@ -41,6 +51,7 @@ pub async fn run(args: AdoptArgs) -> anyhow::Result<Exit> {
                 args.new_password,
                 uses_passwords,
             ))?;
+            written.iter().try_for_each(|it| render::print_result(&it.text()))?;
         }
     }
     Ok(Exit::Success)

@@ -1,0 +1,267 @@
+//! `mesoform rotate`: replaces the CA, all certificates, the key of the secrets and the password, and revokes tokens.
+//! `docs/design/certificates.md` has the reasons for its order.
+
+use super::api::ApiClient;
+use super::confirm::{Confirmation, confirm};
+use super::find_cluster::{announce_change_of, note};
+use super::risks::Consent;
+use super::run::{OperatorDirUse, RunSettings, finish, until_interrupted};
+use super::session::print_warning;
+use super::spec::Scope;
+use super::warnings;
+use crate::cli::{ApiOptions, RotateArgs};
+use crate::exit::{CommandError, Exit};
+use crate::render::{self, one_line};
+use anyhow::{Context as _, ensure};
+use mesoform_api::Route as _;
+use mesoform_api::risks::{OpenRisks, Risk, RiskKind};
+use mesoform_api::routes::{ListSecrets, ListTokens, RevokeToken};
+use mesoform_api::tokens::{Access, TokenInfo};
+use mesoform_cluster::{ClusterSpec, OperatorDir, Rotation, RotationStage, RunSummary, up};
+use serde_json::json;
+use std::time::{Duration, Instant};
+
+const REMOVE_SSH_KEY: &str = "First remove the lost SSH key from authorized_keys on all hosts and at your provider, and end its sessions. With root on a host, its owner could get the new keys, too.";
+const UNFINISHED: &str =
+    "the old keys may still work until you run `mesoform rotate` again, which continues";
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+
+pub async fn run(args: RotateArgs) -> anyhow::Result<Exit> {
+    ensure!(
+        args.hosts.limit.is_none(),
+        CommandError::Usage(
+            "--limit: all hosts need the new keys; --without names those that are off".into()
+        )
+    );
+    let scope = Scope::of(&args.hosts, &*render::plain_observer(args.output)).await?;
+    let (spec, dir) = (&scope.spec, &scope.spec.state_dir);
+    announce_change_of(spec);
+    ensure!(
+        OperatorDir::exists(dir),
+        "{} is missing; first run `mesoform adopt{}`",
+        dir.display(),
+        args.hosts.for_messages()
+    );
+    // Runs lock the cluster's own folder.
+    let _lock = mesoform_identity::lock_folder(mesoform_files::folder_of(dir))?;
+    let steps = Steps { args: &args, scope: &scope, consent: Consent::new(&args.risks, args.yes) };
+    let mut rotation = match Rotation::unfinished(dir)? {
+        Some(rotation) => rotation,
+        None => steps.begin().await?,
+    };
+    let (summary, revoked) = steps.complete(&mut rotation).await.context(UNFINISHED)?;
+    let old_keys = rotation.finish()?;
+    let remaining = remaining(spec, &summary, &args.hosts.for_messages());
+    let mut text = format!(
+        "the cluster {:?} has a new CA, new certificates and a new password; earlier join tokens are void\n",
+        spec.name
+    );
+    text += &format!(
+        "  revoked tokens  {}\n  old keys        {}; earlier backups need them\n\nWhat remains to do:\n",
+        list(&revoked),
+        old_keys.display()
+    );
+    text.extend(remaining.iter().map(|step| format!("  - {step}\n")));
+    text.extend(warnings::of(spec).iter().map(|warning| format!("{warning}\n")));
+    let object = json!({
+        "event": "summary", "cluster": spec.name, "revoked_tokens": revoked, "old_keys": old_keys.display().to_string(),
+        "unreachable": summary.unreachable, "remaining": remaining,
+    });
+    finish(args.output, &summary, &object, &text)
+}
+
+struct Steps<'a> {
+    args: &'a RotateArgs,
+    scope: &'a Scope,
+    consent: Consent,
+}
+
+impl Steps<'_> {
+    /// With the keys that the operator's folder has at this moment.
+    async fn client(&self) -> anyhow::Result<ApiClient> {
+        ApiClient::new(&self.args.hosts.api(self.args.output)).await
+    }
+
+    /// Those that `--keep-token` names, and the others.
+    async fn tokens(&self) -> anyhow::Result<(Vec<TokenInfo>, Vec<TokenInfo>)> {
+        let (all, names) =
+            (self.client().await?.ask(ListTokens.call()).await?.tokens, &self.args.keep_token);
+        let unknown = Vec::from_iter(
+            names.iter().filter(|name| all.iter().all(|it| !it.name.eq_ignore_ascii_case(name))),
+        );
+        ensure!(
+            unknown.is_empty(),
+            "--keep-token: there is no token {unknown:?}; the cluster has: {}",
+            list(&all)
+        );
+        Ok(all
+            .into_iter()
+            .partition(|it| names.iter().any(|name| it.name.eq_ignore_ascii_case(name))))
+    }
+
+    async fn begin(&self) -> anyhow::Result<Rotation> {
+        let (spec, (kept, revoked)) = (&self.scope.spec, self.tokens().await?);
+        let lines = vec![
+            REMOVE_SSH_KEY.to_owned(),
+            "This replaces the CA, all certificates and the admin password. Apps keep running."
+                .to_owned(),
+            format!(
+                "Tokens to revoke: {}. To keep (--keep-token): {}.",
+                list(&revoked),
+                list(&kept)
+            ),
+        ];
+        if self.args.yes {
+            lines.iter().for_each(|line| note(line));
+        } else {
+            let question = "Enter yes if the SSH key is removed".to_owned();
+            ensure!(
+                confirm(Confirmation { lines, question, answer: "yes".to_owned() }).await,
+                "not confirmed; nothing was changed"
+            );
+        }
+        let of_apps = revoked
+            .iter()
+            .filter(|it| matches!(it.access, Access::Kv | Access::Demand))
+            .map(|TokenInfo { name, .. }| {
+                Risk::new(
+                    RiskKind::RevokeAppToken,
+                    format!("this would revoke the token {name}, which a running app may need"),
+                    format!("Add --keep-token {name} and replace it afterwards"),
+                )
+            });
+        self.consent
+            .decide(OpenRisks { risks: of_apps.collect(), safeguards: true }, self.args.output)
+            .await?;
+        Ok(Rotation::begin(&OperatorDir::read(&spec.state_dir, &spec.name)?, kept)?)
+    }
+
+    /// Returns the summary of the last run, and the revoked tokens.
+    async fn complete(
+        &self,
+        rotation: &mut Rotation,
+    ) -> anyhow::Result<(RunSummary, Vec<TokenInfo>)> {
+        if rotation.stage == RotationStage::Trust {
+            self.apply(rotation, "step 1 of 3: all services trust the new CA").await?;
+            rotation.stage = RotationStage::Switch;
+        }
+        if rotation.stage == RotationStage::Switch {
+            self.apply(rotation, "step 2 of 3: new certificates, and a new key for the secrets")
+                .await?;
+            self.prove_login_and_secrets().await?;
+            rotation.stage = RotationStage::Revoke;
+        }
+        let summary =
+            self.apply(rotation, "step 3 of 3: the new login works; revoking the old keys").await?;
+        // A continued run may name further tokens.
+        let (mut named, _) = self.tokens().await?;
+        named.retain(|token| {
+            rotation.kept_tokens.iter().all(|it| !it.name.eq_ignore_ascii_case(&token.name))
+        });
+        rotation.kept_tokens.extend(named);
+        rotation.save()?;
+        Ok((summary, revoke_tokens(rotation, &self.client().await?).await?))
+    }
+
+    async fn apply(&self, rotation: &Rotation, title: &str) -> anyhow::Result<RunSummary> {
+        note(title);
+        rotation.save()?;
+        rotation.prepare()?;
+        let (args, settings) = (
+            self.args,
+            RunSettings::new(OperatorDirUse::MustExist).with_timeout(self.args.timeout),
+        );
+        let run = self.scope.without_limit().run(
+            &args.hosts,
+            render::brief_observer(args.output),
+            settings,
+        )?;
+        let mut run = run
+            .with_binaries(args.binary.load().await?)
+            .with_majority_loss(args.majority.allow_majority_loss);
+        run.rotation_without = Some(args.without.iter().cloned().collect());
+        let risks = async |open: &OpenRisks| self.consent.accepts(open, false, args.output).await;
+        until_interrupted(&mut run, async |run| up(run, Box::pin(async {}), &risks).await).await
+    }
+
+    async fn prove_login_and_secrets(&self) -> anyhow::Result<()> {
+        let (client, began) = (self.client().await?, Instant::now());
+        client.ask(ListTokens.call()).await.context("the new login does not work")?;
+        loop {
+            let secrets = client.ask(ListSecrets.call()).await?.secrets;
+            let Some(old) = secrets.iter().find(|it| it.has_old_key && it.problem.is_none()) else {
+                return Ok(());
+            };
+            ensure!(
+                began.elapsed().as_secs() < self.args.timeout,
+                "the secret {} still has the old key; see `mesoform logs scheduler`",
+                old.name
+            );
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+    }
+}
+
+async fn revoke_tokens(rotation: &Rotation, client: &ApiClient) -> anyhow::Result<Vec<TokenInfo>> {
+    let mut tokens = client.ask(ListTokens.call()).await?.tokens;
+    tokens.retain(|token| rotation.revokes(token));
+    for token in &tokens {
+        client.ask(RevokeToken.at(&[&token.name])).await?;
+    }
+    Ok(tokens)
+}
+
+/// A backup from before `rotation` brings its revoked tokens back.
+pub async fn revoke_again(rotation: &Rotation, options: &ApiOptions) {
+    match async { revoke_tokens(rotation, &ApiClient::new(options).await?).await }.await {
+        Ok(tokens) if tokens.is_empty() => {}
+        Ok(tokens) => {
+            note(&format!("revoked again, as by `mesoform rotate`: the tokens {}", list(&tokens)))
+        }
+        Err(error) => print_warning(
+            options.output,
+            &format!(
+                "the backup may have tokens that `mesoform rotate` has revoked; check `mesoform token list` ({error:#})"
+            ),
+        ),
+    }
+}
+
+fn list(tokens: &[TokenInfo]) -> String {
+    if tokens.is_empty() {
+        "none".to_owned()
+    } else {
+        one_line(&Vec::from_iter(tokens.iter().map(|it| it.name.as_str())).join(", "))
+    }
+}
+
+fn remaining(spec: &ClusterSpec, summary: &RunSummary, options: &str) -> Vec<String> {
+    let dir = spec.state_dir.display();
+    let mut steps = Vec::from_iter(
+        summary
+            .unreachable
+            .iter()
+            .map(|host| format!("{host} still accepts the old keys. When it is back, remove the SSH key there, and run `mesoform up{options}`.")),
+    );
+    steps.extend([
+        format!("Save {dir} in a safe place. Other operators run `mesoform adopt{options}`."),
+        format!("Give pipelines and other clients {dir}/ca.crt. Restart apps that read $MESOFORM_CA_FILE only at their start."),
+        "Replace backup.key and the bucket's keys: run `mesoform backup schedule` with a new path and a new --backup-key.".to_owned(),
+        "Change the secrets that were already read, or could be; `mesoform secret list` names all.".to_owned(),
+    ]);
+    let files = [
+        (
+            "mesoform_balancer_certificates",
+            spec.options.balancer.tls.as_ref().is_some_and(|it| it.bundle.is_some()),
+        ),
+        ("mesoform_registry_config", spec.registry_config.is_some()),
+        ("mesoform_libmesos_credentials", spec.frameworks.credentials.is_some()),
+        ("mesoform_quorum_key_file", spec.etcd.is_some()),
+    ];
+    steps.extend(
+        files.iter().filter(|(_, is_used)| *is_used).map(|(name, _)| {
+            format!("Replace the keys in {name}, and run `mesoform up{options}`.")
+        }),
+    );
+    steps
+}
