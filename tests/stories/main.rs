@@ -97,6 +97,7 @@ mod status_names_faults;
 mod suggested_commands;
 mod task_limits;
 mod tasks_are_confined;
+mod team_shares_a_cluster;
 mod test_machines_boot;
 mod tokens;
 mod two_operators_at_once;

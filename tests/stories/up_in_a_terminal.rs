@@ -17,6 +17,7 @@ pub fn up_in_a_terminal(rig: &Rig, cluster: &Cluster<'_>) -> Run {
     args.extend(["--log-out", output, "--log-timing", times]);
     let up = rig.run("script", &args).expect_success();
     assert!(up.stdout.contains("\x1b["), "no colours and no progress\n{up}");
+    assert!(!up.stdout.contains("h1:\x1b[0m \x1b[33m"), "the first run lists its changes\n{up}");
     if let Some(folder) = std::env::var_os("MESOFORM_RECORDING").map(std::path::PathBuf::from) {
         for file in FILES {
             std::fs::copy(rig.dir().join(file), folder.join(file)).unwrap();
