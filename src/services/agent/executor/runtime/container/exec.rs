@@ -13,6 +13,8 @@ use tokio::time::{Instant, sleep, timeout};
 /// Pause between two requests for the state of a command.
 pub const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
+/// What engines say if they cannot start the runtime, as during its upgrade.
+const RUNTIME_FAULTS: [&str; 3] = ["\"runc\"", "\"crun\"", "fork/exec"];
 /// What runtimes say if the command itself is wrong.
 const COMMAND_FAULTS: [&str; 4] =
     ["executable file", "exec: \"", "permission denied", "exec format error"];
@@ -90,7 +92,8 @@ fn blame(error: EngineError) -> CheckError {
 }
 
 fn blame_by_text(text: String) -> CheckError {
-    match COMMAND_FAULTS.iter().any(|fault| text.to_lowercase().contains(fault)) {
+    let has = |faults: &[&str]| faults.iter().any(|fault| text.to_lowercase().contains(fault));
+    match has(&COMMAND_FAULTS) && !has(&RUNTIME_FAULTS) {
         true => CheckError::Failed(text),
         false => CheckError::NotRun(text),
     }

@@ -2,6 +2,7 @@
 
 use super::error::StartError;
 use super::exit::{ContainerExit, ENGINE_RESTART_TIMEOUT, local_pid, wait_for_exit, watch_memory};
+use super::first_process::FirstProcess;
 use super::shell::CommandShell;
 use super::streams::{OutputStream, Sinks, attach};
 use super::{DesiredState, body, checked_mounts, create, exec, image, open_files, overlay, owner};
@@ -244,6 +245,7 @@ impl Job {
     async fn supervise(&mut self, running: Running) -> Ended {
         let Running { engine, output, stop_signal, shell, pid } = running;
         let name = self.container.name.clone();
+        let first_process = pid.and_then(FirstProcess::find);
         let mut work = JoinSet::new();
         let limit = self.container.memory_limit();
         work.spawn(watch_memory(engine.clone(), name.clone(), limit, self.events.clone()));
@@ -272,6 +274,9 @@ impl Job {
                 }
             }
         };
+        if let Some(process) = first_process {
+            process.ensure_ended().await;
+        }
         self.describe_end(end)
     }
 

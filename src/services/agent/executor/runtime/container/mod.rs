@@ -17,6 +17,7 @@ mod error;
 mod exec;
 mod exit;
 mod fill;
+mod first_process;
 mod group_network;
 mod image;
 mod job;
