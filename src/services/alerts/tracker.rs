@@ -96,7 +96,7 @@ impl Tracker {
             let patience =
                 if FOUND_LATE.contains(&problem.kind.as_str()) { 0.5 } else { BEGIN_SECONDS };
             let mut since = earlier.get(&id).map_or(now, |it| it.since);
-            if self.end_other_obstacle(&problem, now) {
+            if self.end_other_problem(&problem, !earlier.contains_key(&id), now) {
                 since = now;
             }
             match self.record.alerts.iter().rfind(|alert| key(&alert.problem) == id) {
@@ -126,9 +126,12 @@ impl Tracker {
     }
 
     /// All obstacles of an agent have one key. One that needs another cure must not hide behind the open alert.
-    fn end_other_obstacle(&mut self, problem: &Problem, now: Timestamp) -> bool {
+    /// The same holds for an app that fails anew, unless it flaps.
+    fn end_other_problem(&mut self, problem: &Problem, was_absent: bool, now: Timestamp) -> bool {
+        let fails_anew =
+            problem.kind == "app" && was_absent && self.last_seen.contains_key(&key(problem));
         let is_other = |it: &&Alert| {
-            problem.kind == "obstacle"
+            (problem.kind == "obstacle" || fails_anew && it.relapses < MAX_RELAPSES)
                 && key(&it.problem) == key(problem)
                 && it.problem.cure != problem.cure
         };
@@ -191,6 +194,19 @@ mod tests {
         seconds
             .filter(|it| !tracker.observe(Vec::from_iter(problems(*it)), at(*it)).is_empty())
             .collect()
+    }
+
+    #[test]
+    fn a_new_outage_of_an_app_is_reported_while_its_last_alert_is_open() {
+        let mut tracker = Tracker::new(Record::default(), at(0));
+        for second in 0..30 {
+            let cure = [Some("push the image"), None, Some("see the logs")][second as usize / 10];
+            tracker.observe(
+                Vec::from_iter(cure.map(|cure| Problem::new("app", "/db", "", cure))),
+                at(second),
+            );
+        }
+        assert_eq!(Vec::from_iter(tracker.record.open().map(|it| it.began)), [at(20)]);
     }
 
     #[test]
