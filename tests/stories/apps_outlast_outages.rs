@@ -72,6 +72,33 @@ fn apps_outlast_outages() {
 }
 
 #[test]
+fn database_outlasts_a_missing_runtime_and_never_runs_twice_long() {
+    let Some(rig) = Rig::with_binary("missing_runtime") else { return };
+    let _registry = rig.start_registry();
+    let h1 = &rig.docker_host("h1");
+    let cluster = &rig.cluster("[masters]\nh1\n[agents]\nh1\n[all:vars]\nmesoform_overlay=yes\n");
+    cluster.up().expect_success();
+    let db = create(cluster, "/db", None, true);
+    let (tasks, pid) =
+        (db.tasks(), h1.run("docker inspect -f '{{.State.Pid}}' $(docker ps -q)").expect_success());
+    h1.run("ip link set mesoform0 down").expect_success();
+    eventually("the bridge is up", TIMEOUT, || {
+        h1.run("ip link show up").has_output(": mesoform0:")
+    });
+
+    h1.run("mv /usr/sbin/runc /root").expect_success();
+    sleep(QUIET_TIME * 3);
+    assert_eq!(db.tasks(), tasks, "checks that cannot run kill nothing");
+    cluster.run(&["app", "restart", "db", "--no-wait"]).expect_success();
+    db.expect("the task has ended", |app| {
+        app.tasks().iter().all(|it| it.id != tasks[0].id).then_some(())
+    });
+    h1.run("mv /root/runc /usr/sbin").expect_success();
+    db.expect_healthy(1);
+    h1.run(&format!("! grep -q . /proc/{}/cmdline", pid.text())).expect_success();
+}
+
+#[test]
 fn replaced_database_is_not_restarted_long() {
     let Some(rig) = Rig::with_binary("replaced_database") else { return };
     let _registry = rig.start_registry();

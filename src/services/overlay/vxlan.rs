@@ -54,6 +54,19 @@ pub async fn update(kernel: &Handle, link: &LinkMessage, topology: &Topology) ->
         let change = kernel.link().set(LinkUnspec::new_with_index(index).mtu(mtu).up().build());
         request("start the VXLAN interface", change.execute()).await?;
     }
+    // The engine creates the bridge, but never starts it again.
+    if let Some(bridge) = netlink::link_by_name(kernel, BRIDGE_INTERFACE)
+        .await?
+        .filter(|it| !it.header.flags.contains(LinkFlags::Up))
+    {
+        let change =
+            kernel.link().set(LinkUnspec::new_with_index(bridge.header.index).up().build());
+        match request("start the bridge", change.execute()).await {
+            // Podman removes it with the last container.
+            Err(error) if has_errno(&error, Errno::ENODEV) => {}
+            started => started?,
+        }
+    }
     for family in [AddressFamily::Bridge, AddressFamily::Inet] {
         update_neighbours(kernel, index, family, &topology.peers).await?;
     }
