@@ -94,3 +94,27 @@ fn inventory_that_anyone_could_have_created_is_ignored() {
         assert!(output.stderr.starts_with("note: ignoring hosts.ini"), "{output:?}");
     }
 }
+
+#[test]
+fn option_beats_the_environment() {
+    let folder = folder_with(&["staging.ini"]);
+    let call =
+        |line, name, value| crate::kit::CommandOutput::of(folder.command(line).env(name, value));
+    let with_url = |line| call(line, "MESOFORM_URL", "http://127.0.0.1:2");
+    with_url("token create a -i staging.ini")
+        .expect_text("no credentials for the cluster \"staging\"");
+    with_url("token create a").expect_text("note: on the cluster http://127.0.0.1:2");
+    with_url("status").expect_code(UNREACHABLE).expect_text("port 2");
+    call("status --data-dir none", "MESOFORM_INVENTORY", "staging.ini")
+        .expect_text("no cluster on this machine");
+}
+
+#[test]
+fn deploy_finds_the_file_of_compose() {
+    let folder = Folder::empty();
+    folder.call("app deploy").expect_code(USAGE).expect_text("no compose.yaml");
+    folder.write("compose.yml", b"services:\n  web:\n    image: web\n    prots: [80]\n");
+    for line in ["app deploy", "app deploy -f compose.yml -p shop"] {
+        folder.call(line).expect_text("prots");
+    }
+}
