@@ -75,7 +75,7 @@ fn apps_outlast_outages() {
 fn database_outlasts_a_missing_runtime_and_never_runs_twice_long() {
     let Some(rig) = Rig::with_binary("missing_runtime") else { return };
     let _registry = rig.start_registry();
-    let h1 = &rig.docker_host("h1");
+    let [h1] = &rig.docker_hosts(["h1"]);
     let cluster = &rig.cluster("[masters]\nh1\n[agents]\nh1\n[all:vars]\nmesoform_overlay=yes\n");
     cluster.up().expect_success();
     let db = create(cluster, "/db", None, true);

@@ -63,11 +63,7 @@ fn host_misses_a_rotation_and_an_earlier_backup_is_restored_long() {
         .expect_unreachable()
         .expect_output("h3 still accepts the old keys");
     h3.boot();
-    second(
-        rig,
-        &format!("m adopt root@{} --private-key {}; m app list", h3.address(), rig.key().display()),
-    )
-    .expect_success();
+    second(rig, &format!("{}; m app list", adopt(h3))).expect_success();
     cluster.up().expect_success();
     cluster.expect_healthy();
     cluster.check().expect_output("0 changes");
@@ -88,6 +84,14 @@ fn first(rig: &Rig, script: &str) -> Run {
 
 fn second(rig: &Rig, script: &str) -> Run {
     first(rig, &format!("mkdir -p second; cd second; MESOFORM_INVENTORY=hosts.ini; {script}"))
+}
+
+/// The script with which the second operator gets an inventory, and adds the SSH settings of the test hosts.
+fn adopt(host: &Host) -> String {
+    format!(
+        "rm -f hosts.ini; login=$(grep ^ansible_ssh ../cluster.ini); m adopt root@{} -e \"$login\"; echo \"$login\" >>hosts.ini",
+        host.address()
+    )
 }
 
 /// It has only a token and `ca.crt`.
@@ -145,11 +149,7 @@ fn staging_leaves_production_alone(rig: &Rig, h1: &Host) {
 }
 
 fn colleague_has_an_older_inventory(rig: &Rig, host: &Host) {
-    let key = rig.key().display().to_string();
-    let adopt = format!(
-        "rm -f hosts.ini; m adopt root@{} --private-key {key}; echo ansible_ssh_private_key_file={key} >>hosts.ini",
-        host.address()
-    );
+    let adopt = adopt(host);
     second(rig, &format!("git init -q; {adopt}; m up"))
         .expect_success()
         .expect_output(": 0 changes");

@@ -42,7 +42,10 @@ pub async fn run_with(args: UpArgs, binaries: ExplicitBinaries) -> anyhow::Resul
         observer = render::observer(args.output);
     }
     if let Some(spec) = resolve(&builder.inventory).ok().filter(|_| !args.check) {
-        super::find_cluster::announce_change_of(&spec);
+        // Machines are created before the run begins, which would name the cluster.
+        if builder.machines.is_some() {
+            super::find_cluster::announce_change_of(&spec);
+        }
         if !args.diff && !OperatorDir::exists(&spec.state_dir) {
             drop(observer);
             observer = render::brief_observer(args.output);

@@ -115,11 +115,12 @@ fn mistakes_failures_and_shortages_are_explained() {
     assert!(rest.contains("the deployment continues"), "{rest}");
     assert_eq!(deploy.wait().unwrap().code(), Some(130));
     folder.call("app deploy big.yml --timeout 1").expect_code(HOST_FAILED);
-    assert_snapshot!(folder.call("app scale big 2").expect_code(REFUSED).stderr, @r"
+    assert_snapshot!(folder.call("app scale big 2").expect_code(REFUSED).stderr, @r#"
+    note: on the cluster "local"
     mesoform: a deployment of the same apps is still running; nothing was changed
       it waits for /big: 1 agent lacks memory: 2048 MB asked, 1024 MB free
     add --force to make this change anyway, or undo that deployment with `mesoform app rollback /big`
-    ");
+    "#);
     folder.call("app rollback big --yes").expect_code(0);
     assert!(folder.call("app list -o json").events().is_empty());
 }

@@ -5,6 +5,7 @@ use crate::plan_changes::pending_changes;
 use crate::runs::{self, RunFolder};
 use crate::undo::Undo;
 use crate::{ApplyError, CertifiedKey, PlanSecrets, Result};
+use mesoform_identity::Root;
 use mesoform_plan::{
     DocumentRequest, Event, HostState, LastRun, Outcome, Plan, Reply, Secret, SignedChain, Step,
     paths, state_query,
@@ -142,6 +143,25 @@ impl Session {
     }
 }
 
+/// Whether the plan replaces the host's CA by another generation of it, as `mesoform rotate` and its rollback do.
+fn is_rotation(plan: &Plan, observed: &HostState) -> bool {
+    let file = Path::new(paths::CLUSTER_FILE).with_file_name("pki/ca.crt");
+    let text = |path: &Path| {
+        observed.paths.get(path).and_then(|it| it.text.as_deref()).unwrap_or_default()
+    };
+    let wanted = Vec::from_iter(plan.steps.iter().flat_map(|step| match step {
+        Step::File { path, content, .. } if *path == file => Root::all(content),
+        _ => Vec::new(),
+    }));
+    let is_of_host =
+        |root: &&Root| text(Path::new(paths::CLUSTER_FILE)).contains(&root.fingerprint);
+    Root::all(text(&file))
+        .iter()
+        .chain(&wanted)
+        .filter(is_of_host)
+        .any(|root| wanted.iter().any(|it| it.origin == root.origin))
+}
+
 /// Fails if the host belongs to another cluster than the plan. This includes another cluster with
 /// the same name, since the cluster file also has the fingerprint of the cluster's CA.
 fn check_cluster(plan: &Plan, observed: &HostState) -> Result<()> {
@@ -151,6 +171,9 @@ fn check_cluster(plan: &Plan, observed: &HostState) -> Result<()> {
     };
     if *found != plan.cluster {
         return refuse(found, &plan.cluster);
+    }
+    if is_rotation(plan, observed) {
+        return Ok(());
     }
     let wanted = plan.steps.iter().find_map(|step| match step {
         Step::File { path, content, .. } if path == Path::new(paths::CLUSTER_FILE) => Some(content),
