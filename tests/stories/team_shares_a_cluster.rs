@@ -69,7 +69,10 @@ fn host_misses_a_rotation_and_an_earlier_backup_is_restored_long() {
     cluster.check().expect_output("0 changes");
 
     cluster.down().expect_success();
-    first(rig, "m restore old.backup --yes").expect_success().expect_output("the tokens laptop");
+    first(rig, "m restore old.backup --yes")
+        .expect_success()
+        .expect_output("the tokens laptop")
+        .expect_output("are valid again");
     eventually("the app has its secret", TIMEOUT, || get(rig, h1).is_ok());
 }
 
@@ -138,7 +141,11 @@ fn staging_leaves_production_alone(rig: &Rig, h1: &Host) {
         .up()
         .expect_refused()
         .expect_output("--allow shared-credentials");
-    rig.cluster_named("staging.ini", "[masters]\ns1\n").up().expect_success();
+    rig.cluster_named("staging.ini", "[masters]\ns1 mesoform_safeguards=yes\n")
+        .up()
+        .expect_success();
+    pipeline(rig, h1, "export MESOFORM_INVENTORY=../staging.ini; m app list")
+        .expect_output("name different clusters");
     pipeline(rig, h1, "echo 1 | m secret set other -i ../staging.ini")
         .expect_success()
         .expect_output("on the cluster \"staging\"");
@@ -166,6 +173,8 @@ fn colleague_has_an_older_inventory(rig: &Rig, host: &Host) {
         .expect_output(": 0 changes")
         .expect_output("https://www.example.com");
     second(rig, "m status").expect_output("has settings 2, applied by");
+    second(rig, "umask 077; mkdir files; echo 1 >files/a; m up --check -e mesoform_secrets=files")
+        .expect_output("`git add` would take");
 }
 
 fn laptop_is_lost(rig: &Rig, cluster: &Cluster<'_>, hosts: &[Host]) {
@@ -212,6 +221,7 @@ fn laptop_is_lost(rig: &Rig, cluster: &Cluster<'_>, hosts: &[Host]) {
     rotate.wait(TIMEOUT).expect_code(130);
     cluster.up().expect_refused().expect_output("another operator has run `mesoform rotate`");
     second(rig, "m status").expect_output("has not finished");
+    cluster.status().expect_output("has not finished");
     second(rig, "m rotate")
         .expect_success()
         .expect_output("revoked tokens  laptop")

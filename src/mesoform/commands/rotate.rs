@@ -5,7 +5,7 @@ use super::api::ApiClient;
 use super::confirm::{Confirmation, confirm};
 use super::find_cluster::{announce_change_of, note};
 use super::risks::Consent;
-use super::run::{OperatorDirUse, RunSettings, finish, until_interrupted};
+use super::run::{OperatorDirUse, RunSettings, finish};
 use super::session::print_warning;
 use super::spec::Scope;
 use super::warnings;
@@ -49,7 +49,11 @@ pub async fn run(args: RotateArgs) -> anyhow::Result<Exit> {
         Some(rotation) => rotation,
         None => steps.begin().await?,
     };
-    let (summary, revoked) = steps.complete(&mut rotation).await.context(UNFINISHED)?;
+    let (summary, revoked) = tokio::select! {
+        biased;
+        _ = tokio::signal::ctrl_c() => return Err(CommandError::Interrupted(format!("interrupted; {UNFINISHED}")).into()),
+        result = steps.complete(&mut rotation) => result.context(UNFINISHED)?,
+    };
     let old_keys = rotation.finish()?;
     let remaining = remaining(spec, &summary, &args.hosts.for_messages());
     let mut text = format!(
@@ -181,7 +185,7 @@ impl Steps<'_> {
             .with_majority_loss(args.majority.allow_majority_loss);
         run.rotation_without = Some(args.without.iter().cloned().collect());
         let risks = async |open: &OpenRisks| self.consent.accepts(open, false, args.output).await;
-        until_interrupted(&mut run, async |run| up(run, Box::pin(async {}), &risks).await).await
+        Ok(up(&mut run, Box::pin(async {}), &risks).await?)
     }
 
     async fn prove_login_and_secrets(&self) -> anyhow::Result<()> {

@@ -135,6 +135,9 @@ async fn set_up(
     // Ends the live progress.
     drop(run);
     drop(observer);
+    if let Some(warning) = warnings::of_secrets_in_git(&spec) {
+        super::session::print_warning(args.output, &warning);
+    }
     let object = Summary::of(&spec, &summary, args.check, to_create);
     let style = Style::of_stdout(args.output.color);
     let mut text = if args.check {

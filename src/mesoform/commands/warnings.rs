@@ -38,3 +38,21 @@ pub fn of_health(summary: &RunSummary, style: Style) -> String {
     let notes = summary.health.iter().flat_map(|health| &health.notes).map(|it| format!("{it}\n"));
     warnings.map(|warning| line(printable(&warning.to_string()))).chain(notes).collect()
 }
+
+/// mesoform has not written these files, so it leaves the rules of git to the operator.
+pub fn of_secrets_in_git(spec: &ClusterSpec) -> Option<String> {
+    let folder = spec.secrets.as_ref()?;
+    let git = std::process::Command::new("git")
+        .args(["ls-files", "--others", "--exclude-standard"])
+        .current_dir(&folder.path)
+        .output()
+        .ok()?;
+    let is_visible =
+        String::from_utf8_lossy(&git.stdout).lines().any(|name| folder.files.contains_key(name));
+    is_visible.then(|| {
+        format!(
+            "`git add` would take the secrets in {}; add that folder to .gitignore",
+            folder.path.display()
+        )
+    })
+}

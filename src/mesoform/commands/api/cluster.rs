@@ -169,6 +169,19 @@ async fn at_urls(options: &ApiOptions, hosts: InventoryOptions) -> anyhow::Resul
         Err(error) if uses_tls => return Err(error),
         found => found.ok().flatten(),
     };
+    // Neither of two variables beats the other.
+    let are_both_variables = !options.inventory.is_empty()
+        && std::env::var("MESOFORM_URL").is_ok_and(|it| it == options.url.join(","));
+    let is_other = |spec: &ClusterSpec| {
+        spec.options.safeguards == Some(true)
+            && OperatorDir::exists(&spec.state_dir)
+            && !is_own_cluster(spec, &urls, options)
+    };
+    if are_both_variables && spec.as_ref().is_some_and(is_other) {
+        bail!(CommandError::Usage(
+            "MESOFORM_URL and MESOFORM_INVENTORY name different clusters; unset one of them, or choose with -i".into()
+        ));
+    }
     let secrets = spec.as_ref().and_then(|spec| Some(spec.secrets.as_ref()?.path.clone()));
     let access = if uses_tls {
         match spec.filter(|spec| is_own_cluster(spec, &urls, options)) {

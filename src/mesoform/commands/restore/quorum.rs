@@ -40,6 +40,9 @@ pub async fn run(args: &RestoreArgs, file: &Path) -> anyhow::Result<Exit> {
     if let Some(rotation) = rotation {
         crate::commands::rotate::revoke_again(&rotation, &args.hosts.api(args.output)).await;
     }
+    crate::commands::find_cluster::note(
+        "tokens that `mesoform token revoke` has ended after this backup are valid again; check `mesoform token list`",
+    );
     let object = json!({
         "event": "summary", "cluster": cluster, "restored": info, "hosts": summary.hosts,
         "changed": summary.changed, "unreachable": summary.unreachable, "millis": summary.millis(),

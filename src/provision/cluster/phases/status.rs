@@ -25,6 +25,7 @@ pub async fn status(run: &mut Run) -> Result<(Health, Reports), RunError> {
         connect::inspect(run).await;
         run.observer = observer;
         super::applied::read(run).await;
+        super::trust::report_rotation(run);
         let reports = host_reports::diagnose_all(run).await;
         let health = Health::of(&run.spec, &reports).with_diagnosis(&run.spec, &reports);
         let operator_certs = run.operator_dir.certificates();

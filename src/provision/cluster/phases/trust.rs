@@ -39,6 +39,18 @@ pub(super) fn refuse_during_other_rotation(run: &Run) -> Result<(), RunError> {
     Ok(())
 }
 
+/// For the other operators, whose folders do not show it.
+pub(super) fn report_rotation(run: &Run) {
+    if run.hosts.iter().any(|host| roots_of(host).len() > 1)
+        && !Rotation::is_unfinished(&run.operator_dir.dir)
+    {
+        let message =
+            "another operator's `mesoform rotate` has not finished, so the old keys still work"
+                .to_owned();
+        run.observer.on_event(crate::RunEvent::Notice { message });
+    }
+}
+
 /// A host that misses a rotation is cut off from the cluster, which then replaces its tasks.
 pub(super) async fn require_all_hosts(run: &Run) -> Result<(), RunError> {
     let Some(excused) = &run.rotation_without else { return Ok(()) };

@@ -725,6 +725,7 @@ declare namespace Api {
     staleApps: Array<string>;
     problem: string | null;
     hasPrevious?: boolean;
+    hasOldKey?: boolean;
   };
   type SecretList = {
     secrets: Array<SecretInfo>;

@@ -25,7 +25,7 @@ fn holders(simulation: &Simulation) -> Vec<String> {
 #[test]
 fn a_copy_gets_the_name_only_when_its_holder_is_removed() {
     let mut simulation = Simulation::with_agents(1);
-    simulation.create(app("/shop", json!({}))).send_offers().start_all_tasks();
+    super::serving::launch(simulation.create(app("/shop", json!({}))));
     assert_eq!(holders(simulation.failover().create(app("/copy", json!({})))), ["/shop"]);
     assert_eq!(holders(simulation.failover()), ["/shop"]);
     assert_eq!(

@@ -20,7 +20,7 @@ fn web(mut fields: Value) -> Simulation {
 }
 
 /// Starts the missing instances, and returns their tasks.
-fn launch(simulation: &mut Simulation) -> Vec<String> {
+pub fn launch(simulation: &mut Simulation) -> Vec<String> {
     let tasks = simulation.send_offers().tasks_where(|it| it.state == TaskState::Staging);
     move_agents(simulation, ADDRESS);
     simulation.start_all_tasks();
