@@ -178,11 +178,14 @@ pub(super) async fn write_on_other_hosts(run: &Run, record: &str) {
     let lines = [&run.spec.shared.source]
         .into_iter()
         .chain(run.spec.hosts.iter().map(|host| &host.address));
-    // A pipeline may have a folder that it can only read.
-    let _ = std::fs::write(
+    let (file, text) = (
         run.operator_dir.dir.join(ADDRESSES_FILE),
         String::from_iter(lines.map(|line| format!("{line}\n"))),
     );
+    if !std::fs::read_to_string(&file).is_ok_and(|old| old == text) {
+        // A pipeline may have a folder that it can only read.
+        let _ = std::fs::write(file, text);
+    }
 }
 
 fn notice(run: &Run, message: String) {
