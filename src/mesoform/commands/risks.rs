@@ -58,7 +58,7 @@ impl Consent {
         Ok(())
     }
 
-    /// For the risks that a run finds on the hosts. It refuses by itself, so only the answer counts.
+    /// Whether `up` may go on with these risks. With `--check`, only shows them.
     pub async fn accepts(&self, open: &OpenRisks, is_check: bool, output: OutputOptions) -> bool {
         if is_check {
             self.preview(open.clone(), output);
