@@ -81,10 +81,7 @@ impl Notifier {
     }
 
     /// Call this about each second. It waits for no receiver. Returns the beginnings and ends of problems.
-    pub async fn update(
-        &mut self,
-        Observation { problems, receivers }: Observation,
-    ) -> Vec<PastEvent> {
+    pub fn update(&mut self, Observation { problems, receivers }: Observation) -> Vec<PastEvent> {
         let mut earlier = std::mem::take(&mut self.channels);
         for (id, receiver) in receivers.into_iter().map(|it| (it.id(), it)) {
             self.channels.entry(id).or_insert_with_key(|id| {
@@ -105,13 +102,16 @@ impl Notifier {
             }
             channel.call_if_due(&self.cluster, record, record.delivered.get(id).copied());
         }
-        // Notifications must also work while the quorum refuses writes.
+        changes.iter().map(event).collect()
+    }
+
+    /// Call this after [`Self::update`]. It gives up early, since notifications must also work while the quorum refuses writes.
+    pub async fn save(&mut self) {
         if self.stored != self.tracker.record
             && timeout(STORE_TIMEOUT, self.store()).await == Ok(Some(CasResult::Done))
         {
             self.stored = self.tracker.record.clone();
         }
-        changes.iter().map(event).collect()
     }
 
     pub fn list(&self) -> ProblemList {

@@ -88,12 +88,10 @@ impl Monitor {
                 Observation { problems, receivers }
             };
             let Ok(observation) = spawn_blocking(observe).await else { return };
-            notifier
-                .update(observation)
-                .await
-                .into_iter()
-                .for_each(|event| drop(events.try_send(event)));
+            notifier.update(observation).into_iter().for_each(|event| drop(events.try_send(event)));
+            // Before the write, so that the list has each problem that a receiver has heard of.
             shared.problems.send_replace(notifier.list());
+            notifier.save().await;
             sleep_until(began + INTERVAL.max(PAUSE_PER_OBJECT * objects as u32)).await;
         }
     }
