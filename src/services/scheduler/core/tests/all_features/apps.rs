@@ -195,7 +195,8 @@ impl App {
             }
         };
         labels["release"] = release.number.to_string().into();
-        labels["HAPROXY_0_VHOST"] = format!("name{}.test", release.number % 2).into();
+        // A canary must have the routes of the stable version, so neighbouring releases keep their name.
+        labels["HAPROXY_0_VHOST"] = format!("name{}.test", release.number / 5 % 2).into();
         labels["quality"] = (release.quality as usize).to_string().into();
         if self.has(Feature::Deadline) {
             labels["MESOFORM_DEADLINE_SECONDS"] = DEADLINE_SECONDS.to_string().into();

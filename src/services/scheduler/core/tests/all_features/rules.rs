@@ -14,6 +14,7 @@ use mesoform_endpoints::Health;
 use mesoform_endpoints::{Privacy, routes};
 use mesoform_mesos::obstacle;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 /// How long followers keep the health of instances about which a new leader knows nothing.
 const LEARNING_SECONDS: f64 = 30.0;
@@ -43,6 +44,8 @@ pub struct Rules<'a> {
     events: (u128, usize),
     /// The app to which balancers have sent each host name at the last check.
     holders: BTreeMap<String, String>,
+    /// The apps of that check.
+    published: Vec<Arc<mesoform_endpoints::App>>,
 }
 
 /// What earlier checks have seen of an app.
@@ -126,6 +129,7 @@ impl<'a> Rules<'a> {
         if matches!(step, Step::Restore) {
             self.restored_at = cluster.now().wall;
             self.holders.clear();
+            self.published.clear();
         }
     }
 
@@ -171,7 +175,11 @@ impl<'a> Rules<'a> {
             return;
         }
         let table = self.entries.of(view, &mut Addresses::default());
-        self.check_holders(&Vec::from_iter(table.values().map(|it| &*it.app)));
+        let published = Vec::from_iter(table.values().map(|it| it.app.clone()));
+        if !published.iter().map(Arc::as_ptr).eq(self.published.iter().map(Arc::as_ptr)) {
+            self.check_holders(&Vec::from_iter(published.iter().map(|it| &**it)));
+            self.published = published;
+        }
         let is_learning = self.leading_since.seconds_until(now) < LEARNING_SECONDS;
         for app in self.apps {
             let history = self.histories.entry(app.id.clone()).or_default();
