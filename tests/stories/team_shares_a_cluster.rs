@@ -64,6 +64,7 @@ fn host_misses_a_rotation_and_an_earlier_backup_is_restored_long() {
         .expect_output("h3 still accepts the old keys");
     h3.boot();
     second(rig, &format!("{}; m app list", adopt(h3))).expect_success();
+    second(rig, "m up").expect_refused().expect_output("only the new ca.key can take it in");
     cluster.up().expect_success();
     cluster.expect_healthy();
     cluster.check().expect_output("0 changes");
@@ -74,6 +75,40 @@ fn host_misses_a_rotation_and_an_earlier_backup_is_restored_long() {
         .expect_output("the tokens laptop")
         .expect_output("are valid again");
     eventually("the app has its secret", TIMEOUT, || get(rig, h1).is_ok());
+}
+
+#[test]
+fn colleague_takes_a_rotation_over_and_the_other_restores_long() {
+    let Some(rig) = &Rig::with_binary("colleague_takes_rotation_over") else { return };
+    let [h1, ..] = &rig.hosts(["h1", "h2", "h3"]);
+    let cluster = &rig.cluster(PRODUCTION);
+    cluster.up().expect_success();
+    deploy_shop(rig);
+    for name in ["h1", "h2", "h3"] {
+        rig.find(name)
+            .unwrap()
+            .run("install -d -o mesoform-scheduler /mnt/old /mnt/new")
+            .expect_success();
+    }
+    first(rig, "m backup schedule /mnt/old --backup-key backup.key; m backup -o old.backup")
+        .expect_success();
+    second(rig, &adopt(h1)).expect_success();
+    let rotate = rig.start_mesoform(&["rotate", "-i", "cluster.ini", "--yes"]);
+    eventually("a host trusts two CAs", TIMEOUT, || {
+        h1.run("grep -c BEGIN /etc/mesoform/pki/ca.crt").text() == "2"
+    });
+    rotate.interrupt();
+    rotate.wait(TIMEOUT).expect_code(130);
+    second(rig, "m rotate --yes").expect_refused().expect_output("run `mesoform adopt` and");
+    second(rig, "m adopt; m rotate --yes --keep-token pipeline").expect_success();
+
+    first(rig, "m adopt; m restore old.backup --overwrite --yes")
+        .expect_success()
+        .expect_output("the tokens laptop")
+        .expect_output("change them again");
+    first(rig, "m backup confirm").expect_refused().expect_output("--allow former-backup-key");
+    first(rig, "m backup schedule /mnt/new --backup-key new.key").expect_success();
+    eventually("the restore is confirmed", TIMEOUT, || first(rig, "m backup confirm").success());
 }
 
 /// Runs a script of the first operator, in which `m` is mesoform.
@@ -157,10 +192,13 @@ fn staging_leaves_production_alone(rig: &Rig, h1: &Host) {
 
 fn colleague_has_an_older_inventory(rig: &Rig, host: &Host) {
     let adopt = adopt(host);
-    second(rig, &format!("git init -q; {adopt}; m up"))
+    second(rig, &format!("git init -q; {adopt}; echo old >backup.key; m up"))
         .expect_success()
         .expect_output(": 0 changes");
-    assert_eq!(second(rig, "git ls-files --others --exclude-standard").text(), "hosts.ini");
+    assert_eq!(
+        second(rig, "git ls-files --others --exclude-standard").text(),
+        ".gitignore\nhosts.ini"
+    );
 
     first(rig, "mkdir tls; openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=site -addext 'subjectAltName=DNS:*.example.com' -keyout tls/site.key -out tls/site.crt").expect_success();
     rig.cluster(&format!("{PRODUCTION}{HTTPS}")).up().expect_success();
@@ -221,7 +259,7 @@ fn laptop_is_lost(rig: &Rig, cluster: &Cluster<'_>, hosts: &[Host]) {
     rotate.wait(TIMEOUT).expect_code(130);
     cluster.up().expect_refused().expect_output("another operator has run `mesoform rotate`");
     second(rig, "m status").expect_output("has not finished");
-    cluster.status().expect_output("has not finished");
+    cluster.status().expect_problem().expect_output("has not finished");
     second(rig, "m rotate")
         .expect_success()
         .expect_output("revoked tokens  laptop")

@@ -31,6 +31,11 @@ names! {
         DisableOverlay = "disable-overlay",
         SharedCredentials = "shared-credentials",
         RevokeAppToken = "revoke-app-token",
+        FormerBackupKey = "former-backup-key",
+        OtherOrigin = "other-origin",
+        UnsetVariable = "unset-variable",
+        SendWritable = "send-writable",
+        LeaveData = "leave-data",
     }
 }
 

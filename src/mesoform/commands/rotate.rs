@@ -14,6 +14,7 @@ use crate::exit::{CommandError, Exit};
 use crate::render::{self, one_line};
 use anyhow::{Context as _, ensure};
 use mesoform_api::Route as _;
+use mesoform_api::backups::BACKUP_SECRET;
 use mesoform_api::risks::{OpenRisks, Risk, RiskKind};
 use mesoform_api::routes::{ListSecrets, ListTokens, RevokeToken};
 use mesoform_api::tokens::{Access, TokenInfo};
@@ -155,15 +156,15 @@ impl Steps<'_> {
             self.prove_login_and_secrets().await?;
             rotation.stage = RotationStage::Revoke;
         }
-        let summary =
-            self.apply(rotation, "step 3 of 3: the new login works; revoking the old keys").await?;
+
         // A continued run may name further tokens.
         let (mut named, _) = self.tokens().await?;
         named.retain(|token| {
             rotation.kept_tokens.iter().all(|it| !it.name.eq_ignore_ascii_case(&token.name))
         });
         rotation.kept_tokens.extend(named);
-        rotation.save()?;
+        let summary =
+            self.apply(rotation, "step 3 of 3: the new login works; revoking the old keys").await?;
         Ok((summary, revoke_tokens(rotation, &self.client().await?).await?))
     }
 
@@ -229,6 +230,24 @@ pub async fn revoke_again(rotation: &Rotation, options: &ApiOptions) {
             ),
         ),
     }
+}
+
+/// After a restore: the risk if the schedule of backups is older than the last rotation, so that it has the keys of that time.
+pub async fn risk_of_former_schedule(client: &ApiClient) -> anyhow::Result<Option<Risk>> {
+    let Some(end) = client.state_folder().and_then(Rotation::last).and_then(|it| it.ended_at)
+    else {
+        return Ok(None);
+    };
+    let all = client.ask(ListSecrets.call()).await?.secrets;
+    Ok(all.iter().any(|it| it.name == BACKUP_SECRET && it.changed_at < Some(end.into())).then(
+        || {
+            Risk::new(
+                RiskKind::FormerBackupKey,
+                "the restored schedule is from before `mesoform rotate`, so whoever has the backup.key of that time could read all new backups",
+                "First run `mesoform backup schedule` with a new path and a new --backup-key",
+            )
+        },
+    ))
 }
 
 fn list(tokens: &[TokenInfo]) -> String {

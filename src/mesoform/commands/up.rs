@@ -135,6 +135,11 @@ async fn set_up(
     // Ends the live progress.
     drop(run);
     drop(observer);
+    // Version 0.4 has written this key without hiding it. A pipeline may have a folder that it can only read.
+    let backup_key = std::path::Path::new("backup.key");
+    if !args.check && backup_key.is_file() {
+        let _ = mesoform_files::hide_if_in_checkout(backup_key);
+    }
     if let Some(warning) = warnings::of_secrets_in_git(&spec) {
         super::session::print_warning(args.output, &warning);
     }

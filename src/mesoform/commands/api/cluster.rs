@@ -30,6 +30,8 @@ pub struct Cluster {
     pub remedy: String,
     /// The folder of `mesoform_secrets`.
     pub secrets: Option<PathBuf>,
+    /// The folder with the keys of the cluster, if an inventory chose it.
+    pub state_folder: Option<PathBuf>,
 }
 
 pub struct Scheduler {
@@ -83,6 +85,7 @@ pub async fn find(options: &ApiOptions) -> anyhow::Result<Cluster> {
         schedulers,
         access: Access::stored(&spec, options)?,
         secrets: spec.secrets.map(|folder| folder.path),
+        state_folder: Some(spec.state_dir),
         remedy: format!("`mesoform status{}` shows the state of the hosts", hosts.for_messages()),
         options: selection,
     })
@@ -156,6 +159,7 @@ fn on_this_machine(options: &ApiOptions) -> anyhow::Result<Cluster> {
         // A token in the environment is that of another cluster: this one needs none.
         access: Access::anonymous(),
         secrets: Some(settings.secrets),
+        state_folder: None,
         remedy: format!("`mesoform status{selection}` shows its state"),
         options: selection,
     })
@@ -169,6 +173,7 @@ async fn at_urls(options: &ApiOptions, hosts: InventoryOptions) -> anyhow::Resul
         Err(error) if uses_tls => return Err(error),
         found => found.ok().flatten(),
     };
+    let state_folder = spec.as_ref().map(|spec| spec.state_dir.clone());
     // Neither of two variables beats the other.
     let are_both_variables = !options.inventory.is_empty()
         && std::env::var("MESOFORM_URL").is_ok_and(|it| it == options.url.join(","));
@@ -205,6 +210,7 @@ async fn at_urls(options: &ApiOptions, hosts: InventoryOptions) -> anyhow::Resul
         schedulers: schedulers.collect::<anyhow::Result<_>>()?,
         access,
         secrets,
+        state_folder,
         remedy: "check --url; with -i instead, mesoform also connects through SSH".to_owned(),
     })
 }

@@ -83,6 +83,11 @@ impl ApiClient {
         self.0.cluster.secrets.as_deref()
     }
 
+    /// The folder with the keys of the cluster, if an inventory chose it.
+    pub fn state_folder(&self) -> Option<&std::path::Path> {
+        self.0.cluster.state_folder.as_deref()
+    }
+
     /// The options that select this cluster, each after a space, for commands in messages.
     pub fn options(&self) -> &str {
         &self.0.cluster.options

@@ -13,6 +13,7 @@ use crate::exit::Exit;
 use crate::render::{self, Table, one_line};
 use anyhow::Context as _;
 use mesoform_api::backups::{BACKUP_SECRET, Backup, BackupSettings, BackupStatus};
+use mesoform_api::risks::OpenRisks;
 use mesoform_api::routes::{
     AcceptShrink, ConfirmRestore, PruneBackups, RemoveSecret, ScheduleBackups, ShowBackups,
     StartBackup,
@@ -62,6 +63,9 @@ pub async fn run(mut args: BackupArgs) -> anyhow::Result<Exit> {
             )
         }
         BackupAction::Confirm { .. } => {
+            let risks =
+                Vec::from_iter(super::rotate::risk_of_former_schedule(&session.client).await?);
+            session.consent.decide(OpenRisks { risks, safeguards: true }, session.output).await?;
             session.change(ConfirmRestore.call()).await?;
             "the cluster runs its jobs, backups and notifications".to_owned()
         }

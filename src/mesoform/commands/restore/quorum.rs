@@ -38,6 +38,10 @@ pub async fn run(args: &RestoreArgs, file: &Path) -> anyhow::Result<Exit> {
     drop(run);
     drop(observer);
     if let Some(rotation) = rotation {
+        if rotation.ended_at.is_some_and(|end| info.created_at < end.as_second().unsigned_abs()) {
+            let warning = "the backup is from before `mesoform rotate`, so all secrets have their values of that time; change them again";
+            crate::commands::session::print_warning(args.output, warning);
+        }
         crate::commands::rotate::revoke_again(&rotation, &args.hosts.api(args.output)).await;
     }
     crate::commands::find_cluster::note(

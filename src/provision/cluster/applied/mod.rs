@@ -8,7 +8,7 @@ mod values;
 pub(crate) use values::current_values;
 
 use crate::spec::shared::SharedInventory;
-use crate::{ClusterSpec, Service};
+use crate::{ClusterSpec, Rotation, Service};
 use jiff::Timestamp;
 use mesoform_api::risks::{Risk, RiskKind};
 use serde::{Deserialize, Serialize};
@@ -33,6 +33,9 @@ pub struct AppliedSettings {
     pub(crate) safeguards: Option<bool>,
     inventory: SharedInventory,
     settings: BTreeMap<String, Setting>,
+    /// The last one. A restore must not bring back what it has revoked.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) rotation: Option<Rotation>,
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -98,9 +101,10 @@ impl AppliedSettings {
             }
         }
         let safeguards = spec.options.safeguards.or(before.and_then(|it| it.safeguards));
-        if let Some(before) =
-            before.filter(|it| it.settings == settings && it.safeguards == safeguards)
-        {
+        let rotation = Rotation::ending(&spec.state_dir).or_else(|| before?.rotation.clone());
+        if let Some(before) = before.filter(|it| {
+            it.settings == settings && it.rotation == rotation && it.safeguards == safeguards
+        }) {
             return before.clone();
         }
         settings.retain(|_, it| {
@@ -114,6 +118,7 @@ impl AppliedSettings {
             safeguards,
             inventory: spec.shared.clone(),
             settings,
+            rotation,
         }
     }
 

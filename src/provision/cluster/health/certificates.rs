@@ -80,6 +80,16 @@ impl Health {
         self
     }
 
+    #[must_use]
+    pub(crate) fn with_other_rotation(mut self) -> Self {
+        let message =
+            "another operator's `mesoform rotate` has not finished, so the old keys still work";
+        let remedy =
+            "that operator runs it again, or you run `mesoform adopt` and `mesoform rotate`";
+        self.problems.push(HealthProblem::new(message, remedy).made_permanent());
+        self
+    }
+
     /// Combines the certificates of a host into one message, since they usually expire together.
     /// `host` is `None` for the certificates in the operator's folder.
     fn check_certificates(

@@ -16,7 +16,7 @@ use std::path::{Path, PathBuf};
 
 /// The subfolder with the old keys. At the end, it gets a name with [`REPLACED_PREFIX`].
 pub(super) const FOLDER: &str = "rotation";
-/// In [`FOLDER`].
+/// In [`FOLDER`]. The operator's folder itself has that of another operator's rotation.
 const STATE_FILE: &str = "rotation.json";
 const NEW_KEYS: &str = "new";
 
@@ -31,7 +31,7 @@ pub enum RotationStage {
     Revoke,
 }
 
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Rotation {
     /// The operator's folder.
     #[serde(skip)]
@@ -85,7 +85,11 @@ impl Rotation {
     /// # Errors
     /// The folder cannot be written to.
     pub fn save(&self) -> Result<(), OperatorDirError> {
-        let path = self.dir.join(FOLDER).join(STATE_FILE);
+        self.write(&self.dir.join(FOLDER))
+    }
+
+    fn write(&self, folder: &Path) -> Result<(), OperatorDirError> {
+        let path = folder.join(STATE_FILE);
         Ok(write_secret(
             &path,
             &serde_json::to_vec(self).map_err(|error| malformed(&path, &error))?,
@@ -135,9 +139,29 @@ impl Rotation {
         removed(&replaced, std::fs::remove_dir_all(replaced.join(NEW_KEYS))).map(|()| replaced)
     }
 
-    /// The last rotation that was completed in the operator's folder `dir`.
+    /// For the hosts, from which other operators learn it: the rotation in `dir`, if it is revoking the old keys.
+    pub(crate) fn ending(dir: &Path) -> Option<Self> {
+        let own = Self::unfinished(dir).ok()??;
+        (own.stage == RotationStage::Revoke).then(|| Self {
+            dir: PathBuf::new(),
+            ended_at: Some(Timestamp::now()),
+            ..own
+        })
+    }
+
+    /// Follows `mesoform adopt`. `last` is the rotation that the hosts know.
+    pub(crate) fn adopt(dir: &Path, last: Option<&Self>) -> Result<(), OperatorDirError> {
+        // Its CA has signed nothing, and may not be newer than that of another operator.
+        if Self::unfinished(dir)?.is_some_and(|it| it.stage == RotationStage::Trust) {
+            removed(dir, std::fs::remove_dir_all(dir.join(FOLDER)))?;
+        }
+        last.map_or(Ok(()), |last| last.write(dir))
+    }
+
+    /// The last completed rotation that the operator's folder `dir` knows.
     pub fn last(dir: &Path) -> Option<Self> {
         replaced_folders(dir)
+            .chain([dir.to_owned()])
             .flat_map(|folder| Self::read(dir, &folder))
             .max_by_key(|it| it.ended_at)
     }

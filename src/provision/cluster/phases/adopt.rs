@@ -107,6 +107,8 @@ async fn adopt_from(
     let (dir, cluster) = (&run.operator_dir.dir, &run.spec.name);
     let (operator_dir, replaced) = OperatorDir::adopt(dir, cluster, &master_files, new_password)
         .map_err(|error| RunError::Refused(error.to_string()))?;
+    crate::Rotation::adopt(dir, run.applied.as_ref().and_then(|it| it.rotation.as_ref()))
+        .map_err(|error| RunError::Refused(error.to_string()))?;
     Ok(AdoptResult {
         host: host.spec.name.clone(),
         has_key: operator_dir.authority.has_key(),

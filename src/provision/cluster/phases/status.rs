@@ -25,13 +25,16 @@ pub async fn status(run: &mut Run) -> Result<(Health, Reports), RunError> {
         connect::inspect(run).await;
         run.observer = observer;
         super::applied::read(run).await;
-        super::trust::report_rotation(run);
+
         let reports = host_reports::diagnose_all(run).await;
         let health = Health::of(&run.spec, &reports).with_diagnosis(&run.spec, &reports);
         let operator_certs = run.operator_dir.certificates();
         let health = health.with_certificates(&reports, &operator_certs, Timestamp::now());
         let health = health.with_clocks(&clock_skews(run));
-        let health = health.with_unfinished_change(&inspected_hosts(run));
+        let health = match super::trust::has_other_rotation(run) {
+            true => health.with_other_rotation(),
+            false => health.with_unfinished_change(&inspected_hosts(run)),
+        };
         let has_key = run.operator_dir.authority.has_key();
         Ok((if has_key { health } else { health.without_ca_key() }, reports))
     })

@@ -4,7 +4,7 @@ use super::host_reports;
 use crate::report::View;
 use crate::run::{HostRun, Run, RunError};
 use crate::secrets::FORMER_KEYS;
-use crate::{HostPaths, Rotation};
+use crate::{HostPaths, Rotation, Service};
 use mesoform_identity::{Root, SECRETS_KEY};
 use mesoform_plan::{Step, sha256_hex};
 use mesoform_settings::StoreSettings;
@@ -36,19 +36,22 @@ pub(super) fn refuse_during_other_rotation(run: &Run) -> Result<(), RunError> {
             run.operator_dir.dir.display()
         )));
     }
-    Ok(())
+    let has_old_root = |host: &&HostRun| {
+        roots_of(host).first().zip(ours.first()).is_some_and(|(old, new)| new.replaces(old))
+    };
+    match run.hosts.iter().filter(|host| host.spec.runs(Service::Master)).find(has_old_root) {
+        Some(host) if !run.operator_dir.authority.has_key() => Err(RunError::Refused(format!(
+            "nothing was changed, since the master {0} has missed `mesoform rotate`, and only the new ca.key can take it in; the operator who has that key runs `mesoform up`, or you leave it out with --limit '!{0}'",
+            host.spec.name
+        ))),
+        _ => Ok(()),
+    }
 }
 
 /// For the other operators, whose folders do not show it.
-pub(super) fn report_rotation(run: &Run) {
-    if run.hosts.iter().any(|host| roots_of(host).len() > 1)
+pub(super) fn has_other_rotation(run: &Run) -> bool {
+    run.hosts.iter().any(|host| roots_of(host).len() > 1)
         && !Rotation::is_unfinished(&run.operator_dir.dir)
-    {
-        let message =
-            "another operator's `mesoform rotate` has not finished, so the old keys still work"
-                .to_owned();
-        run.observer.on_event(crate::RunEvent::Notice { message });
-    }
 }
 
 /// A host that misses a rotation is cut off from the cluster, which then replaces its tasks.
