@@ -203,6 +203,7 @@ fn app(number: usize, port: u16, service_port: Option<u16>) -> AppEntry {
         index: None,
         is_draining: false,
         is_canary: false,
+        names: Vec::new(),
     };
     let ports = vec![Port { service_port: service_port.unwrap_or(0), ..Port::default() }];
     let labels = service_port.iter().map(|_| ("HAPROXY_GROUP".into(), "external".into())).collect();

@@ -156,6 +156,7 @@ fn app(number: u16, instances: u16, version: u64) -> AppEntry {
             index: None,
             is_draining: false,
             is_canary: false,
+            names: Vec::new(),
         }
     };
     let app = App {

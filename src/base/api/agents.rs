@@ -95,4 +95,6 @@ pub struct EngineReport {
     pub image: Option<serde_json::Value>,
     /// Why the image cannot be pulled.
     pub error: Option<String>,
+    /// That of the image in its registry. Null for an image that was built or loaded on the host.
+    pub digest: Option<String>,
 }

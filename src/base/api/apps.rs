@@ -103,6 +103,8 @@ names! {
         Waiting = "waiting",
         Failing = "failing",
         Suspended = "suspended",
+        /// Its command has run to its end, and is not repeated.
+        Finished = "finished",
         /// Without instances, until there is demand or room.
         Idle = "idle",
         Removing = "removing",

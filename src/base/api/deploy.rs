@@ -110,7 +110,7 @@ names! {
 pub const HIDDEN: &str = "(hidden)";
 
 /// A changed field. A missing value is null, and one that may be a secret is `(hidden)`.
-#[derive(Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Difference {
     /// For example `healthChecks[0].path`.

@@ -79,6 +79,10 @@ labels! {
     AWAITED: Flag = Flag, "true", Keep;
     /// The names by which the containers of the app's group reach it on any port, if they have this label, too.
     NAMES: Text = Text("names, with blanks between them"), "none", Replace;
+    /// Whether the names of `MESOFORM_NAMES` lead to one address that outlasts the instances, or to the instances themselves.
+    LASTING_ADDRESS: Flag = Flag, "true", Keep;
+    /// Whether a container that ends by itself with status 0 stays ended, until the app is restarted or updated.
+    MAY_END: Flag = Flag, "false", Keep;
     /// Runs the container as `docker run` does: without `HOST`, `PORT` and Marathon's variables, and with secrets that all its users can read.
     PLAIN: Flag = Flag, "false", Replace;
     /// Runs the app on the host of others, whose persistent volumes it can name in a `hostPath`.

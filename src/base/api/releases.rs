@@ -21,6 +21,8 @@ pub struct ReleaseRequest {
     pub remove_first: Vec<String>,
     /// The ids of apps that are removed when the others are ready.
     pub remove_last: Vec<String>,
+    /// It is stored when the release is accepted.
+    pub project: Option<crate::projects::Project>,
 }
 
 names! {

@@ -1,6 +1,7 @@
 use crate::names::{NamedApp, NamedPort, Naming};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::Ipv4Addr;
 use std::sync::Arc;
 
 /// The parts of an app's definition that decide its names and routes.
@@ -22,6 +23,8 @@ pub struct App {
     /// Its instances only finish their requests, so any other app may have its routes.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_removed: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub service: Option<ServiceAddress>,
 }
 
 /// A new version that gets a share of the requests. The rest of the [`App`] is the stable version.
@@ -104,4 +107,12 @@ impl App {
             ports: ports.collect(),
         }
     }
+}
+
+/// An address that outlasts the instances of its app. Agents translate it to one of them.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ServiceAddress {
+    pub address: Ipv4Addr,
+    /// Whether the app asks for at most one instance.
+    pub is_single: bool,
 }

@@ -1,5 +1,6 @@
 //! Finds the leading scheduler, and follows its table.
 
+use crate::ContainerFacts;
 use crate::interfaces::own_addresses;
 use crate::protocol::{NotLeading, POLL_PATH, Poll, REPORT_PATH, Report, Update};
 use crate::traffic::Traffic;
@@ -41,6 +42,7 @@ pub(crate) struct Client {
     /// The client sets `scheduler` and `error`.
     pub status: watch::Sender<FeedStatus>,
     pub findings: watch::Receiver<Vec<Problem>>,
+    pub containers: watch::Receiver<Vec<ContainerFacts>>,
 }
 
 /// Why a scheduler sends no table.
@@ -222,6 +224,7 @@ impl Client {
             traffic,
             api_port: *self.api_port.borrow(),
             findings: self.findings.borrow().clone(),
+            containers: self.containers.borrow().clone(),
             ..report
         }
     }

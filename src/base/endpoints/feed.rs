@@ -1,5 +1,6 @@
 //! What a service needs to follow the table: the client, the copy on disk, and the status socket.
 
+use crate::ContainerFacts;
 use crate::client::Client;
 use crate::protocol::Report;
 use crate::traffic::Traffic;
@@ -36,6 +37,8 @@ pub struct Feed {
     pub status: watch::Receiver<FeedStatus>,
     /// What the service has measured on its host, for `mesoform status` and alerts.
     pub findings: watch::Sender<Vec<Problem>>,
+    /// See [`Report::containers`].
+    pub containers: watch::Sender<Vec<ContainerFacts>>,
 }
 
 /// A service cannot follow the table.
@@ -105,6 +108,7 @@ impl Feed {
             api_port: watch::Sender::default(),
             warnings: watch::Sender::default(),
             findings: watch::Sender::default(),
+            containers: watch::Sender::default(),
             host: identity.host().into(),
             status,
         };
@@ -123,6 +127,7 @@ impl Feed {
             api_port: feed.api_port.subscribe(),
             warnings: feed.warnings.subscribe(),
             findings: feed.findings.subscribe(),
+            containers: feed.containers.subscribe(),
             pki: settings.pki.clone(),
             tables: table_sender,
             status: status_sender,

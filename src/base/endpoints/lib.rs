@@ -22,12 +22,14 @@ mod status;
 mod table;
 pub mod traffic;
 
-pub use app::{App, Canary, Port, Privacy, Protocol};
+pub use app::{App, Canary, Port, Privacy, Protocol, ServiceAddress};
 pub use feed::{Feed, FeedError};
 pub use history::{Encoded, History};
 pub use interfaces::container_interfaces;
 pub use mesoform_identity::Role;
-pub use protocol::{Acknowledgement, NotLeading, POLL_PATH, POLL_TIME, Poll, REPORT_PATH, Report};
+pub use protocol::{
+    Acknowledgement, ContainerFacts, NotLeading, POLL_PATH, POLL_TIME, Poll, REPORT_PATH, Report,
+};
 pub use status::FeedStatus;
 pub use table::{AppEntry, Health, Host, Instance, InstancePort, Leader, Leaders, Position, Table};
 

@@ -62,6 +62,9 @@ pub struct Report {
     /// What the follower has measured on its host.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub findings: Vec<Problem>,
+    /// An agent's containers whose [names](crate::Instance::names) the table lacks.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub containers: Vec<ContainerFacts>,
 }
 
 impl Report {
@@ -79,7 +82,7 @@ impl Report {
     }
 }
 
-/// A balancer's statement that it routes by the table at `position`.
+/// A balancer's or an agent's statement that it routes by the table at `position`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Acknowledgement {
     pub position: Position,
@@ -104,4 +107,17 @@ pub struct NotLeading {
     pub message: String,
     /// `host:port` of the leader's API, if it is known.
     pub leader: Option<String>,
+}
+
+/// What the engine has chosen for a container. Its successors get the same.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ContainerFacts {
+    pub task_id: String,
+    pub host_name: String,
+    /// That of its image in the registry.
+    pub digest: Option<String>,
+}
+
+impl ContainerFacts {
+    pub const MAX_PER_REPORT: usize = 32;
 }

@@ -64,6 +64,9 @@ pub struct Instance {
     /// The instance has the version of [`App::canary`].
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_canary: bool,
+    /// Its own names within its group. Empty until the scheduler knows its host name.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub names: Vec<String>,
 }
 
 /// A port of an instance.
@@ -153,6 +156,23 @@ impl AppEntry {
     pub fn new(app: App, instances: impl IntoIterator<Item = Instance>) -> Self {
         let by_task = instances.into_iter().map(|i| (i.task_id.clone(), Arc::new(i)));
         Self { app: Arc::new(app), instances: by_task.collect() }
+    }
+
+    /// The instances that get the traffic which passes no balancer. Such traffic could not keep a canary to its share.
+    pub fn servable(&self) -> Vec<&Instance> {
+        let mut servable =
+            Vec::from_iter(self.instances.values().map(|it| &**it).filter(|it| it.is_servable()));
+        if servable.iter().any(|it| !it.is_canary) {
+            servable.retain(|it| !it.is_canary);
+        }
+        servable
+    }
+
+    /// The instances to which the app's names lead. They may have to find each other before they can become healthy.
+    pub fn listed(&self) -> Vec<&Instance> {
+        let starting =
+            || self.instances.values().map(|it| &**it).filter(|it| !it.is_draining).collect();
+        Some(self.servable()).filter(|all| !all.is_empty()).unwrap_or_else(starting)
     }
 }
 

@@ -16,6 +16,7 @@ fn instance(task: u8, health: Health) -> Instance {
         index: None,
         is_draining: false,
         is_canary: false,
+        names: Vec::new(),
     }
 }
 

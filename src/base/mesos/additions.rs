@@ -19,6 +19,9 @@ pub struct Additions {
     pub fills: Vec<Fill>,
     /// Whether all users of the container can read its secrets.
     pub shares_secrets: bool,
+    /// Whether an end with status 0 is final.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub may_end: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -26,6 +29,11 @@ pub struct GroupNames {
     /// The zone in which the container looks up short names.
     pub domain: String,
     pub own: Vec<String>,
+    /// The zone in which its own names have its own address.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub own_domain: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub host_name: Option<String>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -75,7 +75,15 @@ impl Leases {
         }
         // The search starts at a hash of the name. So a new host is unlikely to get a subnet that a restore has lost,
         // even before another host has reported that lease.
-        let candidates = || claim.range.subnets_from(hash(host.bytes()) as u32);
+        let first_of_services = claim.range.service_subnets().next();
+        let is_for_hosts = |subnet: &Subnet| first_of_services.is_none_or(|first| *subnet < first);
+        let candidates = || {
+            claim
+                .range
+                .subnets_from(hash(host.bytes()) as u32)
+                .filter(is_for_hosts)
+                .chain(claim.range.service_subnets())
+        };
         let active = self.peers_of(host, claim.range);
         let is_available =
             |subnet: &Subnet| claim.range.contains(*subnet) && !active.contains_key(subnet);
@@ -115,7 +123,7 @@ impl Leases {
         }))
     }
 
-    fn subnets(&self) -> BTreeSet<Subnet> {
+    pub fn subnets(&self) -> BTreeSet<Subnet> {
         self.hosts.values().map(|lease| lease.subnet).collect()
     }
 }

@@ -17,6 +17,8 @@ use std::time::Duration;
 
 /// The route for a [`Claim`] on the masters' internal port.
 pub const CLAIM_PATH: &str = "/mesoform/overlay";
+/// The key of the [`Leases`] in the quorum.
+pub const LEASES_KEY: &str = "/mesoform/master/overlay";
 /// How long a master delays its response while the host knows the current leases.
 pub const CLAIM_WAIT: Duration = Duration::from_secs(20);
 

@@ -9,6 +9,8 @@ use thiserror::Error;
 const SUBNET_PREFIX: u8 = 24;
 /// The prefix length of the largest range.
 const MIN_PREFIX: u8 = 8;
+/// One of this many subnets has the addresses of services.
+const SERVICE_SHARE: u32 = 16;
 /// Addresses that cannot be routed between hosts.
 const RESERVED: [Ipv4Net; 4] = [
     Ipv4Net::new_assert(Ipv4Addr::UNSPECIFIED, 8),
@@ -73,6 +75,12 @@ impl OverlayRange {
             Subnet(Ipv4Net::new_assert(start, SUBNET_PREFIX))
         })
     }
+
+    /// The end of the range, from which services get their addresses. Hosts lease these subnets last.
+    pub fn service_subnets(self) -> impl Iterator<Item = Subnet> {
+        let count = if self.capacity() > 1 { self.capacity().div_ceil(SERVICE_SHARE) } else { 0 };
+        self.subnets_from(self.capacity() - count).take(count as usize)
+    }
 }
 
 fn overlap(one: Ipv4Net, other: Ipv4Net) -> bool {
@@ -121,6 +129,10 @@ impl Subnet {
     /// The host's own address.
     pub fn gateway(self) -> Ipv4Addr {
         Ipv4Addr::from_bits(self.0.network().to_bits() + 1)
+    }
+
+    pub fn containing(address: Ipv4Addr) -> Self {
+        Self(Ipv4Net::new_assert(address, SUBNET_PREFIX).trunc())
     }
 }
 

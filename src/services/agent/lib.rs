@@ -37,6 +37,7 @@ mod paths;
 mod prepare;
 mod privacy;
 mod run;
+mod services;
 mod sockets;
 mod store;
 mod subscription;

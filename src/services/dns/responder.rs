@@ -22,22 +22,33 @@ pub enum Decision {
     Forward(Box<Request>),
 }
 
+/// Who asks.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Client {
+    Foreign,
+    Host,
+    Container(IpAddr),
+}
+
 /// Answers queries from an index.
 pub struct Responder<'a> {
     pub zones: &'a Zones,
     pub index: &'a Index,
+    pub client: Client,
 }
 
 impl Responder<'_> {
-    /// `is_local`: the client is this host or one of its containers.
-    pub fn decide(&self, packet: &[u8], transport: Transport, is_local: bool) -> Decision {
+    pub fn decide(&self, packet: &[u8], transport: Transport) -> Decision {
         let request = match Request::parse(packet, transport) {
             Ok(request) => request,
             Err(response) => return response.map_or(Decision::Ignore, Decision::Respond),
         };
         let error = |code| Decision::Respond(Response::new(&request, code).finish());
         let is_transfer = matches!(request.query.query_type, RecordType::AXFR | RecordType::IXFR);
-        if !is_local || is_transfer || request.query.query_class != DNSClass::IN {
+        if self.client == Client::Foreign
+            || is_transfer
+            || request.query.query_class != DNSClass::IN
+        {
             return error(ResponseCode::Refused);
         }
         if request.edns.as_ref().is_some_and(|edns| edns.version() > 0) {
@@ -64,7 +75,7 @@ impl Responder<'_> {
                 response.add(Section::Answer, Owner::Question, kind, zone.ttl, data)
             }
             (true, _) => false,
-            (false, _) => match self.index.lookup(name) {
+            (false, _) => match self.lookup(name) {
                 Lookup::Records(records) => add_answers(&mut response, request, &records, zone.ttl),
                 Lookup::Parent => false,
                 Lookup::Unknown => {
@@ -80,15 +91,28 @@ impl Responder<'_> {
         response.finish()
     }
 
-    /// As in WeaveDNS, a single label is a container's name if there is such a container.
+    fn lookup(&self, name: &str) -> Lookup {
+        match self.client {
+            Client::Container(address) => self.index.lookup_for(address, name),
+            _ => self.index.lookup(name),
+        }
+    }
+
+    /// A container gets the names of its group. As in WeaveDNS, any other single label may be a container's name.
     fn answer_short_name(&self, request: &Request, name: &str) -> Option<Vec<u8>> {
         let is_address = matches!(request.query.query_type, RecordType::A | RecordType::AAAA);
-        if name.contains('.') || !is_address {
+        if !is_address {
             return None;
         }
         let zone = self.zones.of_containers();
-        let Lookup::Records(records) = self.index.lookup(&format!("{name}.{}", zone.name)) else {
-            return None;
+        let in_group = match self.client {
+            Client::Container(address) => self.index.lookup_in_group(address, name),
+            _ => None,
+        };
+        let records = match in_group {
+            Some(records) => records,
+            None if name.contains('.') => return None,
+            None => self.index.lookup(&format!("{name}.{}", zone.name)).into_records()?,
         };
         let mut response = Response::new(request, ResponseCode::NoError);
         response.metadata.authoritative = true;

@@ -12,6 +12,7 @@ use mesoform_coordination::{CasResult, Coordination, Entry};
 use mesoform_http::{Caller, require_roles};
 use mesoform_identity::Role;
 use mesoform_mesos::agent_protocol::FencingToken;
+use mesoform_subnets::LEASES_KEY;
 use mesoform_subnets::{CLAIM_PATH, CLAIM_WAIT, Claim, Leases};
 use std::collections::HashMap;
 use std::fmt::Display;
@@ -19,7 +20,6 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::sync::{Mutex, watch};
 
-const KEY: &str = "/mesoform/master/overlay";
 /// A host leaves the network if it sends no claim for this time within one term, so that an outage of the masters
 /// does not count. It is long because the network must keep working while a host's service is stopped.
 const LEASE_TIME: Duration = Duration::from_secs(24 * 60 * 60);
@@ -96,7 +96,8 @@ impl LeaseServer {
         let claimed = leases.claim(host, claim);
         if leases != *current {
             let json = serde_json::to_string(&leases).map_err(unavailable)?;
-            let written = self.quorum.compare_and_swap(KEY, json, term.entry.as_ref(), Vec::new());
+            let written =
+                self.quorum.compare_and_swap(LEASES_KEY, json, term.entry.as_ref(), Vec::new());
             if written.await.map_err(unavailable)? != CasResult::Done {
                 return Err(unavailable("they were changed at the same time"));
             }
@@ -114,7 +115,7 @@ impl LeaseServer {
 
     /// Reads the record, and wakes the waiting requests.
     async fn read(&self) -> Result<Option<Entry>, Failure> {
-        let entry = self.quorum.get(KEY).await.map_err(unavailable)?;
+        let entry = self.quorum.get(LEASES_KEY).await.map_err(unavailable)?;
         let leases: Leases = match &entry {
             Some(entry) => serde_json::from_slice(&entry.value).map_err(unavailable)?,
             None => Leases::default(),

@@ -1,11 +1,13 @@
 use crate::Table;
 use crate::encode::{self, HEADER_BYTES, NEW_RULE};
+use crate::flows::{self, UdpFlow};
 use nix::errno::Errno;
 use nix::sys::socket::{
     AddressFamily, MsgFlags, SockFlag, SockProtocol, SockType, recv, send, setsockopt, socket,
     sockopt,
 };
 use std::io;
+use std::net::Ipv4Addr;
 use std::os::fd::{AsRawFd, OwnedFd};
 
 const ERROR: u16 = 2;
@@ -24,14 +26,14 @@ impl Connection {
 
     /// Replaces the kernel's table in one transaction.
     pub fn write(&self, table: &Table) -> io::Result<()> {
-        self.exchange(&encode::replacement(table, 0)).map(drop)
+        self.send(&encode::replacement(table, 0))
     }
 
     /// Like [`Self::write`]. Since Linux 6.9, `nft flush ruleset` then leaves the table alone while this connection
     /// is open.
     pub fn write_protected(&self, table: &Table) -> io::Result<()> {
-        let protected = self.exchange(&encode::replacement(table, OWNED_AND_PERSISTENT));
-        protected.map(drop).or_else(|_| self.write(table))
+        let protected = self.send(&encode::replacement(table, OWNED_AND_PERSISTENT));
+        protected.or_else(|_| self.write(table))
     }
 
     /// Whether the kernel's table has as many rules as this one. The reload of a firewall may have removed them.
@@ -40,30 +42,55 @@ impl Connection {
     }
 
     pub fn count_rules(&self, table: &str) -> io::Result<usize> {
-        let responses = self.exchange(&encode::rule_query(table))?;
-        Ok(responses.into_iter().filter(|kind| *kind == NEW_RULE).count())
+        let mut count = 0;
+        self.exchange(&encode::rule_query(table), |kind, _| {
+            count += usize::from(kind == NEW_RULE)
+        })?;
+        Ok(count)
     }
 
     /// Removes the table, if it exists.
     pub fn remove(&self, table: &str) -> io::Result<()> {
-        match self.exchange(&encode::removal(table)) {
+        match self.send(&encode::removal(table)) {
             // A kernel without such tables cannot have this one.
             Err(_) if self.count_rules(table).unwrap_or(0) == 0 => Ok(()),
-            result => result.map(drop),
+            result => result,
         }
     }
 
-    /// Sends messages, and returns the types of the responses, or the first error. The kernel queues responses during
+    /// Makes the kernel translate some flows of UDP again. `is_stale` gets the destination before and after NAT.
+    pub fn forget_udp_flows(
+        &self,
+        is_stale: impl Fn(Ipv4Addr, Ipv4Addr) -> bool,
+    ) -> io::Result<()> {
+        let mut removals = Vec::new();
+        self.exchange(&flows::query(), |_, body| {
+            removals.extend(
+                UdpFlow::parse(body)
+                    .filter(|it| is_stale(it.destination, it.target))
+                    .map(|it| it.removal()),
+            );
+        })?;
+        // A flow may have ended meanwhile.
+        removals.iter().for_each(|removal| drop(self.send(removal)));
+        Ok(())
+    }
+
+    fn send(&self, request: &[u8]) -> io::Result<()> {
+        self.exchange(request, |_, _| {})
+    }
+
+    /// Sends messages, and passes on the type and body of each response. Returns the first error. The kernel queues responses during
     /// `send` and `recv`, so there is nothing to wait for.
-    fn exchange(&self, request: &[u8]) -> io::Result<Vec<u16>> {
+    fn exchange(&self, request: &[u8], mut receive: impl FnMut(u16, &[u8])) -> io::Result<()> {
         // A transaction must fit the buffer. If this fails, the default size is enough for thousands of addresses.
         let _ = setsockopt(&self.0, sockopt::SndBufForce, &(request.len() + 4096));
         send(self.0.as_raw_fd(), request, MsgFlags::empty())?;
-        let (mut kinds, mut error, mut buffer) = (Vec::new(), None, vec![0; 1 << 16]);
+        let (mut error, mut buffer) = (None, vec![0; 1 << 16]);
         loop {
             let mut rest = match recv(self.0.as_raw_fd(), &mut buffer, MsgFlags::MSG_DONTWAIT) {
                 Ok(length) => &buffer[..length],
-                Err(Errno::EAGAIN) => return error.map_or(Ok(kinds), Err),
+                Err(Errno::EAGAIN) => return error.map_or(Ok(()), Err),
                 // The errors did not fit the buffer. The first ones are still there.
                 Err(Errno::ENOBUFS) => continue,
                 Err(errno) => return Err(errno.into()),
@@ -75,8 +102,8 @@ impl Connection {
                 if let (ERROR, Some(code)) = (kind, body.first_chunk()) {
                     error.get_or_insert(io::Error::from_raw_os_error(-i32::from_ne_bytes(*code)));
                 }
-                kinds.push(kind);
                 let length = u32::from_ne_bytes([l0, l1, l2, l3]) as usize;
+                receive(kind, rest.get(HEADER_BYTES..length).unwrap_or_default());
                 rest = rest.get(length.max(HEADER_BYTES).next_multiple_of(4)..).unwrap_or_default();
             }
         }

@@ -13,9 +13,9 @@ const BATCH_BEGIN: u16 = 0x10;
 const BATCH_END: u16 = 0x11;
 
 const REQUEST: u16 = 0x1;
-const DUMP: u16 = 0x300;
+pub const DUMP: u16 = 0x300;
 const CREATE_AND_APPEND: u16 = 0xc00;
-const NESTED: u16 = 0x8000;
+pub const NESTED: u16 = 0x8000;
 pub const HEADER_BYTES: usize = 16;
 
 /// The register in which expressions pass on their value.
@@ -101,6 +101,13 @@ fn expression(expression: &Expression) -> Vec<u8> {
         Expression::InSet(set) => look_up(set, 0),
         Expression::NotInSet(set) => look_up(set, 1),
         Expression::SourceNat => ("nat", vec![number(1, 0), number(2, 2), register(3)]),
+        Expression::DestinationNat => ("nat", vec![number(1, 1), number(2, 2), register(3)]),
+        Expression::OriginalDestination => {
+            ("ct", vec![register(1), number(2, 20), attribute(3, &[0])])
+        }
+        Expression::Random(limit) => ("numgen", vec![register(1), number(2, *limit), number(3, 1)]),
+        Expression::Reset => ("reject", vec![number(1, 1)]),
+        Expression::Reject => ("reject", vec![number(1, 2), attribute(2, &[1])]),
         Expression::Accept => verdict(1),
         Expression::Drop => verdict(0),
     };
@@ -114,7 +121,7 @@ fn change(kind: u16, attributes: &[Vec<u8>]) -> Vec<u8> {
 }
 
 /// `header` is a `struct nfgenmsg`: family, version and resource.
-fn message(kind: u16, flags: u16, header: [u8; 4], attributes: &[Vec<u8>]) -> Vec<u8> {
+pub fn message(kind: u16, flags: u16, header: [u8; 4], attributes: &[Vec<u8>]) -> Vec<u8> {
     let body = [&header[..], &attributes.concat()].concat();
     let length = ((HEADER_BYTES + body.len()) as u32).to_ne_bytes();
     let sequence_and_port = [0; 8];
@@ -129,7 +136,7 @@ fn attribute(kind: u16, value: &[u8]) -> Vec<u8> {
     bytes
 }
 
-fn nested(kind: u16, attributes: &[Vec<u8>]) -> Vec<u8> {
+pub fn nested(kind: u16, attributes: &[Vec<u8>]) -> Vec<u8> {
     attribute(kind | NESTED, &attributes.concat())
 }
 

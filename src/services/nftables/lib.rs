@@ -3,6 +3,7 @@
 
 mod connection;
 mod encode;
+mod flows;
 pub mod matches;
 mod table;
 

@@ -68,6 +68,16 @@ pub enum Expression {
     NotInSet(&'static str),
     /// Changes the source to the loaded IPv4 address.
     SourceNat,
+    /// Changes the destination to the loaded IPv4 address.
+    DestinationNat,
+    /// Loads the IPv4 address to which the connection was opened, before NAT.
+    OriginalDestination,
+    /// Loads a random number below this one, in the host's byte order.
+    Random(u32),
+    /// Refuses a TCP connection.
+    Reset,
+    /// Answers that the port is closed.
+    Reject,
     Accept,
     Drop,
 }

@@ -70,6 +70,10 @@ pub const COMMANDS: &str = "/mesoform/scheduler/commands";
 pub const SAFEGUARDS: &str = "/mesoform/scheduler/safeguards";
 /// The routes that an app asks for, and another one holds. Earlier versions of mesoform ignore these records.
 pub const LOST_ROUTES: &str = "/mesoform/scheduler/lost-routes";
+/// The lasting addresses and host names of apps. Earlier versions of mesoform ignore these records.
+pub const SERVICES: &str = "/mesoform/scheduler/services";
+/// Compose projects, by their group. Earlier versions of mesoform ignore these records.
+pub const PROJECTS: &str = "/mesoform/scheduler/projects";
 /// The journal, which holds a change that is too large for one transaction while the leader writes
 /// that change (`engine::journal`).
 pub const JOURNAL: &str = "/mesoform/scheduler/journal/";
@@ -181,6 +185,8 @@ pub trait Record: Serialize {
 
 impl Record for &str {}
 impl Record for bool {}
+impl Record for (&AppId, &crate::model::ServiceRecord) {}
+impl Record for mesoform_api::projects::Project {}
 impl Record for (&AppId, &std::collections::BTreeSet<String>) {}
 impl Record for (Timestamp, &crate::model::Release) {}
 impl Record for crate::model::CommandRecord {}
@@ -211,7 +217,11 @@ impl Record for Instance {
 impl Record for AppDefinition {
     fn format(&self) -> u32 {
         // Earlier versions would run the command without its volumes, or silently make no backup.
-        if self.has_newer_backup_labels() || self.borrows_volumes() || self.migrates_volumes() {
+        if self.has_newer_backup_labels()
+            || self.shares_own_volumes()
+            || self.borrows_volumes()
+            || self.migrates_volumes()
+        {
             return 5;
         }
         // Earlier versions would mount an empty folder.

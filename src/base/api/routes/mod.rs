@@ -7,11 +7,11 @@ mod call;
 
 pub use call::{Call, Route};
 
-use crate::releases;
 use crate::{Page, agents, apps, cluster, deploy, drain, frameworks, images, jobs, logs};
 use crate::{
     Timestamp, backups, monitoring, requests, scaling, secrets, status, tasks, tokens, volumes,
 };
+use crate::{projects, releases};
 use http::Method;
 use serde_json::Value;
 
@@ -140,7 +140,10 @@ const COMMAND_ID: Parameters = &[("id", "the id of one command")];
 const TAG_AGE: Parameters =
     &[("tagAge", "selects the tags that nothing uses, and that are older than these seconds")];
 const IMAGE: Parameters = &[("name", "`REPOSITORY:TAG`; required")];
-const ENGINE_IMAGE: Parameters = &[("image", "the name of an image")];
+const ENGINE_IMAGE: Parameters = &[
+    ("image", "the name of an image"),
+    ("pull", "`always` or `never`; by default, only a missing image is pulled"),
+];
 const MIN_AGE: Parameters =
     &[("minAge", "keep what was uploaded within these seconds: 3,600 by default, at least 60")];
 const IN_USE: Parameters = &[("force", "`true`: also if a definition names it")];
@@ -155,7 +158,7 @@ const RUN: Parameters = &[("run", "the number of one run")];
 const FILE: Parameters = &[("path", "begins with the `sandbox` of a task")];
 const RANGE: Parameters = &[("offset", "the first byte"), ("length", "the number of bytes")];
 const TARGET: Parameters = &[
-    ("app", "the id of an app"),
+    ("app", "the id of an app; for logs also that of a group"),
     ("task", "the id of a task, instead of `app`"),
     ("container", "the name of a container of a pod"),
 ];
@@ -208,6 +211,8 @@ routes! {
     Deploy: POST "/mesoform/deploy" [FORCE, DRY_RUN, CANARY, ROLLBACK, RISKS], Full, Value => 200 Json deploy::DeployPlan;
     /// Deploys apps together with jobs, secrets and removals. It replaces a failed release without `force`.
     Release: POST "/mesoform/releases" [FORCE, DRY_RUN, CANARY, ROLLBACK, RELEASE, RISKS], Full, releases::ReleaseRequest => 200 Json deploy::DeployPlan;
+    /// What the cluster remembers about a Compose project.
+    ShowProject: GET "/mesoform/projects/{name}", Read, () => 200 Json projects::ProjectStatus;
     /// The latest migrations and single commands of an app.
     ListCommands: GET "/mesoform/commands/{*app}" [COMMAND_ID], Full, () => 200 Json releases::CommandList;
     /// Runs a command once, with the version that serves.

@@ -16,6 +16,9 @@ use mesoform_mesos::GroupNames;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
+/// Below it, `NAME.APP.GROUP` has the address of the container that asks, since programs listen on their own names.
+pub const OWN_ZONE: &str = ".self.mesos";
+
 /// The parts of an app's container and environment that give it names.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -75,7 +78,18 @@ pub fn group_names(app_id: &str, labels: &BTreeMap<String, String>) -> Option<Gr
     Some(GroupNames {
         domain: format!("{group}.marathon.mesos").trim_start_matches('.').to_owned(),
         own,
+        own_domain: Some(format!("{}{OWN_ZONE}", task_name(app_id))),
+        host_name: None,
     })
+}
+
+/// `shop-web-1` for the first instance of `/shop/web`, as Compose names its containers.
+pub fn instance_name(app_id: &str, number: usize) -> String {
+    let (app, suffix) =
+        (app_id.trim_start_matches('/').replace(['/', '.'], "-"), format!("-{number}"));
+    // The end tells the apps of a group apart.
+    let end = app.get((app.len() + suffix.len()).saturating_sub(MAX_LABEL)..).unwrap_or_default();
+    format!("{}{suffix}", end.trim_start_matches('-'))
 }
 
 /// A port of a [`NamedApp`].
@@ -132,7 +146,7 @@ impl NamedApp<'_> {
     /// The container's names in `zone`. A short name gets the zone; names in other domains are left out. An app with
     /// names in its group has only these.
     pub fn container_names(&self, zone: &str) -> Vec<String> {
-        if let Some(GroupNames { domain, own }) = group_names(self.id, self.labels) {
+        if let Some(GroupNames { domain, own, .. }) = group_names(self.id, self.labels) {
             let default = format!("{}.marathon.mesos", task_name(self.id));
             return own
                 .iter()

@@ -11,7 +11,7 @@ use futures::future::{BoxFuture, Shared};
 use futures::{FutureExt as _, TryStreamExt as _};
 use mesoform_api::agents::EngineReport;
 use serde::Deserialize;
-use serde_json::Value;
+
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -22,15 +22,26 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
 const PULL_TIMEOUT: Duration = Duration::from_secs(3600);
 const MAX_PULLS: usize = 16;
 
-type Lookup = Shared<BoxFuture<'static, Result<Value, String>>>;
+type Lookup = Shared<BoxFuture<'static, Result<EngineReport, String>>>;
 
 /// The images whose answers no client has got yet.
 #[derive(Clone, Default)]
-pub struct Lookups(Arc<Mutex<BTreeMap<String, Lookup>>>);
+pub struct Lookups(Arc<Mutex<BTreeMap<(String, Pull), Lookup>>>);
 
 #[derive(Deserialize)]
 pub struct Question {
     image: Option<String>,
+    #[serde(default)]
+    pull: Pull,
+}
+
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
+#[serde(rename_all = "lowercase")]
+enum Pull {
+    Always,
+    #[default]
+    Missing,
+    Never,
 }
 
 pub async fn report(
@@ -44,6 +55,7 @@ pub async fn report(
         .or_else(|| api.containers.names_obstacle());
     let mut report = EngineReport { obstacle, ..EngineReport::default() };
     let (Some(socket), Some(name)) = (socket, question.image) else { return Json(report) };
+    let name = (name, question.pull);
     let all = || api.lookups.0.lock().unwrap_or_else(PoisonError::into_inner);
     let lookup = {
         let mut all = all();
@@ -73,23 +85,29 @@ pub async fn report(
     .await
     {
         all().remove(&name);
-        (report.error, report.image) = (result.clone().err(), result.ok());
+        match result {
+            Ok(found) => (report.image, report.digest) = (found.image, found.digest),
+            Err(cause) => report.error = Some(cause),
+        }
     }
     Json(report)
 }
 
 async fn configuration(
     socket: PathBuf,
-    name: String,
+    (name, pull): (String, Pull),
     credentials: Option<PathBuf>,
-) -> Result<Value, String> {
+) -> Result<EngineReport, String> {
     let (name, engine) = (
         ImageName::parse(&name)?,
         Engine::connect(&socket).await.map_err(|error| error.to_string())?,
     );
     let find =
         async || engine.find_image(&name.to_string()).await.map_err(|error| error.to_string());
-    if find().await?.is_none() {
+    if pull == Pull::Always || find().await?.is_none() {
+        if pull == Pull::Never {
+            return Err("the host lacks it, and its pull_policy is never".to_owned());
+        }
         let all = credentials
             .map(|path| Credentials::load(&path))
             .transpose()
@@ -112,5 +130,10 @@ async fn configuration(
             .map_err(|error| explain_pull(&engine.error(&error), is_anonymous))?;
     }
     let image = find().await?.ok_or("the engine does not list it after the pull")?;
-    serde_json::to_value(image.config.unwrap_or_default()).map_err(|error| error.to_string())
+    let digest = name.digest_among(&image.repo_digests.unwrap_or_default());
+    Ok(EngineReport {
+        image: Some(serde_json::json!(image.config.unwrap_or_default())),
+        digest,
+        ..EngineReport::default()
+    })
 }

@@ -119,6 +119,8 @@ pub fn from_mesos(inputs: &ContainerInputs<'_>) -> Result<(Container, Vec<Secret
         group_network: None,
         fills: Vec::new(),
         shares_secrets: info.additions().shares_secrets,
+        may_end: info.additions().may_end,
+        dns_relay: None,
     };
     Ok((container, secrets))
 }

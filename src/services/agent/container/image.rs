@@ -88,6 +88,12 @@ impl ImageName {
     pub fn registry(&self) -> &str {
         self.registry.as_deref().unwrap_or(DOCKER_HUB)
     }
+
+    /// The digest that this name's repository has for an image, from the image's `RepoDigests`.
+    pub fn digest_among(&self, names: &[String]) -> Option<String> {
+        let mut all = names.iter().filter_map(|name| Self::parse(name).ok());
+        all.find(|it| it.base() == self.base() && self.registry() != mesoform_oci::REGISTRY)?.digest
+    }
 }
 
 /// The format for requests to engines.

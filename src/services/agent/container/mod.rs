@@ -79,6 +79,12 @@ pub struct Container {
     /// Whether all its users can read its secrets.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub shares_secrets: bool,
+    /// Whether an end with status 0 is final.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub may_end: bool,
+    /// The server that answers at Docker's resolver address, in a container of another engine.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub dns_relay: Option<std::net::IpAddr>,
 }
 
 impl Container {

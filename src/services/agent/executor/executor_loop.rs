@@ -79,7 +79,7 @@ impl ExecutorLoop {
             events::channel().map_err(|source| ExecutorError::EventQueue { source })?;
         Ok(Self {
             dir: dir.to_owned(),
-            lifecycle: Lifecycle::new(),
+            lifecycle: Lifecycle::of(&task),
             start_time: Instant::now(),
             signals,
             listener: socket::listen(&task.socket)?,

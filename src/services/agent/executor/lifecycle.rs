@@ -110,6 +110,8 @@ pub struct Lifecycle {
     started_at: Duration,
     /// Whether anybody has asked the task to stop, also after a failure.
     was_stopped: bool,
+    /// Whether an end with status 0 is final.
+    may_end: bool,
 }
 
 impl Lifecycle {
@@ -122,7 +124,12 @@ impl Lifecycle {
             backoff: RESTART_BACKOFF,
             started_at: Duration::ZERO,
             was_stopped: false,
+            may_end: false,
         }
+    }
+
+    pub fn of(task: &super::TaskFile) -> Self {
+        Self { may_end: task.container.as_ref().is_some_and(|it| it.may_end), ..Self::new() }
     }
 
     /// When [`Input::Tick`] is due.
@@ -251,7 +258,9 @@ impl Lifecycle {
         };
         let mut exit = Exit::now(ended.outcome, *cause, message);
         exit.reason = reason;
-        let may_restart = matches!(self.keeping, Some(Restart::Always | Restart::WithAgent));
+        let is_final = self.may_end && exit.outcome == super::Outcome::Code(0);
+        let may_restart =
+            !is_final && matches!(self.keeping, Some(Restart::Always | Restart::WithAgent));
         // The clean-up kills remaining processes of the task.
         if !may_restart || self.was_stopped || reason == Some(FailureReason::Unhealthy) {
             return vec![Effect::CleanUp, self.record(exit, now)];

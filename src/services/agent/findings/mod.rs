@@ -27,9 +27,20 @@ pub async fn keep_current(api: Api, settings: AgentSettings, feed: Option<Feed>)
     });
     let (has_overlay, of_overlay) =
         (settings.containers.overlay.is_some(), watch::Sender::default());
+    let of_services = watch::Sender::default();
     let probe = async {
-        if let Some(feed) = feed.filter(|_| has_overlay) {
-            overlay::keep_probing(&feed, &of_overlay).await;
+        if let Some((feed, network_file)) = feed.as_ref().zip(settings.containers.overlay.as_ref())
+        {
+            tokio::join!(
+                overlay::keep_probing(feed, &of_overlay),
+                crate::services::keep_translating(feed, network_file, &of_services)
+            );
+        } else if feed.is_some() {
+            // The overlay network may have been switched off.
+            drop(
+                mesoform_nftables::Connection::open()
+                    .and_then(|kernel| kernel.remove(crate::services::TABLE)),
+            );
         }
     };
     let collect = async {
@@ -57,7 +68,12 @@ pub async fn keep_current(api: Api, settings: AgentSettings, feed: Option<Feed>)
                     Instant::now(),
                 ),
             );
+            found.extend(of_services.borrow().clone());
             api.findings.send_replace(found);
+            let socket = api.condition.borrow().engine().map(|engine| engine.socket.clone());
+            if let Some((feed, socket)) = feed.as_ref().zip(socket) {
+                crate::services::report_unnamed(feed, &tasks, &socket).await;
+            }
             sleep(INTERVAL).await;
         }
     };

@@ -12,6 +12,7 @@ use crate::launcher::LaunchSettings;
 use bollard::models::{EndpointSettings, NetworkingConfig};
 use mesoform_mesos::GroupNames;
 use mesoform_mesos::{CommandInfo, ContainerInfo, ContainerType};
+use mesoform_subnets::ENGINE_NETWORK;
 use sha2::{Digest as _, Sha256};
 
 /// The settings of the task's container, and files with its secrets.
@@ -77,6 +78,9 @@ pub fn build_container(
     }
     if let Some(names) = info.additions().names {
         give_group_names(&mut container, names, containers)?;
+        let lacks_resolver = engine.is_podman() && container.overlay.is_some();
+        container.dns_relay =
+            containers.dns.as_ref().filter(|_| lacks_resolver).map(|dns| dns.address);
     }
     if let Some(resolver) = containers.dns.as_ref().and_then(HostResolver::read) {
         resolver.configure(&mut container, &launch.dir)?;
@@ -92,16 +96,26 @@ fn give_group_names(
 ) -> Result<(), String> {
     containers.names_obstacle().map_or(Ok(()), Err)?;
     let host = container.body.host_config.get_or_insert_default();
+    let has_own_name = host.uts_mode.is_none()
+        && matches!(host.network_mode.as_deref(), Some("bridge" | ENGINE_NETWORK));
+    if has_own_name && container.body.hostname.is_none() {
+        container.body.hostname.clone_from(&names.host_name);
+    }
     if containers.overlay.is_some() {
         // Without the zone of all containers, in which another group may have the same name.
-        host.dns_search.get_or_insert_default().insert(0, names.domain);
+        host.dns_search
+            .get_or_insert_default()
+            .splice(..0, names.own_domain.into_iter().chain([names.domain]));
     } else if host.network_mode.as_deref() == Some("bridge") {
         let network = format!(
             "mesoform-{}-{}",
             &hex::encode(Sha256::digest(&containers.labels.agent))[..8],
             names.domain
         );
-        let endpoint = EndpointSettings { aliases: Some(names.own), ..EndpointSettings::default() };
+        let endpoint = EndpointSettings {
+            aliases: Some(names.own.into_iter().chain(names.host_name).collect()),
+            ..EndpointSettings::default()
+        };
         host.network_mode = Some(network.clone());
         container.body.networking_config =
             Some(NetworkingConfig { endpoints_config: Some([(network.clone(), endpoint)].into()) });

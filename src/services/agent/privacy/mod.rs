@@ -124,6 +124,8 @@ pub async fn tear_down(settings: AgentSettings) -> Result<(), AgentError> {
         Feed::leave(&privacy.feed, Role::Agent).await;
     }
     crate::launcher::stop_all_tasks().await;
-    let removed = Connection::open().map_or(Ok(()), |kernel| kernel.remove(rules::TABLE));
-    removed.map_err(|error| AgentError::Filter { table: rules::TABLE, error })
+    [rules::TABLE, crate::services::TABLE].into_iter().try_for_each(|table| {
+        let removed = Connection::open().map_or(Ok(()), |kernel| kernel.remove(table));
+        removed.map_err(|error| AgentError::Filter { table, error })
+    })
 }

@@ -37,6 +37,7 @@ fn table(privacy: Privacy, ports: &[u16]) -> Table {
         index: None,
         is_draining: false,
         is_canary: false,
+        names: Vec::new(),
     };
     let app = App { id: "/shop/db".into(), privacy, ..App::default() };
     Table::from_iter([AppEntry::new(app, ports.iter().map(instance))])

@@ -95,6 +95,7 @@ impl TestInstance {
             index: None,
             is_draining: false,
             is_canary: false,
+            names: Vec::new(),
         }
     }
 }

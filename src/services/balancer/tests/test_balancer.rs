@@ -93,6 +93,7 @@ impl TestBalancer {
         let (acknowledgement, traffic, warnings, api_port) = Default::default();
         let status = tokio::sync::watch::Sender::default().subscribe();
         let feed = Feed {
+            containers: Default::default(),
             findings: Default::default(),
             tables: receiver,
             acknowledgement,

@@ -25,17 +25,12 @@ pub fn entries(entry: &AppEntry, container_zone: &str) -> Vec<Entry> {
     let label = app_label(app.id);
     let all: Vec<NamedInstance> =
         entry.instances.values().map(|instance| NamedInstance::new(&label, instance)).collect();
-    let mut servable: Vec<&NamedInstance> =
-        all.iter().filter(|i| i.instance.is_servable()).collect();
-    // DNS could not keep a canary to its share.
-    if servable.iter().any(|i| !i.instance.is_canary) {
-        servable.retain(|i| !i.instance.is_canary);
-    }
-    // Instances may have to find each other before they can become healthy.
-    let listed = match servable.is_empty() {
-        true => all.iter().filter(|i| !i.instance.is_draining).collect(),
-        false => servable.clone(),
+    // Both are ordered by the ids of the tasks.
+    let named = |it: &Instance| {
+        all.get(all.binary_search_by_key(&&it.task_id, |named| &named.instance.task_id).ok()?)
     };
+    let [servable, listed] = [entry.servable(), entry.listed()]
+        .map(|some| Vec::from_iter(some.into_iter().filter_map(named)));
     let addresses = Records::of_addresses(listed.iter().map(|i| i.address));
     let hosts = Records::of_addresses(listed.iter().map(|i| i.instance.address));
 
@@ -59,6 +54,7 @@ pub fn entries(entry: &AppEntry, container_zone: &str) -> Vec<Entry> {
     entries.extend(port_entries(&app, &servable));
     entries.extend(service_entries(&app, &servable));
     entries.extend(vip_entries(&entry.app, &listed));
+    entries.extend(super::group::entries(entry, &addresses));
     entries.shrink_to_fit();
     entries
 }

@@ -116,3 +116,12 @@ impl Node {
         };
     }
 }
+
+impl Lookup {
+    pub fn into_records(self) -> Option<Arc<Records>> {
+        match self {
+            Self::Records(records) => Some(records),
+            Self::Parent | Self::Unknown => None,
+        }
+    }
+}

@@ -64,6 +64,7 @@ mod tests {
                 host: format!("h{host}"),
                 index: None,
                 is_canary: false,
+                names: Vec::new(),
                 address: [10, 0, 0, host].into(),
                 container_address: None,
                 is_on_overlay: false,

@@ -3,6 +3,7 @@
 mod app;
 mod cluster;
 mod consul;
+mod group;
 mod index;
 mod indexer;
 mod records;

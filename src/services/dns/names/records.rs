@@ -21,6 +21,8 @@ pub struct Target {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Rank {
     App,
+    /// An app without instances, or an instance that does not serve.
+    Standby,
     Cluster,
     /// An app has the name from its image.
     Image,

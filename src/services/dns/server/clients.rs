@@ -1,6 +1,7 @@
 //! Decides who may use the server: this host and its containers. Routers do not forward packets to the server's
 //! link-local address, but a neighbour can send them to the host directly.
 
+use crate::responder::Client;
 use ipnet::IpNet;
 use nix::ifaddrs::{InterfaceAddress, getifaddrs};
 use nix::sys::socket::SockaddrStorage;
@@ -24,28 +25,32 @@ struct Networks {
 }
 
 impl Clients {
-    pub fn is_local(&self, client: IpAddr) -> bool {
+    pub fn identify(&self, client: IpAddr) -> Client {
         if client.is_loopback() {
-            return true;
+            return Client::Host;
         }
         let mut networks = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let is_known = networks.contains(client);
-        let max_age = if is_known { MAX_AGE } else { MAX_AGE_FOR_UNKNOWN };
+        let known = networks.identify(client);
+        let max_age = if known == Client::Foreign { MAX_AGE_FOR_UNKNOWN } else { MAX_AGE };
         if networks.read_at.is_some_and(|read_at| read_at.elapsed() < max_age) {
-            return is_known;
+            return known;
         }
         match getifaddrs() {
             Ok(addresses) => networks.list = addresses.filter_map(|a| local_network(&a)).collect(),
             Err(error) => tracing::debug!(%error, "cannot list the addresses of this host"),
         }
         networks.read_at = Some(Instant::now());
-        networks.contains(client)
+        networks.identify(client)
     }
 }
 
 impl Networks {
-    fn contains(&self, client: IpAddr) -> bool {
-        self.list.iter().any(|network| network.contains(&client))
+    fn identify(&self, client: IpAddr) -> Client {
+        match self.list.iter().find(|network| network.contains(&client)) {
+            Some(network) if network.addr() == client => Client::Host,
+            Some(_) => Client::Container(client),
+            None => Client::Foreign,
+        }
     }
 }
 

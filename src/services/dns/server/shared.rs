@@ -3,7 +3,7 @@ use super::forward::Forwarder;
 use super::resolvers::Resolvers;
 use crate::message::Transport;
 use crate::names::{Index, Zones};
-use crate::responder::{Decision, Responder};
+use crate::responder::{Client, Decision, Responder};
 use std::net::SocketAddr;
 use std::sync::{Arc, PoisonError, RwLock};
 
@@ -22,8 +22,8 @@ impl Shared {
     }
 
     /// See [`Responder::decide`].
-    pub fn decide(&self, packet: &[u8], transport: Transport, is_local: bool) -> Decision {
+    pub fn decide(&self, packet: &[u8], transport: Transport, client: Client) -> Decision {
         let index = self.index.read().unwrap_or_else(PoisonError::into_inner);
-        Responder { zones: &self.zones, index: &index }.decide(packet, transport, is_local)
+        Responder { zones: &self.zones, index: &index, client }.decide(packet, transport)
     }
 }

@@ -1,7 +1,7 @@
 use super::shared::Shared;
 use super::stream::{read_message, write_message};
 use crate::message::Transport;
-use crate::responder::Decision;
+use crate::responder::{Client, Decision};
 use std::collections::VecDeque;
 use std::io;
 use std::sync::Arc;
@@ -21,7 +21,7 @@ pub async fn serve(listener: TcpListener, shared: Arc<Shared>) {
     let mut connections: VecDeque<AbortOnDropHandle<io::Result<()>>> = VecDeque::new();
     loop {
         match listener.accept().await {
-            Ok((stream, client)) if shared.clients.is_local(client.ip()) => {
+            Ok((stream, client)) if shared.clients.identify(client.ip()) != Client::Foreign => {
                 connections.retain(|connection| !connection.is_finished());
                 if connections.len() == MAX_CONNECTIONS {
                     connections.pop_front();
@@ -40,9 +40,10 @@ pub async fn serve(listener: TcpListener, shared: Arc<Shared>) {
 
 async fn serve_connection(mut stream: TcpStream, shared: Arc<Shared>) -> io::Result<()> {
     stream.set_nodelay(true)?;
+    let client = shared.clients.identify(stream.peer_addr()?.ip());
     loop {
         let packet = timeout(CLIENT_TIMEOUT, read_message(&mut stream)).await??;
-        let response = match shared.decide(&packet, Transport::Tcp, true) {
+        let response = match shared.decide(&packet, Transport::Tcp, client) {
             Decision::Ignore => return Ok(()),
             Decision::Respond(response) => response,
             Decision::Forward(request) => shared.forwarder.forward(&request).await,

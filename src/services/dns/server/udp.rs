@@ -27,7 +27,7 @@ pub async fn serve(socket: Arc<UdpSocket>, shared: Arc<Shared>) {
         let batch = batch.inspect_err(|error| tracing::debug!(%error, "cannot receive queries"));
         for ((size, client), buffer) in batch.unwrap_or_default().into_iter().zip(&buffers) {
             let Some((client, packet)) = client.zip(buffer.get(..size)) else { continue };
-            match shared.decide(packet, Transport::Udp, shared.clients.is_local(client.ip())) {
+            match shared.decide(packet, Transport::Udp, shared.clients.identify(client.ip())) {
                 Decision::Ignore => {}
                 Decision::Respond(response) => send(&socket, &response, client),
                 Decision::Forward(request) => {

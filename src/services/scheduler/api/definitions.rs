@@ -10,6 +10,8 @@ use mesoform_api::releases::ReleaseRequest;
 use serde_json::Value;
 use std::collections::BTreeSet;
 
+const MAX_PROJECT_BYTES: usize = 512 << 10;
+
 /// Reads all but the secrets. Also returns the warnings.
 pub fn read_release(
     body: ReleaseRequest,
@@ -21,6 +23,13 @@ pub fn read_release(
         Err(problems) => (Definitions::default(), problems),
     };
     let jobs = read_jobs((first_job..).zip(body.jobs), &state.jobs, &mut problems);
+    if body.project.as_ref().is_some_and(|it| {
+        AppId::parse(&it.group).is_err()
+            || !it.group.starts_with('/')
+            || crate::records::encode(it).len() > MAX_PROJECT_BYTES
+    }) {
+        problems.add("/project", "needs the absolute id of a group, and at most 512 KiB");
+    }
     let [remove_first, remove_last] =
         [("/removeFirst", body.remove_first), ("/removeLast", body.remove_last)].map(
             |(path, ids)| {
@@ -33,7 +42,14 @@ pub fn read_release(
         );
     let warnings = if problems.is_empty() { problems.take_warnings() } else { Vec::new() };
     problems.ok_if_empty((
-        Definitions { takes_turns: true, jobs, remove_first, remove_last, ..definitions },
+        Definitions {
+            takes_turns: true,
+            jobs,
+            remove_first,
+            remove_last,
+            project: body.project,
+            ..definitions
+        },
         warnings,
     ))
 }

@@ -153,7 +153,13 @@ fn registry_images(state: &State, result: &DeployResult) -> Vec<String> {
     let of_jobs =
         result.jobs.iter().filter_map(|it| Some(&it.before.as_ref()?.container.as_ref()?.image));
     let all = BTreeSet::from_iter(of_apps.chain(of_jobs));
-    all.into_iter().filter(|image| image_digest(image).is_none()).cloned().collect()
+    let of_registries = all.into_iter().filter(|image| image_digest(image).is_none());
+    // A Compose file has only the tag.
+    of_registries
+        .flat_map(|image| [Some(image.as_str()), image.split_once('@').map(|(tag, _)| tag)])
+        .flatten()
+        .map(str::to_owned)
+        .collect()
 }
 
 /// The labels of the defined apps that have no effect, and the apps that may become public by mistake. This depends

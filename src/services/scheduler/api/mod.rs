@@ -35,6 +35,7 @@ mod monitoring;
 mod overview;
 mod own;
 mod pods;
+mod projects;
 mod queue;
 mod reply;
 mod request;

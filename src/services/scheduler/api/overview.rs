@@ -104,6 +104,13 @@ fn app_status(view: &View, id: &AppId, waiting: Option<String>, now: Timestamp) 
             Some(_) if is_failing => AppState::Failing,
             Some(_) if waiting.is_some() => AppState::Waiting,
             Some(_) if deployment.is_some() => AppState::Deploying,
+            Some(app)
+                if wanted == 0
+                    && (view.state.ended_instances(app) > 0
+                        || app.pre_deploy_command() == Some("[]")) =>
+            {
+                AppState::Finished
+            }
             Some(_) if wanted == 0 && is_automatic => AppState::Idle,
             Some(_) if wanted == 0 => AppState::Suspended,
             Some(_) => AppState::Running,

@@ -31,6 +31,7 @@ pub async fn serve(api: &ApiServer, handle: &LeaderHandle, request: ApiRequest) 
         }
         RouteId::Deploy => deploy::serve(api, handle, request).await,
         RouteId::Release => deploy::release(api, handle, request).await,
+        RouteId::ShowProject => Ok(super::projects::show(&handle.view(), name)),
         RouteId::ListCommands => commands::list(handle, &request, argument),
         RouteId::StartCommand => commands::start(handle, &request, argument).await,
         RouteId::StopCommand => commands::stop(handle, &request, argument).await,

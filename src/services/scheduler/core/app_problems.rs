@@ -122,8 +122,15 @@ impl Check<'_> {
             canary_percent: deployment.and_then(|(deployment, _)| {
                 deployment.progress.canary_percent().filter(|_| self.canary.is_some())
             }),
-            remedy: self.view.volume_remedy(self.app, kind),
+            remedy: self.view.volume_remedy(self.app, kind).or_else(|| self.remedy_for_ends(kind)),
         })
+    }
+
+    fn remedy_for_ends(&self, kind: Kind) -> Option<String> {
+        let keeps_ending = kind == Kind::Crashing
+            && self.app.is_plain()
+            && self.streak()?.last.state == TaskState::Finished;
+        keeps_ending.then(|| r#"it repeats its work after each end; to let it stay ended, give its service `restart: "no"`"#.to_owned())
     }
 
     fn obstacle(&self) -> String {

@@ -167,6 +167,7 @@ pub enum Command {
         before: crate::model::Timestamp,
     },
     SetSafeguards(bool),
+    AdoptContainers(Vec<mesoform_endpoints::ContainerFacts>),
     /// The admission of a change whose risks only the API can see, such as those in a bucket.
     TakeRisks(Vec<mesoform_api::risks::Risk>),
 }

@@ -48,6 +48,7 @@ impl Core {
 
         self.update_scaling_policy(app, output);
         self.cancel_deletion_times(app, output);
+        self.update_service(app, now, output);
         let definition = self.state.versions_of(app).serving();
         if let Some(definition) = definition.as_ref().filter(|_| !self.takeover.is_restoring) {
             self.disown_unsuitable(definition, output);

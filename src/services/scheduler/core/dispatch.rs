@@ -32,6 +32,7 @@ impl Core {
             Command::StoreOutput { key, lines } => Ok(self.store_output(&key, lines, output)),
             Command::RemoveUnusedTags { before } => self.remove_unused_tags(before, output),
             Command::SetSafeguards(is_on) => Ok(self.set_safeguards(is_on, output)),
+            Command::AdoptContainers(all) => Ok(self.adopt_containers(all, output)),
             Command::Promote { app } => self.promote(&app, now, output),
             Command::Restart { app, force } => self.restart(&app, force, now, output),
             Command::Kill { scope, scale, force } => self.kill(&scope, scale, force, now, output),

@@ -29,6 +29,7 @@ pub struct Launch {
     pub shared_volumes: Vec<crate::model::LocalVolume>,
     pub instance: Arc<Instance>,
     pub app: Arc<AppDefinition>,
+    pub service: crate::model::ServiceRecord,
 }
 
 /// An action that the engine (the scheduler's event loop) performs after the changed records are

@@ -24,6 +24,11 @@ impl<'a> ImageRisks<'a> {
     /// The risk if `user`, an app or a job that runs `before`, asks for the image `name`.
     pub fn of(&self, user: impl Display, before: Option<&String>, name: &str) -> Option<Risk> {
         let by_digest = Tag::of_pinned(name);
+        if let Some((tag, _)) = name.split_once('@').filter(|_| by_digest.is_none()) {
+            return self
+                .of(user, before, tag)
+                .filter(|risk| risk.kind == RiskKind::RegistryImage.as_str());
+        }
         let (tag, tag_before) = (
             by_digest.clone().or_else(|| Tag::meant_by(name))?,
             before.and_then(|it| Tag::of_pinned(it)),

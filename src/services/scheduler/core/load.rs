@@ -90,6 +90,11 @@ impl State {
         } else if key.starts_with(crate::records::LOST_ROUTES) {
             let (app, routes) = read(key, value)?;
             self.lost_routes.insert(app, routes);
+        } else if key.starts_with(crate::records::SERVICES) {
+            let (app, record) = read(key, value)?;
+            self.services.insert(app, record);
+        } else if let Some(group) = key.strip_prefix(crate::records::PROJECTS) {
+            self.projects.insert(group.into(), read(key, value)?);
         } else if key == crate::records::SAFEGUARDS {
             self.safeguards = read(key, value)?;
         } else if key.starts_with(DRAINED) {

@@ -54,6 +54,7 @@ mod placing;
 mod pod_tasks;
 mod pods;
 mod preemption;
+mod projects;
 mod random;
 mod readiness;
 mod reconcile;
@@ -66,6 +67,7 @@ mod route_holders;
 mod runs;
 mod secrets;
 mod service_ports;
+mod services;
 mod silence;
 mod slots;
 mod start_check;
@@ -153,6 +155,8 @@ pub struct Core {
     rooms: rooms::Rooms,
     /// `None`: the cluster has no balancer.
     claims: Option<route_holders::Claims>,
+    /// The subnets of the overlay network from which services get their addresses.
+    service_subnets: BTreeSet<mesoform_subnets::Subnet>,
     silence: silence::Silence,
     takeover: takeover::Takeover,
     backoffs: Backoffs,
@@ -214,6 +218,7 @@ impl Core {
             handovers: Default::default(),
             rooms: Default::default(),
             claims: None,
+            service_subnets: BTreeSet::new(),
             silence: Default::default(),
             backoffs: Backoffs::default(),
             failure_streaks: SharedMap::default(),

@@ -70,8 +70,9 @@ impl Core {
             _ if self.fails_at_start(&app, now) => Outcome::NeverReady,
             Outcome::Ready => return,
             _ if self.has_reached_goal(id) => {
-                let has_worked =
-                    self.state.has_worked(&app) || instances().any(|it| self.is_ready(it));
+                let has_worked = self.state.has_worked(&app)
+                    || self.state.ended_instances(&app) > 0
+                    || instances().any(|it| self.is_ready(it));
                 if has_worked { Outcome::Ready } else { Outcome::Untested }
             }
             Outcome::Untested if instances().next().is_some() => Outcome::NeverReady,

@@ -90,7 +90,7 @@ impl Core {
         let counted = self.placed.remove(id).filter(|_| !app.is_resident());
         let mut placed = counted.unwrap_or_else(|| self.placed_instances(&app));
         let mut queue = OfferQueue::new(offer_plans, &app, &placed, &self.backoffs);
-        let mut indexes = self.free_indexes(&app);
+        let (mut indexes, mut numbers) = (self.free_indexes(&app), self.free_numbers(&app));
         let launches_before: Vec<usize> =
             offer_plans.iter().map(|offer_plan| offer_plan.launches.len()).collect();
         let task_size = LazyCell::new(|| max_task_size(&app));
@@ -100,7 +100,8 @@ impl Core {
                 let Some(instance) = self.reserve_on(offer_plan, &app, now, output) else { break };
                 placed.add(&app, &instance);
             } else {
-                let Some(launch) = self.launch_on(offer_plan, &app, indexes.next(), now, output)
+                let Some(launch) =
+                    self.launch_on(offer_plan, &app, indexes.next(), numbers.next(), now, output)
                 else {
                     break;
                 };
@@ -163,13 +164,14 @@ impl Core {
         offer_plan: &mut OfferPlan,
         app: &Arc<AppDefinition>,
         index: Option<u32>,
+        number: Option<usize>,
         now: Now,
         output: &mut Output,
     ) -> Option<Launch> {
         let ports = offer_plan.reserve(app, &mut self.random)?;
         let id = InstanceId::new(&app.id, self.instance_uuid(app));
         let instance = new_instance(id, app, &offer_plan.offer, ports, now.wall);
-        let instance = Arc::new(Instance { index, ..instance });
+        let instance = Arc::new(Instance { index, number, ..instance });
         self.store_instance(instance.clone(), output);
         self.rooms.take(&instance);
         Some(self.state.launch(instance, app))
@@ -226,6 +228,7 @@ pub(super) fn new_instance(
         index: None,
         ready_incarnation: None,
         needs_start_check: false,
+        number: None,
         stopped_at: None,
     }
 }

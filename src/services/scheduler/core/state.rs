@@ -65,6 +65,9 @@ pub struct State {
     pub commands: SharedMap<Arc<str>, Arc<crate::model::CommandRecord>>,
     pub safeguards: bool,
     pub lost_routes: super::route_holders::LostRoutes,
+    pub services: SharedMap<AppId, Arc<crate::model::ServiceRecord>>,
+    /// By the id of their group.
+    pub projects: SharedMap<Arc<str>, Arc<mesoform_api::projects::Project>>,
 }
 
 /// A deployment that locks an app.
@@ -127,7 +130,10 @@ impl State {
     /// The number of instances that `app` should have.
     pub fn wanted_instances(&self, app: &AppDefinition) -> usize {
         let instances = self.autoscaled_successor(app).unwrap_or(app).instances as usize;
-        self.wanted_hosts.get(&app.id).copied().unwrap_or(instances)
+        self.wanted_hosts
+            .get(&app.id)
+            .copied()
+            .unwrap_or_else(|| instances.saturating_sub(self.ended_instances(app)))
     }
 
     /// The instances of all apps and pods.

@@ -123,6 +123,7 @@ impl Core {
         changed.needs_start_check |= running && self.starts_as_replacement(instance);
         if !same_addresses {
             changed.task_addresses.clone_from(&update.addresses);
+            self.avoid_subnets_of(&update.addresses);
         }
         if running && changed.goal != Goal::Running {
             // Kill the task again: the first kill may have reached the agent before the launch.
@@ -156,6 +157,11 @@ impl Core {
     ) {
         if instance.app.is_job_run() {
             return self.task_of_run_ended(instance, update, now, output);
+        }
+        if self.record_final_end(instance, update.state, output) {
+            self.end_instance(instance, update.state, &update.message, now, output);
+            output.atomic_ops = output.ops.len();
+            return;
         }
         let is_unexpected = instance.goal == Goal::Running && update.state != TaskState::Killed;
         if is_unexpected {

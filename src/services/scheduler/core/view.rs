@@ -59,6 +59,7 @@ pub struct View {
     pub history: EventLog<mesoform_api::monitoring::PastEvent>,
     pub totals: Totals,
     now: Now,
+    pub has_service_addresses: bool,
 }
 
 impl Core {
@@ -93,6 +94,7 @@ impl View {
             events: core.events.clone(),
             history: core.history.clone(),
             totals: core.totals,
+            has_service_addresses: !core.service_subnets.is_empty(),
             now,
         }
     }

@@ -112,7 +112,10 @@ impl View {
                 && self.state.apps.get(&target.app).is_none_or(|it| it.is_awaited())
         });
         let names: Vec<&str> = unfinished.map(|target| target.app.as_str()).take(5).collect();
-        let reason = format!("waits for {} to run and be healthy", names.join(", "));
+        let reason = match names.is_empty() {
+            true => "waits for the earlier steps of its release".to_owned(),
+            false => format!("waits for {} to run and be healthy", names.join(", ")),
+        };
         let waiting_targets =
             deployment.targets.iter().filter(|t| t.step_number > deployment.progress.step());
         let waiting = waiting_targets.map(|target| Waiting {

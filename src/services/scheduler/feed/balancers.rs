@@ -1,4 +1,4 @@
-//! The balancers whose acknowledgements a kill waits for, and their requests. Does no IO.
+//! The balancers and agents whose acknowledgements a kill waits for, and their requests. Does no IO.
 
 use mesoform_endpoints::traffic::{AppTraffic, Traffic};
 use mesoform_endpoints::{Acknowledgement, POLL_TIME, Position, Report};
@@ -19,6 +19,8 @@ pub struct Balancers {
     /// The hosts from the settings that this leader has not heard from.
     expected: BTreeSet<String>,
     leading_since: Instant,
+    /// The table by which each agent translates lasting addresses, and until when the agent counts as alive.
+    agents: BTreeMap<String, (Position, Instant)>,
 }
 
 #[derive(Debug)]
@@ -39,6 +41,7 @@ impl Balancers {
             configured: hosts.to_vec(),
             expected,
             leading_since: now,
+            agents: BTreeMap::new(),
         }
     }
 
@@ -108,8 +111,7 @@ impl Balancers {
     pub fn have_released(&self, task_id: &str, position: Position, now: Instant) -> bool {
         let has_released = |process: &Process| {
             process.acknowledgement.as_ref().is_some_and(|acknowledgement| {
-                acknowledgement.position.epoch == position.epoch
-                    && acknowledgement.position.number >= position.number
+                has_reached(acknowledgement.position, position)
                     && !acknowledgement.busy.contains(task_id)
             })
         };
@@ -119,6 +121,23 @@ impl Balancers {
 
     pub fn is_one_expected(&self, now: Instant) -> bool {
         !self.expected.is_empty() && now < self.leading_since + SEARCH_TIME
+    }
+
+    /// Returns whether the agent has a newer table.
+    pub fn record_agent(&mut self, host: &str, report: &Report, now: Instant) -> bool {
+        let old = self.agents.remove(host).map(|(position, _)| position);
+        let Some(Acknowledgement { position, .. }) = report.acknowledgement else {
+            return old.is_some();
+        };
+        let position = old.filter(|old| has_reached(*old, position)).unwrap_or(position);
+        self.agents.insert(host.to_owned(), (position, now + 2 * report.poll_time()));
+        old != Some(position)
+    }
+
+    pub fn have_agents_reached(&self, position: Position, now: Instant) -> bool {
+        self.agents
+            .values()
+            .all(|(own, alive_until)| *alive_until <= now || has_reached(*own, position))
     }
 }
 
@@ -130,4 +149,8 @@ impl Process {
 
 fn is_later(one: &Acknowledgement, other: &Acknowledgement) -> bool {
     one.position.epoch == other.position.epoch && one.position.number > other.position.number
+}
+
+fn has_reached(own: Position, wanted: Position) -> bool {
+    own.epoch == wanted.epoch && own.number >= wanted.number
 }

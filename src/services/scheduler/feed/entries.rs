@@ -82,12 +82,14 @@ impl Entries {
         let share = (canary.as_ref())
             .map(|it| Canary { version: it.candidate.version.to_string(), percent: it.percent });
         let lost_routes = state.lost_routes.get(id).map(|all| (**all).clone()).unwrap_or_default();
+        let service = state.service_address(&definition);
         let is_removed = state.versions_of(id).serving().is_none();
         let old = old.filter(|old| {
             Arc::ptr_eq(&old.definition, &definition)
                 && old.entry.app.canary == share
                 && old.entry.app.lost_routes == lost_routes
                 && old.entry.app.is_removed == is_removed
+                && old.entry.app.service == service
         });
         if old.is_some_and(|old| is_same(&old.instances, instances) && is_same(&old.health, health))
         {
@@ -118,8 +120,11 @@ impl Entries {
                 false => health,
             };
             let is_canary = canary.as_ref().is_some_and(|canary| canary.has(instance));
-            let mut instance =
-                Instance { is_canary, ..self.instance(instance, &launched, health, addresses)? };
+            let mut instance = Instance {
+                is_canary,
+                names: state.names_of(instance),
+                ..self.instance(instance, &launched, health, addresses)?
+            };
             if launched.config_version() != definition.config_version() {
                 reorder_ports(&mut instance, &definition.matching_ports(&launched));
             }
@@ -133,12 +138,14 @@ impl Entries {
                 canary: share,
                 lost_routes,
                 is_removed,
+                service,
                 ..definition.published()
             }),
             _ => Arc::new(App {
                 canary: share,
                 lost_routes,
                 is_removed,
+                service,
                 ..self.privacy.apply(definition.published())
             }),
         };
@@ -183,6 +190,7 @@ impl Entries {
             index: instance.index,
             is_draining: instance.goal != Goal::Running,
             is_canary: false,
+            names: Vec::new(),
         })
     }
 }

@@ -1,7 +1,7 @@
 //! Which services of each host report to the leader, and the problems that they name. Does no IO.
 
 use mesoform_api::monitoring::Problem;
-use mesoform_endpoints::Report;
+use mesoform_endpoints::{ContainerFacts, Report};
 use mesoform_identity::{Peer, Role};
 use std::collections::BTreeMap;
 use tokio::time::Instant;
@@ -19,6 +19,7 @@ pub struct Follower {
     /// See [`Report::problem`].
     pub problem: Option<String>,
     pub findings: Vec<Problem>,
+    pub containers: Vec<ContainerFacts>,
 }
 
 impl Followers {
@@ -29,6 +30,12 @@ impl Followers {
             Follower {
                 expires_at: now + 2 * report.poll_time(),
                 is_leaving: report.is_leaving,
+                containers: report
+                    .containers
+                    .iter()
+                    .take(ContainerFacts::MAX_PER_REPORT)
+                    .cloned()
+                    .collect(),
                 findings: report
                     .findings
                     .iter()

@@ -51,7 +51,9 @@ impl HeldKills {
         let Some((id_in_table, instance)) = found else { return Some(task) };
         let DrainLimits { delay, timeout, .. } = DrainLimits::of(&entry.app.labels);
         // An unhealthy instance may hang, and its requests would delay its replacement.
-        if instance.health == Health::Unhealthy || (delay.is_zero() && !balancers.exist(now)) {
+        if instance.health == Health::Unhealthy
+            || (delay.is_zero() && !balancers.exist(now) && entry.app.service.is_none())
+        {
             return Some(task);
         }
         let (earliest, latest) = (now + delay, now + delay.max(timeout));
@@ -85,8 +87,11 @@ impl HeldKill {
         if instance.is_none_or(|i| i.is_draining) {
             self.withdrawn_at.get_or_insert(table.position);
         }
-        let is_released =
-            self.withdrawn_at.is_some_and(|at| balancers.have_released(task_id, at, now));
+        let has_address = entry.is_some_and(|entry| entry.app.service.is_some());
+        let is_released = self.withdrawn_at.is_some_and(|at| {
+            balancers.have_released(task_id, at, now)
+                && (!has_address || balancers.have_agents_reached(at, now))
+        });
         if !is_released && now >= self.latest {
             tracing::warn!(task_id, "killing an instance that a balancer has not released in time");
         }

@@ -128,6 +128,9 @@ impl EndpointFeed {
         let now = Instant::now();
         term.hosts.send_if_modified(|hosts| hosts.record(&follower.host, report, now));
         term.followers.send_modify(|followers| followers.record(follower, report, now));
+        if follower.role == Role::Agent {
+            term.balancers.send_if_modified(|all| all.record_agent(&follower.host, report, now));
+        }
         if follower.role == Role::Balancer && !report.is_leaving {
             term.balancers.send_modify(|balancers| balancers.record(&follower.host, report, now));
         }

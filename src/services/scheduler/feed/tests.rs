@@ -39,6 +39,7 @@ impl Drain {
             index: None,
             is_draining: false,
             is_canary: false,
+            names: Vec::new(),
         };
         let labels = labels.iter().map(|(name, value)| ((*name).into(), (*value).into())).collect();
         let app = App { id: "/web".into(), labels, ..App::default() };

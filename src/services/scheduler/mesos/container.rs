@@ -27,7 +27,7 @@ pub fn container(
     if app.tty == Some(true) {
         info.extra.insert("tty_info".to_owned(), serde_json::json!({}));
     }
-    info.set_additions(&app.additions());
+
     let volumes = container.volumes.iter().filter_map(|v| volume(v, secrets).transpose());
     info.volumes = volumes.collect::<Result<_, _>>()?;
     Ok(Some(info))

@@ -28,7 +28,10 @@ pub fn task_info(launch: &Launch, secrets: &Secrets) -> Result<TaskInfo, String>
             false => Volume::shared(ROLE, &it.persistence_id, &it.container_path),
         }
     });
-    container.iter_mut().for_each(|container| container.volumes.extend(shared.clone()));
+    if let Some(container) = &mut container {
+        container.volumes.extend(shared);
+        add_lasting_parts(container, launch);
+    }
     let environment = environment(app, instance, secrets)?;
     let mut task = TaskInfo::command(
         task_id,
@@ -49,6 +52,23 @@ pub fn task_info(launch: &Launch, secrets: &Secrets) -> Result<TaskInfo, String>
     let grace = app.task_kill_grace_period_seconds.map(Duration::from_secs);
     task.kill_policy = grace.map(|grace| KillPolicy { grace_period: Some(grace.into()) });
     Ok(task)
+}
+
+/// The host name and the image that the instance's predecessors had.
+fn add_lasting_parts(
+    container: &mut mesoform_mesos::ContainerInfo,
+    Launch { app, instance, service, .. }: &Launch,
+) {
+    let mut additions = app.additions();
+    if let Some(names) = &mut additions.names {
+        names.host_name = instance.number.map(|number| service.host_name(&app.id, number));
+    }
+    container.set_additions(&additions);
+    if let Some(docker) = container.docker.as_mut().filter(|it| it.force_pull_image != Some(true))
+        && let Some(image) = service.image_for(&docker.image)
+    {
+        docker.image.clone_from(image);
+    }
 }
 
 fn command(app: &AppDefinition, environment: BTreeMap<String, String>) -> CommandInfo {

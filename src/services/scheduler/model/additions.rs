@@ -1,7 +1,9 @@
 //! The labels that add to what a container can do in Marathon.
 
 use super::{AppDefinition, AppId, Problems, Volume};
-use mesoform_api::labels::{AWAITED, CHECK_HOST, FILL, NAMES, PLAIN, VOLUMES_OF};
+use mesoform_api::labels::{
+    AWAITED, CHECK_HOST, FILL, LASTING_ADDRESS, MAY_END, NAMES, PLAIN, VOLUMES_OF,
+};
 use mesoform_endpoints::names::group_names;
 use mesoform_mesos::{Additions, Fill, GroupNames};
 
@@ -15,6 +17,26 @@ impl AppDefinition {
 
     pub fn is_plain(&self) -> bool {
         PLAIN.get_or_default(&self.labels)
+    }
+
+    pub fn has_group_names(&self) -> bool {
+        self.is_app() && self.labels.contains_key(NAMES.name)
+    }
+
+    pub fn wants_lasting_address(&self) -> bool {
+        let is_on_overlay = |it: &super::Network| it.mode == super::NetworkMode::Bridge;
+        self.has_group_names()
+            && self.networks.iter().any(is_on_overlay)
+            && LASTING_ADDRESS.get_or_default(&self.labels)
+    }
+
+    pub fn may_end(&self) -> bool {
+        MAY_END.get_or_default(&self.labels)
+    }
+
+    /// Whether all its instances mount the volumes that a single one had before.
+    pub fn shares_own_volumes(&self) -> bool {
+        self.volumes_of().contains(&self.id)
     }
 
     /// The apps whose volumes it mounts.
@@ -38,13 +60,16 @@ impl AppDefinition {
 
     pub fn additions(&self) -> Additions {
         let names = match self.command_of() {
-            Some(app) => group_names(app.as_str(), &self.labels)
-                .map(|names| GroupNames { own: Vec::new(), ..names }),
+            Some(app) => group_names(app.as_str(), &self.labels).map(|names| GroupNames {
+                own: Vec::new(),
+                own_domain: None,
+                ..names
+            }),
             None => group_names(self.id.as_str(), &self.labels),
         };
         let fills =
             FILL.text(&self.labels).unwrap_or_default().lines().filter_map(Fill::parse).collect();
-        Additions { names, fills, shares_secrets: self.is_plain() }
+        Additions { names, fills, shares_secrets: self.is_plain(), may_end: self.may_end() }
     }
 
     /// The header `Host` of its checks, if that is not the address of the instance.
@@ -55,12 +80,25 @@ impl AppDefinition {
 
 pub(super) fn validate(app: &AppDefinition, problems: &mut Problems) {
     super::backup::validate(app, problems);
-    super::labels::check(&AWAITED, app, problems);
+    [AWAITED, LASTING_ADDRESS, MAY_END]
+        .iter()
+        .for_each(|label| super::labels::check(label, app, problems));
     let mut refuse =
         |label: &str, message: &str| problems.add(&format!("/labels/{label}"), message);
     let is_in_name = |c: char| c.is_ascii_alphanumeric() || "-._".contains(c);
     if app.check_host().is_some_and(|host| !host.chars().all(is_in_name)) {
         refuse(CHECK_HOST.name, "must be a host name without a port, such as shop.example.com");
+    }
+    if app.may_end()
+        && (!app.is_app()
+            || !app.needs_image()
+            || app.runs_on_every_agent()
+            || app.has_stable_index())
+    {
+        refuse(
+            MAY_END.name,
+            "works only for apps with an image, and excludes MESOFORM_EVERY_AGENT and MESOFORM_STABLE_INDEX",
+        );
     }
     let given = Vec::from_iter(
         LABELS
@@ -90,8 +128,10 @@ pub(super) fn validate(app: &AppDefinition, problems: &mut Problems) {
             "must be lines of the form `VOLUME/FOLDER=SOURCE`, where SOURCE is absolute, a name in the sandbox, or empty",
         );
     }
-    let is_other_app =
-        |text: &str| text.starts_with('/') && AppId::parse(text).is_ok_and(|owner| owner != app.id);
+    let is_other_app = |text: &str| {
+        text.starts_with('/')
+            && AppId::parse(text).is_ok_and(|owner| owner != app.id || !app.is_resident())
+    };
     if VOLUMES_OF
         .text(&app.labels)
         .is_some_and(|text| !text.split_whitespace().all(is_other_app) || app.runs_on_every_agent())

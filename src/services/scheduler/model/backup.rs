@@ -42,6 +42,7 @@ impl BackupMethod {
 impl AppDefinition {
     pub fn wants_backups(&self) -> bool {
         self.backup_methods().values().any(|method| *method != BackupMethod::None)
+            || self.shares_own_volumes() && self.default_backup_method() != BackupMethod::None
     }
 
     /// The method for the volumes of which the app says nothing else.
@@ -140,6 +141,7 @@ pub(super) fn validate(app: &AppDefinition, problems: &mut Problems) {
             format!("must be postgres, mysql, stop or live; or set {BACKUP_COMMAND} instead")
         }
         BackupMethod::None => "must not be empty".to_owned(),
+        BackupMethod::Stop | BackupMethod::Live if app.shares_own_volumes() => return,
         _ if !app.is_resident() => {
             "needs persistent volumes; set it on the app that has them".to_owned()
         }

@@ -96,6 +96,9 @@ pub struct Instance {
     /// Set while the instance has only its reservation, and no tasks.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stopped_at: Option<Timestamp>,
+    /// Decides its host name, if its app has `MESOFORM_NAMES`. Unlike an index, a replacement may have it at the same time.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub number: Option<usize>,
 }
 
 impl Instance {
@@ -202,6 +205,7 @@ impl Instance {
             index: None,
             ready_incarnation: None,
             needs_start_check: false,
+            number: None,
             stopped_at: None,
         }
     }

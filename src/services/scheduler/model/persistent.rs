@@ -117,7 +117,10 @@ impl AppDefinition {
     ) -> Result<(), Problems> {
         let (sizes, next_sizes) = (self.volume_sizes(), next.volume_sizes());
         let kept = sizes.keys().filter(|path| next_sizes.contains_key(*path)).count();
-        if kept == sizes.len() || kept > 0 && versions.any(|it| it.has_same_volumes(next)) {
+        if kept == sizes.len()
+            || next.shares_own_volumes()
+            || kept > 0 && versions.any(|it| it.has_same_volumes(next))
+        {
             return Ok(());
         }
         let paths: Vec<&str> = sizes.into_keys().collect();

@@ -15,6 +15,7 @@ use mesoform_http::SharedResponses;
 use mesoform_identity::Identity;
 use mesoform_mesos::agent_protocol::QuorumId;
 use mesoform_settings::SchedulerSettings;
+use mesoform_subnets::{LEASES_KEY, Leases};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{mpsc, watch};
@@ -129,11 +130,11 @@ impl LeaderLoop {
             let loaded = tokio::select! {
                 () = stop.cancelled() => None,
                 () = lost.cancelled() => None,
-                loaded = self.load(&leadership) => loaded,
+                (loaded, leases) = async { tokio::join!(self.load(&leadership), self.leases()) } => loaded.zip(Some(leases)),
             };
-            let state = match loaded {
-                Some(Ok(state)) => state,
-                Some(Err(error)) => {
+            let (state, leases) = match loaded {
+                Some((Ok(state), leases)) => (state, leases),
+                Some((Err(error), _)) => {
                     leadership.resign().await;
                     return Err(error);
                 }
@@ -146,7 +147,8 @@ impl LeaderLoop {
             );
             let stop_cause;
             let view;
-            (leadership, view, stop_cause) = self.run_engine(state, leadership, stop).await?;
+            (leadership, view, stop_cause) =
+                self.run_engine(state, &leases, leadership, stop).await?;
             match stop_cause {
                 StopCause::WriteFailed(error) if error.is_temporary() => {
                     if !self.serve_read_only(&leadership, view, &error, stop).await {
@@ -209,6 +211,21 @@ impl LeaderLoop {
             () = lost.cancelled() => false,
             confirmed = confirmed => confirmed,
         }
+    }
+
+    /// The subnets of the hosts. Retries while the quorum does not respond.
+    async fn leases(&self) -> Leases {
+        while self.settings.discovery.overlay.is_some() {
+            match self.coordination.get(LEASES_KEY).await {
+                Ok(entry) => {
+                    return entry
+                        .and_then(|it| serde_json::from_slice(&it.value).ok())
+                        .unwrap_or_default();
+                }
+                Err(_) => tokio::time::sleep(RETRY_DELAY).await,
+            }
+        }
+        Leases::default()
     }
 
     /// Loads the records, and retries while the quorum does not respond. `None`: the leadership has
@@ -275,6 +292,7 @@ impl LeaderLoop {
     async fn run_engine(
         &self,
         mut state: State,
+        leases: &Leases,
         leadership: Leadership,
         stop: &CancellationToken,
     ) -> Result<(Leadership, watch::Receiver<Arc<View>>, StopCause), SchedulerError> {
@@ -291,7 +309,12 @@ impl LeaderLoop {
         let (probe_sender, probe_queue) = mpsc::channel(MAX_PROBES);
         let inbox = Inbox { commands: command_queue, inputs: input_queue };
         let seed = Uuid::new_v4().as_u128();
-        let core = |now| Core::new(state, seed, now).with_routes(&self.settings.discovery);
+        let overlay = self.settings.discovery.overlay.and_then(|range| range.try_into().ok());
+        let core = |now| {
+            Core::new(state, seed, now)
+                .with_routes(&self.settings.discovery)
+                .with_overlay(overlay, leases)
+        };
         let engine = Engine::new(core, leadership, inbox, effects, probe_sender, view_sender);
         let probing = tokio::spawn(probes::run(probe_queue, inputs.clone(), end_of_term.clone()));
         let listing = agent_list::run(

@@ -158,6 +158,7 @@ pub fn instance(number: u16) -> Instance {
         index: None,
         is_draining: false,
         is_canary: false,
+        names: Vec::new(),
     }
 }
 

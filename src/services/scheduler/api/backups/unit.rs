@@ -49,10 +49,13 @@ pub struct Saved {
 impl Unit {
     /// All that the apps ask for.
     pub fn all(state: &State) -> Vec<Self> {
-        let held = state
-            .with_reservation()
-            .into_iter()
-            .filter(|it| it.claim() == Some(Claim::Held) && it.has_created_volumes());
+        let is_shared = |it: &Instance| {
+            it.has_usable_volumes()
+                && state.apps.get(&it.app).is_some_and(|app| app.shares_own_volumes())
+        };
+        let held = state.with_reservation().into_iter().filter(|it| {
+            (it.claim() == Some(Claim::Held) || is_shared(it)) && it.has_created_volumes()
+        });
         held.flat_map(|instance| Self::of(&instance, state)).collect()
     }
 

@@ -4,7 +4,7 @@ use super::bad_request;
 use crate::api::reply::ErrorResponse;
 use crate::api::request::{ApiRequest, app_id};
 use crate::core::State;
-use crate::model::{AppId, Instance, InstanceId, TaskId};
+use crate::model::{AppId, GroupId, Instance, InstanceId, TaskId};
 use mesoform_streams::agent::{IdPattern, TaskRef};
 use std::sync::Arc;
 
@@ -26,6 +26,8 @@ pub struct Target {
     short_name: Option<String>,
     /// Restricts the selection to this container of a pod.
     container: Option<String>,
+    /// Whether `app` is the path of a group, whose apps are selected.
+    is_group: bool,
 }
 
 impl Target {
@@ -64,7 +66,14 @@ impl Target {
     pub fn of_app(text: &str, state: &State) -> Result<Self, ErrorResponse> {
         let app = app_id(&[text.trim_start_matches('/')])?;
         let short_name = as_short_name(text).filter(|_| !state.apps.contains_key(&app));
-        Ok(Self { text: text.to_owned(), app: Some(app), task: None, short_name, container: None })
+        Ok(Self {
+            text: text.to_owned(),
+            app: Some(app),
+            task: None,
+            short_name,
+            container: None,
+            is_group: false,
+        })
     }
 
     pub fn of_task(text: &str) -> Self {
@@ -77,6 +86,19 @@ impl Target {
             task: Some(text.to_owned()),
             short_name,
             container: None,
+            is_group: false,
+        }
+    }
+
+    /// Lets the path of a group select its apps.
+    pub fn or_group(self, state: &State) -> Self {
+        match self
+            .app
+            .as_ref()
+            .is_some_and(|path| state.apps_in(&GroupId::with_path_of(path)).next().is_some())
+        {
+            true => Self { is_group: true, short_name: None, ..self },
+            false => self,
         }
     }
 
@@ -88,7 +110,10 @@ impl Target {
     pub fn matches(&self, task_id: &str) -> bool {
         let is_selected_instance = |(id, app): (InstanceId, AppId)| {
             let has_name = |name: &String| id.as_str().contains(&format!("{BEFORE_UUID}{name}"));
-            self.app == Some(app) || self.short_name.as_ref().is_some_and(has_name)
+            self.app
+                .as_ref()
+                .is_some_and(|own| *own == app || self.is_group && app.is_within(own.as_str()))
+                || self.short_name.as_ref().is_some_and(has_name)
         };
         let is_in = |name: &String| TaskId::parse(task_id).is_some_and(|it| it.container == name);
         self.container.as_ref().is_none_or(is_in)
@@ -111,7 +136,8 @@ impl Target {
 
     /// Patterns that match at least the selected tasks.
     pub fn patterns(&self) -> Vec<IdPattern> {
-        let app = self.app.iter().map(|app| format!("{}{BEFORE_UUID}", app.safe_path()));
+        let separator = if self.is_group { "_" } else { BEFORE_UUID };
+        let app = self.app.iter().map(|app| format!("{}{separator}", app.safe_path()));
         let short_name = self.short_name.iter().map(|name| format!("{BEFORE_UUID}{name}"));
         let task = self.task.iter().cloned().map(IdPattern::Equals);
         task.chain(app.map(IdPattern::StartsWith))
@@ -122,6 +148,11 @@ impl Target {
     /// The selected instances that have not ended, oldest first.
     pub fn instances(&self, state: &State) -> Vec<Arc<Instance>> {
         let mut instances = match &self.app {
+            Some(path) if self.is_group => state
+                .apps_in(&GroupId::with_path_of(path))
+                .flat_map(|app| state.instances_of(&app.id))
+                .cloned()
+                .collect(),
             Some(app) if self.is_app() => state.instances_of(app).cloned().collect(),
             _ => state.all_instances(),
         };
@@ -131,7 +162,7 @@ impl Target {
     }
 
     pub fn is_existing_app(&self, state: &State) -> bool {
-        self.app.as_ref().is_some_and(|app| state.apps.contains_key(app))
+        self.is_group || self.app.as_ref().is_some_and(|app| state.apps.contains_key(app))
     }
 
     /// The message for a target that selects nothing.

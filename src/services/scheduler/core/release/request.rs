@@ -41,6 +41,7 @@ pub struct Definitions {
     pub risks: Vec<Risk>,
     pub remove_first: Vec<AppId>,
     pub remove_last: Vec<AppId>,
+    pub project: Option<mesoform_api::projects::Project>,
 }
 
 #[derive(Debug, Clone, Default, PartialEq)]
@@ -102,12 +103,14 @@ impl Core {
     ) -> Result<CommandResult, Refusal> {
         // The plan must see the new secrets, but only an accepted release keeps them.
         let (before, secrets) = (self.state.secrets.clone(), definitions.secrets.clone());
+        let project = definitions.project.clone();
         let result = secrets.iter().try_for_each(|change| self.state.set_secret(change, now.wall));
         let result = result.and_then(|()| self.release(definitions, force, dry_run, now, output));
         if dry_run || result.is_err() {
             self.state.secrets = before;
         } else {
             secrets.iter().for_each(|change| self.write_secret(&change.after.name, output));
+            project.into_iter().for_each(|project| self.store_project(project, output));
             output.atomic_ops = output.ops.len();
         }
         result.map(|result| CommandResult::Deployed(Box::new(result)))

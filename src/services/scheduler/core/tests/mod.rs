@@ -33,6 +33,7 @@ mod route_holders;
 mod run_kinds;
 mod second_release;
 mod secrets;
+mod services;
 mod serving;
 mod shared_volumes;
 mod simulation;

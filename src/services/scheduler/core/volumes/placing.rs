@@ -112,10 +112,16 @@ impl Core {
         let ports = released.reserve_preferring(app, &stopped.ports, &mut self.random)?;
         let instance = new_instance(stopped.id.clone(), app, &released.offer, ports, now.wall);
         let index = self.free_indexes(app).next().map(|free| stopped.index.unwrap_or(free));
+        let number = self.free_numbers(app).next().map(|free| stopped.number.unwrap_or(free));
         let incarnation = self.state.next_incarnation(stopped, now);
         let has_all_volumes = reservation.is_in(&reserved);
-        let instance =
-            Arc::new(Instance { index, incarnation, reservation: Some(reservation), ..instance });
+        let instance = Arc::new(Instance {
+            index,
+            number,
+            incarnation,
+            reservation: Some(reservation),
+            ..instance
+        });
         offer_plan.offer = released.offer;
         offer_plan.operations.extend(resize(&reserved, &instance, app));
         if !has_all_volumes {

@@ -42,7 +42,9 @@ impl State {
     /// already.
     pub fn volumes_left_by(&self, change: &AppChange) -> Vec<String> {
         let (before, after) = (change.before.as_deref(), change.after.as_deref());
-        if before.zip(after).is_some_and(|(before, after)| before.has_same_volumes(after)) {
+        if before.zip(after).is_some_and(|(before, after)| before.has_same_volumes(after))
+            || after.is_some_and(AppDefinition::shares_own_volumes)
+        {
             return Vec::new();
         }
         let describe = |(instance, volume): (&Instance, &LocalVolume)| {

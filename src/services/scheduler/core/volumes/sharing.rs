@@ -91,6 +91,7 @@ impl State {
             instance,
             app: app.clone(),
             secrets: self.secrets.clone(),
+            service: self.service(&app.command_of().unwrap_or_else(|| app.id.clone())),
             shared_volumes: mounted.cloned().collect(),
         }
     }
@@ -125,7 +126,9 @@ impl State {
         let mut users =
             Vec::from_iter(users.map(|app| app.command_of().unwrap_or(app.id.clone()).to_string()));
         users.dedup();
-        if users.contains(&owner.to_string()) {
+        if users.contains(&owner.to_string())
+            && !self.apps.get(owner).is_some_and(|it| it.shares_own_volumes())
+        {
             return Err(Refusal::Conflict(format!(
                 "a command of {owner} uses its volumes; nothing was deleted. `mesoform app show {owner}` lists it"
             )));

@@ -86,6 +86,7 @@ impl Core {
             Arc::new(Instance {
                 goal: old.goal,
                 index: old.index,
+                number: old.number,
                 stopped_at: old.stopped_at,
                 ..new
             }),

@@ -33,6 +33,7 @@ pub fn launch(fields: Value, ports: &[u16]) -> Launch {
         instance: Arc::new(instance),
         app: Arc::new(app),
         secrets: Default::default(),
+        service: Default::default(),
         shared_volumes: Vec::new(),
     }
 }

@@ -18,6 +18,7 @@ fn group(pod: &Value, ports: &[u16]) -> Value {
         instance: Arc::new(instance),
         app: app.clone(),
         secrets: Default::default(),
+        service: Default::default(),
         shared_volumes: Vec::new(),
     };
     let secrets = Secrets::new(dir.path().to_owned());

@@ -3,6 +3,7 @@
 mod problems;
 
 use crate::api::{Backups, LeaderHandle, Monitoring, Role, SafeguardsFile, keep_output};
+use crate::core::Command;
 use crate::feed::EndpointFeed;
 use crate::model::{AppId, Timestamp};
 use mesoform_alerts::{Notifier, Observation};
@@ -68,6 +69,19 @@ impl Monitor {
             let began = Instant::now();
             SafeguardsFile(self.settings.safeguards_file()).store(handle).await;
             let facts = self.facts(handle, leading_since.elapsed() > SEARCH_TIME).await;
+            let containers = Vec::from_iter(
+                facts
+                    .followers
+                    .iter()
+                    .flat_map(|all| all.iter())
+                    .flat_map(|(.., it)| it.containers.clone()),
+            );
+            if !containers.is_empty() {
+                // Agents repeat them until the table has their names.
+                let _ = handle
+                    .execute_from(Default::default(), Command::AdoptContainers(containers))
+                    .await;
+            }
             let objects = facts.agents.len()
                 + facts.view.state.apps.len()
                 + facts.view.state.jobs.all().count();

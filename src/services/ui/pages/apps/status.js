@@ -16,6 +16,7 @@ export const STATES = new Map([
   ["running", "good"],
   ["idle", "idle"],
   ["suspended", "idle"],
+  ["finished", "idle"],
   ["removing", "idle"],
 ]);
 

@@ -1,7 +1,7 @@
 //! Waits for the end of a container, also while its engine restarts or hangs.
 
 use super::streams::Sinks;
-use crate::engine::{Engine, EngineError, RETRY_PAUSE};
+use crate::engine::{Engine, EngineError, REQUEST_TIMEOUT, RETRY_PAUSE};
 use crate::executor::events::{Event, EventSender, Failure};
 use crate::executor::oom::out_of_memory_message;
 use crate::executor::{FailureReason, tree};
@@ -12,6 +12,7 @@ use futures::StreamExt as _;
 use jiff::Timestamp;
 use mesoform_backoff::Backoff;
 use std::collections::HashMap;
+use std::process::{Command, Stdio};
 use std::time::Duration;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
@@ -46,6 +47,41 @@ pub enum ContainerExit {
     Removed,
     /// The container's processes have ended, and the engine that knows the exit status stays down.
     EngineDown,
+}
+
+impl ContainerExit {
+    /// Whether a status of 0 may only be the answer to a shutdown. systemd and Docker stop containers without their executor.
+    pub async fn is_stop_by_host(self, engine: &Engine) -> bool {
+        let Self::Exited { code: 0, during_outage, .. } = self else { return false };
+        let asked =
+            tokio::time::timeout(REQUEST_TIMEOUT, tokio::task::spawn_blocking(is_host_stopping))
+                .await;
+        let is_stopping = !matches!(asked, Ok(Ok(false)));
+        during_outage || is_stopping || engine.is_podman().await.is_err()
+    }
+}
+
+/// Whether systemd has a job for the shutdown, or for the engine.
+fn is_host_stopping() -> bool {
+    let mut list = Command::new("systemctl");
+    list.args([
+        "list-jobs",
+        "--no-legend",
+        "shutdown.target",
+        "docker.service",
+        "containerd.service",
+    ]);
+    let Ok(mut child) = list.stdout(Stdio::piped()).stderr(Stdio::null()).spawn() else {
+        return false;
+    };
+    let jobs = child
+        .stdout
+        .take()
+        .and_then(|output| std::io::read_to_string(output).ok())
+        .unwrap_or_default();
+    // The executor's main loop may have reaped it.
+    let _ = child.wait();
+    jobs.contains(|it: char| it.is_ascii_digit())
 }
 
 /// The first process of a container, if it runs on this host. An engine in a virtual machine reports pids that belong to

@@ -6,7 +6,7 @@ use super::first_process::FirstProcess;
 use super::shell::CommandShell;
 use super::streams::{OutputStream, Sinks, attach};
 use super::{DesiredState, body, checked_mounts, create, exec, image, open_files, overlay, owner};
-use super::{fill, group_network};
+use super::{dns_relay, fill, group_network};
 use crate::container::{Container, ManagedFolder, pause};
 use crate::engine::{
     Engine, EngineError, REQUEST_TIMEOUT, RETRY_PAUSE, SLOW_REQUEST_TIMEOUT, SocketState,
@@ -249,6 +249,9 @@ impl Job {
         let mut work = JoinSet::new();
         let limit = self.container.memory_limit();
         work.spawn(watch_memory(engine.clone(), name.clone(), limit, self.events.clone()));
+        if let Some((pid, server)) = pid.zip(self.container.dns_relay) {
+            work.spawn(dns_relay::run(pid, server));
+        }
         // The state for which the last signal was sent.
         let mut signalled = DesiredState::Run;
         let end = {
@@ -276,6 +279,13 @@ impl Job {
         };
         if let Some(process) = first_process {
             process.ensure_ended().await;
+        }
+        if self.container.may_end
+            && signalled == DesiredState::Run
+            && end.is_stop_by_host(&engine).await
+        {
+            let message = "the task's container was stopped with its host or its engine".into();
+            return Ended { outcome: Outcome::Lost, message, reason: None };
         }
         self.describe_end(end)
     }
@@ -427,6 +437,8 @@ mod tests {
             group_network: None,
             fills: Vec::new(),
             shares_secrets: false,
+            may_end: false,
+            dns_relay: None,
             engine: socket,
             name: "c".into(),
             image: ImageName::parse("app").unwrap(),

@@ -13,6 +13,7 @@
 mod body;
 mod checked_mounts;
 mod create;
+mod dns_relay;
 mod error;
 mod exec;
 mod exit;

@@ -89,7 +89,7 @@ impl Query {
             false => serde_json::from_slice(&request.body)
                 .map_err(|error| ErrorResponse::bad_json(&error))?,
         };
-        let target = Target::of(request, state)?;
+        let target = Target::of(request, state)?.or_group(state);
         Ok(Self {
             streams,
             from: number(request, "tail")?.map_or(ReadFrom::Start, ReadFrom::Tail),

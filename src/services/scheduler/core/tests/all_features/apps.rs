@@ -37,6 +37,8 @@ pub enum Feature {
     Retention,
     /// A command before each release, which fails for every fifth.
     PreDeploy,
+    /// As from a Compose file: an image, a lasting address and lasting host names.
+    Service,
 }
 
 #[derive(Debug, Clone)]
@@ -116,11 +118,17 @@ impl App {
         features.retain(|_| random.one_in(2));
         features.extend(is_pod.then_some(Pod));
         features.extend((!is_pod && random.one_in(3)).then_some(PreDeploy));
+        features.extend((!is_pod && features.len().is_multiple_of(2)).then_some(Service));
         Self { id: id(&format!("/app{number}")), kind, features }
     }
 
     pub fn has(&self, feature: Feature) -> bool {
         self.features.contains(&feature)
+    }
+
+    pub fn may_end(&self) -> bool {
+        self.has(Feature::Service)
+            && matches!(self.kind, Kind::Plain | Kind::Volume | Kind::Singleton)
     }
 
     pub fn has_checks(&self) -> bool {
@@ -164,7 +172,7 @@ impl App {
         let list = |feature, item: Value| Vec::from_iter(self.has(feature).then_some(item));
         let volume =
             persistent.map(|it| json!({ "containerPath": "data", "mode": "RW", "persistent": it }));
-        json!({
+        let mut app = json!({
             "id": self.id, "cmd": "run", "cpus": cpus, "instances": instances, "labels": self.labels(release),
             "constraints": typo.map(|it| ["rack", "IS", it]).as_slice(),
             "upgradeStrategy": upgrade, "unreachableStrategy": unreachable,
@@ -174,7 +182,12 @@ impl App {
             "env": { "RELEASE": release.number.to_string() }, "secrets": { "db": { "source": "password" }, "key": { "source": secret_name(release.number) } },
             "fetch": [{ "uri": file_uri(Digest::of(&release.number.to_le_bytes())), "destPath": "file" }],
             "dependencies": list(Feature::Dependency, json!("/app0")),
-        })
+        });
+        if self.has(Feature::Service) {
+            app["networks"] = json!([{ "mode": "container/bridge" }]);
+            app["container"] = json!({ "docker": { "image": "web" }, "volumes": volume.as_slice(), "portMappings": [{ "name": "default", "containerPort": 80, "hostPort": 0 }] });
+        }
+        app
     }
 
     fn labels(&self, release: Release) -> Value {
@@ -203,6 +216,10 @@ impl App {
         }
         if self.has(Feature::PreDeploy) {
             labels["MESOFORM_PRE_DEPLOY"] = "migrate".into();
+        }
+        if self.has(Feature::Service) {
+            labels["MESOFORM_NAMES"] = self.id.safe_path().into();
+            labels["MESOFORM_MAY_END"] = self.may_end().to_string().into();
         }
         if self.has(Feature::Priority) {
             labels["MESOFORM_PRIORITY"] = "5".into();

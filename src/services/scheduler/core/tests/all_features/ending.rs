@@ -39,6 +39,7 @@ impl Scenario<'_> {
             scenario.delete_volumes(|instance| view.lacks_volumes(instance));
             scenario.has_converged()
         });
+        self.end_services();
         (0..self.apps.len()).for_each(|app| self.perform(&Step::Remove(app)));
         self.run_until("a reservation or a task leaks", |scenario| {
             scenario.delete_volumes(|_| true);
@@ -47,6 +48,20 @@ impl Scenario<'_> {
                 && cluster.state().with_reservation().is_empty()
                 && cluster.tasks.values().all(|task| task.definition.id.is_job_run())
         });
+    }
+
+    /// Instances that end with 0 stay ended, also under the next leader.
+    fn end_services(&mut self) {
+        let Some(app) = self.apps.iter().find(|app| app.may_end()) else { return };
+        for task in self.cluster.tasks_where(|it| it.definition.id == app.id) {
+            self.end_task(&task, mesoform_mesos::TaskState::Finished);
+        }
+        self.rules.forget_rooms();
+        self.cluster.failover();
+        self.run(3);
+        if self.cluster.first_tasks(&app.id).count() > 0 {
+            self.rules.report("an instance that has finished starts again", &app.id);
+        }
     }
 
     fn run_until(&mut self, rule: &'static str, is_done: impl Fn(&mut Self) -> bool) {

@@ -9,6 +9,7 @@
 mod apps;
 mod clients;
 mod ending;
+mod identities;
 mod rules;
 mod scenario;
 mod steps;

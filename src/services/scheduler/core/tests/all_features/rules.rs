@@ -46,6 +46,7 @@ pub struct Rules<'a> {
     holders: BTreeMap<String, String>,
     /// The apps of that check.
     published: Vec<Arc<mesoform_endpoints::App>>,
+    identities: super::identities::Identities,
 }
 
 /// What earlier checks have seen of an app.
@@ -129,6 +130,7 @@ impl<'a> Rules<'a> {
         if matches!(step, Step::Restore) {
             self.restored_at = cluster.now().wall;
             self.holders.clear();
+            self.identities = Default::default();
             self.published.clear();
         }
     }
@@ -160,6 +162,9 @@ impl<'a> Rules<'a> {
             self.histories.insert(app.id.clone(), history);
         }
         self.check_reader(cluster);
+        if let Err((rule, app)) = self.identities.check(cluster, &view.state) {
+            self.report(rule, app);
+        }
         for (_, event) in view.events.since(self.events.1) {
             if let Event::DeploymentEnded { deployment, succeeded: true } = &**event {
                 self.check_success(deployment, &view);

@@ -29,7 +29,9 @@ impl Simulation {
         let records = self.records.iter().map(|(k, v)| (k.as_str(), v.as_bytes()));
         let mut state = State::load(records).unwrap();
         state.quorum_id = self.quorum_id;
-        self.core = Core::new(state, self.seed, self.now).with_routes(&super::discovery());
+        self.core = Core::new(state, self.seed, self.now)
+            .with_routes(&super::discovery())
+            .with_overlay(super::OVERLAY.parse().ok(), &Default::default());
         self.connect()
     }
 

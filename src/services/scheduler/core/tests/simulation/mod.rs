@@ -119,7 +119,9 @@ impl Simulation {
             reserved: Resources::new(),
         };
         let mut simulation = Self {
-            core: Core::new(State::default(), 7, now).with_routes(&discovery()),
+            core: Core::new(State::default(), 7, now)
+                .with_routes(&discovery())
+                .with_overlay(OVERLAY.parse().ok(), &Default::default()),
             records: BTreeMap::new(),
             agents: (0..count).map(agent).collect(),
             tasks: BTreeMap::new(),
@@ -157,3 +159,6 @@ impl Simulation {
 pub fn discovery() -> mesoform_settings::DiscoverySettings {
     mesoform_settings::DiscoverySettings { routes: Some(Default::default()), ..Default::default() }
 }
+
+/// Its last subnet is for services.
+pub const OVERLAY: &str = "10.32.0.0/20";

@@ -1,0 +1,82 @@
+//! What the cluster remembers about a Compose project, so that each checkout deploys it in the same way.
+
+use crate::Timestamp;
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The command line writes it with each release. Schedulers keep it in this form, while its group has apps or volumes.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(default, rename_all = "camelCase")]
+pub struct Project {
+    /// The id of its group.
+    pub group: String,
+    pub origin: Origin,
+    /// The id of each service's app.
+    pub services: BTreeMap<String, String>,
+    /// What each writable path means.
+    pub paths: BTreeMap<String, PathChoice>,
+    /// By the name in the file.
+    pub images: BTreeMap<String, ResolvedImage>,
+    /// The names of the variables that had a value.
+    pub variables: BTreeSet<String>,
+    /// Whether `.env` or a file in its place was read.
+    pub had_env_file: bool,
+}
+
+/// Where the files of a project are from.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(default, rename_all = "camelCase")]
+pub struct Origin {
+    /// Those of its git repository, as `HOST/PATH`, without credentials.
+    pub remotes: BTreeSet<String>,
+    /// The commits without a parent. A shallow clone does not know them.
+    pub first_commits: BTreeSet<String>,
+    /// The project's folder within the repository; null outside of git.
+    pub folder: Option<String>,
+    /// The folder above the project's, if the project is named after a folder that many repositories have, such as `docker`.
+    pub parent: Option<String>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(default, rename_all = "camelCase")]
+pub struct PathChoice {
+    pub meaning: PathMeaning,
+    /// False if it is only a guess.
+    pub is_chosen: bool,
+    /// The `containerPath` of the volume that has the data.
+    pub volume: Option<String>,
+}
+
+names! {
+    PathMeaning {
+        Send = "send",
+        Copy = "copy",
+        Empty = "empty",
+        Host = "host",
+    }
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(default, rename_all = "camelCase")]
+pub struct ResolvedImage {
+    pub digest: String,
+    pub resolved_at: Timestamp,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(default, rename_all = "camelCase")]
+pub struct ProjectStatus {
+    /// Null for a new project, and for one that only version 0.4 has deployed.
+    pub project: Option<Project>,
+    /// By app: the image with its digest, where the definition has only a tag.
+    pub running_images: BTreeMap<String, String>,
+    /// The lasting address of each app.
+    pub addresses: BTreeMap<String, String>,
+    /// Whether this cluster gives services lasting addresses.
+    pub has_addresses: bool,
+}

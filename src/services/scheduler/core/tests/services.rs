@@ -1,0 +1,53 @@
+use super::simulation::{Simulation, id};
+use crate::core::Command;
+use mesoform_mesos::TaskState;
+use serde_json::json;
+
+const WEB: &str = "/shop/web";
+
+fn run(simulation: &mut Simulation) -> &mut Simulation {
+    (0..4).for_each(|_| _ = simulation.wait(5.0).launch());
+    simulation
+}
+
+fn with_service() -> Simulation {
+    let mut simulation = Simulation::with_agents(3);
+    for agent in &mut simulation.agents {
+        agent.attributes.insert("containerizers".into(), "docker".into());
+    }
+    run(simulation.create(json!({
+        "id": WEB, "instances": 2, "container": { "docker": { "image": "web" } },
+        "labels": { "MESOFORM_NAMES": "web", "MESOFORM_MAY_END": "true" },
+        "networks": [{ "mode": "container/bridge" }],
+    })));
+    simulation
+}
+
+fn end_one(simulation: &mut Simulation, state: TaskState) -> &mut Simulation {
+    let task = simulation.tasks_where(|_| true).remove(0);
+    run(simulation.set_task_state(&task, state))
+}
+
+#[test]
+fn replacements_get_the_host_names_of_their_predecessors() {
+    let expect_names = |simulation: &Simulation| {
+        let state = simulation.state();
+        let mut names =
+            Vec::from_iter(simulation.tasks.values().flat_map(|it| state.names_of(&it.instance)));
+        names.sort();
+        assert_eq!(names, ["shop-web-1", "shop-web-2"]);
+    };
+    let simulation = &mut with_service();
+    expect_names(end_one(simulation, TaskState::Failed));
+    simulation.failover().put(WEB, json!({ "cmd": "other" })).unwrap();
+    expect_names(run(simulation).expect_deployed());
+}
+
+#[test]
+fn only_its_own_end_with_0_is_final_until_a_restart() {
+    let simulation = &mut with_service();
+    end_one(simulation, TaskState::Killed).expect_running(WEB, 2);
+    run(end_one(simulation, TaskState::Finished).failover()).expect_running(WEB, 1);
+    simulation.command(Command::Restart { app: id(WEB), force: false }).unwrap();
+    run(simulation).expect_running(WEB, 2).expect_deployed();
+}
