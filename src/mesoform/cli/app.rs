@@ -39,7 +39,7 @@ pub enum AppAction {
     /// Show an app with its addresses, instances and problems
     #[command(aliases = ["status", "describe"])]
     Show {
-        /// Id of the app
+        /// Id of the app, or of a group such as a Compose project
         id: String,
         #[command(flatten)]
         api: ApiOptions,
@@ -60,7 +60,7 @@ pub enum AppAction {
     Autoscale(AutoscaleArgs),
     /// Replace all instances of an app, as its upgradeStrategy allows
     Restart {
-        /// Id of the app
+        /// Id of the app, or of a group such as a Compose project
         id: String,
         #[command(flatten)]
         change: ChangeOptions,
@@ -184,6 +184,9 @@ pub struct DeployArgs {
     /// Remove the project's apps whose services the files lack; their volumes stay
     #[arg(long, help_heading = COMPOSE)]
     pub remove_orphans: bool,
+    /// Look the tags of images up again, and update the services whose images have changed
+    #[arg(long, help_heading = COMPOSE)]
+    pub pull: bool,
 }
 
 const COMPOSE: &str = "Compose files";
@@ -216,6 +219,12 @@ pub struct ComposeOptions {
     /// Give the service a public name at the load balancer, for its first port or for this one in the container
     #[arg(long, value_name = "SERVICE[:PORT]", value_delimiter = ',', value_parser = parse_service, help_heading = COMPOSE)]
     pub publish: Vec<(String, Option<u16>)>,
+    /// Open the service's ports as they are written, on its host and for everyone
+    #[arg(long, value_name = "SERVICE", value_delimiter = ',', help_heading = COMPOSE)]
+    pub open: Vec<String>,
+    /// Deploy only this service, and those that it depends on
+    #[arg(long, value_name = "NAME", value_delimiter = ',', help_heading = COMPOSE)]
+    pub service: Vec<String>,
 }
 
 fn parse_service(text: &str) -> Result<(String, Option<u16>), &'static str> {
@@ -268,7 +277,7 @@ fn parse_demand(text: &str) -> Result<f64, &'static str> {
 
 #[derive(Debug, Args)]
 pub struct RollbackArgs {
-    /// Id of the app
+    /// Id of the app, or of a group such as a Compose project
     pub id: String,
     /// One of the versions that `app show` lists, or its start [default: the previous ready one]
     #[arg(id = "app_version", value_name = "VERSION")]

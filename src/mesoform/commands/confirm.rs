@@ -12,7 +12,7 @@ pub struct Confirmation {
 
 /// Asks on a separate thread, so that Ctrl-C works meanwhile.
 pub async fn confirm(question: Confirmation) -> bool {
-    tokio::task::spawn_blocking(move || read_confirmation(&question)).await.unwrap_or(false)
+    ask(question.lines, question.question).await == Some(question.answer)
 }
 
 /// Asks whether to accept the consequences in `lines`. Without any, or without a terminal, the answer is yes.
@@ -38,24 +38,27 @@ pub async fn confirm_beside_input(line: String) -> Option<bool> {
     Some(tokio::task::spawn_blocking(read).await.unwrap_or(false))
 }
 
+/// Returns the answer to an open question; `None` at the end of the input.
+pub async fn ask(lines: Vec<String>, question: String) -> Option<String> {
+    tokio::task::spawn_blocking(move || read_answer(&lines, &question)).await.ok()?
+}
+
 /// Whether a person can see a question, and answer it.
 pub fn has_terminal() -> bool {
     std::io::stdin().is_terminal() && std::io::stderr().is_terminal()
 }
 
-/// Without a terminal, the answer is no.
-fn read_confirmation(question: &Confirmation) -> bool {
-    for line in &question.lines {
+/// Without a terminal, there is no answer.
+fn read_answer(lines: &[String], question: &str) -> Option<String> {
+    for line in lines {
         print(&format!("{}\n", one_line(line)));
     }
     if !std::io::stdin().is_terminal() {
         print("standard input is not a terminal; use --yes to confirm\n");
-        return false;
+        return None;
     }
-    print(&format!("{}: ", one_line(&question.question)));
-    let mut answer = String::new();
-    let read = std::io::stdin().lock().read_line(&mut answer);
-    read.is_ok() && answer.trim() == question.answer
+    print(&format!("{}: ", one_line(question)));
+    Some(std::io::stdin().lock().lines().next()?.ok()?.trim().to_owned())
 }
 
 /// Locks stderr only while it writes, not while waiting for the answer, so that the Ctrl-C handler can print.

@@ -99,8 +99,7 @@ impl Build {
             secrets: secrets.and_then(|it| it.canonicalize().ok()),
             tar: tar::Builder::new(writer),
         };
-        packer.tar.follow_symlinks(false);
-        packer.tar.sparse(false);
+
         packer.add_content(Path::new(""))?;
         let mut header = tar::Header::new_gnu();
         header.set_size(dockerfile.len() as u64);
@@ -111,6 +110,25 @@ impl Build {
 }
 
 impl<W: Write> Packer<'_, W> {
+    /// All files belong to root, as when an engine reads the folder itself. BuildKit keeps the owners of an archive.
+    fn add_entry(&mut self, path: &Path, name: &Path) -> io::Result<()> {
+        let (metadata, mut header) = (path.symlink_metadata()?, tar::Header::new_gnu());
+        header.set_metadata(&metadata);
+        header.set_uid(0);
+        header.set_gid(0);
+        if metadata.is_symlink() {
+            self.tar.append_link(&mut header, name, path.read_link()?)
+        } else if metadata.is_dir() {
+            self.tar.append_data(&mut header, name, io::empty())
+        } else {
+            self.tar.append_data(
+                &mut header,
+                name,
+                io::Read::take(std::fs::File::open(path)?, metadata.len()),
+            )
+        }
+    }
+
     fn add_content(&mut self, folder: &Path) -> io::Result<()> {
         let whole = self.root.join(folder);
         if folder.iter().count() > MAX_DEPTH {
@@ -137,7 +155,7 @@ impl<W: Write> Packer<'_, W> {
                 .rfind(|rule| rule.pattern.is_match(&text))
                 .is_none_or(|rule| rule.exception.is_some());
             if is_sent {
-                self.tar.append_path_with_name(&path, &name).map_err(|error| at(&path, &error))?;
+                self.add_entry(&path, &name).map_err(|error| at(&path, &error))?;
             }
             let mut exceptions = self.rules.iter().filter_map(|rule| rule.exception.as_deref());
             if kind.is_dir()

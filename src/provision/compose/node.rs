@@ -137,7 +137,7 @@ impl Node {
 }
 
 fn parse_seconds(mut text: &str) -> Option<u64> {
-    const UNITS: [(&str, f64); 7] = [
+    const UNITS: [(&str, f64); 9] = [
         ("ns", 1e-9),
         ("us", 1e-6),
         ("µs", 1e-6),
@@ -145,6 +145,8 @@ fn parse_seconds(mut text: &str) -> Option<u64> {
         ("s", 1.0),
         ("m", 60.0),
         ("h", 3600.0),
+        ("d", 86_400.0),
+        ("w", 604_800.0),
     ];
     let mut total = 0.0;
     while !matches!(text, "" | "0") {

@@ -17,12 +17,29 @@ pub struct Remark {
     pub message: String,
 }
 
+/// A place that needs a variable, or an optional `env_file`.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct VariableUse {
+    pub name: String,
+    pub found: Found,
+    pub at: Place,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Found {
+    Value,
+    EmptyValue,
+    Default,
+    Nothing,
+}
+
 /// In the order of the lines, and only once for all uses of an anchor.
 #[derive(Debug, Default)]
 pub struct Remarks {
     errors: RefCell<BTreeSet<Remark>>,
     warnings: RefCell<BTreeSet<Remark>>,
     taken_warnings: RefCell<BTreeSet<Remark>>,
+    variable_uses: RefCell<BTreeSet<VariableUse>>,
 }
 
 impl Remarks {
@@ -51,5 +68,29 @@ impl Remarks {
     pub fn take_warnings(&self) -> Vec<Remark> {
         let mut taken = self.taken_warnings.borrow_mut();
         self.warnings.take().into_iter().filter(|warning| taken.insert(warning.clone())).collect()
+    }
+
+    pub(crate) fn note_variable(
+        &self,
+        at: &Place,
+        name: &str,
+        value: Option<&str>,
+        has_default: bool,
+    ) {
+        let found = match value {
+            Some("") => Found::EmptyValue,
+            Some(_) => Found::Value,
+            None if has_default => Found::Default,
+            None => Found::Nothing,
+        };
+        self.variable_uses.borrow_mut().insert(VariableUse {
+            name: name.to_owned(),
+            found,
+            at: at.clone(),
+        });
+    }
+
+    pub(crate) fn take_variable_uses(&self) -> BTreeSet<VariableUse> {
+        self.variable_uses.take()
     }
 }

@@ -10,7 +10,7 @@ use anyhow::bail;
 use mesoform_api::risks::OpenRisks;
 
 pub async fn run(args: DeployArgs) -> anyhow::Result<Exit> {
-    if args.compose != ComposeOptions::default() || args.remove_orphans {
+    if args.compose != ComposeOptions::default() || args.remove_orphans || args.pull {
         bail!("the options for Compose files need one as the first FILE");
     }
     let Files { mut definitions, mut jobs, mut mistakes, mut warnings, .. } =

@@ -196,6 +196,11 @@ impl Printer<'_> {
     }
 
     fn add_instance(&mut self, task: String, name: String, host: String, has_ended: bool) {
+        // In the logs of a group, each line also names its app.
+        let group = format!("{}_", self.args.id.trim_matches('/').replace('/', "_"));
+        let member = task.strip_prefix(&group).and_then(|rest| rest.rsplit_once(".instance-"));
+        let name =
+            member.map_or(name.clone(), |(app, _)| format!("{} {name}", app.replace('_', "/")));
         let prefix = match self.args.no_prefix {
             true => String::new(),
             false => {

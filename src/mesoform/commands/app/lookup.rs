@@ -1,9 +1,12 @@
 //! Finds the app that the user means.
 
 use super::status::{self, Detail};
-use crate::commands::api::ApiClient;
+use crate::commands::api::{ApiClient, ErrorResponse};
 use anyhow::anyhow;
+use mesoform_api::Route as _;
 use mesoform_api::apps::AppStatus;
+use mesoform_api::projects::ProjectStatus;
+use mesoform_api::routes::ShowProject;
 use mesoform_inventory::closest_name;
 
 const MAX_SUGGESTIONS: usize = 5;
@@ -25,12 +28,37 @@ pub fn is_at(app: &str, path: &str) -> bool {
 /// # Errors
 /// The app does not exist. The message names similar ones.
 pub async fn find_app(client: &ApiClient, id: &str) -> anyhow::Result<AppStatus> {
-    let id = absolute(id);
+    let id = absolute(&resolve(client, id).await);
     let apps = status::read(client, &[&id], Detail::Instances).await?;
     match apps.into_iter().find(|app| app.id == id && app.version.is_some()) {
         Some(app) => Ok(app),
         None => Err(not_found(client, &id).await),
     }
+}
+
+/// A cluster of version 0.4 knows no project.
+pub async fn project(client: &ApiClient, group: &str) -> anyhow::Result<ProjectStatus> {
+    match client.ask(ShowProject.at(&[group.trim_start_matches('/')])).await {
+        Err(error) if error.downcast_ref().is_some_and(ErrorResponse::is_unknown_route) => {
+            Ok(ProjectStatus::default())
+        }
+        result => result,
+    }
+}
+
+/// Turns `PROJECT` and `PROJECT/SERVICE`, as a Compose file spells them, into an id. Any other text stays.
+pub async fn resolve(client: &ApiClient, text: &str) -> String {
+    let path = text.trim_matches('/');
+    let (name, service) = path.split_once('/').unwrap_or((path, ""));
+    if service.is_empty() && !name.contains('_') || name.contains('.') {
+        return text.to_owned();
+    }
+    let found = project(client, &name.replace('_', "-")).await.ok().and_then(|it| it.project);
+    found
+        .and_then(
+            |mut it| if service.is_empty() { Some(it.group) } else { it.services.remove(service) },
+        )
+        .unwrap_or_else(|| text.to_owned())
 }
 
 /// The error for an absolute `id` that no app has.

@@ -13,6 +13,7 @@ mod deploy;
 mod events;
 mod exec;
 mod goal;
+mod group;
 mod history;
 mod list;
 mod locked;
@@ -37,6 +38,7 @@ use super::risks::Consent;
 use super::session::Session;
 use crate::cli::{ApiOptions, AppAction, ChangeOptions};
 use crate::exit::Exit;
+use group::Group;
 
 pub async fn run(mut action: AppAction) -> anyhow::Result<Exit> {
     if let AppAction::Deploy(args) = &mut action {
@@ -47,7 +49,13 @@ pub async fn run(mut action: AppAction) -> anyhow::Result<Exit> {
         AppAction::Deploy(args) => deploy::run(args).await,
         AppAction::Convert(args) => compose::convert(&args),
         AppAction::List { group, api } => list::run(&Session::new(&api).await?, group).await,
-        AppAction::Show { id, api } => show::run(&Session::new(&api).await?, &id).await,
+        AppAction::Show { id, api } => {
+            let session = &Session::new(&api).await?;
+            match Group::find(session, &id).await? {
+                Some(group) => group.show().await,
+                None => show::run(session, &id).await,
+            }
+        }
         AppAction::Scale { id, instances, change, api } => {
             make_change(&api, &change, false, async |it| {
                 scale::run(it, &id, instances, &change).await
@@ -56,15 +64,21 @@ pub async fn run(mut action: AppAction) -> anyhow::Result<Exit> {
         }
         AppAction::Autoscale(args) => autoscale::run(&Session::new(&args.api).await?, &args).await,
         AppAction::Restart { id, change, api } => {
-            make_change(&api, &change, false, async |it| scale::restart(it, &id, &change).await)
-                .await
+            make_change(&api, &change, false, async |it| match Group::find(it, &id).await? {
+                Some(group) => group.restart(&change).await,
+                None => scale::restart(it, &id, &change).await,
+            })
+            .await
         }
         AppAction::Promote { id, wait, api } => {
             scale::promote(&Session::new(&api).await?, &id, wait).await
         }
         AppAction::Rollback(args) => {
             make_change(&args.api, &args.change, args.yes, async |it| {
-                rollback::run(it, &args).await
+                match Group::find(it, &args.id).await? {
+                    Some(group) => group.roll_back(&args).await,
+                    None => rollback::run(it, &args).await,
+                }
             })
             .await
         }
@@ -77,16 +91,24 @@ pub async fn run(mut action: AppAction) -> anyhow::Result<Exit> {
         AppAction::Logs(args) if args.requests => {
             requests::run(&Session::new(&args.api).await?, &args).await
         }
-        AppAction::Logs(args) => match (Session::new(&args.api).await?, &args.command) {
-            (session, Some(id)) => run::print_logs(&session, &args, id.as_deref()).await,
-            (session, None) => logs::run(&session, &args).await,
-        },
+        AppAction::Logs(mut args) => {
+            let session = Session::new(&args.api).await?;
+            args.id = lookup::resolve(&session.client, &args.id).await;
+            match &args.command {
+                Some(id) => run::print_logs(&session, &args, id.as_deref()).await,
+                None => logs::run(&session, &args).await,
+            }
+        }
         AppAction::Run(args) => {
             let session =
                 Session::new(&args.api).await?.with_consent(Consent::new(&args.risks, false));
             run::run(&session, &args).await
         }
-        AppAction::Exec(args) => exec::run(&Session::new(&args.api).await?, &args).await,
+        AppAction::Exec(mut args) => {
+            let session = Session::new(&args.api).await?;
+            args.id = lookup::resolve(&session.client, &args.id).await;
+            exec::run(&session, &args).await
+        }
         AppAction::Events { id, period, api } if period.is_set() => {
             events::list_past(&Session::new(&api).await?, id, period).await
         }

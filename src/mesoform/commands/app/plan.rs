@@ -3,7 +3,17 @@
 use super::goal::Goal;
 use crate::commands::definitions::diff;
 use crate::render::{Style, count, one_line};
-use mesoform_api::deploy::{Action, AppPlan, DeployPlan};
+use mesoform_api::deploy::{Action, AppPlan, DeployPlan, Difference};
+use std::collections::BTreeSet;
+
+/// The fields that mean nothing to the author of a Compose file, with the line that stands for them.
+const COMPOSE_FIELDS: [(&str, &str); 5] = [
+    ("container.volumes", "its mounts change"),
+    ("labels.MESOFORM_FILL", "its mounts change"),
+    ("labels.MESOFORM_VOLUMES_OF", "its mounts change"),
+    ("fetch", "the files that are sent change"),
+    ("labels.compose.restarts-with", "a service that it depends on changes"),
+];
 
 pub fn goals(plan: &DeployPlan) -> Vec<Goal> {
     let goal = |app: &AppPlan| match &app.version {
@@ -18,7 +28,13 @@ pub fn goals(plan: &DeployPlan) -> Vec<Goal> {
 }
 
 /// Only a check shows the fields of new apps, and says that an app fits.
-pub fn text(plan: &DeployPlan, style: Style, is_check: bool, canary_percent: Option<u8>) -> String {
+pub fn text(
+    plan: &DeployPlan,
+    style: Style,
+    is_check: bool,
+    canary_percent: Option<u8>,
+    is_of_compose: bool,
+) -> String {
     let name = |id: &str| style.strong(&one_line(&format!("{id}:")));
     let group = |(id, action): (&String, &Action)| {
         let action = match action {
@@ -54,7 +70,20 @@ pub fn text(plan: &DeployPlan, style: Style, is_check: bool, canary_percent: Opt
         };
         text += &format!("{} {action}\n", name(&app.id));
         if is_check || app.action != Action::Create {
-            text += &diff(&app.differences, style);
+            let summary = |it: &Difference| {
+                COMPOSE_FIELDS
+                    .iter()
+                    .find(|(start, _)| is_of_compose && it.field.starts_with(start))
+                    .map(|(_, line)| *line)
+            };
+            text += &diff(
+                &Vec::from_iter(app.differences.iter().filter(|it| summary(it).is_none()).cloned()),
+                style,
+            );
+            let lines = BTreeSet::from_iter(
+                app.differences.iter().filter_map(summary).filter(|_| app.action != Action::Create),
+            );
+            text.extend(lines.into_iter().map(|line| format!("  {line}\n")));
         }
         text.extend(
             app.old_secrets

@@ -2,7 +2,7 @@
 
 use super::goal::Goal;
 use super::{locked, older_cluster, plan, run, wait};
-use crate::cli::{ChangeOptions, DeployArgs};
+use crate::cli::{ChangeOptions, DeployArgs, RollbackArgs};
 use crate::commands::api::ErrorResponse;
 use crate::commands::confirm::confirm_on_terminal;
 use crate::commands::definitions::files::LocalFiles;
@@ -44,6 +44,22 @@ impl Mode {
             is_suspended: args.suspended,
             change: args.change.clone(),
         }
+    }
+
+    pub fn of_change(change: &ChangeOptions) -> Self {
+        Self {
+            check: false,
+            is_confirmed: false,
+            canary_percent: None,
+            canary_app: None,
+            is_rollback: false,
+            is_suspended: false,
+            change: change.clone(),
+        }
+    }
+
+    pub fn of_rollback(args: &RollbackArgs) -> Self {
+        Self { is_confirmed: args.yes, is_rollback: true, ..Self::of_change(&args.change) }
     }
 }
 
@@ -245,9 +261,13 @@ impl<'a> Release<'a> {
         }
         match session.is_json() {
             true => plan.apps.iter().for_each(|app| print_event("change", app)),
-            false => {
-                render::print_result(&plan::text(plan, session.style, *check, *canary_percent))?
-            }
+            false => render::print_result(&plan::text(
+                plan,
+                session.style,
+                *check,
+                *canary_percent,
+                self.definitions.iter().any(|it| it.is_translated),
+            ))?,
         }
         Ok(OpenRisks {
             risks: [&self.risks[..], &plan.risks].concat(),

@@ -54,7 +54,9 @@ pub async fn run(session: &Session, args: &RollbackArgs) -> anyhow::Result<Exit>
     let current = definition(client, &app.id, app.version.as_deref().unwrap_or_default()).await?;
     let version = match &args.version {
         Some(start) => named(&app.id, history.versions(), start)?,
-        None => previous(session, &app, &current, &history, args.keep_instances).await?,
+        None => previous(session, &app, &current, &history, args.keep_instances)
+            .await?
+            .with_context(|| no_version(session, &app.id))?,
     };
     let mut earlier = definition(client, &app.id, version).await?;
 
@@ -67,36 +69,43 @@ pub async fn run(session: &Session, args: &RollbackArgs) -> anyhow::Result<Exit>
             "this only undoes a scaling; {command} returns to the previous release"
         ));
     }
-    for path in ["/instances", "/scaling/instances"].into_iter().filter(|_| args.keep_instances) {
+    if args.keep_instances {
+        keep_count(&app, &current, &mut earlier);
+    }
+    if !session.is_json() {
+        render::print_result(&format!("returning to the version {}\n", one_line(version)))?;
+    }
+    let mode = Mode::of_rollback(args);
+    let is_guess = args.version.is_none() && settings(&earlier, false) != settings(&current, false);
+    let mut release = Release::new(session, mode, vec![Definition::new(version, earlier)], 0);
+    if is_guess {
+        release.risks.extend(risk_of_repeating(session, &app.id, &current, &history).await?);
+    }
+    release.apply().await
+}
+
+pub fn keep_count(app: &AppStatus, current: &Value, earlier: &mut Value) {
+    for path in ["/instances", "/scaling/instances"] {
         if let (Some(count), Some(kept)) = (earlier.pointer_mut(path), current.pointer(path)) {
             // The history does not follow an automatic number.
             *count = if app.is_autoscaled() { app.wanted.into() } else { kept.clone() };
         }
     }
-    if !session.is_json() {
-        render::print_result(&format!("returning to the version {}\n", one_line(version)))?;
-    }
-    let mode = Mode {
-        is_suspended: false,
-        check: false,
-        is_confirmed: args.yes,
-        canary_percent: None,
-        is_rollback: true,
-        canary_app: None,
-        change: args.change.clone(),
-    };
-    let is_guess = args.version.is_none() && settings(&earlier, false) != settings(&current, false);
-    let mut release = Release::new(session, mode, vec![Definition::new(version, earlier)], 0);
-    if is_guess && has_returned(session, &app.id, &current, &history).await? {
-        let loss = format!(
-            "the last release of {} has been undone already; this would leave the version that it has returned to",
-            app.id
-        );
-        let safe_way =
-            format!("Name a version from {}", session.command(&format!("show {}", app.id)));
-        release.risks.push(Risk::new(RiskKind::SecondRollback, loss, safe_way));
-    }
-    release.apply().await
+}
+
+pub async fn risk_of_repeating(
+    session: &Session,
+    app: &str,
+    current: &Value,
+    history: &History,
+) -> anyhow::Result<Option<Risk>> {
+    let loss = format!(
+        "the last release of {app} has been undone already; this would leave the version that it has returned to"
+    );
+    let safe_way = format!("Name a version from {}", session.command(&format!("show {app}")));
+    Ok(has_returned(session, app, current, history)
+        .await?
+        .then(|| Risk::new(RiskKind::SecondRollback, loss, safe_way)))
 }
 
 fn named<'a>(app: &str, versions: &'a [String], start: &str) -> anyhow::Result<&'a str> {
@@ -109,21 +118,21 @@ fn named<'a>(app: &str, versions: &'a [String], start: &str) -> anyhow::Result<&
 }
 
 /// The latest ready version with another definition. A restart creates a version with the same one.
-async fn previous<'a>(
+pub async fn previous<'a>(
     session: &Session,
     app: &AppStatus,
     current: &Value,
     history: &'a History,
     keep_instances: bool,
-) -> anyhow::Result<&'a str> {
+) -> anyhow::Result<Option<&'a str>> {
     let with_count = !keep_instances && !app.is_autoscaled();
     for version in history.rollback_candidates() {
         let earlier = definition(&session.client, &app.id, version).await?;
         if settings(&earlier, with_count) != settings(current, with_count) {
-            return Ok(version);
+            return Ok(Some(version));
         }
     }
-    bail!(no_version(session, &app.id))
+    Ok(None)
 }
 
 /// Whether the app had its `current` definition before, and another one since.
@@ -154,7 +163,7 @@ fn no_version(session: &Session, app: &str) -> String {
 }
 
 /// The fields in which two versions of an app or a pod are compared.
-fn settings(definition: &Value, with_count: bool) -> BTreeMap<&String, &Value> {
+pub fn settings(definition: &Value, with_count: bool) -> BTreeMap<&String, &Value> {
     let fields = definition.as_object().into_iter().flatten();
     let compared = fields.filter(|(name, _)| match name.as_str() {
         "version" | "versionInfo" => false,
@@ -164,7 +173,7 @@ fn settings(definition: &Value, with_count: bool) -> BTreeMap<&String, &Value> {
     compared.collect()
 }
 
-async fn undo_deployment(
+pub async fn undo_deployment(
     session: &Session,
     id: &str,
     history: &History,

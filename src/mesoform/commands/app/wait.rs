@@ -295,6 +295,7 @@ fn result_lines(session: &Session, id: &str, app: Option<&AppStatus>, known: &Ad
             AppState::Waiting => {
                 format!("{}: {}\n", title("waiting"), one_line(app.trouble().unwrap_or_default()))
             }
+            AppState::Finished => title("finished") + "\n",
             _ => title("suspended") + "\n",
         };
     }

@@ -107,6 +107,12 @@ pub async fn build(
                 .map(|it| format!("--platform={it}")),
         )
         .args(&build.options);
+    // Podman looks for the Dockerfile in the current folder first, and its own format has no health checks.
+    let empty = tempfile::tempdir()
+        .context("cannot create a temporary folder; TMPDIR selects its place")?;
+    if program == "podman" {
+        command.current_dir(empty.path()).arg("--format=docker");
+    }
     if build.is_remote() {
         command.args(["--", &build.context]).stdin(Stdio::null());
     } else {

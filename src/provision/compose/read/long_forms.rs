@@ -4,6 +4,9 @@ use crate::node::{Map, Node, Value};
 use crate::remarks::Remarks;
 use std::path::{Path, PathBuf};
 
+/// The key of a mount with its source as the file has it, unless that is relative to the project.
+pub const WRITTEN_SOURCE: &str = "x-written-source";
+
 pub struct Paths<'a> {
     pub folder: &'a Path,
     pub home: Option<&'a String>,
@@ -88,6 +91,13 @@ fn rewrite_service(service: &mut Node, paths: &Paths, remarks: &Remarks) {
             );
         }
         if volume.text_at("type") == Some("bind") {
+            let written = volume
+                .get("source")
+                .filter(|it| it.as_text().is_some_and(|it| it.starts_with(['/', '~'])))
+                .cloned();
+            if let Some((map, written)) = volume.map_mut().zip(written) {
+                map.insert(WRITTEN_SOURCE.to_owned(), written);
+            }
             paths.resolve(child(volume, "source"));
         }
     }
@@ -103,7 +113,7 @@ fn long_volume(text: &str, node: &Node) -> Result<Map, String> {
     };
     let kind =
         if source.is_some_and(|it| it.starts_with(['.', '/', '~'])) { "bind" } else { "volume" };
-    let has = |option| options.split(',').any(|it| it == option).then_some("true");
+    let has = |option: &str| options.split(',').any(|it| it == option).then_some("true");
     let fields = [
         ("type", Some(kind)),
         ("source", source),
@@ -113,12 +123,11 @@ fn long_volume(text: &str, node: &Node) -> Result<Map, String> {
     let mut map = Map::from_iter(
         fields.into_iter().filter_map(|(key, text)| Some((key.to_owned(), node.with_text(text?)))),
     );
-    map.extend(has("nocopy").map(|text| {
-        (
-            "volume".to_owned(),
-            node.with(Value::Map([("nocopy".to_owned(), node.with_text(text))].into())),
-        )
-    }));
+    let label = ["z", "Z"].into_iter().find(|it| has(it).is_some());
+    for (group, key, text) in [("volume", "nocopy", has("nocopy")), ("bind", "selinux", label)] {
+        let inner = text.map(|text| Value::Map([(key.to_owned(), node.with_text(text))].into()));
+        map.extend(inner.map(|inner| (group.to_owned(), node.with(inner))));
+    }
     Ok(map)
 }
 

@@ -8,8 +8,8 @@ mod yaml;
 pub use yaml::is_compose;
 
 use crate::node::{Fields, Map, Node, Value};
-use crate::remarks::{Place, Remarks};
-pub(crate) use long_forms::Paths;
+use crate::remarks::{Found, Place, Remarks, VariableUse};
+pub(crate) use long_forms::{Paths, WRITTEN_SOURCE};
 use merge::merge;
 use std::cell::Cell;
 use std::collections::BTreeSet;
@@ -45,6 +45,10 @@ pub struct Project {
     /// The names of the others.
     pub(crate) inactive: BTreeSet<String>,
     pub(crate) variables: Variables,
+    pub(crate) variable_uses: Vec<VariableUse>,
+    pub(crate) has_env_file: bool,
+    /// Whether nothing but its folder gives it a name.
+    pub is_named_by_folder: bool,
 }
 
 struct Reader<'a> {
@@ -88,6 +92,7 @@ impl Project {
             .or(variables.get("COMPOSE_PROJECT_NAME").cloned())
             .filter(|name| !name.is_empty())
             .or_else(in_files);
+        let is_named_by_folder = name.is_none();
         let name = name
             .unwrap_or_else(|| folder.file_name().unwrap_or_default().display().to_string())
             .to_lowercase();
@@ -131,7 +136,24 @@ impl Project {
                 remarks.warn(&top.at, format!("no service has the profile {profile}"));
             }
         }
-        Self { name, folder, top, services, inactive, variables }
+        let mut variable_uses = Vec::from_iter(remarks.take_variable_uses());
+        // Pipelines pass a missing secret as an empty variable.
+        let is_missing = |it: &&mut VariableUse| {
+            it.found == Found::EmptyValue && sources.environment.contains_key(&it.name)
+        };
+        variable_uses.iter_mut().filter(is_missing).for_each(|it| it.found = Found::Nothing);
+        let has_env_file = !sources.env_files.is_empty() || folder.join(".env").is_file();
+        Self {
+            name,
+            folder,
+            top,
+            services,
+            inactive,
+            variables,
+            variable_uses,
+            has_env_file,
+            is_named_by_folder,
+        }
     }
 }
 
@@ -293,6 +315,15 @@ impl Reader<'_> {
                 fields.flag("required") == Some(false),
                 fields.text("format") == Some("raw"),
             );
+            if let Some(name) = path.file_name().and_then(|it| it.to_str()).filter(|_| is_optional)
+            {
+                self.remarks.note_variable(
+                    &file.at,
+                    &format!("the file {name}"),
+                    path.exists().then_some(name),
+                    false,
+                );
+            }
             match (!is_optional || path.exists()).then(|| self.text(path, Some(&file.at))).flatten()
             {
                 Some((_, text)) if is_raw => {
@@ -314,6 +345,14 @@ impl Reader<'_> {
         for (name, node) in
             service.get("environment").map(|it| it.entries(self.remarks)).unwrap_or_default()
         {
+            if matches!(node.value, Value::Null) {
+                self.remarks.note_variable(
+                    &node.at,
+                    name,
+                    variables.get(name).map(String::as_str),
+                    false,
+                );
+            }
             match (&node.value, variables.get(name)) {
                 (Value::Null, Some(value)) => all.insert(name.to_owned(), node.with_text(value)),
                 (Value::Null, None) => all.remove(name),

@@ -57,6 +57,7 @@ impl Expander<'_> {
             self.get(name).filter(|value| !(rest.starts_with(':') && value.is_empty())).cloned();
         let mut operand = rest.strip_prefix(':').unwrap_or(rest).chars();
         let operator = operand.next();
+        self.remarks.note_variable(self.at, name, value.as_deref(), !operand.as_str().is_empty());
         let operand = || self.try_expand(operand.as_str(), depth + 1);
         match (operator, value) {
             _ if name.is_empty() || rest == ":" => Err(invalid(expression)),

@@ -54,6 +54,7 @@ fn a_folder_with_a_database_is_never_sent_unasked() {
         folder.write(file, b"x");
         folder.translate(&Surroundings::default())
     };
+    assert!(with("./app.sqlite:/app.sqlite", "app.sqlite").paths().contains("kept as data"));
     assert!(with("./config:/config", "config/home.db").paths().contains("kept as data"));
     assert!(
         with("./www:/var/www/html", "www/content/uploads/a.php").paths().contains("kept as data")
@@ -74,7 +75,7 @@ fn a_choice_for_a_path_takes_effect_or_is_refused() {
             "{{services: {{a: {{image: a, volumes: ['{path}:/x']}}}}, x-mesoform: {{paths: {{{path}: {choice}}}}}}}"
         ))
     };
-    assert!(with("./compose.yaml", "copy").errors[0].contains("single file"));
+    assert!(with("./compose.yaml", "empty").errors[0].contains("single file"));
     assert!(with("../other", "copy").errors[0].contains("outside"));
     assert!(with("../other", "host").paths().contains("this path of the host"));
 }
@@ -115,9 +116,10 @@ fn a_volume_stays_with_its_app_whoever_mounts_it_later() {
         (unused.deployed().volumes, unused.paths().contains("no longer mounted")),
         (cluster.volumes.clone(), true)
     );
-    assert!(
-        project("db: {image: a, scale: 2, volumes: [data:/d]}").translate(&cluster).errors[0]
-            .contains("only instance")
+    assert_eq!(
+        project("db: {image: a, scale: 2, volumes: [data:/d]}").translate(&cluster).app("db")["labels"]
+            ["MESOFORM_VOLUMES_OF"],
+        "/shop/db"
     );
 
     let renamed = project("postgres: {image: a, volumes: [data:/d]}");
@@ -157,9 +159,6 @@ fn what_would_lose_data_is_an_error() {
         "{services: {a: {image: a, deploy: {mode: global}, volumes: [data:/d]}}, volumes: {data: }}",
     );
     assert!(global.errors[0].contains("would be on one host"));
-    let folder = project("a: {image: a, volumes: ['./app.sqlite:/app.sqlite']}");
-    folder.write("app.sqlite", b"");
-    assert!(folder.translate(&Surroundings::default()).errors[0].contains("changes would be lost"));
 }
 
 #[test]
@@ -192,14 +191,14 @@ fn the_holder_gets_the_safest_backup_that_its_users_ask_for() {
 }
 
 #[test]
-fn code_is_sent_and_a_data_folder_within_it_is_named() {
+fn code_is_sent_and_a_data_folder_within_it_is_shared() {
     let folder = project(
         "a: {image: a, volumes: [./flyway:/x]}, b: {image: a, volumes: [./flyway/uploads:/u]}",
     );
     folder.write("flyway/V1.sql", b"");
     let outcome = folder.translate(&Surroundings::default());
     assert!(outcome.paths().starts_with("a: ./flyway is sent"), "{}", outcome.paths());
-    assert!(outcome.warnings[0].contains("mount ./flyway/uploads here, too"));
+    assert!(outcome.paths().contains("a: ./flyway/uploads is kept as data"));
 }
 
 #[test]

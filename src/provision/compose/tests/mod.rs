@@ -1,10 +1,12 @@
 mod context;
 mod data;
+mod later;
 mod reading;
 mod reference;
 mod services;
 
 use crate::{Project, Remarks, Sources, Surroundings, Translation, translate};
+use mesoform_api::projects::ProjectStatus;
 use serde_json::Value;
 use std::path::{Path, PathBuf};
 
@@ -73,7 +75,12 @@ impl Outcome {
 
     /// The cluster after the deployment.
     fn deployed(&self) -> Surroundings {
-        let mut cluster = Surroundings::default();
+        let status = ProjectStatus {
+            project: Some(self.translation.record.clone()),
+            has_addresses: true,
+            ..ProjectStatus::default()
+        };
+        let mut cluster = Surroundings { status: Some(status), ..Surroundings::default() };
         for app in self.definitions() {
             let (id, mut app) = (app["id"].as_str().unwrap().to_owned(), app.clone());
             let volumes = app["container"]["volumes"]
@@ -84,7 +91,13 @@ impl Outcome {
             cluster.volumes.extend(
                 volumes.map(|it| (id.clone(), it["containerPath"].as_str().unwrap().to_owned())),
             );
-            for entry in app.get_mut("fetch").and_then(Value::as_array_mut).into_iter().flatten() {
+            for entry in app
+                .get_mut("fetch")
+                .and_then(Value::as_array_mut)
+                .into_iter()
+                .flatten()
+                .filter(|it| it["extract"] != false)
+            {
                 entry["destPath"] = format!("{}.tar", entry["destPath"].as_str().unwrap()).into();
             }
             cluster.apps.insert(id, app);

@@ -1,5 +1,6 @@
 use super::{Folder, Outcome, translate_text};
 use crate::{ImageFacts, Surroundings};
+use mesoform_api::projects::ProjectStatus;
 use serde_json::json;
 
 #[test]
@@ -32,7 +33,7 @@ fn a_port_is_public_only_on_request_and_then_stays_so() {
     let first = file("").translate(&Surroundings::default());
     assert_eq!(
         (exposure(&first, "web"), &first.translation.unpublished),
-        ((false, None), &[("db".into(), 5432), ("web".into(), 8000)].into())
+        ((false, None), &[("db".into(), vec![5432]), ("web".into(), vec![8000, 9])].into())
     );
     let asked = file("")
         .translate(&Surroundings { published: [("web".into(), None)].into(), ..first.deployed() });
@@ -67,7 +68,7 @@ fn a_port_is_public_only_on_request_and_then_stays_so() {
 fn an_image_adds_its_volumes_and_its_health_check() {
     let config = json!({ "Volumes": { "/data/": {}, "/cache": {}, "/tmp": {} }, "Healthcheck": { "Test": ["CMD", "ping"], "Interval": 5_000_000_000_u64 } });
     let surroundings = Surroundings {
-        images: [("db".into(), ImageFacts { pinned: None, config })].into(),
+        images: [("db".into(), ImageFacts { config, ..ImageFacts::default() })].into(),
         ..Surroundings::default()
     };
     let outcome = Folder::with(&[(
@@ -87,14 +88,17 @@ fn an_image_adds_its_volumes_and_its_health_check() {
 }
 
 #[test]
-fn a_service_that_keeps_addresses_is_replaced_with_its_dependency() {
-    let version = |tag| {
-        translate_text(&format!(
-            "services: {{web: {{image: 'web:{tag}'}}, proxy: {{image: nginx, depends_on: [web]}}, worker: {{image: w, depends_on: [web]}}}}"
-        ))
-    };
-    assert_ne!(version(1).app("proxy"), version(2).app("proxy"));
-    assert_eq!(version(1).app("worker"), version(2).app("worker"));
+fn nginx_is_replaced_with_its_dependency_only_without_lasting_addresses() {
+    for has_addresses in [true, false] {
+        let status = Some(ProjectStatus { has_addresses, ..ProjectStatus::default() });
+        let cluster = Surroundings { status, ..Surroundings::default() };
+        let [first, second] = [1, 2].map(|tag| {
+            let text = format!("services: {{web: {{image: 'web:{tag}'}}, proxy: {{image: nginx, depends_on: [web]}}, worker: {{image: w, depends_on: [web]}}}}");
+            Folder::with(&[("compose.yaml", &text)]).translate(&cluster)
+        });
+        assert_eq!(first.app("proxy") == second.app("proxy"), has_addresses);
+        assert_eq!(first.app("worker"), second.app("worker"));
+    }
 }
 
 #[test]

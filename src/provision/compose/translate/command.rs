@@ -3,6 +3,7 @@
 use super::draft::Draft;
 use crate::node::{Fields, Node, Value};
 use crate::remarks::Remarks;
+use mesoform_api::labels::MAY_END;
 use serde_json::json;
 
 pub fn read<'a>(draft: &mut Draft<'a>, fields: &mut Fields<'a>) {
@@ -27,14 +28,7 @@ pub fn read<'a>(draft: &mut Draft<'a>, fields: &mut Fields<'a>) {
     draft.set("env", serde_json::Map::from_iter(variables).into());
     let grace = fields.take("stop_grace_period").and_then(|node| node.seconds(remarks));
     draft.set("taskKillGracePeriodSeconds", json!(grace.unwrap_or(10)));
-    if let Some(node) = fields.take("restart").filter(|it| {
-        !draft.runs_once
-            && it
-                .as_text()
-                .is_some_and(|it| ["no", "false"].contains(&it) || it.starts_with("on-failure"))
-    }) {
-        remarks.warn(&node.at, "the service is restarted whenever it ends; for a command that is to run once, add `x-mesoform: {once: true}`");
-    }
+
     fields
         .entries("depends_on")
         .into_iter()
@@ -42,14 +36,36 @@ pub fn read<'a>(draft: &mut Draft<'a>, fields: &mut Fields<'a>) {
     if let Some(node) = draft.node.get("depends_on").filter(|_| keeps_addresses(draft)) {
         draft.restarts_with =
             node.entries(remarks).into_iter().map(|(name, _)| name.to_owned()).collect();
-        let message = "nginx and HAProxy look a name up only at their start, and each new instance has another address. So this service is \
-                       restarted after each update of these, but not after a crash; publish them themselves, or give it a `resolver`";
+        let message = "nginx and HAProxy look a name up only at their start, and this cluster has no lasting addresses, which need the overlay network. \
+            So this service is restarted after each update of these, but not after a crash; give it `resolver 127.0.0.11`";
         remarks.warn(&node.at, message);
     }
     health_check(draft, fields.inner("healthcheck"));
 }
 
+/// Comes after the number of instances is known.
+pub fn restart_policy<'a>(draft: &mut Draft<'a>, fields: &mut Fields<'a>, deploy: &mut Fields<'a>) {
+    let (remarks, mut policy) = (draft.context.remarks, deploy.inner("restart_policy"));
+    policy.ignore(
+        "delay max_attempts window",
+        "has no effect: a service that fails is restarted, with growing pauses",
+    );
+    let Some(node) = policy.take("condition").or(fields.take("restart")) else { return };
+    match node.as_text().unwrap_or_default().to_lowercase().split(':').next().unwrap_or_default() {
+        _ if draft.runs_once => {}
+        "always" | "unless-stopped" | "any" | "" => {}
+        "no" | "false" | "none" | "on-failure" if draft.instances.is_some() => {
+            draft.label(MAY_END.name, "true")
+        }
+        _ => remarks.warn(&node.at, "has no effect: this service is restarted whenever it ends"),
+    }
+}
+
+/// Whether it would keep the address of an instance that is gone. Only in a cluster without lasting addresses.
 fn keeps_addresses(draft: &Draft) -> bool {
+    if draft.context.surroundings.status.as_ref().is_none_or(|it| it.has_addresses) {
+        return false;
+    }
     let name =
         draft.image.iter().filter_map(|image| image.rsplit('/').next()?.split([':', '@']).next());
     let variables = draft.image_config["Env"]
@@ -76,7 +92,7 @@ pub fn add_dependency(draft: &mut Draft, name: &str, node: &Node) {
     }
     match (project.services.contains_key(name), project.inactive.contains(name)) {
         (true, _) => {
-            draft.dependencies.insert(project.app_id(name));
+            draft.dependencies.insert(draft.context.app_id(name));
             draft
                 .restarts_with
                 .extend((restarts == Some(true) || draft.runs_once).then(|| name.to_owned()));

@@ -3,6 +3,9 @@ use crate::node::Node;
 use crate::remarks::Place;
 use serde_json::{Map, Value, json};
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+
+pub const SINGLE_FILE: &str = "file";
 
 /// An app while it is written. All orders are fixed, so that an unchanged service gives the same definition.
 pub struct Draft<'a> {
@@ -26,6 +29,8 @@ pub struct Draft<'a> {
     /// The paths in the container that have a mount.
     pub targets: BTreeSet<String>,
     pub data: Vec<DataMount>,
+    /// The apps whose volumes it mounts.
+    pub volume_owners: BTreeSet<String>,
     /// The user's labels, which replace ours.
     pub own_labels: BTreeMap<&'a str, &'a str>,
     labels: BTreeMap<String, String>,
@@ -55,11 +60,13 @@ pub enum FirstContent {
     Nothing,
     /// A path of the project.
     Folder(String),
+    /// A single file of the project. It is kept as [`SINGLE_FILE`].
+    File(String),
 }
 
 impl<'a> Draft<'a> {
     pub fn new(context: Context<'a>, name: &'a str, node: &'a Node, runs_once: bool) -> Self {
-        let id = context.project.app_id(name);
+        let id = context.app_id(name);
         Self {
             context,
             name,
@@ -76,6 +83,7 @@ impl<'a> Draft<'a> {
             restarts_with: Vec::new(),
             targets: BTreeSet::new(),
             data: Vec::new(),
+            volume_owners: BTreeSet::new(),
             own_labels: BTreeMap::new(),
             labels: BTreeMap::new(),
         }
@@ -84,6 +92,15 @@ impl<'a> Draft<'a> {
     /// Its definition in the cluster; null if it is new.
     pub fn deployed(&self) -> &'a Value {
         self.context.surroundings.apps.get(&self.id).unwrap_or(&Value::Null)
+    }
+
+    pub fn had_parameter(&self, key: &str) -> bool {
+        items(&self.deployed()["container"]["docker"]["parameters"]).any(|it| it["key"] == key)
+    }
+
+    /// Without its labels and dependencies.
+    pub fn definition(&self) -> &Value {
+        &self.fields
     }
 
     /// `path` has slashes between its keys.
@@ -141,4 +158,16 @@ impl<'a> Draft<'a> {
                 .into();
         self.fields
     }
+}
+
+pub fn items(list: &Value) -> impl Iterator<Item = &Value> {
+    list.as_array().into_iter().flatten()
+}
+
+/// The `hostPath` that a definition mounts at `target`.
+pub fn source_at<'a>(definition: &'a Value, target: &str) -> Option<&'a str> {
+    let is_there = |it: &&Value| {
+        it["containerPath"].as_str().is_some_and(|it| Path::new(it) == Path::new(target))
+    };
+    items(&definition["container"]["volumes"]).find(is_there)?["hostPath"].as_str()
 }

@@ -1,9 +1,10 @@
 //! `image` and `build`.
 
-use super::Image;
 use super::draft::Draft;
+use super::{Image, ImageFacts, PullPolicy};
 use crate::context::{Build, Dockerfile};
 use crate::node::{Fields, Node};
+use crate::remarks::Remarks;
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -23,19 +24,20 @@ pub fn read<'a>(
     let name =
         remarks.check(&draft.node.at, name.ok_or("needs `image` or `build`")).unwrap_or_default();
     let facts = draft.context.surroundings.images.get(&name);
-    let pinned = facts.and_then(|facts| facts.pinned.as_ref());
+    let running = running_digest(draft, &name);
     draft.set("container/type", json!("DOCKER"));
-    draft.set("container/docker/image", json!(pinned.unwrap_or(&name)));
+    draft.set(
+        "container/docker/image",
+        json!(pinned_name(draft, &name, running, facts.unwrap_or(&ImageFacts::default()))),
+    );
     draft.image_config = facts.map_or(draft.image_config, |facts| &facts.config);
 
-    match fields.take("pull_policy").and_then(|node| Some((node.text(remarks)?, node))) {
-        Some(("always", _)) if pinned.is_none() => {
-            draft.set("container/docker/forcePullImage", json!(true))
-        }
-        Some(("always" | "missing" | "if_not_present" | "build" | "never", _)) | None => {}
-        Some((_, node)) => {
-            remarks.warn(&node.at, "has no effect: a host pulls an image that it lacks")
-        }
+    let pull = fields.take("pull_policy").and_then(|node| pull_policy(node, remarks));
+    // Without a digest, only each start can look for a newer image.
+    if pull == Some(PullPolicy::AfterSeconds(0))
+        && facts.is_none_or(|it| it.pinned.is_none() && it.digest.is_none())
+    {
+        draft.set("container/docker/forcePullImage", json!(true));
     }
     if let Some(architecture) = platform.and_then(|node| node.text(remarks)?.split('/').nth(1)) {
         let known = [("amd64", "x86_64"), ("arm64", "aarch64")]
@@ -56,8 +58,48 @@ pub fn read<'a>(
         );
     }
     image.build = image.build.take().or(build);
+    image.pull = pull.unwrap_or(image.pull);
+    image.running = image.running.take().or(running.map(str::to_owned));
     image.apps.push(draft.id.clone());
     draft.image = Some(name);
+}
+
+fn running_digest<'a>(draft: &Draft<'a>, name: &str) -> Option<&'a str> {
+    let of_tag =
+        draft.context.surroundings.status.as_ref().and_then(|it| it.running_images.get(&draft.id));
+    let image =
+        of_tag.map(String::as_str).or(draft.deployed()["container"]["docker"]["image"].as_str())?;
+    image.strip_prefix(name)?.strip_prefix('@')
+}
+
+fn pinned_name(draft: &Draft, name: &str, running: Option<&str>, facts: &ImageFacts) -> String {
+    let digest = running.filter(|_| !facts.is_latest).or(facts.digest.as_deref());
+    // A service that version 0.4 has deployed has only the tag, and the scheduler keeps its digest.
+    let is_unchanged = draft.deployed()["container"]["docker"]["image"] == name
+        && (!facts.is_latest || digest == running);
+    match (&facts.pinned, digest) {
+        (Some(stored), _) => stored.clone(),
+        (None, Some(digest)) if !is_unchanged && !name.contains('@') => format!("{name}@{digest}"),
+        _ => name.to_owned(),
+    }
+}
+
+fn pull_policy(node: &Node, remarks: &Remarks) -> Option<PullPolicy> {
+    let period = match node.text(remarks)? {
+        "never" => return Some(PullPolicy::Never),
+        "missing" | "if_not_present" | "build" => return None,
+        "always" => Some("0"),
+        "daily" => Some("1d"),
+        "weekly" => Some("1w"),
+        other => other.strip_prefix("every_"),
+    };
+    if period.is_none() {
+        remarks.warn(
+            &node.at,
+            "has no effect; write always, missing, never, daily, weekly or every_12h",
+        );
+    }
+    node.with_text(period?).seconds(remarks).map(PullPolicy::AfterSeconds)
 }
 
 fn build(draft: &Draft, node: &Node, platform: Option<&str>) -> Build {

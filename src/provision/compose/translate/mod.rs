@@ -1,8 +1,11 @@
 //! Each service becomes the app `/PROJECT/SERVICE`. A file of this module reads the keys of one subject from the
 //! service's [`Fields`], and writes to its [`Draft`].
 
+mod app_ids;
+mod choices;
 mod command;
 mod draft;
+mod host_ports;
 mod image;
 mod mounts;
 mod network;
@@ -10,14 +13,22 @@ mod options;
 mod owners;
 mod paths;
 mod placement;
+mod risks;
 mod secrets;
+mod selection;
+
+pub use owners::share_own_volumes;
 
 use crate::context::Build;
 use crate::node::{Fields, Node};
 use crate::read::Project;
 use crate::remarks::{Place, Remarks};
 use draft::Draft;
-use mesoform_api::labels::{AWAITED, DRAIN_DELAY_SECONDS, PLAIN, PRE_DEPLOY};
+use mesoform_api::labels::{
+    AWAITED, DRAIN_DELAY_SECONDS, LASTING_ADDRESS, MAY_END, PLAIN, PRE_DEPLOY,
+};
+use mesoform_api::projects::{self, PathMeaning, ProjectStatus};
+use mesoform_api::risks::Risk;
 use mesoform_oci::Digest;
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -43,6 +54,18 @@ pub struct Surroundings {
     /// The services that the user publishes, perhaps with the port in the container.
     pub published: BTreeMap<String, Option<u16>>,
     pub removes_orphans: bool,
+    /// The apps of which several instances have volumes.
+    pub with_several_copies: BTreeSet<String>,
+    /// What the cluster remembers; `None` without a cluster.
+    pub status: Option<ProjectStatus>,
+    /// The user's answers to [`Translation::guesses`].
+    pub answers: BTreeMap<String, PathMeaning>,
+    /// The services whose `ports` the user opens on their hosts.
+    pub opened: BTreeSet<String>,
+    /// The services to deploy, with those that they need. Empty: all.
+    pub selected: BTreeSet<String>,
+    /// Whether an external volume that the cluster lacks may start empty.
+    pub allows_empty_volumes: bool,
 }
 
 #[derive(Debug, Clone, Default)]
@@ -51,6 +74,10 @@ pub struct ImageFacts {
     pub pinned: Option<String>,
     /// `Config` of `docker image inspect`.
     pub config: Value,
+    /// That in its registry.
+    pub digest: Option<String>,
+    /// Whether the registry was asked, so that the digest replaces those of the deployed services.
+    pub is_latest: bool,
 }
 
 #[derive(Debug, Default)]
@@ -59,23 +86,31 @@ pub struct Translation {
     pub images: BTreeMap<String, Image>,
     pub secrets: BTreeMap<String, Secret>,
     pub paths: Vec<PathUse>,
-    /// The services with `ports` that could get a name at the balancer, with the port in the container.
-    pub unpublished: BTreeMap<String, u16>,
+    /// The services with `ports` that could get a name at the balancer, with their likely ports for HTTP, the best first.
+    pub unpublished: BTreeMap<String, Vec<u16>>,
     /// The apps in the group whose services the files lack.
     pub orphans: Vec<String>,
     /// The orphans whose volumes services take over. They must end before these start.
     pub superseded: BTreeSet<String>,
     /// The folders that were copied once, each with the entry of `fetch` that has their content of that time.
     pub copies: BTreeMap<String, Value>,
+    /// The proposal for each writable path about which the user should decide.
+    pub guesses: BTreeMap<String, PathMeaning>,
+    pub risks: Vec<Risk>,
+    /// By service: what keeps it on one host, and how to free it.
+    pub bindings: BTreeMap<String, String>,
+    /// What the cluster is to remember. Origin and images are still those of the last deployment.
+    pub record: projects::Project,
 }
 
 #[derive(Debug)]
 pub struct App {
+    pub id: String,
     pub service: String,
     /// As in `compose.yaml:12`.
     pub place: String,
     pub runs_once: bool,
-    /// Whether Compose would not restart it after an end with status 0.
+    /// Whether it is restarted after an end with status 0, which Compose would not do.
     pub may_end: bool,
     /// Its `./paths` begin at the project's folder.
     pub definition: Value,
@@ -86,6 +121,18 @@ pub struct Image {
     pub build: Option<Build>,
     /// The ids of the apps that run it.
     pub apps: Vec<String>,
+    pub pull: PullPolicy,
+    /// The digest that one of them runs.
+    pub running: Option<String>,
+}
+
+/// When a deployment looks a tag up in its registry.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum PullPolicy {
+    Never,
+    #[default]
+    Once,
+    AfterSeconds(u64),
 }
 
 pub struct Secret(pub Vec<u8>);
@@ -112,6 +159,15 @@ struct Context<'a> {
     project: &'a Project,
     surroundings: &'a Surroundings,
     remarks: &'a Remarks,
+    /// The apps of the services that have kept the id of an earlier name.
+    kept_ids: &'a BTreeMap<String, String>,
+    choices: &'a choices::Choices,
+}
+
+impl Surroundings {
+    pub fn record(&self) -> Option<&projects::Project> {
+        self.status.as_ref()?.project.as_ref()
+    }
 }
 
 impl Project {
@@ -120,7 +176,7 @@ impl Project {
         format!("/{}", id_part(&self.name))
     }
 
-    pub fn app_id(&self, service: &str) -> String {
+    fn app_id(&self, service: &str) -> String {
         let part = id_part(service);
         format!(
             "{}/{part}{}",
@@ -152,37 +208,77 @@ impl Project {
 
 /// The result is incomplete if `remarks` has errors.
 pub fn translate(project: &Project, surroundings: &Surroundings, remarks: &Remarks) -> Translation {
-    let (context, mut result) =
-        (Context { project, surroundings, remarks }, Translation::default());
+    let mut result = Translation {
+        record: surroundings.record().cloned().unwrap_or_default(),
+        ..Translation::default()
+    };
+    let mut kept_ids = app_ids::kept(project, surroundings);
+    let context = Context {
+        project,
+        surroundings,
+        remarks,
+        kept_ids: &kept_ids.clone(),
+        choices: &choices::Choices::new(),
+    };
     if check_project(context).is_none() {
         return result;
     }
     let mut top = Fields::of(Some(&project.top), remarks);
     top.skip("version name volumes networks secrets configs");
     top.ignore("models", "has no effect");
-    let folders = paths::Folders::classify(context, top.inner("x-mesoform").entries("paths"));
+    let context = Context { choices: &choices::find(context, top.inner("x-mesoform")), ..context };
+    let folders = paths::Folders::classify(context);
+    choices::record(context, &folders, &mut result);
     network::warn_merged(context);
-
-    let awaited = BTreeSet::from_iter(
-        project
-            .services
-            .values()
-            .filter_map(|it| it.get("depends_on"))
-            .flat_map(|it| it.entries(remarks))
-            .filter_map(|(name, entry)| {
-                (entry.text_at("condition") == Some("service_completed_successfully"))
-                    .then_some(name)
-            }),
-    );
-    let mut drafts = Vec::from_iter(project.services.iter().map(|(name, node)| {
-        service(
-            Draft::new(context, name, node, awaited.contains(name.as_str())),
-            &folders,
-            &mut result,
-        )
-    }));
-    network::add_links(&mut drafts);
+    if surroundings.volumes.iter().any(|(app, _)| !context.has_app(app)) {
+        app_ids::inherit(
+            &services(context, &folders, &mut Translation::default()),
+            &mut kept_ids,
+            &mut result.superseded,
+        );
+    }
+    let context = Context { kept_ids: &kept_ids, ..context };
+    let mut drafts = services(context, &folders, &mut result);
     let holder = owners::assign(context, &mut drafts, &mut result);
+    let selected = selection::with_needed(context, &drafts);
+    risks::find(context, &drafts, &selected, &mut result);
+    result.apps = finish_all(holder, drafts);
+    result.orphans = surroundings.apps.keys().filter(|id| !context.has_app(id)).cloned().collect();
+    result.record.group = project.group();
+    result.record.services = project
+        .services
+        .keys()
+        .chain(&project.inactive)
+        .map(|name| (name.clone(), context.app_id(name)))
+        .collect();
+    result.paths.sort();
+    result.paths.dedup();
+    selection::restrict(&mut result, &selected);
+    result
+}
+
+fn services<'a>(
+    context: Context<'a>,
+    folders: &paths::Folders,
+    result: &mut Translation,
+) -> Vec<Draft<'a>> {
+    let all = &context.project.services;
+    let dependencies = all
+        .values()
+        .filter_map(|it| it.get("depends_on"))
+        .flat_map(|it| it.entries(context.remarks));
+    let awaited = dependencies
+        .filter(|(_, entry)| entry.text_at("condition") == Some("service_completed_successfully"));
+    let awaited = BTreeSet::from_iter(awaited.map(|(name, _)| name));
+    let drafts = all
+        .iter()
+        .map(|(name, node)| Draft::new(context, name, node, awaited.contains(name.as_str())));
+    let mut drafts = Vec::from_iter(drafts.map(|draft| service(draft, folders, result)));
+    network::add_links(&mut drafts);
+    drafts
+}
+
+fn finish_all<'a>(holder: Option<Draft<'a>>, mut drafts: Vec<Draft<'a>>) -> Vec<App> {
     // A deployment proceeds in steps, and a service may need one of a later step to become healthy.
     let needed = BTreeSet::from_iter(drafts.iter().flat_map(|draft| draft.dependencies.clone()));
     drafts
@@ -192,30 +288,27 @@ pub fn translate(project: &Project, surroundings: &Surroundings, remarks: &Remar
     let mut apps = Vec::from_iter(
         holder.into_iter().chain(drafts).map(|draft| (draft.restarts_with.clone(), finish(draft))),
     );
-    let digests = BTreeMap::from_iter(apps.iter().map(|(_, app)| {
-        (app.service.clone(), Digest::of(app.definition.to_string().as_bytes()).short())
-    }));
+    let digests = BTreeMap::from_iter(
+        apps.iter().map(|(_, app)| (app.service.clone(), digest_of(app.definition.clone()))),
+    );
     for (services, app) in apps.iter_mut().filter(|(services, _)| !services.is_empty()) {
         app.definition["labels"]["compose.restarts-with"] =
             Vec::from_iter(services.iter().filter_map(|it| digests.get(it).cloned()))
                 .join(" ")
                 .into();
     }
-    result.apps = apps.into_iter().map(|(_, app)| app).collect();
-    let known = project
-        .services
-        .keys()
-        .chain(&project.inactive)
-        .map(String::as_str)
-        .chain([owners::HOLDER]);
-    let known = BTreeSet::from_iter(known.map(|name| project.app_id(name)));
-    result.orphans = surroundings.apps.keys().filter(|id| !known.contains(*id)).cloned().collect();
-    result.paths.sort();
-    result.paths.dedup();
-    result
+    apps.into_iter().map(|(_, app)| app).collect()
 }
 
-fn check_project(Context { project, surroundings, remarks }: Context) -> Option<()> {
+/// Without the labels that version 0.4 did not write, so that an upgrade repeats no migration.
+fn digest_of(mut definition: Value) -> String {
+    if let Some(labels) = definition["labels"].as_object_mut() {
+        labels.retain(|name, _| ![MAY_END.name, LASTING_ADDRESS.name].contains(&name.as_str()));
+    }
+    Digest::of(definition.to_string().as_bytes()).short()
+}
+
+fn check_project(Context { project, surroundings, remarks, .. }: Context) -> Option<()> {
     let mut ids = BTreeMap::from([(
         project.app_id(owners::HOLDER),
         "the volumes that services share".to_owned(),
@@ -230,6 +323,18 @@ fn check_project(Context { project, surroundings, remarks }: Context) -> Option<
     }
     for name in surroundings.published.keys().filter(|name| !project.services.contains_key(*name)) {
         remarks.error(&project.top.at, format!("has no service '{name}' to publish"));
+    }
+    for name in surroundings
+        .opened
+        .union(&surroundings.selected)
+        .filter(|name| !project.services.contains_key(*name))
+    {
+        let cure = if project.inactive.contains(name) {
+            " in the selected profiles; add its own with --profile"
+        } else {
+            ""
+        };
+        remarks.error(&project.top.at, format!("has no service '{name}'{cure}"));
     }
     let defect = match project.services.len() {
         0 if remarks.has_errors() => return None,
@@ -260,9 +365,11 @@ fn service<'a>(
     command::read(&mut draft, &mut fields);
     options::read(&mut draft, &mut fields);
     placement::read(&mut draft, &mut fields, &mut deploy);
+    command::restart_policy(&mut draft, &mut fields, &mut deploy);
     let unpublished = network::read(&mut draft, &mut fields, &mut ours);
-    result.unpublished.extend(unpublished.map(|port| (draft.name.to_owned(), port)));
+    result.unpublished.extend(unpublished.map(|ports| (draft.name.to_owned(), ports)));
     secrets::read(&mut draft, &mut fields, result);
+    secrets::read_variables(&mut draft, &mut ours);
     mounts::read(&mut draft, &mut fields, folders, &mut result.paths);
     for (name, value) in ours.entries("labels") {
         draft.own_labels.extend(value.text(remarks).map(|text| (name, text)));
@@ -289,8 +396,19 @@ fn finish(mut draft: Draft) -> App {
     let (service, place) =
         (draft.name.to_owned(), format!("{}:{}", draft.node.at.file, draft.node.at.line));
     let may_end = !draft.runs_once
-        && !matches!(draft.node.text_at("restart"), Some("always" | "unless-stopped"));
-    App { service, place, may_end, runs_once: draft.runs_once, definition: draft.into_definition() }
+        && draft
+            .node
+            .get("restart")
+            .or(draft.node.get("deploy").and_then(|it| it.get("restart_policy")))
+            .is_none();
+    App {
+        id: draft.id.clone(),
+        service,
+        place,
+        may_end,
+        runs_once: draft.runs_once,
+        definition: draft.into_definition(),
+    }
 }
 
 fn id_part(name: &str) -> String {

@@ -1,8 +1,8 @@
 //! The entries of `volumes` and `tmpfs`, and the `VOLUME`s of the image.
 
 use super::PathUse;
-use super::draft::{DataMount, Draft, FirstContent};
-use super::paths::{CLOCK, DATA_FILES, Folders, sandbox_name};
+use super::draft::{DataMount, Draft, FirstContent, SINGLE_FILE, source_at};
+use super::paths::{CLOCK, Folders, sandbox_name};
 use crate::node::{Fields, Node};
 use crate::remarks::Place;
 use serde_json::json;
@@ -50,6 +50,15 @@ pub fn read<'a>(
                 format!(
                     "{target:?} must be an absolute path in the container that no other mount has"
                 ),
+            );
+        }
+        if let Some(path) = source.filter(|it| {
+            folders.is_of_host(Path::new(it))
+                && node.get("bind").is_some_and(|it| it.get("selinux").is_some())
+        }) {
+            remarks.warn(
+                &node.at,
+                format!("mesoform labels no path of a host; where SELinux is on, run `chcon -Rt container_file_t {path}` there"),
             );
         }
         let mount = Mount { draft, paths, at: &node.at, target, is_read_only };
@@ -171,9 +180,8 @@ impl<'a> Mount<'a, '_> {
                 .and_then(|(_, node)| node.as_text())
                 .unwrap_or_default()
         };
-        if let Some(node) = fields.take("external").filter(|it| it.as_text() != Some("false")) {
-            return remarks.error(&node.at, "the cluster does not have this volume of your engine. Remove the key to start with an empty one, or mount a path of a host");
-        }
+        let external = fields.take("external").filter(|it| it.as_text() != Some("false"));
+        let own_name = own_name.or(external.and_then(|it| it.get("name")));
         if option("type") == "tmpfs" {
             return self
                 .tmpfs(Vec::from_iter(["exec", option("o")]).join(",").trim_end_matches(','));
@@ -194,6 +202,16 @@ impl<'a> Mount<'a, '_> {
                 subpath.trim_start_matches('/'),
                 first_content,
             );
+            let context = self.draft.context;
+            if let Some(node) = external.filter(|_| !context.has_volume(&data.volume)) {
+                let message = "the cluster does not have this volume of your engine. `--allow empty-volumes` creates an empty one, which `mesoform volume import` can fill";
+                match context.surroundings.status.is_none()
+                    || context.surroundings.allows_empty_volumes
+                {
+                    true => remarks.warn(&node.at, message),
+                    false => remarks.error(&node.at, message),
+                }
+            }
             return self.draft.data.push(DataMount { mib, ..data });
         }
         let options =
@@ -219,7 +237,10 @@ impl<'a> Mount<'a, '_> {
             return self.of_host(&source.display().to_string(), folders);
         }
         if let Some((folder, first_content)) = folders.find(source) {
-            let subpath = source.strip_prefix(folder).unwrap_or(source).display().to_string();
+            let subpath = match first_content {
+                FirstContent::File(_) => SINGLE_FILE.to_owned(),
+                _ => source.strip_prefix(folder).unwrap_or(source).display().to_string(),
+            };
             let data = self.data(
                 context.volume_of(folder),
                 context.shown(folder),
@@ -233,35 +254,53 @@ impl<'a> Mount<'a, '_> {
                 "is outside of the project's folder, so it is not sent; copy it there, or choose `host` for it in `x-mesoform.paths`",
             ),
             () if !source.exists() => Some("does not exist"),
-            () if !self.is_read_only
-                && source.is_file()
-                && DATA_FILES.iter().any(|end| shown.ends_with(end)) =>
-            {
-                Some(
-                    "is a single file, whose changes would be lost; mount its folder, or add `:ro`",
-                )
-            }
             () => None,
         };
         if let Some(defect) = defect {
             return context.remarks.error(self.at, format!("{shown} {defect}"));
         }
-        let own = self.draft.node.get("volumes").map_or(&[][..], Node::items);
-        for inner in folders.below(source).filter(|inner| {
-            !own.iter().any(|it| it.text_at("source").is_some_and(|it| Path::new(it) == *inner))
-        }) {
-            let inner = context.shown(inner);
-            context.remarks.warn(self.at, format!("{shown} is sent as it is on this machine, not with the data that other services keep in {inner}; to share that, mount {inner} here, too"));
-        }
+        self.add_inner_data(source, folders);
         let name = sandbox_name("sent", &shown);
         self.draft.add_once("fetch", json!({ "uri": shown, "destPath": name, "extract": false }));
         self.draft.mount(&name, &self.target, self.is_read_only);
-        let lost = if source.is_dir() {
-            "is sent; what the service writes there is lost, unless `x-mesoform.paths` says `copy`"
-        } else {
-            "is sent; what the service writes there is lost"
-        };
+        let lost =
+            "is sent; what the service writes there is lost, unless `x-mesoform.paths` says `copy`";
         self.say(&shown, false, if self.is_read_only { "is sent" } else { lost });
+    }
+
+    /// Lets a service see the data that others keep within its sent folder.
+    fn add_inner_data(&mut self, source: &Path, folders: &Folders) {
+        let (context, deployed) = (self.draft.context, self.draft.deployed());
+        let own = self.draft.node.get("volumes").map_or(&[][..], Node::items);
+        let has = |key, path: &Path| {
+            own.iter().any(|it| it.text_at(key).is_some_and(|it| Path::new(it) == path))
+        };
+        for inner in folders.below(source) {
+            let target = Path::new(&self.target).join(inner.strip_prefix(source).unwrap_or(inner));
+            if has("source", inner) || has("target", &target) {
+                continue;
+            }
+            let target = target.display().to_string();
+            // An engine cannot create a folder in a read-only mount.
+            let is_possible =
+                self.draft.instances.is_some() && (!self.is_read_only || inner.exists());
+            if source_at(deployed, &target).is_some()
+                || is_possible && source_at(deployed, &self.target).is_none()
+            {
+                self.draft.targets.insert(target.clone());
+                Mount {
+                    draft: self.draft,
+                    paths: self.paths,
+                    at: self.at,
+                    target,
+                    is_read_only: self.is_read_only,
+                }
+                .bind(inner, folders);
+            } else {
+                let (shown, inner) = (context.shown(source), context.shown(inner));
+                context.remarks.warn(self.at, format!("{shown} is sent as it is on this machine, not with the data that other services keep in {inner}; to share that, mount {inner} here, too"));
+            }
+        }
     }
 
     fn of_host(mut self, path: &str, folders: &Folders) {

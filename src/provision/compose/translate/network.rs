@@ -15,23 +15,26 @@ const PUBLISHED: &str = "published";
 /// The name of a port that the file publishes.
 const HTTP: &str = "http";
 /// SSH, mail, DNS, TLS, databases, brokers and debuggers. They are the last choice among the ports of a service.
-const NOT_HTTP: [u16; 14] =
-    [22, 25, 53, 443, 1025, 2222, 3306, 5005, 5432, 5672, 6379, 8443, 9229, 27017];
+const NOT_HTTP: &[u16] = &[
+    21, 22, 25, 53, 110, 143, 389, 443, 465, 587, 636, 993, 995, 1025, 1883, 2222, 3306, 4190,
+    5005, 5044, 5432, 5672, 6379, 8443, 9092, 9229, 9443, 11211, 27017,
+];
 
 /// An entry of `ports`.
-struct Port {
-    targets: RangeInclusive<u16>,
-    on_host: Option<u16>,
-    is_tcp: bool,
-    is_loopback: bool,
+pub struct Port {
+    pub targets: RangeInclusive<u16>,
+    /// The first one of a range.
+    pub on_host: Option<u16>,
+    pub is_tcp: bool,
+    pub is_loopback: bool,
 }
 
-/// Returns the port that the service could publish, if that is undecided.
+/// Returns the ports that the service could publish, if that is undecided.
 pub fn read<'a>(
     draft: &mut Draft<'a>,
     fields: &mut Fields<'a>,
     ours: &mut Fields<'a>,
-) -> Option<u16> {
+) -> Option<Vec<u16>> {
     let remarks = draft.context.remarks;
     let (hostname, container_name) = (fields.text("hostname"), fields.text("container_name"));
     hostname.into_iter().for_each(|name| draft.parameter("hostname", name));
@@ -66,10 +69,8 @@ pub fn read<'a>(
         Some(("bridge" | "default" | "", _)) | None => {
             draft.names = Some(names.into_iter().map(str::to_lowercase).collect())
         }
-        Some((_, node)) => remarks.error(
-            &node.at,
-            "must be host, bridge or none; containers that share a network need a pod",
-        ),
+        Some((_, node)) => remarks
+            .error(&node.at, "must be host, bridge or none; remove it and use the other service's name in place of localhost, or write both containers as a pod"),
     }
     draft.set("networks", json!([{ "mode": mode }]));
     draft.set(if mode == "host" { "portDefinitions" } else { "container/portMappings" }, json!([]));
@@ -82,14 +83,12 @@ pub fn read<'a>(
     publish(draft, ours, &ports)
 }
 
-fn publish<'a>(draft: &mut Draft<'a>, ours: &mut Fields<'a>, ports: &[Port]) -> Option<u16> {
+fn publish<'a>(draft: &mut Draft<'a>, ours: &mut Fields<'a>, ports: &[Port]) -> Option<Vec<u16>> {
     let (remarks, hosts, setting) =
         (draft.context.remarks, ours.texts("host"), ours.take("publish"));
     let tcp = || ports.iter().filter(|port| port.is_tcp);
-    let first = tcp().map(|port| (*port.targets.start(), port.is_loopback));
-    let first = first
-        .min_by_key(|(port, is_loopback)| (NOT_HTTP.contains(port), *is_loopback, *port != 80))
-        .map(|(port, _)| port);
+    let likely = likely_for_http(ports);
+    let (first, is_open) = (likely.first().copied(), super::host_ports::open(draft, ours, ports));
     let is_listed = |target: &u16| tcp().any(|port| port.targets.contains(target));
     let target_of = |asked: u16| {
         let mapped =
@@ -141,6 +140,15 @@ fn publish<'a>(draft: &mut Draft<'a>, ours: &mut Fields<'a>, ports: &[Port]) -> 
             "container/portMappings",
             json!({ "name": name, "containerPort": port, "hostPort": 0 }),
         );
+        if NOT_HTTP.contains(&port) && kept.is_none() {
+            remarks.warn(
+                &draft.node.at,
+                format!(
+                    "the load balancer sends plain HTTP to its port {port}, which usually speaks something else; `--open {}` opens the ports as written",
+                    draft.name
+                ),
+            );
+        }
         (!hosts.is_empty()).then(|| draft.label("HAPROXY_0_VHOST", hosts.join(",")));
     }
     let forwarded = ours.items("tcp");
@@ -170,25 +178,42 @@ fn publish<'a>(draft: &mut Draft<'a>, ours: &mut Fields<'a>, ports: &[Port]) -> 
             draft.label(&format!("HAPROXY_{index}_{label}"), value);
         }
     }
-    draft.label(EXPOSE.name, (http.is_some() || !forwarded.is_empty()).to_string());
+    draft.label(EXPOSE.name, (http.is_some() || !forwarded.is_empty() || is_open).to_string());
+    if is_open {
+        return None;
+    }
     if let Some(node) = draft.node.get("ports").filter(|_| ports.iter().any(|port| !port.is_tcp)) {
-        remarks.warn(&node.at, "only the other services reach its UDP ports");
+        remarks.warn(
+            &node.at,
+            format!("only the other services reach its UDP ports; `--open {}` opens its ports on its host", draft.name),
+        );
     }
     if let Some((node, (port, _))) = draft.node.get("ports").zip(http).filter(|(_, (port, _))| {
         forwarded.is_empty() && tcp().any(|it| it.targets != (*port..=*port))
     }) {
         remarks.warn(
             &node.at,
-            format!("only {port} is published; `publish` and `tcp` in `x-mesoform` choose others"),
+            format!("only {port} is published; `publish`, `tcp` and `open` in `x-mesoform` choose others"),
         );
     }
-    first.filter(|_| {
-        http.is_none()
+    Some(likely).filter(|all| {
+        !all.is_empty()
+            && http.is_none()
             && forwarded.is_empty()
             && decision.is_none()
             && draft.names.is_some()
             && !draft.runs_once
     })
+}
+
+/// The best first. Of the ports that usually speak something else, only the first, and only if there are no others.
+fn likely_for_http(ports: &[Port]) -> Vec<u16> {
+    let mut all = Vec::from_iter(
+        ports.iter().filter(|it| it.is_tcp).map(|it| (*it.targets.start(), it.is_loopback)),
+    );
+    all.sort_by_key(|(port, is_loopback)| (NOT_HTTP.contains(port), *is_loopback, *port != 80));
+    all.truncate(all.partition_point(|(port, _)| !NOT_HTTP.contains(port)).max(1));
+    all.into_iter().map(|(port, _)| port).collect()
 }
 
 impl Port {
@@ -217,7 +242,7 @@ impl Port {
             address.and_then(|it| it.trim_matches(['[', ']']).parse::<std::net::IpAddr>().ok());
         Some(Self {
             targets: first.parse().ok()?..=last.parse().ok()?,
-            on_host: on_host.and_then(|it| it.parse().ok()),
+            on_host: on_host.and_then(|it| it.split('-').next()?.parse().ok()),
             is_tcp: protocol.eq_ignore_ascii_case("tcp"),
             is_loopback: address.is_some_and(|it| it.is_loopback()),
         })

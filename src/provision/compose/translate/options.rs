@@ -46,10 +46,17 @@ pub fn read<'a>(draft: &mut Draft<'a>, fields: &mut Fields<'a>) {
             }
         }
     }
-    for (key, option) in [("init", "init"), ("read_only", "read-only"), ("tty", "tty")] {
+    // As in Compose, the command is process 1. A service that version 0.4 has deployed keeps its init.
+    let default_init = (draft.deployed().is_null() || draft.had_parameter("init")).then_some(false);
+    fields
+        .flag("init")
+        .or(default_init)
+        .into_iter()
+        .for_each(|is_set| draft.parameter("init", is_set.to_string()));
+    for (key, option) in [("read_only", "read-only"), ("tty", "tty")] {
         fields
             .flag(key)
-            .filter(|is_set| *is_set || key == "init")
+            .filter(|is_set| *is_set)
             .into_iter()
             .for_each(|is_set| draft.parameter(option, is_set.to_string()));
     }

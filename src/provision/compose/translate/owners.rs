@@ -1,10 +1,11 @@
 //! Decides which app has each persistent volume. Other apps mount it from there, and so run on its host.
 //!
 //! A volume that exists stays with its app. A new one belongs to its only user, or else to an app that only holds volumes.
+//! An app that has a volume and gets several instances mounts it like the others, so that all instances have the same.
 
-use super::draft::{DataMount, Draft, FirstContent};
+use super::draft::{DataMount, Draft, FirstContent, SINGLE_FILE, items};
 use super::{Context, PathUse, Translation};
-use mesoform_api::labels::{BACKUP, EXPOSE, FILL, VOLUMES_OF};
+use mesoform_api::labels::{BACKUP, EXPOSE, FILL, PLAIN, VOLUMES_OF};
 use mesoform_mesos::CONTAINERIZERS;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -63,7 +64,7 @@ pub fn assign<'a>(
         }
         let Some(method) = draft.own_labels.remove(BACKUP.name) else { continue };
         for data in &draft.data {
-            if data.mount.is_none() {
+            if data.mount.is_none() && data.is_shared {
                 context.remarks.warn(&data.at, "is a path of the host, which no backup has");
             }
             backups.entry(owner_of(draft, data)).or_default().insert(method.to_lowercase());
@@ -71,17 +72,28 @@ pub fn assign<'a>(
     }
     pass_on_backups(backups, drafts, &mut holder);
     for draft in drafts.iter_mut() {
-        let mut others = BTreeSet::new();
+        let is_scaled = !draft.is_single() && owners.values().any(|it| *it == draft.id);
+        if is_scaled {
+            drop_new_anonymous(draft);
+        }
+        let mut others = BTreeSet::from_iter(is_scaled.then(|| draft.id.clone()));
         for data in draft.data.clone() {
             let owner = owner_of(draft, &data);
             check(draft, &data, &owner, &mut result.superseded);
-            result.paths.push(describe(draft, &data, &owner));
+            result.paths.extend(
+                (data.volume != super::host_ports::ANCHOR).then(|| describe(draft, &data, &owner)),
+            );
             others.extend((owner != draft.id).then_some(owner));
         }
         mount_all(draft, &mut result.copies);
         follow(draft, &others, &mut holder);
-        let own = owned.remove(&draft.id).unwrap_or_default();
-        declare(draft, own, &mut result.paths);
+        result
+            .bindings
+            .extend(binding(draft, others.first()).map(|text| (draft.name.to_owned(), text)));
+        draft.volume_owners = others;
+        if !is_scaled {
+            declare(draft, owned.remove(&draft.id).unwrap_or_default(), &mut result.paths);
+        }
     }
     let own = owned.remove(&holder.id)?;
     // A task keeps the reservation. It never touches the data.
@@ -115,7 +127,7 @@ fn pass_on_backups<'a>(
     }
     for owner in methods.keys() {
         let message = format!(
-            "the volumes of {owner} cannot get backups without its service; export them, and import them into volumes with new names"
+            "the volumes of {owner} cannot get backups without its service; add --remove-orphans, or else export them, and import them into volumes with new names"
         );
         remarks.error(&project.top.at, message);
     }
@@ -128,19 +140,19 @@ impl Draft<'_> {
 }
 
 fn check(draft: &Draft, data: &DataMount, owner: &str, superseded: &mut BTreeSet<String>) {
-    let Context { project, surroundings, remarks } = draft.context;
-    let is_known = project
-        .services
-        .keys()
-        .chain(&project.inactive)
-        .map(String::as_str)
-        .chain([HOLDER])
-        .any(|name| project.app_id(name) == owner);
+    let Context { surroundings, remarks, .. } = draft.context;
+    let is_known = draft.context.has_app(owner);
     let shown = &data.shown;
     if draft.instances.is_none() {
         remarks.error(&data.at, format!("{shown} would be on one host, and the service runs on all; mount an absolute path, which each host has"));
-    } else if owner == draft.id && data.is_shared && !draft.is_single() {
-        remarks.error(&data.at, format!("{shown} belongs to the only instance of {owner}. For several instances or a single run, give the service another name, and deploy with --remove-orphans"));
+    } else if data.is_shared
+        && (owner != draft.id || !draft.is_single())
+        && surroundings.with_several_copies.contains(owner)
+    {
+        remarks.error(
+            &data.at,
+            format!("several instances of {owner} have their own {shown}; `mesoform app volumes {owner}` lists them, and `mesoform app wipe {owner} INSTANCE` deletes one"),
+        );
     } else if !is_known && surroundings.apps.contains_key(owner) {
         if surroundings.removes_orphans {
             return superseded.extend([owner.to_owned()]);
@@ -157,11 +169,13 @@ fn describe(draft: &Draft, data: &DataMount, owner: &str) -> PathUse {
         _ if data.mount.is_none() => {
             "is this path of the host, on which the service stays".to_owned()
         }
-        (FirstContent::Folder(_), true) => {
-            format!("is kept as data{place}; changes on this machine do not reach it")
+        (FirstContent::Folder(_) | FirstContent::File(_), true) => {
+            format!(
+                "is kept as data{place}; changes on this machine do not reach it, unless `x-mesoform.paths` says `send`"
+            )
         }
         (_, true) => format!("is kept as data{place}"),
-        (FirstContent::Folder(_), false) => format!(
+        (FirstContent::Folder(_) | FirstContent::File(_), false) => format!(
             "is kept as data{place}; its content is copied once. With `send` in `x-mesoform.paths`, each change would be sent"
         ),
         (FirstContent::Image, false) => {
@@ -182,10 +196,14 @@ fn mount_all(draft: &mut Draft, copies: &mut BTreeMap<String, Value>) {
         let was_mounted = deployed["labels"][FILL.name]
             .as_str()
             .is_some_and(|it| it.lines().any(|line| line.starts_with(&format!("{folder}="))));
+        let file = format!("{seed}/{SINGLE_FILE}");
         let fetched = match &first_content {
             _ if was_mounted => items(&deployed["fetch"])
-                .find(|it| it["destPath"] == format!("{seed}.tar"))
+                .find(|it| it["destPath"] == format!("{seed}.tar") || it["destPath"] == file)
                 .cloned(),
+            FirstContent::File(path) => {
+                Some(json!({ "uri": path, "destPath": file, "extract": false }))
+            }
             FirstContent::Folder(path) => Some(json!({ "uri": path, "destPath": seed })),
             _ => None,
         };
@@ -271,6 +289,67 @@ fn declare(draft: &mut Draft, mut sizes: Sizes, paths: &mut Vec<PathUse>) {
     }
 }
 
-fn items(list: &Value) -> impl Iterator<Item = &Value> {
-    list.as_array().into_iter().flatten()
+/// Instances that share their app's volumes cannot get further ones.
+fn drop_new_anonymous(draft: &mut Draft) {
+    let (known, id) = (&draft.context.surroundings.volumes, draft.id.clone());
+    let new =
+        Vec::from_iter(draft.data.extract_if(.., |it| {
+            !it.is_shared && !known.contains(&(id.clone(), it.volume.clone()))
+        }));
+    for (at, (_, target)) in new.into_iter().filter_map(|it| Some((it.at, it.mount?))) {
+        draft.context.remarks.warn(
+            &at,
+            format!("{target} ends with each container; to keep it, mount a named volume there"),
+        );
+        draft.parameter("volume", target);
+    }
+}
+
+/// What keeps a service on one host, and how to free it.
+fn binding(draft: &Draft, other_owner: Option<&String>) -> Option<String> {
+    let causes = Vec::from_iter(BTreeSet::from_iter(draft.data.iter().map(|it| it.shown.as_str())))
+        .join(", ");
+    let owner = other_owner.unwrap_or(&draft.id);
+    let cure = if draft.data.iter().all(|it| !it.is_shared && it.mount.is_some()) {
+        let first = if draft.deployed().is_null() {
+            String::new()
+        } else {
+            format!(", and deploy after `mesoform app remove {owner}`")
+        };
+        format!("if that data may be lost, add `tmpfs: [{causes}]` to let it move{first}")
+    } else if draft.data.iter().any(|it| it.is_shared && it.mount.is_none()) {
+        format!("copy the paths of the host yourself before `mesoform volume move {owner}`")
+    } else {
+        format!("`mesoform volume move {owner}` moves it")
+    };
+    (!causes.is_empty() && !draft.runs_once)
+        .then(|| format!("stays on one host for {causes}, and is down while that is; {cure}"))
+}
+
+/// For the scaling of a deployed service: changes its definition so that all instances mount the volumes of the first.
+/// Returns false if it has no named volume or folder of its own.
+pub fn share_own_volumes(definition: &mut Value) -> bool {
+    let is_shared = |it: &Value| {
+        it["persistent"].is_object()
+            && it["containerPath"].as_str().is_some_and(|name| {
+                ["volume.", "folder.", "file.", "host."].iter().any(|kind| name.starts_with(kind))
+            })
+    };
+    if definition["labels"][PLAIN.name] != "true"
+        || !items(&definition["container"]["volumes"]).any(is_shared)
+    {
+        return false;
+    }
+    let owners = [&definition["labels"][VOLUMES_OF.name], &definition["id"]]
+        .into_iter()
+        .filter_map(Value::as_str);
+    definition["labels"][VOLUMES_OF.name] =
+        Vec::from_iter(BTreeSet::from_iter(owners.flat_map(str::split_whitespace)))
+            .join(" ")
+            .into();
+    definition["container"]["volumes"] = items(&definition["container"]["volumes"])
+        .filter(|it| !it["persistent"].is_object())
+        .cloned()
+        .collect();
+    true
 }

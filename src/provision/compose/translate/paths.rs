@@ -1,12 +1,13 @@
-//! Decides whether a writable folder of the operator's machine is sent with each version, or is data.
+//! Guesses whether a writable folder of the operator's machine is sent with each version, or is data.
 //!
 //! A file cannot say which it is, and a project that has run here has content in both. In doubt it is data: that loses
 //! nothing, and the plan says how to send it instead.
 
 use super::Context;
+use super::choices::Bind;
 use super::draft::FirstContent;
 use crate::node::Node;
-use crate::read::Paths;
+use mesoform_api::projects::PathMeaning;
 use std::collections::{BTreeMap, BTreeSet};
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
@@ -77,45 +78,12 @@ struct Survey {
 }
 
 impl Folders {
-    /// `choices` has `send`, `copy`, `empty` or `host` for some paths.
-    pub fn classify(context: Context, choices: Vec<(&str, &Node)>) -> Self {
-        let (project, remarks) = (context.project, context.remarks);
-        let binds = Vec::from_iter(project.services.values().flat_map(|service| {
-            let mounts = service.get("volumes").map_or(&[][..], Node::items).iter();
-            mounts
-                .filter(|it| it.text_at("type") == Some("bind"))
-                .filter_map(move |it| Some((Path::new(it.text_at("source")?), it, service)))
-        }));
-        let sources = BTreeSet::from_iter(binds.iter().map(|(source, ..)| *source));
-        let paths = Paths { folder: &project.folder, home: project.variables.get("HOME") };
-        let mut chosen = BTreeMap::new();
-        for (path, node) in choices {
-            let path = paths.absolute(path);
-            match node.as_text() {
-                _ if !sources.contains(&*path) => {
-                    remarks.error(&node.at, "no service mounts this path")
-                }
-                Some("copy" | "empty") if path.is_file() => remarks.error(
-                    &node.at,
-                    "is a single file, which cannot be kept as data; mount its folder",
-                ),
-                Some("copy") if !path.starts_with(&project.folder) => remarks.error(
-                    &node.at,
-                    "is outside of the project's folder, so it is not copied; move it there",
-                ),
-                Some(choice @ ("send" | "copy" | "empty" | "host")) => {
-                    _ = chosen.insert(path, choice);
-                }
-                _ => remarks.error(&node.at, "must be send, copy, empty or host"),
-            }
-        }
+    pub fn classify(context: Context) -> Self {
+        let sources = BTreeSet::from_iter(context.binds().map(|bind| bind.source));
         let (mut result, mut folders) = (Self::default(), BTreeMap::new());
-        for (source, mount, service) in binds {
-            let is_read_only = mount.get("read_only").and_then(|it| it.flag(remarks)) == Some(true);
-            let choice = chosen.get(source).copied();
-            if choice == Some("host") || !context.is_local(source) {
-                let is_global =
-                    service.get("deploy").and_then(|it| it.text_at("mode")) == Some("global");
+        for Bind { source, mount, is_read_only, is_global, .. } in context.binds() {
+            let choice = context.choices.get(source).map(|it| it.meaning);
+            if choice == Some(PathMeaning::Host) || !context.is_local(source) {
                 let is_data = !is_read_only
                     && !is_global
                     && !CLOCK.iter().chain(&SYSTEM).any(|it| source.starts_with(it));
@@ -127,14 +95,14 @@ impl Folders {
             let existing = source
                 .ancestors()
                 .take_while(|it| context.is_local(it))
-                .find(|it| context.has_volume(&context.volume_of(it)));
+                .find(|it| !it.is_file() && context.has_volume(&context.volume_of(it)));
             let folder = existing.unwrap_or(source);
-            if choice != Some("send")
+            if choice != Some(PathMeaning::Send)
                 && !folders.contains_key(folder)
                 && (existing.is_some() || choice.is_some() || !is_read_only && !source.is_file())
             {
                 folders.extend(
-                    first_content(context, folder, mount, choice, &sources)
+                    first_content(context, folder, mount, &sources)
                         .map(|it| (folder.to_owned(), it)),
                 );
             }
@@ -184,12 +152,16 @@ fn first_content(
     context: Context,
     source: &Path,
     mount: &Node,
-    choice: Option<&str>,
+
     mounted: &BTreeSet<&Path>,
 ) -> Option<FirstContent> {
     let (project, shown) = (context.project, context.shown(source));
+    if context.volume_of(source).starts_with("file.") {
+        return Some(FirstContent::File(shown));
+    }
+    let choice = context.choices.get(source).filter(|it| it.is_chosen).map(|it| it.meaning);
     let mut survey = Survey::default();
-    if source.starts_with(&project.folder) && choice != Some("empty") {
+    if source.starts_with(&project.folder) && choice != Some(PathMeaning::Empty) {
         survey.add(source, project.folder.metadata().map_or(0, |it| it.uid()), mounted);
     }
     let target = mount.text_at("target").unwrap_or_default();
@@ -212,7 +184,7 @@ fn first_content(
                 || 2 * survey.code_files > survey.files
                 || SENT_TARGETS.iter().any(|it| target.starts_with(it)));
     let exists = context.has_volume(&context.volume_of(source));
-    let is_undecided = choice.is_none() && !exists;
+    let is_undecided = !context.choices.contains_key(source) && !exists;
     let choose = |choice| {
         format!("add `x-mesoform: {{paths: {{{shown}: {choice}}}}}` at the top of the file")
     };
@@ -295,6 +267,14 @@ impl Survey {
 impl Context<'_> {
     /// Whether `path` means the operator's machine, and not the host of the container.
     fn is_local(&self, path: &Path) -> bool {
+        let decided = path
+            .ancestors()
+            .find_map(|it| self.choices.get(it).filter(|it| it.meaning != PathMeaning::Host));
+        decided.is_some() || self.is_near(path)
+    }
+
+    /// Whether `path` is in or beside the project, or in the operator's home folder.
+    pub fn is_near(&self, path: &Path) -> bool {
         let folder = &self.project.folder;
         let is_near = |it: &Path| it.iter().count() > 2 && path.starts_with(it);
         path.starts_with(folder)
@@ -325,10 +305,13 @@ impl Context<'_> {
     }
 
     pub fn volume_of(&self, folder: &Path) -> String {
-        sandbox_name("folder", &self.shown(folder))
+        self.choices
+            .get(folder)
+            .and_then(|it| it.volume.clone())
+            .unwrap_or_else(|| sandbox_name("folder", &self.shown(folder)))
     }
 
-    fn has_volume(&self, volume: &str) -> bool {
+    pub fn has_volume(&self, volume: &str) -> bool {
         self.surroundings.volumes.iter().any(|(_, name)| name == volume)
     }
 }

@@ -2,7 +2,7 @@
 
 use super::draft::Draft;
 use crate::node::{Fields, Node};
-use mesoform_api::labels::EVERY_AGENT;
+use mesoform_api::labels::{EVERY_AGENT, LASTING_ADDRESS};
 use serde_json::json;
 
 /// What an instance reserves if the file says nothing.
@@ -36,8 +36,10 @@ pub fn read<'a>(draft: &mut Draft<'a>, fields: &mut Fields<'a>, deploy: &mut Fie
         draft.add("constraints", json!(["hostname", "MAX_PER", count.to_string()]));
     }
     placement.ignore("preferences", "has no effect");
-    deploy.ignore("endpoint_mode labels", "has no effect");
-    deploy.ignore("restart_policy", "has no effect: a service is restarted whenever it ends");
+    if deploy.text("endpoint_mode") == Some("dnsrr") {
+        draft.label(LASTING_ADDRESS.name, "false");
+    }
+    deploy.ignore("labels", "has no effect");
     deploy.ignore(
         "update_config rollback_config",
         "has no effect: new instances start before old ones stop, unless they keep data",

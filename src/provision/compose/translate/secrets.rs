@@ -96,3 +96,16 @@ fn value<'a>(draft: &Draft<'a>, declared: &'a Node) -> Option<Result<Option<&'a 
     };
     remarks.check(&declared.at, bytes.and_then(is_small)).map(|bytes| Err(Secret(bytes)))
 }
+
+/// `secrets` in a service's `x-mesoform` has the secret of the cluster for each variable. It replaces a value in `environment`.
+pub fn read_variables<'a>(draft: &mut Draft<'a>, ours: &mut Fields<'a>) {
+    for (variable, node) in ours.entries("secrets") {
+        let Some(source) = node.text(draft.context.remarks) else { continue };
+        if variable.contains('/') {
+            draft.context.remarks.error(&node.at, "must have the form `VARIABLE: SECRET`");
+            continue;
+        }
+        draft.set(&format!("secrets/variables.{variable}"), json!({ "source": source }));
+        draft.set(&format!("env/{variable}"), json!({ "secret": format!("variables.{variable}") }));
+    }
+}

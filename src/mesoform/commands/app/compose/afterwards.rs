@@ -3,7 +3,7 @@
 use crate::commands::session::Session;
 use mesoform_api::Route as _;
 use mesoform_api::routes::{ChangeApp, ListSecrets, Overview, RemoveSecret};
-use mesoform_compose::{Project, Surroundings, Translation};
+use mesoform_compose::{Surroundings, Translation};
 use mesoform_mesos::TaskState;
 use serde_json::json;
 
@@ -37,7 +37,7 @@ pub async fn remove_old_configs(
 /// Suspends the new services that have ended with status 0, and would otherwise repeat their work for ever.
 pub async fn suspend_ended(
     session: &Session,
-    project: &Project,
+
     before: &Surroundings,
     translation: &Translation,
 ) -> anyhow::Result<()> {
@@ -48,13 +48,13 @@ pub async fn suspend_ended(
         .filter(|end| end.state == TaskState::Finished);
     let ended = Vec::from_iter(ended.map(|end| end.app_id));
     for app in translation.apps.iter().filter(|app| app.may_end) {
-        let id = project.app_id(&app.service);
+        let id = app.id.clone();
         if ended.contains(&id) && before.apps.get(&id).is_none_or(|it| it["instances"] == 0) {
             session
                 .change(ChangeApp.at(&[&id]).with("force", true).body(&json!({ "instances": 0 })))
                 .await?;
             session.warn(&format!(
-                "{}: {} has ended with status 0, and is suspended; for a command that is to run once, add `x-mesoform: {{once: true}}`",
+                "{}: {} has ended with status 0, and is suspended; for a command that is to run once, add `restart: \"no\"`",
                 app.place, app.service
             ));
         }

@@ -1,15 +1,18 @@
 //! Builds and pushes the images of a project, and learns which volumes and health checks all its images define.
 
+use crate::cli::DeployArgs;
 use crate::commands::image::engine;
 use crate::commands::image::push::Pusher;
 use crate::commands::session::Session;
 use anyhow::{Context as _, bail};
 use futures::{StreamExt as _, stream};
+use mesoform_api::Timestamp;
 use mesoform_api::agents::{AgentRow, AgentState, EngineReport};
 use mesoform_api::deploy::DeployPlan;
+use mesoform_api::projects::ResolvedImage;
 use mesoform_api::routes::{ListAgents, ListImages, ListTasks, ShowEngine};
 use mesoform_api::{MAX_LIMIT, Route as _};
-use mesoform_compose::{Image, ImageFacts};
+use mesoform_compose::{Image, ImageFacts, PullPolicy};
 use mesoform_mesos::CONTAINERIZERS;
 use mesoform_oci::{BLOBS, Tag, architecture_of};
 use serde_json::{Value, json};
@@ -52,21 +55,24 @@ impl<'a> Engines<'a> {
         Ok(Self { session, agents })
     }
 
-    /// With the plan of a release with `--push`, also pushes those without `build`, if this machine has them.
+    /// With `--push`, also pushes those without `build`, if this machine has them. `resolved` gets the digests of the others.
     pub async fn provide(
         &self,
         images: &BTreeMap<String, Image>,
-        push_plan: Option<&DeployPlan>,
-        is_check: bool,
+        plan: &DeployPlan,
+        args: &DeployArgs,
+        resolved: &mut BTreeMap<String, ResolvedImage>,
     ) -> anyhow::Result<BTreeMap<String, ImageFacts>> {
         let (session, pusher, mut local) =
             (self.session, Pusher::new(self.session, false).await?, BTreeMap::new());
         for (name, image) in images {
             if let Some(build) = &image.build {
                 session.say(&format!("{name}: building"), "build", json!({ "name": name }))?;
+                let mut build = build.clone();
+                build.options.extend(args.pull.then(|| "--pull".to_owned()));
                 engine::build(
                     name,
-                    build,
+                    &build,
                     self.foreign_platform(),
                     session.client.secrets_folder(),
                 )
@@ -74,7 +80,13 @@ impl<'a> Engines<'a> {
             }
             if image.build.is_some() {
                 local.extend(pusher.find(name).await?.map(|found| (name.clone(), found)));
-            } else if let Some(plan) = push_plan.filter(|_| Tag::parse(name).is_some())
+            } else if image.pull == PullPolicy::Never && Tag::parse(name).is_some() {
+                // Compose would take it from this machine, which may have no engine.
+                local.extend(
+                    pusher.find(name).await.ok().flatten().map(|found| (name.clone(), found)),
+                );
+            } else if args.push
+                && Tag::parse(name).is_some()
                 && let Some(found) = pusher.find(name).await?
                 && !pusher.leaves_to_registry(name, &found, plan)?
             {
@@ -85,13 +97,17 @@ impl<'a> Engines<'a> {
         let ask = async |(name, image): (&String, &Image)| {
             let own = Tag::meant_by(name)
                 .and_then(|tag| stored.iter().find(|it| it.name == tag.to_string()));
-            let config = match own.and_then(|it| it.ids.first()) {
+            let facts = match own.and_then(|it| it.ids.first()) {
                 Some(id) => {
-                    session.client.get::<Value>(&format!("{BLOBS}{id}")).await?["config"].take()
+                    let config =
+                        session.client.get::<Value>(&format!("{BLOBS}{id}")).await?["config"]
+                            .take();
+                    // The scheduler puts in the digest of the stored image.
+                    ImageFacts { config, is_latest: true, ..ImageFacts::default() }
                 }
-                None => self.ask_agent(name, image).await?,
+                None => self.resolve(name, image, resolved.get(name), args.pull).await?,
             };
-            anyhow::Ok((name.clone(), ImageFacts { pinned: None, config }))
+            anyhow::Ok((name.clone(), facts))
         };
         let others = stream::iter(images.iter().filter(|(name, _)| !local.contains_key(*name)))
             .map(ask)
@@ -108,9 +124,20 @@ impl<'a> Engines<'a> {
         }
         let configs = Vec::from_iter(local.values().map(|found| found.config().clone()));
         for ((name, pinned), config) in
-            pusher.push_found(local, is_check).await?.into_iter().zip(configs)
+            pusher.push_found(local, args.check).await?.into_iter().zip(configs)
         {
-            facts.insert(name, ImageFacts { pinned: Some(pinned), config });
+            facts
+                .insert(name, ImageFacts { pinned: Some(pinned), config, ..ImageFacts::default() });
+        }
+        resolved.retain(|name, _| images.contains_key(name) || !args.compose.service.is_empty());
+        for (name, digest, is_latest) in
+            facts.iter().filter_map(|(name, it)| Some((name, it.digest.clone()?, it.is_latest)))
+        {
+            let resolved_at = resolved
+                .get(name)
+                .filter(|_| !is_latest)
+                .map_or_else(Timestamp::now, |it| it.resolved_at);
+            resolved.insert(name.clone(), ResolvedImage { digest, resolved_at });
         }
         Ok(facts)
     }
@@ -128,8 +155,52 @@ impl<'a> Engines<'a> {
             .map(|only| format!("linux/{only}"))
     }
 
+    /// Asks the registry only if the digest is unknown, or if the user or the file wants the latest one.
+    async fn resolve(
+        &self,
+        name: &str,
+        image: &Image,
+        earlier: Option<&ResolvedImage>,
+        wants_latest: bool,
+    ) -> anyhow::Result<ImageFacts> {
+        let is_latest = match image.pull {
+            PullPolicy::Never => {
+                let all = futures::future::try_join_all(
+                    self.agents.iter().map(|agent| self.ask_agent(agent, name, "never")),
+                )
+                .await?;
+                return all.into_iter().next().context("there is no agent");
+            }
+            PullPolicy::Once => wants_latest,
+            PullPolicy::AfterSeconds(age) => {
+                wants_latest
+                    || earlier.is_none_or(|it| {
+                        it.resolved_at.seconds_until(Timestamp::now()).max(0.0) >= age as f64
+                    })
+            }
+        };
+        let agent = self.agent_for(image).await?;
+        Ok(
+            match image
+                .running
+                .as_ref()
+                .or(earlier.map(|it| &it.digest))
+                .filter(|_| !name.contains('@'))
+            {
+                _ if is_latest => {
+                    ImageFacts { is_latest, ..self.ask_agent(agent, name, "always").await? }
+                }
+                Some(digest) => ImageFacts {
+                    digest: Some(digest.clone()),
+                    ..self.ask_agent(agent, &format!("{name}@{digest}"), "missing").await?
+                },
+                None => self.ask_agent(agent, name, "missing").await?,
+            },
+        )
+    }
+
     /// Prefers an agent that runs the image, and so need not pull it.
-    async fn ask_agent(&self, name: &str, image: &Image) -> anyhow::Result<Value> {
+    async fn agent_for(&self, image: &Image) -> anyhow::Result<&AgentRow> {
         let tasks = self
             .session
             .client
@@ -141,14 +212,27 @@ impl<'a> Engines<'a> {
             .agents
             .iter()
             .find(|agent| tasks.iter().any(|task| task.host.as_ref() == Some(&agent.host)));
-        let (agent, deadline) = (
-            running.or(self.agents.first()).context("there is no agent")?,
-            Instant::now() + PULL_TIMEOUT,
-        );
+        running.or(self.agents.first()).context("there is no agent")
+    }
+
+    async fn ask_agent(
+        &self,
+        agent: &AgentRow,
+        name: &str,
+        pull: &str,
+    ) -> anyhow::Result<ImageFacts> {
+        let deadline = Instant::now() + PULL_TIMEOUT;
         for round in (0..).take_while(|_| Instant::now() < deadline) {
             // The agent waits for some seconds before it answers without a result.
-            match self.session.client.ask(ShowEngine.at(&[&agent.id]).with("image", name)).await? {
-                EngineReport { image: Some(config), .. } => return Ok(config),
+            match self
+                .session
+                .client
+                .ask(ShowEngine.at(&[&agent.id]).with("image", name).with("pull", pull))
+                .await?
+            {
+                EngineReport { image: Some(config), digest, .. } => {
+                    return Ok(ImageFacts { config, digest, ..ImageFacts::default() });
+                }
                 EngineReport { error: Some(cause), .. }
                 | EngineReport { obstacle: Some(cause), .. } => {
                     bail!("{} cannot pull {name}: {cause}", agent.host)

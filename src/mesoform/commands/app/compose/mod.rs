@@ -3,10 +3,13 @@
 
 mod afterwards;
 mod images;
+pub mod origin;
+mod questions;
 
+use super::lookup;
 use super::release::{Mode, Release};
 use crate::cli::{ComposeOptions, ConvertArgs, DeployArgs, OutputOptions};
-use crate::commands::confirm::{Confirmation, confirm, has_terminal};
+use crate::commands::confirm::has_terminal;
 use crate::commands::definitions::files::LocalFiles;
 use crate::commands::definitions::{Definition, Mistake, read_text, report};
 use crate::commands::session::{Session, print_warning};
@@ -15,6 +18,7 @@ use crate::render;
 use anyhow::bail;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use mesoform_api::Route as _;
+use mesoform_api::risks::RiskKind;
 use mesoform_api::routes::ListVolumes;
 use mesoform_api::secrets::SecretValue;
 use mesoform_compose::{PathUse, Project, Remarks, Sources, Surroundings, Translation, translate};
@@ -63,6 +67,8 @@ pub async fn deploy(args: DeployArgs) -> anyhow::Result<Exit> {
     let (remarks, output) = (Remarks::default(), args.api.output);
     let (project, mut surroundings) = read(&args.files, &args.compose, output, &remarks);
     surroundings.removes_orphans = args.remove_orphans;
+    let allows = |kind: RiskKind| args.change.risks.allow.iter().any(|it| it == kind.as_str());
+    surroundings.allows_empty_volumes = allows(RiskKind::EmptyVolumes);
     let session = Session::for_change(&args.api, &args.change, args.yes).await;
     let known = match &session {
         Ok(session) => add_deployed(session, &project, &mut surroundings).await,
@@ -77,40 +83,37 @@ pub async fn deploy(args: DeployArgs) -> anyhow::Result<Exit> {
     let engines = images::Engines::find(session).await?;
     let plan = release_of(session, &args, &project, &first).validate(|_| {}).await?;
 
-    for (service, port) in first
-        .unpublished
-        .iter()
-        .filter(|(service, _)| !surroundings.apps.contains_key(&project.app_id(service)))
-    {
-        let question = format!(
-            "Publish {service} (HTTP on port {port}) at the load balancer, for everyone? [y/N]"
-        );
-        if has_terminal()
-            && !args.check
-            && !args.yes
-            && !session.is_json()
-            && confirm(Confirmation { lines: Vec::new(), question, answer: "y".into() }).await
-        {
-            surroundings.published.insert(service.clone(), None);
-        }
+    if has_terminal() && !args.check && !args.yes && !args.change.force && !session.is_json() {
+        surroundings.answers = questions::choose_paths(first.guesses.clone()).await?;
+        questions::choose_ports(&first, &mut surroundings).await;
+    } else if allows(RiskKind::SendWritable) {
+        surroundings.answers.clone_from(&first.guesses);
     }
-    surroundings.images =
-        engines.provide(&first.images, args.push.then_some(&plan), args.check).await?;
-    let translation = translate(&project, &surroundings, &remarks);
+    let mut resolved = first.record.images.clone();
+    surroundings.images = engines.provide(&first.images, &plan, &args, &mut resolved).await?;
+    let mut translation = translate(&project, &surroundings, &remarks);
     finish_reading(&remarks, output)?;
+    translation.record.images = resolved;
+    if let Some(risk) =
+        origin::replace(&mut translation.record.origin, origin::find(&project).await, &project.name)
+    {
+        translation.risks.insert(0, risk);
+    }
     translation.paths.iter().try_for_each(|path| session.say(&describe(path), "path", path))?;
     explain_what_stays(session, &project, &surroundings, &translation)?;
     let exit = release_of(session, &args, &project, &translation).apply().await;
     let tidied = match exit {
         _ if args.check => Ok(()),
         Ok(Exit::Success) => afterwards::remove_old_configs(session, &translation).await,
-        _ => afterwards::suspend_ended(session, &project, &surroundings, &translation).await,
+        _ => afterwards::suspend_ended(session, &surroundings, &translation).await,
     };
     let exit = exit?;
     tidied.unwrap_or_else(|error| session.warn(&format!("{error:#}")));
-    for (service, port) in &translation.unpublished {
+    for (service, port) in
+        translation.unpublished.iter().filter_map(|(service, all)| Some((service, all.first()?)))
+    {
         let line = format!(
-            "{service}: only the other services reach its port {port}; `--publish {service}` gives it a public name"
+            "{service}: only the other services reach its port {port}; `--publish {service}` gives it a public name, and `--open {service}` opens its ports as written"
         );
         session.say(&line, "private", json!({ "service": service, "port": port }))?;
     }
@@ -152,6 +155,8 @@ fn read(
         Project::read(&sources, remarks),
         Surroundings {
             published: options.publish.iter().cloned().collect(),
+            opened: options.open.iter().cloned().collect(),
+            selected: options.service.iter().cloned().collect(),
             ..Surroundings::default()
         },
     )
@@ -186,8 +191,11 @@ async fn add_deployed(
     let volumes = volumes.volumes.into_iter().filter(|it| is_member(&it.app) && it.is_current());
     for volume in volumes {
         surroundings.hosts.insert(volume.app.clone(), volume.host);
-        surroundings.volumes.insert((volume.app, volume.container_path));
+        if !surroundings.volumes.insert((volume.app.clone(), volume.container_path)) {
+            surroundings.with_several_copies.insert(volume.app);
+        }
     }
+    surroundings.status = Some(lookup::project(&session.client, &group).await?);
     Ok(())
 }
 
@@ -213,6 +221,8 @@ fn release_of<'a>(
         let value = SecretValue { value: None, base64: Some(BASE64_STANDARD.encode(&secret.0)) };
         release.request.secrets.insert(name.clone(), value);
     }
+    release.risks.clone_from(&translation.risks);
+    release.request.project = Some(translation.record.clone());
     release.request.remove_first.extend(translation.superseded.clone());
     let orphans = translation
         .orphans
@@ -239,9 +249,16 @@ fn explain_what_stays(
             session.warn(&format!("{path} has changed since it was copied, and is not sent again, since it is data; if it is none, choose `send` for it in `x-mesoform.paths`"));
         }
     }
+    for (service, text) in &translation.bindings {
+        session.say(
+            &format!("{service}: {text}"),
+            "bound",
+            json!({ "service": service, "reason": text }),
+        )?;
+    }
     for app in translation.apps.iter().filter(|app| app.runs_once) {
-        let id = project.app_id(&app.service);
-        if surroundings.apps.contains_key(&id) {
+        let id = &app.id;
+        if surroundings.apps.contains_key(id) {
             let line = format!(
                 "{}: runs again only if it or a dependency has changed, or after {}",
                 app.service,

@@ -1,0 +1,152 @@
+//! Finds the values and the data that a deployment would take from running services.
+
+use super::draft::{Draft, items, source_at};
+use super::{Context, Translation};
+use crate::node::Node;
+use crate::remarks::{Found, VariableUse};
+use mesoform_api::risks::{Risk, RiskKind};
+use std::collections::BTreeSet;
+use std::path::Path;
+
+/// `selected` has the ids of the apps that are deployed.
+pub fn find(
+    context: Context,
+    all: &[Draft],
+    selected: &BTreeSet<String>,
+    result: &mut Translation,
+) {
+    let drafts = Vec::from_iter(all.iter().filter(|it| selected.contains(&it.id)));
+    let uses = &context.project.variable_uses;
+    let lost = BTreeSet::from_iter(
+        uses.iter().filter(|it| is_lost(context, it, all)).map(|it| it.name.as_str()),
+    );
+    if !lost.is_empty() {
+        let loss = format!(
+            "this checkout lacks {}, so services would lose values that they have",
+            Vec::from_iter(lost).join(", ")
+        );
+        result.risks.push(Risk::new(
+            RiskKind::UnsetVariable,
+            loss,
+            "Provide the .env or --env-file of the last deployment",
+        ));
+    }
+    // The services that are left out keep their values.
+    if drafts.len() == all.len() {
+        result.record.variables.clear();
+        result.record.had_env_file = false;
+    }
+    result
+        .record
+        .variables
+        .extend(uses.iter().filter(|it| it.found == Found::Value).map(|it| it.name.clone()));
+    result.record.had_env_file |= context.project.has_env_file;
+    let mounted = BTreeSet::from_iter(
+        all.iter().flat_map(|it| &it.data).filter(|it| it.is_shared).map(|it| it.volume.as_str()),
+    );
+    result.risks.extend(drafts.into_iter().flat_map(|draft| data_left_by(draft, &mounted)));
+}
+
+/// Whether the variable had a value in the last deployment, and has none now.
+fn is_lost(
+    Context { project, surroundings, remarks, .. }: Context,
+    used: &VariableUse,
+    drafts: &[Draft],
+) -> bool {
+    let record = surroundings.record();
+    let lacks_file = record.is_some_and(|it| it.had_env_file) && !project.has_env_file;
+    if !(used.found == Found::Nothing || used.found == Found::Default && lacks_file) {
+        return false;
+    }
+    let mut is_replaced = false;
+    for draft in drafts {
+        let all = draft.node.get("environment").map(|it| it.entries(remarks)).unwrap_or_default();
+        let (name, value) = all
+            .into_iter()
+            .find(|(_, it)| it.at == used.at)
+            .map_or((used.name.as_str(), None), |(name, it)| (name, it.as_text()));
+        let value =
+            value.or_else(|| draft.node.get("environment")?.text_at(name)).unwrap_or_default();
+        let is_secret =
+            draft.node.get("x-mesoform").and_then(|it| it.get("secrets")?.get(name)).is_some();
+        // Version 0.4 stored no names, so only the values can be compared.
+        let may_have_been_set = record.is_none_or(|it| it.variables.contains(&used.name));
+        if may_have_been_set
+            && !is_secret
+            && draft.deployed()["env"][name].as_str().is_some_and(|old| old.len() > value.len())
+        {
+            return true;
+        }
+        is_replaced |= is_secret;
+    }
+    !is_replaced && record.is_some_and(|it| it.variables.contains(&used.name))
+}
+
+/// The paths at which a service had data, and would find none. A new service may be a renamed one.
+fn data_left_by(draft: &Draft, mounted: &BTreeSet<&str>) -> Vec<Risk> {
+    let (context, new) = (draft.context, draft.definition());
+    let is_predecessor =
+        |id: &str| id == draft.id || draft.deployed().is_null() && !context.has_app(id);
+    let mut risks = Vec::new();
+    for (id, old) in context.surroundings.apps.iter().filter(|(id, _)| is_predecessor(id)) {
+        for target in
+            items(&old["container"]["volumes"]).filter_map(|it| it["containerPath"].as_str())
+        {
+            let Some((before, after)) = source_at(old, target).zip(source_at(new, target)) else {
+                continue;
+            };
+            let [before, after] =
+                [before, after].map(|it| it.split('/').next().unwrap_or_default());
+            let has_data = |volume: &str, app: &String| match volume.starts_with("path.") {
+                true => context.surroundings.volumes.contains(&(app.clone(), volume.to_owned())),
+                false => context.has_volume(volume),
+            };
+            let is_now_file = before.starts_with("folder.")
+                && mount_at(draft, target)
+                    .and_then(|it| it.text_at("source"))
+                    .is_some_and(|it| Path::new(it).is_file());
+            let is_split_off = id != &draft.id && mounted.contains(before);
+            if has_data(before, id) && !has_data(after, &draft.id) && !is_now_file && !is_split_off
+            {
+                let loss = format!(
+                    "{} would start without the data that {id} has in {target}",
+                    draft.name
+                );
+                risks.push(Risk::new(
+                    RiskKind::LeaveData,
+                    loss,
+                    way_to_keep(draft, id, before, after),
+                ));
+            }
+        }
+    }
+    risks
+}
+
+fn mount_at<'a>(draft: &Draft<'a>, target: &str) -> Option<&'a Node> {
+    draft
+        .node
+        .get("volumes")?
+        .items()
+        .iter()
+        .find(|it| it.text_at("target").is_some_and(|it| Path::new(it) == Path::new(target)))
+}
+
+fn way_to_keep(draft: &Draft, app: &str, before: &str, after: &str) -> String {
+    let shown = draft.data.iter().find(|it| it.volume == after).map_or("NEW", |it| &it.shown);
+    match (before.split_once('.'), after.split_once('.')) {
+        (Some(("volume", old)), Some(("volume", _))) => {
+            format!("Give the volume {shown} the key `name: {}_{old}`", draft.context.project.name)
+        }
+        (Some(("folder" | "file", old)), Some(("folder" | "file" | "sent", new))) if old != new => {
+            let old = old.replace('+', "/").replace("%7e%", "~");
+            let start = if old.starts_with('~') || old.starts_with("../") { "" } else { "./" };
+            format!(
+                "Add `x-mesoform: {{renamed: {{{shown}: {start}{old}}}}}` at the top of the file"
+            )
+        }
+        _ => format!(
+            "Keep the earlier mount and name, or save the data with `mesoform volume export {app} FILE --path {before}` for an import"
+        ),
+    }
+}
