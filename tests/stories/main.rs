@@ -30,6 +30,8 @@ mod check_predicts_up;
 mod cloud_config_is_applied_over_ssh;
 mod cluster_playbooks_run;
 mod compose_file_runs;
+mod compose_is_matched;
+mod compose_project_is_operated;
 mod connection_floods;
 mod connections;
 mod container_features;

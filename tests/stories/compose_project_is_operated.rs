@@ -1,0 +1,173 @@
+//! A Compose project after its first deployment: updates, lost hosts, new images, and the commands for the whole project.
+
+use mesoform_tests::{Cluster, Request, Rig, Run, eventually, with_background};
+use std::fs;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+const PATIENCE: Duration = Duration::from_secs(240);
+const SETTINGS: &str = "[all:vars]\nmesoform_overlay=yes\nmesoform_safeguards=yes\n";
+const WITH_NGINX: &str = r#"
+services:
+  proxy:
+    build: nginx
+    command: [/usr/sbin/nginx, -e, stderr, -c, /nginx.conf]
+    volumes: ["./nginx.conf:/nginx.conf:ro"]
+    ports: ["8000:80"]
+    depends_on: [web]
+    deploy: {placement: {constraints: [node.hostname == h1]}}
+  web:
+    image: debian:12
+    init: true
+    command: [sh, -c, "echo v1 | serve web:8000"]
+    deploy: {placement: {constraints: [node.hostname != h1]}}
+  client:
+    image: debian:12
+    init: true
+    command: sleep 100000
+    deploy: {mode: global}
+"#;
+const NGINX_SETTINGS: &str = "daemon off; user root; pid /tmp/pid; events {} http { access_log off; proxy_connect_timeout 3s; server {
+    location / { proxy_pass http://web:8000; }
+    location /again { resolver 127.0.0.11; set $web http://web:8000/; proxy_pass $web; }
+} }";
+const PACK_NGINX: &str = r"mkdir -p shop/nginx && cd shop/nginx && tar -chf files.tar /usr/sbin/nginx $(ldd /usr/sbin/nginx | grep -o '/lib[^ ]*') && \
+    printf 'FROM debian:12\nADD files.tar /\nRUN mkdir -p /var/lib/nginx\nHEALTHCHECK --interval=2s CMD true\n' >Dockerfile";
+const WITH_DATA: &str = r#"
+services:
+  my_api:
+    image: REGISTRY/tool
+    restart: "no"
+    command: [sh, -c, "trap 'exit 0' TERM; while sleep 0.2; do :; done"]
+    volumes: ["rows:/rows"]
+    x-mesoform: {secrets: {KEY: key}, labels: {MESOFORM_BACKUP: stop}}
+volumes: {rows: }
+"#;
+
+fn deploy(rig: &Rig, cluster: &Cluster<'_>, file: &str, options: &[&str]) -> Run {
+    fs::create_dir_all(rig.dir().join("shop")).unwrap();
+    fs::write(rig.dir().join("shop/compose.yaml"), file).unwrap();
+    cluster.run(&[&["app", "deploy", "shop/compose.yaml"], options].concat())
+}
+
+fn exec(cluster: &Cluster<'_>, id: &str, script: &str) -> Run {
+    cluster.run(&["app", "exec", id, "--", "sh", "-c", script])
+}
+
+#[test]
+fn unchanged_nginx_follows_its_backend_long() {
+    let Some(rig) = &Rig::with_binary("nginx_follows_backend") else { return };
+    let (_registry, [h1, _], h3) =
+        (rig.start_registry(), &rig.docker_hosts(["h1", "h2"]), rig.podman_host("h3"));
+    h3.boot();
+    h3.lend_engine(rig.dir(), "podman");
+    rig.run("sh", &["-c", PACK_NGINX]).expect_success();
+    fs::write(rig.dir().join("shop/nginx.conf"), NGINX_SETTINGS).unwrap();
+    let cluster = &rig.cluster(&format!("[masters]\nh1\n[agents]\nh[1:3]\n{SETTINGS}"));
+    cluster.up().expect_success();
+    deploy(rig, cluster, WITH_NGINX, &["--open", "proxy"]).expect_success();
+    cluster.app("/shop/proxy").expect_healthy(1);
+    let get = |path: &str| rig.http(&Request::get(&format!("http://{}:8000/{path}", h1.address())));
+    let proxy = cluster.app("/shop/proxy").tasks();
+    assert_eq!([get("").body, get("again").body], ["v1\n"; 2]);
+
+    let (_, statuses) = with_background(
+        |stop| {
+            Vec::from_iter(
+                std::iter::repeat_with(|| get("").status)
+                    .take_while(|_| !stop.load(Ordering::Relaxed)),
+            )
+        },
+        || {
+            deploy(rig, cluster, &WITH_NGINX.replace("v1", "v2"), &[]).expect_success();
+            assert_eq!(get("").body, "v2\n");
+            cluster.run(&["app", "rollback", "shop"]).expect_success();
+            cluster.run(&["app", "restart", "shop/web"]).expect_success();
+        },
+    );
+    assert!(statuses.len() > 20 && statuses.iter().all(|it| *it == 200), "{statuses:?}");
+    rig.log(&format!("three changes have lost none of {} requests", statuses.len()));
+
+    let backend = rig.find(&cluster.app("/shop/web").tasks()[0].host).unwrap();
+    for is_filtered in [0, 1] {
+        backend
+            .run(&format!("echo {is_filtered} >/proc/sys/net/bridge/bridge-nf-call-iptables"))
+            .expect_success();
+        for client in cluster.app("/shop/client").expect_running(3) {
+            eventually(&format!("{} reaches the service", client.host), PATIENCE / 4, || {
+                exec(
+                    cluster,
+                    &client.id,
+                    "timeout 3 wget -qO- web:8000 && nslookup -type=a web. 127.0.0.11",
+                )
+                .success()
+            });
+        }
+    }
+    backend.kill();
+    let time = eventually("nginx reaches the replacement", PATIENCE, || get("").body == "v1\n");
+    rig.log(&format!("nginx has recovered {time:?} after the power cut"));
+    assert_eq!(cluster.app("/shop/proxy").tasks(), proxy);
+    h1.run("systemctl stop mesoform-scheduler mesoform-master mesoform-agent").expect_success();
+    assert_eq!([get("").body, get("again").body], ["v1\n"; 2]);
+}
+
+#[test]
+fn project_keeps_its_image_its_data_and_its_backups_long() {
+    let Some(rig) = &Rig::with_binary("project_keeps_its_data") else { return };
+    let (_mirror, [h1]) = (rig.start_registry(), &rig.docker_hosts(["h1"]));
+    let registry = rig.start_registry_on(h1);
+    let push = |version| {
+        h1.run(&format!(r"printf 'FROM debian:12\nENV VERSION={version}' | docker build -qt {registry}/tool - && docker push {registry}/tool")).expect_success()
+    };
+    let (cluster, file) = (
+        &rig.cluster(&format!("[masters]\nh1\n[agents]\nh1\n{SETTINGS}")),
+        WITH_DATA.replace("REGISTRY", &registry),
+    );
+    let run = |line: &str| cluster.run(&Vec::from_iter(line.split(' '))).expect_success();
+    let expect = |service: &str, version| {
+        eventually("the service has its image, its secret and its rows", PATIENCE, || {
+            exec(cluster, service, "echo $VERSION $KEY $(cat /rows/all)").text()
+                == format!("{version} sesame row")
+        })
+    };
+    cluster.up().expect_success();
+    push(1);
+    fs::write(rig.dir().join("key"), "sesame").unwrap();
+    run("secret set key --file key");
+    deploy(rig, cluster, &file, &[]).expect_success().expect_output("stays on one host for rows");
+    exec(cluster, "shop/my_api", "echo row >/rows/all; echo written >/proc/1/fd/1")
+        .expect_success();
+    eventually("the project has logs", PATIENCE, || {
+        run("app logs shop").stdout.starts_with("my-api ")
+    });
+
+    push(2);
+    h1.run("systemctl kill --signal STOP registry").expect_success();
+    deploy(rig, cluster, &file, &[]).expect_success().expect_output("unchanged");
+    run("app restart shop");
+    expect("shop/my_api", 1);
+    h1.run("systemctl kill --signal CONT registry").expect_success();
+    deploy(rig, cluster, &file, &["--pull"]).expect_success();
+    expect("shop/my_api", 2);
+    run("app show shop").expect_output("/tool@sha256:").expect_output("volume.rows");
+
+    // Docker asks the container to stop, and it ends with 0.
+    let before = cluster.app("/shop/my-api").tasks();
+    h1.run("systemctl restart docker").expect_success();
+    expect("shop/my_api", 2);
+    assert_ne!(cluster.app("/shop/my-api").tasks(), before);
+
+    h1.run("install -d -o mesoform-scheduler /mnt/backups").expect_success();
+    run("backup schedule /mnt/backups --backup-key backup.key");
+    run("app scale shop/my_api 2");
+    cluster.app("/shop/my-api").expect_running(2).iter().for_each(|task| _ = expect(&task.id, 2));
+    run("backup now");
+    deploy(rig, cluster, &file.replace("my_api", "api"), &["--remove-orphans"]).expect_success();
+    exec(cluster, "shop/api", "rm /rows/all").expect_success();
+    run("volume import shop/my-api --backup-key backup.key");
+    expect("shop/api", 2);
+
+    let never = "services: {web: {image: example/webapp:v1, pull_policy: never}}";
+    deploy(rig, cluster, never, &[]).expect_refused().expect_output("its pull_policy is never");
+}
