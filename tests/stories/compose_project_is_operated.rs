@@ -31,8 +31,8 @@ const NGINX_SETTINGS: &str = "daemon off; user root; pid /tmp/pid; events {} htt
     location / { proxy_pass http://web:8000; }
     location /again { resolver 127.0.0.11; set $web http://web:8000/; proxy_pass $web; }
 } }";
-const PACK_NGINX: &str = r"mkdir -p shop/nginx && cd shop/nginx && tar -chf files.tar /usr/sbin/nginx $(ldd /usr/sbin/nginx | grep -o '/lib[^ ]*') && \
-    printf 'FROM debian:12\nADD files.tar /\nRUN mkdir -p /var/lib/nginx\nHEALTHCHECK --interval=2s CMD true\n' >Dockerfile";
+const PACK_NGINX: &str = r"mkdir -p shop/nginx/var/lib/nginx && cd shop/nginx && tar -chf files.tar var/lib/nginx /usr/sbin/nginx $(ldd /usr/sbin/nginx | grep -o '/lib[^ ]*') && \
+    printf 'FROM debian:12\nADD files.tar /\nHEALTHCHECK --interval=2s CMD true\n' >Dockerfile";
 const WITH_DATA: &str = r#"
 services:
   my_api:
@@ -58,7 +58,7 @@ fn exec(cluster: &Cluster<'_>, id: &str, script: &str) -> Run {
 fn unchanged_nginx_follows_its_backend_long() {
     let Some(rig) = &Rig::with_binary("nginx_follows_backend") else { return };
     let (_registry, [h1, _], h3) =
-        (rig.start_registry(), &rig.docker_hosts(["h1", "h2"]), rig.podman_host("h3"));
+        (rig.start_registry(), &rig.docker_hosts(["h1", "h2"]), rig.current_podman_host("h3", &[]));
     h3.boot();
     h3.lend_engine(rig.dir(), "podman");
     rig.run("sh", &["-c", PACK_NGINX]).expect_success();

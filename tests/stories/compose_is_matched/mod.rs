@@ -206,7 +206,7 @@ impl Comparison<'_> {
 
     fn write(&self, index: usize, step: Step) {
         let script = format!(
-            "for path in /m/*; do [ -f $path ] || path=$path/rows; echo {step:?} >>$path; done 2>/dev/null; true"
+            "for path in $(grep -o \" /m/[a-z]*\" /proc/mounts); do [ -f $path ] || path=$path/rows; echo {step:?} >>$path; done 2>/dev/null; true"
         );
         [Side::Compose, Side::Mesoform]
             .into_iter()

@@ -3,7 +3,6 @@
 use super::{Folder, Outcome};
 use crate::{ImageFacts, Surroundings};
 use mesoform_api::projects::PathMeaning;
-use mesoform_api::risks::RiskKind;
 
 /// `keys` are those of the service `web`, and `top` follows the services.
 fn checkout(keys: &str, top: &str) -> Folder {
@@ -15,9 +14,9 @@ fn deployed(folder: &Folder) -> Surroundings {
     folder.translate(&Surroundings::default()).deployed()
 }
 
-fn risks(outcome: &Outcome) -> Vec<RiskKind> {
+fn risks(outcome: &Outcome) -> Vec<&str> {
     assert_eq!(outcome.errors, [""; 0]);
-    outcome.translation.risks.iter().map(|it| it.kind).collect()
+    outcome.translation.risks.iter().map(|it| it.kind.as_str()).collect()
 }
 
 #[test]
@@ -25,7 +24,7 @@ fn the_meaning_of_a_writable_path_is_chosen_once_for_all_checkouts() {
     let translate =
         |cluster: &Surroundings| checkout("volumes: [./config:/config]", "").translate(cluster);
     let guessed = translate(&Surroundings::default());
-    assert_eq!(risks(&translate(&guessed.deployed())), [RiskKind::SendWritable]);
+    assert_eq!(risks(&translate(&guessed.deployed())), ["send-writable"]);
     for meaning in [PathMeaning::Send, PathMeaning::Copy, PathMeaning::Empty] {
         let chosen = translate(&Surroundings {
             answers: [("./config".into(), meaning)].into(),
@@ -45,10 +44,7 @@ fn renamed_data_is_a_risk_until_the_file_names_its_source() {
     ] {
         let with = |source, top| checkout(&format!("volumes: [{source}:/d]"), top);
         let cluster = deployed(&with(old, "volumes: {data: }"));
-        assert_eq!(
-            risks(&with(new, "volumes: {rows: }").translate(&cluster)),
-            [RiskKind::LeaveData]
-        );
+        assert_eq!(risks(&with(new, "volumes: {rows: }").translate(&cluster)), ["leave-data"]);
         let cured = with(new, cure).translate(&cluster);
         assert_eq!((risks(&cured), cured.deployed().volumes), (Vec::new(), cluster.volumes));
     }
@@ -58,13 +54,9 @@ fn renamed_data_is_a_risk_until_the_file_names_its_source() {
 fn a_checkout_without_its_variables_is_a_risk() {
     for entry in ["KEY=$KEY", "KEY=${KEY:-example}", "URL=db://${KEY}@db", "KEY"] {
         let [first, second] = [(); 2].map(|()| checkout(&format!("environment: ['{entry}']"), ""));
-        assert_eq!(risks(&second.translate(&deployed(&second))), []);
+        assert_eq!(risks(&second.translate(&deployed(&second))), [""; 0]);
         first.write(".env", b"KEY=sesame");
-        assert_eq!(
-            risks(&second.translate(&deployed(&first))),
-            [RiskKind::UnsetVariable],
-            "{entry}"
-        );
+        assert_eq!(risks(&second.translate(&deployed(&first))), ["unset-variable"], "{entry}");
     }
 }
 

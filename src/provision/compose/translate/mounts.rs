@@ -253,7 +253,7 @@ impl<'a> Mount<'a, '_> {
             () if !source.starts_with(&context.project.folder) => Some(
                 "is outside of the project's folder, so it is not sent; copy it there, or choose `host` for it in `x-mesoform.paths`",
             ),
-            () if !source.exists() => Some("does not exist"),
+            () if !source.exists() => Some("does not exist; create it, or remove the mount"),
             () => None,
         };
         if let Some(defect) = defect {
@@ -305,7 +305,7 @@ impl<'a> Mount<'a, '_> {
 
     fn of_host(mut self, path: &str, folders: &Folders) {
         if path.ends_with("docker.sock") || path.ends_with("podman.sock") {
-            let message = "needs Docker's socket, which shows one host only, and gives control of it. Remove the service; \
+            let message = "needs Docker's socket, which shows one host only, and gives control of it. Remove the mount or the service; \
                            in place of Traefik, `x-mesoform: {host: NAME}` gives a service a name at the load balancer";
             return self.draft.context.remarks.error(self.at, message);
         }

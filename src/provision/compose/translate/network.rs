@@ -16,8 +16,8 @@ const PUBLISHED: &str = "published";
 const HTTP: &str = "http";
 /// SSH, mail, DNS, TLS, databases, brokers and debuggers. They are the last choice among the ports of a service.
 const NOT_HTTP: &[u16] = &[
-    21, 22, 25, 53, 110, 143, 389, 443, 465, 587, 636, 993, 995, 1025, 1883, 2222, 3306, 4190,
-    5005, 5044, 5432, 5672, 6379, 8443, 9092, 9229, 9443, 11211, 27017,
+    21, 22, 25, 53, 110, 143, 389, 443, 465, 514, 587, 636, 993, 995, 1025, 1883, 2222, 3306, 4190,
+    5005, 5044, 5140, 5432, 5672, 6379, 8443, 9092, 9229, 9443, 11211, 12201, 27017,
 ];
 
 /// An entry of `ports`.
@@ -64,7 +64,11 @@ pub fn read<'a>(
     }
     let mut mode = "container/bridge";
     match fields.take("network_mode").and_then(|node| Some((node.text(remarks)?, node))) {
-        Some(("host", _)) => mode = "host",
+        Some(("host", node)) => {
+mode = "host";
+if draft.context.project.services.values().any(|it| it.get("ports").is_some() && it.get("network_mode").is_none()) {
+remarks.warn(&node.at, "it does not reach the `ports` of other services at localhost; if it needs them, remove this key and use their names");
+}}
         Some(("none", _)) => draft.parameter("network", "none"),
         Some(("bridge" | "default" | "", _)) | None => {
             draft.names = Some(names.into_iter().map(str::to_lowercase).collect())
@@ -182,10 +186,10 @@ fn publish<'a>(draft: &mut Draft<'a>, ours: &mut Fields<'a>, ports: &[Port]) -> 
     if is_open {
         return None;
     }
-    if let Some(node) = draft.node.get("ports").filter(|_| ports.iter().any(|port| !port.is_tcp)) {
+    if let Some(node) = draft.node.get("ports").filter(|_| ports.iter().any(|port| !port.is_tcp)) { let condition = if ports.iter().any(|it| !it.is_tcp && it.is_loopback) { " once you remove 127.0.0.1 from them" } else { "" };
         remarks.warn(
             &node.at,
-            format!("only the other services reach its UDP ports; `--open {}` opens its ports on its host", draft.name),
+            format!("only the other services reach its UDP ports; `--open {}` opens its ports on its host{condition}", draft.name),
         );
     }
     if let Some((node, (port, _))) = draft.node.get("ports").zip(http).filter(|(_, (port, _))| {

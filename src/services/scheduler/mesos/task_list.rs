@@ -11,6 +11,7 @@ use serde::Deserialize;
 /// Fields of `TaskInfo` that masters and agents keep, and that no public API shows.
 const FINGERPRINT: &str = "mesoform_fingerprint";
 const INDEX: &str = "mesoform_index";
+const NUMBER: &str = "mesoform_number";
 
 /// The answer of `/mesoform/live-tasks`.
 #[derive(Deserialize)]
@@ -31,7 +32,7 @@ pub fn takeover_fields(app: &AppDefinition, instance: &Instance) -> Extra {
     fingerprint
         .into_iter()
         .chain(instance.index.map(|index| (INDEX.to_owned(), index.into())))
-        .chain(keeping(app, instance).map(Keeping::field))
+        .chain(instance.number.map(|number| (NUMBER.to_owned(), number.into()))).chain(keeping(app, instance).map(Keeping::field))
         .collect()
 }
 
@@ -81,6 +82,6 @@ pub fn read_task(task: &TaskInfo, state: TaskState) -> ListedTask {
             .map(LocalVolume::from)
             .collect(),
         fingerprint: task.extra.get(FINGERPRINT).and_then(|it| it.as_str()).map(str::to_owned),
-        index: task.extra.get(INDEX).and_then(|it| it.as_u64()?.try_into().ok()),
+        number: task.extra.get(NUMBER).and_then(|it| it.as_u64()?.try_into().ok()), index: task.extra.get(INDEX).and_then(|it| it.as_u64()?.try_into().ok()),
     }
 }

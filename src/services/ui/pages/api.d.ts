@@ -121,7 +121,7 @@ declare namespace Api {
     count: number;
     ids: Array<string>;
   };
-  type AppState = "running" | "deploying" | "waiting" | "failing" | "suspended" | "removing" | "unknown" | "idle";
+  type AppState = "running" | "deploying" | "waiting" | "failing" | "suspended" | "removing" | "unknown" | "finished" | "idle";
   type AppStatus = {
     id: string;
     version: string | null;
@@ -319,6 +319,7 @@ declare namespace Api {
     obstacle: string | null;
     image: unknown;
     error: string | null;
+    digest: string | null;
   };
   type FencedEntry = {
     id: string | null;
@@ -551,6 +552,12 @@ declare namespace Api {
     blocks: Blocked;
     reason: string;
   };
+  type Origin = {
+    remotes: Array<string>;
+    firstCommits: Array<string>;
+    folder: string | null;
+    parent: string | null;
+  };
   type PastEvent = {
     timestamp: Timestamp;
     kind: string;
@@ -562,6 +569,12 @@ declare namespace Api {
   type PastEventList = {
     events: Array<PastEvent>;
   };
+  type PathChoice = {
+    meaning: PathMeaning;
+    isChosen: boolean;
+    volume: string | null;
+  };
+  type PathMeaning = "send" | "copy" | "empty" | "host" | "unknown";
   type Phase = "migration" | "canary" | "rolling" | "undoing" | "unknown" | "dependencies";
   type Problem = {
     kind: string;
@@ -575,6 +588,21 @@ declare namespace Api {
     problems: Array<CurrentProblem>;
     warnings?: Array<CurrentProblem>;
     receivers: Array<ReceiverStatus>;
+  };
+  type Project = {
+    group: string;
+    origin: Origin;
+    services: Record<string, string>;
+    paths: Record<string, PathChoice>;
+    images: Record<string, ResolvedImage>;
+    variables: Array<string>;
+    hadEnvFile: boolean;
+  };
+  type ProjectStatus = {
+    project: Project | null;
+    runningImages: Record<string, string>;
+    addresses: Record<string, string>;
+    hasAddresses: boolean;
   };
   type PruneResult = {
     hosts: Array<PrunedHost>;
@@ -603,6 +631,10 @@ declare namespace Api {
     notices: Array<string>;
   };
   type Reservations = Record<string, unknown>;
+  type ResolvedImage = {
+    digest: string;
+    resolvedAt: Timestamp;
+  };
   type Retention = {
     keepSeconds: number;
     thinSeconds: number | null;
