@@ -18,6 +18,7 @@ use mesoform_api::backups::BACKUP_SECRET;
 use mesoform_api::risks::{OpenRisks, Risk, RiskKind};
 use mesoform_api::routes::{ListSecrets, ListTokens, RevokeToken};
 use mesoform_api::tokens::{Access, TokenInfo};
+use mesoform_cluster::HealthProblem;
 use mesoform_cluster::{ClusterSpec, OperatorDir, Rotation, RotationStage, RunSummary, up};
 use serde_json::json;
 use std::time::{Duration, Instant};
@@ -26,6 +27,7 @@ const REMOVE_SSH_KEY: &str = "First remove the lost SSH key from authorized_keys
 const UNFINISHED: &str =
     "the old keys may still work until you run `mesoform rotate` again, which continues";
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
+const STATUS_TIMEOUT: Duration = Duration::from_secs(10);
 
 pub async fn run(args: RotateArgs) -> anyhow::Result<Exit> {
     ensure!(
@@ -243,11 +245,28 @@ pub async fn risk_of_former_schedule(client: &ApiClient) -> anyhow::Result<Optio
         || {
             Risk::new(
                 RiskKind::FormerBackupKey,
-                "the restored schedule is from before `mesoform rotate`, so whoever has the backup.key of that time could read all new backups",
+                "the schedule of backups is from before `mesoform rotate`, so whoever has the backup.key of that time could read all new backups",
                 "First run `mesoform backup schedule` with a new path and a new --backup-key",
             )
         },
     ))
+}
+
+/// For `status`: what still gives access to the owner of the old keys.
+pub async fn open_problem(
+    spec: &mesoform_cluster::ClusterSpec,
+    api: &crate::cli::ApiOptions,
+) -> Option<HealthProblem> {
+    let lasting = |cause: &str, cure| {
+        Some(HealthProblem { permanent: true, ..HealthProblem::new(cause, cure) })
+    };
+    if Rotation::is_unfinished(&spec.state_dir) {
+        return lasting("the old keys and tokens may still work", "run `mesoform rotate` again");
+    }
+    Rotation::last(&spec.state_dir)?;
+    let risk = async { risk_of_former_schedule(&ApiClient::new(api).await?).await };
+    let risk = tokio::time::timeout(STATUS_TIMEOUT, risk).await.ok()?.ok()??;
+    lasting(&risk.loss, "run `mesoform backup schedule` with a new path and a new --backup-key")
 }
 
 fn list(tokens: &[TokenInfo]) -> String {

@@ -44,11 +44,16 @@ pub async fn run(mut args: StatusArgs) -> anyhow::Result<Exit> {
     let settings = RunSettings::new(OperatorDirUse::MayBeMissing);
     let mut run = scope.run(&args.hosts, observer.clone(), settings)?;
     let (health, reports) = until_interrupted(&mut run, async |run| status(run).await).await?;
-    let health = if args.services { health } else { health.with_apps(&reports) };
+    let mut health = if args.services { health } else { health.with_apps(&reports) };
     let applied = run.applied.take();
     // Ends the live progress.
     drop(run);
     drop(observer);
+    if health.is_healthy() && !args.services {
+        health
+            .problems
+            .extend(super::rotate::open_problem(&spec, &args.hosts.api(args.output)).await);
+    }
     match args.output.output {
         OutputFormat::Json => render::json_line(&json!({
             "event": "status", "cluster": spec.name, "health": health, "hosts": reports_json(&reports),

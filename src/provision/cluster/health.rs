@@ -61,7 +61,7 @@ pub struct HealthProblem {
 impl HealthProblem {
     /// Creates a transient, cluster-wide problem. The builder methods below set its host or
     /// service, or make it permanent.
-    fn new(message: impl Into<String>, remedy: &str) -> Self {
+    pub fn new(message: impl Into<String>, remedy: &str) -> Self {
         let (message, remedy) = (message.into(), remedy.into());
         Self { host: None, service: None, message, remedy, permanent: false, stopped: false }
     }

@@ -58,14 +58,26 @@ pub async fn run(args: RestoreArgs) -> anyhow::Result<Exit> {
             is_complete = false;
         }
     }
-    if !restore_volumes(session, &source).await.context(CONTINUE)? || !is_complete {
+    let mut kept = BTreeSet::new();
+    if !restore_volumes(session, &source, &mut kept).await.context(CONTINUE)? || !is_complete {
         session.warn(CONTINUE);
         return Ok(Exit::HostFailed);
     }
     let problems = session.client.ask(ShowBackups.call()).await?.problems;
     let rest = String::from_iter(problems.iter().map(|it| format!("; {}; {}", it.cause, it.cure)));
-    let text = format!("the backup of {} is restored{rest}", backup.time);
-    session.say(&text, "restored", json!({ "time": backup.time })).map(|()| Exit::Success)
+    for app in &kept {
+        session.warn(&format!(
+            "{app} keeps the data that its host has; to load that of this backup, run `mesoform volume import {app} {} --backup-key FILE --at {}`",
+            args.file.display(),
+            backup.time
+        ));
+    }
+    let exception =
+        if kept.is_empty() { "" } else { ", except for the volumes that the hosts still had" };
+    let text = format!("the backup of {} is restored{exception}{rest}", backup.time);
+    session
+        .say(&text, "restored", json!({ "time": backup.time, "kept": kept }))
+        .map(|()| Exit::Success)
 }
 
 async fn restore_secrets(
@@ -103,8 +115,13 @@ async fn restore_blob(session: &Session, source: &Source, digest: &str) -> anyho
     blob.upload(session, "images and files").await.map(drop)
 }
 
-/// Leaves the volumes that an agent has, since they are newer. Returns whether all imports have succeeded.
-async fn restore_volumes(session: &Session, source: &Source) -> anyhow::Result<bool> {
+/// Leaves the volumes that an agent has, since they may be newer, and adds their apps to `kept`.
+/// Returns whether all imports have succeeded.
+async fn restore_volumes(
+    session: &Session,
+    source: &Source,
+    kept: &mut BTreeSet<String>,
+) -> anyhow::Result<bool> {
     let agents = session.client.ask(ListReservations.call()).await?.0.agents;
     let mut all = volumes::read(&session.client, "/").await?;
     let saved = BTreeSet::from_iter(source.catalog.copies().map(|(_, it)| &it.app));
@@ -131,6 +148,10 @@ async fn restore_volumes(session: &Session, source: &Source) -> anyhow::Result<b
         session.warn(&format!("{app} waits for its newer data on {host}; if that host is off for good, run `mesoform volume import {app} --backup-key FILE --instance {name} --allow run-twice`"));
         is_complete = false;
     }
+    let is_kept = |it: &&Volume| {
+        present.contains(lineage(&it.instance)) && !source.catalog.last_of(&it.instance).is_empty()
+    };
+    kept.extend(all.iter().filter(is_kept).map(|it| it.app.clone()));
     all.retain(|it| it.is_current() && !present.contains(lineage(&it.instance)));
     all.dedup_by(|one, other| one.instance == other.instance);
     // A dump needs a running app, which may mount the volumes of others.

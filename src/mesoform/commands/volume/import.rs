@@ -45,6 +45,10 @@ pub async fn run(session: &Session, args: ImportArgs) -> anyhow::Result<()> {
             let time = saved.iter().map(|(time, _)| time).max().with_context(|| {
                 format!("the backup has no volume with this --path; it has {paths:?}")
             })?;
+            if let Some(place) = &args.source {
+                let line = format!("reading the backups in {}", place.display());
+                session.say(&line, "step", serde_json::json!({ "message": line }))?;
+            }
             show_choice(session, source, &saved, args.backup.at.is_some()).await?;
             (format!("the backup of {time}"), parts_of(source, &saved))
         }

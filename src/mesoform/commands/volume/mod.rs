@@ -29,6 +29,12 @@ pub async fn run(action: VolumeAction) -> anyhow::Result<Exit> {
         _ => Consent::default(),
     };
     let session = &Session::new(action.api()).await?.with_consent(consent);
+    if matches!(
+        action,
+        VolumeAction::Import(_) | VolumeAction::Use { .. } | VolumeAction::Move { .. }
+    ) {
+        session.client.begin_change().await?;
+    }
     match action {
         VolumeAction::List { id, .. } => return volumes::run(session, id).await,
         VolumeAction::Wipe(args) => return wipe::run(session, &args).await,
@@ -163,7 +169,7 @@ async fn follow(
 ) -> anyhow::Result<Option<String>> {
     let failed = |error: std::io::Error| match error.kind() {
         std::io::ErrorKind::ConnectionAborted => RunError::Failed(format!(
-            "{error}\nno data is lost; `mesoform volume list` shows which copy is in use"
+            "{error}; no data is lost; `mesoform volume list` shows which copy is in use"
         )),
         _ => RunError::Failed(error.to_string()),
     };

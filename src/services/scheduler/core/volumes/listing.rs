@@ -124,6 +124,9 @@ impl Core {
             let agent = agents.get(&instance.id).copied();
             let instance = self.follow_agent(instance, agent, now, output);
             self.check_retention(&instance, now, output);
+            if agent.is_none() {
+                self.yield_to_running_copy(&self.latest(&instance), &agents, output);
+            }
             let instance = self.latest(&instance);
             if list.hosts.contains(agent.map_or(&instance.host, |agent| &agent.host)) {
                 let all = agent.map_or(&nothing, |agent| &agent.reserved);

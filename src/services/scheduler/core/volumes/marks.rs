@@ -4,9 +4,10 @@
 //! overrule the records of a backup.
 
 use crate::core::offer_plan::OfferPlan;
-use crate::core::{Core, Now, Output};
-use crate::model::{Claim, Goal, Instance, Reservation};
+use crate::core::{Core, Now, Offer, Output};
+use crate::model::{Claim, Goal, Instance, InstanceId, Reservation};
 use mesoform_mesos::{Operation, Resources};
+use std::collections::BTreeMap;
 
 impl Core {
     /// Whether the instance must have a mark; `None` if its record cannot tell.
@@ -75,6 +76,30 @@ impl Core {
             _ => Claim::Replaced,
         };
         self.set_claim(instance, claim, Goal::Decommissioned, output);
+    }
+
+    /// For an instance whose volumes no agent has. A backup lists it, but a later copy of it runs, as after an earlier restore.
+    pub(super) fn yield_to_running_copy(
+        &mut self,
+        instance: &Instance,
+        listed: &BTreeMap<InstanceId, &Offer>,
+        output: &mut Output,
+    ) {
+        let is_held = |it: &Instance| it.claim() == Some(Claim::Held) && it.trial().is_none();
+        let is_from_backup = Some(instance.staged_at) <= self.state.quorum.restored_at
+            && self.needs_mark(instance).is_none();
+        let runs = |it: &Instance| {
+            it.id.lineage() == instance.id.lineage()
+                && listed.contains_key(&it.id)
+                && it.is_running()
+                && is_held(it)
+        };
+        if is_from_backup
+            && is_held(instance)
+            && self.state.instances_of(&instance.app).any(|it| runs(it))
+        {
+            self.set_claim(instance, Claim::Replaced, Goal::Decommissioned, output);
+        }
     }
 
     fn has_successor(&self, instance: &Instance) -> bool {
