@@ -168,6 +168,21 @@ fn project_keeps_its_image_its_data_and_its_backups_long() {
     run("volume import shop/my-api --backup-key backup.key");
     expect("shop/api", 2);
 
+    // Staging pushes the same tag.
+    h1.lend_engine(rig.dir(), "docker");
+    let pushed = "{name: own, services: {db: {image: own, init: true, command: sleep 9999}, seed: {image: 'debian:12', command: 'true', depends_on: [db], x-mesoform: {once: true}}}}";
+    for name in ["own", "staging"] {
+        h1.run(&format!(r"printf 'FROM debian:12\nENV FOR={name}' | docker build -qt own -"))
+            .expect_success();
+        deploy(rig, cluster, pushed, &["--push", "-p", name]).expect_success();
+    }
+    deploy(rig, cluster, pushed, &[])
+        .expect_output("keeps its own")
+        .expect_output("/own/seed: unchanged");
+    let failing = "{name: job, services: {job: {image: 'debian:12', command: 'false', restart: 'no', profiles: [x]}}}";
+    deploy(rig, cluster, failing, &["--service", "job"])
+        .expect_output("has failed, and is suspended");
+
     let never = "services: {web: {image: example/webapp:v1, pull_policy: never}}";
     deploy(rig, cluster, never, &[]).expect_refused().expect_output("its pull_policy is never");
 }

@@ -22,6 +22,12 @@ pub struct Project {
     pub variables: BTreeSet<String>,
     /// Whether `.env` or a file in its place was read.
     pub had_env_file: bool,
+    /// The port of each service that `--publish` has made public.
+    pub published: BTreeMap<String, u16>,
+    /// The services whose ports `--open` has opened.
+    pub opened: BTreeSet<String>,
+    /// The apps that were created by a release which removed others, as in a rename.
+    pub successors: BTreeSet<String>,
 }
 
 /// Where the files of a project are from.

@@ -36,6 +36,7 @@ names! {
         UnsetVariable = "unset-variable",
         SendWritable = "send-writable",
         LeaveData = "leave-data",
+        ClosePorts = "close-ports",
     }
 }
 

@@ -118,6 +118,7 @@ impl<'a> Group<'a> {
             )
             .await;
         }
+        let project = lookup::project(client, &self.id).await?.project;
         let mut changes = Vec::new();
         for app in &self.apps {
             changes.push(self.last_change(app).await?);
@@ -128,6 +129,11 @@ impl<'a> Group<'a> {
             changes.into_iter().filter(|it| it.version == last)
         {
             let Some(version) = earlier else {
+                ensure!(
+                    project.as_ref().is_none_or(|it| !it.successors.contains(&app.id)),
+                    "the last release has replaced a service with {}, which a rollback cannot undo; nothing was changed. Deploy the earlier file with --remove-orphans",
+                    app.id
+                );
                 session.warn(&format!(
                     "{} is new in the last release, and stays; {} removes it",
                     app.id,
@@ -139,7 +145,9 @@ impl<'a> Group<'a> {
             if args.keep_instances {
                 rollback::keep_count(app, &current, &mut earlier);
             }
-            definitions.push(Definition::new(&version, earlier));
+            let mut earlier = Definition::new(&version, earlier);
+            earlier.is_translated = project.is_some();
+            definitions.push(earlier);
             risk =
                 risk.or(rollback::risk_of_repeating(session, &app.id, &current, &history).await?);
         }

@@ -142,16 +142,20 @@ async fn has_returned(
     current: &Value,
     history: &History,
 ) -> anyhow::Result<bool> {
-    let mut has_changed = false;
+    let mut all = vec![current.clone()];
     for version in history.versions().iter().skip(1).take(RECENT_VERSIONS) {
-        let is_same = settings(&definition(&session.client, app, version).await?, false)
-            == settings(current, false);
-        if is_same && has_changed {
-            return Ok(true);
-        }
-        has_changed |= !is_same;
+        all.push(definition(&session.client, app, version).await?);
     }
-    Ok(false)
+    let mut all = Vec::from_iter(all.iter().map(|it| settings(it, false)));
+    all.dedup();
+    Ok(is_return(&all))
+}
+
+/// `definitions` begins with the latest. A second attempt at a release that was undone is no return.
+fn is_return<T: PartialEq>(definitions: &[T]) -> bool {
+    definitions.split_first().is_some_and(|(latest, earlier)| {
+        earlier.contains(latest) && !(earlier.get(1) == Some(latest) && is_return(earlier))
+    })
 }
 
 fn no_version(session: &Session, app: &str) -> String {
@@ -223,4 +227,14 @@ pub async fn undo_deployment(
     };
     let goals: Vec<Goal> = affected.iter().map(goal).collect();
     wait::finish(session, Some(&started.deployment_id), &goals, args.change.wait).await
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_second_attempt_can_be_rolled_back() {
+        let histories: [&[u8]; 5] =
+            [&[2, 1], &[1, 2, 1], &[2, 1, 2, 1], &[1, 2, 1, 2, 1], &[1, 3, 2, 1]];
+        assert_eq!(histories.map(super::is_return), [false, true, false, true, true]);
+    }
 }

@@ -30,6 +30,8 @@ pub struct Sources {
     pub env_files: Vec<PathBuf>,
     pub name: Option<String>,
     pub profiles: Vec<String>,
+    /// The profiles of these services are selected, too.
+    pub services: Vec<String>,
     /// That of the process.
     pub environment: Variables,
 }
@@ -104,11 +106,13 @@ impl Project {
 
         let mut top = reader.files(&sources.files, &folder, &variables, 0);
         let of_variable = variables.get("COMPOSE_PROFILES").filter(|_| sources.profiles.is_empty());
-        let profiles = Vec::from_iter(
+        let mut profiles = Vec::from_iter(
             sources.profiles.iter().chain(of_variable).flat_map(|it| it.split(',')).map(str::trim),
         );
         let (mut services, mut inactive) = (Map::new(), BTreeSet::new());
         let all = top.map_mut().and_then(|top| top.remove("services")).unwrap_or_default();
+        let implied = sources.services.iter().filter_map(|name| all.get(name)?.get("profiles"));
+        profiles.extend(implied.flat_map(Node::items).filter_map(Node::as_text));
         for (name, service) in all.entries(remarks) {
             let own = service.get("profiles").map_or(&[][..], Node::items);
             if own.is_empty()

@@ -74,3 +74,66 @@ fn a_service_keeps_its_digest_until_the_tag_is_looked_up_again() {
     });
     assert_eq!(images, ["a@sha256:1", "a@sha256:2"]);
 }
+
+fn of_text(text: &str, cluster: &Surroundings) -> Outcome {
+    Folder::with(&[("compose.yaml", text)]).translate(cluster)
+}
+
+#[test]
+fn a_public_service_stays_so_after_its_removal_and_a_rename_asks() {
+    let text = "services: {web: {image: a, ports: [8000:80]}}";
+    for asked in [
+        Surroundings { published: [("web".into(), None)].into(), ..Surroundings::default() },
+        Surroundings { opened: ["web".into()].into(), ..Surroundings::default() },
+    ] {
+        let first = of_text(text, &asked);
+        let mut cluster = Surroundings { removes_orphans: true, ..first.deployed() };
+        let renamed = of_text(&text.replace("web", "front"), &cluster);
+        assert_eq!(risks(&renamed), ["close-ports"]);
+        assert!(renamed.translation.record.successors.contains("/shop/front"));
+        cluster.apps.clear();
+        assert_eq!(of_text(text, &cluster).app("web"), first.app("web"));
+    }
+}
+
+#[test]
+fn a_copy_that_claims_the_same_host_name_is_a_risk() {
+    let with = |top| checkout("ports: [80], x-mesoform: {host: example.com}", top);
+    let cluster = Surroundings {
+        with_host_names: deployed(&with("")).apps.into_values().collect(),
+        ..Surroundings::default()
+    };
+    assert_eq!(risks(&with("").translate(&cluster)), [""; 0]);
+    assert_eq!(risks(&with("name: staging").translate(&cluster)), ["take-name"]);
+}
+
+#[test]
+fn an_image_that_has_lost_its_volume_is_a_risk() {
+    let facts = ImageFacts {
+        config: serde_json::json!({ "Volumes": { "/data": {} } }),
+        ..ImageFacts::default()
+    };
+    let cluster = checkout("", "")
+        .translate(&Surroundings {
+            images: [("a".into(), facts)].into(),
+            ..Surroundings::default()
+        })
+        .deployed();
+    assert_eq!(risks(&checkout("", "").translate(&cluster)), ["leave-data"]);
+    assert_eq!(risks(&checkout("volumes: [/data]", "").translate(&cluster)), [""; 0]);
+}
+
+#[test]
+fn profiles_change_no_other_service_unless_its_folder_becomes_data() {
+    let text = "services: {web: {image: a, volumes: ['./config:/c:ro']}, job: {image: a, KEY}}";
+    let with = |key, cluster: &Surroundings| {
+        Folder::with(&[("compose.yaml", &text.replace("KEY", key)), ("config/a.db", "")])
+            .translate(cluster)
+    };
+    let first = with("profiles: [x]", &Surroundings::default());
+    assert_eq!(with("", &first.deployed()).app("web")["labels"], first.app("web")["labels"]);
+    let only_job = Surroundings { selected: ["job".into()].into(), ..first.deployed() };
+    assert!(
+        with("volumes: [./config:/c]", &only_job).paths().contains("web: ./config is kept as data")
+    );
+}

@@ -94,6 +94,11 @@ impl<'a> Draft<'a> {
         self.context.surroundings.apps.get(&self.id).unwrap_or(&Value::Null)
     }
 
+    /// What the cluster remembers, unless the service is deployed.
+    pub fn record_if_removed(&self) -> Option<&'a mesoform_api::projects::Project> {
+        self.context.surroundings.record().filter(|_| self.deployed().is_null())
+    }
+
     pub fn had_parameter(&self, key: &str) -> bool {
         items(&self.deployed()["container"]["docker"]["parameters"]).any(|it| it["key"] == key)
     }

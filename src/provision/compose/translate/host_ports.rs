@@ -8,7 +8,7 @@ use serde_json::json;
 /// A volume without data. It keeps the service on the host whose address its clients know.
 pub const ANCHOR: &str = "open-ports";
 /// Marks a service that was opened by a command, and so stays open in later deployments.
-const LABEL: &str = "compose.open";
+pub const LABEL: &str = "compose.open";
 /// An engine starts a process for each.
 const MAX_PORTS: usize = 1024;
 
@@ -22,7 +22,9 @@ pub fn open<'a>(draft: &mut Draft<'a>, ours: &mut Fields<'a>, ports: &[Port]) ->
             .map(|(outer, inner)| (outer, inner, if port.is_tcp { "tcp" } else { "udp" }))
     });
     let public = Vec::from_iter(public.take(MAX_PORTS + 1));
-    let was_open = draft.deployed()["labels"][LABEL] == "true" && !public.is_empty();
+    let was_open = !public.is_empty()
+        && (draft.deployed()["labels"][LABEL] == "true"
+            || draft.record_if_removed().is_some_and(|it| it.opened.contains(draft.name)));
     if !draft.context.surroundings.opened.contains(draft.name) && !in_file.unwrap_or(was_open) {
         return false;
     }

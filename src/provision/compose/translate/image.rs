@@ -5,6 +5,7 @@ use super::{Image, ImageFacts, PullPolicy};
 use crate::context::{Build, Dockerfile};
 use crate::node::{Fields, Node};
 use crate::remarks::Remarks;
+use mesoform_oci::{Tag, image_digest};
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -25,6 +26,9 @@ pub fn read<'a>(
         remarks.check(&draft.node.at, name.ok_or("needs `image` or `build`")).unwrap_or_default();
     let facts = draft.context.surroundings.images.get(&name);
     let running = running_digest(draft, &name);
+    let deployed = draft.deployed()["container"]["docker"]["image"].as_str();
+    let stored =
+        deployed.filter(|it| Tag::of_pinned(it) == Tag::meant_by(&name)).and_then(image_digest);
     draft.set("container/type", json!("DOCKER"));
     draft.set(
         "container/docker/image",
@@ -59,6 +63,7 @@ pub fn read<'a>(
     }
     image.build = image.build.take().or(build);
     image.pull = pull.unwrap_or(image.pull);
+    image.stored = image.stored.or(stored);
     image.running = image.running.take().or(running.map(str::to_owned));
     image.apps.push(draft.id.clone());
     draft.image = Some(name);

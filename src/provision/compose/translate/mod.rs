@@ -5,6 +5,7 @@ mod app_ids;
 mod choices;
 mod command;
 mod draft;
+mod exposure;
 mod host_ports;
 mod image;
 mod mounts;
@@ -39,6 +40,8 @@ const MAX_SERVICES: usize = 1000;
 const RESERVED: [&str; 3] = ["restart", "tasks", "versions"];
 /// Other services keep an address for a second.
 const DRAIN_DELAY: &str = "2";
+const RESTARTS_WITH: &str = "compose.restarts-with";
+const IMAGE: &str = "/container/docker/image";
 
 /// What is known beside the files. The default is an empty cluster, and no knowledge of images.
 #[derive(Debug, Default)]
@@ -66,6 +69,8 @@ pub struct Surroundings {
     pub selected: BTreeSet<String>,
     /// Whether an external volume that the cluster lacks may start empty.
     pub allows_empty_volumes: bool,
+    /// The definitions of all apps of the cluster that claim a host name.
+    pub with_host_names: Vec<Value>,
 }
 
 #[derive(Debug, Clone, Default)]
@@ -112,6 +117,8 @@ pub struct App {
     pub runs_once: bool,
     /// Whether it is restarted after an end with status 0, which Compose would not do.
     pub may_end: bool,
+    /// Whether Compose would not even restart it after a failure.
+    pub never_restarts: bool,
     /// Its `./paths` begin at the project's folder.
     pub definition: Value,
 }
@@ -124,6 +131,8 @@ pub struct Image {
     pub pull: PullPolicy,
     /// The digest that one of them runs.
     pub running: Option<String>,
+    /// The digest that one of them runs, if that is an image which the cluster stores.
+    pub stored: Option<Digest>,
 }
 
 /// When a deployment looks a tag up in its registry.
@@ -242,7 +251,7 @@ pub fn translate(project: &Project, surroundings: &Surroundings, remarks: &Remar
     let holder = owners::assign(context, &mut drafts, &mut result);
     let selected = selection::with_needed(context, &drafts);
     risks::find(context, &drafts, &selected, &mut result);
-    result.apps = finish_all(holder, drafts);
+    result.apps = finish_all(surroundings, holder, drafts);
     result.orphans = surroundings.apps.keys().filter(|id| !context.has_app(id)).cloned().collect();
     result.record.group = project.group();
     result.record.services = project
@@ -254,6 +263,19 @@ pub fn translate(project: &Project, surroundings: &Surroundings, remarks: &Remar
     result.paths.sort();
     result.paths.dedup();
     selection::restrict(&mut result, &selected);
+    exposure::record(&mut result);
+    let risks = [
+        exposure::risk_of_rename(surroundings, &result),
+        exposure::risk_of_copy(surroundings, &result),
+    ];
+    result.risks.extend(risks.into_iter().flatten());
+    result.record.successors.retain(|id| surroundings.apps.contains_key(id));
+    if surroundings.removes_orphans && !result.orphans.is_empty() {
+        result
+            .record
+            .successors
+            .extend(selected.into_iter().filter(|id| !surroundings.apps.contains_key(id)));
+    }
     result
 }
 
@@ -278,24 +300,44 @@ fn services<'a>(
     drafts
 }
 
-fn finish_all<'a>(holder: Option<Draft<'a>>, mut drafts: Vec<Draft<'a>>) -> Vec<App> {
+fn finish_all<'a>(
+    surroundings: &Surroundings,
+    holder: Option<Draft<'a>>,
+    mut drafts: Vec<Draft<'a>>,
+) -> Vec<App> {
     // A deployment proceeds in steps, and a service may need one of a later step to become healthy.
     let needed = BTreeSet::from_iter(drafts.iter().flat_map(|draft| draft.dependencies.clone()));
     drafts
         .iter_mut()
         .filter(|draft| !needed.contains(&draft.id))
         .for_each(|draft| draft.label(AWAITED.name, "false"));
+    let tags = BTreeMap::from_iter(drafts.iter().map(|it| (it.name, it.image.clone())));
     let mut apps = Vec::from_iter(
         holder.into_iter().chain(drafts).map(|draft| (draft.restarts_with.clone(), finish(draft))),
     );
-    let digests = BTreeMap::from_iter(
-        apps.iter().map(|(_, app)| (app.service.clone(), digest_of(app.definition.clone()))),
-    );
+    // Version 0.4 took the digest with the tag of a stored image. That one holds while the image is the same.
+    let with_tag = |app: &App| {
+        let mut definition = app.definition.clone();
+        let image = std::mem::replace(
+            definition.pointer_mut(IMAGE)?,
+            json!(tags.get(app.service.as_str())),
+        );
+        (surroundings.apps.get(&app.id)?.pointer(IMAGE)? == &image).then(|| digest_of(definition))
+    };
+    let digests =
+        BTreeMap::from_iter(apps.iter().map(|(_, app)| {
+            (app.service.clone(), (digest_of(app.definition.clone()), with_tag(app)))
+        }));
     for (services, app) in apps.iter_mut().filter(|(services, _)| !services.is_empty()) {
-        app.definition["labels"]["compose.restarts-with"] =
-            Vec::from_iter(services.iter().filter_map(|it| digests.get(it).cloned()))
-                .join(" ")
-                .into();
+        let before = surroundings
+            .apps
+            .get(&app.id)
+            .and_then(|it| it["labels"][RESTARTS_WITH].as_str())
+            .unwrap_or_default();
+        let all = services.iter().filter_map(|it| digests.get(it));
+        let all =
+            all.map(|(new, old)| old.as_deref().filter(|it| before.contains(it)).unwrap_or(new));
+        app.definition["labels"][RESTARTS_WITH] = Vec::from_iter(all).join(" ").into();
     }
     apps.into_iter().map(|(_, app)| app).collect()
 }
@@ -386,11 +428,12 @@ fn finish(mut draft: Draft) -> App {
     if draft.image.is_some() {
         draft.label(PLAIN.name, "true");
     }
-    if draft.context.project.services.len() > 1
-        && !draft.runs_once
-        && draft.data.is_empty()
-        && draft.image.is_some()
-    {
+    // The choice of profiles changes no running service.
+    let has_clients = draft.context.project.services.len() > 1
+        || !draft.context.project.inactive.is_empty()
+            && (draft.deployed().is_null()
+                || draft.deployed()["labels"][DRAIN_DELAY_SECONDS.name] == DRAIN_DELAY);
+    if has_clients && !draft.runs_once && draft.data.is_empty() && draft.image.is_some() {
         draft.label(DRAIN_DELAY_SECONDS.name, DRAIN_DELAY);
     }
     let (service, place) =
@@ -406,6 +449,8 @@ fn finish(mut draft: Draft) -> App {
         service,
         place,
         may_end,
+        never_restarts: !draft.runs_once
+            && matches!(draft.node.text_at("restart"), Some("no" | "false")),
         runs_once: draft.runs_once,
         definition: draft.into_definition(),
     }

@@ -11,7 +11,7 @@ use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
 /// The name of a port that the user has published by a command. It stays in later deployments.
-const PUBLISHED: &str = "published";
+pub const PUBLISHED: &str = "published";
 /// The name of a port that the file publishes.
 const HTTP: &str = "http";
 /// SSH, mail, DNS, TLS, databases, brokers and debuggers. They are the last choice among the ports of a service.
@@ -113,7 +113,8 @@ fn publish<'a>(draft: &mut Draft<'a>, ours: &mut Fields<'a>, ports: &[Port]) -> 
     let kept = before["containerPort"]
         .as_u64()
         .filter(|_| before["name"] == PUBLISHED || before["name"] == HTTP && decision.is_some())
-        .and_then(|it| u16::try_from(it).ok());
+        .and_then(|it| u16::try_from(it).ok())
+        .or_else(|| draft.record_if_removed()?.published.get(draft.name).copied());
     if let Some(port) = kept.filter(|it| !is_listed(it) && decision.is_none() && asked.is_none()) {
         remarks.warn(
             &draft.node.at,
@@ -186,7 +187,12 @@ fn publish<'a>(draft: &mut Draft<'a>, ours: &mut Fields<'a>, ports: &[Port]) -> 
     if is_open {
         return None;
     }
-    if let Some(node) = draft.node.get("ports").filter(|_| ports.iter().any(|port| !port.is_tcp)) { let condition = if ports.iter().any(|it| !it.is_tcp && it.is_loopback) { " once you remove 127.0.0.1 from them" } else { "" };
+    if let Some(node) = draft.node.get("ports").filter(|_| ports.iter().any(|port| !port.is_tcp)) {
+        let condition = if ports.iter().any(|it| !it.is_tcp && it.is_loopback) {
+            " once you remove 127.0.0.1 from them"
+        } else {
+            ""
+        };
         remarks.warn(
             &node.at,
             format!("only the other services reach its UDP ports; `--open {}` opens its ports on its host{condition}", draft.name),

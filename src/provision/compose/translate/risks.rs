@@ -92,9 +92,11 @@ fn data_left_by(draft: &Draft, mounted: &BTreeSet<&str>) -> Vec<Risk> {
         for target in
             items(&old["container"]["volumes"]).filter_map(|it| it["containerPath"].as_str())
         {
-            let Some((before, after)) = source_at(old, target).zip(source_at(new, target)) else {
-                continue;
-            };
+            let Some(before) = source_at(old, target) else { continue };
+            // A new image may lack a `VOLUME` of the old one.
+            let is_dropped =
+                *id == draft.id && before.starts_with("path.") && !draft.targets.contains(target);
+            let Some(after) = source_at(new, target).or(is_dropped.then_some("")) else { continue };
             let [before, after] =
                 [before, after].map(|it| it.split('/').next().unwrap_or_default());
             let has_data = |volume: &str, app: &String| match volume.starts_with("path.") {
@@ -115,7 +117,11 @@ fn data_left_by(draft: &Draft, mounted: &BTreeSet<&str>) -> Vec<Risk> {
                 risks.push(Risk::new(
                     RiskKind::LeaveData,
                     loss,
-                    way_to_keep(draft, id, before, after),
+                    if is_dropped {
+                        format!("Add {target} to its `volumes`")
+                    } else {
+                        way_to_keep(draft, id, before, after)
+                    },
                 ));
             }
         }

@@ -16,6 +16,18 @@ pub fn with_needed(context: Context, drafts: &[Draft]) -> BTreeSet<String> {
             && let Some(draft) = drafts.iter().find(|it| it.id == *id)
         {
             pending.extend(draft.dependencies.iter().chain(&draft.volume_owners));
+            // A sent folder may become data, which its running readers must then mount.
+            let new = Vec::from_iter(
+                draft
+                    .data
+                    .iter()
+                    .filter(|it| it.is_shared && !context.has_volume(&it.volume))
+                    .map(|it| &it.volume),
+            );
+            let readers = drafts.iter().filter(|it| {
+                !it.deployed().is_null() && it.data.iter().any(|it| new.contains(&&it.volume))
+            });
+            pending.extend(readers.map(|it| &it.id));
         }
     }
     selected

@@ -34,29 +34,34 @@ pub async fn remove_old_configs(
     Ok(())
 }
 
-/// Suspends the new services that have ended with status 0, and would otherwise repeat their work for ever.
+/// Suspends the new services that Compose would leave ended, and that would otherwise repeat their work for ever.
 pub async fn suspend_ended(
     session: &Session,
-
     before: &Surroundings,
     translation: &Translation,
 ) -> anyhow::Result<()> {
     let apps = session.client.ask(Overview.call()).await?.apps;
-    let ended = apps
-        .into_iter()
-        .filter_map(|app| app.last_failure)
-        .filter(|end| end.state == TaskState::Finished);
-    let ended = Vec::from_iter(ended.map(|end| end.app_id));
-    for app in translation.apps.iter().filter(|app| app.may_end) {
+    let ends = Vec::from_iter(apps.into_iter().filter_map(|app| {
+        app.last_failure.filter(|end| {
+            end.state == TaskState::Finished || end.message.contains("exited with status")
+        })
+    }));
+    for app in &translation.apps {
         let id = app.id.clone();
-        if ended.contains(&id) && before.apps.get(&id).is_none_or(|it| it["instances"] == 0) {
+        let reason = match ends.iter().find(|end| end.app_id == id).map(|end| end.state) {
+            Some(TaskState::Finished) if app.may_end => {
+                "has ended with status 0, and is suspended; for a command that is to run once, add `restart: \"no\"`"
+            }
+            Some(TaskState::Failed) if app.never_restarts => {
+                "has failed, and is suspended until the next deployment"
+            }
+            _ => continue,
+        };
+        if before.apps.get(&id).is_none_or(|it| it["instances"] == 0) {
             session
                 .change(ChangeApp.at(&[&id]).with("force", true).body(&json!({ "instances": 0 })))
                 .await?;
-            session.warn(&format!(
-                "{}: {} has ended with status 0, and is suspended; for a command that is to run once, add `restart: \"no\"`",
-                app.place, app.service
-            ));
+            session.warn(&format!("{}: {} {reason}", app.place, app.service));
         }
     }
     Ok(())

@@ -14,7 +14,7 @@ use mesoform_api::routes::{ListAgents, ListImages, ListTasks, ShowEngine};
 use mesoform_api::{MAX_LIMIT, Route as _};
 use mesoform_compose::{Image, ImageFacts, PullPolicy};
 use mesoform_mesos::CONTAINERIZERS;
-use mesoform_oci::{BLOBS, Tag, architecture_of};
+use mesoform_oci::{BLOBS, Manifest, Tag, architecture_of};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
@@ -96,14 +96,26 @@ impl<'a> Engines<'a> {
         let stored = session.client.ask(ListImages.call()).await?.images;
         let ask = async |(name, image): (&String, &Image)| {
             let own = Tag::meant_by(name)
-                .and_then(|tag| stored.iter().find(|it| it.name == tag.to_string()));
-            let facts = match own.and_then(|it| it.ids.first()) {
-                Some(id) => {
-                    let config =
-                        session.client.get::<Value>(&format!("{BLOBS}{id}")).await?["config"]
-                            .take();
-                    // The scheduler puts in the digest of the stored image.
-                    ImageFacts { config, is_latest: true, ..ImageFacts::default() }
+                .and_then(|tag| Some((stored.iter().find(|it| it.name == tag.to_string())?, tag)));
+            // Another project may have moved the tag.
+            let follows_tag =
+                args.pull || !plan.safeguards || matches!(image.pull, PullPolicy::AfterSeconds(_));
+            let facts = match own.filter(|_| follows_tag || image.running.is_none()) {
+                Some((latest, tag)) => {
+                    let digest = image
+                        .stored
+                        .filter(|_| !follows_tag)
+                        .map_or(latest.digest.clone(), String::from);
+                    if digest != latest.digest {
+                        session.warn(&format!(
+                            "the cluster stores another {name}; this project keeps its own until you add --pull"
+                        ));
+                    }
+                    ImageFacts {
+                        config: self.stored_config(&digest).await?,
+                        pinned: Some(tag.pinned(digest)),
+                        ..ImageFacts::default()
+                    }
                 }
                 None => self.resolve(name, image, resolved.get(name), args.pull).await?,
             };
@@ -140,6 +152,17 @@ impl<'a> Engines<'a> {
             resolved.insert(name.clone(), ResolvedImage { digest, resolved_at });
         }
         Ok(facts)
+    }
+
+    async fn stored_config(&self, digest: &str) -> anyhow::Result<Value> {
+        let client = &self.session.client;
+        let mut manifest: Manifest = client.get(&format!("{BLOBS}{digest}")).await?;
+        if let Some(first) = manifest.manifests.first().map(|it| it.digest) {
+            manifest = client.get(&format!("{BLOBS}{first}")).await?;
+        }
+        let config =
+            manifest.config.context("a stored image has no configuration; push it again")?;
+        Ok(client.get::<Value>(&format!("{BLOBS}{}", config.digest)).await?["config"].take())
     }
 
     /// That of all agents, if this machine has another one.

@@ -143,7 +143,14 @@ fn read(
         .collect();
     let (env_files, name, profiles) =
         (options.env_file.clone(), options.project_name.clone(), options.profile.clone());
-    let mut sources = Sources { files: files.to_vec(), env_files, name, profiles, environment };
+    let mut sources = Sources {
+        files: files.to_vec(),
+        env_files,
+        name,
+        profiles,
+        services: options.service.clone(),
+        environment,
+    };
     if let Some(file) = sources.find_override().filter(|_| !options.no_override) {
         print_warning(
             output,
@@ -195,6 +202,9 @@ async fn add_deployed(
             surroundings.with_several_copies.insert(volume.app);
         }
     }
+    let mut named = session.client.get::<Value>("/v2/apps?label=HAPROXY_0_VHOST").await?;
+    surroundings.with_host_names =
+        named["apps"].as_array_mut().map(std::mem::take).unwrap_or_default();
     surroundings.status = Some(lookup::project(&session.client, &group).await?);
     Ok(())
 }
@@ -239,6 +249,14 @@ fn explain_what_stays(
     surroundings: &Surroundings,
     translation: &Translation,
 ) -> anyhow::Result<()> {
+    if project.is_named_by_folder && surroundings.apps.is_empty() && surroundings.volumes.is_empty()
+    {
+        let line = format!(
+            "{} is a new project, named after its folder; with `name:` in the file, all checkouts mean the same one",
+            project.name
+        );
+        session.say(&line, "step", json!({ "message": line }))?;
+    }
     for (path, entry) in &translation.copies {
         let name = entry["destPath"].as_str().unwrap_or_default().trim_end_matches(".tar");
         let mut now =
