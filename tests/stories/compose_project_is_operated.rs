@@ -19,7 +19,8 @@ services:
   web:
     image: debian:12
     init: true
-    command: [sh, -c, "echo v1 | serve web:8000"]
+    # It listens on the address of its own name, which wget prints.
+    command: [sh, -c, "echo v1 | serve $$(wget -O- web:1 2>&1 | grep -om1 '10[.][0-9.]*'):8000"]
     deploy: {placement: {constraints: [node.hostname != h1]}}
   client:
     image: debian:12
@@ -79,7 +80,8 @@ fn unchanged_nginx_follows_its_backend_long() {
             )
         },
         || {
-            deploy(rig, cluster, &WITH_NGINX.replace("v1", "v2"), &[]).expect_success();
+            deploy(rig, cluster, &WITH_NGINX.replace("v1", "v2"), &["--service", "web"])
+                .expect_success();
             assert_eq!(get("").body, "v2\n");
             cluster.run(&["app", "rollback", "shop"]).expect_success();
             cluster.run(&["app", "restart", "shop/web"]).expect_success();

@@ -62,6 +62,8 @@ struct Running {
     stop_signal: String,
     shell: Option<CommandShell>,
     pid: Option<i32>,
+    /// As the engine reports it. With the overlay network, the engine is on this host.
+    reported_pid: i32,
 }
 
 impl Job {
@@ -197,12 +199,13 @@ impl Job {
         let output = tokio::spawn(sinks.forward(output_stream));
         let details = engine.inspect(&self.container.name).await.unwrap_or_default();
         let (started, pid) = (describe_start(&details), local_pid(&details));
+        let reported_pid = started.pid;
         let shell = CommandShell::of(&container.name, &request, started.pid);
         self.events.send(Event::Started(started)).await;
         let stop_signal = details.config.and_then(|config| config.stop_signal);
         let stop_signal = stop_signal.filter(|signal| !signal.is_empty());
         let stop_signal = stop_signal.unwrap_or_else(|| "SIGTERM".into());
-        Ok(Running { engine: engine.clone(), output, stop_signal, shell, pid })
+        Ok(Running { engine: engine.clone(), output, stop_signal, shell, pid, reported_pid })
     }
 
     /// Creates the container and starts it. `None`: the container was not started, since the task
@@ -243,14 +246,14 @@ impl Job {
 
     /// Waits for the end of the container. Meanwhile, sends signals to it, and runs commands in it.
     async fn supervise(&mut self, running: Running) -> Ended {
-        let Running { engine, output, stop_signal, shell, pid } = running;
+        let Running { engine, output, stop_signal, shell, pid, reported_pid } = running;
         let name = self.container.name.clone();
         let first_process = pid.and_then(FirstProcess::find);
         let mut work = JoinSet::new();
         let limit = self.container.memory_limit();
         work.spawn(watch_memory(engine.clone(), name.clone(), limit, self.events.clone()));
-        if let Some((pid, server)) = pid.zip(self.container.dns_relay) {
-            work.spawn(dns_relay::run(pid, server));
+        if let Some(server) = self.container.dns_relay {
+            work.spawn(dns_relay::run(reported_pid, server));
         }
         // The state for which the last signal was sent.
         let mut signalled = DesiredState::Run;
