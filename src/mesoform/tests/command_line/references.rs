@@ -141,7 +141,7 @@ async fn the_answers_of_all_routes_match_the_openapi_document() {
     let release =
         ReleaseRequest { apps: vec![json!({ "id": "new", "cmd": "x" })], ..Default::default() };
     let reads = format!(
-        "overview?instances=true instances addresses addresses/web rollbacks apps apps/pod \
+        "overview?instances=true instances addresses addresses/web rollbacks apps apps/pod projects/shop \
          apps/web/versions/{version} scaling/web reservations jobs job?name=job logs?app=/web agents \
          agents/{agent} agents/{agent}/engine agents/{agent}/monitor/statistics {files}/browse?path={sandbox} \
          {files}/read?path={sandbox}/stdout&offset=0 {files}/download?path={sandbox}/stdout tasks/{id} \

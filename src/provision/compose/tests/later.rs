@@ -137,3 +137,18 @@ fn profiles_change_no_other_service_unless_its_folder_becomes_data() {
         with("volumes: [./config:/c]", &only_job).paths().contains("web: ./config is kept as data")
     );
 }
+
+#[test]
+fn a_proxy_of_version_0_4_restarts_once_with_its_backend() {
+    let text = "services: {web: {image: a}, proxy: {image: b, ports: [80], depends_on: [web]}}";
+    let mut cluster = of_text(text, &Surroundings::default()).deployed();
+    cluster
+        .apps
+        .values_mut()
+        .for_each(|app| app["container"]["docker"]["parameters"] = serde_json::json!([]));
+    let unchanged = of_text(text, &cluster);
+    assert_eq!(unchanged.app("proxy")["labels"], cluster.apps["/shop/proxy"]["labels"]);
+    let updated = of_text(text, &Surroundings { updated: ["/shop/web".into()].into(), ..cluster });
+    assert_ne!(updated.app("proxy"), unchanged.app("proxy"));
+    assert_eq!(of_text(text, &updated.deployed()).app("proxy"), updated.app("proxy"));
+}

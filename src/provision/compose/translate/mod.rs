@@ -10,6 +10,7 @@ mod host_ports;
 mod image;
 mod mounts;
 mod network;
+mod old_proxies;
 mod options;
 mod owners;
 mod paths;
@@ -71,6 +72,8 @@ pub struct Surroundings {
     pub allows_empty_volumes: bool,
     /// The definitions of all apps of the cluster that claim a host name.
     pub with_host_names: Vec<Value>,
+    /// The apps that this deployment changes. Only needed if [`Self::may_have_old_proxies`].
+    pub updated: BTreeSet<String>,
 }
 
 #[derive(Debug, Clone, Default)]
@@ -177,6 +180,11 @@ impl Surroundings {
     pub fn record(&self) -> Option<&projects::Project> {
         self.status.as_ref()?.project.as_ref()
     }
+
+    pub fn may_have_old_proxies(&self) -> bool {
+        self.status.as_ref().is_some_and(|it| it.has_addresses)
+            && self.apps.values().any(old_proxies::is_from_0_4)
+    }
 }
 
 impl Project {
@@ -249,7 +257,8 @@ pub fn translate(project: &Project, surroundings: &Surroundings, remarks: &Remar
     let context = Context { kept_ids: &kept_ids, ..context };
     let mut drafts = services(context, &folders, &mut result);
     let holder = owners::assign(context, &mut drafts, &mut result);
-    let selected = selection::with_needed(context, &drafts);
+    let mut selected = selection::with_needed(context, &drafts);
+    selected.extend(old_proxies::restart_once(&mut drafts));
     risks::find(context, &drafts, &selected, &mut result);
     result.apps = finish_all(surroundings, holder, drafts);
     result.orphans = surroundings.apps.keys().filter(|id| !context.has_app(id)).cloned().collect();

@@ -38,6 +38,11 @@ pub fn read<'a>(draft: &mut Draft<'a>, fields: &mut Fields<'a>, deploy: &mut Fie
     placement.ignore("preferences", "has no effect");
     if deploy.text("endpoint_mode") == Some("dnsrr") {
         draft.label(LASTING_ADDRESS.name, "false");
+        if draft.deployed().is_object()
+            && draft.deployed()["labels"][LASTING_ADDRESS.name].is_null()
+        {
+            draft.context.remarks.warn(&draft.node.at, "loses its lasting address with `dnsrr`; restart the clients that have looked it up, such as nginx");
+        }
     }
     deploy.ignore("labels", "has no effect");
     deploy.ignore(

@@ -53,11 +53,14 @@ fn client_key(kind: &str, client: IpAddr) -> String {
 impl Index {
     /// Like [`Self::lookup`], for the container with the address `client`.
     pub fn lookup_for(&self, client: IpAddr, name: &str) -> Lookup {
-        let in_group = |name: &str| self.own_name(client, name).or_else(|| self.records(&container_key(name)));
-let found = match name {
+        let in_group =
+            |name: &str| self.own_name(client, name).or_else(|| self.records(&container_key(name)));
+        let found = match name {
             _ if name.ends_with(OWN_ZONE) => self.with_client(client, name),
             // Compose's names of containers may have underscores where ids have dashes.
-_ if name.ends_with(APP_ZONE) => in_group(name).or_else(|| in_group(&name.replace('_', "-"))),
+            _ if name.ends_with(APP_ZONE) => {
+                in_group(name).or_else(|| in_group(&name.replace('_', "-")))
+            }
             _ => None,
         };
         found.map_or_else(|| self.lookup(name), Lookup::Records)

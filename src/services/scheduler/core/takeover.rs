@@ -49,7 +49,8 @@ pub struct ListedTask {
     pub volumes: Vec<LocalVolume>,
     /// See [`AppDefinition::fingerprint`]. Tasks of earlier versions lack it, and the index.
     pub fingerprint: Option<String>,
-    pub index: Option<u32>, pub number: Option<usize>,
+    pub index: Option<u32>,
+    pub number: Option<usize>,
 }
 
 #[derive(Debug, Default)]
@@ -250,7 +251,8 @@ impl Core {
         instance.config_version = launched.map(|it| it.config_version()).unwrap_or_default();
         instance.incarnation = id.incarnation;
         let recorded = self.state.any_instance(&id.app, &id.instance);
-        instance.number = first.number.or(recorded.and_then(|it| it.number)); instance.index = first.index.or(recorded.and_then(|it| it.index));
+        instance.number = first.number.or(recorded.and_then(|it| it.number));
+        instance.index = first.index.or(recorded.and_then(|it| it.index));
         instance.reservation = (!first.volumes.is_empty())
             .then(|| Reservation::new(first.volumes.clone(), true, Claim::Held));
         instance.tasks.iter_mut().for_each(|container| container.state = TaskState::Finished);

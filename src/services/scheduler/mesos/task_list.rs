@@ -32,7 +32,8 @@ pub fn takeover_fields(app: &AppDefinition, instance: &Instance) -> Extra {
     fingerprint
         .into_iter()
         .chain(instance.index.map(|index| (INDEX.to_owned(), index.into())))
-        .chain(instance.number.map(|number| (NUMBER.to_owned(), number.into()))).chain(keeping(app, instance).map(Keeping::field))
+        .chain(instance.number.map(|number| (NUMBER.to_owned(), number.into())))
+        .chain(keeping(app, instance).map(Keeping::field))
         .collect()
 }
 
@@ -82,6 +83,7 @@ pub fn read_task(task: &TaskInfo, state: TaskState) -> ListedTask {
             .map(LocalVolume::from)
             .collect(),
         fingerprint: task.extra.get(FINGERPRINT).and_then(|it| it.as_str()).map(str::to_owned),
-        number: task.extra.get(NUMBER).and_then(|it| it.as_u64()?.try_into().ok()), index: task.extra.get(INDEX).and_then(|it| it.as_u64()?.try_into().ok()),
+        number: task.extra.get(NUMBER).and_then(|it| it.as_u64()?.try_into().ok()),
+        index: task.extra.get(INDEX).and_then(|it| it.as_u64()?.try_into().ok()),
     }
 }

@@ -597,6 +597,9 @@ declare namespace Api {
     images: Record<string, ResolvedImage>;
     variables: Array<string>;
     hadEnvFile: boolean;
+    published: Record<string, number>;
+    opened: Array<string>;
+    successors: Array<string>;
   };
   type ProjectStatus = {
     project: Project | null;

@@ -93,6 +93,12 @@ pub async fn deploy(args: DeployArgs) -> anyhow::Result<Exit> {
     surroundings.images = engines.provide(&first.images, &plan, &args, &mut resolved).await?;
     let mut translation = translate(&project, &surroundings, &remarks);
     finish_reading(&remarks, output)?;
+    if surroundings.may_have_old_proxies() {
+        let plan = release_of(session, &args, &project, &translation).validate(|_| {}).await?;
+        surroundings.updated =
+            plan.apps.into_iter().filter(|it| !it.differences.is_empty()).map(|it| it.id).collect();
+        translation = translate(&project, &surroundings, &remarks);
+    }
     translation.record.images = resolved;
     if let Some(risk) =
         origin::replace(&mut translation.record.origin, origin::find(&project).await, &project.name)

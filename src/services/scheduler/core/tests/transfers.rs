@@ -105,6 +105,20 @@ fn no_restore_and_no_scaling_brings_the_old_copy_back() {
 }
 
 #[test]
+fn a_second_restore_leaves_no_instance_that_waits_for_the_lost_host() {
+    let (mut simulation, old) = with_database();
+    let backup = simulation.records.clone();
+    for command in commands(&old) {
+        simulation.command(command).unwrap();
+        simulation.settle();
+    }
+    simulation.agent_lost(usize::from(old.host != "h1")).restore(&backup);
+    (0..8).for_each(|_| _ = simulation.settle());
+    let state = simulation.expect_running("/db", 1).state();
+    assert_eq!(state.instance_with_volumes(&old.id).unwrap().claim(), Some(Claim::Replaced));
+}
+
+#[test]
 fn a_restored_cluster_with_backups_runs_no_jobs_until_it_is_confirmed() {
     let mut simulation = Simulation::with_agents(1);
     simulation

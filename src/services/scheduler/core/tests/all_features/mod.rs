@@ -147,7 +147,11 @@ fn an_index_that_is_scaled_away_does_not_exceed_the_capacity_of_an_update() {
 
 #[test]
 fn a_restore_keeps_the_host_names_of_later_instances() {
-    let app = App { id: super::simulation::id("/app0"), kind: apps::Kind::Volume, features: vec![apps::Feature::Service] };
+    let app = App {
+        id: super::simulation::id("/app0"),
+        kind: apps::Kind::Volume,
+        features: vec![apps::Feature::Service],
+    };
     let release = Step::Release { releases: vec![(0, apps::Release::good(1, 3))], force: true };
     let steps = [release, Step::Run { seconds: 24 }, Step::AllAgentsSilent, Step::Restore];
     assert_eq!(run(&[app], &steps), Violations::new());

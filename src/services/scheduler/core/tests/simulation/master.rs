@@ -127,7 +127,8 @@ impl Simulation {
                     .collect(),
                 volumes: instance.volumes().to_vec(),
                 fingerprint: Some(definition.fingerprint(&instance.id)),
-                index: instance.index, number: instance.number,
+                index: instance.index,
+                number: instance.number,
             }
         };
         let agents = self.make_offers().into_iter().map(|offer| {
