@@ -107,7 +107,9 @@ fn unchanged_nginx_follows_its_backend_long() {
         }
     }
     backend.kill();
-    let time = eventually("nginx reaches the replacement", PATIENCE, || get("").body == "v1\n");
+    let time = eventually("nginx reaches only the replacement", PATIENCE, || {
+        (0..20).all(|_| get("").body == "v1\n")
+    });
     rig.log(&format!("nginx has recovered {time:?} after the power cut"));
     assert_eq!(cluster.app("/shop/proxy").tasks(), proxy);
     h1.run("systemctl stop mesoform-scheduler mesoform-master mesoform-agent").expect_success();

@@ -152,3 +152,10 @@ fn a_proxy_of_version_0_4_restarts_once_with_its_backend() {
     assert_ne!(updated.app("proxy"), unchanged.app("proxy"));
     assert_eq!(of_text(text, &updated.deployed()).app("proxy"), updated.app("proxy"));
 }
+
+#[test]
+fn an_orphan_ends_before_another_service_gets_its_name() {
+    let cluster = Surroundings { removes_orphans: true, ..deployed(&checkout("", "")) };
+    let renamed = of_text("services: {app: {image: a, container_name: web}}", &cluster);
+    assert_eq!(renamed.translation.superseded, ["/shop/web".to_owned()].into());
+}

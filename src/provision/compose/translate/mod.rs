@@ -98,7 +98,7 @@ pub struct Translation {
     pub unpublished: BTreeMap<String, Vec<u16>>,
     /// The apps in the group whose services the files lack.
     pub orphans: Vec<String>,
-    /// The orphans whose volumes services take over. They must end before these start.
+    /// The orphans whose volumes or names services take over. They must end before these start.
     pub superseded: BTreeSet<String>,
     /// The folders that were copied once, each with the entry of `fetch` that has their content of that time.
     pub copies: BTreeMap<String, Value>,
@@ -280,6 +280,7 @@ pub fn translate(project: &Project, surroundings: &Surroundings, remarks: &Remar
     result.risks.extend(risks.into_iter().flatten());
     result.record.successors.retain(|id| surroundings.apps.contains_key(id));
     if surroundings.removes_orphans && !result.orphans.is_empty() {
+        network::supersede_by_names(surroundings, &mut result);
         result
             .record
             .successors

@@ -216,6 +216,21 @@ fn publish<'a>(draft: &mut Draft<'a>, ours: &mut Fields<'a>, ports: &[Port]) -> 
     })
 }
 
+/// An orphan whose name a service takes must end first, or a proxy would keep the addresses of both.
+pub fn supersede_by_names(surroundings: &super::Surroundings, result: &mut super::Translation) {
+    fn names(app: &serde_json::Value) -> impl Iterator<Item = &str> {
+        app["labels"][mesoform_api::labels::NAMES.name]
+            .as_str()
+            .unwrap_or_default()
+            .split_whitespace()
+    }
+    let taken = BTreeSet::from_iter(result.apps.iter().flat_map(|it| names(&it.definition)));
+    let has_taken_name = |id: &&String| {
+        surroundings.apps.get(*id).into_iter().flat_map(names).any(|it| taken.contains(it))
+    };
+    result.superseded.extend(result.orphans.iter().filter(has_taken_name).cloned());
+}
+
 /// The best first. Of the ports that usually speak something else, only the first, and only if there are no others.
 fn likely_for_http(ports: &[Port]) -> Vec<u16> {
     let mut all = Vec::from_iter(

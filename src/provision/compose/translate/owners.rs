@@ -340,6 +340,9 @@ pub fn share_own_volumes(definition: &mut Value) -> bool {
     {
         return false;
     }
+    if let Some(fields) = definition.as_object_mut() {
+        fields.remove("residency");
+    }
     let owners = [&definition["labels"][VOLUMES_OF.name], &definition["id"]]
         .into_iter()
         .filter_map(Value::as_str);
