@@ -28,6 +28,8 @@ pub struct Project {
     pub opened: BTreeSet<String>,
     /// The apps that were created by a release which removed others, as in a rename.
     pub successors: BTreeSet<String>,
+    /// The names of the files that were merged into the first.
+    pub merged_files: BTreeSet<String>,
 }
 
 /// Where the files of a project are from.

@@ -37,6 +37,7 @@ names! {
         SendWritable = "send-writable",
         LeaveData = "leave-data",
         ClosePorts = "close-ports",
+        MissingFile = "missing-file",
     }
 }
 

@@ -51,6 +51,8 @@ pub struct Project {
     pub(crate) has_env_file: bool,
     /// Whether nothing but its folder gives it a name.
     pub is_named_by_folder: bool,
+    /// Those of [`Sources::files`], without their folders.
+    pub(crate) file_names: Vec<String>,
 }
 
 struct Reader<'a> {
@@ -153,6 +155,11 @@ impl Project {
             top,
             services,
             inactive,
+            file_names: sources
+                .files
+                .iter()
+                .filter_map(|it| Some(it.file_name()?.display().to_string()))
+                .collect(),
             variables,
             variable_uses,
             has_env_file,

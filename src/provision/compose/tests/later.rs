@@ -159,3 +159,13 @@ fn an_orphan_ends_before_another_service_gets_its_name() {
     let renamed = of_text("services: {app: {image: a, container_name: web}}", &cluster);
     assert_eq!(renamed.translation.superseded, ["/shop/web".to_owned()].into());
 }
+
+#[test]
+fn a_forgotten_file_is_a_risk() {
+    let [first, second] = [(); 2].map(|()| checkout("", ""));
+    first.write("compose.override.yaml", b"services: {web: {user: app}}");
+    assert_eq!(risks(&first.translate(&deployed(&first))), [""; 0]);
+    assert_eq!(risks(&second.translate(&deployed(&first))), ["missing-file"]);
+    second.write(".env", b"COMPOSE_FILE=compose.yaml:prod.yaml");
+    assert_eq!(risks(&second.translate(&Surroundings::default())), ["missing-file"]);
+}

@@ -31,8 +31,10 @@ pub fn find(
             "Provide the .env or --env-file of the last deployment",
         ));
     }
+    result.risks.extend(missing_files(context));
     // The services that are left out keep their values.
     if drafts.len() == all.len() {
+        result.record.merged_files.clear();
         result.record.variables.clear();
         result.record.had_env_file = false;
     }
@@ -40,11 +42,31 @@ pub fn find(
         .record
         .variables
         .extend(uses.iter().filter(|it| it.found == Found::Value).map(|it| it.name.clone()));
+    result.record.merged_files.extend(context.project.file_names.iter().skip(1).cloned());
     result.record.had_env_file |= context.project.has_env_file;
     let mounted = BTreeSet::from_iter(
         all.iter().flat_map(|it| &it.data).filter(|it| it.is_shared).map(|it| it.volume.as_str()),
     );
     result.risks.extend(drafts.into_iter().flat_map(|draft| data_left_by(draft, &mounted)));
+}
+
+fn missing_files(Context { project, surroundings, .. }: Context) -> Option<Risk> {
+    let earlier =
+        surroundings.record().into_iter().flat_map(|it| &it.merged_files).map(String::as_str);
+    // As in Compose, a list on the command line beats the variable.
+    let variable = project
+        .variables
+        .get("COMPOSE_FILE")
+        .filter(|_| project.file_names.iter().skip(1).all(|it| it.contains(".override.")));
+    let named = variable
+        .into_iter()
+        .flat_map(|it| it.split([':', ';']))
+        .filter_map(|it| Path::new(it).file_name()?.to_str());
+    let missing = BTreeSet::from_iter(
+        earlier.chain(named).filter(|name| project.file_names.iter().all(|it| it != name)),
+    );
+    let missing = Vec::from_iter(missing).join(", ");
+    (!missing.is_empty()).then(|| Risk::new(RiskKind::MissingFile, format!("the project would lack the settings in {missing}, which its last deployment or COMPOSE_FILE names"), "Name all its files after `app deploy`"))
 }
 
 /// Whether the variable had a value in the last deployment, and has none now.

@@ -600,6 +600,7 @@ declare namespace Api {
     published: Record<string, number>;
     opened: Array<string>;
     successors: Array<string>;
+    mergedFiles: Array<string>;
   };
   type ProjectStatus = {
     project: Project | null;
