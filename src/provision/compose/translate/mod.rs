@@ -439,10 +439,13 @@ fn finish(mut draft: Draft) -> App {
         draft.label(PLAIN.name, "true");
     }
     // The choice of profiles changes no running service.
-    let has_clients = draft.context.project.services.len() > 1
-        || !draft.context.project.inactive.is_empty()
-            && (draft.deployed().is_null()
-                || draft.deployed()["labels"][DRAIN_DELAY_SECONDS.name] == DRAIN_DELAY);
+    let Project { services, inactive, .. } = draft.context.project;
+    let has_profiles =
+        !inactive.is_empty() || services.values().any(|it| it.get("profiles").is_some());
+    let has_clients = match has_profiles && draft.deployed().is_object() {
+        true => draft.deployed()["labels"][DRAIN_DELAY_SECONDS.name].is_string(),
+        false => services.len() > 1,
+    };
     if has_clients && !draft.runs_once && draft.data.is_empty() && draft.image.is_some() {
         draft.label(DRAIN_DELAY_SECONDS.name, DRAIN_DELAY);
     }
