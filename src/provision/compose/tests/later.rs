@@ -130,8 +130,11 @@ fn profiles_change_no_other_service_unless_its_folder_becomes_data() {
         Folder::with(&[("compose.yaml", &text.replace("KEY", key)), ("config/a.db", "")])
             .translate(cluster)
     };
-    let first = with("profiles: [x]", &Surroundings::default());
-    assert_eq!(with("", &first.deployed()).app("web")["labels"], first.app("web")["labels"]);
+    let first = with("", &Surroundings::default());
+    assert_eq!(
+        with("profiles: [x]", &first.deployed()).app("web")["labels"],
+        first.app("web")["labels"]
+    );
     let only_job = Surroundings { selected: ["job".into()].into(), ..first.deployed() };
     assert!(
         with("volumes: [./config:/c]", &only_job).paths().contains("web: ./config is kept as data")
@@ -168,4 +171,13 @@ fn a_forgotten_file_is_a_risk() {
     assert_eq!(risks(&second.translate(&deployed(&first))), ["missing-file"]);
     second.write(".env", b"COMPOSE_FILE=compose.yaml:prod.yaml");
     assert_eq!(risks(&second.translate(&Surroundings::default())), ["missing-file"]);
+}
+
+#[test]
+fn a_sent_folder_that_becomes_data_is_a_risk_once() {
+    let with = |top| checkout("volumes: [./config:/config]", top);
+    let as_data = with("x-mesoform: {paths: {./config: copy}}");
+    let changed = as_data.translate(&deployed(&with("")));
+    assert_eq!(risks(&changed), ["leave-data"]);
+    assert_eq!(risks(&as_data.translate(&changed.deployed())), [""; 0]);
 }

@@ -47,6 +47,7 @@ pub fn find(
     let mounted = BTreeSet::from_iter(
         all.iter().flat_map(|it| &it.data).filter(|it| it.is_shared).map(|it| it.volume.as_str()),
     );
+    result.risks.extend(drafts.iter().flat_map(|draft| writes_left_by(draft)));
     result.risks.extend(drafts.into_iter().flat_map(|draft| data_left_by(draft, &mounted)));
 }
 
@@ -149,6 +150,29 @@ fn data_left_by(draft: &Draft, mounted: &BTreeSet<&str>) -> Vec<Risk> {
         }
     }
     risks
+}
+
+/// The sent paths that become data. They start with the files of this machine, and not with those of the running instance.
+fn writes_left_by(draft: &Draft) -> Vec<Risk> {
+    let (id, old) = (&draft.id, draft.deployed());
+    let writable = items(&old["container"]["volumes"])
+        .filter(|it| it["mode"] == "RW" && old["instances"] != 0);
+    let becomes_data = |target: &&str| {
+        source_at(old, target).is_some_and(|it| it.starts_with("sent."))
+            && draft.data.iter().filter_map(|it| it.mount.as_ref()).any(|(_, it)| it == target)
+    };
+    let risk = |target| {
+        Risk::new(
+            RiskKind::LeaveData,
+            format!(
+                "{target} becomes data, but without what {id} has written there since its start"
+            ),
+            format!(
+                "Save that with `mesoform app exec {id} -- tar -c {target} >saved.tar`, and put it into this checkout before you accept this"
+            ),
+        )
+    };
+    writable.filter_map(|it| it["containerPath"].as_str()).filter(becomes_data).map(risk).collect()
 }
 
 fn mount_at<'a>(draft: &Draft<'a>, target: &str) -> Option<&'a Node> {
