@@ -154,7 +154,8 @@ export function appActions(app) {
  * @returns {MenuItem[]}
  */
 export function groupActions(id, apps) {
-  const isSuspended = (/** @type {Api.AppStatus} */ app) => app.wanted === 0 && !["idle", "finished"].includes(app.state);
+  const isSuspended = (/** @type {Api.AppStatus} */ app) =>
+    app.wanted === 0 && !["idle", "finished"].includes(app.state);
   const [running, suspended] = [apps.filter((app) => app.wanted > 0), apps.filter(isSuspended)];
   const ofRunning = [
     { text: "Scale", run: () => scaleGroup(id) },
