@@ -9,7 +9,7 @@ use thiserror::Error;
 const SUBNET_PREFIX: u8 = 24;
 /// The prefix length of the largest range.
 const MIN_PREFIX: u8 = 8;
-/// One of this many subnets has the addresses of services.
+/// Services get their addresses from the last sixteenth of the range.
 const SERVICE_SHARE: u32 = 16;
 /// Addresses that cannot be routed between hosts.
 const RESERVED: [Ipv4Net; 4] = [

@@ -82,7 +82,7 @@ pub struct ImageFacts {
     pub pinned: Option<String>,
     /// `Config` of `docker image inspect`.
     pub config: Value,
-    /// That in its registry.
+    /// The digest of the image in its registry.
     pub digest: Option<String>,
     /// Whether the registry was asked, so that the digest replaces those of the deployed services.
     pub is_latest: bool,
