@@ -183,6 +183,11 @@ fn project_keeps_its_image_its_data_and_its_backups_long() {
     deploy(rig, cluster, pushed, &[])
         .expect_output("keeps its own")
         .expect_output("/own/seed: unchanged");
+    h1.run(r"printf 'FROM own' | docker build -qt debian:12 -").expect_success();
+    run("image push debian:12");
+    deploy(rig, cluster, pushed, &[])
+        .expect_output("stores another debian:12")
+        .expect_output("/own/seed: unchanged");
     let failing = "{name: job, services: {job: {image: 'debian:12', command: 'false', restart: 'no', profiles: [x]}}}";
     deploy(rig, cluster, failing, &["--service", "job"])
         .expect_output("has failed, and is suspended");

@@ -19,6 +19,5 @@ pub use context::{Build, Dockerfile};
 pub use read::{Project, Sources, is_compose};
 pub use remarks::{Remark, Remarks};
 pub use translate::{
-    App, Image, ImageFacts, PathUse, PullPolicy, Secret, Surroundings, Translation,
-    share_own_volumes, translate,
+    App, Image, ImageFacts, PathUse, PullPolicy, Secret, Surroundings, Translation, translate,
 };

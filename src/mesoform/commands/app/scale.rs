@@ -1,20 +1,15 @@
 //! `mesoform app scale`, `restart` and `promote`.
 
 use super::goal::Goal;
-use super::history::definition;
 use super::lookup::find_app;
-use super::release::{Mode, Release};
-use super::volumes;
 use super::wait;
 use crate::cli::{ChangeOptions, WaitOptions};
-use crate::commands::definitions::Definition;
 use crate::commands::session::Session;
 use crate::exit::Exit;
 use mesoform_api::Route as _;
-use mesoform_api::apps::{AppState, AppStatus};
+use mesoform_api::apps::AppState;
 use mesoform_api::routes::{ChangeApp, PauseScaling, PromoteCanary, RestartApp};
 use mesoform_api::scaling::Pause;
-use serde_json::Value;
 use serde_json::json;
 
 pub async fn run(
@@ -35,14 +30,7 @@ pub async fn run(
         let goal = Goal::running(&app.id, &app.version.unwrap_or_default());
         return wait::finish(session, None, &[goal], options.wait).await;
     }
-    if instances > 1
-        && let Some(mut shared) = with_shared_volumes(session, &app).await?
-    {
-        shared["instances"] = instances.into();
-        let mut scaled = Definition::new(&app.id, shared);
-        scaled.is_translated = true;
-        return Release::new(session, Mode::of_change(options), vec![scaled], 0).apply().await;
-    }
+
     let call = ChangeApp.at(&[&app.id]).with("force", options.force);
     let mut started = session.change(call.body(&json!({ "instances": instances }))).await?;
     if is_autoscaled {
@@ -62,19 +50,6 @@ pub async fn run(
     let only_stops = (instances as usize) < app.wanted && app.deployment.is_none();
     let goal = Goal { only_stops, ..Goal::running(&app.id, &started.version) };
     wait::finish(session, Some(&started.deployment_id), &[goal], options.wait).await
-}
-
-/// The definition with which all instances of a Compose service mount its volumes, if a single one has them so far.
-async fn with_shared_volumes(session: &Session, app: &AppStatus) -> anyhow::Result<Option<Value>> {
-    let mut current =
-        definition(&session.client, &app.id, app.version.as_deref().unwrap_or_default()).await?;
-    if !mesoform_compose::share_own_volumes(&mut current) {
-        return Ok(None);
-    }
-    let mut all = volumes::read_if_supported(&session.client, &app.id).await?;
-    all.retain(|it| it.is_current());
-    all.dedup_by(|one, other| one.instance == other.instance);
-    Ok((all.len() == 1).then_some(current))
 }
 
 pub async fn restart(session: &Session, id: &str, options: &ChangeOptions) -> anyhow::Result<Exit> {

@@ -19,8 +19,6 @@ mod risks;
 mod secrets;
 mod selection;
 
-pub use owners::share_own_volumes;
-
 use crate::context::Build;
 use crate::node::{Fields, Node};
 use crate::read::Project;

@@ -5,7 +5,7 @@
 
 use super::draft::{DataMount, Draft, FirstContent, SINGLE_FILE, items};
 use super::{Context, PathUse, Translation};
-use mesoform_api::labels::{BACKUP, EXPOSE, FILL, PLAIN, VOLUMES_OF};
+use mesoform_api::labels::{BACKUP, EXPOSE, FILL, VOLUMES_OF};
 use mesoform_mesos::CONTAINERIZERS;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -324,35 +324,4 @@ fn binding(draft: &Draft, other_owner: Option<&String>) -> Option<String> {
     };
     (!causes.is_empty() && !draft.runs_once)
         .then(|| format!("stays on one host for {causes}, and is down while that is; {cure}"))
-}
-
-/// For the scaling of a deployed service: changes its definition so that all instances mount the volumes of the first.
-/// Returns false if it has no named volume or folder of its own.
-pub fn share_own_volumes(definition: &mut Value) -> bool {
-    let is_shared = |it: &Value| {
-        it["persistent"].is_object()
-            && it["containerPath"].as_str().is_some_and(|name| {
-                ["volume.", "folder.", "file.", "host."].iter().any(|kind| name.starts_with(kind))
-            })
-    };
-    if definition["labels"][PLAIN.name] != "true"
-        || !items(&definition["container"]["volumes"]).any(is_shared)
-    {
-        return false;
-    }
-    if let Some(fields) = definition.as_object_mut() {
-        fields.remove("residency");
-    }
-    let owners = [&definition["labels"][VOLUMES_OF.name], &definition["id"]]
-        .into_iter()
-        .filter_map(Value::as_str);
-    definition["labels"][VOLUMES_OF.name] =
-        Vec::from_iter(BTreeSet::from_iter(owners.flat_map(str::split_whitespace)))
-            .join(" ")
-            .into();
-    definition["container"]["volumes"] = items(&definition["container"]["volumes"])
-        .filter(|it| !it["persistent"].is_object())
-        .cloned()
-        .collect();
-    true
 }

@@ -151,8 +151,14 @@ impl Core {
             };
             if !self.state.has_earlier_images(&definition) {
                 let mut before = self.state.apps.get(&app).into_iter().flat_map(|it| it.images());
+                let (is_plain, service) = (definition.is_plain(), self.state.service(&app));
                 for image in definition.images_mut() {
-                    risks.extend(images.of(&app, before.next(), image));
+                    let before = before.next();
+                    // A Compose service of version 0.4 has only the tag, and its record has the digest.
+                    if is_plain && before == Some(image) && service.image_for(image).is_some() {
+                        continue;
+                    }
+                    risks.extend(images.of(&app, before, image));
                     self.state.pin(image)?;
                 }
             }
@@ -161,6 +167,13 @@ impl Core {
                 it.instances != definition.instances && it.instances.min(definition.instances) > 0
             }) {
                 check_scalable(&definition)?;
+            }
+            if current.is_some_and(|it| it.instances <= 1)
+                && self.state.share_own_volumes(&mut definition)
+            {
+                (definition, _) = AppUpdate::default()
+                    .apply_with(definition, &self.state.apps)
+                    .map_err(Refusal::Invalid)?;
             }
             self.check_kind(&definition)?;
             if let Some(current) = self.state.apps.get(&app) {

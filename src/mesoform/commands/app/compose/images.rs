@@ -98,18 +98,23 @@ impl<'a> Engines<'a> {
             let own = Tag::meant_by(name)
                 .and_then(|tag| Some((stored.iter().find(|it| it.name == tag.to_string())?, tag)));
             // Another project may have moved the tag.
-            let follows_tag =
-                args.pull || !plan.safeguards || matches!(image.pull, PullPolicy::AfterSeconds(_));
-            let facts = match own.filter(|_| follows_tag || image.running.is_none()) {
+            let wants_latest = args.pull || matches!(image.pull, PullPolicy::AfterSeconds(_));
+            let follows_tag = wants_latest || !plan.safeguards;
+            let warn = || {
+                session.warn(&format!("the cluster stores another {name}; this project keeps its own until you add --pull"))
+            };
+            let facts = match own {
+                Some(_) if image.running.is_some() && !wants_latest => {
+                    warn();
+                    self.resolve(name, image, resolved.get(name), false).await?
+                }
                 Some((latest, tag)) => {
                     let digest = image
                         .stored
                         .filter(|_| !follows_tag)
                         .map_or(latest.digest.clone(), String::from);
                     if digest != latest.digest {
-                        session.warn(&format!(
-                            "the cluster stores another {name}; this project keeps its own until you add --pull"
-                        ));
+                        warn();
                     }
                     ImageFacts {
                         config: self.stored_config(&digest).await?,

@@ -81,3 +81,21 @@ fn the_last_five_versions_keep_their_images_however_often_the_app_is_scaled() {
         .unwrap();
     assert_eq!(simulation.state().used_content().images, BTreeSet::new());
 }
+
+#[test]
+fn a_compose_service_with_only_a_tag_keeps_its_digest_after_a_push() {
+    let (mut simulation, mut app) = (Simulation::with_agents(1), web("shop/web"));
+    simulation.agents[0].attributes.insert("containerizers".into(), "docker".into());
+    (app[0]["instances"], app[0]["labels"]) = (json!(1), json!({ "MESOFORM_PLAIN": "true" }));
+    simulation.deploy(&app).unwrap();
+    let task_id =
+        simulation.launch().wait(10.0).state().instances_of(&id("/web")).next().unwrap().task_id();
+    let facts = mesoform_endpoints::ContainerFacts {
+        task_id,
+        host_name: "0123456789ab".into(),
+        digest: Some(digest(1)),
+    };
+    simulation.command(Command::AdoptContainers(vec![facts])).unwrap();
+    assert_eq!(push(&mut simulation, 2).deploy(&app).unwrap().deployment, None);
+    assert_eq!(image(&simulation), "shop/web");
+}

@@ -71,3 +71,23 @@ fn a_new_volume_joins_its_users_and_they_follow_it_from_a_lost_host() {
     }
     assert_ne!(run(&mut simulation).expect_running("/web", 1).hosts("/web"), host);
 }
+
+#[test]
+fn a_compose_service_keeps_its_volume_when_any_client_scales_it() {
+    let mut simulation = Simulation::with_agents(3);
+    simulation
+        .agents
+        .iter_mut()
+        .for_each(|it| drop(it.attributes.insert("containerizers".into(), "docker".into())));
+    let volumes = json!([
+        { "hostPath": "volume.rows/data", "containerPath": "/rows", "mode": "RW" },
+        { "containerPath": "volume.rows", "mode": "RW", "persistent": { "size": 1 } },
+    ]);
+    simulation.create(json!({ "id": "/api", "cpus": 0.1, "container": { "docker": { "image": "api" }, "volumes": volumes }, "labels": { "MESOFORM_PLAIN": "true" } }));
+    let host = run(&mut simulation).expect_deployed().hosts("/api").remove(0);
+    let before = simulation.volumes();
+    simulation.scale("/api", 3);
+    (0..4).for_each(|_| _ = run(simulation.wait(10.0)));
+    assert_eq!(simulation.hosts("/api"), [host.as_str(); 3]);
+    assert_eq!(simulation.volumes(), before);
+}

@@ -3,11 +3,30 @@
 use crate::core::constraints::PlacementRules;
 use crate::core::{Launch, Refusal, State};
 use crate::model::{AppDefinition, AppId, Instance, Volume};
+use mesoform_api::labels::VOLUMES_OF;
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 
+/// The names of the volumes that all instances of a Compose service have in common begin like this.
+const SHARED_IN_COMPOSE: [&str; 4] = ["volume.", "folder.", "file.", "host."];
+
 impl State {
+    /// Changes a Compose service that is scaled up, so that all instances mount the volumes of the first. Returns whether it did.
+    pub(in crate::core) fn share_own_volumes(&self, app: &mut AppDefinition) -> bool {
+        let is_shared = |name: &&str| SHARED_IN_COMPOSE.iter().any(|kind| name.starts_with(kind));
+        let is_needed = app.instances > 1
+            && app.is_plain()
+            && app.volume_sizes().keys().any(is_shared)
+            && self.with_reservation_of(&app.id).filter(|it| it.has_usable_volumes()).count() == 1;
+        let Some(container) = app.container.as_mut().filter(|_| is_needed) else { return false };
+        container.volumes.retain(|it| !matches!(it, Volume::Persistent { .. }));
+        let owners =
+            BTreeSet::from_iter(app.volumes_of().iter().chain([&app.id]).map(AppId::to_string));
+        app.labels.insert(VOLUMES_OF.name.to_owned(), Vec::from_iter(owners).join(" "));
+        true
+    }
+
     /// The instance of `owner` whose volumes `app` mounts. There is none while the choice is ambiguous, or a volume is missing.
     fn volume_owner(&self, app: &AppDefinition, owner: &AppId) -> Option<&Arc<Instance>> {
         let mut all = self.with_reservation_of(owner).filter(|it| it.has_usable_volumes());
