@@ -102,7 +102,9 @@ fn colleague_takes_a_rotation_over_and_the_other_restores_long() {
     second(rig, "m rotate --yes").expect_refused().expect_output("run `mesoform adopt` and");
     second(rig, "m adopt; m rotate --yes --keep-token pipeline").expect_success();
     eventually("`status` names the old key", TIMEOUT, || {
-        second(rig, "m status").has_output("could read all new backups")
+        let status = second(rig, "m status");
+        rig.log(status.text());
+        status.has_output("could read all new backups")
     });
 
     first(rig, "m adopt; m restore old.backup --overwrite --yes")

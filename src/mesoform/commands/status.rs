@@ -49,7 +49,7 @@ pub async fn run(mut args: StatusArgs) -> anyhow::Result<Exit> {
     // Ends the live progress.
     drop(run);
     drop(observer);
-    if health.is_healthy() && !args.services {
+    if (health.is_healthy() || health.leading_scheduler.is_some()) && !args.services {
         health
             .problems
             .extend(super::rotate::open_problem(&spec, &args.hosts.api(args.output)).await);
