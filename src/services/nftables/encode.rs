@@ -98,10 +98,19 @@ fn expression(expression: &Expression) -> Vec<u8> {
         }
         Expression::Equals(value) => compare(0, value),
         Expression::Differs(value) => compare(1, value),
+        Expression::AtMost(value) => compare(3, value),
+        Expression::AtLeast(value) => compare(5, value),
         Expression::InSet(set) => look_up(set, 0),
         Expression::NotInSet(set) => look_up(set, 1),
         Expression::SourceNat => ("nat", vec![number(1, 0), number(2, 2), register(3)]),
         Expression::DestinationNat => ("nat", vec![number(1, 1), number(2, 2), register(3)]),
+        Expression::SourceNat6 => ("nat", vec![number(1, 0), number(2, 10), register(3)]),
+        Expression::DestinationNat6 => ("nat", vec![number(1, 1), number(2, 10), register(3)]),
+        Expression::TcpFlags => load(2, 13, 1),
+        Expression::LimitSegmentSize => (
+            "exthdr",
+            vec![register(7), attribute(2, &[2]), number(3, 2), number(4, 2), number(6, 1)],
+        ),
         Expression::OriginalDestination => {
             ("ct", vec![register(1), number(2, 20), attribute(3, &[0])])
         }

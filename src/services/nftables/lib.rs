@@ -5,6 +5,7 @@ mod connection;
 mod encode;
 mod flows;
 pub mod matches;
+pub mod ssh;
 mod table;
 
 pub use connection::Connection;

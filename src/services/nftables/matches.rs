@@ -33,6 +33,18 @@ pub fn has_destination_nat() -> Vec<Expression> {
     vec![Expression::Status, Mask(bit.clone()), Equals(bit)]
 }
 
+/// Matches until a packet of the connection has passed all tables.
+pub fn is_first_packet() -> Vec<Expression> {
+    let confirmed = 8_u32.to_ne_bytes().to_vec();
+    vec![Expression::Status, Mask(confirmed), Equals(vec![0; 4])]
+}
+
+/// For a condition with a single comparison.
+pub fn not(condition: Vec<Expression>) -> Vec<Expression> {
+    let negate = |it| if let Equals(value) = it { Expression::Differs(value) } else { it };
+    condition.into_iter().map(negate).collect()
+}
+
 /// A `*` at the end of `name` stands for any text.
 pub fn interface(direction: Meta, name: &str) -> Vec<Expression> {
     let prefix = name.trim_end_matches('*');

@@ -38,6 +38,7 @@ pub enum Hook {
     Prerouting = 0,
     Input = 1,
     Forward = 2,
+    Output = 3,
     Postrouting = 4,
 }
 
@@ -64,12 +65,21 @@ pub enum Expression {
     Mask(Vec<u8>),
     Equals(Vec<u8>),
     Differs(Vec<u8>),
+    AtLeast(Vec<u8>),
+    AtMost(Vec<u8>),
     InSet(&'static str),
     NotInSet(&'static str),
     /// Changes the source to the loaded IPv4 address.
     SourceNat,
     /// Changes the destination to the loaded IPv4 address.
     DestinationNat,
+    /// The same two for IPv6.
+    SourceNat6,
+    DestinationNat6,
+    /// Loads the flags of the TCP header.
+    TcpFlags,
+    /// Lowers the segment size that a packet announces to the loaded one.
+    LimitSegmentSize,
     /// Loads the IPv4 address to which the connection was opened, before NAT.
     OriginalDestination,
     /// Loads a random number below this one, in the host's byte order.

@@ -3,7 +3,6 @@
 use super::hosts::Hosts;
 use super::listeners::Listeners;
 use super::rules::{self, Closed};
-use super::spared;
 use super::tasks::Tasks;
 use crate::core::TaskKey;
 use crate::disk::{self, Stored};
@@ -167,7 +166,7 @@ impl State {
     fn enforce(&mut self) -> Option<String> {
         let (ports, containers) = self.tasks.private_endpoints();
         let table = (!ports.is_empty() || !containers.is_empty()).then(|| {
-            let mut spared = spared::ssh_ports();
+            let mut spared = mesoform_nftables::ssh::ssh_ports();
             spared.extend(&self.settings.spared_ports);
             let central = self.central_hosts.values().flatten().copied();
             let hosts = self.hosts.addresses().chain(central).collect();

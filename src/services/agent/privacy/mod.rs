@@ -7,7 +7,6 @@ mod guard;
 mod hosts;
 mod listeners;
 mod rules;
-mod spared;
 mod tasks;
 #[cfg(test)]
 mod tests;

@@ -1,10 +1,10 @@
 use super::hosts::{Hosts, LIFETIME};
 use super::listeners::Listeners;
-use super::spared::ports_in;
 use super::tasks::Tasks;
 use crate::core::TaskKey;
 use crate::live_task::{LiveTask, MainProcess};
 use mesoform_endpoints::{App, AppEntry, Health, Host, Instance, Privacy, Table};
+use mesoform_nftables::ssh::ports_in;
 use std::collections::BTreeSet;
 use std::net::{IpAddr, TcpListener};
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! Finds the ports of sshd. Behind NAT, the inventory has another one.
+//! Finds the ports of sshd, which all tables spare. Behind NAT, the inventory has another one.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -10,7 +10,7 @@ pub fn ssh_ports() -> BTreeSet<u16> {
     texts.flat_map(|text| ports_in(&text)).chain([22]).collect()
 }
 
-pub(super) fn ports_in(config: &str) -> Vec<u16> {
+pub fn ports_in(config: &str) -> Vec<u16> {
     let port = |line: &str| {
         let mut words = line.split([' ', '\t', '=', '"']).filter(|word| !word.is_empty());
         match (words.next()?.to_ascii_lowercase().as_str(), words.next()?) {
