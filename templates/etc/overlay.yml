@@ -11,3 +11,6 @@ range: {{ settings.range | tojson }}
 port: {{ settings.port | tojson }}
 data_dir: {{ settings.data_dir | tojson }}
 network_file: {{ settings.network_file | tojson }}
+{% if settings.wireguard is defined %}
+wireguard: {{ settings.wireguard | tojson }}
+{% endif %}

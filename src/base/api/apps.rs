@@ -253,6 +253,9 @@ pub struct AddressList {
     /// Whether only apps with a label for it are public.
     #[serde(default)]
     pub is_labelled: bool,
+    /// Whether the cluster has `mesoform_host_ports=cluster`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub guards_host_ports: bool,
 }
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]

@@ -113,6 +113,8 @@ labels! {
     /// Whether the app is public. A private one has no route, and its host ports answer only the cluster. An invalid
     /// value makes it private.
     EXPOSE: Flag = Flag, "true; with `mesoform_expose=labelled`, false unless other labels ask for a route", Keep;
+    /// Lets everyone reach the host ports of a public app, despite `mesoform_host_ports=cluster`. They stay closed if it has a password.
+    OPEN_HOST_PORTS: Flag = Flag, "false", Keep;
     /// The largest body of a request at the balancers, in MiB.
     MAX_BODY_MB: Positive = Positive, "100", Keep;
     /// How long the balancers wait for a response, or for the next data of a connection.

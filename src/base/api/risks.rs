@@ -29,6 +29,7 @@ names! {
         DisableHttps = "disable-https",
         DisablePrivacy = "disable-privacy",
         DisableOverlay = "disable-overlay",
+        DisableEncryption = "disable-encryption",
         SharedCredentials = "shared-credentials",
         RevokeAppToken = "revoke-app-token",
         FormerBackupKey = "former-backup-key",

@@ -42,7 +42,7 @@ pub enum Privacy {
     Public,
     /// It has no route, and its host ports answer only the cluster.
     Private,
-    /// It has routes with a password, so its host ports answer only the cluster.
+    /// It has routes, but its host ports answer only the cluster.
     Guarded,
     /// Its labels ask for privacy, but the cluster was upgraded, and treats it as before.
     Unprotected,
@@ -68,6 +68,11 @@ pub struct Port {
     pub labels: BTreeMap<String, String>,
     /// Whether an HTTP health check uses this port.
     pub has_http_check: bool,
+}
+
+impl Port {
+    /// The service ports that the scheduler assigns.
+    pub const AUTOMATIC: std::ops::RangeInclusive<u16> = 10_000..=20_000;
 }
 
 /// The protocols of a port.

@@ -1,18 +1,18 @@
 //! Tells a host's interfaces to containers from those to other hosts.
 
-use mesoform_subnets::{BRIDGE_INTERFACE, VXLAN_INTERFACE};
+use mesoform_subnets::{BRIDGE_INTERFACE, VXLAN_INTERFACE, WIREGUARD_INTERFACE};
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 /// The interfaces behind which there are only containers. `*` stands for any text.
-const CONTAINER_INTERFACES: [&str; 5] =
-    [BRIDGE_INTERFACE, VXLAN_INTERFACE, "docker0", "podman*", "cni-podman*"];
+const CONTAINER_INTERFACES: [&str; 6] =
+    [BRIDGE_INTERFACE, VXLAN_INTERFACE, WIREGUARD_INTERFACE, "docker0", "podman*", "cni-podman*"];
 
 /// Every host receives them.
 pub(crate) const MAX_ADDRESSES: usize = 16;
 
 /// Without those that have the same value on many hosts. `None`: they cannot be read.
-pub(crate) fn own_addresses() -> Option<BTreeSet<IpAddr>> {
+pub fn own_addresses() -> Option<BTreeSet<IpAddr>> {
     let all = nix::ifaddrs::getifaddrs().ok()?;
     let external = all.filter(|it| !is_for_containers(&it.interface_name));
     let addresses = external.filter_map(|it| {

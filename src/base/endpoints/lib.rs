@@ -25,7 +25,7 @@ pub mod traffic;
 pub use app::{App, Canary, Port, Privacy, Protocol, ServiceAddress};
 pub use feed::{Feed, FeedError};
 pub use history::{Encoded, History};
-pub use interfaces::container_interfaces;
+pub use interfaces::{container_interfaces, own_addresses};
 pub use mesoform_identity::Role;
 pub use protocol::{
     Acknowledgement, ContainerFacts, NotLeading, POLL_PATH, POLL_TIME, Poll, REPORT_PATH, Report,

@@ -19,6 +19,9 @@ pub struct DiscoverySettings {
     pub overlay: Option<Ipv4Net>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub expose: Option<Expose>,
+    /// The host ports of apps with routes answer only the cluster (`mesoform_host_ports`).
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub guards_host_ports: bool,
     /// As in [`crate::PrivacySettings`], to tell users who can reach an app.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub trusted_networks: Vec<IpNet>,

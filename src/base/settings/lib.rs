@@ -34,7 +34,7 @@ pub use error::SettingsError;
 pub use feed::FeedSettings;
 pub use frameworks::{FrameworkSettings, LibmesosSettings, ZooKeeperSettings};
 pub use master::MasterSettings;
-pub use overlay::OverlaySettings;
+pub use overlay::{OverlaySettings, WireGuardSettings};
 pub use quorum::{QuorumSettings, Voter};
 pub use scheduler::{SchedulerSettings, StoreSettings};
 

@@ -21,6 +21,22 @@ pub struct OverlaySettings {
     pub data_dir: PathBuf,
     /// The file that tells the agent the subnet of this host.
     pub network_file: PathBuf,
+    /// Set if the network is encrypted.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub wireguard: Option<WireGuardSettings>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct WireGuardSettings {
+    pub port: u16,
+    /// `None`: it follows from that of the host's interface.
+    pub mtu: Option<u32>,
+    /// The ranges that other hosts reach through the tunnel.
+    pub tcp_ports: Vec<(u16, u16)>,
+    pub udp_ports: Vec<(u16, u16)>,
+    /// The host replaces its key when this number changes.
+    pub key_generation: u32,
 }
 
 impl Settings for OverlaySettings {}

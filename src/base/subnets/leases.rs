@@ -1,16 +1,18 @@
-use crate::{OverlayRange, Subnet};
+use crate::{OverlayRange, Subnet, Tunnel};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use thiserror::Error;
 
 /// The subnet of a host.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Lease {
     pub subnet: Subnet,
-    /// The address for VXLAN packets. `None`: the host has left the network. Its subnet stays reserved for it while
+    /// The address for VXLAN or WireGuard. `None`: the host has left the network. Its subnet stays reserved for it while
     /// there are other free ones.
     pub address: Option<IpAddr>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub tunnel: Option<Tunnel>,
 }
 
 /// A host's request for its subnet. The host's name is in its certificate.
@@ -19,6 +21,8 @@ pub struct Claim {
     pub range: OverlayRange,
     /// See [`Lease::address`].
     pub address: Option<IpAddr>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub tunnel: Option<Tunnel>,
     /// The subnet that the host uses.
     pub subnet: Option<Subnet>,
     /// The [`Leases::digest`] of the last response. While it is current, the master delays its response.
@@ -42,8 +46,8 @@ pub struct Leases {
 }
 
 impl Leases {
-    pub fn get(&self, host: &str) -> Option<Lease> {
-        self.hosts.get(host).copied()
+    pub fn get(&self, host: &str) -> Option<&Lease> {
+        self.hosts.get(host)
     }
 
     pub fn is_empty(&self) -> bool {
@@ -52,9 +56,20 @@ impl Leases {
 
     /// The subnets and addresses of the hosts in the network, other than `host`.
     pub fn peers_of(&self, host: &str, range: OverlayRange) -> BTreeMap<Subnet, IpAddr> {
-        let others = self.hosts.iter().filter(|(name, _)| *name != host);
-        let others = others.filter(|(_, lease)| range.contains(lease.subnet));
+        let others = self.others(host).filter(|(_, lease)| range.contains(lease.subnet));
         others.filter_map(|(_, lease)| Some((lease.subnet, lease.address?))).collect()
+    }
+
+    /// The hosts that are in the network, other than `host`.
+    pub fn others<'a>(&'a self, host: &'a str) -> impl Iterator<Item = (&'a String, &'a Lease)> {
+        self.hosts.iter().filter(move |(name, lease)| *name != host && lease.address.is_some())
+    }
+
+    /// Adds the tunnels that only `earlier` has. A restore or a master of an earlier version loses them.
+    pub fn keep_tunnels_of(&mut self, earlier: &Self) {
+        for (name, lease) in self.hosts.iter_mut().filter(|(_, lease)| lease.tunnel.is_none()) {
+            lease.tunnel = earlier.get(name).and_then(|it| it.tunnel.clone());
+        }
     }
 
     /// Gives `host` a subnet, or records that it has left. A host keeps its subnet unless another host uses it.
@@ -70,7 +85,7 @@ impl Leases {
         for (name, lease) in &claim.missing.hosts {
             let is_unknown = claim.range.contains(lease.subnet) && !self.hosts.contains_key(name);
             if is_unknown && used.insert(lease.subnet) {
-                self.hosts.insert(name.clone(), *lease);
+                self.hosts.insert(name.clone(), lease.clone());
             }
         }
         // The search starts at a hash of the name. So a new host is unlikely to get a subnet that a restore has lost,
@@ -93,7 +108,16 @@ impl Leases {
             .or_else(|| candidates().find(is_available))
             .ok_or(RangeFull(claim.range))?;
         self.hosts.retain(|_, lease| lease.subnet != subnet);
-        self.hosts.insert(host.to_owned(), Lease { subnet, address: claim.address });
+        if claim.tunnel.is_some() {
+            // The address selects the tunnel for host ports, so a replaced host with another name must not keep it.
+            self.hosts
+                .values_mut()
+                .for_each(|it| _ = it.address.take_if(|old| Some(*old) == claim.address));
+        }
+        self.hosts.insert(
+            host.to_owned(),
+            Lease { subnet, address: claim.address, tunnel: claim.tunnel.clone() },
+        );
         Ok(())
     }
 
@@ -119,7 +143,8 @@ impl Leases {
     pub fn digest(&self) -> u64 {
         hash(self.hosts.iter().flat_map(|(name, lease)| {
             let address = lease.address.map(|address| address.to_string()).unwrap_or_default();
-            format!("{name} {} {address}\n", lease.subnet).into_bytes()
+            let tunnel = String::from_iter(lease.tunnel.iter().flat_map(serde_json::to_string));
+            format!("{name} {} {address}{tunnel}\n", lease.subnet).into_bytes()
         }))
     }
 

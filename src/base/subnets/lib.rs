@@ -7,10 +7,12 @@ mod leases;
 mod range;
 #[cfg(test)]
 mod tests;
+mod tunnel;
 
 pub use ipnet::Ipv4Net;
 pub use leases::{Claim, Lease, Leases, RangeFull};
-pub use range::{OverlayRange, RangeError, Subnet};
+pub use range::{OverlayRange, RangeError, Subnet, is_private};
+pub use tunnel::{AppPorts, PublicKey, Tunnel, TunnelStatus};
 
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
@@ -24,6 +26,8 @@ pub const CLAIM_WAIT: Duration = Duration::from_secs(20);
 
 /// The VXLAN interface of a host.
 pub const VXLAN_INTERFACE: &str = "mesoform-vxlan";
+/// Takes its place in an encrypted network.
+pub const WIREGUARD_INTERFACE: &str = "mesoform-wg";
 /// The bridge of [`ENGINE_NETWORK`].
 pub const BRIDGE_INTERFACE: &str = "mesoform0";
 /// The network of Docker or Podman that has the host's subnet.

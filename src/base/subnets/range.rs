@@ -1,7 +1,7 @@
 use ipnet::Ipv4Net;
 use serde::{Deserialize, Serialize};
 use std::fmt;
-use std::net::Ipv4Addr;
+use std::net::{IpAddr, Ipv4Addr};
 use std::str::FromStr;
 use thiserror::Error;
 
@@ -80,6 +80,18 @@ impl OverlayRange {
     pub fn service_subnets(self) -> impl Iterator<Item = Subnet> {
         let count = if self.capacity() > 1 { self.capacity().div_ceil(SERVICE_SHARE) } else { 0 };
         self.subnets_from(self.capacity() - count).take(count as usize)
+    }
+}
+
+/// Whether the address belongs to a range that the internet does not route.
+pub fn is_private(address: IpAddr) -> bool {
+    // For carriers and VPNs (RFC 6598).
+    const SHARED: Ipv4Net = Ipv4Net::new_assert(Ipv4Addr::new(100, 64, 0, 0), 10);
+    match address.to_canonical() {
+        IpAddr::V4(it) => {
+            it.is_private() || it.is_loopback() || it.is_link_local() || SHARED.contains(&it)
+        }
+        IpAddr::V6(it) => it.is_unique_local() || it.is_loopback() || it.is_unicast_link_local(),
     }
 }
 

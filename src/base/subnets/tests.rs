@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 fn claim(range: &str, subnet: Option<Subnet>) -> Claim {
     let (range, address) = (range.parse().unwrap(), Some([192, 0, 2, 1].into()));
-    Claim { range, address, subnet, digest: None, missing: Leases::default() }
+    Claim { range, address, subnet, tunnel: None, digest: None, missing: Leases::default() }
 }
 
 fn join(leases: &mut Leases, host: &str, claim: &Claim) -> Result<Subnet, RangeFull> {
@@ -63,7 +63,35 @@ fn stored_leases_are_read() {
     assert!(serde_json::from_str::<Leases>(&text.replace("/24", "/16")).is_err());
 }
 
+#[test]
+fn tunnels_outlast_a_restore_and_belong_to_one_address() {
+    let (mut leases, plain) = (Leases::default(), claim("10.32.0.0/16", None));
+    let with_key = |byte| {
+        let (key, app_ports) = (PublicKey([byte; 32]), AppPorts::default());
+        let tunnel =
+            Tunnel { key, port: 1, app_ports, other_addresses: BTreeSet::new(), is_required: true };
+        Claim { tunnel: Some(tunnel), ..plain.clone() }
+    };
+    let [mut restored, first, second] = [plain.clone(), with_key(1), with_key(2)].map(|claim| {
+        leases.claim("a", &claim).unwrap();
+        serde_json::from_value::<Leases>(serde_json::to_value(&leases).unwrap()).unwrap()
+    });
+    assert_eq!(BTreeSet::from([&restored, &first, &second].map(Leases::digest)).len(), 3);
+    restored.keep_tunnels_of(&second);
+    restored.keep_tunnels_of(&first);
+    assert_eq!(restored, leases);
+    leases.claim("successor", &with_key(3)).unwrap();
+    assert_eq!(leases.others("successor").count(), 0);
+}
+
 proptest! {
+    #[test]
+    fn only_the_spared_port_leaves_a_range(first in 0..6u16, last in 5..9u16, spared in 0..10u16) {
+        let ports = AppPorts { tcp: vec![(first, last)], udp: Vec::new() }.without(spared);
+        let left = ports.tcp.into_iter().flat_map(|(first, last)| first..=last);
+        prop_assert!(left.eq((first..=last).filter(|port| *port != spared)));
+    }
+
     #[test]
     fn valid_ranges_consist_of_their_subnets(start: u32, prefix in 14..=32u8, first: u32) {
         let text = Ipv4Net::new(start.into(), prefix).unwrap().trunc().to_string();

@@ -1,4 +1,4 @@
-//! Lists the apps that `up` is about to expose, or to make private.
+//! Lists the apps that `up` is about to expose, to make private, or to disturb by encryption.
 
 use super::api::{ApiClient, ErrorResponse};
 use crate::cli::{ApiOptions, UpArgs};
@@ -107,6 +107,31 @@ pub async fn report(args: &UpArgs, spec: &ClusterSpec, observer: &dyn RunObserve
     }
 }
 
+/// Says what a switch to WireGuard leaves plain, and which apps it may break.
+pub async fn report_encryption(args: &UpArgs, observer: &dyn RunObserver) {
+    let before = tokio::time::timeout(TIMEOUT, ask(args)).await.ok().and_then(Result::ok);
+    let with_udp = |it: Before| {
+        Vec::from_iter(
+            it.definitions.into_iter().filter(Definition::has_udp_on_host).map(|it| it.id),
+        )
+        .join(", ")
+    };
+    let apps = before.map_or("apps in the host's network".to_owned(), with_udp);
+    let udp = format!(
+        "with encryption, other hosts reach the UDP host ports of {apps} only if these listen on all addresses (0.0.0.0), not just on $HOST"
+    );
+    let open = "connections that apps have open to host ports stay plain until they end; `mesoform app restart` renews them";
+    let staged = "when all hosts have switched, `mesoform restart balancer` renews the connections of the balancers";
+    let is_staged = args.staging.to_staging().is_requested();
+    for message in
+        [(!apps.is_empty()).then_some(udp.as_str()), Some(open), is_staged.then_some(staged)]
+            .into_iter()
+            .flatten()
+    {
+        observer.on_event(RunEvent::Notice { message: printable(message) });
+    }
+}
+
 async fn ask(args: &UpArgs) -> anyhow::Result<Before> {
     let options = ApiOptions { ask_pass: false, ..args.hosts.api(args.output) };
     let client = ApiClient::new(&options).await?;
@@ -136,7 +161,7 @@ fn messages(before: &Before, settings: &DiscoverySettings, is_check: bool) -> Ve
     let apps: Vec<App> = definitions.iter().map(|it| rules.apply(it.to_app())).collect();
     let exposures = describe_all(&Vec::from_iter(&apps), settings.routes.as_ref());
     let verb = if is_check { "would be" } else { "will be" };
-    let (mut exposed, mut closed) = (Vec::new(), Vec::new());
+    let (mut exposed, mut closed, mut guarded) = (Vec::new(), Vec::new(), Vec::new());
     for ((definition, app), mut exposure) in definitions.iter().zip(&apps).zip(exposures) {
         let (id, known) = (&definition.id, current.apps.get(&definition.id));
         exposure.urls.retain(|url| known.is_none_or(|known| !known.urls.contains(url)));
@@ -150,6 +175,13 @@ fn messages(before: &Before, settings: &DiscoverySettings, is_check: bool) -> Ve
                 let lost = known.and_then(|known| known.urls.first());
                 let lost = lost.map(|url| format!(", without {url}")).unwrap_or_default();
                 closed.push(format!("the app {id} {verb} private{lost}"));
+            }
+            (false, false)
+                if app.privacy == Privacy::Guarded
+                    && settings.guards_host_ports
+                    && !current.guards_host_ports =>
+            {
+                guarded.push(format!("the host ports of {id} {verb} only for the cluster, unless it gets the label MESOFORM_OPEN_HOST_PORTS=true"));
             }
             _ => {}
         }
@@ -171,10 +203,17 @@ fn messages(before: &Before, settings: &DiscoverySettings, is_check: bool) -> Ve
             job.id
         )
     });
-    exposed.into_iter().chain(closed).chain(unprotected).chain(running).collect()
+    exposed.into_iter().chain(closed).chain(guarded).chain(unprotected).chain(running).collect()
 }
 
 impl Definition {
+    /// Port mappings work at any address.
+    fn has_udp_on_host(&self) -> bool {
+        let mut of_pod =
+            self.containers.iter().flat_map(|it| &it.endpoints).flat_map(|it| &it.protocol);
+        self.port_definitions.iter().any(|it| it.protocol.has_udp()) || of_pod.any(|it| it == "udp")
+    }
+
     fn to_app(&self) -> App {
         let mappings = self.container.iter().flat_map(|container| &container.port_mappings);
         let ports = self.port_definitions.iter().chain(mappings).map(|port| Port {

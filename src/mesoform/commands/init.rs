@@ -167,6 +167,16 @@ fn inventory(hosts: &[Host], domain: Option<&str>) -> String {
     let user = common_user.map(|user| format!("ansible_user={user}\n")).unwrap_or_default();
     let domain = domain
         .map_or("#mesoform_domain=example.com".to_owned(), |it| format!("mesoform_domain={it}"));
+    let is_public =
+        |host: &Host| host.address.parse().is_ok_and(|it| !mesoform_subnets::is_private(it));
+    let overlay = match hosts.iter().any(is_public) {
+        true => {
+            "# The traffic of apps between hosts uses WireGuard, at UDP port 5059. With `yes`, it is plain text.\nmesoform_overlay=encrypted"
+        }
+        false => {
+            "mesoform_overlay=yes\n# If others can read the network between the hosts, use WireGuard, at UDP port 5059.\n#mesoform_overlay=encrypted"
+        }
+    };
     format!(
         "\
 # The hosts that run apps. If they have a private network, add mesoform_address=ADDRESS to each.
@@ -179,9 +189,11 @@ fn inventory(hosts: &[Host], domain: Option<&str>) -> String {
 {user}# Installs Docker on hosts that have no container engine.
 mesoform_docker=yes
 # Containers on all hosts reach each other by name.
-mesoform_overlay=yes
+{overlay}
 # Only the cluster reaches an app, unless it has the label MESOFORM_EXPOSE=true.
 mesoform_expose=labelled
+# Strangers reach an app with a route only through the load balancers.
+mesoform_host_ports=cluster
 # An app's `mem` is a hard limit, also on hosts with swap.
 mesoform_task_swap=no
 # Likely accidents, such as killing a migration, are refused unless a command has --allow.
@@ -234,6 +246,26 @@ mod tests {
             );
             let spec = mesoform_cluster::resolve(&parsed.unwrap()).unwrap();
             assert_eq!((spec.hosts.len(), spec.voters().len()), (size, masters));
+        }
+    }
+
+    #[test]
+    fn one_public_address_switches_encryption_on() {
+        for (address, expected) in [
+            ("172.31.0.1", false),
+            ("100.64.0.1", false),
+            ("fd00::1", false),
+            ("a.example.com", false),
+            ("172.32.0.1", true),
+            ("2001:db8::1", true),
+        ] {
+            let text = inventory(&["10.0.0.1", address].map(|it| Host::parse(it).unwrap()), None);
+            let is_encrypted = |text: &str| {
+                let parsed = Inventory::parse(text, "hosts.ini".as_ref(), &ExtraVars::default());
+                mesoform_cluster::resolve(&parsed.unwrap()).unwrap().options.overlay.is_encrypted
+            };
+            assert_eq!(is_encrypted(&text), expected, "{address}");
+            assert!(is_encrypted(&text.replace("#mesoform_overlay", "mesoform_overlay")));
         }
     }
 }

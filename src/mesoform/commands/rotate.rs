@@ -188,7 +188,7 @@ impl Steps<'_> {
             .with_majority_loss(args.majority.allow_majority_loss);
         run.rotation_without = Some(args.without.iter().cloned().collect());
         let risks = async |open: &OpenRisks| self.consent.accepts(open, false, args.output).await;
-        Ok(up(&mut run, Box::pin(async {}), &risks).await?)
+        Ok(up(&mut run, Box::pin(async {}), Box::pin(async {}), &risks).await?)
     }
 
     async fn prove_login_and_secrets(&self) -> anyhow::Result<()> {

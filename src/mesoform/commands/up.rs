@@ -119,9 +119,11 @@ async fn set_up(
     let run = run.with_majority_loss(args.majority.allow_majority_loss || lacks_machines);
     let mut run = run.with_binaries(binaries.clone());
     let list_apps = Box::pin(exposure::report(&args, &spec, &*observer));
+    let list_udp = Box::pin(exposure::report_encryption(&args, &*observer));
     let consent = Consent::new(&args.risks, args.yes);
     let risks = async |open: &OpenRisks| consent.accepts(open, args.check, args.output).await;
-    let summary = until_interrupted(&mut run, async |run| up(run, list_apps, &risks).await).await;
+    let summary =
+        until_interrupted(&mut run, async |run| up(run, list_apps, list_udp, &risks).await).await;
     let summary = match summary {
         Err(error) if !args.yes && !args.check && !run.role_moves.is_empty() => {
             let moves = std::mem::take(&mut run.role_moves);
@@ -312,8 +314,9 @@ fn public_apps_line(spec: &ClusterSpec, summary: &RunSummary) -> String {
         (Some(apps), Some(Expose::Labelled)) => apps,
         (None, Some(Expose::Labelled)) => "only apps whose labels ask for it".to_owned(),
         (apps, _) => format!(
-            "{}the URL and the host ports of each new app; mesoform_expose=labelled makes apps private",
-            apps.map(|apps| apps + ", and ").unwrap_or_default()
+            "{}the URL{} of each new app; mesoform_expose=labelled makes apps private",
+            apps.map(|apps| apps + ", and ").unwrap_or_default(),
+            if spec.options.privacy.guards_host_ports { "" } else { " and the host ports" }
         ),
     };
     format!("  open to everyone  {text}\n")

@@ -28,6 +28,12 @@ pub enum OverlayError {
     PortInUse(u16),
     #[error("the kernel has no VXLAN; install the kernel module vxlan")]
     NoVxlan,
+    #[error("the kernel has no WireGuard; use Linux 5.6 or later with the module wireguard")]
+    NoWireGuard,
+    #[error(
+        "UDP port {0} is in use; stop the program that uses it, or set mesoform_wireguard_port"
+    )]
+    TunnelPortInUse(u16),
     #[error("cannot {action}: {cause}")]
     Kernel { action: &'static str, cause: io::Error },
     #[error(

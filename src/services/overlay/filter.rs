@@ -1,22 +1,24 @@
 //! The overlay network's own packet filter. `nft list table inet mesoform` shows it.
 
-use crate::topology::Topology;
+use crate::host_ports;
+use crate::topology::{IPV6_GATEWAYS_PREFIX, Topology};
 use Expression::{
-    Accept, DestinationPort, Differs, Drop, Equals, InSet, Mask, NotInSet, SourceNat, Value,
+    Accept, DestinationPort, Differs, Drop, Equals, InSet, LimitSegmentSize, Mask, NotInSet,
+    SourceNat, TcpFlags, Value,
 };
 use mesoform_nftables::matches::{
-    DESTINATION_V4 as DESTINATION, SOURCE_V4 as SOURCE, SOURCE_V6, UDP, has_protocol, interface,
-    is_ipv4, is_ipv6, octets,
+    DESTINATION_V4 as DESTINATION, SOURCE_V4 as SOURCE, SOURCE_V6, TCP, UDP, has_protocol,
+    interface, is_ipv4, is_ipv6, not, octets,
 };
 use mesoform_nftables::{Chain, Expression, Hook, Key, Meta, Set, Table};
-use mesoform_subnets::{BRIDGE_INTERFACE, VXLAN_INTERFACE};
+use mesoform_subnets::{BRIDGE_INTERFACE, VXLAN_INTERFACE, WIREGUARD_INTERFACE};
 
 pub const TABLE: &str = "mesoform";
 
 /// The interfaces from which packets may be sent to addresses of containers. The engines' default bridges have the
 /// containers that were started before the overlay network.
-const TRUSTED_INTERFACES: [&str; 5] =
-    [VXLAN_INTERFACE, BRIDGE_INTERFACE, "lo", "docker0", "podman0"];
+const TRUSTED_INTERFACES: [&str; 6] =
+    [VXLAN_INTERFACE, WIREGUARD_INTERFACE, BRIDGE_INTERFACE, "lo", "docker0", "podman0"];
 
 const PEERS: &str = "peers";
 
@@ -27,7 +29,9 @@ const BEFORE_ENGINES: i32 = 90;
 
 pub fn table(topology: &Topology) -> Table {
     let chain = |name, kind, hook, priority, rules| Chain { name, kind, hook, priority, rules };
-    Table {
+    let input = Vec::from_iter(topology.has_vxlan().then(|| only_peers_send_vxlan(topology)));
+    let sources = [VXLAN_INTERFACE, WIREGUARD_INTERFACE].map(|it| nat_rules(it, topology)).concat();
+    let mut table = Table {
         name: TABLE,
         sets: vec![Set {
             name: PEERS,
@@ -35,11 +39,46 @@ pub fn table(topology: &Topology) -> Table {
             elements: topology.peers.values().copied().map(octets).collect(),
         }],
         chains: vec![
-            chain("input", "filter", Hook::Input, 0, vec![only_peers_send_vxlan(topology)]),
+            chain("input", "filter", Hook::Input, 0, input),
             chain("prerouting", "filter", Hook::Prerouting, BEFORE_NAT, access_rules(topology)),
-            chain("postrouting", "nat", Hook::Postrouting, BEFORE_ENGINES, nat_rules(topology)),
+            chain("postrouting", "nat", Hook::Postrouting, BEFORE_ENGINES, sources),
         ],
+    };
+    if let Some(encryption) = &topology.encryption {
+        let rules = [vec![limit_segments(topology)], leak_rules(topology)].concat();
+        table.chains.push(chain("outgoing", "filter", Hook::Postrouting, 0, rules));
+        host_ports::add_rules(&mut table, topology, encryption);
     }
+    table
+}
+
+/// Older containers and the clients of host ports expect a larger MTU than the tunnel has.
+fn limit_segments(topology: &Topology) -> Vec<Expression> {
+    const SYN: u8 = 2;
+    let headers = if topology.underlay.address.is_ipv4() { 40 } else { 60 };
+    let size = u16::try_from(topology.wireguard_mtu().saturating_sub(headers)).unwrap_or(u16::MAX);
+    let limit = vec![
+        TcpFlags,
+        Mask(vec![SYN]),
+        Equals(vec![SYN]),
+        Value(size.to_be_bytes().into()),
+        LimitSegmentSize,
+    ];
+    [interface(Meta::OutputInterface, WIREGUARD_INTERFACE), has_protocol(TCP), limit].concat()
+}
+
+/// While the WireGuard interface is down or missing, its packets would take the default route.
+fn leak_rules(topology: &Topology) -> Vec<Vec<Expression>> {
+    let mut destinations = vec![[is_ipv4(), in_range(DESTINATION, Equals, topology)].concat()];
+    let length = IPV6_GATEWAYS_PREFIX / 8;
+    if let Some(prefix) = octets(topology.gateway_of(topology.subnet)).get(..length.into()) {
+        let start_of_destination = Expression::Network { offset: 24, length: length.into() };
+        destinations
+            .push([is_ipv6(), vec![start_of_destination, Equals(prefix.to_vec())]].concat());
+    }
+    let leaves =
+        TRUSTED_INTERFACES.map(|name| not(interface(Meta::OutputInterface, name))).concat();
+    destinations.into_iter().map(|it| [it, leaves.clone(), vec![Drop]].concat()).collect()
 }
 
 fn only_peers_send_vxlan(topology: &Topology) -> Vec<Expression> {
@@ -66,8 +105,8 @@ fn access_rules(topology: &Topology) -> Vec<Vec<Expression>> {
 
 /// Containers keep their source address, which their engine would replace. Other sources get the host's address in the
 /// overlay network, so that replies take the same path, as the reverse path filter requires.
-fn nat_rules(topology: &Topology) -> Vec<Vec<Expression>> {
-    let outgoing = [interface(Meta::OutputInterface, VXLAN_INTERFACE), is_ipv4()].concat();
+fn nat_rules(name: &str, topology: &Topology) -> Vec<Vec<Expression>> {
+    let outgoing = [interface(Meta::OutputInterface, name), is_ipv4()].concat();
     let host = Value(topology.subnet.gateway().octets().to_vec());
     vec![
         [outgoing.clone(), in_range(SOURCE, Equals, topology), vec![SOURCE, SourceNat]].concat(),

@@ -2,7 +2,12 @@
 //! cannot do that, since a packet must be accepted by all tables. Hosts without these programs need no rules.
 
 use crate::error::{OverlayError, Result};
-use mesoform_subnets::{BRIDGE_INTERFACE as BRIDGE, Subnet, VXLAN_INTERFACE as VXLAN};
+use crate::topology::Topology;
+use crate::wireguard::PROBE_PORT;
+use mesoform_subnets::{
+    AppPorts, BRIDGE_INTERFACE as BRIDGE, Subnet, VXLAN_INTERFACE as VXLAN,
+    WIREGUARD_INTERFACE as WIREGUARD,
+};
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
 use std::path::Path;
@@ -13,6 +18,10 @@ use tokio::process::Command;
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(20);
 /// Docker keeps this chain when it restarts, and runs it before its own rules.
 const DOCKER_CHAIN: &str = "DOCKER-USER";
+const IPTABLES: &str = "iptables";
+const IP6TABLES: &str = "ip6tables";
+/// Tells the rules for WireGuard, which change with the host's ports, from those of the operator.
+const TUNNEL_RULE_END: &str = "-m comment --comment mesoform-overlay -j ACCEPT";
 const TABLES: [&str; 2] = ["filter", "raw"];
 /// The input and output interfaces between which packets are forwarded. `docker0` has the containers that were
 /// started before the overlay network.
@@ -20,12 +29,17 @@ const FORWARDED: [(&str, &str); 4] =
     [(VXLAN, BRIDGE), (BRIDGE, VXLAN), ("docker0", BRIDGE), (BRIDGE, "docker0")];
 
 /// Adds the rules of iptables that are missing.
-pub async fn open_iptables() -> Result<()> {
+pub async fn open_iptables(topology: &Topology) -> Result<()> {
+    let ports = topology.encryption.as_ref().map(|it| &it.own.app_ports);
+    if ports.is_some() && topology.underlay.address.is_ipv6() {
+        update_tunnel_rules(IP6TABLES, "filter", &list(IP6TABLES, "filter").await?, ports).await?;
+    }
     for table in TABLES {
-        let listing = list(table).await?;
+        let listing = list(IPTABLES, table).await?;
         for rule in missing_rules(table, &listing) {
-            iptables(table, "-I", &rule).await?;
+            change(IPTABLES, table, "-I", &rule).await?;
         }
+        update_tunnel_rules(IPTABLES, table, &listing, ports).await?;
         // Only Docker's rules in the table `raw` matter.
         if !has_docker_chain(&listing) {
             break;
@@ -34,16 +48,69 @@ pub async fn open_iptables() -> Result<()> {
     Ok(())
 }
 
-/// Puts the VXLAN interface into the zone `trusted`, if firewalld runs. A reload of firewalld keeps this setting.
+/// Without `ports`, removes all rules for WireGuard.
+async fn update_tunnel_rules(
+    program: &str,
+    table: &str,
+    listing: &str,
+    ports: Option<&AppPorts>,
+) -> Result<()> {
+    let wanted = ports.map(|ports| tunnel_rules(table, listing, ports)).unwrap_or_default();
+    let found = Vec::from_iter(
+        rules_in(listing).filter(|rule| rule.ends_with(TUNNEL_RULE_END)).map(str::to_owned),
+    );
+    for (action, rules, others) in [("-I", &wanted, &found), ("-D", &found, &wanted)] {
+        for rule in rules.iter().filter(|rule| !others.contains(rule)) {
+            change(program, table, action, rule).await?;
+        }
+    }
+    Ok(())
+}
+
+/// The firewall's own rules for host ports name the addresses of hosts, which the packets in the tunnel lack.
+fn tunnel_rules(table: &str, listing: &str, ports: &AppPorts) -> Vec<String> {
+    let (mut rules, is_raw) = (Vec::new(), table == "raw");
+    if is_raw && protects_containers(listing) {
+        rules.push(format!("PREROUTING -i {WIREGUARD}"));
+    }
+    let chains = ["FORWARD"].into_iter().chain(has_docker_chain(listing).then_some(DOCKER_CHAIN));
+    for chain in chains.filter(|_| can_drop("FORWARD", listing)) {
+        rules.push(format!("{chain} -i {WIREGUARD} -o {BRIDGE}"));
+        rules.push(format!("{chain} -i {BRIDGE} -o {WIREGUARD}"));
+        rules.push(format!("{chain} -i {WIREGUARD} -m conntrack --ctstate DNAT"));
+    }
+    let udp = ports.udp.iter().chain(&[(PROBE_PORT, PROBE_PORT)]).map(|it| ("udp", it));
+    let ranges = ports.tcp.iter().map(|it| ("tcp", it)).chain(udp);
+    for (protocol, (first, last)) in ranges.filter(|_| can_drop("INPUT", listing)) {
+        let range = if first == last { first.to_string() } else { format!("{first}:{last}") };
+        rules.push(format!("INPUT -i {WIREGUARD} -p {protocol} -m {protocol} --dport {range}"));
+    }
+    rules.iter().map(|rule| format!("{rule} {TUNNEL_RULE_END}")).collect()
+}
+
+fn can_drop(chain: &str, listing: &str) -> bool {
+    listing.contains(&format!("-P {chain} DROP")) || listing.contains(&format!("-A {chain} "))
+}
+
+/// Docker 28 drops packets that are routed to a container, if the network was created by an earlier version.
+fn protects_containers(listing: &str) -> bool {
+    listing.contains(&format!("! -i {BRIDGE} -j DROP"))
+}
+
+/// Puts the interfaces into the zone `trusted`, if firewalld runs. A reload of firewalld keeps this setting.
 ///
 /// Docker puts its bridge into a zone only if firewalld answers when Docker starts. Otherwise this trusts the bridge's
-/// `subnet`: with the bridge itself in a zone of ours, Docker's next start would fail.
-pub async fn open_firewalld(subnet: Subnet) -> Result<()> {
+/// subnet: with the bridge itself in a zone of ours, Docker's next start would fail.
+pub async fn open_firewalld(topology: &Topology) -> Result<()> {
     let Some(zones) = active_zones().await? else { return Ok(()) };
-    if !zones.is_trusted(VXLAN) {
-        firewall_cmd(&format!("--change-interface={VXLAN}")).await?;
+    for (name, is_used) in
+        [(VXLAN, topology.has_vxlan()), (WIREGUARD, topology.encryption.is_some())]
+    {
+        if is_used && !zones.is_trusted(name) {
+            firewall_cmd(&format!("--change-interface={name}")).await?;
+        }
     }
-    let subnet = subnet.to_string();
+    let subnet = topology.subnet.to_string();
     if Path::new("/sys/class/net").join(BRIDGE).exists()
         && !zones.has(BRIDGE)
         && !zones.has(&subnet)
@@ -55,16 +122,18 @@ pub async fn open_firewalld(subnet: Subnet) -> Result<()> {
 
 /// Removes all that the other functions have added.
 pub async fn close(subnet: Option<Subnet>) -> Result<()> {
+    update_tunnel_rules(IP6TABLES, "filter", &list(IP6TABLES, "filter").await?, None).await?;
     for table in TABLES {
-        let listing = list(table).await?;
+        let listing = list(IPTABLES, table).await?;
+        update_tunnel_rules(IPTABLES, table, &listing, None).await?;
         let own = own_rules(table);
         for rule in rules_in(&listing).filter(|rule| own.iter().any(|own| own == rule)) {
-            iptables(table, "-D", rule).await?;
+            change(IPTABLES, table, "-D", rule).await?;
         }
     }
     let Some(zones) = active_zones().await? else { return Ok(()) };
-    if zones.is_trusted(VXLAN) {
-        firewall_cmd(&format!("--remove-interface={VXLAN}")).await?;
+    for name in [VXLAN, WIREGUARD].into_iter().filter(|name| zones.is_trusted(name)) {
+        firewall_cmd(&format!("--remove-interface={name}")).await?;
     }
     if let Some(subnet) = subnet.filter(|subnet| zones.is_trusted(&subnet.to_string())) {
         firewall_cmd(&format!("--remove-source={subnet}")).await?;
@@ -82,12 +151,9 @@ fn own_rules(table: &str) -> Vec<String> {
 }
 
 fn missing_rules(table: &str, listing: &str) -> Vec<String> {
-    let can_drop = match table {
-        // Docker 28 drops packets that are routed to a container, if the network was created by an earlier version.
-        "raw" => listing.contains(&format!("! -i {BRIDGE} -j DROP")),
-        _ => listing.contains("-P FORWARD DROP") || listing.contains("-A FORWARD "),
-    };
-    let mut rules = if can_drop { own_rules(table) } else { Vec::new() };
+    let is_needed =
+        if table == "raw" { protects_containers(listing) } else { can_drop("FORWARD", listing) };
+    let mut rules = if is_needed { own_rules(table) } else { Vec::new() };
     rules.retain(|rule| has_docker_chain(listing) || !rule.starts_with(DOCKER_CHAIN));
     rules.retain(|rule| !rules_in(listing).any(|found| found == rule));
     rules
@@ -102,15 +168,15 @@ fn has_docker_chain(listing: &str) -> bool {
 }
 
 /// Empty if the host lacks the program or the table, or if only `nft` can read the table.
-async fn list(table: &str) -> Result<String> {
-    let output = run("iptables", &format!("-w 10 -t {table} -S")).await?;
+async fn list(program: &str, table: &str) -> Result<String> {
+    let output = run(program, &format!("-w 10 -t {table} -S")).await?;
     Ok(output
         .map(|output| String::from_utf8_lossy(&output.stdout).into_owned())
         .unwrap_or_default())
 }
 
-async fn iptables(table: &str, action: &str, rule: &str) -> Result<()> {
-    run_checked("iptables", &format!("-w 10 -t {table} {action} {rule}")).await
+async fn change(program: &str, table: &str, action: &str, rule: &str) -> Result<()> {
+    run_checked(program, &format!("-w 10 -t {table} {action} {rule}")).await
 }
 
 /// The zone of each interface and source.

@@ -2,7 +2,7 @@
 
 use crate::masters::{ClaimError, Masters};
 use mesoform_settings::OverlaySettings;
-use mesoform_subnets::{Claim, Leases, OverlayRange};
+use mesoform_subnets::{Claim, Leases, OverlayRange, Tunnel, is_private};
 use std::convert::Infallible;
 use std::net::IpAddr;
 use std::path::PathBuf;
@@ -18,7 +18,7 @@ const REFUSAL_PAUSE: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct LeaseState {
-    /// The last response of a master.
+    /// The last response of a master, with the tunnels that it has lost.
     pub leases: Leases,
     /// Why the last claim has failed.
     pub error: Option<ClaimError>,
@@ -31,10 +31,21 @@ pub struct Leasing {
     pub range: OverlayRange,
     /// The copy of the leases.
     pub file: PathBuf,
+    /// Set if the network is encrypted.
+    pub tunnel: Option<Tunnel>,
 }
 
 pub fn leases_file(settings: &OverlaySettings) -> PathBuf {
     settings.data_dir.join("leases.json")
+}
+
+/// The tunnel that `host` offers. After a switch back, it keeps its last one while another host requires that.
+pub fn own_tunnel(configured: Option<&Tunnel>, leases: &Leases, host: &str) -> Option<Tunnel> {
+    configured.cloned().or_else(|| {
+        let last = leases.get(host)?.tunnel.clone()?;
+        let is_needed = leases.others(host).flat_map(|(_, it)| &it.tunnel).any(|it| it.is_required);
+        is_needed.then_some(Tunnel { is_required: false, ..last })
+    })
 }
 
 impl Leasing {
@@ -55,14 +66,21 @@ impl Leasing {
                 Err(ClaimError::NoLeader(_)) => RETRY_PAUSE,
                 Err(ClaimError::Refused(_)) => REFUSAL_PAUSE,
             };
-            if let Ok(Some(newer)) = &result
-                && *newer != leases
-            {
-                self.store(newer, &leases);
-                leases = newer.clone();
+            match &result {
+                Ok(Some(newer)) => {
+                    digest = Some(newer.digest());
+                    let previous = std::mem::replace(&mut leases, newer.clone());
+                    if self.tunnel.is_some() {
+                        leases.keep_tunnels_of(&previous);
+                    }
+                    if leases != previous {
+                        self.store(&leases, &previous);
+                    }
+                }
+                Ok(None) => {}
+                // The master then answers at once, which ends the error.
+                Err(_) => digest = None,
             }
-            // After a failure, the master answers at once, which ends the error.
-            digest = result.is_ok().then(|| leases.digest());
             let next = LeaseState { leases, error: result.err() };
             if *state.borrow() != next {
                 state.send_replace(next);
@@ -79,7 +97,12 @@ impl Leasing {
     ) -> Result<Option<Leases>, ClaimError> {
         let (range, address) = (self.range, Some(self.address));
         let subnet = known.get(&self.host).map(|lease| lease.subnet);
-        let claim = Claim { range, address, subnet, digest, missing: Leases::default() };
+        let mut tunnel = own_tunnel(self.tunnel.as_ref(), known, &self.host);
+        if let Some(tunnel) = tunnel.as_mut().filter(|_| self.address.is_ipv4()) {
+            tunnel.other_addresses = mesoform_endpoints::own_addresses().unwrap_or_default();
+            tunnel.other_addresses.retain(|it| it.is_ipv6() && !is_private(*it));
+        }
+        let claim = Claim { range, address, subnet, tunnel, digest, missing: Leases::default() };
         let Some(mut leases) = self.masters.claim(&claim).await? else { return Ok(None) };
         let missing = known.missing_in(&leases);
         if !missing.is_empty() {

@@ -1,14 +1,14 @@
-//! Reads the kernel's interfaces, addresses and routes.
+//! Requests about the kernel's interfaces, addresses and routes.
 
 use crate::error::{OverlayError, Result};
 use futures::TryStreamExt;
 use mesoform_subnets::Ipv4Net;
 use nix::errno::Errno;
-use rtnetlink::Handle;
 use rtnetlink::packet_route::AddressFamily;
 use rtnetlink::packet_route::address::{AddressAttribute, AddressScope};
-use rtnetlink::packet_route::link::{LinkAttribute, LinkMessage};
+use rtnetlink::packet_route::link::{LinkAttribute, LinkFlags, LinkMessage};
 use rtnetlink::packet_route::route::{RouteAddress, RouteAttribute, RouteMessage};
+use rtnetlink::{Handle, LinkUnspec};
 use std::io;
 use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
@@ -56,6 +56,19 @@ async fn link(get: rtnetlink::LinkGetRequest) -> Result<Option<LinkMessage>> {
         Err(error) if has_errno(&error, Errno::ENODEV) => Ok(None),
         Err(error) => Err(error),
     }
+}
+
+pub fn is_up(link: &LinkMessage) -> bool {
+    link.header.flags.contains(LinkFlags::Up)
+}
+
+/// Changes nothing if the interface runs with this MTU.
+pub async fn start(kernel: &Handle, link: &LinkMessage, mtu: u32) -> Result<()> {
+    if is_up(link) && mtu_of(link) == Some(mtu) {
+        return Ok(());
+    }
+    let change = LinkUnspec::new_with_index(link.header.index).mtu(mtu).up().build();
+    request("start an interface", kernel.link().set(change).execute()).await
 }
 
 pub fn mtu_of(link: &LinkMessage) -> Option<u32> {

@@ -1,45 +1,128 @@
 //! The parts of the network that are in the kernel.
 
 use crate::error::{OverlayError, Result};
+use crate::routes::{self, Interfaces};
 use crate::topology::Topology;
+use crate::wireguard::{self, WireGuard};
 use crate::{filter, netlink, offload, vxlan};
 use mesoform_nftables::{Connection, Table};
-use rtnetlink::Handle;
+use mesoform_subnets::BRIDGE_INTERFACE;
+use nix::errno::Errno;
+use rtnetlink::sys::protocols::NETLINK_NETFILTER;
+use rtnetlink::sys::{AsyncSocket as _, AsyncSocketExt as _, TokioSocket};
+use rtnetlink::{Handle, LinkUnspec};
+use std::io;
+
+/// `NFNLGRP_NFTABLES`: the group that gets all changes of the packet filter.
+const FILTER_CHANGES: u32 = 7;
 
 pub struct Network {
     pub kernel: Handle,
+    pub wireguard: WireGuard,
     /// The packet filter that this process has written last.
     filter: Option<Table>,
+    /// Stays open, since it protects the table.
+    nftables: Option<Connection>,
     /// The index of the VXLAN interface that this process has seen last.
     link: Option<u32>,
+    is_range_free: bool,
 }
 
 impl Network {
     pub fn connect() -> Result<Self> {
-        Ok(Self { kernel: netlink::connect()?, filter: None, link: None })
+        let (kernel, wireguard) = (netlink::connect()?, WireGuard::default());
+        Ok(Self {
+            kernel,
+            wireguard,
+            filter: None,
+            nftables: None,
+            link: None,
+            is_range_free: false,
+        })
     }
 
     /// Sets up the network, or repairs it. Packets continue to flow meanwhile.
     pub async fn apply(&mut self, topology: &Topology) -> Result<()> {
-        let link = vxlan::find_or_create(&self.kernel, topology).await?;
-        // The filter is in place before the interface opens its port.
-        let table = filter::table(topology);
-        let kernel = Connection::open().map_err(OverlayError::Filter)?;
+        if !self.is_range_free {
+            routes::refuse_overlap(&self.kernel, topology).await?;
+        }
+        let link = match topology.has_vxlan() {
+            true => Some(vxlan::find_or_create(&self.kernel, topology).await?),
+            false => None,
+        };
+        // The filter is in place before an interface opens its port, and also if WireGuard fails.
+        self.write_filter(filter::table(topology), topology.is_encrypted())
+            .map_err(OverlayError::Filter)?;
+        self.is_range_free = true;
+        let mut interfaces =
+            Interfaces { vxlan: link.as_ref().map(|it| it.header.index), wireguard: None };
+        if let Some(link) = &link {
+            if self.link.replace(link.header.index) != Some(link.header.index)
+                && offload::has_faulty_card()
+                && let Err(error) = offload::switch_off()
+            {
+                tracing::warn!(%error, "the checksum offload of the VXLAN interface cannot be switched off");
+            }
+            vxlan::update(&self.kernel, link, topology).await?;
+        }
+        if let Some(encryption) = &topology.encryption {
+            interfaces.wireguard =
+                Some(self.wireguard.update(&self.kernel, topology, encryption).await?);
+        }
+        self.start_bridge().await?;
+        routes::update(&self.kernel, interfaces, topology).await?;
+        match interfaces {
+            Interfaces { vxlan: None, .. } => vxlan::remove(&self.kernel).await,
+            Interfaces { wireguard: None, .. } => wireguard::remove(&self.kernel).await,
+            _ => Ok(()),
+        }
+    }
+
+    fn write_filter(&mut self, table: Table, is_protected: bool) -> io::Result<()> {
+        let kernel = self.nftables.take().map_or_else(Connection::open, Ok)?;
         if self.filter.as_ref() != Some(&table) || !kernel.is_complete(&table) {
-            kernel.write(&table).map_err(OverlayError::Filter)?;
+            if is_protected {
+                kernel.write_protected(&table)?
+            } else {
+                kernel.write(&table)?
+            }
             self.filter = Some(table);
         }
-        if self.link.replace(link.header.index) != Some(link.header.index)
-            && offload::has_faulty_card()
-            && let Err(error) = offload::switch_off()
-        {
-            tracing::warn!(%error, "the checksum offload of the VXLAN interface cannot be switched off");
+        self.nftables = Some(kernel);
+        Ok(())
+    }
+
+    /// Writes the filter again as soon as another program removes it, which Linux allows before 6.9.
+    pub async fn guard_filter(&self) -> io::Result<()> {
+        let (Some(kernel), Some(table)) = (&self.nftables, &self.filter) else { return Ok(()) };
+        let mut changes = TokioSocket::new(NETLINK_NETFILTER)?;
+        changes.socket_mut().bind_auto()?;
+        changes.socket_ref().set_no_enobufs(true)?;
+        changes.socket_ref().add_membership(FILTER_CHANGES)?;
+        loop {
+            if !kernel.is_complete(table) {
+                kernel.write_protected(table)?;
+            }
+            changes.recv_from_full().await?;
         }
-        vxlan::update(&self.kernel, &link, topology).await
+    }
+
+    /// The engine creates the bridge, but never starts it again.
+    async fn start_bridge(&self) -> Result<()> {
+        let bridge = netlink::link_by_name(&self.kernel, BRIDGE_INTERFACE).await?;
+        let Some(bridge) = bridge.filter(|it| !netlink::is_up(it)) else { return Ok(()) };
+        let change =
+            self.kernel.link().set(LinkUnspec::new_with_index(bridge.header.index).up().build());
+        match netlink::request("start the bridge", change.execute()).await {
+            // Podman removes it with the last container.
+            Err(error) if netlink::has_errno(&error, Errno::ENODEV) => Ok(()),
+            started => started,
+        }
     }
 
     pub async fn remove(self) -> Result<()> {
         vxlan::remove(&self.kernel).await?;
+        wireguard::remove(&self.kernel).await?;
         let remove = |kernel: Connection| kernel.remove(filter::TABLE);
         // A kernel without nftables has no table.
         Connection::open().map_or(Ok(()), remove).map_err(OverlayError::Filter)

@@ -1,15 +1,16 @@
 use crate::error::{OverlayError, Result};
-use crate::firewall;
 use crate::leasing::{LeaseState, Leasing, leases_file};
 use crate::masters::{ClaimError, Masters};
 use crate::network::Network;
+use crate::switch::Switch;
 use crate::topology::Topology;
 use crate::underlay::{Underlay, own_address};
+use crate::{firewall, wireguard};
 use async_recursion::async_recursion as boxed;
 use mesoform_identity::{Identity, Role};
 use mesoform_notify::Notifier;
 use mesoform_settings::OverlaySettings;
-use mesoform_subnets::{BRIDGE_INTERFACE, Claim, HostNetwork, Leases, OverlayRange, Subnet};
+use mesoform_subnets::{BRIDGE_INTERFACE, Claim, HostNetwork, Leases, OverlayRange, TunnelStatus};
 use std::convert::Infallible;
 use std::io;
 use std::net::IpAddr;
@@ -23,6 +24,10 @@ use tokio_util::sync::CancellationToken;
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 /// The same for firewalld, whose client takes long to start.
 const FIREWALLD_INTERVAL: Duration = Duration::from_secs(30);
+/// Both ends should move their route at the same time, since each drops the packets that take the other one.
+const HANDSHAKE_INTERVAL: Duration = Duration::from_millis(50);
+/// READY waits this long for a switch to WireGuard, so that the balancers restart after it.
+const SWITCH_TIMEOUT: Duration = Duration::from_secs(15);
 /// How long a host that leaves the network tries to tell the masters.
 const RELEASE_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -52,7 +57,8 @@ pub async fn tear_down(settings: OverlaySettings) -> Result<()> {
     firewall::close(subnet).await?;
     if let Ok(identity) = identity(&settings) {
         let (range, missing) = (settings.range.try_into()?, Leases::default());
-        let claim = Claim { range, address: None, subnet: None, digest: None, missing };
+        let claim =
+            Claim { range, address: None, subnet: None, tunnel: None, digest: None, missing };
         // If this fails, the lease expires.
         let mut masters = Masters::new(&settings.masters, &identity)?;
         let _ = timeout(RELEASE_TIMEOUT, masters.claim(&claim)).await;
@@ -77,7 +83,15 @@ async fn serve(settings: &OverlaySettings, notifier: Notifier) -> Result<Infalli
     };
     let host = identity.host();
     let file = leases_file(settings);
-    let leasing = Leasing { masters, host: host.to_owned(), address, range, file };
+    let switch = Switch::new(settings)?;
+    let leasing = Leasing {
+        masters,
+        host: host.to_owned(),
+        address,
+        range,
+        file,
+        tunnel: switch.tunnel.clone(),
+    };
     let (sender, state) = watch::channel(leasing.load());
     let service = Service {
         settings,
@@ -86,9 +100,11 @@ async fn serve(settings: &OverlaySettings, notifier: Notifier) -> Result<Infalli
         range,
         network,
         notifier,
+        switch,
+        started_at: Instant::now(),
         is_ready: false,
         next_firewalld_check: Instant::now(),
-        had_bridge: false,
+        checked_interfaces: [false; 2],
     };
     tokio::select! {
         never = leasing.run(sender) => Ok(never),
@@ -104,9 +120,12 @@ struct Service<'a> {
     range: OverlayRange,
     network: Network,
     notifier: Notifier,
+    switch: Switch,
+    started_at: Instant,
     is_ready: bool,
     next_firewalld_check: Instant,
-    had_bridge: bool,
+    /// Whether the bridge and WireGuard existed at that check.
+    checked_interfaces: [bool; 2],
 }
 
 impl Service<'_> {
@@ -115,8 +134,30 @@ impl Service<'_> {
             let state = states.borrow_and_update().clone();
             let status = self.apply(&state).await;
             self.notifier.set_status(&status.unwrap_or_else(|error| format!("problem: {error}")));
-            let _ = timeout(CHECK_INTERVAL, states.changed()).await;
+            tokio::select! {
+                _ = timeout(CHECK_INTERVAL, states.changed()) => {}
+                true = self.wait_for_handshake() => {}
+                never = self.guard_filter(), if self.switch.tunnel.is_some() => return never,
+            }
         }
+    }
+
+    /// Returns false if none is expected.
+    async fn wait_for_handshake(&self) -> bool {
+        let awaited = &self.network.wireguard.awaited() | &self.switch.awaited;
+        let is_expected = !awaited.is_empty();
+        loop {
+            sleep(HANDSHAKE_INTERVAL).await;
+            if !is_expected || !wireguard::connected().is_disjoint(&awaited) {
+                return is_expected;
+            }
+        }
+    }
+
+    async fn guard_filter(&self) -> Infallible {
+        // The next check repairs the filter, or reports why it cannot.
+        let _ = self.network.guard_filter().await;
+        std::future::pending().await
     }
 
     /// Returns the status of the service.
@@ -137,11 +178,15 @@ impl Service<'_> {
             .partition(|(_, peer)| peer.is_ipv4() == self.address.is_ipv4());
         let underlay = Underlay::of(&self.network.kernel, self.address).await?;
         let (range, port) = (self.range, self.settings.port);
-        let topology = Topology { range, port, subnet, underlay, peers };
+        let mut topology = Topology { range, port, subnet, underlay, peers, encryption: None };
+        self.switch.encrypt(&self.network.kernel, &mut topology, &state.leases, self.host).await?;
         self.network.apply(&topology).await?;
-        self.open_firewalls(subnet).await?;
+        self.open_firewalls(&topology).await?;
         publish(&self.settings.network_file, HostNetwork { subnet, mtu: topology.mtu() })?;
-        if !std::mem::replace(&mut self.is_ready, true) {
+        let is_switching = topology.is_encrypted()
+            && topology.has_vxlan()
+            && self.started_at.elapsed() < SWITCH_TIMEOUT;
+        if !is_switching && !std::mem::replace(&mut self.is_ready, true) {
             self.notifier.ready();
         }
         Ok(match unreachable.values().next() {
@@ -150,27 +195,45 @@ impl Service<'_> {
                  mesoform_address of the same IP version",
                 self.address
             ),
-            None => describe(&topology, state.error.is_none()),
+            None => format!(
+                "{}{}",
+                describe(&topology, state.error.is_none()),
+                self.tunnel_status(&topology)
+            ),
         })
     }
 
-    async fn open_firewalls(&mut self, subnet: Subnet) -> Result<()> {
+    fn tunnel_status(&self, topology: &Topology) -> TunnelStatus {
+        let mut status = TunnelStatus::default();
+        for (subnet, peer) in topology.encryption.iter().flat_map(|it| &it.peers) {
+            if topology.peers.contains_key(subnet) {
+                status.plain.push(peer.name.clone());
+            } else if !self.network.wireguard.answers(peer) {
+                status.silent.push(peer.name.clone());
+            }
+        }
+        status
+    }
+
+    async fn open_firewalls(&mut self, topology: &Topology) -> Result<()> {
         // The engine creates the bridge for the first container.
         let has_bridge = Path::new("/sys/class/net").join(BRIDGE_INTERFACE).exists();
-        if Instant::now() >= self.next_firewalld_check || has_bridge != self.had_bridge {
-            firewall::open_firewalld(subnet).await?;
+        let interfaces = [has_bridge, topology.encryption.is_some()];
+        if Instant::now() >= self.next_firewalld_check || interfaces != self.checked_interfaces {
+            firewall::open_firewalld(topology).await?;
             self.next_firewalld_check = Instant::now() + FIREWALLD_INTERVAL;
-            self.had_bridge = has_bridge;
+            self.checked_interfaces = interfaces;
         }
-        firewall::open_iptables().await
+        firewall::open_iptables(topology).await
     }
 }
 
 fn describe(topology: &Topology, has_master: bool) -> String {
-    let count = topology.peers.len();
+    let count = topology.peers.len() + topology.encrypted_peers().count();
+    let kind = if topology.is_encrypted() { ", WireGuard" } else { "" };
     let peers = if count == 1 { "peer" } else { "peers" };
     let note = if has_master { "" } else { " (last known; no master answers)" };
-    format!("subnet {}, MTU {}, {count} {peers}{note}", topology.subnet, topology.mtu())
+    format!("subnet {}, MTU {}, {count} {peers}{kind}{note}", topology.subnet, topology.mtu())
 }
 
 /// Tells executors that containers may start.

@@ -85,7 +85,9 @@ impl Host {
         self.run(async move |network| {
             let underlay = Underlay::of(&network.kernel, address).await?;
             let (range, subnet) = ("10.32.0.0/12".parse().unwrap(), subnet(number));
-            network.apply(&Topology { range, port: PORT, subnet, underlay, peers }).await
+            network
+                .apply(&Topology { range, port: PORT, subnet, underlay, peers, encryption: None })
+                .await
         })
     }
 
@@ -192,7 +194,8 @@ fn many_peers_are_added_and_removal_leaves_nothing() {
         };
         let underlay = Underlay { address: [192, 0, 2, 1].into(), is_local: false, mtu: 1500 };
         let (range, peers) = ("10.32.0.0/12".parse().unwrap(), (1..1500).map(peer).collect());
-        let topology = Topology { range, port: PORT, subnet: subnet(0), underlay, peers };
+        let topology =
+            Topology { range, port: PORT, subnet: subnet(0), underlay, peers, encryption: None };
         network.apply(&topology).await.unwrap();
         network.apply(&topology).await.unwrap();
         assert!(Connection::open().unwrap().is_complete(&filter::table(&topology)));

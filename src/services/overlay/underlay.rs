@@ -12,7 +12,7 @@ const LOOPBACK: u32 = 1;
 /// The MTU if no interface is known.
 const ETHERNET_MTU: u32 = 1500;
 
-/// This host in the network that carries the VXLAN packets.
+/// This host in the network that carries the packets of VXLAN or WireGuard.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Underlay {
     /// The address at which the other hosts reach this one.
@@ -66,7 +66,7 @@ fn preferred(found: impl Iterator<Item = SocketAddr>) -> Option<SocketAddr> {
 }
 
 /// Connecting a UDP socket selects its source address, and sends nothing.
-fn source_towards(target: SocketAddr) -> Option<IpAddr> {
+pub fn source_towards(target: SocketAddr) -> Option<IpAddr> {
     let socket = UdpSocket::bind(if target.is_ipv4() { "0.0.0.0:0" } else { "[::]:0" }).ok()?;
     socket.connect(target).ok()?;
     Some(socket.local_addr().ok()?.ip())

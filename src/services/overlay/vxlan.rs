@@ -1,44 +1,39 @@
-//! The VXLAN interface and its routes.
+//! The VXLAN interface and its peers.
 //!
 //! Each peer has three entries: a route to its subnet through its gateway address, a neighbour entry with the MAC
 //! address of that gateway, and a forwarding entry with the host that has this MAC address. The kernel learns nothing
 //! and floods nothing. It removes all entries with the interface.
 
 use crate::error::{OverlayError, Result};
-use crate::netlink::{self, destination_of, has_errno, interface_of, request};
+use crate::netlink::{self, has_errno, request};
 use crate::topology::Topology;
 use futures::TryStreamExt;
 use mesoform_nftables::matches::octets;
-use mesoform_subnets::{BRIDGE_INTERFACE, Ipv4Net, Subnet, VXLAN_INTERFACE};
+use mesoform_subnets::{Subnet, VXLAN_INTERFACE};
 use nix::errno::Errno;
 use rtnetlink::packet_route::AddressFamily;
-use rtnetlink::packet_route::link::{
-    InfoData, InfoVxlan, LinkAttribute, LinkFlags, LinkInfo, LinkMessage,
-};
+use rtnetlink::packet_route::link::{InfoData, InfoVxlan, LinkAttribute, LinkInfo, LinkMessage};
 use rtnetlink::packet_route::neighbour::{
     NeighbourAddress, NeighbourAttribute, NeighbourFlags, NeighbourMessage, NeighbourState,
 };
-use rtnetlink::packet_route::route::{RouteHeader, RouteMessage, RouteScope, RouteType};
-use rtnetlink::{Handle, LinkUnspec, LinkVxlan, RouteMessageBuilder};
-use std::collections::{BTreeMap, BTreeSet};
+use rtnetlink::{Handle, LinkVxlan};
+use std::collections::BTreeMap;
 use std::io::ErrorKind;
-use std::net::{IpAddr, Ipv4Addr, UdpSocket};
+use std::net::{IpAddr, UdpSocket};
 
 /// The VXLAN network identifier. Flannel uses 1, and Calico and Docker start at 4096.
 const VNI: u32 = 3200;
-/// The routing table with the host's own addresses.
-const LOCAL_TABLE: u8 = 255;
 
 /// Returns the interface. If it is missing or has other settings, creates it, but does not start it.
 ///
 /// # Errors
-/// The range or the port is in use. `up` checks this too, but not on hosts that join by themselves.
+/// The port is in use. `up` checks this too, but not on hosts that join by themselves.
 pub async fn find_or_create(kernel: &Handle, topology: &Topology) -> Result<LinkMessage> {
     let found = netlink::link_by_name(kernel, VXLAN_INTERFACE).await?;
     if let Some(link) = found.filter(|link| has_settings(link, topology)) {
         return Ok(link);
     }
-    refuse_overlap(kernel, topology).await?;
+
     remove(kernel).await?;
     let any = if topology.underlay.address.is_ipv4() { "0.0.0.0" } else { "::" };
     if UdpSocket::bind((any, topology.port)).is_err_and(|e| e.kind() == ErrorKind::AddrInUse) {
@@ -49,28 +44,11 @@ pub async fn find_or_create(kernel: &Handle, topology: &Topology) -> Result<Link
 
 /// Starts the interface, and makes its MTU and its entries match `topology`. Changes only what differs.
 pub async fn update(kernel: &Handle, link: &LinkMessage, topology: &Topology) -> Result<()> {
-    let (index, mtu) = (link.header.index, topology.mtu());
-    if !link.header.flags.contains(LinkFlags::Up) || netlink::mtu_of(link) != Some(mtu) {
-        let change = kernel.link().set(LinkUnspec::new_with_index(index).mtu(mtu).up().build());
-        request("start the VXLAN interface", change.execute()).await?;
-    }
-    // The engine creates the bridge, but never starts it again.
-    if let Some(bridge) = netlink::link_by_name(kernel, BRIDGE_INTERFACE)
-        .await?
-        .filter(|it| !it.header.flags.contains(LinkFlags::Up))
-    {
-        let change =
-            kernel.link().set(LinkUnspec::new_with_index(bridge.header.index).up().build());
-        match request("start the bridge", change.execute()).await {
-            // Podman removes it with the last container.
-            Err(error) if has_errno(&error, Errno::ENODEV) => {}
-            started => started?,
-        }
-    }
+    netlink::start(kernel, link, topology.vxlan_mtu()).await?;
     for family in [AddressFamily::Bridge, AddressFamily::Inet] {
-        update_neighbours(kernel, index, family, &topology.peers).await?;
+        update_neighbours(kernel, link.header.index, family, &topology.peers).await?;
     }
-    update_routes(kernel, index, topology).await
+    Ok(())
 }
 
 pub async fn remove(kernel: &Handle) -> Result<()> {
@@ -122,22 +100,6 @@ async fn create(kernel: &Handle, topology: &Topology) -> Result<LinkMessage> {
     link.ok_or_else(|| OverlayError::Kernel { action, cause: Errno::ENODEV.into() })
 }
 
-async fn refuse_overlap(kernel: &Handle, topology: &Topology) -> Result<()> {
-    let mut own = Vec::new();
-    for name in [VXLAN_INTERFACE, BRIDGE_INTERFACE] {
-        own.extend(netlink::link_by_name(kernel, name).await?.map(|link| link.header.index));
-    }
-    let (range, routes) = (topology.range, netlink::routes(kernel, AddressFamily::Inet).await?);
-    let others = routes.iter().filter(|route| {
-        // A route without an interface, such as a blackhole, leads to no network.
-        interface_of(route).is_some_and(|index| !own.contains(&index))
-    });
-    match others.map(destination_of).find(|route| range.conflicts_with_route(*route)) {
-        Some(route) => Err(OverlayError::Overlap { range, route }),
-        None => Ok(()),
-    }
-}
-
 /// Updates the forwarding entries (family `Bridge`) or the neighbour entries (`Inet`).
 async fn update_neighbours(
     kernel: &Handle,
@@ -183,44 +145,4 @@ fn addresses_of(entry: &NeighbourMessage) -> (Vec<u8>, Vec<u8>) {
         }
     }
     (mac, ip)
-}
-
-async fn update_routes(kernel: &Handle, index: u32, topology: &Topology) -> Result<()> {
-    let key = |route: &RouteMessage| (route.header.table, destination_of(route));
-    let wanted = wanted_routes(index, topology);
-    let mut missing: BTreeSet<_> = wanted.iter().map(key).collect();
-    for found in netlink::routes(kernel, AddressFamily::Inet).await? {
-        // Other tables belong to the operator.
-        let is_own = interface_of(&found) == Some(index)
-            && [RouteHeader::RT_TABLE_MAIN, LOCAL_TABLE].contains(&found.header.table);
-        let is_in_range = topology.range.net().contains(&destination_of(&found));
-        if is_own && !missing.remove(&key(&found)) && is_in_range {
-            request("remove a route", kernel.route().del(found).execute()).await?;
-        }
-    }
-    for route in wanted.into_iter().filter(|route| missing.contains(&key(route))) {
-        request("add a route", kernel.route().add(route).replace().execute()).await?;
-    }
-    Ok(())
-}
-
-/// The routes, in the order in which they can be added.
-fn wanted_routes(index: u32, topology: &Topology) -> Vec<RouteMessage> {
-    let own = topology.subnet.gateway();
-    let route = |to: Ipv4Net| {
-        RouteMessageBuilder::<Ipv4Addr>::new()
-            .destination_prefix(to.network(), to.prefix_len())
-            .output_interface(index)
-    };
-    // The host's address is a local route, not an address of the interface: Podman refuses to create a network that
-    // contains the address of an interface.
-    let local = route(own.into()).table_id(LOCAL_TABLE.into()).kind(RouteType::Local);
-    let mut routes = vec![local.scope(RouteScope::Host).build()];
-    // Keeps packets for unused subnets from leaving by the default route. Its priority is lower than that of the bridge's
-    // route, which has the same destination if the range is a single subnet.
-    let range = route(topology.range.net()).scope(RouteScope::Link).priority(1);
-    routes.push(range.pref_source(own).build());
-    let to_peer = |peer: &Subnet| route(peer.net()).gateway(peer.gateway()).onlink();
-    routes.extend(topology.peers.keys().map(|peer| to_peer(peer).pref_source(own).build()));
-    routes
 }

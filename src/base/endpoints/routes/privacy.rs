@@ -3,7 +3,9 @@
 use super::labels::is_misspelt_expose;
 use super::{app, traefik};
 use crate::{App, Privacy};
-use mesoform_api::labels::{DEFAULT_APP, EXPOSE, Flag, Parse as _, resembles_expose};
+use mesoform_api::labels::{
+    DEFAULT_APP, EXPOSE, Flag, OPEN_HOST_PORTS, Parse as _, resembles_expose,
+};
 use mesoform_settings::{DiscoverySettings, Expose, RouteSettings};
 use std::fmt;
 
@@ -12,6 +14,7 @@ pub struct PrivacyRules {
     /// `None`: the cluster is older than these rules, and its operator has not chosen.
     expose: Option<Expose>,
     routes: Option<RouteSettings>,
+    guards_host_ports: bool,
 }
 
 /// Why an app should be private.
@@ -30,13 +33,18 @@ impl PrivacyRules {
     /// `is_new_cluster`: the cluster has had these rules from its start.
     pub fn new(settings: &DiscoverySettings, is_new_cluster: bool) -> Self {
         let expose = settings.expose.or(is_new_cluster.then_some(Expose::All));
-        Self { expose, routes: settings.routes.clone() }
+        Self {
+            expose,
+            routes: settings.routes.clone(),
+            guards_host_ports: settings.guards_host_ports,
+        }
     }
 
     /// Sets [`App::privacy`].
     pub fn apply(&self, app: App) -> App {
         let privacy = match (self.reason(&app), self.expose) {
             (None, Some(_)) if self.has_password(&app) => Privacy::Guarded,
+            (None, _) if self.is_only_for_balancers(&app) => Privacy::Guarded,
             (None, _) => Privacy::Public,
             (Some(_), Some(_)) => Privacy::Private,
             (Some(_), None) => Privacy::Unprotected,
@@ -44,7 +52,16 @@ impl PrivacyRules {
         App { privacy, ..app }
     }
 
-    fn has_password(&self, app: &App) -> bool {
+    fn is_only_for_balancers(&self, app: &App) -> bool {
+        self.guards_host_ports
+            && OPEN_HOST_PORTS.get(&app.labels) != Some(true)
+            && self
+                .routes
+                .as_ref()
+                .is_some_and(|settings| !app::routes(settings, app).ports.is_empty())
+    }
+
+    pub fn has_password(&self, app: &App) -> bool {
         let ports = || self.routes.iter().flat_map(|settings| app::routes(settings, app).ports);
         app.labels.keys().any(|name| name.ends_with("_AUTH"))
             && ports().any(|port| port.options.login.is_some())
@@ -144,6 +161,28 @@ mod tests {
         let port = Port { labels: app("MESOFORM_EXPOSE=false").labels, ..Port::default() };
         let app = App { ports: vec![port], ..app("") };
         assert_eq!(PrivacyRules::new(&settings(None), true).apply(app).privacy, Private);
+    }
+
+    #[test]
+    fn host_ports_are_closed_only_where_a_route_replaces_them() {
+        let settings =
+            DiscoverySettings { guards_host_ports: true, ..settings(Some(Expose::Labelled)) };
+        for (labels, expected) in [
+            ("MESOFORM_EXPOSE=true", Guarded),
+            ("MESOFORM_EXPOSE=true MESOFORM_OPEN_HOST_PORTS=true", Public),
+            ("MESOFORM_EXPOSE=true MESOFORM_OPEN_HOST_PORTS=ture", Guarded),
+            ("MESOFORM_EXPOSE=true HAPROXY_0_ENABLED=false", Public),
+            ("MESOFORM_OPEN_HOST_PORTS=true", Private),
+        ] {
+            assert_eq!(
+                PrivacyRules::new(&settings, true).apply(app(labels)).privacy,
+                expected,
+                "{labels}"
+            );
+        }
+        let without_balancers =
+            PrivacyRules::new(&DiscoverySettings { routes: None, ..settings }, true);
+        assert_eq!(without_balancers.apply(app("MESOFORM_EXPOSE=true")).privacy, Public);
     }
 
     #[test]

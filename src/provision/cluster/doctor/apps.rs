@@ -11,7 +11,7 @@ use mesoform_transport::shell_word;
 use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) fn check(diagnosis: &mut Diagnosis, spec: &ClusterSpec, hosts: &Hosts, survey: &Survey) {
-    check_containers(diagnosis, hosts, survey);
+    check_containers(diagnosis, hosts, survey, spec.options.overlay.is_encrypted);
     let outside = &survey.outside;
     let seen = match (outside.closed, outside.trusted) {
         (0, 0) if outside.open.is_empty() => "none was tried".to_owned(),
@@ -36,7 +36,7 @@ pub(super) fn check(diagnosis: &mut Diagnosis, spec: &ClusterSpec, hosts: &Hosts
     }
 }
 
-fn check_containers(diagnosis: &mut Diagnosis, hosts: &Hosts, survey: &Survey) {
+fn check_containers(diagnosis: &mut Diagnosis, hosts: &Hosts, survey: &Survey, is_encrypted: bool) {
     let (tried, blocked) = &survey.from_containers;
     let seen = match tried {
         0 => "none runs in a network of its own, so nothing was tried".to_owned(),
@@ -50,7 +50,8 @@ fn check_containers(diagnosis: &mut Diagnosis, hosts: &Hosts, survey: &Survey) {
             Goal::Container => Purpose::Service(Service::Overlay),
         };
         let is_same = |need: &crate::network::Need| {
-            need.port.purpose == purpose && need.target == path.target
+            (need.port.purpose == purpose || is_encrypted && need.port.is_udp())
+                && need.target == path.target
         };
         path.source != path.target && survey.blocked.iter().any(|it| is_same(&it.need))
     };
@@ -73,11 +74,11 @@ fn check_containers(diagnosis: &mut Diagnosis, hosts: &Hosts, survey: &Survey) {
         };
         diagnosis.add(match (open_bridge(host, bridge, is_own), goal) {
             (Some(command), _) => finding("", command),
-            (None, Goal::Container) => finding(
+            (None, Goal::Container) if !is_encrypted => finding(
                 "; if no firewall drops forwarded packets, a network card may damage those of VXLAN",
                 format!("ethtool --offload {VXLAN_INTERFACE} tx off"),
             ),
-            (None, Goal::HostPort) => {
+            (None, _) => {
                 let command = diagnosis.mesoform("play playbooks/firewall.yml");
                 finding("; a firewall on one side drops the packets", command).cured_here()
             }

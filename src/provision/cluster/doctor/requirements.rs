@@ -3,6 +3,7 @@
 use super::Severity::Problem;
 use super::diagnosis::suggested_command;
 use super::{Check, Diagnosis, ExaminedHost, Finding};
+use crate::preflight::overlay::OverlayProblem;
 use crate::{HostSpec, PreflightProblem, RunError};
 use mesoform_transport::shell_word;
 
@@ -35,6 +36,9 @@ pub(super) fn check(diagnosis: &mut Diagnosis, host: &ExaminedHost) {
                 Check::Engine,
                 format!("${{EDITOR:-vi}} {}", shell_word(error.path.display())),
             ),
+            Overlay(OverlayProblem::ClosedChain { command }) => {
+                there(Check::Ports, command.clone())
+            }
             NoPackageManager => in_inventory(Check::Engine),
             StoreWasBundled { .. }
             | QuorumWasEtcd

@@ -11,7 +11,7 @@ system() {
   for program in apt-get dnf yum zypper; do
     command -v $program >/dev/null && echo "@packages $program" && break
   done
-  ip -4 route show dev mesoform-vxlan | sed -n '1s/.* src \([0-9.]*\).*/@overlay \1/p'
+  ip -4 route | grep -E ' dev mesoform-(vxlan|wg) ' | sed -n '1s/.* src \([0-9.]*\).*/@overlay \1/p'
   if [ -e /sys/fs/cgroup/cgroup.controllers ]; then
     grep -qw memory /sys/fs/cgroup/cgroup.controllers
   else

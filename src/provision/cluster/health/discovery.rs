@@ -2,7 +2,8 @@
 
 use super::{Health, HealthProblem, Views, excerpt};
 use crate::report::{FeedStatus, View};
-use crate::{ClusterSpec, HostSpec, Reports, Service};
+use crate::{ClusterSpec, HostSpec, Reports, Service, host_list};
+use mesoform_subnets::TunnelStatus;
 
 /// The overlay service begins its status text with this while something is wrong.
 const PROBLEM_PREFIX: &str = "problem: ";
@@ -19,7 +20,10 @@ impl Health {
                     Some(View::Follower(status)) => {
                         self.check_follower(host, *service, status, has_table);
                     }
-                    Some(View::Overlay) => self.check_overlay(host, &found.status),
+                    Some(View::Overlay) => {
+                        self.check_overlay(host, &found.status);
+                        self.check_tunnels(spec, reports, host, TunnelStatus::parse(&found.status));
+                    }
                     _ => {}
                 }
             }
@@ -42,6 +46,39 @@ impl Health {
             let remedy = "check that this host reaches the port of the schedulers";
             let problem = HealthProblem::new(message, remedy);
             self.problems.push(problem.on_host(&host.name).with_service(service));
+        }
+    }
+
+    fn check_tunnels(
+        &mut self,
+        spec: &ClusterSpec,
+        reports: &Reports,
+        host: &HostSpec,
+        status: TunnelStatus,
+    ) {
+        let port = spec.options.overlay.wireguard_port;
+        let problem = |message: String, remedy: String| {
+            HealthProblem::new(message, &remedy).on_host(&host.name).with_service(Service::Overlay)
+        };
+        // A host that is down has its own problem, and one that was removed has none.
+        let is_dead = |peer: &&HostSpec| {
+            status.silent.contains(&peer.hostname)
+                && reports.get(&peer.name).is_some_and(Result::is_ok)
+        };
+        let dead = host_list(spec.hosts.iter().filter(is_dead).map(|peer| &peer.name));
+        if !dead.is_empty() {
+            self.problems.push(problem(
+                format!("its WireGuard tunnel to {dead} gets no answer"),
+                format!(
+                    "UDP port {port} must be open between the hosts; `mesoform doctor` tries it"
+                ),
+            ));
+        }
+        if !status.plain.is_empty() {
+            self.warnings.push(problem(
+            format!("its traffic with {} is not yet encrypted", host_list(&status.plain)),
+            format!("open UDP port {port}, run `mesoform up` for all hosts, and then `mesoform restart balancer`"),
+        ));
         }
     }
 

@@ -24,11 +24,12 @@ pub(super) fn settings(
         Service::Scheduler => render_settings(builder, name, &host_context.scheduler(), &path)?,
         Service::Agent => render_settings(builder, name, &host_context.agent(), &path)?,
         Service::Overlay => {
-            render_settings(builder, name, &overlay::settings(host_context), &path)?
+            render_settings(builder, name, &overlay::settings(host_context, builder.ca_pem), &path)?
         }
         Service::Dns => render_settings(builder, name, &dns::settings(host_context), &path)?,
         Service::Balancer => {
             render_settings(builder, name, &balancer::settings(host_context), &path)?
+                + overlay::note_for_balancer(host_context)
         }
     };
     let content = content + &trusted_roots(builder.ca_pem);

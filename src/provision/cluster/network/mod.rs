@@ -12,4 +12,4 @@ pub(crate) use containers::{BlockedPath, Container, Goal, try_from_containers};
 pub(crate) use needs::{Need, Port, Purpose, needs_of};
 pub(crate) use outside::{Outside, Target, try_from_here};
 pub(crate) use probe::{Blocked, Prober, Route};
-pub(crate) use survey::{Survey, survey};
+pub(crate) use survey::{Survey, survey, try_unused_udp};

@@ -103,7 +103,7 @@ pub(crate) fn needs_of(spec: &ClusterSpec, source: &HostSpec) -> Vec<Need> {
             .skip_while(|host| host.name != source.name)
             .skip(1);
         let peers = ring.take_while(|host| host.name != source.name).take(OVERLAY_PEERS);
-        targets.extend(peers.map(|host| (host, Port::of(Overlay, options.overlay.port))));
+        targets.extend(peers.map(|host| (host, Port::of(Overlay, options.overlay.needed_port()))));
     }
     let need = |target: &str, address: &str, port| Need {
         source: source.name.clone(),

@@ -60,6 +60,13 @@ pub(crate) async fn survey(
     }
 }
 
+/// Tries those UDP ports on which nothing listens yet.
+pub(crate) async fn try_unused_udp(prober: &Prober, mut needs: Vec<Need>) -> Vec<Blocked> {
+    let listeners = start_listeners(prober, needs.iter()).await;
+    needs.retain(|need| listeners.get(&need.target).is_some_and(|it| it.has_udp));
+    try_datagrams(prober, needs, listeners).await
+}
+
 /// The first connection between each two different hosts.
 fn one_per_pair<'n>(needs: impl IntoIterator<Item = &'n Need>) -> Vec<&'n Need> {
     let mut pairs = BTreeSet::new();

@@ -1,7 +1,7 @@
 //! Reads and writes the record of the last settings, and finds the risks of an `up`. The record is a file on the hosts, so
 //! this needs no quorum.
 
-use super::{master_ca, trust};
+use super::{master_ca, overlay, trust};
 use crate::applied::{AppliedSettings, Author, FILE, current_values};
 use crate::run::{HostRun, Run};
 use crate::{HostPaths, RunEvent, Service};
@@ -97,11 +97,25 @@ fn switched_off(run: &Run) -> Vec<Risk> {
             "Set mesoform_expose=labelled again",
         ));
     }
+    if had("/guards_host_ports", |it| it == true) && !wanted.guards_host_ports {
+        risks.push(Risk::new(
+            RiskKind::DisablePrivacy,
+            "this would open the host ports of public apps to everyone, without TLS",
+            "Set mesoform_host_ports=cluster again",
+        ));
+    }
+    if overlay::ends_encryption(run) {
+        risks.push(Risk::new(
+            RiskKind::DisableEncryption,
+            "this would send the traffic of apps between the hosts as plain text",
+            "Set mesoform_overlay=encrypted again",
+        ));
+    }
     if had("/overlay", Value::is_string) && wanted.overlay.is_none() {
         risks.push(Risk::new(
             RiskKind::DisableOverlay,
             "this would switch off the overlay, which connects the containers of different hosts",
-            "Set mesoform_overlay=yes again",
+            "Give mesoform_overlay its earlier value, yes or encrypted",
         ));
     }
     risks

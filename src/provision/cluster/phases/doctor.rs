@@ -28,7 +28,7 @@ pub async fn diagnose(
         return Ok(BTreeSet::new());
     }
     let systems = run.phase("connect", "Connect and inspect", inspect).await?;
-    let problems = preflight::find_problems(run).await;
+    let problems = preflight::find_problems(run, false).await;
     let survey = run
         .phase("network", "Try the network", async |run| Ok(survey(run, &systems).await))
         .await?;
@@ -81,13 +81,27 @@ async fn survey(run: &Run, systems: &BTreeMap<String, SystemState>) -> Survey {
         hosts.get(&need.target).is_some_and(|host| {
             let is_locked =
                 host.facts.lock.as_ref().is_some_and(|lock| lock.is_valid_at(host.facts.epoch_ms));
-            !is_locked && !host.observed.units.get(&service.unit()).is_some_and(|unit| unit.is_up())
+            let unit = host.observed.units.get(&service.unit());
+            // Before a switch, the running overlay service has another port.
+            let has_started =
+                service == Service::Overlay && unit.is_some_and(|it| it.active == "active");
+            !is_locked && (has_started || !unit.is_some_and(|it| it.is_up()))
         })
     };
     let overlay =
         systems.iter().filter_map(|(name, system)| Some((name.clone(), system.overlay_address?)));
     let (prober, needs) = (run.prober(), run.needed_connections());
-    let survey = network::survey(&prober, needs, may_listen, &overlay.collect()).await;
+    let mut survey = network::survey(&prober, needs, may_listen, &overlay.collect()).await;
+    if run.spec.options.overlay.is_encrypted {
+        // The ports of tasks fail with their tunnel, and need no cure of their own.
+        let pair = |need: &Need| (need.source.clone(), need.target.clone());
+        let dead = BTreeSet::from_iter(
+            survey.blocked.iter().filter(|it| it.need.port.is_udp()).map(|it| pair(&it.need)),
+        );
+        survey
+            .blocked
+            .retain(|it| it.need.port.purpose != Purpose::Tasks || !dead.contains(&pair(&it.need)));
+    }
     let agents = run.spec.hosts_with(Service::Agent);
     let agents: Vec<_> = agents
         .filter_map(|host| Some((host, systems.get(&host.name)?.containers.as_slice())))

@@ -9,19 +9,26 @@ use mesoform_identity::Root;
 /// Checks all hosts before any is changed, and reports all problems together.
 pub(super) async fn check(run: &mut Run) -> Result<(), RunError> {
     trust::refuse_during_other_rotation(run)?;
-    let problems = find_problems(run).await;
+    let problems = find_problems(run, true).await;
     refuse(run, problems)
 }
 
-/// The problems of each host of the run, in their order.
-pub(super) async fn find_problems(run: &Run) -> Vec<Vec<PreflightProblem>> {
-    let overlay_problems = overlay::check(run).await;
+/// The problems of each host of the run, in their order. `tries_port`: see [`overlay::check`].
+pub(super) async fn find_problems(run: &Run, tries_port: bool) -> Vec<Vec<PreflightProblem>> {
+    let overlay_problems = overlay::check(run, tries_port).await;
     check_each(run, |host, expected| {
         let mut problems = preflight::check(&host.spec, &host.facts, &host.observed, expected);
         // For a host of another cluster, other problems do not matter.
         if preflight::check_cluster(&host.facts, expected).is_none() {
             problems.extend(etcd::check_quorum_kind(&run.spec, host));
-            problems.extend(overlay_problems.get(&host.spec.name).into_iter().flatten().cloned());
+            problems.extend(
+                overlay_problems
+                    .get(&host.spec.name)
+                    .into_iter()
+                    .flatten()
+                    .cloned()
+                    .map(PreflightProblem::Overlay),
+            );
         }
         problems
     })

@@ -2,8 +2,8 @@
 
 use super::{
     Confirm, applied, apply, batches, blocked_ports, connect, etcd, formats, master_ca, membership,
-    operator_folder, preflight, remove_services, rollout, start, trust, volumes, voter_data,
-    wait_healthy,
+    operator_folder, overlay, preflight, remove_services, rollout, start, trust, volumes,
+    voter_data, wait_healthy,
 };
 use crate::run::{HostRun, Run, RunError, RunSummary};
 use crate::{HostPaths, Service};
@@ -13,8 +13,8 @@ use mesoform_api::risks::OpenRisks;
 use std::path::Path;
 
 /// Sets up or updates the cluster. With `--check`, only reports the changes. If the run starts or
-/// reconfigures a balancer or a scheduler of an existing cluster, it first awaits `before_exposing`. `risks` decides
-/// whether it may go on with its risks.
+/// reconfigures a balancer or a scheduler of an existing cluster, it first awaits `before_exposing`, and at a switch
+/// to WireGuard `before_encrypting`. `risks` decides whether it may go on with its risks.
 ///
 /// # Errors
 /// A phase failed. The next run makes the remaining changes.
@@ -22,6 +22,7 @@ use std::path::Path;
 pub async fn up<'a>(
     run: &'a mut Run,
     before_exposing: LocalBoxFuture<'a, ()>,
+    before_encrypting: LocalBoxFuture<'a, ()>,
     risks: &'a dyn Confirm<OpenRisks>,
 ) -> Result<RunSummary, RunError> {
     run.etcd = etcd::read_files(&run.spec)?;
@@ -32,6 +33,10 @@ pub async fn up<'a>(
     if may_expose_apps(run) {
         before_exposing.await;
     }
+    if overlay::starts_encryption(run) {
+        before_encrypting.await;
+    }
+    overlay::advise_encryption(run);
     let open = applied::risks(run);
     if !open.risks.is_empty() && !risks.ask(&open).await {
         return Err(RunError::Refused(open.to_string()));

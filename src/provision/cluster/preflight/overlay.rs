@@ -1,6 +1,10 @@
 //! Checks that the range and the port of the overlay network are free on a host.
 
-use mesoform_subnets::{BRIDGE_INTERFACE, ENGINE_NETWORK, Ipv4Net, OverlayRange, VXLAN_INTERFACE};
+use crate::OverlayOptions;
+use mesoform_subnets::{
+    BRIDGE_INTERFACE, ENGINE_NETWORK, Ipv4Net, OverlayRange, VXLAN_INTERFACE, WIREGUARD_INTERFACE,
+};
+use mesoform_transport::shell_word;
 use std::net::Ipv4Addr;
 use thiserror::Error;
 
@@ -19,6 +23,20 @@ pub enum OverlayProblem {
          without one, it is a VXLAN interface); set mesoform_overlay_port to a free port"
     )]
     PortInUse(u16),
+    #[error("UDP port {0} for WireGuard is in use; set mesoform_wireguard_port to a free port")]
+    TunnelPortInUse(u16),
+    #[error(
+        "its kernel has no WireGuard, which mesoform_overlay=encrypted needs; use Linux 5.6 or later with the module wireguard, or set mesoform_overlay=yes for a network without encryption"
+    )]
+    NoWireGuard,
+    #[error(
+        "its own rules of nftables would drop the traffic of apps from WireGuard; run `{command}` there, and save the rules"
+    )]
+    ClosedChain { command: String },
+    #[error(
+        "its UDP port {port} for WireGuard gets no packets from {sources}; open it, also at your provider. `mesoform doctor` prints the commands for the host's firewall"
+    )]
+    BlockedPort { port: u16, sources: String },
     #[error(
         "its containers use the range {found}, which is not inside mesoform_overlay_range \
          ({wanted}); to change the range, run `up` with mesoform_overlay=no first"
@@ -26,11 +44,26 @@ pub enum OverlayProblem {
     OtherRange { found: Ipv4Net, wanted: OverlayRange },
 }
 
+/// Whether the host's own network already has the needed port, from the output of [`SCRIPT`].
+pub(crate) fn has_port(output: &str, options: &OverlayOptions) -> bool {
+    let (device, key) = match options.is_encrypted {
+        true => (WIREGUARD_INTERFACE, "wireguard-port: "),
+        false => (VXLAN_INTERFACE, "port: "),
+    };
+    // During a switch back, WireGuard runs without a setting.
+    let port = output.lines().find_map(|line| line.strip_prefix(key)?.trim().parse::<u16>().ok());
+    output.contains(&format!(" dev {device} ")) && port.is_none_or(|it| it == options.needed_port())
+}
+
 /// The problems of a host, from the output of [`SCRIPT`].
-pub(crate) fn check(output: &str, range: OverlayRange, port: u16) -> Vec<OverlayProblem> {
-    let mut problems = Vec::new();
-    let (mut overlaps, mut own_port, mut is_running, mut is_port_used) =
-        (Vec::new(), None, false, false);
+pub(crate) fn check(
+    output: &str,
+    range: OverlayRange,
+    options: &OverlayOptions,
+) -> Vec<OverlayProblem> {
+    let (mut problems, port, has_port) =
+        (Vec::new(), options.needed_port(), has_port(output, options));
+    let (mut overlaps, mut is_port_used) = (Vec::new(), false);
     for line in output.lines() {
         let words: Vec<&str> = line.split_whitespace().collect();
         match words[..] {
@@ -40,12 +73,8 @@ pub(crate) fn check(output: &str, range: OverlayRange, port: u16) -> Vec<Overlay
                 overlaps.extend(found.map(|net| format!("container network {name} ({net})")));
             }
             ["route", ..] => match route(&words) {
-                Some((found, VXLAN_INTERFACE)) => {
-                    is_running = true;
-                    if words.contains(&"link") && !range.net().contains(&found) {
-                        problems.push(OverlayProblem::OtherRange { found, wanted: range });
-                    }
-                }
+                Some((found, VXLAN_INTERFACE | WIREGUARD_INTERFACE)) => { let is_other = words.contains(&"link") && !range.net().contains(&found);
+problems.extend(is_other.then_some(OverlayProblem::OtherRange { found, wanted: range })); }
                 Some((to, device))
                     if device != BRIDGE_INTERFACE && range.conflicts_with_route(to) =>
                 {
@@ -57,15 +86,26 @@ pub(crate) fn check(output: &str, range: OverlayRange, port: u16) -> Vec<Overlay
                 overlaps.push(format!("name server {address}"));
             }
             ["udp", _, local, ..] => is_port_used |= local.ends_with(&format!(":{port:04X}")),
-            ["port:", number] => own_port = number.parse().ok(),
+            ["no-wireguard"] => problems.push(OverlayProblem::NoWireGuard),
+            ["closed", family, table, chain] if !has_port => {
+                let chain = [family, table, chain].map(shell_word).join(" ");
+                let command = format!(
+                    "nft insert rule {chain} iifname {{ {WIREGUARD_INTERFACE}, {BRIDGE_INTERFACE} }} accept"
+                );
+                problems.push(OverlayProblem::ClosedChain { command });
+            }
             _ => {}
         }
     }
     // One network has several routes, so only the first overlap is reported.
     problems
         .extend(overlaps.into_iter().next().map(|what| OverlayProblem::Overlap { range, what }));
-    if is_port_used && !(is_running && own_port == Some(port)) {
-        problems.push(OverlayProblem::PortInUse(port));
+    if is_port_used && !has_port {
+        problems.push(if options.is_encrypted {
+            OverlayProblem::TunnelPortInUse(port)
+        } else {
+            OverlayProblem::PortInUse(port)
+        });
     }
     problems
 }
@@ -99,7 +139,8 @@ mod tests {
         port: 4789\n";
 
     fn problems(lines: &str, range: &str) -> String {
-        let problems = check(&format!("{FREE}{lines}"), range.parse().unwrap(), 4789);
+        let problems =
+            check(&format!("{FREE}{lines}"), range.parse().unwrap(), &OverlayOptions::default());
         problems.iter().map(|problem| format!("{problem}\n")).collect()
     }
 
@@ -131,7 +172,7 @@ mod tests {
     proptest! {
         #[test]
         fn any_output_is_read(output in "((route|udp|network|port:|dev|10.32.0.1/?[0-9]?|.)[ \n]){0,30}") {
-            let problems = check(&output, "10.32.0.0/12".parse().unwrap(), 4789);
+            let problems = check(&output, "10.32.0.0/12".parse().unwrap(), &OverlayOptions::default());
             prop_assert!(problems.len() <= 1, "{problems:?}");
         }
     }

@@ -80,6 +80,7 @@ impl ClusterSpec {
             balancers,
             overlay: overlay.is_on().then_some(overlay.range),
             expose: privacy.expose,
+            guards_host_ports: privacy.guards_host_ports,
             trusted_networks: privacy.trusted_networks.clone(),
             is_local: false,
         }

@@ -8,6 +8,8 @@ use serde::Serialize;
 use std::net::Ipv4Addr;
 
 const SWITCH: &str = "mesoform_overlay";
+const PORT: &str = "mesoform_overlay_port";
+const WIREGUARD_PORT: &str = "mesoform_wireguard_port";
 const RANGE: &str = "mesoform_overlay_range";
 /// The range of Weave Net.
 const DEFAULT_RANGE: Ipv4Net = Ipv4Net::new_assert(Ipv4Addr::new(10, 32, 0, 0), 12);
@@ -20,11 +22,23 @@ pub struct OverlayOptions {
     pub range: Ipv4Net,
     /// The UDP port of VXLAN (`mesoform_overlay_port`).
     pub port: u16,
+    /// `mesoform_overlay=encrypted`.
+    pub is_encrypted: bool,
+    /// `mesoform_wireguard_port` and `mesoform_wireguard_mtu`.
+    pub wireguard_port: u16,
+    pub wireguard_mtu: Option<u32>,
 }
 
 impl Default for OverlayOptions {
     fn default() -> Self {
-        Self { switch: None, range: DEFAULT_RANGE, port: 4789 }
+        Self {
+            switch: None,
+            range: DEFAULT_RANGE,
+            port: 4789,
+            is_encrypted: false,
+            wireguard_port: 5059,
+            wireguard_mtu: None,
+        }
     }
 }
 
@@ -32,12 +46,35 @@ impl OverlayOptions {
     pub fn is_on(&self) -> bool {
         self.switch == Some(true)
     }
+
+    /// The UDP port that must be open between the hosts.
+    pub fn needed_port(&self) -> u16 {
+        if self.is_encrypted { self.wireguard_port } else { self.port }
+    }
 }
 
 pub(super) fn read(reader: &mut Reader) -> OverlayOptions {
-    let switch = reader.switch(SWITCH);
-    let mut options = OverlayOptions { switch, ..OverlayOptions::default() };
-    reader.port("mesoform_overlay_port", &mut options.port);
+    let mut options = OverlayOptions::default();
+    if let Some(var) = reader.get(SWITCH) {
+        options.is_encrypted =
+            var.as_text().is_some_and(|it| it.trim().eq_ignore_ascii_case("encrypted"));
+        options.switch = options.is_encrypted.then_some(true).or(var.as_bool());
+        if options.switch.is_none() {
+            reader.report_invalid(SWITCH, var, "yes, no or encrypted");
+        }
+    }
+    reader.port(PORT, &mut options.port);
+    reader.port(WIREGUARD_PORT, &mut options.wireguard_port);
+    let mut mtu = 0;
+    reader.number("mesoform_wireguard_mtu", 1280..=9000, &mut mtu);
+    options.wireguard_mtu = u32::try_from(mtu).ok().filter(|it| *it > 0);
+    if options.is_encrypted && options.port == options.wireguard_port {
+        let (origin, cause) = (
+            reader.origin(&[WIREGUARD_PORT, PORT]),
+            format!("{PORT} and {WIREGUARD_PORT} are both {}", options.port),
+        );
+        reader.spec_errors.add(&origin, cause, "use different ports, since a switch needs both");
+    }
     if let Some(var) = reader.get(RANGE) {
         match var.as_text().unwrap_or_default().parse::<OverlayRange>() {
             Ok(range) => options.range = range.net(),

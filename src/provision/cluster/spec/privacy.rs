@@ -11,6 +11,8 @@ use serde::Serialize;
 pub struct PrivacyOptions {
     /// `mesoform_expose`.
     pub expose: Option<Expose>,
+    /// `mesoform_host_ports=cluster`.
+    pub guards_host_ports: bool,
     /// `mesoform_trusted_networks`.
     pub trusted_networks: Vec<IpNet>,
 }
@@ -21,5 +23,11 @@ pub(super) fn read(reader: &mut Reader) -> PrivacyOptions {
     reader.word("mesoform_expose", &[("all", all), ("labelled", labelled)], &mut expose);
     let networks =
         list(reader, "mesoform_trusted_networks", "192.0.2.0/24,2001:db8::7", parse_network);
-    PrivacyOptions { expose, trusted_networks: networks.unwrap_or_default() }
+    let mut guards_host_ports = false;
+    reader.word(
+        "mesoform_host_ports",
+        &[("open", false), ("cluster", true)],
+        &mut guards_host_ports,
+    );
+    PrivacyOptions { expose, guards_host_ports, trusted_networks: networks.unwrap_or_default() }
 }

@@ -64,6 +64,7 @@ const KNOWN_VARIABLES: &[&str] = &[
     "hetzner_type",
     "hetzner_url",
     "host_key_checking",
+    "host_ports",
     "http",
     "join_url",
     "leadership_ttl_ms",
@@ -89,6 +90,8 @@ const KNOWN_VARIABLES: &[&str] = &[
     "overlay",
     "overlay_port",
     "overlay_range",
+    "wireguard_mtu",
+    "wireguard_port",
     "package_manager",
     // Whether hosts serve the binary to other hosts.
     "pass_on",

@@ -54,6 +54,7 @@ pub fn open<'a>(draft: &mut Draft<'a>, ours: &mut Fields<'a>, ports: &[Port]) ->
     for (outer, inner, protocol) in &public {
         draft.parameter("publish", format!("{outer}:{inner}/{protocol}"));
     }
+    draft.label(mesoform_api::labels::OPEN_HOST_PORTS.name, "true");
     if in_file.is_none() {
         draft.label(LABEL, "true");
     }

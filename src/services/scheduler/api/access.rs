@@ -63,6 +63,10 @@ impl<'a> Access<'a> {
                 let networks: String = networks.map(|network| format!(", {network}")).collect();
                 format!("private: the cluster's hosts and containers{networks} ({reason})")
             }
+            None if app.privacy == Privacy::Guarded && !self.settings.is_local && !self.rules.has_password(app) => {
+                let clients = if exposure.is_restricted { "the networks of its labels" } else { "everyone" };
+                format!("{clients} at the balancers; its host ports answer only the cluster, unless it gets the label MESOFORM_OPEN_HOST_PORTS=true")
+            }
             None if app.privacy == Privacy::Guarded && !self.settings.is_local => {
                 let others = if exposure.needs_password { "" } else { ", and everyone at routes without one" };
                 format!("clients with the password at the balancers{others}; its host ports answer only the cluster")
@@ -122,6 +126,7 @@ impl<'a> Access<'a> {
             return None;
         }
         let place = match urls.first() {
+            Some(url) if self.app(after).privacy == Privacy::Guarded => url.clone(),
             Some(url) => format!("{url} and at its host ports"),
             None if self.settings.is_local => return None,
             None => "its host ports".to_owned(),
@@ -134,8 +139,9 @@ impl<'a> Access<'a> {
 
     fn sign_of_mistake(&self, definition: &AppDefinition) -> Option<&'static str> {
         let app = self.rules.apply(definition.published());
-        if app.privacy != Privacy::Public || app.ports.is_empty() || self.rules.asks_for_route(&app)
-        {
+        let is_open = app.privacy == Privacy::Public
+            || app.privacy == Privacy::Guarded && !self.rules.has_password(&app);
+        if !is_open || app.ports.is_empty() || self.rules.asks_for_route(&app) {
             return None;
         }
         let checks = &definition.health_checks;

@@ -31,7 +31,14 @@ pub async fn serve(
         let mut all = of_all(&reader.view().state, &settings);
         let is_labelled = settings.expose == Some(Expose::Labelled);
         let Some(id) = id else {
-            return reply::answer(ListAddresses, AddressList { apps: all, is_labelled });
+            return reply::answer(
+                ListAddresses,
+                AddressList {
+                    apps: all,
+                    is_labelled,
+                    guards_host_ports: settings.guards_host_ports,
+                },
+            );
         };
         match all.remove(id.as_str()) {
             Some(addresses) => reply::answer(ShowAddresses, addresses),

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
 /// The range of automatic service ports. Marathon's default.
-const AUTOMATIC_PORTS: RangeInclusive<u16> = 10_000..=20_000;
+const AUTOMATIC_PORTS: RangeInclusive<u16> = mesoform_endpoints::Port::AUTOMATIC;
 
 /// A set of ports as a bitmap, which is small enough to copy for each change.
 #[derive(Debug, Clone)]

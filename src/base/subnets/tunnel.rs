@@ -1,0 +1,88 @@
+//! What the hosts of an encrypted network tell each other, and the operator.
+
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
+use std::fmt;
+use std::net::IpAddr;
+
+/// A host's end of its WireGuard tunnels.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Tunnel {
+    pub key: PublicKey,
+    pub port: u16,
+    pub app_ports: AppPorts,
+    /// The IPv6 addresses of a host whose own is IPv4. Clients that look up its name would prefer them.
+    pub other_addresses: BTreeSet<IpAddr>,
+    /// False: the host has switched back, and keeps its tunnels only for the hosts that have not.
+    pub is_required: bool,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(try_from = "String", into = "String")]
+pub struct PublicKey(pub [u8; 32]);
+
+impl TryFrom<String> for PublicKey {
+    type Error = hex::FromHexError;
+
+    fn try_from(text: String) -> Result<Self, Self::Error> {
+        hex::FromHex::from_hex(text).map(Self)
+    }
+}
+
+impl From<PublicKey> for String {
+    fn from(key: PublicKey) -> Self {
+        hex::encode(key.0)
+    }
+}
+
+/// The ports at a host's address that other hosts reach through the tunnel, as ranges from first to last.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AppPorts {
+    pub tcp: Vec<(u16, u16)>,
+    pub udp: Vec<(u16, u16)>,
+}
+
+impl AppPorts {
+    pub fn without(self, port: u16) -> Self {
+        let split = |(first, last): (u16, u16)| {
+            let below = (first < port).then(|| (first, last.min(port - 1)));
+            below.into_iter().chain((port < last).then(|| (first.max(port + 1), last)))
+        };
+        let [tcp, udp] = [self.tcp, self.udp].map(|all| all.into_iter().flat_map(split).collect());
+        Self { tcp, udp }
+    }
+}
+
+/// The peers of a host that lack a working tunnel. The service appends them to its status text.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct TunnelStatus {
+    /// They are down, or their tunnel is.
+    pub silent: Vec<String>,
+    /// They still use VXLAN, since the switch has not finished.
+    pub plain: Vec<String>,
+}
+
+impl TunnelStatus {
+    const TITLES: [&str; 2] = ["no answer from ", "not yet encrypted to "];
+    /// systemd ignores messages above 4 KiB.
+    const MAX_NAMES: usize = 20;
+
+    pub fn parse(status: &str) -> Self {
+        let [silent, plain] = Self::TITLES.map(|title| {
+            let lists = status.split("; ").filter_map(|part| part.strip_prefix(title));
+            lists.flat_map(|list| list.split(", ")).map(str::to_owned).collect()
+        });
+        Self { silent, plain }
+    }
+}
+
+impl fmt::Display for TunnelStatus {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        for (title, names) in Self::TITLES.into_iter().zip([&self.silent, &self.plain]) {
+            if let Some(first) = names.chunks(Self::MAX_NAMES).next() {
+                write!(f, "; {title}{}", first.join(", "))?;
+            }
+        }
+        Ok(())
+    }
+}
