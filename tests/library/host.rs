@@ -102,6 +102,23 @@ impl Host {
         self.run("dpkg -i --force-unsafe-io /var/keepalived/*.deb").expect_success();
     }
 
+    /// Starts wireguard-go for the overlay network. The host also gets `wg`, `nft` and `iperf3`.
+    pub fn install_wireguard(&self) {
+        let mut copy = Command::new("rsync");
+        copy.args(["-rlE", "--ignore-existing"])
+            .arg(crate::base::output_path("tests/rig/wireguard", &[]).join(""))
+            .arg(self.root());
+        run(&mut copy, COMMAND_TIMEOUT).expect_success();
+        self.run("systemctl enable --now wireguard-go").expect_success();
+    }
+
+    /// Cuts the power, and boots with a new disk. Only for hosts without a container engine.
+    pub fn reinstall(&self) {
+        self.kill();
+        self.replace_disk();
+        self.boot();
+    }
+
     /// Copies Debian's PostgreSQL to `/opt/postgres`, which has the folders `bin` and `libraries`.
     pub fn install_postgres(&self) {
         self.install_database("postgres");

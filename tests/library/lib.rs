@@ -46,6 +46,7 @@ mod terminal;
 mod unbooted_host;
 mod voter_disk;
 mod wait;
+mod wire;
 
 pub use ansible::Ansible;
 pub use app::App;
@@ -72,3 +73,4 @@ pub use service::Service;
 pub use task::Task;
 pub use terminal::Terminal;
 pub use wait::{eventually, pause_after};
+pub use wire::Wire;

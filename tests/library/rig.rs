@@ -195,6 +195,12 @@ impl Rig {
         self.host_on(&base::output_path("tests/rig/uml", &[]), name).boot_with_own_kernel()
     }
 
+    /// Boots a host with Debian's kernel under QEMU. Use [`Host::ssh`] instead of [`Host::run`].
+    pub fn emulated_host(&self, name: &str) -> Host {
+        let script = "tests/rig/emulated";
+        self.host_on(&base::output_path(script, &[]), name).boot_by(script)
+    }
+
     /// Creates several hosts with Docker and boots them in parallel.
     #[track_caller]
     pub fn docker_hosts<const N: usize>(&self, names: [&str; N]) -> [Host; N] {

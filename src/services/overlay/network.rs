@@ -11,6 +11,7 @@ use nix::errno::Errno;
 use rtnetlink::sys::protocols::NETLINK_NETFILTER;
 use rtnetlink::sys::{AsyncSocket as _, AsyncSocketExt as _, TokioSocket};
 use rtnetlink::{Handle, LinkUnspec};
+use std::collections::BTreeSet;
 use std::io;
 
 /// `NFNLGRP_NFTABLES`: the group that gets all changes of the packet filter.
@@ -51,8 +52,7 @@ impl Network {
             false => None,
         };
         // The filter is in place before an interface opens its port, and also if WireGuard fails.
-        self.write_filter(filter::table(topology), topology.is_encrypted())
-            .map_err(OverlayError::Filter)?;
+        self.write_filter(topology).map_err(OverlayError::Filter)?;
         self.is_range_free = true;
         let mut interfaces =
             Interfaces { vxlan: link.as_ref().map(|it| it.header.index), wireguard: None };
@@ -78,13 +78,18 @@ impl Network {
         }
     }
 
-    fn write_filter(&mut self, table: Table, is_protected: bool) -> io::Result<()> {
+    fn write_filter(&mut self, topology: &Topology) -> io::Result<()> {
+        let table = filter::table(topology);
         let kernel = self.nftables.take().map_or_else(Connection::open, Ok)?;
         if self.filter.as_ref() != Some(&table) || !kernel.is_complete(&table) {
-            if is_protected {
-                kernel.write_protected(&table)?
+            if topology.is_encrypted() {
+                kernel.write_protected(&table)?;
+                // A flow of UDP may never end, and would keep its plain path. Not all kernels can list them.
+                let peers =
+                    BTreeSet::from_iter(topology.encrypted_peers().map(|(_, peer)| peer.address));
+                let _ = kernel.forget_udp_flows(|_, target| peers.contains(&target.into()));
             } else {
-                kernel.write(&table)?
+                kernel.write(&table)?;
             }
             self.filter = Some(table);
         }
