@@ -5,7 +5,7 @@ use std::time::Duration;
 const MAX_CONNECTIONS: usize = 50_000;
 const MAX_THREADS: usize = 16;
 
-/// The limits and time-outs of a balancer. `docs/apps/load-balancer.md` lists the defaults.
+/// The limits and time-outs of a balancer. `docs/reference/balancer-requests.md` lists the defaults.
 #[derive(Debug, Clone)]
 pub struct Limits {
     pub threads: usize,
