@@ -109,6 +109,9 @@ fn as_command_line(text: &str) -> Option<String> {
     const PROGRAMS: [&str; 4] =
         ["mesoform ", "/opt/mesoform/bin/mesoform ", "cargo run -- ", "cargo run --release -- "];
     let text = text.split(" #").next().unwrap_or(text).trim();
+    // The command may end a pipe, also within a loop.
+    let piped = text.find("| mesoform ").and_then(|at| text[at + 2..].split(';').next());
+    let text = piped.unwrap_or(text);
     let args = PROGRAMS.iter().find_map(|program| text.strip_prefix(program))?;
     // A quoted argument stays one word.
     let parts = args.split('\'').enumerate();

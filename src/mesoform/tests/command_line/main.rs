@@ -20,6 +20,7 @@ mod input;
 mod joining;
 mod kit;
 mod local_cluster;
+mod manual;
 mod messages;
 mod moving;
 mod passing_on;
