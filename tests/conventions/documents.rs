@@ -2,7 +2,8 @@
 
 use super::markdown::Document;
 use super::repository;
-use std::path::Path;
+use super::variables::constants;
+use std::path::{Path, PathBuf};
 
 /// The documents that are checked in addition to the pages below `docs/`.
 const DOCUMENTS: [&str; 6] = [
@@ -48,15 +49,60 @@ fn links_are_valid() {
     assert!(broken.is_empty(), "these links are broken:\n{}", broken.join("\n"));
 }
 
-/// The deb and rpm packages need all pages, since the pages link to each other.
+/// A link to a folder needs all files in it.
 #[test]
-fn packages_contain_all_pages() {
-    let manifest = std::fs::read_to_string(repository().join("src/mesoform/Cargo.toml")).unwrap();
-    for folder in MANUAL.into_iter().chain([DESIGN]) {
-        // `*` does not match files in subfolders.
-        let pages = format!("\"../../{folder}/*\"");
-        assert_eq!(manifest.matches(&pages).count(), 2, "the deb and rpm packages need {pages}");
+fn links_of_the_packaged_manual_are_valid() {
+    let manifest = Document::read("src/mesoform/Cargo.toml").text;
+    let (deb, rpm) = manifest.split_once("[package.metadata.generate-rpm]").unwrap();
+    let lists = ["DOC_FILES", "DOC_FOLDERS"].into_iter();
+    let names = lists.flat_map(|list| constants("src/provision/artifact/bundle/archive.rs", list));
+    let archive: Vec<PathBuf> = names.flat_map(|name| files_at(&repository().join(name))).collect();
+    let mut broken = Vec::new();
+    for (package, files) in [("archive", archive), ("deb", assets(deb)), ("rpm", assets(rpm))] {
+        assert!(files.iter().any(|file| file.ends_with("docs/README.md")), "{package}");
+        for page in files.iter().filter(|file| file.extension().is_some_and(|end| end == "md")) {
+            for link in Document::read(page).links() {
+                if link.starts_with('#') || link.contains("://") {
+                    continue;
+                }
+                let target = page.parent().unwrap().join(link.split('#').next().unwrap());
+                if !target.exists() || !files_at(&target).iter().all(|file| files.contains(file)) {
+                    broken.push(format!("{package}: {}: {link}", page.display()));
+                }
+            }
+        }
     }
+    assert!(broken.is_empty(), "the packages lack these targets:\n{}", broken.join("\n"));
+}
+
+/// The files that a package's part of the manifest installs as the manual, at their paths in the repository.
+fn assets(manifest: &str) -> Vec<PathBuf> {
+    let mut files = Vec::new();
+    for line in manifest.lines().filter(|line| line.contains("usr/share/doc/")) {
+        let source = Path::new(line.split('"').nth(1).unwrap().trim_start_matches("../../"));
+        let folder = source.parent().unwrap();
+        assert!(line.contains(&format!("doc/mesoform/{}", folder.display())), "{line}");
+        let Some((_, suffix)) = source.to_str().unwrap().split_once('*') else {
+            files.extend(files_at(&repository().join(source)));
+            continue;
+        };
+        // `*` does not match files in subfolders.
+        let folder = repository().join(folder).canonicalize().unwrap();
+        files.extend(files_at(&folder).into_iter().filter(|file| {
+            file.parent() == Some(folder.as_path()) && file.to_string_lossy().ends_with(suffix)
+        }));
+    }
+    files
+}
+
+/// The canonical path of a file, or those of all files below a folder that are not hidden.
+fn files_at(path: &Path) -> Vec<PathBuf> {
+    if !path.is_dir() {
+        return vec![path.canonicalize().unwrap()];
+    }
+    let entries = path.read_dir().unwrap().map(Result::unwrap);
+    let visible = entries.filter(|entry| !entry.file_name().to_string_lossy().starts_with('.'));
+    visible.flat_map(|entry| files_at(&entry.path())).collect()
 }
 
 fn broken_links(document: &Document) -> Vec<String> {

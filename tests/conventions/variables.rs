@@ -64,7 +64,7 @@ fn listed(prefix: &str) -> BTreeSet<String> {
 }
 
 /// The strings of a constant array in a source file.
-fn constants(file: &str, name: &str) -> BTreeSet<String> {
+pub fn constants(file: &str, name: &str) -> BTreeSet<String> {
     let source = std::fs::read_to_string(repository().join(file)).unwrap();
     let list = source.split_once(&format!("const {name}: &[&str] = &["));
     let (_, list) = list.unwrap_or_else(|| panic!("{file} has no list {name}"));

@@ -7,8 +7,17 @@ use std::path::Path;
 use tar::{Builder, EntryType, Header};
 
 /// Files in every release, in addition to those in the folders [`DOC_FOLDERS`].
-const TOP_LEVEL_FILES: [&str; 4] = ["README.md", "CHANGELOG.md", "LICENSE-APACHE", "LICENSE-MIT"];
-const DOC_FOLDERS: [&str; 4] = ["docs", "examples", "playbooks", "templates"];
+const DOC_FILES: &[&str] = &[
+    "README.md",
+    "ARCHITECTURE.md",
+    "CHANGELOG.md",
+    "CONTRIBUTING.md",
+    "LICENSE-APACHE",
+    "LICENSE-MIT",
+    "benches/README.md",
+    "tests/README.md",
+];
+const DOC_FOLDERS: &[&str] = &["docs", "examples", "playbooks", "templates"];
 
 /// Returns a gzipped tar archive with the folder `name`, which contains the binary and the
 /// documentation. Files have no mtime or owner, so that the archive is reproducible.
@@ -25,7 +34,7 @@ pub(super) fn create(
     };
     add("mesoform", binary, 0o755)?;
     add("mesoform.cdx.json", sbom.as_bytes(), 0o644)?;
-    for file in TOP_LEVEL_FILES {
+    for &file in DOC_FILES {
         add(file, &read(&root.join(file))?, 0o644)?;
     }
     for page in doc_pages(root)? {
@@ -41,7 +50,7 @@ pub(super) fn create(
 /// The pages of the documentation and the files that they use, sorted for reproducible archives.
 fn doc_pages(root: &Path) -> Result<Vec<String>> {
     let mut pages = Vec::new();
-    let mut folders = Vec::from(DOC_FOLDERS.map(str::to_owned));
+    let mut folders: Vec<String> = DOC_FOLDERS.iter().copied().map(str::to_owned).collect();
     while let Some(folder) = folders.pop() {
         let path = root.join(&folder);
         let entries = std::fs::read_dir(&path).and_then(Iterator::collect::<io::Result<Vec<_>>>);
