@@ -45,6 +45,43 @@ fn microscaling() {
     shown.expect_output("0 → 1").expect_output("1 → 0");
 }
 
+/// Python's server has a listen queue of 5, and answers one request at a time.
+const SERIAL_SERVER: &str = "
+import http.server, os, time
+class Handler(http.server.SimpleHTTPRequestHandler):
+    def do_POST(self):
+        self.rfile.read(int(self.headers['Content-Length']))
+        time.sleep(0.02)
+        self.send_response(204)
+        self.end_headers()
+http.server.HTTPServer(('', int(os.environ['PORT0'])), Handler).serve_forever()
+";
+
+#[test]
+fn burst_fits_a_short_listen_queue_long() {
+    let Some(rig) = Rig::new("burst_from_zero") else { return };
+    let user = User::new(&rig);
+    let mut up = user.start_local_cluster("");
+    up.expect_up();
+    for (name, checks) in [("checked", json!([{ "path": "/" }])), ("unchecked", json!([]))] {
+        let app = json!({
+            "id": name, "args": ["/usr/bin/python3", "-c", SERIAL_SERVER], "cpus": 0.1, "mem": 64, "instances": 0,
+            "healthChecks": checks, "labels": labels("requests", "1000", &[("MIN", "0")]),
+        });
+        rig.http(&Request::new("POST", APPS).body(&app.to_string())).expect_status(201);
+        let burst = format!(
+            r"-s -m 90 -Z --parallel-immediate --parallel-max 200 -d x -o /dev/null -w %{{http_code}}\n http://{name}.localhost:8088/[1-200]"
+        );
+        let mut codes = String::new();
+        let took = eventually("the balancer knows the app", TIMEOUT, || {
+            codes = rig.run("curl", &Vec::from_iter(burst.split(' '))).stdout;
+            !codes.contains("404")
+        });
+        rig.log(&format!("{name}: {took:.1?}"));
+        assert_eq!(codes.matches("204").count(), 200);
+    }
+}
+
 #[test]
 fn microscaling_starts_its_own_cluster_long() {
     let Some(rig) = Rig::new("microscaling_alone") else { return };

@@ -39,6 +39,10 @@ impl<'a> Attempts<'a> {
         }
     }
 
+    pub fn may_be_held(&self) -> bool {
+        self.route.backend.options.hold.is_some()
+    }
+
     /// The next member, or the reason for the last failure. A request may wait here.
     pub async fn next(&mut self) -> Result<Lease, Refusal> {
         let Route { backend, fallbacks } = self.route;

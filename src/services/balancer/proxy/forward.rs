@@ -204,13 +204,14 @@ impl<'a> Delivery<'a> {
         loop {
             let lease = attempts.next().await?;
             let member = entry.member.insert(lease.member().clone());
-            let (mut upstream, origin) = match self.connection_to(member).await {
-                Ok(found) => found,
-                Err(error) => {
-                    attempts.eject(member, &error);
-                    continue;
-                }
-            };
+            let (mut upstream, origin) =
+                match self.connection_to(member, attempts.may_be_held()).await {
+                    Ok(found) => found,
+                    Err(error) => {
+                        attempts.eject(member, &error);
+                        continue;
+                    }
+                };
             member.record_request();
             let response = upstream.send(self.request(head, take(&mut body)), self.may_fill_window);
             let mut error = match self.within_timeout(pin!(response)).await? {
@@ -263,7 +264,11 @@ impl<'a> Delivery<'a> {
         request
     }
 
-    async fn connection_to(&self, member: &Arc<Member>) -> io::Result<(Upstream, Origin)> {
+    async fn connection_to(
+        &self,
+        member: &Arc<Member>,
+        may_be_held: bool,
+    ) -> io::Result<(Upstream, Origin)> {
         if let Some(private) =
             self.client.private_connections.take(member, self.sender, self.protocol)
             && let Some(upstream) = Box::pin(private.when_ready()).await
@@ -274,7 +279,7 @@ impl<'a> Delivery<'a> {
             return Ok((upstream, Origin::Idle));
         }
         let new =
-            Upstream::connect(member.address, self.protocol, self.client.state.limits.connect);
+            Upstream::connect(member, self.protocol, self.client.state.limits.connect, may_be_held);
         Ok((Box::pin(new).await?, Origin::New))
     }
 

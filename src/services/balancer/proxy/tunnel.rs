@@ -77,7 +77,7 @@ async fn connect_and_copy(
     loop {
         let lease = attempts.next().await?;
         let member = entry.member.insert(lease.member().clone());
-        match upstream::connect(member.address, limits.connect).await {
+        match upstream::connect(member, limits.connect, attempts.may_be_held()).await {
             Ok(instance) => {
                 member.record_success();
                 (entry.wait, entry.cause) = (Some(entry.began.elapsed()), None);

@@ -5,14 +5,13 @@ use super::client::OpenRequest;
 use super::idle;
 use super::instance_stream::InstanceStream;
 use super::request_body::{RequestBody, Upload};
-use crate::routing::Lease;
+use crate::routing::{Lease, Member};
 use futures::future::Either;
 use http::{Request, Response};
 use hyper::body::Incoming;
 use hyper::client::conn::{TrySendError, http1, http2};
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use std::io;
-use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
@@ -23,6 +22,8 @@ use tokio::time::timeout;
 const MAX_BUFFER: usize = 128 << 10;
 /// What the balancer holds for a gRPC client that does not read.
 const HTTP2_WINDOW: u32 = 512 << 10;
+/// The kernel would wait a second before it repeats a handshake that a full listen queue has dropped.
+const FIRST_HANDSHAKE_TIME: Duration = Duration::from_millis(40);
 /// How long hyper may take to notice that an exchange has ended.
 const READY_TIME: Duration = Duration::from_secs(1);
 
@@ -59,12 +60,16 @@ pub(super) struct Loan {
 
 impl Upstream {
     pub async fn connect(
-        address: SocketAddr,
+        member: &Member,
         protocol: Protocol,
         limit: Duration,
+        may_be_held: bool,
     ) -> io::Result<Self> {
         let may_fill_window = Arc::<AtomicBool>::default();
-        let stream = InstanceStream::new(connect(address, limit).await?, may_fill_window.clone());
+        let stream = InstanceStream::new(
+            connect(member, limit, may_be_held).await?,
+            may_fill_window.clone(),
+        );
         if protocol != Protocol::Upgrade {
             stream.probe_host()?;
         }
@@ -140,8 +145,28 @@ impl Loan {
     }
 }
 
-pub(super) async fn connect(address: SocketAddr, limit: Duration) -> io::Result<TcpStream> {
-    let stream = timeout(limit, TcpStream::connect(address)).await??;
+/// `may_be_held`: the app starts from zero, so a new instance gets all waiting requests at once.
+pub(super) async fn connect(
+    member: &Member,
+    limit: Duration,
+    may_be_held: bool,
+) -> io::Result<TcpStream> {
+    let stream = match may_be_held && member.is_new() {
+        true => timeout(limit, connect_in_turn(member)).await??,
+        false => timeout(limit, TcpStream::connect(member.address)).await??,
+    };
     stream.set_nodelay(true)?;
     Ok(stream)
+}
+
+/// A kernel answers more simultaneous handshakes than its listen queue holds. The surplus connections look open, and so get
+/// their request, but stall or break. A single handshake succeeds only if the queue has room.
+async fn connect_in_turn(member: &Member) -> io::Result<TcpStream> {
+    let (_turn, mut patience) = (member.handshake.lock().await, FIRST_HANDSHAKE_TIME);
+    loop {
+        match timeout(patience, TcpStream::connect(member.address)).await {
+            Ok(result) => return result,
+            Err(_) => patience *= 2,
+        }
+    }
 }

@@ -37,6 +37,8 @@ pub(crate) struct Member {
     unanswered: AtomicU32,
     /// When the last of them was sent, if there are more than usual.
     last_unanswered_at: AtomicU64,
+    /// Locked during a handshake, while the member takes the requests that were held.
+    pub handshake: tokio::sync::Mutex<()>,
 }
 
 /// Counts as a request in flight to a member until it is dropped.
@@ -60,6 +62,7 @@ impl Member {
             recovered_at: AtomicU64::new(0),
             unanswered: AtomicU32::new(0),
             last_unanswered_at: AtomicU64::new(0),
+            handshake: tokio::sync::Mutex::default(),
         }
     }
 
@@ -83,8 +86,12 @@ impl Member {
         self.is_retired.load(SeqCst)
     }
 
+    pub fn is_new(&self) -> bool {
+        self.added.elapsed() < START_TIME
+    }
+
     pub fn may_be_starting(&self) -> bool {
-        self.is_unproven.load(Relaxed) && self.added.elapsed() < START_TIME
+        self.is_unproven.load(Relaxed) && self.is_new()
     }
 
     pub fn is_ejected(&self) -> bool {
