@@ -1,5 +1,6 @@
 #!/bin/bash
-# Loads the output of dump.sh into a new database. Only if that succeeds, it takes the place of `app`.
+# Loads the output of dump.sh into the database `app_restored`. It leaves `app` alone, since an import also follows
+# the loss of the host of pg/admin, when `app` is intact.
 set -euo pipefail
 sql() { psql --quiet --output=/dev/null -v ON_ERROR_STOP=1 "$@"; }
 
@@ -19,14 +20,4 @@ sql -c 'CREATE DATABASE app_loading OWNER app TEMPLATE template0'
 awk '{ print } $0 == "-- PostgreSQL database dump complete" { complete = 1 }
     END { if (!complete) { print "the dump is incomplete" >"/dev/stderr"; exit 1 } }' | sql app_loading
 sql -c ANALYZE app_loading
-
-sql -v "old=app_until_$(date -u +%Y%m%d_%H%M%S)" <<'SQL' || { sql -c 'ALTER DATABASE app ALLOW_CONNECTIONS true'; exit 1; }
-SELECT 'CREATE DATABASE app' WHERE NOT EXISTS (SELECT FROM pg_database WHERE datname = 'app') \gexec
-ALTER DATABASE app ALLOW_CONNECTIONS false;
-SELECT pg_terminate_backend(pid, 10000) FROM pg_stat_activity WHERE datname = 'app';
-BEGIN;
-ALTER DATABASE app RENAME TO :"old";
-ALTER DATABASE :"old" ALLOW_CONNECTIONS true;
-ALTER DATABASE app_loading RENAME TO app;
-COMMIT;
-SQL
+sql -c 'DROP DATABASE IF EXISTS app_restored (FORCE)' -c 'ALTER DATABASE app_loading RENAME TO app_restored'
