@@ -140,6 +140,8 @@ fn running_cluster_switches_to_wireguard_and_back() {
         hosts.iter().all(|it| !it.run("ip route; iptables -S").has_output("mesoform-wg"))
     });
     paths.expect(true);
+    with("encrypted").up().expect_success();
+    paths.expect(false);
     assert_eq!(tasks(), before);
 }
 

@@ -5,6 +5,7 @@ mod kernel;
 mod userspace;
 
 use crate::error::{OverlayError, Result};
+use crate::key::PrivateKey;
 use crate::netlink::{self, has_errno, request};
 use crate::topology::{Encryption, IPV6_GATEWAYS_PREFIX, Peer, Topology};
 use control::{Change, PeerSettings, State, Traffic};
@@ -134,6 +135,8 @@ pub async fn remove(kernel: &Handle) -> Result<()> {
     // The operator's program would end with its interface.
     if netlink::is_up(&link) {
         read()?.peers.into_keys().try_for_each(|key| write(&Change::RemovePeer(key)))?;
+        // wireguard-go may keep its socket while the interface is down.
+        write(&Change::Device { key: PrivateKey::random(), port: 0 })?;
         request(
             action,
             kernel.link().set(LinkUnspec::new_with_index(index).down().build()).execute(),
