@@ -28,18 +28,19 @@ fn guide_leads_from_three_hosts_to_an_app() {
 
     guide.follow("1. Start the cluster");
     rig.mesoform(&["image", "push", "postgres:17"]).expect_success();
-    guide.follow("2. Start the database");
+    guide.follow("2. Store the password");
     guide.follow("3. Deploy your app");
     shell(rig, "curl -si http://shop.example.com").expect_output("location: https://shop.");
-    rig.mesoform(&["app", "show", "db"]).expect_output("private: ");
+    rig.mesoform(&["app", "show", "shop/db"]).expect_output("private: ");
     assert_eq!(get("tea").text(), "tea");
 
     guide.follow("4. Back it up");
     assert_eq!(get("milk").text(), "tea\nmilk");
-    guide.follow("5. Try a restore");
+    let import = PAGE.split('`').find(|it| it.starts_with("mesoform volume import")).unwrap();
+    shell(rig, import).expect_success();
     eventually("the app has the rows of the backup", TIMEOUT, || get("").text() == "tea");
 
-    guide.follow("6. Get alerts");
+    guide.follow("5. Get alerts");
     hosts[2].run("systemctl stop 'mesoform-balancer*'").expect_success();
     eventually("the chat names the problem", TIMEOUT, || {
         let messages = fs::read_to_string(rig.dir().join("chat/messages")).unwrap();
@@ -112,7 +113,11 @@ fn shell(rig: &Rig, script: &str) -> Run {
 /// Gives the operator a Docker with the image `postgres:17`, and the folder `shop/`.
 fn prepare_engine(rig: &Rig, laptop: &Host) {
     let _registry = rig.start_registry();
-    let copy = format!("cd '{FILES}' && cp -r shop postgres '{}'", laptop.root().display());
+    let copy = format!(
+        "cd '{FILES}' && cp -r postgres '{}' && cp -r shop '{}'",
+        laptop.root().display(),
+        rig.dir().display()
+    );
     shell(rig, &copy).expect_success();
     laptop.install_postgres();
     laptop.run(BUILD_BASE).expect_success();

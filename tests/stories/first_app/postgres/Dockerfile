@@ -2,5 +2,6 @@
 FROM base
 COPY start /
 RUN mkdir -p /var/run/postgresql && chown app /var/run/postgresql
+ENV PGDATA=/var/lib/postgresql/data
 STOPSIGNAL SIGINT
 CMD ["/start"]

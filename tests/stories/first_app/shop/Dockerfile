@@ -1,3 +1,4 @@
 FROM base
 COPY index.cgi /www/cgi-bin/
+COPY migrate ./
 CMD ["httpd", "-f", "-p", "8000", "-h", "/www"]
