@@ -6,6 +6,7 @@ declare namespace Api {
   type AddressList = {
     apps: Record<string, Addresses>;
     is_labelled: boolean;
+    guards_host_ports?: boolean;
   };
   type Addresses = {
     urls: Array<string>;
