@@ -28,6 +28,10 @@ pub const CLAIM_WAIT: Duration = Duration::from_secs(20);
 pub const VXLAN_INTERFACE: &str = "mesoform-vxlan";
 /// Takes its place in an encrypted network.
 pub const WIREGUARD_INTERFACE: &str = "mesoform-wg";
+/// The overlay service lists the subnets and addresses of its encrypted peers here, as a JSON object.
+pub const TUNNELS_FILE: &str = "/run/mesoform/overlay/tunnels.json";
+/// The port of the discard protocol. Hosts refuse it at their gateway address, which shows that a tunnel works.
+pub const PROBE_PORT: u16 = 9;
 /// The bridge of [`ENGINE_NETWORK`].
 pub const BRIDGE_INTERFACE: &str = "mesoform0";
 /// The network of Docker or Podman that has the host's subnet.

@@ -10,6 +10,7 @@ mod port_probes;
 mod probes;
 mod status_notifier;
 pub(crate) mod surveys;
+mod tunnels;
 
 use crate::SchedulerError;
 use crate::api::{self, ApiServer, Candidate, ConsensusCheck, Proxy, Role, Standby, Streams};

@@ -1,6 +1,6 @@
 //! Runs the scheduler's health checks and readiness checks.
 
-use super::port_probes;
+use super::{port_probes, tunnels};
 use crate::core::{Check, Input, Probe, ProbeResult, ReadinessProbeResult, ReadinessResponse};
 use crate::model::{HealthCheck, HealthProtocol, ReadinessCheck, ReadinessProtocol};
 use futures::StreamExt;
@@ -9,7 +9,7 @@ use mesoform_health::{Page, read_page};
 use std::net::SocketAddr;
 use std::time::Duration;
 use tokio::sync::mpsc;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 use tokio_util::sync::CancellationToken;
 
 /// Minimum timeout of a check, even if the definition has a shorter one.
@@ -50,9 +50,19 @@ async fn check(probe: Probe) -> Input {
             let limit = Duration::from_secs(u64::from(check.timeout_seconds)).max(MIN_TIMEOUT);
             let result = match resolve(&probe, check.port_index.unwrap_or(0), limit).await {
                 Ok(address) => {
-                    health_probe(check, probe.host_header.as_ref().unwrap_or(&probe.host), address)
-                        .run(limit)
-                        .await
+                    let started = Instant::now();
+                    let result = health_probe(
+                        check,
+                        probe.host_header.as_ref().unwrap_or(&probe.host),
+                        address,
+                    )
+                    .run(limit)
+                    .await;
+                    if started.elapsed() >= limit && tunnels::is_cut_off(address.ip()).await {
+                        None
+                    } else {
+                        result
+                    }
                 }
                 Err(cause) => Some(Err(cause)),
             };
