@@ -14,7 +14,7 @@ use hyper_util::rt::{TokioExecutor, TokioIo};
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
@@ -24,6 +24,8 @@ const MAX_BUFFER: usize = 128 << 10;
 const HTTP2_WINDOW: u32 = 512 << 10;
 /// The kernel would wait a second before it repeats a handshake that a full listen queue has dropped.
 const FIRST_HANDSHAKE_TIME: Duration = Duration::from_millis(40);
+/// A connection keeps its path through the network, so a busy one would stay plain after a switch to encryption.
+const MAX_AGE: Duration = Duration::from_secs(50);
 /// How long hyper may take to notice that an exchange has ended.
 const READY_TIME: Duration = Duration::from_secs(1);
 
@@ -39,6 +41,7 @@ pub(super) enum Protocol {
 pub(super) struct Upstream {
     sender: Sender,
     pub protocol: Protocol,
+    opened_at: Instant,
     may_fill_window: Arc<AtomicBool>,
 }
 
@@ -88,7 +91,7 @@ impl Upstream {
             tokio::spawn(connection.with_upgrades());
             Sender::Http1(sender)
         };
-        Ok(Self { sender, protocol, may_fill_window })
+        Ok(Self { sender, protocol, opened_at: Instant::now(), may_fill_window })
     }
 
     /// The error contains the request if none of it was sent. `may_fill_window`: the instance's
@@ -139,7 +142,7 @@ impl Loan {
         let (client, member) = (&request.client, self.lease.member());
         if self.is_private {
             client.private_connections.keep(member, request.entry.client, upstream);
-        } else if upstream.protocol != Protocol::Upgrade {
+        } else if upstream.protocol != Protocol::Upgrade && upstream.opened_at.elapsed() < MAX_AGE {
             idle::keep(member, upstream, &client.state.limits);
         }
     }
