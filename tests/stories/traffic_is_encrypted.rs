@@ -11,6 +11,7 @@ const SETTINGS: &str = "[all:vars]\nmesoform_domain=apps.test\nmesoform_expose=l
     mesoform_host_ports=cluster\nmesoform_safeguards=yes\n";
 const BLOCK: &str = "nft 'add table inet block; add chain inet block in { type filter hook input priority 0; }; \
     add rule inet block in udp dport 5059 drop'";
+const SHOW_CLIENT: &str = r"#!/bin/sh\necho; echo $REMOTE_ADDR";
 const UNBLOCK: &str = "nft delete table inet block";
 const ALLOW_PLAIN: [&str; 3] = ["up", "--allow", "disable-encryption"];
 
@@ -21,7 +22,7 @@ fn cluster<'a>(rig: &'a Rig, hosts: &str, overlay: &str) -> Cluster<'a> {
 /// Starts a public web server on `host`. Its page needs many full packets, and ends with the marker.
 fn serve(cluster: &Cluster<'_>, mut app: Value, listen: &str, host: &Host) -> Task {
     app["cmd"] = json!(format!(
-        "mkdir w; (seq 9999; echo {MARKER}) >w/index.html; exec busybox httpd -f -h w -p {listen}"
+        "mkdir -p w/cgi-bin; (seq 9999; echo {MARKER}) >w/index.html; printf '{SHOW_CLIENT}' >w/cgi-bin/client; chmod +x w/cgi-bin/*; exec busybox httpd -f -h w -p {listen}"
     ));
     app["constraints"] = json!([["hostname", "IS", host.name()]]);
     app["labels"] = json!({ "MESOFORM_EXPOSE": "true" });
@@ -123,6 +124,13 @@ fn running_cluster_switches_to_wireguard_and_back() {
     h1.run(&format!("systemd-run bash -c '{send}'")).expect_success();
     let datagrams = rig.watch_wire("datagram-marker");
     eventually("a flow of UDP is plain", TIMEOUT, || datagrams.take_count() > 0);
+    let (address, port) = (h2.address(), 31998);
+    h2.run(&format!("systemd-run systemd-socket-activate --listen {port} --accept --inetd cat"))
+        .expect_success();
+    h1.run(&format!(
+        "systemd-run -u old -p Restart=always bash -c 'exec cat </dev/tcp/{address}/{port}'"
+    ))
+    .expect_success();
     let balancer = h1.service("balancer").pid();
     cluster.up().expect_success().expect_output("the UDP host ports of /udp only");
     assert_ne!(h1.service("balancer").pid(), balancer);
@@ -130,6 +138,15 @@ fn running_cluster_switches_to_wireguard_and_back() {
     datagrams.take_count();
     paths.expect(false);
     assert!(!h1.run("ip link show mesoform-vxlan").success());
+    for task in &before[1..] {
+        let request = get(format!("{}/cgi-bin/client", task.address));
+        for request in [in_container(&request), request] {
+            h1.run(&request).expect_output(&h1.address().to_string());
+        }
+    }
+    cluster.status().expect_output(&format!("h2:{port} are from before the switch"));
+    h1.run("systemctl restart old").expect_success();
+    eventually("the warning ends", TIMEOUT, || !cluster.status().has_output("before the switch"));
     h1.run("ip link delete mesoform-wg").expect_success();
     paths.expect(false);
     assert_eq!(datagrams.take_count(), 0);
@@ -180,6 +197,9 @@ fn hosts_with_firewalls_switch_one_by_one_long() {
         cluster.status().expect_output("its traffic with h1 is not yet encrypted");
         cluster.up().expect_success();
         paths.expect(false);
+        hosts[1].run("iptables -I INPUT -p icmp -j DROP; iptables -I INPUT -i mesoform-wg -p tcp --dport 22 -j DROP").expect_success();
+        cluster.run(&["doctor"]).expect_no_output("5059");
+        hosts[1].run("iptables -D INPUT 1").expect_success();
         with("yes").run(&[&ALLOW_PLAIN[..], &["--limit", "h1"]].concat()).expect_success();
         paths.expect(false);
         cluster.down().expect_success();
@@ -193,7 +213,7 @@ fn hosts_with_firewalls_switch_one_by_one_long() {
 /// Its health check has the marker, too.
 fn checked_app() -> Value {
     let mut app = App::web("/web", 1);
-    app["healthChecks"] = json!([{ "protocol": "HTTP", "path": format!("/?{MARKER}"), "intervalSeconds": 1, "maxConsecutiveFailures": 0 }]);
+    app["healthChecks"] = json!([{ "protocol": "HTTP", "path": format!("/?{MARKER}"), "intervalSeconds": 3, "timeoutSeconds": 2, "maxConsecutiveFailures": 3 }]);
     app
 }
 
@@ -263,6 +283,7 @@ fn no_fault_leads_to_plain_text_long() {
         after("a rotation");
         assert!(peers().lines().all(|key| !keys.contains(key)));
 
+        let tasks = cluster.app("/web").tasks();
         back.run(BLOCK).expect_success();
         eventually("`status` names the tunnel", TIMEOUT, || {
             cluster.status().has_output("its WireGuard tunnel to")
@@ -273,6 +294,7 @@ fn no_fault_leads_to_plain_text_long() {
             .expect_no_output("(tasks)");
         back.run(UNBLOCK).expect_success();
         after("a blocked port");
+        assert_eq!(cluster.app("/web").tasks(), tasks, "the checks have killed nothing");
         cluster.expect_healthy();
     };
     with_background(

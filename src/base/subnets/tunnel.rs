@@ -60,25 +60,29 @@ pub struct TunnelStatus {
     pub silent: Vec<String>,
     /// They still use VXLAN, since the switch has not finished.
     pub plain: Vec<String>,
+    /// `host:port` of the connections from before the switch that are still open.
+    pub old_connections: Vec<String>,
 }
 
 impl TunnelStatus {
-    const TITLES: [&str; 2] = ["no answer from ", "not yet encrypted to "];
+    const TITLES: [&str; 3] = ["no answer from ", "not yet encrypted to ", "plain connections to "];
     /// systemd ignores messages above 4 KiB.
     const MAX_NAMES: usize = 20;
 
     pub fn parse(status: &str) -> Self {
-        let [silent, plain] = Self::TITLES.map(|title| {
+        let [silent, plain, old_connections] = Self::TITLES.map(|title| {
             let lists = status.split("; ").filter_map(|part| part.strip_prefix(title));
             lists.flat_map(|list| list.split(", ")).map(str::to_owned).collect()
         });
-        Self { silent, plain }
+        Self { silent, plain, old_connections }
     }
 }
 
 impl fmt::Display for TunnelStatus {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (title, names) in Self::TITLES.into_iter().zip([&self.silent, &self.plain]) {
+        for (title, names) in
+            Self::TITLES.into_iter().zip([&self.silent, &self.plain, &self.old_connections])
+        {
             if let Some(first) = names.chunks(Self::MAX_NAMES).next() {
                 write!(f, "; {title}{}", first.join(", "))?;
             }

@@ -35,6 +35,7 @@ struct Definition {
     instances: u32,
     labels: BTreeMap<String, String>,
     port_definitions: Vec<PortJson>,
+    require_ports: bool,
     container: Option<Container>,
     /// The remaining fields are those of pods.
     scaling: Scaling,
@@ -78,6 +79,7 @@ struct Before {
 #[serde(default, rename_all = "camelCase")]
 struct Container {
     port_mappings: Vec<PortJson>,
+    docker: serde_json::Value,
 }
 
 #[derive(Default, Deserialize)]
@@ -110,25 +112,26 @@ pub async fn report(args: &UpArgs, spec: &ClusterSpec, observer: &dyn RunObserve
 /// Says what a switch to WireGuard leaves plain, and which apps it may break.
 pub async fn report_encryption(args: &UpArgs, observer: &dyn RunObserver) {
     let before = tokio::time::timeout(TIMEOUT, ask(args)).await.ok().and_then(Result::ok);
-    let with_udp = |it: Before| {
-        Vec::from_iter(
-            it.definitions.into_iter().filter(Definition::has_udp_on_host).map(|it| it.id),
-        )
-        .join(", ")
+    let apps_with = |has: fn(&Definition) -> bool| match &before {
+        Some(before) => {
+            Vec::from_iter(before.definitions.iter().filter(|it| has(it)).map(|it| it.id.as_str()))
+                .join(", ")
+        }
+        None => "apps".to_owned(),
     };
-    let apps = before.map_or("apps in the host's network".to_owned(), with_udp);
-    let udp = format!(
-        "with encryption, other hosts reach the UDP host ports of {apps} only if these listen on all addresses (0.0.0.0), not just on $HOST"
-    );
-    let open = "connections that apps have open to host ports stay plain until they end; `mesoform app restart` renews them";
-    let staged = "when all hosts have switched, `mesoform restart balancer` renews the connections of the balancers";
-    let is_staged = args.staging.to_staging().is_requested();
-    for message in
-        [(!apps.is_empty()).then_some(udp.as_str()), Some(open), is_staged.then_some(staged)]
-            .into_iter()
-            .flatten()
-    {
-        observer.on_event(RunEvent::Notice { message: printable(message) });
+    let notify =
+        |message: String| observer.on_event(RunEvent::Notice { message: printable(&message) });
+    let (udp, plain) =
+        (apps_with(Definition::has_udp_on_host), apps_with(Definition::has_port_outside_tunnel));
+    if !udp.is_empty() {
+        notify(format!(
+            "with encryption, other hosts reach the UDP host ports of {udp} only if these listen on all addresses (0.0.0.0), not just on $HOST"
+        ));
+    }
+    if !plain.is_empty() {
+        notify(format!(
+            "the opened ports of {plain}, and service ports outside of 10000-20000, stay plain; inside the cluster, connect to an app by its name"
+        ));
     }
 }
 
@@ -212,6 +215,15 @@ impl Definition {
         let mut of_pod =
             self.containers.iter().flat_map(|it| &it.endpoints).flat_map(|it| &it.protocol);
         self.port_definitions.iter().any(|it| it.protocol.has_udp()) || of_pod.any(|it| it == "udp")
+    }
+
+    fn has_port_outside_tunnel(&self) -> bool {
+        let mut parameters =
+            self.container.iter().filter_map(|it| it.docker["parameters"].as_array()).flatten();
+        let is_outside =
+            |it: &Port| it.service_port != 0 && !Port::AUTOMATIC.contains(&it.service_port);
+        parameters.any(|it| it["key"] == "publish")
+            || !self.require_ports && self.to_app().ports.iter().any(is_outside)
     }
 
     fn to_app(&self) -> App {

@@ -1,13 +1,13 @@
 use crate::Table;
 use crate::encode::{self, HEADER_BYTES, NEW_RULE};
-use crate::flows::{self, UdpFlow};
+use crate::flows::{self, Flow};
+use crate::matches::UDP;
 use nix::errno::Errno;
 use nix::sys::socket::{
     AddressFamily, MsgFlags, SockFlag, SockProtocol, SockType, recv, send, setsockopt, socket,
     sockopt,
 };
 use std::io;
-use std::net::Ipv4Addr;
 use std::os::fd::{AsRawFd, OwnedFd};
 
 const ERROR: u16 = 2;
@@ -58,18 +58,16 @@ impl Connection {
         }
     }
 
-    /// Makes the kernel translate some flows of UDP again. `is_stale` gets the destination before and after NAT.
-    pub fn forget_udp_flows(
-        &self,
-        is_stale: impl Fn(Ipv4Addr, Ipv4Addr) -> bool,
-    ) -> io::Result<()> {
+    /// Passes on each connection that the kernel tracks.
+    pub fn visit_flows(&self, mut visit: impl FnMut(Flow)) -> io::Result<()> {
+        self.exchange(&flows::query(), |_, body| Flow::parse(body).into_iter().for_each(&mut visit))
+    }
+
+    /// Makes the kernel translate some flows of UDP again.
+    pub fn forget_udp_flows(&self, is_stale: impl Fn(&Flow) -> bool) -> io::Result<()> {
         let mut removals = Vec::new();
-        self.exchange(&flows::query(), |_, body| {
-            removals.extend(
-                UdpFlow::parse(body)
-                    .filter(|it| is_stale(it.destination, it.target))
-                    .map(|it| it.removal()),
-            );
+        self.visit_flows(|it| {
+            removals.extend((it.protocol == UDP && is_stale(&it)).then(|| it.removal()))
         })?;
         // A flow may have ended meanwhile.
         removals.iter().for_each(|removal| drop(self.send(removal)));

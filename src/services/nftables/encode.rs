@@ -88,6 +88,8 @@ fn expression(expression: &Expression) -> Vec<u8> {
         Expression::Meta(key) => ("meta", vec![register(1), number(2, *key as u32)]),
         Expression::Network { offset, length } => load(1, *offset, *length),
         Expression::DestinationPort => load(2, 2, 2),
+        Expression::SourcePort => load(2, 0, 2),
+        Expression::State => ("ct", vec![register(1), number(2, 0)]),
         Expression::OriginalPort => ("ct", vec![register(1), number(2, 12), attribute(3, &[0])]),
         Expression::Direction => ("ct", vec![register(1), number(2, 1)]),
         Expression::Status => ("ct", vec![register(1), number(2, 2)]),

@@ -1,46 +1,57 @@
 //! The messages for tracked connections. The numbers are from the kernel's `linux/netfilter/nfnetlink_conntrack.h`.
 
 use crate::encode::{DUMP, NESTED, message, nested};
-use crate::matches::UDP;
-use std::net::Ipv4Addr;
+use std::net::IpAddr;
 
 const GET: u16 = 0x101;
 const DELETE: u16 = 0x102;
-const IPV4_HEADER: [u8; 4] = [2, 0, 0, 0];
-/// Paths of nested attributes.
+const ALL_FAMILIES: [u8; 4] = [0; 4];
+/// Paths of nested attributes. Addresses have one for IPv4, and one for IPv6.
 const ORIGINAL: &[u16] = &[1];
-const ORIGINAL_DESTINATION: &[u16] = &[1, 1, 2];
+const ORIGINAL_DESTINATION: [&[u16]; 2] = [&[1, 1, 2], &[1, 1, 4]];
+const REPLY_SOURCE: [&[u16]; 2] = [&[2, 1, 1], &[2, 1, 3]];
 const PROTOCOL: &[u16] = &[1, 2, 1];
-const REPLY_SOURCE: &[u16] = &[2, 1, 1];
+const PORT: &[u16] = &[1, 2, 3];
+const TCP_STATE: &[u16] = &[4, 1, 1];
+const ESTABLISHED: &[u8] = &[3];
 
-pub struct UdpFlow<'a> {
+pub struct Flow<'a> {
     /// Before and after NAT.
-    pub destination: Ipv4Addr,
-    pub target: Ipv4Addr,
+    pub destination: IpAddr,
+    pub target: IpAddr,
+    pub port: u16,
+    pub protocol: u8,
+    pub is_open_tcp: bool,
+    family: u8,
     original: &'a [u8],
 }
 
 pub fn query() -> Vec<u8> {
-    message(GET, DUMP, IPV4_HEADER, &[])
+    message(GET, DUMP, ALL_FAMILIES, &[])
 }
 
-impl<'a> UdpFlow<'a> {
+impl<'a> Flow<'a> {
     /// From the body of a response to [`query`].
-    pub fn parse(body: &'a [u8]) -> Option<Self> {
-        let at = |path: &[u16]| {
-            path.iter().try_fold(body.get(IPV4_HEADER.len()..)?, |all, kind| find(all, *kind))
+    pub(crate) fn parse(body: &'a [u8]) -> Option<Self> {
+        let (&[family, _, _, _], attributes) = body.split_first_chunk()?;
+        let at = |path: &[u16]| path.iter().try_fold(attributes, |all, kind| find(all, *kind));
+        let address = |[v4, v6]: [&[u16]; 2]| match at(v4) {
+            Some(bytes) => Some(IpAddr::from(*bytes.first_chunk::<4>()?)),
+            None => Some(IpAddr::from(*at(v6)?.first_chunk::<16>()?)),
         };
-        let address = |path| <[u8; 4]>::try_from(at(path)?).ok().map(Ipv4Addr::from);
-        (at(PROTOCOL)? == [UDP]).then_some(())?;
         Some(Self {
             destination: address(ORIGINAL_DESTINATION)?,
             target: address(REPLY_SOURCE)?,
+            port: u16::from_be_bytes(*at(PORT)?.first_chunk()?),
+            protocol: *at(PROTOCOL)?.first()?,
+            is_open_tcp: at(TCP_STATE) == Some(ESTABLISHED),
+            family,
             original: at(ORIGINAL)?,
         })
     }
 
-    pub fn removal(&self) -> Vec<u8> {
-        message(DELETE, 0, IPV4_HEADER, &[nested(1, &[self.original.to_vec()])])
+    pub(crate) fn removal(&self) -> Vec<u8> {
+        message(DELETE, 0, [self.family, 0, 0, 0], &[nested(1, &[self.original.to_vec()])])
     }
 }
 

@@ -9,4 +9,5 @@ pub mod ssh;
 mod table;
 
 pub use connection::Connection;
+pub use flows::Flow;
 pub use table::{Chain, Expression, Hook, Key, Meta, Set, Table};

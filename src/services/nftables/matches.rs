@@ -39,6 +39,14 @@ pub fn is_first_packet() -> Vec<Expression> {
     vec![Expression::Status, Mask(confirmed), Equals(vec![0; 4])]
 }
 
+/// A packet from the middle of a TCP connection that the kernel does not know, or has forgotten.
+pub fn is_stray_tcp() -> Vec<Expression> {
+    let (invalid_or_new, syn_or_reset) = (9_u32.to_ne_bytes().to_vec(), vec![6]);
+    let is_unknown = vec![Expression::State, Mask(invalid_or_new), Expression::Differs(vec![0; 4])];
+    [is_unknown, has_protocol(TCP), vec![Expression::TcpFlags, Mask(syn_or_reset), Equals(vec![0])]]
+        .concat()
+}
+
 /// For a condition with a single comparison.
 pub fn not(condition: Vec<Expression>) -> Vec<Expression> {
     let negate = |it| if let Equals(value) = it { Expression::Differs(value) } else { it };

@@ -52,8 +52,11 @@ pub enum Expression {
         offset: u32,
         length: u32,
     },
-    /// Loads the destination port.
+    /// Load the ports of the packet.
     DestinationPort,
+    SourcePort,
+    /// Loads the state of the connection as a bit, in the host's byte order.
+    State,
     /// Loads the port to which the connection was opened, before NAT.
     OriginalPort,
     /// Loads 0 for a packet in the direction in which its connection was opened, and else 1.

@@ -3,7 +3,7 @@
 
 use crate::error::{OverlayError, Result};
 use crate::topology::Topology;
-use crate::wireguard::PROBE_PORT;
+use mesoform_subnets::PROBE_PORT;
 use mesoform_subnets::{
     AppPorts, BRIDGE_INTERFACE as BRIDGE, Subnet, VXLAN_INTERFACE as VXLAN,
     WIREGUARD_INTERFACE as WIREGUARD,
@@ -79,8 +79,10 @@ fn tunnel_rules(table: &str, listing: &str, ports: &AppPorts) -> Vec<String> {
         rules.push(format!("{chain} -i {BRIDGE} -o {WIREGUARD}"));
         rules.push(format!("{chain} -i {WIREGUARD} -m conntrack --ctstate DNAT"));
     }
-    let udp = ports.udp.iter().chain(&[(PROBE_PORT, PROBE_PORT)]).map(|it| ("udp", it));
-    let ranges = ports.tcp.iter().map(|it| ("tcp", it)).chain(udp);
+    let ranges =
+        [("tcp", &ports.tcp), ("udp", &ports.udp)].into_iter().flat_map(|(protocol, all)| {
+            all.iter().chain(&[(PROBE_PORT, PROBE_PORT)]).map(move |range| (protocol, range))
+        });
     for (protocol, (first, last)) in ranges.filter(|_| can_drop("INPUT", listing)) {
         let range = if first == last { first.to_string() } else { format!("{first}:{last}") };
         rules.push(format!("INPUT -i {WIREGUARD} -p {protocol} -m {protocol} --dport {range}"));

@@ -4,11 +4,12 @@
 use crate::topology::{Encryption, Topology};
 use crate::underlay::source_towards;
 use Expression::{
-    Accept, AtLeast, AtMost, DestinationPort, Equals, InSet, NotInSet, OriginalPort, Reject, Reset,
-    Value,
+    Accept, AtLeast, AtMost, DestinationPort, Drop, Equals, InSet, NotInSet, OriginalPort, Reject,
+    Reset, SourcePort, Value,
 };
 use mesoform_nftables::matches::{
-    self, TCP, UDP, has_destination_nat, has_protocol, interface, is_first_packet, not, octets,
+    self, TCP, UDP, has_destination_nat, has_protocol, interface, is_first_packet, is_from,
+    is_stray_tcp, not, octets,
 };
 use mesoform_nftables::{Chain, Expression, Hook, Key, Meta, Set, Table};
 use mesoform_subnets::{AppPorts, WIREGUARD_INTERFACE};
@@ -82,17 +83,29 @@ pub fn add_rules(table: &mut Table, topology: &Topology, encryption: &Encryption
         AFTER_ENGINES,
         receiver_rules(topology, encryption),
     );
+    let mut sources = client_address_rules(topology, encryption);
+    add("local-sources", "nat", Hook::Input, SOURCE_NAT, sources.clone());
     if gateway.is_ipv6() {
         let outgoing =
             [interface(Meta::OutputInterface, WIREGUARD_INTERFACE), matches::is_ipv6()].concat();
-        add(
-            "to-tunnel",
-            "nat",
-            Hook::Postrouting,
-            SOURCE_NAT,
-            vec![then(&outgoing, [Value(octets(gateway)), family.source_nat])],
-        );
+        sources.insert(0, then(&outgoing, [Value(octets(gateway)), family.source_nat]));
     }
+    add("sources", "nat", Hook::Postrouting, SOURCE_NAT, sources);
+    // Such packets miss their NAT, and would leave as plain text.
+    let stray = [is_stray_tcp(), then(&family.destination, [InSet(PEERS)])].concat();
+    let ports = [SourcePort, DestinationPort];
+    let of_apps = ports
+        .iter()
+        .flat_map(|it| port_conditions(&encryption.own.app_ports, it))
+        .filter(|(protocol, _)| *protocol == TCP);
+    add(
+        "stray-output",
+        "filter",
+        Hook::Output,
+        BEFORE_FIREWALLS,
+        of_apps.map(|(_, port)| [stray.clone(), port, vec![Drop]].concat()).collect(),
+    );
+    add("stray-forward", "filter", Hook::Forward, BEFORE_FIREWALLS, vec![then(&stray, [Drop])]);
     // A peer lacks its rules while it boots, or after its firewall has removed them.
     if encryption.refuses_plain {
         let local = [is_first_packet(), then(&family.source, [InSet(PEERS)])].concat();
@@ -157,6 +170,28 @@ fn receiver_rules(topology: &Topology, encryption: &Encryption) -> Vec<Rule> {
     let ports = port_conditions(&encryption.own.app_ports, &DestinationPort)
         .filter(|(protocol, _)| *protocol == TCP);
     ports.map(|(_, port)| [incoming.clone(), port, translate_to(local)].concat()).collect()
+}
+
+/// Gives a TCP client the address of its host again, since apps admit clients and trust proxies by that.
+fn client_address_rules(topology: &Topology, encryption: &Encryption) -> Vec<Rule> {
+    let conditions = [
+        interface(Meta::InputInterface, WIREGUARD_INTERFACE),
+        has_destination_nat(),
+        has_protocol(TCP),
+    ];
+    let mut rules = Vec::from(conditions.map(|it| then(&not(it), [Accept])));
+    for (subnet, peer) in &encryption.peers {
+        let clients = if peer.address.is_ipv4() {
+            subnet.net().into()
+        } else {
+            topology.gateway_of(*subnet).into()
+        };
+        rules.push(then(
+            &is_from(clients),
+            [Value(octets(peer.address)), Family::of(peer.address).source_nat],
+        ));
+    }
+    rules
 }
 
 fn refusals(condition: &[Expression], ports: &AppPorts) -> Vec<Rule> {

@@ -11,7 +11,7 @@ use nix::errno::Errno;
 use rtnetlink::sys::protocols::NETLINK_NETFILTER;
 use rtnetlink::sys::{AsyncSocket as _, AsyncSocketExt as _, TokioSocket};
 use rtnetlink::{Handle, LinkUnspec};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 
 /// `NFNLGRP_NFTABLES`: the group that gets all changes of the packet filter.
@@ -27,6 +27,8 @@ pub struct Network {
     /// The index of the VXLAN interface that this process has seen last.
     link: Option<u32>,
     is_range_free: bool,
+    /// New ones are refused, so the search ends when it finds none.
+    may_have_plain_connections: bool,
 }
 
 impl Network {
@@ -39,6 +41,7 @@ impl Network {
             nftables: None,
             link: None,
             is_range_free: false,
+            may_have_plain_connections: false,
         })
     }
 
@@ -87,7 +90,8 @@ impl Network {
                 // A flow of UDP may never end, and would keep its plain path. Not all kernels can list them.
                 let peers =
                     BTreeSet::from_iter(topology.encrypted_peers().map(|(_, peer)| peer.address));
-                let _ = kernel.forget_udp_flows(|_, target| peers.contains(&target.into()));
+                let _ = kernel.forget_udp_flows(|flow| peers.contains(&flow.target));
+                self.may_have_plain_connections = true;
             } else {
                 kernel.write(&table)?;
             }
@@ -95,6 +99,30 @@ impl Network {
         }
         self.nftables = Some(kernel);
         Ok(())
+    }
+
+    /// `host:port` of the connections to apps that were opened before their rules existed.
+    pub fn plain_connections(&mut self, topology: &Topology) -> Vec<String> {
+        let Some(kernel) = self.nftables.as_ref().filter(|_| self.may_have_plain_connections)
+        else {
+            return Vec::new();
+        };
+        let peers =
+            BTreeMap::from_iter(topology.encrypted_peers().map(|(_, peer)| (peer.address, peer)));
+        let mut found = BTreeSet::new();
+        let _ = kernel.visit_flows(|flow| {
+            let Some(peer) = peers.get(&flow.target).filter(|_| flow.is_open_tcp) else { return };
+            if peer
+                .tunnel
+                .iter()
+                .flat_map(|it| &it.app_ports.tcp)
+                .any(|&(first, last)| (first..=last).contains(&flow.port))
+            {
+                found.insert(format!("{}:{}", peer.name, flow.port));
+            }
+        });
+        self.may_have_plain_connections = !found.is_empty();
+        found.into_iter().collect()
     }
 
     /// Writes the filter again as soon as another program removes it, which Linux allows before 6.9.

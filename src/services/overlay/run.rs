@@ -10,7 +10,10 @@ use async_recursion::async_recursion as boxed;
 use mesoform_identity::{Identity, Role};
 use mesoform_notify::Notifier;
 use mesoform_settings::OverlaySettings;
-use mesoform_subnets::{BRIDGE_INTERFACE, Claim, HostNetwork, Leases, OverlayRange, TunnelStatus};
+use mesoform_subnets::{
+    BRIDGE_INTERFACE, Claim, HostNetwork, Leases, OverlayRange, TUNNELS_FILE, TunnelStatus,
+};
+use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::io;
 use std::net::IpAddr;
@@ -183,6 +186,8 @@ impl Service<'_> {
         self.network.apply(&topology).await?;
         self.open_firewalls(&topology).await?;
         publish(&self.settings.network_file, HostNetwork { subnet, mtu: topology.mtu() })?;
+        let tunnels = topology.encrypted_peers().map(|(subnet, peer)| (subnet, peer.address));
+        publish(TUNNELS_FILE.as_ref(), BTreeMap::from_iter(tunnels))?;
         let is_switching = topology.is_encrypted()
             && topology.has_vxlan()
             && self.started_at.elapsed() < SWITCH_TIMEOUT;
@@ -203,8 +208,11 @@ impl Service<'_> {
         })
     }
 
-    fn tunnel_status(&self, topology: &Topology) -> TunnelStatus {
-        let mut status = TunnelStatus::default();
+    fn tunnel_status(&mut self, topology: &Topology) -> TunnelStatus {
+        let mut status = TunnelStatus {
+            old_connections: self.network.plain_connections(topology),
+            ..TunnelStatus::default()
+        };
         for (subnet, peer) in topology.encryption.iter().flat_map(|it| &it.peers) {
             if topology.peers.contains_key(subnet) {
                 status.plain.push(peer.name.clone());
@@ -236,10 +244,10 @@ fn describe(topology: &Topology, has_master: bool) -> String {
     format!("subnet {}, MTU {}, {count} {peers}{kind}{note}", topology.subnet, topology.mtu())
 }
 
-/// Tells executors that containers may start.
-fn publish(path: &Path, network: HostNetwork) -> Result<()> {
+/// Writes a file for other services. The [`HostNetwork`] tells executors that containers may start.
+fn publish(path: &Path, content: impl serde::Serialize) -> Result<()> {
     let write = || -> io::Result<()> {
-        let json = serde_json::to_vec(&network)?;
+        let json = serde_json::to_vec(&content)?;
         if std::fs::read(path).is_ok_and(|found| found == json) {
             return Ok(());
         }

@@ -70,15 +70,19 @@ impl Health {
             self.problems.push(problem(
                 format!("its WireGuard tunnel to {dead} gets no answer"),
                 format!(
-                    "UDP port {port} must be open between the hosts; `mesoform doctor` tries it"
+                    "UDP port {port} must be open between the hosts, which `mesoform doctor` tries; if a host has not switched yet, run `mesoform up` for all"
                 ),
             ));
         }
+        if !status.old_connections.is_empty() {
+            self.warnings.push(problem(format!("its connections to {} are from before the switch, and stay plain until they end", host_list(&status.old_connections)),
+"if this lasts for more than a minute, restart their clients, or the apps with these ports".to_owned()));
+        }
         if !status.plain.is_empty() {
             self.warnings.push(problem(
-            format!("its traffic with {} is not yet encrypted", host_list(&status.plain)),
-            format!("open UDP port {port}, run `mesoform up` for all hosts, and then `mesoform restart balancer`"),
-        ));
+                format!("its traffic with {} is not yet encrypted", host_list(&status.plain)),
+                format!("open UDP port {port}, and run `mesoform up` for all hosts"),
+            ));
         }
     }
 

@@ -14,6 +14,7 @@ use mesoform_nftables::{Connection, Table};
 use mesoform_subnets::HostNetwork;
 use rules::Targets;
 use std::io;
+use std::net::IpAddr::V4;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tokio::sync::watch;
@@ -111,7 +112,7 @@ impl Translator {
         };
         if !targets.is_empty()
             && self.written.as_ref().is_none_or(has_lost_target)
-            && let Err(error) = kernel.forget_udp_flows(is_stale)
+            && let Err(error) = kernel.forget_udp_flows(|it| matches!((it.destination, it.target), (V4(service), V4(target)) if is_stale(service, target)))
         {
             tracing::warn!(%error, "clients of UDP may keep sending to instances that have ended");
         }

@@ -9,7 +9,7 @@ use crate::key::PrivateKey;
 use crate::netlink::{self, has_errno, request};
 use crate::topology::{Encryption, IPV6_GATEWAYS_PREFIX, Peer, Topology};
 use control::{Change, PeerSettings, State, Traffic};
-use mesoform_subnets::{PublicKey, Subnet, WIREGUARD_INTERFACE};
+use mesoform_subnets::{PROBE_PORT, PublicKey, Subnet, WIREGUARD_INTERFACE};
 use nix::errno::Errno;
 use rtnetlink::packet_route::link::LinkMessage;
 use rtnetlink::{Handle, LinkUnspec, LinkWireguard};
@@ -20,7 +20,6 @@ use std::time::{Duration, Instant};
 /// A peer that has been quiet for this long gets datagrams at the port of the discard protocol. WireGuard confirms
 /// them within 10 s, whatever the peer's firewall does, and otherwise starts a new handshake after 15 s.
 const PROBE_AFTER: Duration = Duration::from_secs(8);
-pub const PROBE_PORT: u16 = 9;
 const SILENT_AFTER: Duration = Duration::from_secs(30);
 
 /// The peers that this process has written.
