@@ -25,6 +25,8 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep, sleep_until};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
+/// An app may be unhealthy while another one is updated, such as its database, and for this long afterwards.
+const RECOVERY_TIME: Duration = Duration::from_secs(20);
 const LOG_LINES: usize = 15;
 const LOG_TIMEOUT: Duration = Duration::from_secs(5);
 /// The number of instances whose addresses the summary has, for an app without a URL.
@@ -39,6 +41,8 @@ struct Wait<'a> {
     unreachable: Option<String>,
     /// The apps that have reached their goal, and have a later version by now.
     overtaken: BTreeSet<String>,
+    /// When one of several apps was last seen in a deployment.
+    deploying_at: Option<Instant>,
 }
 
 /// Waits until the apps have reached their `goals`. `deployment` is `None` if nothing was changed.
@@ -68,6 +72,7 @@ pub async fn finish(
         apps: BTreeMap::new(),
         unreachable: None,
         overtaken: BTreeSet::new(),
+        deploying_at: None,
     };
     let is_late = loop {
         let is_late = tokio::select! {
@@ -123,6 +128,9 @@ impl Wait<'_> {
                 }
                 Err(error) => return Err(error),
             }
+            if goals.len() > 1 && self.apps.values().any(|app| app.deployment.is_some()) {
+                self.deploying_at = Some(Instant::now());
+            }
             self.note_overtaken().await;
             let is_reached = goals.iter().all(|goal| self.verdict(goal) == Verdict::Reached);
             if !is_reached || progress.has_begun() {
@@ -137,9 +145,16 @@ impl Wait<'_> {
     }
 
     fn verdict(&self, goal: &Goal) -> Verdict {
-        match self.overtaken.contains(&goal.app) {
-            true => Verdict::Reached,
-            false => goal.verdict(self.apps.get(&goal.app)),
+        let app = self.apps.get(&goal.app);
+        let may_recover = |app: &AppStatus| {
+            app.deployment.is_none()
+                && app.problem.as_ref().is_some_and(|it| it.kind == ProblemKind::Unhealthy)
+                && self.deploying_at.is_some_and(|it| it.elapsed() < RECOVERY_TIME)
+        };
+        match goal.verdict(app) {
+            _ if self.overtaken.contains(&goal.app) => Verdict::Reached,
+            Verdict::Failed(_) if app.is_some_and(may_recover) => Verdict::Pending,
+            verdict => verdict,
         }
     }
 
