@@ -38,7 +38,6 @@ postgresql:
     - host replication replicator all scram-sha-256
   parameters:
     unix_socket_directories: /var/run/postgresql
-    shared_buffers: 128MB
     max_slot_wal_keep_size: 4GB
     # Commits wait for a dead standby until this ends its connection.
     wal_sender_timeout: 10s

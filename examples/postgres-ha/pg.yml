@@ -1,5 +1,5 @@
 # PostgreSQL that outlives a host. docs/apps/postgres-ha.md has the steps.
-# The other files have the DNS names of these apps, so change the ids in all of them.
+# The other files have the DNS names of these apps, so keep their ids.
 # The port mappings are for the health checks. No app has a host port.
 id: /pg
 apps:
@@ -87,5 +87,5 @@ apps:
       volumes: [{containerPath: /data, mode: RW, persistent: {size: 64}}]
     networks: [{mode: container}]
     secrets: {admin: {source: pg/admin-password}}
-    env: {PGHOST: primary.pg.marathon.mesos, PGPASSWORD: {secret: admin}, PGCONNECT_TIMEOUT: 10}
+    env: {PGHOST: primary.pg.marathon.mesos, PGDATABASE: app, PGPASSWORD: {secret: admin}, PGCONNECT_TIMEOUT: 10}
     labels: {MESOFORM_EXPOSE: false, MESOFORM_BACKUP_COMMAND: dump.sh, MESOFORM_RESTORE_COMMAND: restore.sh}

@@ -1,7 +1,8 @@
 #!/bin/bash
-# Loads the output of dump.sh into the database `app_restored`. It leaves `app` alone, since an import also follows
-# the loss of the host of pg/admin, when `app` is intact.
+# Loads the output of dump.sh beside the databases that are in use. An import also follows the loss of the host of
+# pg/admin, when these are intact.
 set -euo pipefail
+export PGDATABASE=postgres PGOPTIONS='-c client_min_messages=warning'
 sql() { psql --quiet --output=/dev/null -v ON_ERROR_STOP=1 "$@"; }
 
 # `mesoform backup verify` runs this without a network, so it needs a server of its own.
@@ -14,10 +15,7 @@ if [ -z "$addresses" ]; then
     sql -c 'CREATE ROLE app' -c 'CREATE ROLE replicator'
 fi
 
-sql -c 'SET client_min_messages = warning' -c 'DROP DATABASE IF EXISTS app_loading (FORCE)'
-sql -c 'CREATE DATABASE app_loading OWNER app TEMPLATE template0'
 # psql would accept a dump that ends early.
-awk '{ print } $0 == "-- PostgreSQL database dump complete" { complete = 1 }
-    END { if (!complete) { print "the dump is incomplete" >"/dev/stderr"; exit 1 } }' | sql app_loading
-sql -c ANALYZE app_loading
-sql -c 'DROP DATABASE IF EXISTS app_restored (FORCE)' -c 'ALTER DATABASE app_loading RENAME TO app_restored'
+umask 077
+awk '/^DROP DATABASE/ { past_roles = 1 } !past_roles && sub(/^--role /, "") { print >"/data/roles.sql"; next } { print; last = $0 }
+    END { if (last != "-- All databases are complete.") { print "the dump is incomplete" >"/dev/stderr"; exit 1 } }' | sql

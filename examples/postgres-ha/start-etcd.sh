@@ -1,6 +1,7 @@
 #!/bin/bash
 # Starts a member of etcd. With an empty volume in an existing cluster, it first replaces the lost member of its index.
 set -euo pipefail
+[ "$MARATHON_APP_ID" = /pg/etcd ] || { echo "a copy would join /pg, whose names this image has; use another cluster" >&2; exit 1; }
 domain=etcd-pg.marathon.mesos
 url=https://$MESOFORM_INSTANCE_INDEX.$domain
 name=etcd-$MESOFORM_INSTANCE_INDEX

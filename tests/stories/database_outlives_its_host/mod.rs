@@ -52,13 +52,17 @@ fn database_outlives_its_host_long() {
     let events = || {
         client.outlast("the start", || story.await_recovery());
         let before_backup = client.confirmed();
+        story.sql("CREATE ROLE former LOGIN; ALTER DATABASE app SET work_mem = '5MB'");
+        story.sql("CREATE DATABASE second");
         page.follow("3. Back it up");
+        story.sql("DROP ROLE former");
         let later_row = client.confirmed().last().unwrap() + 2;
         assert!(page.follow("See which server").contains("Sync Standby"));
         story.cut_power_of_each(hosts);
         story.cut_off_primary();
         story.freeze_patroni();
         story.update(&mut page);
+        story.change_only_servers();
         page.replace("node1", story.host_of("Leader").name());
         client.outlast("the primary's host is drained", || {
             page.follow("Drain a host");
@@ -71,6 +75,7 @@ fn database_outlives_its_host_long() {
     let ((before_backup, later_row), ()) = with_background(|stop| client.write_until(stop), events);
 
     assert!(page.follow("Restore a backup").contains("app_until_"));
+    story.sql("SELECT rolcanlogin, current_setting('work_mem') FROM pg_roles, pg_database WHERE rolname = 'former' AND datname = 'second_restored'").expect_output("f|5MB");
     let restored = client.stored();
     assert!(restored.is_superset(&before_backup), "{restored:?}");
     assert!(client.confirmed().range(later_row..).all(|row| !restored.contains(row)));
@@ -145,6 +150,26 @@ impl Story<'_> {
             self.await_recovery();
         });
         assert!(self.tasks("server").iter().all(|new| old.iter().all(|it| it["id"] != new["id"])));
+    }
+
+    fn change_only_servers(&self) {
+        let deploy_after =
+            |step| shell(self.rig, &format!("{step} && mesoform app deploy postgres-ha/pg.yml"));
+        self.client.outlast("a secret is replaced by mistake", || {
+            deploy_after("echo wrong | mesoform secret set pg/patroni-password")
+                .expect_problem()
+                .expect_output("is not the password of the role replicator");
+        });
+        self.client.outlast("only the servers are updated", || {
+deploy_after("mesoform secret rollback pg/patroni-password && sed -i 's/mem: 768/mem: 800/' postgres-ha/pg.yml").expect_success();
+self.await_recovery();
+});
+    }
+
+    fn sql(&self, statement: &str) -> Run {
+        self.rig
+            .mesoform(&["app", "exec", "pg/admin", "--", "psql", "-Atc", statement])
+            .expect_success()
     }
 
     /// Takes the host of `pg/admin`, which has an instance of each app with volumes.
