@@ -27,10 +27,16 @@ impl Hosts {
 
     /// `table` has been current for `elapsed`.
     pub fn follow(&mut self, table: &Table, elapsed: Duration) {
+        let is_replaced = |old: &Host| {
+            table
+                .hosts
+                .values()
+                .any(|it| !it.address.is_loopback() && old.addresses.contains(&it.address))
+        };
         self.0.retain(|name, host| {
             host.missed_for += elapsed;
             table.hosts.contains_key(name.as_str())
-                || !host.is_leaving && host.missed_for < LIFETIME
+                || !host.is_leaving && host.missed_for < LIFETIME && !is_replaced(host)
         });
         for (name, listed) in &table.hosts {
             let host = self.0.entry(name.to_string()).or_default();

@@ -92,6 +92,9 @@ fn a_host_stays_until_it_leaves_or_is_missed_for_a_long_time() {
     assert_eq!(Vec::from_iter(hosts.addresses()), [address(9), address(3)]);
     hosts.follow(&table(&[("c", 3, false)]), second);
     assert_eq!(Vec::from_iter(hosts.addresses()), [address(3)]);
+    hosts.follow(&table(&[("successor", 3, true)]), second);
+    hosts.follow(&table(&[]), second);
+    assert_eq!(hosts.addresses().count(), 0);
 }
 
 #[test]
