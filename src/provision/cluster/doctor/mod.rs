@@ -51,6 +51,7 @@ pub(crate) fn evaluate(
     }
     addresses::check(diagnosis, spec, hosts, survey);
     ports::check(diagnosis, hosts, survey);
+    ports::check_tunnel_mtu(diagnosis, survey, spec.options.overlay.is_encrypted);
     apps::check(diagnosis, spec, hosts, survey);
 }
 

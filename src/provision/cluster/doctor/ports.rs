@@ -157,6 +157,23 @@ impl<'a> BlockedPorts<'a> {
     }
 }
 
+pub(super) fn check_tunnel_mtu(diagnosis: &mut Diagnosis, survey: &Survey, is_encrypted: bool) {
+    let targets = BTreeSet::from_iter(survey.lossy_tunnels.iter().map(|it| &it.target));
+    // Otherwise the finding about the hosts' own packets has the cure.
+    if !targets.is_empty() && survey.lose_large_packets.is_empty() {
+        let cure = if is_encrypted {
+            "mesoform_wireguard_mtu"
+        } else {
+            "the MTU of the hosts' interfaces"
+        };
+        let message = format!(
+            "the overlay network loses large packets to {}; set {cure} to {SAFE_MTU}, and run `up`",
+            host_list(targets)
+        );
+        diagnosis.add(Finding::new(Check::Mtu, Problem, message, diagnosis.edit_command()));
+    }
+}
+
 fn check_mtu(diagnosis: &mut Diagnosis, survey: &Survey) {
     let interface = |source: &str, target: &str| match survey
         .routes

@@ -17,6 +17,8 @@ pub(crate) struct Survey {
     pub blocked: Vec<Blocked>,
     /// Connections on which only small packets arrive; one for each pair of hosts.
     pub lose_large_packets: Vec<Need>,
+    /// The same through the overlay network.
+    pub lossy_tunnels: Vec<Need>,
     /// The hosts that could not try their connections.
     pub untried: BTreeSet<String>,
     /// The number of connections that containers have tried, and the failed ones.
@@ -47,6 +49,16 @@ pub(crate) async fn survey(
 
     let results = prober.try_tcp(tcp).await;
     let lose_large_packets = try_large_packets(prober, &results.open).await;
+    let through_tunnel = |need: &Need| {
+        let address = overlay_addresses
+            .get(&need.source)
+            .and(overlay_addresses.get(&need.target))?
+            .to_string();
+        Some(Need { address, ..need.clone() })
+    };
+    let lossy_tunnels =
+        try_large_packets(prober, &Vec::from_iter(results.open.iter().filter_map(through_tunnel)))
+            .await;
     let mut blocked = results.blocked;
     blocked.extend(try_datagrams(prober, udp, listeners).await);
     blocked.extend(try_tunnels(prober, tunnels, overlay_addresses).await);
@@ -55,6 +67,7 @@ pub(crate) async fn survey(
         routes,
         blocked,
         lose_large_packets,
+        lossy_tunnels,
         untried: results.untried,
         ..Survey::default()
     }
