@@ -283,6 +283,13 @@ fn no_fault_leads_to_plain_text_long() {
         after("a rotation");
         assert!(peers().lines().all(|key| !keys.contains(key)));
 
+        cluster.run(&["up", "-e", "mesoform_ports=25000-26000"]).expect_success();
+        cluster.restart("balancer").expect_success();
+        after("a change of the host ports");
+        back.run(&BLOCK.replace("drop", "udp length > 1400 drop")).expect_success();
+        cluster.run(&["doctor"]).expect_output("loses large packets to back");
+        back.run(UNBLOCK).expect_success();
+
         let tasks = cluster.app("/web").tasks();
         back.run(BLOCK).expect_success();
         eventually("`status` names the tunnel", TIMEOUT, || {

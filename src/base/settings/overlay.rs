@@ -35,6 +35,8 @@ pub struct WireGuardSettings {
     /// The ranges that other hosts reach through the tunnel.
     pub tcp_ports: Vec<(u16, u16)>,
     pub udp_ports: Vec<(u16, u16)>,
+    /// These stay outside, even if a range contains them.
+    pub spared_ports: Vec<u16>,
     /// The host replaces its key when this number changes.
     pub key_generation: u32,
 }

@@ -13,6 +13,7 @@ mod masters;
 mod netlink;
 mod network;
 mod offload;
+mod published;
 mod routes;
 mod run;
 mod switch;

@@ -1,7 +1,8 @@
-use crate::error::{OverlayError, Result};
+use crate::error::Result;
 use crate::leasing::{LeaseState, Leasing, leases_file};
 use crate::masters::{ClaimError, Masters};
 use crate::network::Network;
+use crate::published::{publish, withdraw};
 use crate::switch::Switch;
 use crate::topology::Topology;
 use crate::underlay::{Underlay, own_address};
@@ -15,7 +16,6 @@ use mesoform_subnets::{
 };
 use std::collections::BTreeMap;
 use std::convert::Infallible;
-use std::io;
 use std::net::IpAddr;
 use std::path::Path;
 use std::time::Duration;
@@ -242,26 +242,4 @@ fn describe(topology: &Topology, has_master: bool) -> String {
     let peers = if count == 1 { "peer" } else { "peers" };
     let note = if has_master { "" } else { " (last known; no master answers)" };
     format!("subnet {}, MTU {}, {count} {peers}{kind}{note}", topology.subnet, topology.mtu())
-}
-
-/// Writes a file for other services. The [`HostNetwork`] tells executors that containers may start.
-fn publish(path: &Path, content: impl serde::Serialize) -> Result<()> {
-    let write = || -> io::Result<()> {
-        let json = serde_json::to_vec(&content)?;
-        if std::fs::read(path).is_ok_and(|found| found == json) {
-            return Ok(());
-        }
-        std::fs::create_dir_all(mesoform_files::folder_of(path))?;
-        mesoform_files::write_atomic(path, &json, 0o644)
-    };
-    write().map_err(|cause| OverlayError::File { path: path.to_owned(), cause })
-}
-
-fn withdraw(path: &Path) -> Result<()> {
-    match std::fs::remove_file(path) {
-        Err(cause) if cause.kind() != io::ErrorKind::NotFound => {
-            Err(OverlayError::File { path: path.to_owned(), cause })
-        }
-        _ => Ok(()),
-    }
 }

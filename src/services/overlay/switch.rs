@@ -6,6 +6,7 @@
 use crate::error::Result;
 use crate::key::PrivateKey;
 use crate::leasing::own_tunnel;
+use crate::published::publish;
 use crate::topology::{Encryption, Peer, Topology};
 use crate::{routes, wireguard};
 use mesoform_nftables::ssh::ssh_ports;
@@ -13,6 +14,7 @@ use mesoform_settings::OverlaySettings;
 use mesoform_subnets::{AppPorts, Leases, PublicKey, Tunnel};
 use rtnetlink::Handle;
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
 use std::time::{Duration, Instant};
 
 /// By then, the other end has noticed the handshake, too.
@@ -39,10 +41,14 @@ impl Switch {
         };
         let key = PrivateKey::load_or_create(&settings.data_dir, wanted.key_generation)?;
         let ports = AppPorts { tcp: wanted.tcp_ports.clone(), udp: wanted.udp_ports.clone() };
+        let ports = with_earlier_ports(ports, &settings.network_file.with_file_name("ports.json"))?;
         let tunnel = Tunnel {
             key: key.public(),
             port: wanted.port,
-            app_ports: ssh_ports().into_iter().fold(ports, AppPorts::without),
+            app_ports: ssh_ports()
+                .into_iter()
+                .chain(wanted.spared_ports.clone())
+                .fold(ports, AppPorts::without),
             other_addresses: BTreeSet::new(),
             is_required: true,
         };
@@ -87,4 +93,14 @@ impl Switch {
         topology.encryption = Some(Encryption { key, own, mtu: self.mtu, peers, refuses_plain });
         Ok(())
     }
+}
+
+/// Instances keep their ports when `mesoform_ports` changes. Like them, `file` does not outlast a reboot.
+fn with_earlier_ports(ports: AppPorts, file: &Path) -> Result<AppPorts> {
+    let earlier: AppPorts =
+        serde_json::from_slice(&std::fs::read(file).unwrap_or_default()).unwrap_or_default();
+    let [tcp, udp] = [[ports.tcp, earlier.tcp], [ports.udp, earlier.udp]]
+        .map(|both| Vec::from_iter(BTreeSet::from_iter(both.concat())));
+    let all = AppPorts { tcp, udp };
+    publish(file, &all).map(|()| all)
 }

@@ -6,7 +6,6 @@ use mesoform_endpoints::Port;
 use mesoform_identity::Root;
 use mesoform_plan::Step;
 use mesoform_settings::{FORMAT, OverlaySettings, ResourceSettings, WireGuardSettings};
-use mesoform_subnets::AppPorts;
 use std::path::PathBuf;
 
 pub(super) fn settings(host_context: &HostContext, ca_pem: &str) -> OverlaySettings {
@@ -30,8 +29,8 @@ fn wireguard(host_context: &HostContext, ca_pem: &str) -> WireGuardSettings {
     let (host, spec, overlay) =
         (host_context.host, host_context.spec, &host_context.spec.options.overlay);
     let of_tasks = host.resources.ports.clone().unwrap_or(vec![ResourceSettings::DEFAULT_PORTS]);
-    let mut ports = AppPorts { tcp: of_tasks.clone(), udp: of_tasks };
-    ports.tcp.extend(host.runs(Service::Balancer).then(|| Port::AUTOMATIC.into_inner()));
+    let mut tcp_ports = of_tasks.clone();
+    tcp_ports.extend(host.runs(Service::Balancer).then(|| Port::AUTOMATIC.into_inner()));
     // The cluster must work without the tunnels, so that it can repair them.
     let of_services =
         spec.options.ports_of_services().into_iter().filter(|(_, service, _)| host.runs(*service));
@@ -44,12 +43,13 @@ fn wireguard(host_context: &HostContext, ca_pem: &str) -> WireGuardSettings {
         .map(|(port, ..)| port)
         .chain(of_etcd)
         .chain([overlay.port, overlay.wireguard_port]);
-    let AppPorts { tcp, udp } = spared.fold(ports, AppPorts::without);
+
     WireGuardSettings {
         port: overlay.wireguard_port,
         mtu: overlay.wireguard_mtu,
-        tcp_ports: tcp,
-        udp_ports: udp,
+        tcp_ports,
+        udp_ports: of_tasks,
+        spared_ports: spared.collect(),
         key_generation: Root::all(ca_pem).iter().map(|root| root.generation).max().unwrap_or(0),
     }
 }
