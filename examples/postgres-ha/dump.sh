@@ -3,14 +3,15 @@
 # missing roles get no login, and the rights and passwords of roles are comments, which restore.sh saves for use-restored.sh.
 set -euo pipefail
 export PGDATABASE=postgres
+echo '-- A dump of pg/admin.'
 # The passwords of these three roles come from secrets.
 pg_dumpall --roles-only | sed -E \
-    -e '/^(CREATE|ALTER) ROLE (postgres|replicator|app)(;| WITH )/d' \
+    -e "/^ALTER ROLE (postgres|replicator|app) WITH /s/ PASSWORD '[^']*'//" \
     -e 's/^CREATE ROLE .*/DO $$ BEGIN & EXCEPTION WHEN duplicate_object THEN END $$;/; t' \
     -e 's/^/--role /'
 
-psql -At -F $'\t' -c "SELECT datname, quote_ident(datname), quote_ident(datname || '_loading'), quote_ident(datname || '_restored')
-    FROM pg_database WHERE NOT datistemplate AND datname !~ '^postgres$|_(loading|restored|until_[0-9_]+)$'" |
+psql -At -F $'\t' -c "SELECT datname, quote_ident(datname), quote_ident(datname || '_being_restored'), quote_ident(datname || '_restored')
+    FROM pg_database WHERE NOT datistemplate AND datname !~ '^postgres$|_(restored|until_[0-9_]+)$'" |
     while IFS=$'\t' read -r name quoted loading restored; do
         echo "DROP DATABASE IF EXISTS $loading (FORCE);"
         # Only --create saves the settings and grants of the database itself. This renames it outside of the rows.

@@ -5,6 +5,10 @@ set -euo pipefail
 export PGDATABASE=postgres PGOPTIONS='-c client_min_messages=warning'
 sql() { psql --quiet --output=/dev/null -v ON_ERROR_STOP=1 "$@"; }
 
+# Any other dump would change the databases that are in use.
+read -r title
+[ "$title" = '-- A dump of pg/admin.' ] || { echo 'this is no backup of pg/admin; load other dumps with psql' >&2; exit 1; }
+
 # `mesoform backup verify` runs this without a network, so it needs a server of its own.
 addresses=$(hostname -I)
 if [ -z "$addresses" ]; then
@@ -12,7 +16,6 @@ if [ -z "$addresses" ]; then
     initdb --no-sync --auth=peer >/dev/null
     pg_ctl start --silent --log=/data/verify.log --options='-c fsync=off'
     trap 'pg_ctl stop --silent' EXIT
-    sql -c 'CREATE ROLE app' -c 'CREATE ROLE replicator'
 fi
 
 # psql would accept a dump that ends early.
