@@ -6,8 +6,8 @@ export PGDATABASE=postgres
 echo '-- A dump of pg/admin.'
 # The passwords of these three roles come from secrets.
 pg_dumpall --roles-only | sed -E \
-    -e "/^ALTER ROLE (postgres|replicator|app) WITH /s/ PASSWORD '[^']*'//" \
     -e 's/^CREATE ROLE .*/DO $$ BEGIN & EXCEPTION WHEN duplicate_object THEN END $$;/; t' \
+    -e "/^ALTER ROLE (postgres|replicator|app) WITH /s/ PASSWORD '[^']*'//" \
     -e 's/^/--role /'
 
 psql -At -F $'\t' -c "SELECT datname, quote_ident(datname), quote_ident(datname || '_being_restored'), quote_ident(datname || '_restored')
