@@ -57,7 +57,7 @@ fn private_apps() {
 
     let tasks = cluster.app("/db").expect_running(2);
     for (label, is_open) in [("true", true), ("false", false)] {
-        let labels = json!({ "MESOFORM_EXPOSE": label, "MESOFORM_MIN_RUN_SECONDS": "0" });
+        let labels = json!({ "MESOFORM_EXPOSE": label, "MESOFORM_OPEN_HOST_PORTS": "true", "MESOFORM_MIN_RUN_SECONDS": "0" });
         let body = json!({ "labels": labels }).to_string();
         cluster.call_api("PUT", "/v2/apps/db?force=true", Some(&body)).expect_status(200);
         let ports = if is_open { vec![WEB, DATABASE] } else { vec![WEB] };
@@ -251,6 +251,8 @@ impl<'a> Site<'a> {
             app["upgradeStrategy"] =
                 json!({ "minimumHealthCapacity": 0, "maximumOverCapacity": 0 });
             app["labels"]["MESOFORM_MIN_RUN_SECONDS"] = json!("0");
+            // With the inventory from `init`, public apps need this label. It must open no private one.
+            app["labels"]["MESOFORM_OPEN_HOST_PORTS"] = json!("true");
             app
         };
         let apps = [web, container("/db", DATABASE), command, undeclared].map(on_both_hosts);
