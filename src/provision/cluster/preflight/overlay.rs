@@ -73,8 +73,12 @@ pub(crate) fn check(
                 overlaps.extend(found.map(|net| format!("container network {name} ({net})")));
             }
             ["route", ..] => match route(&words) {
-                Some((found, VXLAN_INTERFACE | WIREGUARD_INTERFACE)) => { let is_other = words.contains(&"link") && !range.net().contains(&found);
-problems.extend(is_other.then_some(OverlayProblem::OtherRange { found, wanted: range })); }
+                Some((found, VXLAN_INTERFACE | WIREGUARD_INTERFACE)) => {
+                    let is_other = words.contains(&"link") && !range.net().contains(&found);
+                    problems.extend(
+                        is_other.then_some(OverlayProblem::OtherRange { found, wanted: range }),
+                    );
+                }
                 Some((to, device))
                     if device != BRIDGE_INTERFACE && range.conflicts_with_route(to) =>
                 {
