@@ -1,7 +1,8 @@
-//! The problems of the cluster, its past events, and the load of its hosts and apps.
+//! The problems of the cluster, its past events, its certificates, and the load of its hosts and apps.
 
 use crate::Timestamp;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 /// The secret with the URLs that get each beginning and end of a problem.
 pub const WEBHOOK_SECRET: &str = "mesoform/webhook";
@@ -150,4 +151,37 @@ pub struct LoadReport {
     pub day: Vec<LoadPoint>,
     /// The hosts whose agents have not answered.
     pub missing: Vec<String>,
+    /// The parts of `now`, by host.
+    #[serde(default)]
+    pub hosts: BTreeMap<String, HostLoad>,
+}
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub struct HostLoad {
+    pub now: Load,
+    pub capacity: Load,
+}
+
+/// The certificate for a host name, at one load balancer.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+pub struct Certificate {
+    pub name: String,
+    pub balancer: String,
+    /// False if it is from `mesoform_balancer_certificates`.
+    pub is_acme: bool,
+    /// Null until the CA has issued it.
+    pub expires_at: Option<Timestamp>,
+    /// Why the last order has failed.
+    pub error: Option<String>,
+}
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub struct CertificateList {
+    pub certificates: Vec<Certificate>,
+    /// One for each load balancer without an answer.
+    pub notices: Vec<String>,
 }

@@ -50,6 +50,10 @@ impl Certificates {
         self.issued.store(Arc::new(by_name));
     }
 
+    pub fn expiries_of_operator(&self) -> Vec<(String, Timestamp)> {
+        self.of_operator.load().iter().map(|(name, it)| (name.clone(), it.not_after)).collect()
+    }
+
     pub fn expiries(&self) -> BTreeMap<String, Timestamp> {
         let mut expiries = BTreeMap::new();
         for (name, certificate) in self.of_operator.load().iter().chain(self.issued.load().iter()) {

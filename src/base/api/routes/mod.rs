@@ -375,6 +375,8 @@ routes! {
     ListPastEvents: GET "/mesoform/history" [APP, PERIOD], Read, () => 200 Json monitoring::PastEventList;
     /// The CPUs, memory and disk that the cluster, a host or an app really uses.
     ShowLoad: GET "/mesoform/load" [APP, HOST], Read, () => 200 Json monitoring::LoadReport;
+    /// The certificates for HTTPS at all load balancers.
+    ListCertificates: GET "/mesoform/certificates", Read, () => 200 Json monitoring::CertificateList;
 
     /// The voters, masters and schedulers. It needs no leader.
     ShowHealth: GET "/mesoform/health", Read, () => 200 Json cluster::Health;

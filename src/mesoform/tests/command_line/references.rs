@@ -145,7 +145,7 @@ async fn the_answers_of_all_routes_match_the_openapi_document() {
          apps/web/versions/{version} scaling/web reservations jobs job?name=job logs?app=/web agents \
          agents/{agent} agents/{agent}/engine agents/{agent}/monitor/statistics {files}/browse?path={sandbox} \
          {files}/read?path={sandbox}/stdout&offset=0 {files}/download?path={sandbox}/stdout tasks/{id} \
-         requests?app=/web canary/stable images images/used secrets problems history load backups usage frameworks health status changes session tokens drained/{host}?dryRun=true"
+         requests?app=/web canary/stable images images/used secrets problems history load certificates backups usage frameworks health status changes session tokens drained/{host}?dryRun=true"
     );
     for target in reads.split(' ') {
         api.get(target).await;

@@ -5,7 +5,7 @@ use super::peers::Peers;
 use super::renewal::{self, Renewals};
 use crate::BalancerError;
 use crate::certificates::issue_order;
-use crate::state::State;
+use crate::state::{State, lock};
 use futures::future::join_all;
 use instant_acme::Error;
 use jiff::Timestamp;
@@ -61,7 +61,7 @@ impl Issuer {
 
     pub async fn run(mut self) {
         loop {
-            let hosts = self.hosts();
+            let hosts = hosts(&self.state);
             self.update_needs(&hosts).await;
             let ready = self.ask_peers().await;
             for hosts in self.orders(ready) {
@@ -72,16 +72,6 @@ impl Issuer {
             self.renewals.update(&in_use, &self.settings).await;
             sleep(self.state.limits.tick).await;
         }
-    }
-
-    /// The names that depend on the ACME server.
-    fn hosts(&self) -> Vec<String> {
-        let router = self.state.router.load();
-        let hosts = router.iter().flat_map(|router| router.host_names());
-        let depends = |host: &&str| {
-            can_get_certificate(host) && self.state.certificates.of_operator(host).is_none()
-        };
-        hosts.filter(depends).map(str::to_owned).collect()
     }
 
     async fn update_needs(&mut self, hosts: &[String]) {
@@ -221,6 +211,20 @@ impl Issuer {
         }
         self.state.certificates.add_issued([certificate]);
     }
+}
+
+/// The names that depend on the ACME server.
+pub(crate) fn hosts(state: &State) -> Vec<String> {
+    let router = state.router.load();
+    let hosts = router.iter().flat_map(|router| router.host_names());
+    let depends =
+        |host: &&str| can_get_certificate(host) && state.certificates.of_operator(host).is_none();
+    hosts.filter(depends).map(str::to_owned).collect()
+}
+
+/// Why the last order for `host` has failed.
+pub(crate) fn order_error(state: &State, host: &str) -> Option<String> {
+    lock(&state.warnings).get(&subject(host)).cloned()
 }
 
 fn subject(host: &str) -> String {

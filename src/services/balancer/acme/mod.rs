@@ -15,6 +15,6 @@ mod renewal;
 mod store;
 mod transport;
 
-pub(crate) use issuer::Issuer;
+pub(crate) use issuer::{Issuer, hosts, order_error};
 pub(crate) use peers::peer_routes;
 pub(crate) use store::Store;

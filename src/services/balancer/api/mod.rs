@@ -1,4 +1,5 @@
-//! The balancer's own port: metrics, health, the access log for the schedulers, and the exchange between balancers for ACME.
+//! The balancer's own port: metrics, health, the access log and the list of certificates for the schedulers, and the
+//! exchange between balancers for ACME.
 
 mod prometheus;
 
@@ -10,6 +11,8 @@ use axum::routing::{get, post};
 use axum::{Json, Router};
 use http::StatusCode;
 use http::header::CONTENT_TYPE;
+use mesoform_api::monitoring::Certificate;
+use mesoform_api::routes::RouteId;
 use mesoform_endpoints::Feed;
 use mesoform_endpoints::access_log::{CANARY_PATH, CanaryQuery, LOG_PATH, LogQuery, Tallies};
 use mesoform_http::{HttpServer, require_roles};
@@ -50,13 +53,20 @@ pub(crate) async fn serve(
 }
 
 fn router(state: Arc<State>, store: Option<Store>, host: Arc<str>) -> Router {
+    let (has_acme, balancer) = (store.is_some(), host.clone());
+    let list_certificates = move |Shared(state): Shared<Arc<State>>| {
+        let list = certificates(&state, &balancer, has_acme);
+        async { Json(list) }
+    };
     let between_balancers = store.map(|store| acme::peer_routes(state.clone(), store));
     let read_log = move |Shared(state): Shared<Arc<State>>, Json(query): Json<LogQuery>| {
         let page = state.access_log.read(&query, &host);
         async { Json(page) }
     };
-    let for_schedulers =
-        Router::new().route(LOG_PATH, post(read_log)).route(CANARY_PATH, post(tallies));
+    let for_schedulers = Router::new()
+        .route(LOG_PATH, post(read_log))
+        .route(CANARY_PATH, post(tallies))
+        .route(RouteId::ListCertificates.info().path, post(list_certificates));
     Router::new()
         .route("/ping", get(|| async { "pong" }))
         .route("/health", get(health))
@@ -64,6 +74,27 @@ fn router(state: Arc<State>, store: Option<Store>, host: Arc<str>) -> Router {
         .with_state(state.clone())
         .merge(require_roles(&[Role::Scheduler], for_schedulers.with_state(state)))
         .merge(between_balancers.unwrap_or_default())
+}
+
+/// Omits the issued certificates of names without a route, since those are meant to expire.
+fn certificates(state: &State, balancer: &str, has_acme: bool) -> Vec<Certificate> {
+    let of_operator =
+        state.certificates.expiries_of_operator().into_iter().map(|(name, expiry)| Certificate {
+            name,
+            balancer: balancer.to_owned(),
+            is_acme: false,
+            expires_at: Some(expiry.into()),
+            error: None,
+        });
+    let names = if has_acme { acme::hosts(state) } else { Vec::new() };
+    let ordered = names.into_iter().map(|name| Certificate {
+        balancer: balancer.to_owned(),
+        is_acme: true,
+        expires_at: state.certificates.issued(&name).map(|it| it.not_after.into()),
+        error: acme::order_error(state, &name),
+        name,
+    });
+    of_operator.chain(ordered).collect()
 }
 
 async fn health(Shared(state): Shared<Arc<State>>) -> (StatusCode, String) {

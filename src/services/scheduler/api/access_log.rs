@@ -17,7 +17,8 @@ const GAP: &str = "some requests are missing, since more arrived than a log or a
 
 pub async fn serve(api: &ApiServer, handle: &LeaderHandle, request: &ApiRequest) -> HandlerResult {
     let query = query(handle, request)?;
-    let answers = api.balancers()?.ask_all::<LogPage>(&api.feed, LOG_PATH, &query).await?;
+    let answers =
+        api.balancers()?.ask_all::<LogPage>(&api.feed, "requests", LOG_PATH, &query).await?;
     let (mut requests, mut ends, mut has_gap) = (Vec::new(), Vec::new(), false);
     for page in answers.received {
         requests.extend(page.requests);

@@ -1,9 +1,11 @@
 //! Asks all load balancers at once.
 
-use super::reply::ErrorResponse;
+use super::reply::{self, ErrorResponse, HandlerResult};
 use crate::feed::EndpointFeed;
 use axum::body::{Body, to_bytes};
 use futures::future::join_all;
+use mesoform_api::monitoring::{Certificate, CertificateList};
+use mesoform_api::routes::{ListCertificates, RouteId};
 use mesoform_errors::cause;
 use mesoform_gateway::client;
 use serde::Serialize;
@@ -29,9 +31,21 @@ impl BalancerClient {
         mesoform_client::builder(tls, client::CONNECT_TIMEOUT).timeout(TIMEOUT).build().map(Self)
     }
 
+    pub async fn list_certificates(&self, feed: &EndpointFeed) -> HandlerResult {
+        let path = RouteId::ListCertificates.info().path;
+        let Answers { received, notices } =
+            self.ask_all::<Vec<Certificate>>(feed, "certificates", path, &()).await?;
+        Ok(reply::answer(
+            ListCertificates,
+            CertificateList { certificates: received.concat(), notices },
+        ))
+    }
+
+    /// `subject` names the data in the notices, as a plural.
     pub async fn ask_all<T: DeserializeOwned>(
         &self,
         feed: &EndpointFeed,
+        subject: &str,
         path: &str,
         query: &(impl Serialize + Sync),
     ) -> Result<Answers<T>, ErrorResponse> {
@@ -48,7 +62,7 @@ impl BalancerClient {
             match answer {
                 Ok(answer) => answers.received.push(answer),
                 Err(cause) => answers.notices.push(format!(
-                    "the requests at the load balancer on {host} are missing: {cause}"
+                    "the {subject} at the load balancer on {host} are missing: {cause}"
                 )),
             }
         }

@@ -32,7 +32,8 @@ pub async fn show(api: &ApiServer, handle: &LeaderHandle, path: &[&str]) -> Hand
     let app = app_id(path)?;
     let canary = handle.view().state.canary(&app).ok_or_else(|| Refusal::no_canary(&app))?;
     let query = CanaryQuery { app: app.to_string(), version: canary.candidate.version.to_string() };
-    let answers = api.balancers()?.ask_all::<Tallies>(&api.feed, CANARY_PATH, &query).await?;
+    let answers =
+        api.balancers()?.ask_all::<Tallies>(&api.feed, "requests", CANARY_PATH, &query).await?;
     let mut sum = Tallies::default();
     for tallies in &answers.received {
         sum.stable.add(&tallies.stable);

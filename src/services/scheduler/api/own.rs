@@ -91,6 +91,7 @@ pub async fn serve(api: &ApiServer, handle: &LeaderHandle, request: ApiRequest) 
         RouteId::ForgetHost => api.monitoring()?.forget_host(name).await,
         RouteId::ListPastEvents => api.monitoring()?.list_events(&request).await,
         RouteId::ShowLoad => api.monitoring()?.show_load(&request).await,
+        RouteId::ListCertificates => api.balancers()?.list_certificates(&api.feed).await,
         // Other routers have had the request before.
         _ => Err(ErrorResponse::no_such_route()),
     }

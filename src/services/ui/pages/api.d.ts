@@ -209,6 +209,17 @@ declare namespace Api {
     wanted: number;
     ready: number;
   };
+  type Certificate = {
+    name: string;
+    balancer: string;
+    isAcme: boolean;
+    expiresAt: Timestamp | null;
+    error: string | null;
+  };
+  type CertificateList = {
+    certificates: Array<Certificate>;
+    notices: Array<string>;
+  };
   type Change = {
     topics: Array<Topic>;
   };
@@ -374,6 +385,10 @@ declare namespace Api {
     masters: Array<Member>;
     schedulers: Array<Member>;
   };
+  type HostLoad = {
+    now: Load;
+    capacity: Load;
+  };
   type ImageList = {
     images: Array<StoredImage>;
   };
@@ -480,6 +495,7 @@ declare namespace Api {
     capacity: Load;
     day: Array<LoadPoint>;
     missing: Array<string>;
+    hosts: Record<string, HostLoad>;
   };
   type LogEvent = {
     type: "instance";

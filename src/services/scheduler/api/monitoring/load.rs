@@ -5,7 +5,7 @@ use crate::api::reply::{self, HandlerResult};
 use crate::api::request::{ApiRequest, app_id};
 use futures::{StreamExt as _, stream};
 use mesoform_api::agents::{AgentRow, AgentState};
-use mesoform_api::monitoring::{Load, LoadPoint, LoadReport};
+use mesoform_api::monitoring::{HostLoad, Load, LoadPoint, LoadReport};
 use mesoform_api::routes::ShowLoad;
 use mesoform_gateway::client::get_json;
 use mesoform_streams::load::{AgentLoad, LOAD_PATH};
@@ -34,6 +34,7 @@ impl Monitoring {
             report.capacity += load.capacity;
             if let Some(now) = load.now.get(&name) {
                 *report.now.get_or_insert_default() += *now;
+                report.hosts.insert(host, HostLoad { now: *now, capacity: load.capacity });
             }
             load.day.iter().for_each(|point| *day.entry(point.time).or_default() += point.load);
         }
