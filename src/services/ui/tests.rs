@@ -76,9 +76,9 @@ fn each_file_is_embedded() {
 }
 
 #[test]
-fn files_have_less_than_300_kb() {
+fn files_have_less_than_350_kb() {
     let size = INDEX.len() + FILES.iter().map(|(_, content)| content.len()).sum::<usize>();
-    assert!(size < 300_000, "the files have {size} bytes");
+    assert!(size < 350_000, "the files have {size} bytes");
 }
 
 #[test]

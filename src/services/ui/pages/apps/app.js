@@ -1,8 +1,9 @@
 // An app: its state and actions, above the selected tab.
 
 import { address, crumbsOf } from "../core/address.js";
+import { capitalize } from "../core/format.js";
 import { isReadOnly } from "../core/session.js";
-import { button, empty, externalLink, notice, tabs, whenLoaded } from "../parts/layout.js";
+import { button, empty, externalLink, notice, tabs, time, whenLoaded } from "../parts/layout.js";
 import { logs } from "../parts/logs.js";
 import { menu } from "../parts/menu.js";
 import { html, nothing } from "../vendor/lit-html.js";
@@ -13,6 +14,8 @@ import { loadAddresses, loadDefinition, loadDeployments, loadOverview } from "./
 import { deploymentButtons, progress, stepOf } from "./deployments.js";
 import { diagnosis } from "./diagnosis.js";
 import { instances } from "./instances.js";
+import { phases } from "./phases.js";
+import { releases } from "./releases.js";
 import { requests } from "./requests.js";
 import { pauseNotice, scaling } from "./scaling.js";
 import { appBadge, toneOf, troubleOf } from "./status.js";
@@ -27,6 +30,7 @@ export const APP_TABS = [
   { part: "scaling", title: "Scaling", view: scaling },
   { part: "volumes", title: "Volumes", view: (app) => volumeTable(app.id) },
   { part: "configuration", title: "Configuration", view: configuration },
+  { part: "releases", title: "Releases", view: releases },
   { part: "versions", title: "Versions", view: versions },
   { part: "debug", title: "Diagnosis", view: diagnosis },
 ];
@@ -67,6 +71,7 @@ export function appScreen(id, tab) {
     actions: isReadOnly() ? "" : actions(app),
     body: [
       troubleNotice(app, tab),
+      rollbackNotice(app, tab),
       deploymentNotice(app),
       secretNotice(app),
       pauseNotice(app),
@@ -91,18 +96,52 @@ function actions(app) {
 function troubleNotice(app, tab) {
   const trouble = troubleOf(app);
   if (!trouble) return nothing;
+  if (app.problem?.kind === "migration")
+    return notice(toneOf(app), "The migration needs attention", trouble, releasesButton(app, tab));
   const title = app.state === "waiting" ? "Instances wait to start" : "Instances fail";
   const details = html`<a class="button small" href=${address(["apps", app.id, "debug"])}>Show details</a>`;
   return notice(toneOf(app), title, trouble, tab === "debug" ? "" : details);
+}
+
+/**
+ * @param {Api.AppStatus} app
+ * @param {string} tab
+ */
+function rollbackNotice(app, tab) {
+  // It lasts until the next version, so it stays out of the other tabs.
+  if (!app.rollback || !["", "releases"].includes(tab)) return nothing;
+  const title = html`The last release was rolled back ${time(app.rollback.timestamp)}`;
+  return notice("warn", title, capitalize(app.rollback.reason), releasesButton(app, tab));
+}
+
+/**
+ * @param {Api.AppStatus} app
+ * @param {string} tab
+ */
+function releasesButton({ id }, tab) {
+  return tab === "releases"
+    ? ""
+    : html`<a class="button small" href=${address(["apps", id, "releases"])}>Show releases</a>`;
 }
 
 /** @param {Api.AppStatus} app */
 function deploymentNotice(app) {
   const deployment = loadDeployments().data?.find(({ id }) => id === app.deployment);
   if (!deployment) return nothing;
-  if (app.preDeploy) return notice("busy", "The new version waits", app.preDeploy, deploymentButtons(deployment));
+  if (app.preDeploy)
+    return notice(
+      "busy",
+      "The new version waits",
+      [capitalize(app.preDeploy), phases(app)],
+      deploymentButtons(deployment),
+    );
   if (app.canary) return canaryCard(app.id, app.canary, deployment);
-  return notice("busy", "A deployment is running", stepOf(deployment), [progress(app), deploymentButtons(deployment)]);
+  return notice(
+    "busy",
+    "A deployment is running",
+    [stepOf(deployment), phases(app)],
+    [progress(app), deploymentButtons(deployment)],
+  );
 }
 
 /** @param {Api.AppStatus} app */

@@ -1,6 +1,6 @@
 // The running deployments.
 
-import { count, number } from "../core/format.js";
+import { capitalize, count, number } from "../core/format.js";
 import { isReadOnly } from "../core/session.js";
 import { bar } from "../parts/graphics.js";
 import { button, card, empty, link, time, whenLoaded } from "../parts/layout.js";
@@ -9,6 +9,7 @@ import { html, nothing } from "../vendor/lit-html.js";
 import { affectedBy, namesOf, rollBackDeployment, stopDeployment } from "./actions.js";
 import { canaryButtons } from "./canary.js";
 import { loadDeployments, loadOverview } from "./data.js";
+import { phases } from "./phases.js";
 import { toneOf, troubleOf } from "./status.js";
 
 const DEPLOYMENTS_PER_PAGE = 10;
@@ -55,6 +56,7 @@ function deploymentCard(deployment, apps) {
   /** @param {string} id */
   const activity = (id) => {
     const app = apps.get(id);
+    if (app?.preDeploy) return link(capitalize(app.preDeploy), "apps", id, "releases");
     if (app?.canary) return `A canary gets ${app.canary.percent}% of the requests`;
     const text = actions.get(id) ?? (app && app.ready === app.wanted ? "Done" : "Waits for an earlier step");
     return html`${text}${app && troubleOf(app) ? html`<div class="trouble ${toneOf(app)}">${troubleOf(app)}</div>` : ""}`;
@@ -70,7 +72,8 @@ function deploymentCard(deployment, apps) {
   const hidden = ids.length - APPS_PER_DEPLOYMENT;
   return card(
     namesOf(affectedBy(deployment)),
-    html`<div class="deployment">${table(`Deployment ${deployment.id}`, columns, ids.slice(0, APPS_PER_DEPLOYMENT))}</div>
+    html`${phases(ids.map((id) => apps.get(id)).find((app) => app?.deployment === deployment.id))}
+      <div class="deployment">${table(`Deployment ${deployment.id}`, columns, ids.slice(0, APPS_PER_DEPLOYMENT))}</div>
       ${hidden > 0 ? html`<footer>and ${count(hidden, "further app")}</footer>` : nothing}`,
     html`<span class="muted">${stepOf(deployment)}</span><div class="actions">${buttons}</div>`,
   );
@@ -84,6 +87,7 @@ export function stepOf({ currentStep, totalSteps, version }) {
 /** @param {Api.AppStatus | undefined} app */
 export function progress(app) {
   if (!app) return "";
+  if (app.preDeploy) return html`<span class="muted">Waits for the migration</span>`;
   const { ready, wanted } = app.canary ?? app;
   const running = app.canary ? ready : app.running;
   if (running > wanted && ready >= wanted) return `${count(running - wanted, "instance")} left to stop`;

@@ -1,11 +1,11 @@
 // The list of agents, and one agent.
 
 import { withQuery } from "../core/api.js";
-import { capitalize, count, mebibytes, number } from "../core/format.js";
+import { bytes, capitalize, count, mebibytes, number } from "../core/format.js";
 import { load } from "../core/resources.js";
 import { bar, meter } from "../parts/graphics.js";
 import { badge, card, code, empty, facts, link, notice, stat, tags, time, whenLoaded } from "../parts/layout.js";
-import { loadStats } from "../parts/load.js";
+import { loadReport, loadStats } from "../parts/load.js";
 import { pagedTable, pageQuery, tableSearch } from "../parts/table.js";
 import { html } from "../vendor/lit-html.js";
 import { taskTable } from "./tasks.js";
@@ -43,28 +43,50 @@ export function resourceStats({ used, total }) {
   ];
 }
 
-/** @type {import("../parts/table.js").Column<Api.AgentRow>[]} */
-const COLUMNS = [
-  { title: "Host", sort: "host", cell: ({ host, id }) => link(host, "agents", id) },
-  { title: "State", sort: "state", cell: (agent) => badge(...agentState(agent)) },
-  { title: "CPUs", sort: "-cpus", cell: ({ used, total }) => meter("cpu", used.cpus, total.cpus, number) },
-  { title: "Memory", sort: "-mem", cell: ({ used, total }) => meter("memory", used.mem, total.mem, mebibytes) },
-  { title: "Tasks", sort: "-tasks", kind: "number", cell: ({ tasks }) => number(tasks) },
-  { title: "Attributes", kind: "wide", cell: ({ attributes }) => tags(attributes) },
-];
+/**
+ * @param {Resource<Api.LoadReport>} report
+ * @returns {import("../parts/table.js").Column<Api.AgentRow>[]}
+ */
+function columns({ data, error }) {
+  const hosts = new Map(Object.entries(data?.hosts ?? {}));
+  /** @type {(kind: "cpu" | "memory" | "disk", name: keyof Api.Load, format: (value: number) => string) => (agent: Api.AgentRow) => View} */
+  const real =
+    (kind, name, format) =>
+    ({ host, state }) => {
+      const found = state !== "unreachable" && hosts.get(host);
+      if (found) return meter(kind, found.now[name], found.capacity[name], format);
+      return html`<span class="muted">${data || error ? "no figures" : "…"}</span>`;
+    };
+  return [
+    { title: "Host", sort: "host", kind: "wide", cell: (it) => [link(it.host, "agents", it.id), tags(it.attributes)] },
+    { title: "State", sort: "state", cell: (agent) => badge(...agentState(agent)) },
+    { title: "Tasks", sort: "-tasks", kind: "number", cell: ({ tasks }) => number(tasks) },
+    { title: "Used CPUs", cell: real("cpu", "cpus", (value) => number(value, 2)) },
+    { title: "Reserved CPUs", sort: "-cpus", cell: ({ used, total }) => meter("idle", used.cpus, total.cpus, number) },
+    { title: "Used memory", cell: real("memory", "memoryBytes", bytes) },
+    {
+      title: "Reserved memory",
+      sort: "-mem",
+      cell: ({ used, total }) => meter("idle", used.mem, total.mem, mebibytes),
+    },
+    { title: "Used disk", cell: real("disk", "diskBytes", bytes) },
+  ];
+}
 
 /** @returns {Content} */
 export function agentList() {
   /** @type {Resource<Api.AgentList>} */
   const page = load(withQuery("/mesoform/agents", pageQuery()), { on: AGENT_TOPICS, slot: "agents" });
+  const report = loadReport({});
   const totals = page.data?.totals;
   const none = empty("agent", totals?.agents ? "No agent matches" : "No agent has joined yet");
   return {
     title: "Agents",
     subtitle: totals && `${number(totals.active)} of ${count(totals.agents, "agent")} active`,
-    body: html`<section class="card">
+    body: html`<section class="card agents">
       <div class="toolbar">${tableSearch("Filter by host or attribute")}</div>
-      ${whenLoaded(page, (data) => pagedTable("Agents", COLUMNS, data, none))}
+      ${whenLoaded(page, (data) => pagedTable("Agents", columns(report), data, none))}
+      <footer>Used: what all processes of the host use. Reserved: what its tasks have asked for.</footer>
     </section>`,
   };
 }

@@ -92,3 +92,13 @@ export function sum(items, value) {
 export function duration(millis) {
   return millis < 1000 ? `${number(millis, millis < 10 ? 1 : 0)} ms` : `${number(millis / 1000, 1)} s`;
 }
+
+/**
+ * A length of time, rounded to one unit.
+ * @param {number} seconds
+ */
+export function period(seconds) {
+  if (seconds < 120) return `${seconds.toFixed(seconds < 10 ? 1 : 0)} s`;
+  if (seconds < 2 * 3600) return `${number(seconds / 60, 0)} min`;
+  return seconds < 48 * 3600 ? `${number(seconds / 3600, 0)} h` : `${number(seconds / 86400, 0)} days`;
+}

@@ -2,7 +2,7 @@
 
 import { address, parameter, setParameters } from "../core/address.js";
 import { withQuery } from "../core/api.js";
-import { capitalize, count, fullTime, mebibytes, number } from "../core/format.js";
+import { capitalize, count, fullTime, mebibytes, number, period } from "../core/format.js";
 import { load } from "../core/resources.js";
 import { isReadOnly } from "../core/session.js";
 import { button, card, code, empty, facts, lines, notice, tabs, time, whenLoaded } from "../parts/layout.js";
@@ -12,7 +12,7 @@ import { table } from "../parts/table.js";
 import { html, nothing } from "../vendor/lit-html.js";
 import { editJob, killRun, removeJob, runJob, toggleJob } from "./actions.js";
 import { dependencyGraph, historyChart } from "./pictures.js";
-import { duration, jobLinks, secondsOf, stateBadge, timeUntil, toneOf, trigger } from "./status.js";
+import { jobLinks, secondsOf, stateBadge, timeUntil, toneOf, trigger } from "./status.js";
 
 /** @type {{ part: string, title: string, view: (job: JobDetails) => View }[]} */
 export const JOB_TABS = [
@@ -88,7 +88,7 @@ function details({ job, nextRuns, awaitedParents, lastSkip }) {
     ["Command", code(job.command)],
     ["Each run", `${number(job.cpus)} CPUs, ${mebibytes(job.mem)} of memory`],
     ["Retries", job.retries],
-    ["Time limit", job.maxCompletionTime > 0 ? duration(job.maxCompletionTime) : ""],
+    ["Time limit", job.maxCompletionTime > 0 ? period(job.maxCompletionTime) : ""],
     ["Owner", job.owner],
   ]);
 }
@@ -116,7 +116,7 @@ function runColumns(name) {
     { title: "Remark", kind: "wide", cell: remark },
     { title: "Host", cell: ({ attempts }) => attempts?.at(-1)?.host ?? "" },
     { title: "Exit code", kind: "number", cell: ({ exitCode }) => exitCode ?? "" },
-    { title: "Duration", kind: "number", cell: (run) => (run.attempts ? duration(secondsOf(run)) : "") },
+    { title: "Duration", kind: "number", cell: (run) => (run.attempts ? period(secondsOf(run)) : "") },
     { title: "Due", kind: "number", cell: ({ due }) => time(due) },
     { title: "Actions", kind: "controls", cell: kill },
   ];

@@ -1,9 +1,9 @@
 // The history and the dependencies of jobs as pictures.
 
 import { address } from "../core/address.js";
-import { fullTime } from "../core/format.js";
+import { fullTime, period } from "../core/format.js";
 import { html, nothing, svg } from "../vendor/lit-html.js";
-import { duration, secondsOf, toneOf } from "./status.js";
+import { secondsOf, toneOf } from "./status.js";
 
 /** The size of a job's box, and the distance between the corners of neighbours, in pixels. */
 const BOX = { width: 176, height: 46 };
@@ -30,12 +30,12 @@ export function runStrip(runs) {
 export function historyChart(runs) {
   const longest = Math.max(...runs.map(secondsOf), 0.1);
   const columns = runs.toReversed().map((run) => {
-    const title = `Run ${run.number}, ${fullTime(run.due)}: ${run.state}, ${duration(secondsOf(run))}`;
+    const title = `Run ${run.number}, ${fullTime(run.due)}: ${run.state}, ${period(secondsOf(run))}`;
     const height = `height: ${(100 * secondsOf(run)) / longest}%`;
     return html`<span class=${toneOf(run.state)} title=${title} .style=${height}></span>`;
   });
   return html`<div class="run-chart" aria-hidden="true">
-    <p><span>${duration(longest)}</span><span>0</span></p>
+    <p><span>${period(longest)}</span><span>0</span></p>
     <div>${columns}</div>
   </div>`;
 }

@@ -1,6 +1,6 @@
 // The states of jobs and runs, and their times, as text.
 
-import { dateOf, fullTime } from "../core/format.js";
+import { dateOf, fullTime, period } from "../core/format.js";
 import { badge, code, link } from "../parts/layout.js";
 import { html } from "../vendor/lit-html.js";
 
@@ -22,15 +22,6 @@ export function stateBadge(state) {
   return badge(toneOf(state), state.replace("-", " "));
 }
 
-/** @param {number} seconds */
-export function duration(seconds) {
-  if (seconds < 10) return `${seconds.toFixed(1)} s`;
-  if (seconds < 120) return `${Math.round(seconds)} s`;
-  if (seconds < 7200) return `${Math.round(seconds / 60)} min`;
-  if (seconds < 48 * 3600) return `${Math.round(seconds / 3600)} h`;
-  return `${Math.round(seconds / 86400)} days`;
-}
-
 /**
  * How long the last attempt has taken so far.
  * @param {Api.Run} run
@@ -46,7 +37,7 @@ export function secondsOf({ attempts }) {
 export function timeUntil(time) {
   if (!time) return "";
   const seconds = Math.ceil((dateOf(time).getTime() - Date.now()) / 5000) * 5;
-  const text = seconds <= 0 ? "due" : `in ${seconds < 10 ? "5 s" : duration(seconds)}`;
+  const text = seconds <= 0 ? "due" : `in ${seconds < 10 ? "5 s" : period(seconds)}`;
   return html`<span class="time" title=${fullTime(time)}>${text}</span>`;
 }
 

@@ -19,7 +19,7 @@ export function bar(parts, total) {
 
 /**
  * A figure above a bar of its share.
- * @param {"cpu" | "memory" | "disk"} kind
+ * @param {"cpu" | "memory" | "disk" | "idle"} kind
  * @param {number} used
  * @param {number} total
  * @param {(value: number) => string} format

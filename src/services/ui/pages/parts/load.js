@@ -5,16 +5,26 @@ import { ago, bytes, dateOf, number } from "../core/format.js";
 import { load } from "../core/resources.js";
 import { html, nothing } from "../vendor/lit-html.js";
 import { chart } from "./graphics.js";
-import { stat } from "./layout.js";
+import { notice, stat } from "./layout.js";
 
 const INTERVAL_MS = 10_000;
 const STEP_MS = 300_000;
 const MAX_STEPS = 288;
 
+/**
+ * @param {{ app?: string, host?: string }} scope
+ * @returns {import("../core/resources.js").Resource<Api.LoadReport>}
+ */
+export function loadReport(scope) {
+  return load(withQuery("/mesoform/load", scope), { every: INTERVAL_MS });
+}
+
 /** @param {{ app?: string, host?: string }} scope */
 export function loadStats(scope) {
-  /** @type {Api.LoadReport | undefined} */
-  const report = load(withQuery("/mesoform/load", scope), { every: INTERVAL_MS }).data;
+  const report = loadReport(scope).data;
+  if (scope.host && report && !report.now) {
+    return notice("idle", "No figures of real use", "The agent does not answer, or has only just started.");
+  }
   const [first, last] = [report?.day[0], report?.day.at(-1)];
   if (!report || !first || !last) return nothing;
   const step = (/** @type {Api.LoadPoint} */ point) => dateOf(point.time).getTime() / STEP_MS;

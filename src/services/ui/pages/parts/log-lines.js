@@ -5,6 +5,8 @@ import { redraw } from "../core/state.js";
 
 export const MAX_SHOWN = 1000;
 const COLOURS = 6;
+const DAY = new Intl.DateTimeFormat("en", { month: "short", day: "2-digit" });
+const CLOCK = new Intl.DateTimeFormat("en", { timeStyle: "medium", hourCycle: "h23" });
 
 /** @typedef {import("./log-buffer.js").Line} Line */
 
@@ -14,6 +16,8 @@ export class LogLines {
   isFollowing = true;
   #lastNumber = 0;
   #filter = "";
+  /** @type {Map<Line, HTMLElement>} */
+  #shown = new Map();
 
   constructor() {
     const { element } = this;
@@ -33,7 +37,7 @@ export class LogLines {
    * @param {Line[]} lines
    */
   pending(lines) {
-    return lines.slice(lines.findLastIndex((line) => line.number <= this.#lastNumber) + 1);
+    return lines.filter((line) => line.number > this.#lastNumber);
   }
 
   /**
@@ -47,13 +51,20 @@ export class LogLines {
       this.#filter = filter;
       this.#lastNumber = 0;
       this.isFollowing = true;
+      this.#shown.clear();
       element.replaceChildren();
     }
     if (!this.isFollowing) return;
-    const added = this.pending(lines).slice(-MAX_SHOWN);
-    this.#lastNumber = added.at(-1)?.number ?? this.#lastNumber;
-    element.append(...added.map((line) => lineElement(line, search)));
-    for (let excess = element.childElementCount - MAX_SHOWN; excess > 0; excess--) element.firstChild?.remove();
+    for (const line of this.pending(lines)) this.#lastNumber = Math.max(this.#lastNumber, line.number);
+    const before = this.#shown;
+    this.#shown = new Map(lines.slice(-MAX_SHOWN).map((line) => [line, before.get(line) ?? lineElement(line, search)]));
+    for (const [line, node] of before) if (!this.#shown.has(line)) node.remove();
+    // A line that arrives late belongs between those that are shown.
+    let next = element.firstChild;
+    for (const node of this.#shown.values()) {
+      if (node === next) next = node.nextSibling;
+      else element.insertBefore(node, next);
+    }
     element.scrollTop = element.scrollHeight;
   }
 
@@ -68,12 +79,14 @@ export class LogLines {
  * @param {Line} line
  * @param {RegExp | undefined} search has one group around the whole match
  */
-function lineElement({ source, kind, text }, search) {
+function lineElement({ source, kind, text, time, order }, search) {
   const name = create("span", `source colour-${(source?.colour ?? 0) % COLOURS}`, [source?.name ?? ""]);
   name.title = source ? `${source.task} on ${source.host}` : "";
+  const stamp = create("span", "stamp", time ? [`${DAY.format(order)} ${CLOCK.format(order)}`] : []);
+  stamp.title = time ?? "";
   const pieces = search ? text.split(search) : [text];
   const marked = pieces.map((piece, index) => (index % 2 === 1 ? create("mark", "", [piece]) : piece));
-  return create("div", kind, [name, create("span", "", marked)]);
+  return create("div", kind, [stamp, name, create("span", "", marked)]);
 }
 
 /**

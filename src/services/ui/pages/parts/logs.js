@@ -85,7 +85,7 @@ function summary(found, { lines }) {
  * @param {string} name
  */
 function save(lines, name) {
-  const text = lines.map(({ source, text }) => `${source?.name ?? "-"} ${text}\n`);
+  const text = lines.map(({ time, source, text }) => `${time ?? "-"} ${source?.name ?? "-"} ${text}\n`);
   const link = document.createElement("a");
   link.href = URL.createObjectURL(new Blob(text, { type: "text/plain" }));
   link.download = `${name.replace(/^\//, "").replaceAll("/", "_")}.log`;

@@ -30,13 +30,21 @@ export function problems() {
 /** @param {Api.CurrentProblem} problem */
 function line({ kind, subject, cause, cure, since }) {
   const screen = SCREENS[kind];
-  const steps = capitalize(cure)
-    .split("`")
-    .map((part, index) => (index % 2 ? code(part) : part));
+  const backups = kind === "backup" ? link("Open the backups", "backups") : nothing;
   return html`<details>
     <summary>${capitalize(cause)}</summary>
-    <p>${steps}. It began ${time(since)}. ${screen ? link(`Open ${subject}`, screen, subject) : nothing}</p>
+    <p>${withCommands(cure)}. It began ${time(since)}. ${screen ? link(`Open ${subject}`, screen, subject) : backups}</p>
   </details>`;
+}
+
+/**
+ * A message of the cluster, with the parts between backticks as code.
+ * @param {string} text
+ */
+export function withCommands(text) {
+  return capitalize(text)
+    .split("`")
+    .map((part, index) => (index % 2 ? code(part) : part));
 }
 
 /** @param {number} limit */

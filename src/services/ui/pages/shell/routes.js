@@ -7,6 +7,8 @@ import { appList } from "../apps/list.js";
 import { secretList } from "../apps/secrets.js";
 import { volumeList } from "../apps/volumes.js";
 import { agentList, agentScreen } from "../cluster/agents.js";
+import { backupScreen } from "../cluster/backups.js";
+import { certificateScreen } from "../cluster/certificates.js";
 import { frameworkList, frameworkScreen } from "../cluster/frameworks.js";
 import { clusterScreen } from "../cluster/overview.js";
 import { sandbox } from "../cluster/sandbox.js";
@@ -31,6 +33,8 @@ export const SECTIONS = [
   { name: "secrets", title: "Secrets", icon: "lock", key: "s" },
   { name: "cluster", title: "Cluster", icon: "cluster", key: "c" },
   { name: "agents", title: "Agents", icon: "agent", key: "n" },
+  { name: "backups", title: "Backups", icon: "backup", key: "b" },
+  { name: "certificates", title: "Certificates", icon: "certificate", key: "e" },
   { name: "tasks", title: "Tasks", icon: "task", key: "t" },
   { name: "frameworks", title: "Frameworks", icon: "framework", key: "f" },
 ];
@@ -57,6 +61,8 @@ const ROUTES = [
   ["agents", agentList],
   ["agents/*", agentScreen],
   ["agents/*/browse", (id) => ({ title: "Files", subtitle: parameter("path"), body: sandbox(id, parameter("path")) })],
+  ["backups", backupScreen],
+  ["certificates", certificateScreen],
   ["tasks", taskList],
   ["tasks/*", (id) => taskScreen(id, "")],
   ["tasks/*/logs", (id) => taskScreen(id, "logs")],
