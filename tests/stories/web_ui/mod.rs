@@ -3,6 +3,7 @@
 mod browser;
 mod canary;
 mod jobs;
+mod operations;
 mod risks;
 mod scaling;
 mod second_day;
@@ -97,6 +98,7 @@ fn read_log(browser: &Browser) {
     browser.click("Logs");
     browser.expect(&format!("red {MARKUP}"));
     browser.expect("plain");
+    browser.expect_true(r"/\d\d:\d\d:\d\d \S+ plain/.test(pageText())");
     browser.fill("Search the log", "<IMG");
     browser.expect_no("plain");
     browser.expect_true("document.querySelector('mark').innerText === '<img'");
@@ -146,6 +148,7 @@ fn break_and_roll_back(browser: &Browser, cluster: &Cluster<'_>) {
     browser.expect("no database");
     browser.press("gd");
     browser.expect("0 of 2 ready");
+    expect_phase(browser, "Rolling");
     browser.check_screen();
     browser.click("Roll back");
     browser.expect("Roll back the deployment?");
@@ -156,8 +159,20 @@ fn break_and_roll_back(browser: &Browser, cluster: &Cluster<'_>) {
     browser.expect("before: echo no database");
     browser.expect("instances before: 1 after: 2");
     browser.check_screen();
+    browser.click("Releases");
+    browser.expect("Rollback: update /shop/web Finished");
+    browser.expect("Update /shop/web Given up admin");
+    browser.expect("No migration has run");
+    browser.check_screen();
     browser.click("Instances");
     browser.expect("2 of 2 running 2 healthy");
+}
+
+#[track_caller]
+fn expect_phase(browser: &Browser, phase: &str) {
+    browser.expect_true(&format!(
+        "document.querySelector('[aria-current=step]')?.innerText === '{phase}'"
+    ));
 }
 
 fn lose_connection(browser: &Browser, host: &Host) {
@@ -177,7 +192,13 @@ fn look_at_cluster(browser: &Browser) {
         browser.expect(&format!("{service} 1 of 1 reachable"));
     }
     browser.check_screen();
+    browser.press("gb");
+    browser.expect("mesoform backup schedule");
+    browser.press("ge");
+    browser.expect("No certificates");
     browser.click("Agents");
+    browser.expect_true("document.querySelector('[data-title=\"Used memory\"] .meter') !== null");
+    browser.check_screen();
     browser.expect("1 of 1 agent active");
     browser.click("h1");
     browser.expect("Reserved CPUs 0.1 of");
