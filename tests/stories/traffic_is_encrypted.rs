@@ -12,6 +12,7 @@ const SETTINGS: &str = "[all:vars]\nmesoform_domain=apps.test\nmesoform_expose=l
 const BLOCK: &str = "nft 'add table inet block; add chain inet block in { type filter hook input priority 0; }; \
     add rule inet block in udp dport 5059 drop'";
 const SHOW_CLIENT: &str = r"#!/bin/sh\necho; echo $REMOTE_ADDR";
+const OWN_PORTS: [u16; 2] = [5432, 8125];
 const UNBLOCK: &str = "nft delete table inet block";
 const ALLOW_PLAIN: [&str; 3] = ["up", "--allow", "disable-encryption"];
 
@@ -25,9 +26,18 @@ fn serve(cluster: &Cluster<'_>, mut app: Value, listen: &str, host: &Host) -> Ta
         "mkdir -p w/cgi-bin; (seq 9999; echo {MARKER}) >w/index.html; printf '{SHOW_CLIENT}' >w/cgi-bin/client; chmod +x w/cgi-bin/*; exec busybox httpd -f -h w -p {listen}"
     ));
     app["constraints"] = json!([["hostname", "IS", host.name()]]);
-    app["labels"] = json!({ "MESOFORM_EXPOSE": "true" });
+    app["labels"]["MESOFORM_EXPOSE"] = json!("true");
     cluster.call_api("POST", "/v2/apps", Some(&app.to_string())).expect_status(201);
     cluster.app(app["id"].as_str().unwrap()).expect_running(1).remove(0)
+}
+
+/// A container with a service port and a published port outside the usual ranges.
+fn with_own_ports(id: &str, [service, published]: [u16; 2]) -> Value {
+    let mut app = App::web_in_container(id, 1);
+    app["labels"] = json!({ "HAPROXY_GROUP": "external", "HAPROXY_0_PORT": service.to_string() });
+    app["container"]["docker"]["parameters"] =
+        json!([{ "key": "publish", "value": format!("{published}:80") }]);
+    app
 }
 
 fn get(target: impl std::fmt::Display) -> String {
@@ -58,7 +68,7 @@ impl<'a> Paths<'a> {
         address: &str,
     ) -> Self {
         serve(cluster, App::web_in_container("/client", 1), "80", client);
-        let container = serve(cluster, App::web_in_container("/container", 1), "80", server);
+        let container = serve(cluster, with_own_ports("/container", OWN_PORTS), "80", server);
         let command = serve(cluster, App::web("/command", 1), &format!("{address}:$PORT0"), server);
         let state = cluster.call_api("GET", "/v2/apps/container/tasks", None).json();
         let own = get(state["tasks"][0]["ipAddresses"][0]["ipAddress"].as_str().unwrap());
@@ -66,6 +76,7 @@ impl<'a> Paths<'a> {
         // Containers have only IPv4.
         if !address.contains(':') {
             requests.push(through_balancer("container"));
+            requests.extend(OWN_PORTS.map(|port| get(format!("{address}:{port}"))));
             requests.extend([container, command].map(|task| in_container(&get(task.address))));
         }
         Self { client, requests, wire: rig.watch_wire(MARKER) }
@@ -84,11 +95,51 @@ impl<'a> Paths<'a> {
     }
 }
 
+/// The clients already wait when the ports open.
+fn expect_new_ports_never_plain(cluster: &Cluster<'_>, [client, server]: &[Host; 2], wire: &Wire) {
+    let ports = [3306, 6379];
+    for port in ports {
+        let request = get(format!("{}:{port}", server.address()));
+        client
+            .run(&format!("systemd-run sh -c 'until {request} >/run/{port}; do sleep 0.05; done'"))
+            .expect_success();
+    }
+    serve(cluster, with_own_ports("/late", ports), "80", server);
+    for port in ports {
+        eventually("the client has its answer", TIMEOUT, || {
+            client.run(&format!("tail /run/{port}")).has_output(MARKER)
+        });
+    }
+    assert_eq!(wire.take_count(), 0);
+}
+
+#[test]
+fn up_points_to_encryption_at_public_addresses_long() {
+    const HINT: &str = "at public addresses (h2); mesoform_overlay=encrypted protects it";
+    let Some(rig) = &Rig::with_binary("hint_at_encryption") else { return };
+    let hosts @ [h1, h2] = &rig.hosts(["h1", "h2"]);
+    hosts.iter().for_each(Host::install_wireguard);
+    h1.run("ip route add 203.0.113.0/24 dev host0").expect_success();
+    h2.run("ip address add 203.0.113.12/24 dev host0").expect_success();
+    for (address, overlay, has_hint) in [
+        ("203.0.113.12", "yes", true),
+        ("203.0.113.12", "no", true),
+        ("203.0.113.12", "encrypted", false),
+        ("10.77.0.12", "yes", false),
+    ] {
+        let hosts = format!("[masters]\nh1\n[agents]\nh2 mesoform_address={address}");
+        let checked = cluster(rig, &hosts, overlay).run(&["up", "--check"]);
+        assert_eq!(checked.has_output(HINT), has_hint, "{address}, {overlay}: {}", checked.text());
+        checked.expect_output("would");
+    }
+}
+
 #[test]
 fn running_cluster_switches_to_wireguard_and_back() {
     let Some(rig) = &Rig::with_binary("traffic_is_encrypted") else { return };
     let (_registry, hosts @ [h1, h2]) = (rig.start_registry(), &rig.docker_hosts(["h1", "h2"]));
-    let with = |overlay| cluster(rig, "[masters]\nh1\n[agents]\nh1\nh2", overlay);
+    let with =
+        |overlay| cluster(rig, "[masters]\nh1\n[balancers]\nh1\nh2\n[agents]\nh1\nh2", overlay);
     let cluster = with("yes");
     cluster.up().expect_success();
     let paths = Paths::start(rig, &cluster, hosts, &h2.address().to_string());
@@ -101,9 +152,11 @@ fn running_cluster_switches_to_wireguard_and_back() {
         |task: &Task| rig.run("curl", &["-sf", "-m", "1", &task.address.to_string()]).success();
     assert!(!before[1..].iter().any(from_outside), "the host ports are closed");
     cluster.app("/container").expect_unlocked();
-    cluster.app("/container").update(
-        &json!({ "labels": { "MESOFORM_EXPOSE": "true", "MESOFORM_OPEN_HOST_PORTS": "true" } }),
-    );
+    let mut labels = with_own_ports("/container", OWN_PORTS)["labels"].take();
+    for name in ["MESOFORM_EXPOSE", "MESOFORM_OPEN_HOST_PORTS"] {
+        labels[name] = json!("true");
+    }
+    cluster.app("/container").update(&json!({ "labels": labels }));
     eventually("the label opens them", TIMEOUT, || from_outside(&before[1]));
 
     if !h2.run("unshare --net ip link add test type wireguard").success() {
@@ -150,6 +203,7 @@ fn running_cluster_switches_to_wireguard_and_back() {
     h1.run("ip link delete mesoform-wg").expect_success();
     paths.expect(false);
     assert_eq!(datagrams.take_count(), 0);
+    expect_new_ports_never_plain(&cluster, hosts, &paths.wire);
 
     with("yes").up().expect_refused().expect_output("--allow disable-encryption");
     cluster.run(&ALLOW_PLAIN).expect_success();
@@ -173,11 +227,11 @@ fn hosts_with_firewalls_switch_one_by_one_long() {
             host.boot();
             host.install_wireguard();
         }
-        hosts[1].run("ufw allow 22 && ufw --force enable").expect_success();
+        hosts[1].run("ufw allow 22,5432/tcp && ufw --force enable").expect_success();
         let (prefix, server) =
             if is_ipv6 { ("fd77::", "[fd77::12]") } else { ("10.77.0.", "10.77.0.12") };
         let inventory = format!(
-            "[masters]\nh1\n[agents]\nh1 mesoform_address={prefix}11\nh2 mesoform_address={prefix}12"
+            "[masters]\nh1\n[balancers]\nh1\nh2\n[agents]\nh1 mesoform_address={prefix}11\nh2 mesoform_address={prefix}12"
         );
         let with = |overlay| cluster(rig, &inventory, overlay);
         let cluster = with("yes");

@@ -15,6 +15,7 @@ mod feed;
 mod history;
 mod interfaces;
 pub mod names;
+pub mod port_files;
 mod protocol;
 mod replica;
 pub mod routes;

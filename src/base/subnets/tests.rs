@@ -130,3 +130,17 @@ proptest! {
         }
     }
 }
+
+proptest::proptest! {
+    #[test]
+    fn ranges_of_ports_behave_like_sets(
+        left in proptest::collection::btree_set(65_520..=u16::MAX, 0..14),
+        right in proptest::collection::btree_set(65_520..=u16::MAX, 0..4),
+    ) {
+        let [first, second] = [&left, &right].map(|it| crate::AppPorts::of(it, &left));
+        let union = first.union(&second).tcp;
+        assert!(union.iter().flat_map(|&(first, last)| first..=last).eq(&left | &right));
+        assert!(union.windows(2).all(|pair| pair[1].0 - pair[0].1 > 1));
+        assert_eq!(first.contains(&second), left.is_superset(&right));
+    }
+}

@@ -43,6 +43,22 @@ pub struct AppPorts {
 }
 
 impl AppPorts {
+    pub fn of(tcp: &BTreeSet<u16>, udp: &BTreeSet<u16>) -> Self {
+        let [tcp, udp] = [tcp, udp].map(|ports| merge(ports.iter().map(|&it| (it, it)).collect()));
+        Self { tcp, udp }
+    }
+
+    pub fn union(&self, other: &Self) -> Self {
+        Self {
+            tcp: merge([&self.tcp[..], &other.tcp].concat()),
+            udp: merge([&self.udp[..], &other.udp].concat()),
+        }
+    }
+
+    pub fn contains(&self, other: &Self) -> bool {
+        self.union(other) == self.union(self)
+    }
+
     pub fn without(self, port: u16) -> Self {
         let split = |(first, last): (u16, u16)| {
             let below = (first < port).then(|| (first, last.min(port - 1)));
@@ -51,6 +67,20 @@ impl AppPorts {
         let [tcp, udp] = [self.tcp, self.udp].map(|all| all.into_iter().flat_map(split).collect());
         Self { tcp, udp }
     }
+}
+
+/// Sorts the ranges, and joins those that touch, since each costs several rules on each host.
+fn merge(mut ranges: Vec<(u16, u16)>) -> Vec<(u16, u16)> {
+    ranges.retain(|(first, last)| first <= last);
+    ranges.sort_unstable();
+    ranges.dedup_by(|(first, last), (_, end)| {
+        let touches = *first <= end.saturating_add(1);
+        if touches {
+            *end = (*end).max(*last);
+        }
+        touches
+    });
+    ranges
 }
 
 /// The peers of a host that lack a working tunnel. The service appends them to its status text.

@@ -35,7 +35,6 @@ struct Definition {
     instances: u32,
     labels: BTreeMap<String, String>,
     port_definitions: Vec<PortJson>,
-    require_ports: bool,
     container: Option<Container>,
     /// The remaining fields are those of pods.
     scaling: Scaling,
@@ -79,7 +78,6 @@ struct Before {
 #[serde(default, rename_all = "camelCase")]
 struct Container {
     port_mappings: Vec<PortJson>,
-    docker: serde_json::Value,
 }
 
 #[derive(Default, Deserialize)]
@@ -109,29 +107,20 @@ pub async fn report(args: &UpArgs, spec: &ClusterSpec, observer: &dyn RunObserve
     }
 }
 
-/// Says what a switch to WireGuard leaves plain, and which apps it may break.
+/// Names the apps that a switch to WireGuard may break.
 pub async fn report_encryption(args: &UpArgs, observer: &dyn RunObserver) {
-    let before = tokio::time::timeout(TIMEOUT, ask(args)).await.ok().and_then(Result::ok);
-    let apps_with = |has: fn(&Definition) -> bool| match &before {
-        Some(before) => {
-            Vec::from_iter(before.definitions.iter().filter(|it| has(it)).map(|it| it.id.as_str()))
-                .join(", ")
+    let apps = match tokio::time::timeout(TIMEOUT, ask(args)).await {
+        Ok(Ok(before)) => {
+            let apps = before.definitions.iter().filter(|it| it.has_udp_on_host());
+            Vec::from_iter(apps.map(|it| printable(&it.id))).join(", ")
         }
-        None => "apps".to_owned(),
+        _ => "apps".to_owned(),
     };
-    let notify =
-        |message: String| observer.on_event(RunEvent::Notice { message: printable(&message) });
-    let (udp, plain) =
-        (apps_with(Definition::has_udp_on_host), apps_with(Definition::has_port_outside_tunnel));
-    if !udp.is_empty() {
-        notify(format!(
-            "with encryption, other hosts reach the UDP host ports of {udp} only if these listen on all addresses (0.0.0.0), not just on $HOST"
-        ));
-    }
-    if !plain.is_empty() {
-        notify(format!(
-            "the opened ports of {plain}, and service ports outside of 10000-20000, stay plain; inside the cluster, connect to an app by its name"
-        ));
+    if !apps.is_empty() {
+        let message = format!(
+            "with encryption, other hosts reach the UDP host ports of {apps} only if these listen on all addresses (0.0.0.0), not just on $HOST"
+        );
+        observer.on_event(RunEvent::Notice { message });
     }
 }
 
@@ -215,15 +204,6 @@ impl Definition {
         let mut of_pod =
             self.containers.iter().flat_map(|it| &it.endpoints).flat_map(|it| &it.protocol);
         self.port_definitions.iter().any(|it| it.protocol.has_udp()) || of_pod.any(|it| it == "udp")
-    }
-
-    fn has_port_outside_tunnel(&self) -> bool {
-        let mut parameters =
-            self.container.iter().filter_map(|it| it.docker["parameters"].as_array()).flatten();
-        let is_outside =
-            |it: &Port| it.service_port != 0 && !Port::AUTOMATIC.contains(&it.service_port);
-        parameters.any(|it| it["key"] == "publish")
-            || !self.require_ports && self.to_app().ports.iter().any(is_outside)
     }
 
     fn to_app(&self) -> App {

@@ -5,7 +5,7 @@ use mesoform_settings::OverlaySettings;
 use mesoform_subnets::{Claim, Leases, OverlayRange, Tunnel, is_private};
 use std::convert::Infallible;
 use std::net::IpAddr;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::sleep;
@@ -32,7 +32,7 @@ pub struct Leasing {
     /// The copy of the leases.
     pub file: PathBuf,
     /// Set if the network is encrypted.
-    pub tunnel: Option<Tunnel>,
+    pub tunnel: watch::Receiver<Option<Tunnel>>,
 }
 
 pub fn leases_file(settings: &OverlaySettings) -> PathBuf {
@@ -48,19 +48,23 @@ pub fn own_tunnel(configured: Option<&Tunnel>, leases: &Leases, host: &str) -> O
     })
 }
 
-impl Leasing {
+impl LeaseState {
     /// The copy on disk. Without one, the masters still know this host's subnet.
-    pub fn load(&self) -> LeaseState {
-        let stored = std::fs::read(&self.file).ok();
-        let leases = stored.and_then(|bytes| serde_json::from_slice(&bytes).ok());
-        LeaseState { leases: leases.unwrap_or_default(), error: None }
+    pub fn load(file: &Path) -> Self {
+        let leases = std::fs::read(file).ok().and_then(|bytes| serde_json::from_slice(&bytes).ok());
+        Self { leases: leases.unwrap_or_default(), error: None }
     }
+}
 
+impl Leasing {
     pub async fn run(mut self, state: watch::Sender<LeaseState>) -> Infallible {
-        let mut digest = None;
+        let (mut digest, mut tunnel) = (None, self.tunnel.clone());
         loop {
             let mut leases = state.borrow().leases.clone();
-            let result = self.claim(&leases, digest).await;
+            let result = tokio::select! {
+                result = self.claim(&leases, digest) => result,
+                Ok(()) = tunnel.changed() => continue,
+            };
             let pause = match &result {
                 Ok(_) => CHANGE_PAUSE,
                 Err(ClaimError::NoLeader(_)) => RETRY_PAUSE,
@@ -70,7 +74,7 @@ impl Leasing {
                 Ok(Some(newer)) => {
                     digest = Some(newer.digest());
                     let previous = std::mem::replace(&mut leases, newer.clone());
-                    if self.tunnel.is_some() {
+                    if self.tunnel.borrow().is_some() {
                         leases.keep_tunnels_of(&previous);
                     }
                     if leases != previous {
@@ -97,7 +101,7 @@ impl Leasing {
     ) -> Result<Option<Leases>, ClaimError> {
         let (range, address) = (self.range, Some(self.address));
         let subnet = known.get(&self.host).map(|lease| lease.subnet);
-        let mut tunnel = own_tunnel(self.tunnel.as_ref(), known, &self.host);
+        let mut tunnel = own_tunnel(self.tunnel.borrow().as_ref(), known, &self.host);
         if let Some(tunnel) = tunnel.as_mut().filter(|_| self.address.is_ipv4()) {
             tunnel.other_addresses = mesoform_endpoints::own_addresses().unwrap_or_default();
             tunnel.other_addresses.retain(|it| it.is_ipv6() && !is_private(*it));

@@ -3,6 +3,7 @@
 //! Each host leases a subnet from the leading master, and has a route to the subnet of each other host (its peers). No
 //! packet passes this service, and it removes nothing when it stops, so the network works without it.
 
+mod app_ports;
 mod error;
 mod filter;
 mod firewall;

@@ -1,3 +1,4 @@
+use crate::app_ports::PortSelection;
 use crate::error::Result;
 use crate::leasing::{LeaseState, Leasing, leases_file};
 use crate::masters::{ClaimError, Masters};
@@ -8,6 +9,8 @@ use crate::topology::Topology;
 use crate::underlay::{Underlay, own_address};
 use crate::{firewall, wireguard};
 use async_recursion::async_recursion as boxed;
+use futures::future::OptionFuture;
+use mesoform_endpoints::port_files;
 use mesoform_identity::{Identity, Role};
 use mesoform_notify::Notifier;
 use mesoform_settings::OverlaySettings;
@@ -86,16 +89,17 @@ async fn serve(settings: &OverlaySettings, notifier: Notifier) -> Result<Infalli
     };
     let host = identity.host();
     let file = leases_file(settings);
-    let switch = Switch::new(settings)?;
+    let stored = LeaseState::load(&file);
+    let switch = Switch::new(settings, stored.leases.get(host).and_then(|it| it.tunnel.as_ref()))?;
     let leasing = Leasing {
         masters,
         host: host.to_owned(),
         address,
         range,
         file,
-        tunnel: switch.tunnel.clone(),
+        tunnel: switch.tunnel.subscribe(),
     };
-    let (sender, state) = watch::channel(leasing.load());
+    let (sender, state) = watch::channel(stored);
     let service = Service {
         settings,
         host,
@@ -135,12 +139,16 @@ impl Service<'_> {
     async fn run(mut self, mut states: watch::Receiver<LeaseState>) -> Infallible {
         loop {
             let state = states.borrow_and_update().clone();
+            self.switch.update_ports();
             let status = self.apply(&state).await;
             self.notifier.set_status(&status.unwrap_or_else(|error| format!("problem: {error}")));
+            let new_ports =
+                OptionFuture::from(self.switch.ports.as_ref().map(PortSelection::changed));
             tokio::select! {
                 _ = timeout(CHECK_INTERVAL, states.changed()) => {}
                 true = self.wait_for_handshake() => {}
-                never = self.guard_filter(), if self.switch.tunnel.is_some() => return never,
+                Some(()) = new_ports => {}
+                never = self.guard_filter(), if self.switch.ports.is_some() => return never,
             }
         }
     }
@@ -185,6 +193,10 @@ impl Service<'_> {
         self.switch.encrypt(&self.network.kernel, &mut topology, &state.leases, self.host).await?;
         self.network.apply(&topology).await?;
         self.open_firewalls(&topology).await?;
+        match &self.switch.ports {
+            Some(ports) => publish(port_files::ENCRYPTED.as_ref(), ports.handled())?,
+            None => withdraw(port_files::ENCRYPTED.as_ref())?,
+        }
         publish(&self.settings.network_file, HostNetwork { subnet, mtu: topology.mtu() })?;
         let tunnels = topology.encrypted_peers().map(|(subnet, peer)| (subnet, peer.address));
         publish(TUNNELS_FILE.as_ref(), BTreeMap::from_iter(tunnels))?;

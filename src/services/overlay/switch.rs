@@ -3,19 +3,18 @@
 //! An encrypted host keeps VXLAN only for the peers that have a route through it and no handshake yet. Since it never
 //! adds such a route, it cannot fall back to plain text, whatever the leases say.
 
+use crate::app_ports::PortSelection;
 use crate::error::Result;
 use crate::key::PrivateKey;
 use crate::leasing::own_tunnel;
-use crate::published::publish;
 use crate::topology::{Encryption, Peer, Topology};
 use crate::{routes, wireguard};
-use mesoform_nftables::ssh::ssh_ports;
 use mesoform_settings::OverlaySettings;
-use mesoform_subnets::{AppPorts, Leases, PublicKey, Tunnel};
+use mesoform_subnets::{Leases, PublicKey, Tunnel};
 use rtnetlink::Handle;
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::Path;
 use std::time::{Duration, Instant};
+use tokio::sync::watch;
 
 /// By then, the other end has noticed the handshake, too.
 const REFUSAL_DELAY: Duration = Duration::from_secs(5);
@@ -23,7 +22,9 @@ const REFUSAL_DELAY: Duration = Duration::from_secs(5);
 #[derive(Default)]
 pub struct Switch {
     /// Set if the network is encrypted.
-    pub tunnel: Option<Tunnel>,
+    pub tunnel: watch::Sender<Option<Tunnel>>,
+    /// The same.
+    pub ports: Option<PortSelection>,
     /// The peers that leave VXLAN at their handshake.
     pub awaited: BTreeSet<PublicKey>,
     key: Option<PrivateKey>,
@@ -32,7 +33,8 @@ pub struct Switch {
 }
 
 impl Switch {
-    pub fn new(settings: &OverlaySettings) -> Result<Self> {
+    /// `last` is the tunnel in this host's lease.
+    pub fn new(settings: &OverlaySettings, last: Option<&Tunnel>) -> Result<Self> {
         let Some(wanted) = &settings.wireguard else {
             return Ok(Self {
                 key: PrivateKey::load(&settings.data_dir).map(|(_, key)| key),
@@ -40,19 +42,31 @@ impl Switch {
             });
         };
         let key = PrivateKey::load_or_create(&settings.data_dir, wanted.key_generation)?;
-        let ports = AppPorts { tcp: wanted.tcp_ports.clone(), udp: wanted.udp_ports.clone() };
-        let ports = with_earlier_ports(ports, &settings.network_file.with_file_name("ports.json"))?;
+        let mut ports =
+            PortSelection::new(wanted, last.map(|it| it.app_ports.clone()).unwrap_or_default());
         let tunnel = Tunnel {
             key: key.public(),
             port: wanted.port,
-            app_ports: ssh_ports()
-                .into_iter()
-                .chain(wanted.spared_ports.clone())
-                .fold(ports, AppPorts::without),
+            app_ports: ports.update(),
             other_addresses: BTreeSet::new(),
             is_required: true,
         };
-        Ok(Self { tunnel: Some(tunnel), key: Some(key), mtu: wanted.mtu, ..Self::default() })
+        Ok(Self {
+            tunnel: watch::Sender::new(Some(tunnel)),
+            ports: Some(ports),
+            key: Some(key),
+            mtu: wanted.mtu,
+            ..Self::default()
+        })
+    }
+
+    pub fn update_ports(&mut self) {
+        let Some(ports) = self.ports.as_mut().map(PortSelection::update) else { return };
+        self.tunnel.send_if_modified(|tunnel| {
+            tunnel
+                .as_mut()
+                .is_some_and(|it| std::mem::replace(&mut it.app_ports, ports) != it.app_ports)
+        });
     }
 
     /// Moves peers of `topology`, which has VXLAN for all, to WireGuard.
@@ -64,7 +78,9 @@ impl Switch {
         host: &str,
     ) -> Result<()> {
         self.awaited.clear();
-        let Some((own, key)) = own_tunnel(self.tunnel.as_ref(), leases, host).zip(self.key) else {
+        let Some((own, key)) =
+            own_tunnel(self.tunnel.borrow().as_ref(), leases, host).zip(self.key)
+        else {
             return Ok(());
         };
         let plain = routes::plain_subnets(kernel).await?;
@@ -93,14 +109,4 @@ impl Switch {
         topology.encryption = Some(Encryption { key, own, mtu: self.mtu, peers, refuses_plain });
         Ok(())
     }
-}
-
-/// Instances keep their ports when `mesoform_ports` changes. Like them, `file` does not outlast a reboot.
-fn with_earlier_ports(ports: AppPorts, file: &Path) -> Result<AppPorts> {
-    let earlier: AppPorts =
-        serde_json::from_slice(&std::fs::read(file).unwrap_or_default()).unwrap_or_default();
-    let [tcp, udp] = [[ports.tcp, earlier.tcp], [ports.udp, earlier.udp]]
-        .map(|both| Vec::from_iter(BTreeSet::from_iter(both.concat())));
-    let all = AppPorts { tcp, udp };
-    publish(file, &all).map(|()| all)
 }

@@ -89,7 +89,7 @@ impl AgentLoop {
         let prepare = move || match obstacle {
             Some(reason) => Err(format!("this host cannot start the task: {reason}")),
             None => {
-                guard.admit(LiveTask::of(&task_key, &task));
+                guard.admit(LiveTask::of(&task_key, &task))?;
                 let (agent, engine) = (agent.as_ref(), condition.engine());
                 prepare::prepare(&task_key, &task, group.as_ref(), agent, &paths, &defaults, engine)
             }

@@ -1,5 +1,6 @@
 //! Writes the rules for the current tasks and hosts. All functions block.
 
+use super::encryption;
 use super::hosts::Hosts;
 use super::listeners::Listeners;
 use super::rules::{self, Closed};
@@ -108,8 +109,19 @@ impl Guard {
         self.status.borrow().clone()
     }
 
-    /// Closes the ports of a task that is about to start, if it is private.
-    pub fn admit(&self, task: LiveTask) {
+    /// Protects the ports of a task that is about to start.
+    ///
+    /// # Errors
+    /// Why it must not start, as a message for users.
+    pub fn admit(&self, task: LiveTask) -> Result<(), String> {
+        if self.state.is_some() {
+            encryption::wait(&task)?;
+        }
+        self.close_if_private(task);
+        Ok(())
+    }
+
+    fn close_if_private(&self, task: LiveTask) {
         if !task.is_private {
             return;
         }
@@ -134,6 +146,7 @@ impl Guard {
     pub(super) fn update(&self, update: Update) {
         let Some(mut state) = self.lock() else { return };
         let State { tasks, hosts, listeners, feed_outage, .. } = &mut *state;
+        encryption::announce(&update.live);
         tasks.replace(&update.known, update.live);
         if let Some(table) = &update.table {
             tasks.follow(table, update.is_new_table);

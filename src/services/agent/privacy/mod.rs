@@ -3,6 +3,7 @@
 //! A launch says whether its task is private. The table of endpoints brings later changes (`tasks`) and the cluster's
 //! `hosts`. `listeners` finds ports that tasks have not declared, and `rules` is the table for the kernel.
 
+mod encryption;
 mod guard;
 mod hosts;
 mod listeners;

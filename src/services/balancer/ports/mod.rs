@@ -5,9 +5,10 @@ mod accept;
 pub(crate) use accept::Acceptor;
 
 use crate::proxy::PortKind;
+use mesoform_endpoints::port_files;
 use mesoform_notify::{forget_socket, keep_socket};
 use socket2::{Domain, Socket, TcpKeepalive, Type};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, ErrorKind};
 use std::net::{IpAddr, Ipv6Addr, SocketAddr, TcpListener};
 use std::os::fd::AsFd as _;
@@ -51,6 +52,8 @@ pub(crate) struct Ports {
     open: BTreeMap<SocketAddr, AbortOnDropHandle<()>>,
     /// The ports that were in use, and since when they have been free.
     busy: BTreeMap<SocketAddr, Option<Instant>>,
+    /// The service ports that wait for their encryption, and since when.
+    unencrypted: BTreeMap<u16, Instant>,
 }
 
 impl Ports {
@@ -62,7 +65,16 @@ impl Ports {
     ) -> Self {
         let required_free_time = acceptor.state.limits.port_free;
         let (acceptor, open, busy) = (Arc::new(acceptor), BTreeMap::new(), BTreeMap::new());
-        Self { address, reserved, required_free_time, acceptor, inherited, open, busy }
+        Self {
+            address,
+            reserved,
+            required_free_time,
+            acceptor,
+            inherited,
+            open,
+            busy,
+            unencrypted: BTreeMap::new(),
+        }
     }
 
     /// Listens on exactly the `wanted` ports. Returns a warning for each one that stays closed.
@@ -76,6 +88,7 @@ impl Ports {
                 .filter(|_| address.ip() == own || Some(address.ip()) == second)
         };
         self.busy.retain(|address, _| find(address).is_some());
+        self.unencrypted.retain(|number, _| wanted.contains_key(number));
         self.open.retain(|address, _| {
             let is_wanted = find(address).is_some();
             if !is_wanted {
@@ -114,7 +127,24 @@ impl Ports {
                 ),
             });
         }
+        if !own.is_loopback() {
+            self.announce(wanted);
+        }
+        let overdue =
+            self.unencrypted.iter().filter(|(_, since)| since.elapsed() > port_files::MAX_WAIT);
+        warnings.extend(overdue.map(|(number, _)| format!(
+            "port {number} stays closed until it is encrypted; check that the overlay service runs, and \
+             that the balancer's unit has the RuntimeDirectory of the built-in template"
+        )));
         warnings
+    }
+
+    fn announce(&self, wanted: &BTreeMap<u16, WantedPort>) {
+        let open = wanted
+            .iter()
+            .filter(|(number, it)| it.kind == PortKind::Service && self.is_open(**number));
+        let all = open.map(|(number, _)| number).chain(self.unencrypted.keys());
+        port_files::announce(port_files::OF_BALANCER, &all.copied().collect(), &BTreeSet::new());
     }
 
     pub fn is_open(&self, number: u16) -> bool {
@@ -136,6 +166,14 @@ impl Ports {
         {
             return Err(ErrorKind::AddrInUse.into());
         }
+        if kind == PortKind::Service
+            && !self.address.is_loopback()
+            && !port_files::may_open(&[address.port()].into(), &BTreeSet::new())
+        {
+            self.unencrypted.entry(address.port()).or_insert_with(Instant::now);
+            return Ok(());
+        }
+        self.unencrypted.remove(&address.port());
         socket.listen(BACKLOG)?;
         self.busy.remove(&address);
         keep_socket(&socket_name(address, self.address), socket.as_fd());
