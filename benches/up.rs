@@ -30,6 +30,8 @@ struct Measurements {
     /// From the start of `up` until the app responds.
     until_response: Sample,
     second_up: Sample,
+    /// The runs that took the link for a slow one.
+    compressions: usize,
     scp: Sample,
 }
 
@@ -53,6 +55,7 @@ fn measure_run(rig: &Rig, hosts: &[Host], measurements: &mut Measurements) {
     let up = rig.run("env", &[&cache, &binary(), "up", "-i", "cluster.ini", "--output", "json"]);
     assert!(up.success(), "{up}");
     measurements.up.add(begin.elapsed());
+    measurements.compressions += usize::from(rig.dir().join("cache/mesoform/uploads").exists());
     start_app(rig, &cluster, hosts);
     measurements.until_response.add(begin.elapsed());
     measurements.app_start.add(begin.elapsed().saturating_sub(up.took));
@@ -138,4 +141,5 @@ fn print(measurements: &Measurements) {
     );
     table.row("scp of the binary, in parallel", &measurements.scp, ratio);
     table.print();
+    println!("{} runs have compressed the binary", measurements.compressions);
 }

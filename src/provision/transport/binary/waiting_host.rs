@@ -14,6 +14,11 @@ const SMALL_SAMPLE_TIME: Duration = Duration::from_millis(30);
 /// One core compresses the large sample in about 240 ms, which saves 60 % of its transfer. So compressing pays if the
 /// transfer takes longer than this, divided by the number of cores.
 const LARGE_SAMPLE_TIME: Duration = Duration::from_millis(400);
+/// The same for the host, which decompresses with one core.
+const DECOMPRESSION_TIME: Duration = Duration::from_millis(75);
+/// A sample is repeated within both of these limits, which keep its cost low on a slow link.
+const MAX_SAMPLES: usize = 4;
+const MAX_SAMPLING_TIME: Duration = Duration::from_millis(800);
 
 /// Whether a host has a binary.
 #[derive(Debug)]
@@ -61,13 +66,20 @@ impl<'a> WaitingHost<'a> {
     async fn has_fast_link(&mut self) -> Result<bool> {
         let cores = std::thread::available_parallelism().map_or(1, |cores| cores.get() as u32);
         Ok(self.sample_passes(SMALL_SAMPLE, SMALL_SAMPLE_TIME).await?
-            && self.sample_passes(LARGE_SAMPLE, LARGE_SAMPLE_TIME / cores).await?)
+            && self
+                .sample_passes(LARGE_SAMPLE, LARGE_SAMPLE_TIME / cores + DECOMPRESSION_TIME)
+                .await?)
     }
 
-    /// Repeats a sample that took up to three times the limit: sshd's buffers and the TCP window grow during the first.
+    /// The best attempt counts: a busy machine delays some, and sshd's buffers and the TCP window grow during the first.
     async fn sample_passes(&mut self, size: u64, limit: Duration) -> Result<bool> {
-        let first = self.send_sample(size).await?;
-        Ok(first <= limit || (first <= 3 * limit && self.send_sample(size).await? <= limit))
+        let begin = Instant::now();
+        for _ in (0..MAX_SAMPLES).take_while(|_| begin.elapsed() < MAX_SAMPLING_TIME) {
+            if self.send_sample(size).await? <= limit {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
     /// Returns the time until the host has read and dropped the sample.
