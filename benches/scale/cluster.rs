@@ -20,8 +20,8 @@ use tokio_util::sync::CancellationToken;
 
 const NAME: &str = "bench";
 /// Indexes in [`Cluster::processes`].
-const SCHEDULER: usize = 3;
-const LEADER: usize = 4;
+const SCHEDULER: usize = 0;
+const LEADER: usize = 1;
 const POLL: Duration = Duration::from_millis(500);
 
 struct Process(Child);
@@ -33,7 +33,8 @@ impl Drop for Process {
 }
 
 pub struct Cluster {
-    /// Three voters, the scheduler, and the masters, of which the first one leads.
+    voters: Vec<Process>,
+    /// The scheduler and the masters, of which the first one leads.
     processes: Vec<Process>,
     masters_in_memory: Vec<(Router, CancellationToken)>,
     master_addresses: Vec<String>,
@@ -52,6 +53,7 @@ impl Cluster {
         let [scheduler, http_1, http_2, master_1, master_2, of_voters @ ..] =
             ports.each_ref().map(|it| it.address().to_string());
         let mut cluster = Self {
+            voters: Vec::new(),
             processes: Vec::new(),
             masters_in_memory: Vec::new(),
             master_addresses: vec![master_1.clone(), master_2.clone()],
@@ -62,7 +64,8 @@ impl Cluster {
             certificates: TempDir::new_in("/dev/shm").unwrap(),
             _ports: ports,
         };
-        let voters = Vec::from_iter(of_voters.chunks(2).zip(1..).map(|(addresses, slot)| {
+        let count: u8 = selected("VOTERS", vec![3])[0];
+        let voters = Vec::from_iter(of_voters.chunks(2).zip(1..=count).map(|(addresses, slot)| {
             json!({ "slot": slot, "name": format!("q{slot}"), "peer": addresses[0], "client": addresses[1] })
         }));
         for voter in &voters {
@@ -74,6 +77,7 @@ impl Cluster {
             });
             cluster.start_service(Role::Quorum, name, settings, false).await;
         }
+        cluster.voters = std::mem::take(&mut cluster.processes);
         let with_api = |mut settings: Value, host: &str, address: &str| {
             settings["hostname"] = host.into();
             settings["http"] = json!({ "listen": address, "advertise": address, "scheme": "http" });
@@ -202,8 +206,9 @@ impl Cluster {
     }
 
     pub async fn deploy(&self, id: &str, instances: usize, constraints: Value, check: &Value) {
+        let checks = Vec::from_iter((selected("CHECKS", vec![1]) == [1]).then_some(check));
         let app = json!({
-            "id": id, "cmd": "run", "cpus": 1, "instances": instances, "constraints": constraints, "healthChecks": [check],
+            "id": id, "cmd": "run", "cpus": 1, "instances": instances, "constraints": constraints, "healthChecks": checks,
         });
         let request = self.operator().put(format!("http://{}/v2/apps/{id}", self.scheduler));
         request.json(&app).send().await.unwrap().error_for_status().unwrap();
