@@ -19,3 +19,15 @@ pub fn builder(tls: &rustls::ClientConfig, connect_timeout: Duration) -> reqwest
         .tcp_keepalive(KEEP_ALIVE_INTERVAL)
         .tls_backend_preconfigured(tls.clone())
 }
+
+/// For connections with their own pings and time limits, whose receiver may pause, as a database does while it loads a dump.
+/// With [`builder`], the kernel ends a connection whose receiver has read nothing for 30 s.
+pub fn session_builder(
+    tls: &rustls::ClientConfig,
+    connect_timeout: Duration,
+) -> reqwest::ClientBuilder {
+    let builder = builder(tls, connect_timeout);
+    #[cfg(target_os = "linux")]
+    let builder = builder.tcp_user_timeout(None);
+    builder
+}

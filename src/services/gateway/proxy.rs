@@ -65,6 +65,8 @@ impl ProxyRequest {
 #[derive(Debug, Clone)]
 pub struct Proxy {
     client: reqwest::Client,
+    /// For requests that switch to another protocol.
+    session_client: reqwest::Client,
     /// The role of the leader.
     role: Role,
     outage: Arc<Outage>,
@@ -99,7 +101,9 @@ impl Proxy {
         let client = mesoform_client::builder(tls, client::CONNECT_TIMEOUT)
             .http2_keep_alive_interval(KEEP_ALIVE_INTERVAL)
             .http2_keep_alive_timeout(client::CONNECT_TIMEOUT);
-        Ok(Self { client: client.build()?, role, outage: Arc::default() })
+        let session_client =
+            mesoform_client::session_builder(tls, client::CONNECT_TIMEOUT).build()?;
+        Ok(Self { client: client.build()?, session_client, role, outage: Arc::default() })
     }
 
     pub(crate) fn client(&self) -> &reqwest::Client {
@@ -169,7 +173,8 @@ impl Proxy {
         if upgrade.is_some() {
             copy_upgrade_headers(&request.headers, &mut headers);
         }
-        let sent = self.client.request(request.method.clone(), url).headers(headers);
+        let client = if upgrade.is_some() { &self.session_client } else { &self.client };
+        let sent = client.request(request.method.clone(), url).headers(headers);
         let upstream = match sent.body(request.body.clone()).send().await {
             Ok(upstream) => upstream,
             Err(error) => {

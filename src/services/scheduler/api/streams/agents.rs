@@ -36,7 +36,7 @@ struct ErrorBody {
 impl Agents {
     pub fn new(directory: AgentDirectory, tls: &rustls::ClientConfig) -> reqwest::Result<Self> {
         // A search opens a connection to each agent, and few of them are used again.
-        let client = mesoform_client::builder(tls, client::CONNECT_TIMEOUT)
+        let client = mesoform_client::session_builder(tls, client::CONNECT_TIMEOUT)
             .pool_idle_timeout(REQUEST_TIMEOUT)
             .build()?;
         Ok(Self { directory, client })
