@@ -176,6 +176,10 @@ impl Write for &Sender {
 }
 
 impl Receiver {
+    pub fn last_remark(&self) -> Option<String> {
+        String::from_utf8_lossy(&self.remark).trim().lines().last().map(str::to_owned)
+    }
+
     /// `None` at the end of a complete stream.
     pub async fn frame(&mut self) -> io::Result<Option<Frame>> {
         match self.frames.recv().await.ok_or_else(|| lost(&self.peer))? {

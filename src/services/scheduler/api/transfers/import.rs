@@ -198,7 +198,12 @@ impl Operation {
                 find(view).is_none_or(|it| it.was_ready).then_some(())
             })
             .await;
-        self.steps.load_dump(&running, tool, &mut self.client.receiver).await
+        let remark = self.steps.load_dump(&running, tool, &mut self.client.receiver).await?;
+        if let Some(remark) = remark.filter(|_| matches!(tool, DumpTool::Command(_))) {
+            // The dump is loaded, even if the client has left.
+            let _ = self.say(format!("{} says: {remark}", app.id)).await;
+        }
+        Ok(())
     }
 
     /// By default, stays on the host, or joins the volumes that an app mounts together with these.

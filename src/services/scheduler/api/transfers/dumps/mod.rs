@@ -40,13 +40,13 @@ impl Steps {
         Ok((command, is_lax && matches!(tool, DumpTool::Command(_))))
     }
 
-    /// Sends one stream to the standard input of the tool, which must take all of it, and succeed.
+    /// Sends one stream to the standard input of the tool, which must take all of it, and succeed. Returns its last line on standard error.
     pub(super) async fn load_dump(
         &self,
         instance: &Instance,
         tool: &DumpTool,
         source: &mut Receiver,
-    ) -> io::Result<()> {
+    ) -> io::Result<Option<String>> {
         let mut next = source.data().await?;
         let start = next.as_deref().unwrap_or_default();
         let (action, last_comment) = match tool {
@@ -92,7 +92,8 @@ impl Steps {
             window.close();
             Ok(())
         };
-        tokio::try_join!(send, wait).map(drop)
+        tokio::try_join!(send, wait)?;
+        Ok(receiver.last_remark())
     }
 
     /// `action` is a function of the built-in scripts. Also returns whether a pipe runs without `pipefail`.
