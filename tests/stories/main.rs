@@ -93,6 +93,7 @@ mod quorum_rebuilt;
 mod release_is_installed;
 mod release_is_upgraded;
 mod removed_master_still_runs;
+mod restore_finishes;
 mod second_run_changes_nothing;
 mod services_restart;
 mod shared_address;

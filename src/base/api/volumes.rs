@@ -52,7 +52,15 @@ pub struct CopyHistory {
     pub may_have_run_on: bool,
 }
 
+/// A volume without data. It keeps a service of Compose on the host whose address its clients know.
+pub const ANCHOR: &str = "open-ports";
+pub const ANCHOR_MIB: u64 = 1;
+
 impl Volume {
+    pub fn is_anchor(&self) -> bool {
+        self.container_path == ANCHOR && self.size_mib == ANCHOR_MIB
+    }
+
     /// False for copies that no instance will ever use.
     pub fn is_current(&self) -> bool {
         !matches!(self.state, VolumeState::Copying | VolumeState::Replaced | VolumeState::Deleting)

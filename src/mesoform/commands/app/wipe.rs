@@ -45,12 +45,7 @@ pub async fn run(session: &Session, args: &WipeArgs) -> anyhow::Result<Exit> {
     // The scheduler deletes all volumes of an instance together, and lists them one after the other.
     for of_instance in volumes.chunk_by(|a, b| a.instance == b.instance) {
         let [first, ..] = of_instance else { continue };
-        if let Some(task) = &first.task {
-            let call = KillTask.at(&[&app, task]).with("wipe", true);
-            session.change(call.with("force", args.force)).await?;
-        } else {
-            session.change(DeleteVolumes.at(&[&first.instance]).with("force", args.force)).await?;
-        }
+        delete_instance(session, first, args.force).await?;
         for volume in of_instance {
             match session.is_json() {
                 true => print_event("wiped", MeasuredVolume::from(volume.clone())),
@@ -61,6 +56,21 @@ pub async fn run(session: &Session, args: &WipeArgs) -> anyhow::Result<Exit> {
         }
     }
     Ok(Exit::Success)
+}
+
+/// Deletes all volumes of the instance that has `volume`, and its task.
+pub async fn delete_instance(
+    session: &Session,
+    volume: &Volume,
+    force: bool,
+) -> anyhow::Result<()> {
+    if let Some(task) = &volume.task {
+        let call = KillTask.at(&[&volume.app, task]).with("wipe", true);
+        session.change(call.with("force", force)).await?;
+    } else {
+        session.change(DeleteVolumes.at(&[&volume.instance]).with("force", force)).await?;
+    }
+    Ok(())
 }
 
 /// Only whole names match, so that a typing error deletes nothing.

@@ -4,6 +4,7 @@ mod quorum;
 
 use super::app::status::short_name;
 use super::app::volumes;
+use super::app::wipe::delete_instance;
 use super::backup_source::{Source, to_temporary_file};
 use super::image::upload::{Blob, keep};
 use super::session::{Session, print_warning};
@@ -153,6 +154,8 @@ async fn restore_volumes(
     };
     kept.extend(all.iter().filter(is_kept).map(|it| it.app.clone()));
     all.retain(|it| it.is_current() && !present.contains(lineage(&it.instance)));
+    let with_data =
+        BTreeSet::from_iter(all.iter().filter(|it| !it.is_anchor()).map(|it| it.instance.clone()));
     all.dedup_by(|one, other| one.instance == other.instance);
     // A dump needs a running app, which may mount the volumes of others.
     all.sort_by_key(|it| {
@@ -160,6 +163,13 @@ async fn restore_volumes(
     });
     for volume in all {
         let (app, name) = (&volume.app, short_name(&volume.instance));
+        if !with_data.contains(&volume.instance) {
+            if let Err(error) = release_anchor(session, &volume).await {
+                session.warn(&format!("{app}: {error:#}"));
+                is_complete = false;
+            }
+            continue;
+        }
         if !volume.app_exists {
             session.warn(&format!("the volumes of the removed app {app} are not restored; `mesoform volume import` can do that"));
             continue;
@@ -186,4 +196,16 @@ async fn restore_volumes(
         }
     }
     Ok(is_complete)
+}
+
+/// Lets a service that only its open ports have bound to a lost host start on another one.
+async fn release_anchor(session: &Session, volume: &Volume) -> anyhow::Result<()> {
+    delete_instance(session, volume, true).await?;
+    if volume.app_exists {
+        session.warn(&format!(
+            "{} opens its ports on a new host; `mesoform app show {0}` names it for your clients",
+            volume.app
+        ));
+    }
+    Ok(())
 }

@@ -3,10 +3,9 @@
 use super::draft::{DataMount, Draft, FirstContent};
 use super::network::Port;
 use crate::node::Fields;
+use mesoform_api::volumes::{ANCHOR, ANCHOR_MIB};
 use serde_json::json;
 
-/// A volume without data. It keeps the service on the host whose address its clients know.
-pub const ANCHOR: &str = "open-ports";
 /// Marks a service that was opened by a command, and so stays open in later deployments.
 pub const LABEL: &str = "compose.open";
 /// An engine starts a process for each.
@@ -68,7 +67,7 @@ pub fn open<'a>(draft: &mut Draft<'a>, ours: &mut Fields<'a>, ports: &[Port]) ->
             is_read_only: false,
             is_shared: false,
             first_content: FirstContent::Nothing,
-            mib: 1,
+            mib: ANCHOR_MIB,
         });
     }
     true

@@ -6,6 +6,7 @@
 use super::draft::{DataMount, Draft, FirstContent, SINGLE_FILE, items};
 use super::{Context, PathUse, Translation};
 use mesoform_api::labels::{BACKUP, EXPOSE, FILL, VOLUMES_OF};
+use mesoform_api::volumes::ANCHOR;
 use mesoform_mesos::CONTAINERIZERS;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -80,9 +81,7 @@ pub fn assign<'a>(
         for data in draft.data.clone() {
             let owner = owner_of(draft, &data);
             check(draft, &data, &owner, &mut result.superseded);
-            result.paths.extend(
-                (data.volume != super::host_ports::ANCHOR).then(|| describe(draft, &data, &owner)),
-            );
+            result.paths.extend((data.volume != ANCHOR).then(|| describe(draft, &data, &owner)));
             others.extend((owner != draft.id).then_some(owner));
         }
         mount_all(draft, &mut result.copies);
