@@ -88,4 +88,6 @@ apps:
     networks: [{mode: container}]
     secrets: {admin: {source: pg/admin-password}}
     env: {PGHOST: primary.pg.marathon.mesos, PGDATABASE: app, PGPASSWORD: {secret: admin}, PGCONNECT_TIMEOUT: 10}
+    healthChecks:
+      - {protocol: COMMAND, command: {value: check-standby.sh}, delaySeconds: 1, gracePeriodSeconds: 30, intervalSeconds: 10, timeoutSeconds: 8, maxConsecutiveFailures: 0}
     labels: {MESOFORM_EXPOSE: false, MESOFORM_BACKUP_COMMAND: dump.sh, MESOFORM_RESTORE_COMMAND: restore.sh}

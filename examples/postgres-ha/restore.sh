@@ -22,3 +22,4 @@ fi
 umask 077
 awk '/^DROP DATABASE/ { past_roles = 1 } !past_roles && sub(/^--role /, "") { print >"/data/roles.sql"; next } { print; last = $0 }
     END { if (last != "-- All databases are complete.") { print "the dump is incomplete" >"/dev/stderr"; exit 1 } }' | sql
+echo 'the backup is loaded, but NOT YET IN USE; run: mesoform app exec pg/admin -- use-restored.sh' >&2
