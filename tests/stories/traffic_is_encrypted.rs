@@ -418,3 +418,23 @@ fn kernels_exchange_encrypted_traffic_long() {
     up("encrypted");
     expect("switched again", false);
 }
+
+#[test]
+fn status_names_tunnels_that_lose_traffic_long() {
+    let Some(rig) = &Rig::with_binary("encryption_with_losses") else { return };
+    let hosts @ [_, filtering, narrow] = &rig.hosts(["h1", "h2", "h3"]);
+    hosts.iter().for_each(Host::install_wireguard);
+    let cluster = cluster(rig, "[masters]\nh1\n[agents]\nh2\nh3", "encrypted");
+    cluster.up().expect_success();
+    let only_hosts = "ct state new iif != lo ip saddr != 10.77.0.0/24";
+    filtering.run(&BLOCK.replace("udp dport 5059", only_hosts)).expect_success();
+    narrow.run(&BLOCK.replace("drop", "udp length > 1400 drop")).expect_success();
+    for problem in ["drops its traffic in the tunnel to h2", "tunnel to h3 loses large packets"] {
+        eventually(problem, TIMEOUT, || cluster.status().has_output(problem));
+    }
+    let cure = "nft insert rule inet block in iifname mesoform-wg accept";
+    cluster.run(&["doctor"]).expect_output(cure);
+    filtering.run(cure).expect_success();
+    narrow.run(UNBLOCK).expect_success();
+    eventually("both problems end", TIMEOUT, || cluster.status().success());
+}

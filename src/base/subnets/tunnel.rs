@@ -92,27 +92,41 @@ pub struct TunnelStatus {
     pub plain: Vec<String>,
     /// `host:port` of the connections from before the switch that are still open.
     pub old_connections: Vec<String>,
+    /// A firewall drops what comes out of their tunnel.
+    pub filtered: Vec<String>,
+    /// Only small packets reach them.
+    pub lossy: Vec<String>,
 }
 
 impl TunnelStatus {
-    const TITLES: [&str; 3] = ["no answer from ", "not yet encrypted to ", "plain connections to "];
+    const TITLES: [&str; 5] = [
+        "no answer from ",
+        "not yet encrypted to ",
+        "plain connections to ",
+        "filtered at ",
+        "no large packets to ",
+    ];
     /// systemd ignores messages above 4 KiB.
     const MAX_NAMES: usize = 20;
 
     pub fn parse(status: &str) -> Self {
-        let [silent, plain, old_connections] = Self::TITLES.map(|title| {
+        let [silent, plain, old_connections, filtered, lossy] = Self::TITLES.map(|title| {
             let lists = status.split("; ").filter_map(|part| part.strip_prefix(title));
             lists.flat_map(|list| list.split(", ")).map(str::to_owned).collect()
         });
-        Self { silent, plain, old_connections }
+        Self { silent, plain, old_connections, filtered, lossy }
     }
 }
 
 impl fmt::Display for TunnelStatus {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (title, names) in
-            Self::TITLES.into_iter().zip([&self.silent, &self.plain, &self.old_connections])
-        {
+        for (title, names) in Self::TITLES.into_iter().zip([
+            &self.silent,
+            &self.plain,
+            &self.old_connections,
+            &self.filtered,
+            &self.lossy,
+        ]) {
             if let Some(first) = names.chunks(Self::MAX_NAMES).next() {
                 write!(f, "; {title}{}", first.join(", "))?;
             }

@@ -7,6 +7,7 @@ use crate::published::{publish, withdraw};
 use crate::switch::Switch;
 use crate::topology::Topology;
 use crate::underlay::{Underlay, own_address};
+use crate::wireguard::paths::{Fault, Paths};
 use crate::{firewall, wireguard};
 use async_recursion::async_recursion as boxed;
 use futures::future::OptionFuture;
@@ -108,6 +109,7 @@ async fn serve(settings: &OverlaySettings, notifier: Notifier) -> Result<Infalli
         network,
         notifier,
         switch,
+        paths: Paths::default(),
         started_at: Instant::now(),
         is_ready: false,
         next_firewalld_check: Instant::now(),
@@ -128,6 +130,7 @@ struct Service<'a> {
     network: Network,
     notifier: Notifier,
     switch: Switch,
+    paths: Paths,
     started_at: Instant,
     is_ready: bool,
     next_firewalld_check: Instant,
@@ -230,8 +233,15 @@ impl Service<'_> {
                 status.plain.push(peer.name.clone());
             } else if !self.network.wireguard.answers(peer) {
                 status.silent.push(peer.name.clone());
+            } else if self.paths.has(*subnet, Fault::Filtered) {
+                status.filtered.push(peer.name.clone());
+            } else if self.paths.has(*subnet, Fault::LosesLargePackets) {
+                status.lossy.push(peer.name.clone());
             }
         }
+        let answering =
+            topology.encrypted_peers().filter(|(_, it)| self.network.wireguard.answers(it));
+        self.paths.check(answering.map(|(subnet, _)| *subnet).collect(), topology.wireguard_mtu());
         status
     }
 

@@ -1,6 +1,7 @@
 //! The commands that open ports in each kind of firewall.
 
 use crate::network::Port;
+use mesoform_subnets::WIREGUARD_INTERFACE;
 use mesoform_transport::shell_word;
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -26,6 +27,8 @@ pub(super) struct Opening<'a> {
     pub ports: &'a BTreeSet<Port>,
     /// For firewalld; `None` for its default zone.
     pub zone: Option<&'a String>,
+    /// Some of the ports were tried through WireGuard, where packets have other addresses.
+    pub needs_tunnel: bool,
 }
 
 impl Firewall {
@@ -76,6 +79,14 @@ impl Firewall {
                 };
                 commands.push(for_each("peer", &peers, for_peer));
             }
+        }
+        // The overlay service adds such rules to the other firewalls.
+        if opening.needs_tunnel
+            && let Self::Nftables { family, table, chain } = self
+        {
+            let chain = [family, table, chain].map(shell_word).join(" ");
+            let side = if opening.is_outgoing { "oifname" } else { "iifname" };
+            commands.push(format!("nft insert rule {chain} {side} {WIREGUARD_INTERFACE} accept"));
         }
         commands
     }

@@ -50,7 +50,7 @@ pub(crate) fn evaluate(
         host::check(diagnosis, spec, host);
     }
     addresses::check(diagnosis, spec, hosts, survey);
-    ports::check(diagnosis, hosts, survey);
+    ports::check(diagnosis, hosts, survey, spec.options.overlay.is_encrypted);
     ports::check_tunnel_mtu(diagnosis, survey, spec.options.overlay.is_encrypted);
     apps::check(diagnosis, spec, hosts, survey);
 }

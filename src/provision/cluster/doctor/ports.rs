@@ -4,7 +4,7 @@ use super::Severity::{Problem, Warning};
 use super::firewall::{Firewall, Opening};
 use super::{Check, Diagnosis, Finding, Hosts};
 use crate::host_list;
-use crate::network::{Blocked, Port, Route, Survey};
+use crate::network::{Blocked, Port, Purpose, Route, Survey};
 use mesoform_transport::shell_word;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -13,14 +13,14 @@ const ETHERNET_MTU: u32 = 1500;
 /// Every network that can carry IPv6 has at least this MTU.
 const SAFE_MTU: u32 = 1280;
 
-pub(super) fn check(diagnosis: &mut Diagnosis, hosts: &Hosts, survey: &Survey) {
+pub(super) fn check(diagnosis: &mut Diagnosis, hosts: &Hosts, survey: &Survey, is_encrypted: bool) {
     diagnosis.observe(Check::Ports, format!("{} connections were tried", survey.tried), 0);
     for host in survey.untried.iter().filter_map(|name| hosts.get(name.as_str())) {
         let message = "its connections to other hosts were not tried, which needs bash and a second session of SSH";
         diagnosis.add(host.finding(Check::Ports, Warning, message, host.install("bash")));
     }
     for group in BlockedPorts::group(&survey.blocked) {
-        diagnosis.add(group.finding(hosts, survey));
+        diagnosis.add(group.finding(hosts, survey, is_encrypted));
     }
     check_mtu(diagnosis, survey);
 }
@@ -54,7 +54,7 @@ impl<'a> BlockedPorts<'a> {
         })
     }
 
-    fn finding(&self, hosts: &Hosts, survey: &Survey) -> Finding {
+    fn finding(&self, hosts: &Hosts, survey: &Survey, is_encrypted: bool) -> Finding {
         let Self { target, cause, sources, ports } = self;
         let names: Vec<String> = ports.iter().map(Port::to_string).collect();
         let plural = if names.len() == 1 { "" } else { "s" };
@@ -91,6 +91,8 @@ impl<'a> BlockedPorts<'a> {
             peers: if is_outgoing { &to } else { &from },
             ports,
             zone: self.zone(hosts, survey),
+            needs_tunnel: is_encrypted
+                && ports.iter().any(|it| it.purpose == Purpose::Tasks || it.is_udp()),
         };
         let commands: Vec<String> =
             firewalls.iter().flat_map(|firewall| firewall.commands(&opening)).collect();

@@ -74,9 +74,29 @@ impl Health {
                 ),
             ));
         }
+        if !status.filtered.is_empty() {
+            self.problems.push(problem(
+                format!(
+                    "a firewall drops its traffic in the tunnel to {}",
+                    host_list(&status.filtered)
+                ),
+                "accept the interface mesoform-wg there; `mesoform doctor` has the command"
+                    .to_owned(),
+            ));
+        }
+        if !status.lossy.is_empty() {
+            self.problems.push(problem(
+                format!("its tunnel to {} loses large packets", host_list(&status.lossy)),
+                "set mesoform_wireguard_mtu=1280, and run `mesoform up`".to_owned(),
+            ));
+        }
         if !status.old_connections.is_empty() {
-            self.warnings.push(problem(format!("its connections to {} are from before the switch, and stay plain until they end", host_list(&status.old_connections)),
-"if this lasts for more than a minute, restart their clients, or the apps with these ports".to_owned()));
+            let targets = host_list(&status.old_connections);
+            let message = format!(
+                "its connections to {targets} are from before the switch, and stay plain until they end"
+            );
+            let remedy = "if this lasts for more than a minute, restart their clients, or the apps with these ports";
+            self.warnings.push(problem(message, remedy.to_owned()));
         }
         if !status.plain.is_empty() {
             self.warnings.push(problem(

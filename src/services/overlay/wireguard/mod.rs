@@ -2,6 +2,7 @@
 
 mod control;
 mod kernel;
+pub mod paths;
 mod userspace;
 
 use crate::error::{OverlayError, Result};
