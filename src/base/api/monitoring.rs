@@ -25,6 +25,9 @@ pub struct Problem {
 }
 
 impl Problem {
+    /// The kind for an app that answers with errors. All balancers may find the same one.
+    pub const RESPONSES: &str = "responses";
+
     /// Tasks can choose a part of the texts, so these become one line of limited length.
     pub fn new(kind: &str, subject: &str, cause: impl AsRef<str>, cure: impl AsRef<str>) -> Self {
         Self {
@@ -44,6 +47,10 @@ impl Problem {
     /// Makes the finding of a host a problem of the cluster.
     #[must_use]
     pub fn on_host(&self, host: &str) -> Self {
+        if self.kind == Self::RESPONSES {
+            return Self::new(&self.kind, &excerpt(&self.subject), &self.cause, &self.cure)
+                .into_warning();
+        }
         let subject = excerpt(&format!("{host} {}", self.subject));
         Self {
             warning: self.warning,

@@ -140,7 +140,10 @@ impl Feed {
         let disks = DiskWatch::start(move || vec![folder.clone()]);
         tokio::spawn(shutdown.clone().run_until_cancelled_owned(async move {
             loop {
-                findings.send_replace(disks.warnings());
+                findings.send_modify(|all| {
+                    all.retain(|it| it.kind == Problem::RESPONSES);
+                    all.extend(disks.warnings());
+                });
                 tokio::time::sleep(crate::protocol::POLL_TIME).await;
             }
         }));

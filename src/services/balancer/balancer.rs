@@ -6,6 +6,7 @@ use crate::routing::Routing;
 use crate::state::{State, lock};
 use crate::workers::Workers;
 use crate::{BalancerError, Limits, acme};
+use mesoform_api::monitoring::Problem;
 use mesoform_endpoints::{Acknowledgement, Feed, Position};
 use mesoform_settings::BalancerSettings;
 use std::collections::BTreeMap;
@@ -19,6 +20,7 @@ use tokio_util::task::AbortOnDropHandle;
 
 /// How often the balancer checks whether draining instances, or its own connections, are done.
 const DRAIN_INTERVAL: Duration = Duration::from_millis(20);
+const MAX_FAILING_APPS: usize = 10;
 
 /// A balancer that follows a feed. Dropping it aborts all its connections.
 #[derive(Debug)]
@@ -94,6 +96,7 @@ impl Balancer {
                 () = sleep(DRAIN_INTERVAL), if is_stopping || self.routing.is_draining() => {}
                 _ = ticks.tick() => {
                     self.routing.read_meters(Instant::now());
+                    self.report_failing_apps();
                     self.report_traffic();
                     if !is_stopping {
                         self.maintain();
@@ -126,6 +129,13 @@ impl Balancer {
         let Some(position) = self.position else { return };
         let new = Some(Acknowledgement { position, busy: self.routing.busy_tasks() });
         self.feed.acknowledgement.send_if_modified(|sent| std::mem::replace(sent, new) != *sent);
+    }
+
+    fn report_failing_apps(&self) {
+        self.feed.findings.send_modify(|all| {
+            all.retain(|it| it.kind != Problem::RESPONSES);
+            all.extend(self.routing.failing_apps().take(MAX_FAILING_APPS));
+        });
     }
 
     fn report_traffic(&self) {

@@ -40,6 +40,8 @@ pub(crate) struct Totals {
 pub(crate) struct AppMetrics {
     /// By the first digit of the status, from 1 to 5.
     pub responses: [Counter; 5],
+    /// The server errors that instances have sent, and not the balancer.
+    pub own_errors: Counter,
     /// One counter for each of `BUCKETS_MS`, and one for slower responses.
     pub durations: [Counter; BUCKETS_MS.len() + 1],
     pub microseconds: Counter,

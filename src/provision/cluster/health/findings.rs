@@ -3,6 +3,7 @@
 use super::{Health, HealthProblem, excerpt};
 use crate::ClusterSpec;
 use crate::report::{Reports, View};
+use mesoform_api::monitoring::Problem;
 use std::collections::BTreeMap;
 
 impl Health {
@@ -20,9 +21,12 @@ impl Health {
                 BTreeMap::from_iter(findings.map(|it| ((&it.kind, &it.subject), it))).into_values()
             {
                 let list = if found.warning { &mut self.warnings } else { &mut self.problems };
-                list.push(
-                    HealthProblem::new(excerpt(&found.cause), &excerpt(&found.cure)).on_host(host),
-                );
+                let problem = HealthProblem::new(excerpt(&found.cause), &excerpt(&found.cure));
+                if found.kind != Problem::RESPONSES {
+                    list.push(problem.on_host(host));
+                } else if !list.contains(&problem) {
+                    list.push(problem);
+                }
             }
         }
     }

@@ -160,6 +160,12 @@ async fn respond_for_app(
         Ok(Some(redirect)) => Ok(redirect),
         Err(refusal) => Err(refusal),
     };
+    // Simple servers answer an unknown method with 501, which is the client's mistake.
+    let is_error =
+        |status: StatusCode| status.is_server_error() && status != StatusCode::NOT_IMPLEMENTED;
+    if response.as_ref().is_ok_and(|it| is_error(it.status())) {
+        metrics.own_errors.add(1);
+    }
     let mut response = response.unwrap_or_else(|refusal| login::with_challenge(refusal, options));
     rewrite::apply(&options.response_headers, response.headers_mut());
     if options.hsts && sender.uses_tls {

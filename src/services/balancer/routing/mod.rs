@@ -1,6 +1,7 @@
 //! Finds the instance for a request: a [`Router`] maps host and path to a [`Backend`], whose
 //! [`Pool`] selects a [`Member`]. [`Routing`] keeps them equal to the table of endpoints.
 
+mod error_rate;
 mod member;
 mod meter;
 mod path;

@@ -1,6 +1,8 @@
+use super::error_rate::ErrorRate;
 use super::meter::Meter;
 use super::{Backend, Member, Pool, Router};
 use crate::metrics::AppMetrics;
+use mesoform_api::monitoring::Problem;
 use mesoform_endpoints::traffic::{Traffic, is_autoscaled};
 use mesoform_endpoints::{App, AppEntry, Table, routes};
 use mesoform_settings::RouteSettings;
@@ -27,6 +29,7 @@ struct AppState {
     /// By the index of each exposed port.
     pools: BTreeMap<usize, Arc<Pool>>,
     metrics: Arc<AppMetrics>,
+    error_rate: ErrorRate,
     warnings: Vec<String>,
 }
 
@@ -123,6 +126,11 @@ impl Routing {
 
     pub fn read_meters(&mut self, now: Instant) {
         self.meters.values_mut().for_each(|(meter, metrics)| meter.read(metrics, now));
+        self.apps.values_mut().for_each(|app| app.error_rate.read(&app.metrics, now));
+    }
+
+    pub fn failing_apps(&self) -> impl Iterator<Item = Problem> {
+        self.apps.iter().filter_map(|(id, app)| app.error_rate.warning(id))
     }
 
     pub fn traffic(&self) -> Traffic {
