@@ -21,14 +21,7 @@ pub async fn run(args: DeployArgs) -> anyhow::Result<Exit> {
     }
     let (job_count, output) = (jobs.len(), args.api.output);
     definitions.extend(jobs);
-    match args.substitute {
-        true => {
-            warnings.extend(variables::unset_in_commands(&mut definitions));
-            mistakes
-                .extend(variables::substitute(&mut definitions, &|name| std::env::var(name).ok()))
-        }
-        false => warnings.extend(variables::warnings(&mut definitions)),
-    }
+    variables::apply(args.substitute, &mut definitions, &mut warnings, &mut mistakes);
     warnings.iter().for_each(|warning| print_warning(output, &warning.to_string()));
     let session = &match Session::for_change(&args.api, &args.change, args.yes).await {
         Ok(session) if mistakes.is_empty() || !definitions.is_empty() => session,

@@ -19,6 +19,21 @@ const COMMANDS: [&str; 7] = [
 
 type Lookup<'a> = &'a dyn Fn(&str) -> Option<String>;
 
+/// Replaces the variables if `substitutes`, and otherwise warns about them.
+pub fn apply(
+    substitutes: bool,
+    definitions: &mut [Definition],
+    found_warnings: &mut Vec<Mistake>,
+    mistakes: &mut Vec<Mistake>,
+) {
+    if substitutes {
+        found_warnings.extend(unset_in_commands(definitions));
+        mistakes.extend(substitute(definitions, &|name| std::env::var(name).ok()));
+    } else {
+        found_warnings.extend(warnings(definitions));
+    }
+}
+
 /// Returns a mistake for each variable that is unset or empty, and has no default.
 pub fn substitute(definitions: &mut [Definition], lookup: Lookup) -> Vec<Mistake> {
     for_each_text(definitions, &|text| {

@@ -101,6 +101,7 @@ async fn execute(
             unused.iter().flat_map(|all| FitEstimate::warnings(&view.state, &result.apps, all)),
         );
         warnings.extend(label_warnings(&view.state, &result, &discovery));
+        warnings.extend(super::images::jobs_left_behind(&view.state, &result));
         warnings.extend(jobs::warnings_of(
             &result.jobs,
             &view.state,
@@ -134,7 +135,8 @@ async fn skipped_entry_points(api: &ApiServer, result: &DeployResult) -> Vec<Str
         };
         let digest = after.images().find_map(|image| image_digest(image));
         let has_one = match api.store.as_ref().zip(digest) {
-            Some((store, digest)) => store.has_entry_point(digest).await,
+            // A check has not pushed its image.
+            Some((store, digest)) => store.has_entry_point(digest).await.or(Some(false)),
             None => None,
         };
         if has_one != Some(false) {

@@ -3,7 +3,7 @@
 use super::reply::{self, ErrorResponse, HandlerResult};
 use super::request::ApiRequest;
 use super::role::LeaderHandle;
-use crate::core::{Command, CommandResult};
+use crate::core::{Command, CommandResult, DeployResult, State};
 use crate::model::Timestamp;
 use axum::response::{IntoResponse as _, Response};
 use http::StatusCode;
@@ -11,8 +11,10 @@ use mesoform_api::images::{ImageList, StoredImage};
 use mesoform_api::routes::{ListImages, ListUsedContent, RemoveUnusedTags};
 use mesoform_oci::{Digest, Tag};
 use serde::Deserialize as _;
+use std::collections::{BTreeMap, BTreeSet};
 
 const MAX_RECORD_BYTES: usize = 32 << 10;
+const MAX_NAMED_JOBS: usize = 20;
 
 pub fn list(handle: &LeaderHandle) -> Response {
     reply::answer(
@@ -104,4 +106,29 @@ pub(super) fn change_of_source(
         )),
         _ => None,
     }
+}
+
+/// The warnings for jobs outside a release that keep another build of an image which the release replaces.
+pub(super) fn jobs_left_behind(state: &State, result: &DeployResult) -> Vec<String> {
+    let changed = result.apps.iter().filter(|it| it.action.is_some()).flat_map(|it| &it.after);
+    let builds = BTreeMap::from_iter(
+        changed
+            .flat_map(|app| app.images())
+            .filter_map(|image| Some((Tag::of_pinned(image)?.to_string(), image))),
+    );
+    let released = BTreeSet::from_iter(result.jobs.iter().map(|it| &it.after.name));
+    let others = state
+        .jobs
+        .all()
+        .map(|it| &it.definition)
+        .filter(|it| !it.disabled && !released.contains(&it.name));
+    let warnings = others.filter_map(|job| {
+        let image = &job.container.as_ref()?.image;
+        let (tag, _) = builds.get_key_value(&Tag::of_pinned(image)?.to_string()).filter(|(_, new)| **new != image)?;
+        Some(format!(
+            "the job {} keeps another build of {tag}; to release both together, also name its file after `mesoform app deploy`",
+            job.name
+        ))
+    });
+    warnings.take(MAX_NAMED_JOBS).collect()
 }

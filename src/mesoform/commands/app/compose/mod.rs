@@ -3,6 +3,7 @@
 
 mod afterwards;
 mod images;
+mod jobs;
 pub mod origin;
 mod questions;
 
@@ -59,11 +60,12 @@ pub fn convert(args: &ConvertArgs) -> anyhow::Result<Exit> {
     Ok(Exit::Success)
 }
 
-pub async fn deploy(args: DeployArgs) -> anyhow::Result<Exit> {
+pub async fn deploy(mut args: DeployArgs) -> anyhow::Result<Exit> {
     anyhow::ensure!(
         !args.suspended,
         "--suspended is for definitions of apps and jobs, not for Compose files"
     );
+    let mut jobs = jobs::take(&mut args)?;
     let (remarks, output) = (Remarks::default(), args.api.output);
     let (project, mut surroundings) = read(&args.files, &args.compose, output, &remarks);
     surroundings.removes_orphans = args.remove_orphans;
@@ -81,7 +83,7 @@ pub async fn deploy(args: DeployArgs) -> anyhow::Result<Exit> {
         bail!("--example excludes a Compose file");
     }
     let engines = images::Engines::find(session).await?;
-    let plan = release_of(session, &args, &project, &first).validate(|_| {}).await?;
+    let plan = release_of(session, &args, &project, &first, Vec::new()).validate(|_| {}).await?;
 
     if has_terminal() && !args.check && !args.yes && !args.change.force && !session.is_json() {
         surroundings.answers = questions::choose_paths(first.guesses.clone()).await?;
@@ -94,7 +96,8 @@ pub async fn deploy(args: DeployArgs) -> anyhow::Result<Exit> {
     let mut translation = translate(&project, &surroundings, &remarks);
     finish_reading(&remarks, output)?;
     if surroundings.may_have_old_proxies() {
-        let plan = release_of(session, &args, &project, &translation).validate(|_| {}).await?;
+        let plan =
+            release_of(session, &args, &project, &translation, Vec::new()).validate(|_| {}).await?;
         surroundings.updated =
             plan.apps.into_iter().filter(|it| !it.differences.is_empty()).map(|it| it.id).collect();
         translation = translate(&project, &surroundings, &remarks);
@@ -107,7 +110,8 @@ pub async fn deploy(args: DeployArgs) -> anyhow::Result<Exit> {
     }
     translation.paths.iter().try_for_each(|path| session.say(&describe(path), "path", path))?;
     explain_what_stays(session, &project, &surroundings, &translation)?;
-    let exit = release_of(session, &args, &project, &translation).apply().await;
+    jobs::pin_images(&mut jobs, &surroundings);
+    let exit = release_of(session, &args, &project, &translation, jobs).apply().await;
     let tidied = match exit {
         _ if args.check => Ok(()),
         Ok(Exit::Success) => afterwards::remove_old_configs(session, &translation).await,
@@ -220,19 +224,22 @@ fn release_of<'a>(
     args: &DeployArgs,
     project: &Project,
     translation: &Translation,
+    jobs: Vec<Definition>,
 ) -> Release<'a> {
     let here = std::env::current_dir().unwrap_or_default();
     let folder = project
         .folder
         .strip_prefix(here)
         .map_or(project.folder.clone(), |rest| PathBuf::from(".").join(rest));
-    let definitions = Vec::from_iter(translation.apps.iter().map(|app| {
+    let mut definitions = Vec::from_iter(translation.apps.iter().map(|app| {
         let mut definition =
             Definition::new(&format!("{}: {}", app.place, app.service), app.definition.clone());
         (definition.folder, definition.is_translated) = (Some(folder.clone()), true);
         definition
     }));
-    let mut release = Release::new(session, Mode::of(args), definitions, 0);
+    let job_count = jobs.len();
+    definitions.extend(jobs);
+    let mut release = Release::new(session, Mode::of(args), definitions, job_count);
     for (name, secret) in &translation.secrets {
         let value = SecretValue { value: None, base64: Some(BASE64_STANDARD.encode(&secret.0)) };
         release.request.secrets.insert(name.clone(), value);
