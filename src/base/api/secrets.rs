@@ -24,6 +24,9 @@ pub struct SecretInfo {
     pub jobs: Vec<String>,
     /// The apps with instances that have an earlier value.
     pub stale_apps: Vec<String>,
+    /// The apps that take it as the password of a new database, and ignore later values.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub databases: Vec<String>,
     /// Why tasks cannot get it.
     pub problem: Option<String>,
     /// Whether a rollback can bring an earlier value back.

@@ -36,6 +36,13 @@ pub async fn run(action: SecretAction) -> anyhow::Result<Exit> {
             };
             let info = session.client.ask(SetSecret.at(&[&name]).body(&value)).await?;
             report(&session, &info, "is set")?;
+            for app in info.databases.iter().filter(|app| info.stale_apps.contains(app)) {
+                session.warn(&format!(
+        "a database reads its password only at its first start. Before any client of {app} restarts, give it the same value \
+         (PostgreSQL: `mesoform app exec {app} -- psql -U postgres -c '\\password'`), or run `mesoform secret rollback {}`",
+        info.name
+    ));
+            }
         }
         SecretAction::Rollback { name, .. } => {
             let info = session.client.ask(RollBackSecret.at(&[&name])).await?;

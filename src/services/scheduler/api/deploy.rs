@@ -101,6 +101,7 @@ async fn execute(
             unused.iter().flat_map(|all| FitEstimate::warnings(&view.state, &result.apps, all)),
         );
         warnings.extend(label_warnings(&view.state, &result, &discovery));
+        warnings.extend(secrets::shared_passwords(&view.state, &result.apps));
         warnings.extend(super::images::jobs_left_behind(&view.state, &result));
         warnings.extend(jobs::warnings_of(
             &result.jobs,

@@ -3,8 +3,8 @@
 use super::reply::{self, ErrorResponse, HandlerResult};
 use super::request::ApiRequest;
 use super::role::{LeaderHandle, Role};
-use crate::core::{Command, RequestSource, SecretChange, State, View};
-use crate::model::{AppDefinition, AppId, EnvValue, SecretSource, Timestamp};
+use crate::core::{AppChange, Command, RequestSource, SecretChange, State, View};
+use crate::model::{AppDefinition, AppId, EnvValue, GroupId, SecretSource, Timestamp};
 use crate::secrets::Secrets;
 use axum::response::IntoResponse as _;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
@@ -64,6 +64,24 @@ pub fn missing(secrets: &Secrets, state: &State, app: &AppDefinition) -> Vec<Str
             false => values.bytes(name).err(),
         };
     app.secrets.keys().filter_map(cause).collect()
+}
+
+/// The warnings for new databases with the password of one in another group, as in a copy for staging.
+pub fn shared_passwords(state: &State, changes: &[AppChange]) -> Vec<String> {
+    let mut warnings = Vec::new();
+    for new in changes.iter().filter(|it| it.before.is_none()).flat_map(|it| &it.after) {
+        for secret in new.database_passwords() {
+            let mut users =
+                state.apps.values().filter(|app| app.database_passwords().any(|it| it == secret));
+            let other = users
+                .find(|app| GroupId::parent_of_app(&app.id) != GroupId::parent_of_app(&new.id));
+            warnings.extend(other.map(|other| format!(
+                "{}: the secret {secret} is also the password of {}, so the clients of each can log in to both; give a copy its own secret",
+                new.id, other.id
+            )));
+        }
+    }
+    warnings
 }
 
 /// At most one problem for each app. It adds those that the core cannot see, since it reads no secret.
@@ -206,7 +224,10 @@ fn describe(secrets: &Secrets, state: &State, names: BTreeSet<String>) -> Vec<Se
             (state.secrets.get(name.as_str()), users.remove(&name).unwrap_or_default());
         let problem = secrets.read(&SecretSource { source: name.clone() }, &state.secrets).err();
         let stale = users.apps.iter().filter(|app| state.old_secrets_of(app).contains(&name));
+        let apps = users.apps.iter().filter_map(|app| state.apps.get(app));
+        let databases = apps.filter(|app| app.database_passwords().any(|it| it == name));
         SecretInfo {
+            databases: databases.map(|app| app.id.to_string()).collect(),
             origin: match &problem {
                 _ if record.is_some_and(|record| record.sealed.is_some()) => SecretOrigin::Stored,
                 None => SecretOrigin::File,

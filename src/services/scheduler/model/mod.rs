@@ -10,6 +10,7 @@ mod constraint;
 mod container;
 mod container_2014;
 mod content;
+mod databases;
 mod deployment;
 mod drained_host;
 mod env_value;

@@ -52,7 +52,10 @@ impl Steps {
         let (action, last_comment) = match tool {
             DumpTool::Postgres if start.starts_with(b"PGDMP") => ("load_archive", ""),
             DumpTool::Postgres if start.starts_with(b"--\n-- PostgreSQL database cluster dump") => {
-                ("load_all", "-- PostgreSQL database cluster dump complete")
+                (
+                    if self.has_changed_password(instance) { "load_all keep" } else { "load_all" },
+                    "-- PostgreSQL database cluster dump complete",
+                )
             }
             DumpTool::Postgres => ("load_one", "-- PostgreSQL database dump complete"),
             DumpTool::Mysql => ("load", "-- Dump completed"),
@@ -94,6 +97,14 @@ impl Steps {
         };
         tokio::try_join!(send, wait)?;
         Ok(receiver.last_remark())
+    }
+
+    /// Clients then use the secret's value. An unchanged secret may be older than the password in a dump.
+    fn has_changed_password(&self, instance: &Instance) -> bool {
+        let state = &self.handle.view().state;
+        let app = state.launched_from(instance);
+        let mut names = app.iter().flat_map(|app| app.database_passwords());
+        names.any(|name| state.secrets.get(name.as_str()).is_some_and(|it| it.previous.is_some()))
     }
 
     /// `action` is a function of the built-in scripts. Also returns whether a pipe runs without `pipefail`.

@@ -36,6 +36,7 @@ SELECT DISTINCT format('CREATE DATABASE %I TEMPLATE template0', name) FROM unnes
 SQL
 }
 
+# With an argument, the user keeps the password that the image has just set.
 load_all() {
     start_empty postgres
     sql -d postgres <<'SQL'
@@ -45,9 +46,10 @@ SELECT format('ALTER DATABASE %I IS_TEMPLATE false', datname),
 SELECT format('DROP ROLE %I', rolname) FROM pg_roles WHERE rolname <> current_user AND rolname !~ '^pg_' \gexec
 SQL
     # Roles come before the first database. This user exists already, and a dump with --clean would drop it.
-    awk 'in_database { print; next }
+    awk -v keeps_password="$1" 'in_database { print; next }
         /^\\connect / { in_database = 1 }
         /^DROP / || $0 == "CREATE ROLE " ENVIRON["PGUSER"] ";" || $0 == "CREATE ROLE \"" ENVIRON["PGUSER"] "\";" { next }
+        keeps_password && /^ALTER ROLE / && ($3 == ENVIRON["PGUSER"] || $3 == "\"" ENVIRON["PGUSER"] "\"") { sub(/ PASSWORD [^ ;]*/, "") }
         { print }' | sql -d postgres
 }
 
