@@ -124,6 +124,10 @@ fn replaced_database_is_not_restarted_long() {
     rig.connect(&m1, old);
     cluster.expect_healthy();
     assert_eq!(containers(old), "");
+    eventually("`status` warns about the old copy", TIMEOUT, || {
+        let status = cluster.status();
+        status.success() && status.has_output("may have writes that the imported one lacks")
+    });
 }
 
 fn create<'a>(

@@ -34,6 +34,9 @@ impl Health {
             }));
         }
         self.check_jobs(view);
-        self.problems.extend(view.backup_problems.iter().cloned().map(HealthProblem::from));
+        for found in &view.backup_problems {
+            let list = if found.warning { &mut self.warnings } else { &mut self.problems };
+            list.push(found.clone().into());
+        }
     }
 }

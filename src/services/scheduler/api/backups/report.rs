@@ -4,7 +4,7 @@ use super::unit::Unit;
 use super::{Backups, CONFIRM, Progress, REHEARSAL, retention, writer};
 use crate::api::reply;
 use crate::core::State;
-use crate::model::{AppId, BackupMethod, Timestamp};
+use crate::model::{AppId, BackupMethod, Claim, Instance, Timestamp};
 use axum::response::Response;
 use mesoform_api::backups::{BACKUP_SECRET, Backup, BackupStatus, SavedVolume};
 use mesoform_api::labels::BACKUP_VOLUMES;
@@ -18,6 +18,21 @@ use std::os::unix::fs::MetadataExt as _;
 const AGAIN: &str = "it is tried again; remove the cause, and run `mesoform backup now`";
 /// A volume is overdue if the next backup has waited for it for this long.
 const LATE_SECONDS: f64 = 600.0;
+const LATER_WRITES_SECONDS: f64 = 7.0 * 86_400.0;
+
+/// The warning for a copy that was replaced while its host did not answer.
+fn later_writes(copy: &Instance) -> Option<Problem> {
+    let history = copy.reservation.as_ref()?.history.as_ref().filter(|it| it.may_have_run_on)?;
+    let is_recent = history.left_at?.seconds_until(Timestamp::now()) < LATER_WRITES_SECONDS;
+    (is_recent && copy.is_stopped() && copy.claim() == Some(Claim::Replaced)).then(|| {
+        let Instance { app, host, .. } = copy;
+        let cause =
+            format!("the old copy of {app} on {host} may have writes that the imported one lacks");
+        let cure =
+            "save what you need of it, and then wipe it; `mesoform volume list` has the commands";
+        Problem::new("old-copy", app.as_str(), cause, cure).into_warning()
+    })
+}
 
 impl Backups {
     /// The time of the last backup that is known to have the volume.
@@ -31,11 +46,17 @@ impl Backups {
             Some(saved) => saved == path,
             None => it.covers.contains(path) || it.covers.is_empty() && is_dumped,
         };
+        // After `volume use`, the latest backups may be those of the copy that it has left.
+        let is_of_later_copy = |time: Timestamp, it: &SavedVolume| {
+            it.instance.rsplit('.').next() != volume.instance.rsplit('.').next()
+                && volume.history.as_ref().is_some_and(|own| own.created_at < Some(time))
+        };
         let progress = self.progress.borrow();
-        let (time, saved) = progress
-            .catalog
-            .copies()
-            .rfind(|(_, it)| lineage(&it.instance) == lineage(&volume.instance) && has_it(it))?;
+        let (time, saved) = progress.catalog.copies().rfind(|(time, it)| {
+            lineage(&it.instance) == lineage(&volume.instance)
+                && has_it(it)
+                && !is_of_later_copy(*time, it)
+        })?;
         Some(saved.retried_at.unwrap_or(time))
     }
 
@@ -75,6 +96,7 @@ impl Backups {
                 "run `mesoform volume import` again, or `mesoform volume use COPY`",
             ));
         }
+        problems.extend(state.with_reservation().iter().filter_map(|it| later_writes(it)));
         if !state.is_rehearsal() && state.secrets.contains_key(BACKUP_SECRET) {
             problems.extend(
                 self.problems_of_apps(state)
