@@ -184,7 +184,7 @@ pub trait Record: Serialize {
 }
 
 impl Record for &str {}
-impl Record for bool {}
+
 impl Record for (&AppId, &crate::model::ServiceRecord) {}
 impl Record for mesoform_api::projects::Project {}
 impl Record for (&AppId, &std::collections::BTreeSet<String>) {}
@@ -200,6 +200,13 @@ impl Record for Outcomes {}
 impl Record for TaskFailure {}
 impl Record for crate::model::ScalingRecord {}
 impl Record for GroupVersion {}
+
+/// Whether the safeguards are on. Earlier versions would silently do without them.
+impl Record for bool {
+    fn format(&self) -> u32 {
+        if *self { 5 } else { 1 }
+    }
+}
 
 impl Record for Instance {
     fn format(&self) -> u32 {
