@@ -1,6 +1,6 @@
 # Updates the packages of a cluster's hosts and reboots them, one by one. Instances move to other hosts first; those with
 # persistent volumes are down until their host is back. The next host follows when services and apps have recovered. The
-# first failure stops the run, and may leave its host drained.
+# first failure stops the run. A host that fails in or after its reboot stays drained until `mesoform undrain HOST`.
 #
 #   mesoform play playbooks/reboot.yml -i hosts.ini
 #
@@ -58,6 +58,17 @@
         - name: Update the packages with another package manager
           ansible.builtin.package: {name: "*", state: latest}
           when: ansible_facts.pkg_mgr != 'apt'
+      rescue:
+        - name: Let instances run on the host, although its update has failed
+          <<: &undrain
+            ansible.builtin.command: "{{ program }} undrain {{ inventory_hostname | quote }} {{ inventory }}"
+            delegate_to: localhost
+            vars: {ansible_become: false}
+            when: agent.stat.exists
+
+        - name: Stop the run
+          ansible.builtin.fail:
+            msg: the packages could not be updated (see above), so the host was not rebooted
 
     - name: Reboot
       ansible.builtin.reboot:
@@ -68,10 +79,7 @@
       retries: 150
 
     - name: Let instances run on the host again
-      ansible.builtin.command: "{{ program }} undrain {{ inventory_hostname | quote }} {{ inventory }}"
-      delegate_to: localhost
-      vars: {ansible_become: false}
-      when: agent.stat.exists
+      <<: *undrain
 
     - name: Wait until no more apps have problems than before
       <<: *status

@@ -71,6 +71,12 @@ fn hosts_are_rebooted_and_backed_up_long() {
     rig.log("the voters make backups");
 
     let binary = format!("mesoform={}", std::env::var("MESOFORM_BIN").unwrap());
+    let broken = hosts.iter().find(|host| home == host.name()).unwrap();
+    broken.run("echo nonsense >/etc/apt/sources.list").expect_success();
+    rig.mesoform(&["play", &reboot, "-i", "cluster.ini", "-e", &binary, "-l", broken.name()])
+        .expect_problem()
+        .expect_output("was not rebooted");
+    database.expect_running(1);
     // The hosts reach no package archive.
     hosts.iter().for_each(|host| drop(host.run(": >/etc/apt/sources.list").expect_success()));
     web.expect_no_downtime(|| {
