@@ -138,6 +138,8 @@ pub async fn force_new_cluster(
     })
     .await?;
     apply::unlock(run).await;
+    let message = "a cluster with scheduled backups now runs no jobs, backups or notifications until `mesoform backup confirm`";
+    run.observer.on_event(crate::RunEvent::Notice { message: message.to_owned() });
     run.end()
 }
 
