@@ -238,6 +238,13 @@ fn upgrade(
     restart_and_change_apps(&cluster);
     web.expect_responding(1);
     workload.check_after_changes(&cluster);
+    // Earlier releases do not compare formats.
+    if commit == from_0_4::COMMIT {
+        cluster.run(&["up", "-e", "mesoform_safeguards=yes"]).expect_success();
+        eventually("the release refuses to take the cluster back", TIMEOUT, || {
+            release(&["up", "--check"]).has_output("format 5")
+        });
+    }
 
     cluster.run(&["down", "--yes", "--delete-volumes"]).expect_success();
     for (host, bare) in hosts.iter().zip(&bare) {

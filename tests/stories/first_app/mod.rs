@@ -1,6 +1,8 @@
 //! Follows `docs/start/first-app.md`. Only its addresses and keys are replaced: pebble stands for
 //! Let's Encrypt, SeaweedFS for S3, and a CGI script for the chat.
 
+mod first_month;
+
 use crate::compose_file_runs::BUILD_BASE;
 use mesoform_tests::{Host, Rig, Run, Running, eventually};
 use std::fs;
@@ -13,7 +15,14 @@ const TIMEOUT: Duration = Duration::from_secs(180);
 
 #[test]
 fn guide_leads_from_three_hosts_to_an_app() {
-    let Some(rig) = &Rig::with_binary("first_app") else { return };
+    follow_guide("first_app", |rig, hosts| {
+        hosts[2].run("systemctl stop 'mesoform-balancer*'").expect_success();
+        expect_message(rig, "the load balancer on node3 is down");
+    });
+}
+
+fn follow_guide(name: &str, afterwards: fn(&Rig, &[Host])) {
+    let Some(rig) = &Rig::with_binary(name) else { return };
     let Some(weed) = mesoform_skip::installed_by("seaweedfs.sh") else { return };
     let Some(pebble) = mesoform_skip::installed_by("pebble.sh") else { return };
     let [hosts @ .., laptop] = &rig.docker_hosts(["node1", "node2", "node3", "laptop"]);
@@ -41,12 +50,15 @@ fn guide_leads_from_three_hosts_to_an_app() {
     eventually("the app has the rows of the backup", TIMEOUT, || get("").text() == "tea");
 
     guide.follow("5. Get alerts");
-    hosts[2].run("systemctl stop 'mesoform-balancer*'").expect_success();
-    eventually("the chat names the problem", TIMEOUT, || {
-        let messages = fs::read_to_string(rig.dir().join("chat/messages")).unwrap();
-        messages.contains("the load balancer on node3 is down")
-    });
     assert_eq!(guide.blocks_left, 0, "the story leaves out a step of the guide");
+    afterwards(rig, hosts);
+}
+
+#[track_caller]
+fn expect_message(rig: &Rig, text: &str) {
+    eventually(&format!("the chat has {text:?}"), TIMEOUT, || {
+        fs::read_to_string(rig.dir().join("chat/messages")).unwrap().contains(text)
+    });
 }
 
 struct Guide<'a> {

@@ -1,5 +1,5 @@
 #!/bin/sh
 # Stores the query as an order, and lists all orders.
-printf 'Content-Type: text/plain\r\n\r\n'
 [ -z "$QUERY_STRING" ] || psql -qc "insert into orders values ('$QUERY_STRING')"
-psql -Atc 'select item from orders'
+orders=$(psql -Atc 'select item from orders') || printf 'Status: 500 No database\r\n'
+printf 'Content-Type: text/plain\r\n\r\n%s\n' "$orders"

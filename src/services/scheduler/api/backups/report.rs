@@ -223,8 +223,9 @@ impl Backups {
     }
 
     pub(super) fn status(&self, state: &State) -> BackupStatus {
-        let (problems, warnings, settings) =
+        let (mut problems, warnings, settings) =
             (self.problems(state), self.warnings(state), self.settings(state).and_then(Result::ok));
+        problems.retain(|it| !it.warning);
         let omitted = state.all_versions().filter_map(|it| it.serving()).filter(|app| {
             app.is_resident() && !app.wants_backups() && !app.has_newer_backup_labels()
         });

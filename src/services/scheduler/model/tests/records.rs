@@ -76,3 +76,8 @@ fn an_app_that_mounts_the_volumes_of_another_one_has_format_4() {
     let fields = json!({ "container": { "docker": { "image": "a" } }, "labels": { "MESOFORM_VOLUMES_OF": "/other" } });
     assert_eq!(format(&encode(&app(fields).unwrap())), 4);
 }
+
+#[test]
+fn only_safeguards_that_are_on_keep_earlier_versions_out() {
+    assert_eq!([false, true].map(|is_on| format(&encode(&is_on))), [1, 5]);
+}

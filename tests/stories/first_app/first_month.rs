@@ -1,0 +1,76 @@
+//! What a team does after the guide.
+
+use super::{TIMEOUT, code_blocks, expect_message, follow_guide, shell};
+use mesoform_tests::{Rig, Terminal, eventually};
+use serde_json::Value;
+use std::fs;
+
+const COMPOSE_PAGE: &str = include_str!("../../../docs/apps/compose.md");
+
+#[test]
+fn team_adds_a_job_and_changes_its_password_long() {
+    follow_guide("first_month", |rig, _| {
+        release_with_a_job(rig);
+        change_the_password(rig);
+        return_to_the_first_copy(rig);
+        let copy = "sed 's|$COMPOSE_PROJECT_NAME|shop|' compose.yaml >copy.yaml && mesoform app deploy copy.yaml -p copy --check";
+        shell(rig, copy)
+            .expect_output("is also the password of /shop/db")
+            .expect_no_output("ENTRYPOINT");
+    });
+}
+
+fn release_with_a_job(rig: &Rig) {
+    let job = code_blocks(COMPOSE_PAGE).find_map(|it| it.strip_prefix("yaml\n# nightly.yml"));
+    fs::write(rig.dir().join("nightly.yml"), job.unwrap()).unwrap();
+    let run = |script| shell(rig, script).expect_success();
+    let expect_report = |text| run("mesoform job run shop-nightly --wait").expect_output(text);
+    run("mesoform app deploy compose.yaml nightly.yml");
+    expect_report("1 orders");
+    run("sed -i \"s/' orders'/' sales'/\" shop/nightly");
+    run("mesoform app deploy compose.yaml --check")
+        .expect_output("shop-nightly keeps another build");
+    run("mesoform app deploy compose.yaml nightly.yml").expect_no_output("another build");
+    expect_report("1 sales");
+    run("mesoform app rollback shop");
+    expect_report("1 orders");
+}
+
+fn change_the_password(rig: &Rig) {
+    let get = || shell(rig, "curl -fsS https://shop.example.com");
+    shell(rig, "echo second | mesoform secret set shop/db")
+        .expect_success()
+        .expect_output("only at its first start");
+    let mut psql = Terminal::start(
+        rig,
+        &["app", "exec", "shop/db", "--", "psql", "-U", "postgres", "-c", r"\password"],
+    );
+    for prompt in ["Enter new password", "Enter it again"] {
+        psql.expect_output(prompt);
+        psql.type_keys("second\n");
+    }
+    psql.expect_exit(0);
+    let warning = "/shop/web answers most requests with a server error";
+    eventually("the errors are noticed", TIMEOUT, || {
+        !get().success() && rig.mesoform(&["alerts"]).has_output(warning)
+    });
+    expect_message(rig, warning);
+    rig.mesoform(&["status"]).expect_output(warning);
+    rig.mesoform(&["app", "restart", "shop"]).expect_success();
+    eventually("the app has the new password", TIMEOUT, || get().text() == "tea");
+
+    shell(rig, "mesoform volume import shop/db --backup-key backup.key").expect_success();
+    eventually("the older dump has left the password alone", TIMEOUT, || get().text() == "tea");
+}
+
+fn return_to_the_first_copy(rig: &Rig) {
+    let copies = || rig.mesoform(&["volume", "list", "--output", "json"]).expect_success().events();
+    let backup_time =
+        || copies().iter().find_map(|it| Some(it["backedUpAt"].as_str()?.to_owned())).unwrap();
+    let of_first_copy = backup_time();
+    rig.mesoform(&["backup", "now"]).expect_success();
+    assert_ne!(backup_time(), of_first_copy);
+    let first: Value = copies().into_iter().find(|it| it["history"]["origin"].is_null()).unwrap();
+    rig.mesoform(&["volume", "use", first["instance"].as_str().unwrap()]).expect_success();
+    assert_eq!(backup_time(), of_first_copy);
+}
