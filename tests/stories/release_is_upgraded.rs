@@ -130,6 +130,43 @@ fn release_b3d44e54_is_upgraded_with_images_compose_and_backups_long() {
     upgrade_with_containers(&rig, from_0_4::COMMIT, hosts, &from_0_4::StoredData::new(&rig, hosts));
 }
 
+#[test]
+fn proxy_of_b3d44e54_outlasts_the_first_release_long() {
+    // Like nginx, the proxy resolves the name only once. wget prints the address.
+    const FILE: &str = r#"
+name: shop
+services:
+  web: {image: "debian:12", command: [sh, -c, "echo v1 | serve 8000"]}
+  proxy:
+    image: debian:12
+    ports: ["80"]
+    depends_on: [web]
+    stop_grace_period: 1s
+    command: [sh, -c, "wget -O- web:8000 2>&1 | grep -om1 '10[.][0-9.]*' >/tmp/web; echo proxy | serve 80"]
+"#;
+    let Some(rig) = Rig::new("proxy_of_b3d44e54") else { return };
+    let (_registry, [h1]) = (rig.start_registry(), rig.docker_hosts(["h1"]));
+    let cluster = rig.cluster("[masters]\nh1\n[agents]\nh1\n[all:vars]\nmesoform_overlay=yes\n");
+    let (binary, file) = (released_binary(from_0_4::COMMIT), rig.dir().join("compose.yaml"));
+    let deploy = ["app", "deploy", "compose.yaml", "-i", "cluster.ini"];
+    std::fs::write(&file, FILE).unwrap();
+    rig.run(&binary, &["up", "-i", "cluster.ini"]).expect_success();
+    rig.run(&binary, &deploy).expect_success();
+    cluster.up().expect_success();
+
+    std::fs::write(&file, FILE.replace("v1", "v2")).unwrap();
+    let mut release = rig.start_mesoform(&deploy);
+    let ask_all = "for id in $(docker ps -q); do docker exec $id sh -c 'test ! -s /tmp/web || wget -T2 -qO- $(cat /tmp/web):8000'; done";
+    let mut failures = 0;
+    eventually("the release has ended", 3 * TIMEOUT, || {
+        failures += usize::from(h1.run(ask_all).stderr.contains("wget:"));
+        !release.is_running()
+    });
+    release.wait(TIMEOUT).expect_success().expect_output("restarting it first");
+    h1.run(ask_all).expect_output("v2");
+    assert_eq!(failures, 0);
+}
+
 fn upgrade_with_containers(rig: &Rig, commit: &str, hosts: &[Host; 3], workload: &dyn Workload) {
     let _registry = rig.start_registry();
     let mut web = App::web_in_container("/shop/web", 3);

@@ -1,7 +1,8 @@
 //! Shows the plan of a release, sends it as one request, and watches the cluster make it.
 
 use super::goal::Goal;
-use super::{locked, older_cluster, plan, run, wait};
+use super::lookup::find_app;
+use super::{locked, older_cluster, plan, run, scale, wait};
 use crate::cli::{ChangeOptions, DeployArgs, RollbackArgs};
 use crate::commands::api::ErrorResponse;
 use crate::commands::confirm::confirm_on_terminal;
@@ -73,6 +74,8 @@ pub struct Release<'a> {
     pub request: ReleaseRequest,
     /// Those that only the client can see.
     pub risks: Vec<Risk>,
+    /// The proxies that must learn the lasting addresses before their backends are replaced.
+    pub restart_first: Vec<String>,
     ticket: Option<Timestamp>,
     is_older_cluster: bool,
 }
@@ -94,6 +97,7 @@ impl<'a> Release<'a> {
             files,
             request,
             risks: Vec::new(),
+            restart_first: Vec::new(),
             ticket: None,
             is_older_cluster: false,
         }
@@ -320,6 +324,7 @@ impl<'a> Release<'a> {
             result = prepare => result?,
             _ = tokio::signal::ctrl_c() => bail!(interrupted()),
         }
+        self.restart_proxies().await?;
         let plan = match self.is_older_cluster {
             true => {
                 older_cluster::send(
@@ -340,6 +345,23 @@ impl<'a> Release<'a> {
             ))?;
         }
         Ok(plan)
+    }
+
+    /// Leaves out those with a problem, since the release may be their cure.
+    async fn restart_proxies(&self) -> anyhow::Result<()> {
+        let (session, options) = (self.session, &self.mode.change);
+        for id in
+            self.restart_first.iter().filter(|_| !options.wait.no_wait && !self.is_older_cluster)
+        {
+            let app = find_app(&session.client, id).await?;
+            if app.wanted > 0 && app.deployment.is_none() && app.trouble().is_none() {
+                let line =
+                    format!("{id}: restarting it first, so that it learns the lasting addresses");
+                session.say(&line, "step", json!({ "message": line }))?;
+                scale::restart(session, id, options).await?;
+            }
+        }
+        Ok(())
     }
 
     async fn confirm(&self, plan: &DeployPlan) -> anyhow::Result<()> {

@@ -98,6 +98,8 @@ pub struct Translation {
     pub orphans: Vec<String>,
     /// The orphans whose volumes or names services take over. They must end before these start.
     pub superseded: BTreeSet<String>,
+    /// The apps that may still know the address of an instance which this release replaces.
+    pub old_proxies: Vec<String>,
     /// The folders that were copied once, each with the entry of `fetch` that has their content of that time.
     pub copies: BTreeMap<String, Value>,
     /// The proposal for each writable path about which the user should decide.
@@ -256,7 +258,8 @@ pub fn translate(project: &Project, surroundings: &Surroundings, remarks: &Remar
     let mut drafts = services(context, &folders, &mut result);
     let holder = owners::assign(context, &mut drafts, &mut result);
     let mut selected = selection::with_needed(context, &drafts);
-    selected.extend(old_proxies::restart_once(&mut drafts));
+    result.old_proxies = old_proxies::restart_once(&mut drafts);
+    selected.extend(result.old_proxies.clone());
     risks::find(context, &drafts, &selected, &mut result);
     result.apps = finish_all(surroundings, holder, drafts);
     result.orphans = surroundings.apps.keys().filter(|id| !context.has_app(id)).cloned().collect();

@@ -245,6 +245,7 @@ fn release_of<'a>(
         release.request.secrets.insert(name.clone(), value);
     }
     release.risks.clone_from(&translation.risks);
+    release.restart_first.clone_from(&translation.old_proxies);
     release.request.project = Some(translation.record.clone());
     release.request.remove_first.extend(translation.superseded.clone());
     let orphans = translation
