@@ -79,7 +79,7 @@ impl Core {
         let diff = match definition {
             _ if self.state.lends_volumes(app) => self.free_volumes(app, output),
             Some(definition) if definition.is_resident() => {
-                self.converge_resident(&definition, output)
+                self.converge_resident(&definition, now, output)
             }
             Some(definition) if definition.restart_rule() == RestartRule::Never => {
                 let is_held = self.state.is_rehearsal()

@@ -137,6 +137,22 @@ fn an_instance_on_a_drained_host_stops_and_waits() {
 }
 
 #[test]
+fn an_instance_on_a_drained_host_waits_for_its_neighbours_for_a_limited_time() {
+    for leaves in [true, false] {
+        let mut simulation = with_database(1);
+        let web = json!({ "id": "/web", "cmd": "serve", "cpus": 0.1, "constraints": [["hostname", "IS", "h1"]] });
+        simulation.create(web);
+        simulation.settle().command(Command::Drain { host: "h1".to_owned() }).unwrap();
+        assert_eq!(simulation.wait(60.0).failover().settle().task_count("/db"), 1);
+        match leaves {
+            true => simulation.scale("/web", 0).wait(5.0),
+            false => simulation.wait(245.0),
+        };
+        assert_eq!(simulation.settle().task_count("/db"), 0);
+    }
+}
+
+#[test]
 fn a_lost_volume_is_only_replaced_after_a_wipe() {
     let mut simulation = with_database(1);
     simulation.agent_lost(0).agents[0].reserved = Resources::new();

@@ -14,6 +14,7 @@ impl Core {
     pub(in crate::core) fn converge_resident(
         &mut self,
         app: &AppDefinition,
+        now: Now,
         output: &mut Output,
     ) -> InstanceDiff {
         self.recover_retained(app, output);
@@ -25,7 +26,7 @@ impl Core {
             let goal = if instance.is_stopped() { Goal::Running } else { Goal::Replaced };
             self.set_claim(&instance, Claim::Held, goal, output);
         }
-        let to_hand_over = self.restart_outdated(app, wanted, output);
+        let to_hand_over = self.restart_outdated(app, wanted, now, output);
 
         let mut members = self.members(app);
         members.retain(|instance| has_wanted_index(instance, app, wanted));
@@ -87,6 +88,7 @@ impl Core {
         &mut self,
         app: &AppDefinition,
         wanted: usize,
+        now: Now,
         output: &mut Output,
     ) -> Vec<InstanceId> {
         // An instance on a silent agent cannot be stopped, and may still serve.
@@ -115,6 +117,9 @@ impl Core {
                     continue;
                 }
                 available -= 1;
+                if self.awaits_neighbours(instance, now) {
+                    continue;
+                }
             }
             match instance.is_running() && !is_drained {
                 true => to_hand_over.push(instance.id.clone()),
