@@ -130,6 +130,30 @@ fn replaced_database_is_not_restarted_long() {
     });
 }
 
+#[test]
+fn database_serves_while_its_next_host_pulls_long() {
+    let Some(rig) = Rig::with_binary("next_host_pulls") else { return };
+    let _registry = rig.start_registry();
+    let agents = rig.docker_hosts(["a1", "a2"]);
+    let cluster = &rig.cluster("[masters]\na1\n[agents]\na1\na2\n");
+    cluster.up().expect_success();
+    let db = create(cluster, "/db", None, true);
+    let (tasks, next) = (db.tasks(), agents.iter().find(|it| containers(it).is_empty()).unwrap());
+
+    let rule = "OUTPUT -p tcp --dport 5000 -j DROP";
+    next.filter(&format!("-I {rule}"));
+    let moving =
+        rig.start_mesoform(&["volume", "move", "db", "--to", next.name(), "-i", "cluster.ini"]);
+    eventually("the host asks the registry", TIMEOUT, || {
+        next.run("grep ':1388 02' /proc/net/tcp").success()
+    });
+    assert_eq!(db.tasks(), tasks);
+    next.filter(&format!("-D {rule}"));
+    moving.wait(TIMEOUT).expect_success();
+    db.expect_healthy(1);
+    assert_ne!(containers(next), "");
+}
+
 fn create<'a>(
     cluster: &'a Cluster<'_>,
     id: &str,

@@ -11,6 +11,7 @@ const COMPOSE_PAGE: &str = include_str!("../../../docs/apps/compose.md");
 fn team_adds_a_job_and_changes_its_password_long() {
     follow_guide("first_month", |rig, _| {
         release_with_a_job(rig);
+        drain_the_database(rig);
         change_the_password(rig);
         return_to_the_first_copy(rig);
         let copy = "sed 's|$COMPOSE_PROJECT_NAME|shop|' compose.yaml >copy.yaml && mesoform app deploy copy.yaml -p copy --check";
@@ -34,6 +35,18 @@ fn release_with_a_job(rig: &Rig) {
     expect_report("1 sales");
     run("mesoform app rollback shop");
     expect_report("1 orders");
+}
+
+/// The health check of `web` needs the database.
+fn drain_the_database(rig: &Rig) {
+    rig.mesoform(&["app", "scale", "shop/web", "3"]).expect_success();
+    let volumes = rig.mesoform(&["volume", "list", "--output", "json"]).events();
+    let host = volumes[0]["host"].as_str().unwrap();
+    rig.mesoform(&["drain", host, "--yes", "--timeout", "100"]).expect_success();
+    rig.mesoform(&["undrain", host]).expect_success();
+    eventually("the app answers", TIMEOUT, || {
+        shell(rig, "curl -f https://shop.example.com").success()
+    });
 }
 
 fn change_the_password(rig: &Rig) {

@@ -102,7 +102,10 @@ async fn execute(
         );
         warnings.extend(label_warnings(&view.state, &result, &discovery));
         warnings.extend(secrets::shared_passwords(&view.state, &result.apps));
-        warnings.extend(super::images::jobs_left_behind(&view.state, &result));
+        // A rollback has its own warning.
+        if !is_return {
+            warnings.extend(super::images::jobs_left_behind(&view.state, &result));
+        }
         warnings.extend(jobs::warnings_of(
             &result.jobs,
             &view.state,

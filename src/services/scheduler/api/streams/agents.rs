@@ -3,7 +3,7 @@
 use axum::body::Body;
 use futures::{StreamExt as _, stream};
 use http::{StatusCode, header};
-use mesoform_api::agents::{AgentRow, AgentState};
+use mesoform_api::agents::{AgentRow, AgentState, EngineReport};
 use mesoform_errors::cause;
 use mesoform_gateway::{AgentDirectory, client};
 use mesoform_streams::agent::{
@@ -74,6 +74,25 @@ impl Agents {
         let agent = self.find(agent_id).await?;
         let limit = REQUEST_TIMEOUT + if read.wait { MAX_WAIT } else { Duration::ZERO };
         timeout(limit, self.call(&agent, READ_PATH, read)).await.map_err(|_| no_answer(limit))?
+    }
+
+    /// Lets the agent pull an image that it lacks. Returns false if that goes on after some seconds.
+    pub async fn pull(&self, agent_id: &str, image: &str) -> Result<bool, String> {
+        let address =
+            self.find(agent_id).await?.address.ok_or("it is not registered with the master")?;
+        let mut url = client::url(&address, "/engine").map_err(|error| error.message)?;
+        url.query_pairs_mut().append_pair("image", image);
+        let request = self.client.get(url).timeout(REQUEST_TIMEOUT);
+        let began = Instant::now();
+        match read_json(send(request, StatusCode::OK).await?).await? {
+            EngineReport { image: Some(_), .. } => Ok(true),
+            EngineReport { error: Some(cause), .. } => Err(cause),
+            // An agent without an engine answers at once. Other obstacles concern only names.
+            EngineReport { obstacle: Some(cause), .. } if began.elapsed().as_secs() == 0 => {
+                Err(cause)
+            }
+            _ => Ok(false),
+        }
     }
 
     /// Starts a command, and returns the connection to its executor.

@@ -63,6 +63,7 @@ impl Operation {
         self.name_what_stays(has_dump).await?;
         let transfer = self.steps.begin(std::slice::from_ref(&self.instance)).await?;
         let (new, mut others) = (self.reserve().await?, Copies::default());
+        self.pull_images(&self.instance, &new).await?;
         self.connect(
             &self.instance,
             &new,

@@ -12,6 +12,7 @@ use std::time::{Duration, Instant};
 /// The instances stop after a pass that took less than this, or after the last pass.
 pub const SHORT_PASS: Duration = Duration::from_secs(1);
 pub const MAX_LIVE_PASSES: usize = 3;
+const PULL_TIME: Duration = Duration::from_secs(600);
 
 /// The old and the new copy of each volume.
 #[derive(Default)]
@@ -40,6 +41,7 @@ impl Operation {
         let (mut copies, mut successors) = (Copies::default(), Vec::new());
         for old in &group {
             let new = self.steps.reserve(old, self.destination(old, self.host.clone())).await?;
+            self.pull_images(old, &new).await?;
             self.say(format!(
                 "copying the volumes of {} from {} to {}",
                 old.app, old.host, new.host
@@ -63,6 +65,22 @@ impl Operation {
                 ))
                 .await?;
             }
+        }
+        Ok(())
+    }
+
+    /// Fetches the images of registries while the app still runs. If that fails, the launch tries again, with the app's own login.
+    pub(super) async fn pull_images(&self, old: &Instance, new: &Instance) -> io::Result<()> {
+        let (view, began) = (self.steps.handle.view(), Instant::now());
+        let app = view.state.versions_of(&old.app).serving();
+        let Some(app) = app.filter(|_| old.host != new.host) else { return Ok(()) };
+        for image in
+            Vec::from_iter(app.images().filter(|it| mesoform_oci::image_digest(it).is_none()))
+        {
+            self.say(format!("pulling {image} on {}", new.host)).await?;
+            while began.elapsed() < PULL_TIME
+                && self.steps.agents.pull(&new.agent_id, image).await == Ok(false)
+            {}
         }
         Ok(())
     }
