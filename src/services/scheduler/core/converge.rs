@@ -77,7 +77,7 @@ impl Core {
         self.advance_trials(app, now, output);
         let canary = self.state.canary(app);
         let diff = match definition {
-            _ if self.state.lends_volumes(app) => self.free_volumes(app, output),
+            _ if self.state.lends_volumes(app) => self.free_volumes(app, now, output),
             Some(definition) if definition.is_resident() => {
                 self.converge_resident(&definition, now, output)
             }

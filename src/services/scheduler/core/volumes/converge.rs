@@ -137,11 +137,12 @@ impl Core {
     pub(in crate::core) fn free_volumes(
         &mut self,
         id: &AppId,
+        now: Now,
         output: &mut Output,
     ) -> InstanceDiff {
         let resident = self.state.apps.get(id).filter(|app| app.is_resident()).cloned();
         let missing = resident.map_or(0, |app| {
-            let missing = self.converge_resident(&app, output).missing;
+            let missing = self.converge_resident(&app, now, output).missing;
             if self.members(&app).iter().any(|it| it.has_created_volumes()) { 0 } else { missing }
         });
         for instance in Vec::from_iter(self.state.instances_of(id).cloned()) {
