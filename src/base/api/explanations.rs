@@ -37,7 +37,7 @@ impl AppProblem {
             format!("correct the app (`mesoform app logs {app}` shows its output); if the cause is gone, `mesoform app restart {app}` tries again at once")
         }
         ProblemKind::Unhealthy => {
-            "correct the app or its health check, or raise `gracePeriodSeconds`".into()
+            format!("correct the app or its health check, or raise `gracePeriodSeconds`; if it hangs, run `mesoform app restart {app}`")
         }
         ProblemKind::Waiting => {
             let undrain = drained.map(|host| format!("run `mesoform undrain {host}`, "));

@@ -43,22 +43,22 @@ pub enum QuorumError {
     )]
     ForeignDir { path: PathBuf },
     #[error(
-        "{}: this file is missing; restore it, or move the whole data directory away: the voter then joins again under a new id and receives the data from the other voters",
+        "{}: this file is missing; restore it, or move the whole data directory away and run `mesoform up`: the voter then joins again under a new id and receives the data from the other voters",
         path.display()
     )]
     MissingFile { path: PathBuf },
     #[error(
-        "{}: belongs to the voter {found:x}, but this data directory belongs to the voter {wanted:x}; restore the right file, or move the whole data directory away: the voter then joins again under a new id and receives the data from the other voters",
+        "{}: belongs to the voter {found:x}, but this data directory belongs to the voter {wanted:x}; restore the right file, or move the whole data directory away and run `mesoform up`: the voter then joins again under a new id and receives the data from the other voters",
         path.display()
     )]
     OtherOwner { path: PathBuf, found: u64, wanted: u64 },
     #[error(
-        "{}: the last applied entry is {applied}, but the log lacks the entries {first} to {last}, so one of the two files is damaged or too old; restore the right file, or move the whole data directory away: the voter then joins again under a new id and receives the data from the other voters",
+        "{}: the last applied entry is {applied}, but the log lacks the entries {first} to {last}, so one of the two files is damaged or too old; restore the right file, or move the whole data directory away and run `mesoform up`: the voter then joins again under a new id and receives the data from the other voters",
         path.display()
     )]
     Gap { path: PathBuf, applied: u64, first: u64, last: u64 },
     #[error(
-        "{}: the database cannot be opened: {cause}; if the file is damaged, move the whole data directory away: the voter then joins again under a new id and receives the data from the other voters",
+        "{}: the database cannot be opened: {cause}; if the file is damaged, move the whole data directory away and run `mesoform up`: the voter then joins again under a new id and receives the data from the other voters",
         path.display()
     )]
     Database { path: PathBuf, cause: String },

@@ -93,7 +93,7 @@ impl View {
             return "the host is drained".to_owned();
         }
         if self.lacks_volumes(instance) {
-            return "the agent does not have them; restore its work directory, or wipe the instance \
+            return "the agent does not have them; restore its work directory, `mesoform volume import` a backup, or wipe the instance \
                     to start with empty volumes"
                 .to_owned();
         }
