@@ -74,6 +74,7 @@ impl Core {
         if self.takeover.is_restoring {
             return;
         }
+        self.review_weakened_release(app, now);
         self.advance_trials(app, now, output);
         let canary = self.state.canary(app);
         let diff = match definition {

@@ -193,7 +193,9 @@ impl State {
         let (newest, history) = (self.apps.get(id)?, self.versions.get(id)?);
         let is_ready = |app: &AppDefinition| self.outcome(app).counts_as_ready();
         let is_doubtful = |record: &&Arc<SecretRecord>| {
-            let Some(changed_at) = record.changed_at else { return false };
+            // A restore marks secrets as changed without knowing it.
+            let changed_at = record.changed_at.filter(|at| Some(*at) > self.quorum.restored_at);
+            let Some(changed_at) = changed_at else { return false };
             let users = || {
                 history.values().filter(|it| it.secrets.values().any(|it| it.name() == record.name))
             };

@@ -107,7 +107,7 @@ fn apps_are_reported_with_cause_and_remedy() {
     );
     assert_snapshot!(diagnosis_only(&spec(), &reports_with(SCHEDULER, &apps)), @r"
     the app /a does not run as defined: it failed: all is well; correct the app (`mesoform app logs /a` shows its output); if the cause is gone, `mesoform app restart /a` tries again at once
-    the update of the app /b is stuck: the check fails; correct the app or its health check, or raise `gracePeriodSeconds`; `mesoform app deploy FILE` releases a correction, and `mesoform app rollback /b` undoes the update
+    the update of the app /b is stuck: the check fails; correct the app or its health check, or raise `gracePeriodSeconds`; if it hangs, run `mesoform app restart /b`; `mesoform app deploy FILE` releases a correction, and `mesoform app rollback /b` undoes the update
     the deployment of the app /c is stuck: a cause; `mesoform app show /c` shows its instances; `mesoform app deploy FILE` releases a correction, and `mesoform app rollback /c` undoes the deployment
     the app /db does not run as defined: a cause; repair h5
     more apps have problems (1); `mesoform status --output json` lists up to 100, as `app_problems`

@@ -41,6 +41,8 @@ pub struct Releases {
     unfinished: SharedSet<AppId>,
     unfinished_by_deployment: BTreeMap<Arc<str>, Unfinished>,
     deadlines: rollbacks::DeploymentDeadlines,
+    /// The apps that have lost an old instance during their release, with its id.
+    weakened: BTreeMap<AppId, String>,
     queue: queue::Queue,
 }
 

@@ -44,6 +44,7 @@ impl Core {
     }
 
     pub(in crate::core) fn stop_deadlines(&mut self, deployment: &Deployment) {
+        self.releases.weakened.retain(|_, id| *id != deployment.id);
         for target in &deployment.targets {
             self.releases.deadlines.set(&(deployment.id.clone(), target.app.clone()), None);
         }
@@ -64,12 +65,19 @@ impl Core {
         if !is_rolling || !was_serving || app.is_resident() {
             return;
         }
-        let problem = self.view(now).app_problem(&app.id, now.wall);
+        self.releases.weakened.insert(app.id.clone(), deployment.id.clone());
+        self.review_weakened_release(&lost.app, now);
+    }
+
+    /// The failure may show only after the loss, as when a power cut has also replaced the leader.
+    pub(in crate::core) fn review_weakened_release(&mut self, app: &AppId, now: Now) {
+        let Some(deployment) = self.releases.weakened.get(app).cloned() else { return };
+        let problem = self.view(now).app_problem(app, now.wall);
         if problem.is_some_and(|it| {
-            it.deployment.is_some()
+            it.deployment.as_ref() == Some(&deployment)
                 && matches!(it.kind, ProblemKind::Crashing | ProblemKind::Unhealthy)
         }) {
-            self.releases.deadlines.set(&(deployment.id.clone(), app.id.clone()), Some(AT_ONCE));
+            self.releases.deadlines.set(&(deployment, app.clone()), Some(AT_ONCE));
         }
     }
 

@@ -562,3 +562,26 @@ fn an_undone_release_of_another_app_does_not_hide_the_rollback_of_a_build() {
     let again = cluster.release_of(&[shop("/web", 2, 0)], &[]);
     assert_eq!(risks(cluster.release(&again, false, &[])), ["rolled-back-image"]);
 }
+
+#[test]
+fn with_safeguards_a_failing_release_ends_after_a_power_cut() {
+    let mut cluster = Simulation::with_agents(2);
+    cluster.command(Command::SetSafeguards(true)).unwrap();
+    cluster.ship(&[app("/web", "v1")], &[]).go_on().go_on().ship(&[app("/web", "v2")], &[]);
+    cluster.tasks.clear();
+    cluster.failover();
+    (0..6).for_each(|_| _ = cluster.send_offers().end_all("v2", TaskState::Failed).wait(3.0));
+    assert_eq!(cluster.go_on().running_commands(), "v1");
+}
+
+#[test]
+fn a_secret_that_only_a_restore_has_marked_is_not_blamed() {
+    let web =
+        |version| with(app("/web", version), "secrets", json!({ "key": { "source": "key" } }));
+    let mut cluster = Simulation::with_agents(2);
+    let backup = cluster.set_secret("key").ship(&[web("v1")], &[]).go_on().go_on().records.clone();
+    cluster.end_all("v1", TaskState::Failed).go_on().go_on().restore(&backup).wait(120.0).go_on();
+    assert_eq!(cluster.state().old_secrets_of(&id("/web")), ["key"]);
+    cluster.ship(&[web("v2")], &[]).undo().unwrap();
+    assert_eq!(cluster.go_on().problem_of_web(), None);
+}
