@@ -156,10 +156,10 @@ services:
 
     std::fs::write(&file, FILE.replace("v1", "v2")).unwrap();
     let mut release = rig.start_mesoform(&deploy);
-    let ask_all = "for id in $(docker ps -q); do docker exec $id sh -c 'test ! -s /tmp/web || wget -T2 -qO- $(cat /tmp/web):8000'; done";
+    let ask_all = "for id in $(docker ps -q); do docker exec $id sh -c 'test ! -s /tmp/web || timeout 5 wget -qO- $(cat /tmp/web):8000 || echo lost'; done";
     let mut failures = 0;
     eventually("the release has ended", 3 * TIMEOUT, || {
-        failures += usize::from(h1.run(ask_all).stderr.contains("wget:"));
+        failures += usize::from(h1.run(ask_all).stdout.contains("lost"));
         !release.is_running()
     });
     release.wait(TIMEOUT).expect_success().expect_output("restarting it first");

@@ -10,6 +10,8 @@ const COMPOSE_PAGE: &str = include_str!("../../../docs/apps/compose.md");
 #[test]
 fn team_adds_a_job_and_changes_its_password_long() {
     follow_guide("first_month", |rig, _| {
+        // The guide's import has restarted the database.
+        eventually("all checks pass again", TIMEOUT, || rig.mesoform(&["status"]).success());
         release_with_a_job(rig);
         drain_the_database(rig);
         change_the_password(rig);
