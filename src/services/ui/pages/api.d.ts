@@ -776,6 +776,7 @@ declare namespace Api {
     apps: Array<string>;
     jobs: Array<string>;
     staleApps: Array<string>;
+    databases?: Array<string>;
     problem: string | null;
     hasPrevious?: boolean;
     hasOldKey?: boolean;
