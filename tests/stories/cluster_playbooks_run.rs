@@ -64,7 +64,8 @@ fn hosts_are_rebooted_and_backed_up_long() {
     let backups = || hosts[0].run("ls /var/backups/mesoform/*.backup").expect_success().stdout;
     let first = backups();
     let first = first.lines().next().unwrap();
-    eventually("the timer replaces the oldest backup", TIMEOUT, || !backups().contains(first));
+    // This needs two runs, and systemd may delay each by a minute.
+    eventually("the timer replaces the oldest backup", 3 * TIMEOUT, || !backups().contains(first));
     hosts[0].run("systemctl stop backup-quorum.timer").expect_success();
     let last = hosts[0].root().join(&backups().lines().last().unwrap()[1..]);
     fs::copy(last, rig.dir().join("quorum.backup")).unwrap();
