@@ -119,11 +119,13 @@ async fn changed_member_record_is_detected() {
         if text.contains("\"checksum\":") {
             let error = voter.start_error().await;
             let message = error.to_string();
+            // A voter that stops early still records format 1, which one bit turns into 0.
             let is_expected_error = matches!(
                 error,
                 QuorumError::DataDir { .. }
                     | QuorumError::OtherCluster { .. }
                     | QuorumError::NewerFormat { .. }
+                    | QuorumError::OlderFormat { found: 0, .. }
             );
             assert!(is_expected_error, "byte {position}: {message}");
         } else {
