@@ -347,7 +347,7 @@ impl<'a> Release<'a> {
         Ok(plan)
     }
 
-    /// Leaves out those with a problem, since the release may be their cure.
+    /// Skips a proxy that has a problem: its restart would fail, and block a release that may correct it.
     async fn restart_proxies(&self) -> anyhow::Result<()> {
         let (session, options) = (self.session, &self.mode.change);
         for id in

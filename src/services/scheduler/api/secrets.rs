@@ -66,7 +66,8 @@ pub fn missing(secrets: &Secrets, state: &State, app: &AppDefinition) -> Vec<Str
     app.secrets.keys().filter_map(cause).collect()
 }
 
-/// The warnings for new databases with the password of one in another group, as in a copy for staging.
+/// Warns if a new database takes its password from the same secret as a database in another group.
+/// That happens when a project is copied for staging.
 pub fn shared_passwords(state: &State, changes: &[AppChange]) -> Vec<String> {
     let mut warnings = Vec::new();
     for new in changes.iter().filter(|it| it.before.is_none()).flat_map(|it| &it.after) {

@@ -87,7 +87,8 @@ impl Agents {
         match read_json(send(request, StatusCode::OK).await?).await? {
             EngineReport { image: Some(_), .. } => Ok(true),
             EngineReport { error: Some(cause), .. } => Err(cause),
-            // An agent without an engine answers at once. Other obstacles concern only names.
+            // An agent without a container engine answers at once. One that only lacks DNS or the
+            // overlay network also reports an obstacle, but pulls, and so answers later.
             EngineReport { obstacle: Some(cause), .. } if began.elapsed().as_secs() == 0 => {
                 Err(cause)
             }
