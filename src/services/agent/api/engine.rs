@@ -54,7 +54,10 @@ pub async fn report(
         .then(|| "it has no container engine that answers".to_owned())
         .or_else(|| api.containers.names_obstacle());
     let mut report = EngineReport { obstacle, ..EngineReport::default() };
-    let (Some(socket), Some(name)) = (socket, question.image) else { return Json(report) };
+    let Some(name) = question.image else { return Json(report) };
+    let Some(socket) = socket else {
+        return Json(EngineReport { error: report.obstacle.clone(), ..report });
+    };
     let name = (name, question.pull);
     let all = || api.lookups.0.lock().unwrap_or_else(PoisonError::into_inner);
     let lookup = {

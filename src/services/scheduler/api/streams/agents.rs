@@ -83,15 +83,9 @@ impl Agents {
         let mut url = client::url(&address, "/engine").map_err(|error| error.message)?;
         url.query_pairs_mut().append_pair("image", image);
         let request = self.client.get(url).timeout(REQUEST_TIMEOUT);
-        let began = Instant::now();
         match read_json(send(request, StatusCode::OK).await?).await? {
             EngineReport { image: Some(_), .. } => Ok(true),
             EngineReport { error: Some(cause), .. } => Err(cause),
-            // An agent without a container engine answers at once. One that only lacks DNS or the
-            // overlay network also reports an obstacle, but pulls, and so answers later.
-            EngineReport { obstacle: Some(cause), .. } if began.elapsed().as_secs() == 0 => {
-                Err(cause)
-            }
             _ => Ok(false),
         }
     }

@@ -80,7 +80,10 @@ impl Operation {
             self.say(format!("pulling {image} on {}", new.host)).await?;
             while began.elapsed() < PULL_TIME
                 && self.steps.agents.pull(&new.agent_id, image).await == Ok(false)
-            {}
+            {
+                // An agent of version 0.4 answers at once while its engine is away.
+                tokio::time::sleep(Duration::from_millis(200)).await;
+            }
         }
         Ok(())
     }
