@@ -145,7 +145,7 @@ impl AppAction {
 
 #[derive(Debug, Args)]
 pub struct DeployArgs {
-    /// JSON or YAML with an app, a pod, a group, a job, or a list of them; or Compose files; - is standard input [default: compose.yaml]
+    /// JSON or YAML with an app, a pod, a group, a job, or a list of them; or Compose files, then files of jobs; - is standard input [default: compose.yaml]
     #[arg(value_name = "FILE")]
     pub files: Vec<PathBuf>,
     /// Same as FILE, as in Compose

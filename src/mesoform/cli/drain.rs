@@ -17,7 +17,7 @@ pub struct DrainArgs {
     /// First move the persistent volumes of these hosts to other ones
     #[arg(long)]
     pub move_volumes: bool,
-    /// Do not ask before an app loses its last instance (only a terminal is asked)
+    /// Accept that an app loses its last instance, without a question
     #[arg(short, long)]
     pub yes: bool,
     /// Seconds to wait until no instance runs there

@@ -9,7 +9,7 @@ use super::volume::evacuate;
 use crate::cli::{DrainArgs, DrainedAction, DrainedArgs, OutputFormat, UndrainArgs};
 use crate::exit::Exit;
 use crate::render::{self, count, printable, seconds};
-use anyhow::{Context as _, bail};
+use anyhow::{Context as _, bail, ensure};
 use mesoform_api::Route as _;
 use mesoform_api::drain::DrainEffect;
 use mesoform_api::routes::{Drain, ListReservations, ShowDrain, Undrain};
@@ -41,6 +41,8 @@ pub async fn run(mut args: DrainArgs) -> anyhow::Result<Exit> {
     announce_change_of(&scope.spec);
     if !args.yes && has_terminal() {
         confirm_outages(&args, scope.without_limit()).await?;
+    } else if !args.yes && !args.move_volumes && scope.spec.options.safeguards == Some(true) {
+        refuse_lasting_outages(&preview(&args, scope.without_limit()).await?)?;
     }
     if args.move_volumes {
         let names = args
@@ -111,6 +113,17 @@ async fn confirm_outages(args: &DrainArgs, scope: Scope) -> anyhow::Result<()> {
     if !confirm_on_terminal(lines).await {
         bail!("not confirmed; nothing was changed");
     }
+    Ok(())
+}
+
+/// Fails if an app would be down until `undrain`.
+fn refuse_lasting_outages(apps: &[DrainedApp]) -> anyhow::Result<()> {
+    let stopped = apps.iter().filter(|app| app.goes_down && app.effect == DrainEffect::Waits);
+    let lines: String = stopped.map(|app| describe(app) + "\n").collect();
+    ensure!(
+        lines.is_empty(),
+        "{lines}nothing was changed; add --move-volumes, or accept the outage with --yes"
+    );
     Ok(())
 }
 

@@ -44,6 +44,7 @@ fn drain_the_database(rig: &Rig) {
     rig.mesoform(&["app", "scale", "shop/web", "3"]).expect_success();
     let volumes = rig.mesoform(&["volume", "list", "--output", "json"]).events();
     let host = volumes[0]["host"].as_str().unwrap();
+    rig.mesoform(&["drain", host]).expect_refused().expect_output("/shop/db would stop until");
     rig.mesoform(&["drain", host, "--yes", "--timeout", "100"]).expect_success();
     rig.mesoform(&["undrain", host]).expect_success();
     eventually("the app answers", TIMEOUT, || {
