@@ -141,10 +141,18 @@ impl Tracker {
         true
     }
 
+    /// A host that is away reports nothing, but its disk may still be full.
+    fn is_unknown(&self, problem: &Problem) -> bool {
+        let host = problem.subject.split(' ').next().unwrap_or_default();
+        let is_reported_by_host =
+            problem.kind == "obstacle" || problem.cause.starts_with(&format!("{host}: "));
+        is_reported_by_host && self.present.contains_key(&("agent".to_owned(), host.to_owned()))
+    }
+
     fn end_absent(&mut self, now: Timestamp) {
         for alert in Vec::from_iter(self.record.open().cloned()) {
             let (id, quiet) = (key(&alert.problem), END_SECONDS * 4f64.powi(alert.relapses.into()));
-            if self.present.contains_key(&id) {
+            if self.present.contains_key(&id) || self.is_unknown(&alert.problem) {
                 self.last_seen.insert(id, now);
                 continue;
             }
@@ -207,6 +215,23 @@ mod tests {
             );
         }
         assert_eq!(Vec::from_iter(tracker.record.open().map(|it| it.began)), [at(20)]);
+    }
+
+    #[test]
+    fn the_loss_of_a_host_does_not_resolve_its_problems() {
+        let mut tracker = Tracker::new(Record::default(), at(0));
+        let (full, away) = (
+            Problem::new("disk", "/var", "full", "").on_host("h1"),
+            Problem::new("agent", "h1", "", ""),
+        );
+        for second in 0..300 {
+            let problem = [Some(&full), Some(&away), None][second as usize / 100];
+            tracker.observe(Vec::from_iter(problem.cloned()), at(second));
+        }
+        assert_eq!(
+            Vec::from_iter(tracker.record.alerts.iter().map(|it| it.ended)),
+            [Some(at(199)); 2]
+        );
     }
 
     #[test]
