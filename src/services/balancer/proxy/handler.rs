@@ -40,7 +40,7 @@ async fn respond_and_record(
     head: &mut Parts,
     body: RequestBody,
 ) -> Response<LoggedBody> {
-    let is_http2 = head.version == Version::HTTP_2;
+    let (is_http2, is_head) = (head.version == Version::HTTP_2, head.method == Method::HEAD);
     let is_grpc = is_http2 && Exchange::of(head) == Exchange::Grpc;
     let (sender, upload) = (Sender::of(&request.client, &head.headers), body.upload());
     let validity = validate(&mut request, head);
@@ -69,6 +69,13 @@ async fn respond_and_record(
         if is_grpc {
             response = refusal.into_grpc_response();
         }
+    }
+    // hyper drops the body of such an answer only for HTTP/1.
+    if is_http2
+        && is_head
+        && let ResponseBody::Text(text) = response.body_mut()
+    {
+        *text = None;
     }
     if let ResponseBody::Upgrade(upgrade) = response.body_mut()
         && let Some(upgrade) = upgrade.take()

@@ -76,6 +76,9 @@ async fn http2_and_http10_reach_an_instance_with_http1() {
     assert_contains(&answer, "cookie: a=1; b=2\nhost: www.example.com\n");
     assert!(answer.starts_with("POST /echo\n") && answer.ends_with("\ndata 2"), "{answer}");
     assert_eq!(balancer.curl(&["--http1.0", "www.example.com"]).await, "web");
+    let head =
+        ["--http2-prior-knowledge", "-Io/dev/null", "-w%{http_code} %{exitcode}", "unknown.test"];
+    assert_eq!(balancer.curl(&head).await, "404 0");
     assert_contains(&balancer.curl(&["--head", "www.example.com"]).await, "content-length: 3\r\n");
     assert_eq!(
         balancer.curl(&["-w", "%{num_connects} ", "old.example.com/[1-2]"]).await,
