@@ -30,10 +30,14 @@ pub async fn run(action: SecretAction) -> anyhow::Result<Exit> {
                     "a value on the command line would be visible to others; send it to standard input, or use --file"
                 );
             }
-            let value = SecretValue {
-                value: None,
-                base64: Some(BASE64_STANDARD.encode(read_value(&name, file.as_deref())?)),
-            };
+            let value = read_value(&name, file.as_deref())?;
+            // The API takes such a value, since a backup may have one.
+            if !value.is_empty() && value.trim_ascii().is_empty() {
+                bail!(
+                    "the value has only blanks or line breaks, as from a variable that is not set"
+                );
+            }
+            let value = SecretValue { value: None, base64: Some(BASE64_STANDARD.encode(value)) };
             let info = session.client.ask(SetSecret.at(&[&name]).body(&value)).await?;
             report(&session, &info, "is set")?;
             for app in info.databases.iter().filter(|app| info.stale_apps.contains(app)) {

@@ -128,11 +128,6 @@ pub async fn set(
 ) -> HandlerResult {
     // The message of the parser is left out, since it may quote the value.
     let value = decode(serde_json::from_slice(&request.body).unwrap_or_default())?;
-    if value.trim_ascii().is_empty() {
-        return Err(invalid(
-            "the value has only blanks or line breaks, as from a variable that is not set",
-        ));
-    }
     store(secrets, handle, request, name(path)?, &value).await
 }
 
