@@ -22,6 +22,9 @@ pub struct Additions {
     /// Whether an end with status 0 is final.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub may_end: bool,
+    /// Whether only other tasks use the files in its volumes, so that these keep their owners.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub only_holds_volumes: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -1,10 +1,10 @@
 //! The id of each service's app. Backups belong to the app that has the volume, so a renamed service with backups keeps its id.
 
 use super::draft::Draft;
-use super::owners::HOLDER;
 use super::{Context, Surroundings};
 use crate::read::Project;
 use mesoform_api::labels::{BACKUP, BACKUP_COMMAND};
+use mesoform_api::volumes::HOLDER;
 use std::collections::{BTreeMap, BTreeSet};
 
 impl Context<'_> {

@@ -363,7 +363,7 @@ fn digest_of(mut definition: Value) -> String {
 
 fn check_project(Context { project, surroundings, remarks, .. }: Context) -> Option<()> {
     let mut ids = BTreeMap::from([(
-        project.app_id(owners::HOLDER),
+        project.app_id(mesoform_api::volumes::HOLDER),
         "the volumes that services share".to_owned(),
     )]);
     for (name, node) in &project.services {

@@ -6,12 +6,10 @@
 use super::draft::{DataMount, Draft, FirstContent, SINGLE_FILE, items};
 use super::{Context, PathUse, Translation};
 use mesoform_api::labels::{BACKUP, EXPOSE, FILL, VOLUMES_OF};
-use mesoform_api::volumes::ANCHOR;
+use mesoform_api::volumes::{ANCHOR, HOLDER};
 use mesoform_mesos::CONTAINERIZERS;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
-
-pub const HOLDER: &str = "shared-volumes";
 
 /// The size of each volume, by its name.
 type Sizes = BTreeMap<String, u64>;

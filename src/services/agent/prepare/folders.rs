@@ -25,6 +25,7 @@ pub struct TaskFolder {
 /// A folder is missing. It is not created, since a database would take an empty one for a first start.
 pub fn persistent_volumes(task: &TaskInfo, paths: &AgentPaths) -> Result<Vec<TaskFolder>, String> {
     let resources = Resources::read(&task.resources).map_err(|error| error.to_string())?;
+    let belongs_to_task = !task.container.iter().any(|it| it.additions().only_holds_volumes);
     let task_folder = |volume: &PersistentVolume| {
         let root = volumes::folder(paths, volume);
         if !root.is_dir() {
@@ -35,7 +36,7 @@ pub fn persistent_volumes(task: &TaskInfo, paths: &AgentPaths) -> Result<Vec<Tas
             ));
         }
         Ok(TaskFolder {
-            folder: ManagedFolder { root, subfolder: PathBuf::new(), belongs_to_task: true },
+            folder: ManagedFolder { root, subfolder: PathBuf::new(), belongs_to_task },
             container_path: Path::new(&volume.container_path)
                 .components()
                 .filter(|c| *c != Component::CurDir)

@@ -4,6 +4,7 @@ use super::{AppDefinition, AppId, Problems, Volume};
 use mesoform_api::labels::{
     AWAITED, CHECK_HOST, FILL, LASTING_ADDRESS, MAY_END, NAMES, PLAIN, VOLUMES_OF,
 };
+use mesoform_api::volumes::HOLDER;
 use mesoform_endpoints::names::group_names;
 use mesoform_mesos::{Additions, Fill, GroupNames};
 
@@ -69,7 +70,15 @@ impl AppDefinition {
         };
         let fills =
             FILL.text(&self.labels).unwrap_or_default().lines().filter_map(Fill::parse).collect();
-        Additions { names, fills, shares_secrets: self.is_plain(), may_end: self.may_end() }
+        let only_holds_volumes =
+            !self.needs_image() && self.id.as_str().rsplit('/').next() == Some(HOLDER);
+        Additions {
+            names,
+            fills,
+            shares_secrets: self.is_plain(),
+            may_end: self.may_end(),
+            only_holds_volumes,
+        }
     }
 
     /// The header `Host` of its checks, if that is not the address of the instance.
