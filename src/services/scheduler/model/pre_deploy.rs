@@ -71,7 +71,27 @@ impl AppDefinition {
             Some((line, None)) => (Some(line.to_owned()), Vec::new()),
             _ => (self.cmd.clone(), self.args.clone()),
         };
-        Self { cmd, args, ..self.command_run(id, APP_LABEL, self.migrates_volumes()) }
+        let mut run =
+            Self { cmd, args, ..self.command_run(id, APP_LABEL, self.migrates_volumes()) };
+        if !self.migrates_volumes() {
+            self.leave_out_own_fills(&mut run);
+        }
+        run
+    }
+
+    /// `run` lacks the app's own volumes, so it sees what its image has in place of their filled folders.
+    fn leave_out_own_fills(&self, run: &mut Self) {
+        let Some(fills) = run.labels.get_mut(FILL.name) else { return };
+        let own = self.volume_sizes();
+        let is_own = |path: &str| {
+            path.trim_start_matches("./").split('/').next().is_some_and(|it| own.contains_key(it))
+        };
+        *fills = Vec::from_iter(fills.lines().filter(|line| !is_own(line))).join("\n");
+        if let Some(container) = &mut run.container {
+            container
+                .volumes
+                .retain(|it| !matches!(it, Volume::Host { host_path, .. } if is_own(host_path)));
+        }
     }
 
     /// The run of a user's command; `None` if an argument has a zero character.
