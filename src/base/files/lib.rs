@@ -107,6 +107,14 @@ pub fn hide_if_in_checkout(file: &Path) -> io::Result<()> {
     if is_in_checkout { hide_from_git(file) } else { Ok(()) }
 }
 
+/// Whether the file is exactly as `mesoform backup schedule` writes a new key. Keys of `age-keygen` begin with a date.
+pub fn is_backup_key(path: &Path) -> bool {
+    const LENGTH: u64 = 152;
+    path.metadata().is_ok_and(|it| it.is_file() && it.len() == LENGTH)
+        && std::fs::read_to_string(path)
+            .is_ok_and(|it| it.starts_with("# public key: age1") && it.contains("AGE-SECRET-KEY-"))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

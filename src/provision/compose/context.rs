@@ -59,7 +59,7 @@ impl Build {
         }
     }
 
-    /// Writes the context as a tar file, without the folder `secrets` and those with the credentials of clusters.
+    /// Writes the context as a tar file, without the folder `secrets`, the credentials of clusters and the keys of backups.
     /// # Errors
     /// A file cannot be read, or `.dockerignore` is invalid.
     pub fn pack(&self, secrets: Option<&Path>, writer: impl Write) -> io::Result<()> {
@@ -144,7 +144,8 @@ impl<W: Write> Packer<'_, W> {
                 (entry.path(), folder.join(entry.file_name()), entry.file_type()?);
             let is_secret = entry.file_name().eq_ignore_ascii_case(".mesoform")
                 || self.secrets.as_ref() == Some(&path)
-                || path.join("operator.key").exists();
+                || path.join("operator.key").exists()
+                || mesoform_files::is_backup_key(&path);
             if is_secret || !(kind.is_dir() || kind.is_file() || kind.is_symlink()) {
                 continue;
             }

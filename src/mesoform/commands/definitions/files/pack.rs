@@ -119,7 +119,7 @@ impl Folder {
                 shown.display()
             )));
         };
-        let is_secret = self.secrets.iter().any(|secrets| real.starts_with(secrets))
+        let is_secret = self.secrets.iter().any(|secrets| real.starts_with(secrets)) || mesoform_files::is_backup_key(&real)
             // The credentials of a cluster, wherever they are kept.
             || real.ancestors().take(inner.iter().count() + 1).any(|folder| folder.join("operator.key").exists());
         Ok((!is_secret && !inner.iter().any(is_never_sent)).then_some(real))
