@@ -39,6 +39,7 @@ names! {
         LeaveData = "leave-data",
         ClosePorts = "close-ports",
         MissingFile = "missing-file",
+        NewOverride = "new-override",
     }
 }
 

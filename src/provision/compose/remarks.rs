@@ -17,6 +17,9 @@ pub struct Remark {
     pub message: String,
 }
 
+/// Precedes the name of a variable that an `env_file` sets.
+pub const FROM_FILE: &str = "env_file ";
+
 /// A place that needs a variable, or an optional `env_file`.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct VariableUse {

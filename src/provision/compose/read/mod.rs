@@ -351,6 +351,14 @@ impl Reader<'_> {
                 None => {}
             }
         }
+        for (name, value) in &own {
+            self.remarks.note_variable(
+                &files.at,
+                &format!("{}{name}", crate::remarks::FROM_FILE),
+                Some(value),
+                false,
+            );
+        }
         let mut all =
             Map::from_iter(own.into_iter().map(|(name, value)| (name, files.with_text(value))));
         for (name, node) in

@@ -51,6 +51,41 @@ fn renamed_data_is_a_risk_until_the_file_names_its_source() {
 }
 
 #[test]
+fn a_service_that_would_no_longer_find_its_data_is_a_risk() {
+    let with = |keys| checkout(keys, "volumes: {data: }");
+    let cluster = deployed(&with("volumes: [data:/d]"));
+    for keys in ["", "volumes: [data:/d], environment: [PGDATA=/d/pg]"] {
+        let changed = with(keys).translate(&cluster);
+        assert_eq!(risks(&changed), ["leave-data"], "{keys}");
+        assert_eq!(risks(&with(keys).translate(&changed.deployed())), [""; 0]);
+    }
+}
+
+#[test]
+fn the_own_files_of_a_colleague_are_risks() {
+    let folder = checkout("env_file: .env", "");
+    folder.write(".env", b"A=1\nB=2");
+    let cluster = deployed(&folder);
+    folder.write(".env", b"A=3\nB=");
+    assert_eq!(risks(&folder.translate(&cluster)), [""; 0]);
+    folder.write(".env", b"A=3");
+    folder.write("compose.override.yaml", b"services: {web: {command: debug}}");
+    assert_eq!(risks(&folder.translate(&cluster)), ["unset-variable", "new-override"]);
+    assert_eq!(risks(&folder.translate(&deployed(&folder))), [""; 0]);
+}
+
+#[test]
+fn a_host_name_moves_to_a_new_service_in_two_steps() {
+    let named = "{image: a, ports: [80], x-mesoform: {host: example.com}}";
+    let first =
+        of_text(&format!("services: {{web: {named}}}"), &Surroundings::default()).deployed();
+    let both = of_text(&format!("services: {{web: {named}, proxy: {named}}}"), &first);
+    let moved = format!("services: {{web: {{image: a}}, proxy: {named}}}");
+    assert_eq!(risks(&of_text(&moved, &first)), ["take-name"]);
+    assert_eq!([risks(&both), risks(&of_text(&moved, &both.deployed()))].concat(), [""; 0]);
+}
+
+#[test]
 fn a_checkout_without_its_variables_is_a_risk() {
     for entry in ["KEY=$KEY", "KEY=${KEY:-example}", "URL=db://${KEY}@db", "KEY"] {
         let [first, second] = [(); 2].map(|()| checkout(&format!("environment: ['{entry}']"), ""));

@@ -55,6 +55,9 @@ pub fn restart_policy<'a>(draft: &mut Draft<'a>, fields: &mut Fields<'a>, deploy
         _ if draft.runs_once => {}
         "always" | "unless-stopped" | "any" | "" => {}
         "no" | "false" | "none" | "on-failure" if draft.instances.is_some() => {
+            if draft.deployed().is_object() && draft.deployed()["labels"][MAY_END.name].is_null() {
+                remarks.warn(&node.at, "from now on, the service stays stopped after an exit with status 0; `unless-stopped` restarts it as before");
+            }
             draft.label(MAY_END.name, "true")
         }
         _ => remarks.warn(&node.at, "has no effect: this service is restarted whenever it ends"),

@@ -45,17 +45,33 @@ pub fn risk_of_rename(surroundings: &Surroundings, result: &Translation) -> Opti
     })
 }
 
+fn names(app: &Value) -> Vec<String> {
+    let label = app["labels"]["HAPROXY_0_VHOST"].as_str();
+    label.into_iter().flat_map(|it| it.split(',')).map(str::to_lowercase).collect()
+}
+
+/// A host name leads to its new app at once, also if that has not started. A renamed service has no other way.
+pub fn risk_of_handover(surroundings: &Surroundings, result: &Translation) -> Option<Risk> {
+    let new = || result.apps.iter().filter(|it| !surroundings.apps.contains_key(&it.id));
+    result.apps.iter().find_map(|old| {
+        let before = names(surroundings.apps.get(&old.id)?);
+        let mut given_up = before.iter().filter(|it| !names(&old.definition).contains(it));
+        let (name, new) = given_up.find_map(|name| {
+            Some((name, new().find(|it| names(&it.definition).contains(name))?))
+        })?;
+        Some(Risk::new(
+            RiskKind::TakeName,
+            format!("{name} would not answer until the new service {} is ready", new.service),
+            format!(
+                "First deploy with this name in both services, and then remove it from {}",
+                old.service
+            ),
+        ))
+    })
+}
+
 /// A service newly claims a name of the same service in another project.
 pub fn risk_of_copy(surroundings: &Surroundings, result: &Translation) -> Option<Risk> {
-    let names = |app: &Value| {
-        Vec::from_iter(
-            app["labels"]["HAPROXY_0_VHOST"]
-                .as_str()
-                .into_iter()
-                .flat_map(|it| it.split(','))
-                .map(str::to_lowercase),
-        )
-    };
     let mut pairs = result
         .apps
         .iter()

@@ -277,6 +277,7 @@ pub fn translate(project: &Project, surroundings: &Surroundings, remarks: &Remar
     let risks = [
         exposure::risk_of_rename(surroundings, &result),
         exposure::risk_of_copy(surroundings, &result),
+        exposure::risk_of_handover(surroundings, &result),
     ];
     result.risks.extend(risks.into_iter().flatten());
     result.record.successors.retain(|id| surroundings.apps.contains_key(id));

@@ -3,7 +3,7 @@
 use super::draft::{Draft, items, source_at};
 use super::{Context, Translation};
 use crate::node::Node;
-use crate::remarks::{Found, VariableUse};
+use crate::remarks::{FROM_FILE, Found, VariableUse};
 use mesoform_api::risks::{Risk, RiskKind};
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -18,7 +18,10 @@ pub fn find(
     let drafts = Vec::from_iter(all.iter().filter(|it| selected.contains(&it.id)));
     let uses = &context.project.variable_uses;
     let lost = BTreeSet::from_iter(
-        uses.iter().filter(|it| is_lost(context, it, all)).map(|it| it.name.as_str()),
+        uses.iter()
+            .filter(|it| is_lost(context, it, all))
+            .map(|it| it.name.as_str())
+            .chain(drafts.iter().flat_map(|draft| lost_from_files(draft))),
     );
     if !lost.is_empty() {
         let loss = format!(
@@ -32,6 +35,7 @@ pub fn find(
         ));
     }
     result.risks.extend(missing_files(context));
+    result.risks.extend(new_override(context));
     // The services that are left out keep their values.
     if drafts.len() == all.len() {
         result.record.merged_files.clear();
@@ -48,6 +52,7 @@ pub fn find(
         all.iter().flat_map(|it| &it.data).filter(|it| it.is_shared).map(|it| it.volume.as_str()),
     );
     result.risks.extend(drafts.iter().flat_map(|draft| writes_left_by(draft)));
+    result.risks.extend(drafts.iter().filter_map(|draft| database_left_by(draft)));
     result.risks.extend(drafts.into_iter().flat_map(|draft| data_left_by(draft, &mounted)));
 }
 
@@ -68,6 +73,34 @@ fn missing_files(Context { project, surroundings, .. }: Context) -> Option<Risk>
     );
     let missing = Vec::from_iter(missing).join(", ");
     (!missing.is_empty()).then(|| Risk::new(RiskKind::MissingFile, format!("the project would lack the settings in {missing}, which its last deployment or COMPOSE_FILE names"), "Name all its files after `app deploy`"))
+}
+
+/// Such a file usually has the settings for a developer's own machine.
+fn new_override(Context { project, surroundings, .. }: Context) -> Option<Risk> {
+    let earlier = &surroundings.record()?.merged_files;
+    let name = project
+        .file_names
+        .iter()
+        .skip(1)
+        .find(|it| it.contains(".override.") && !earlier.contains(*it))?;
+    Some(Risk::new(
+        RiskKind::NewOverride,
+        format!(
+            "the project would get the settings in {name}, which its last deployment did not have"
+        ),
+        "Add --no-override",
+    ))
+}
+
+/// The variables that an `env_file` has given to the service, and that nothing sets now.
+fn lost_from_files<'a>(draft: &Draft<'a>) -> Vec<&'a str> {
+    let earlier = draft.context.surroundings.record().into_iter().flat_map(|it| &it.variables);
+    let names = earlier.filter_map(|it| it.strip_prefix(FROM_FILE));
+    let is_lost = |name: &&str| {
+        draft.deployed()["env"][name].as_str().is_some_and(|it| !it.is_empty())
+            && draft.definition()["env"][name].is_null()
+    };
+    names.filter(is_lost).collect()
 }
 
 /// Whether the variable had a value in the last deployment, and has none now.
@@ -116,9 +149,10 @@ fn data_left_by(draft: &Draft, mounted: &BTreeSet<&str>) -> Vec<Risk> {
             items(&old["container"]["volumes"]).filter_map(|it| it["containerPath"].as_str())
         {
             let Some(before) = source_at(old, target) else { continue };
-            // A new image may lack a `VOLUME` of the old one.
-            let is_dropped =
-                *id == draft.id && before.starts_with("path.") && !draft.targets.contains(target);
+            // An older checkout may lack a mount, and a new image a `VOLUME` of the old one.
+            let is_dropped = *id == draft.id
+                && !draft.targets.contains(target)
+                && !mounted.contains(before.split('/').next().unwrap_or_default());
             let Some(after) = source_at(new, target).or(is_dropped.then_some("")) else { continue };
             let [before, after] =
                 [before, after].map(|it| it.split('/').next().unwrap_or_default());
@@ -150,6 +184,32 @@ fn data_left_by(draft: &Draft, mounted: &BTreeSet<&str>) -> Vec<Risk> {
         }
     }
     risks
+}
+
+/// PostgreSQL takes an empty folder for its first start.
+fn database_left_by(draft: &Draft) -> Option<Risk> {
+    let of_image =
+        items(&draft.image_config["Env"]).find_map(|it| it.as_str()?.strip_prefix("PGDATA="));
+    let [before, after] = [draft.deployed(), draft.definition()]
+        .map(|app| app["env"]["PGDATA"].as_str().or(of_image).map(Path::new));
+    let has_data = draft.deployed().is_object()
+        && draft.data.iter().any(|it| {
+            let is_in = |folder: Option<&Path>| {
+                it.mount
+                    .as_ref()
+                    .zip(folder)
+                    .is_some_and(|((_, target), folder)| folder.starts_with(target))
+            };
+            draft.context.has_volume(&it.volume)
+                && (is_in(before) || before.is_none() && is_in(after))
+        });
+    (has_data && before != after).then(|| {
+        Risk::new(
+            RiskKind::LeaveData,
+            format!("{} would start with an empty database, since its PGDATA changes", draft.name),
+            "Keep the earlier value",
+        )
+    })
 }
 
 /// The sent paths that become data. They start with the files of this machine, and not with those of the running instance.
