@@ -92,6 +92,7 @@ pub async fn run_with(
     let guard = Guard::new(&settings, &store.paths.work_dir);
     let mut privacy = Updater::new(guard.clone(), &settings, events.clone(), &shutdown)?;
     let task_changes = core.changes();
+    let content = content_provider(&settings, &identity)?;
     let api = api::Api {
         guard: guard.clone(),
         events: events.clone(),
@@ -104,6 +105,7 @@ pub async fn run_with(
         responses: SharedResponses::default(),
         containers: crate::prepare::ContainerDefaults::of(&settings),
         lookups: Default::default(),
+        content: content.clone(),
         loads: Default::default(),
         findings: privacy.feed.as_ref().map(|feed| feed.findings.clone()).unwrap_or_default(),
     };
@@ -132,7 +134,7 @@ pub async fn run_with(
         guard,
         executor_api: Arc::new(ExecutorApi { api, allows_libmesos: settings.libmesos }),
         launcher: launcher::of(&settings, command),
-        content: content_provider(&settings, &identity)?,
+        content,
         condition: monitor.condition.clone(),
         engine_used: monitor.engine_used.clone(),
         events,

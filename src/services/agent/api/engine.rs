@@ -67,10 +67,7 @@ pub async fn report(
             all.retain(|other, lookup| *other == name || lookup.peek().is_none());
         }
         let start = || {
-            let lookup = timeout(
-                PULL_TIMEOUT,
-                configuration(socket, name.clone(), api.containers.registry_config.clone()),
-            );
+            let lookup = timeout(PULL_TIMEOUT, configuration(socket, name.clone(), api.clone()));
             let lookup = lookup
                 .map(|result| result.unwrap_or(Err("the pull has taken an hour".to_owned())))
                 .boxed()
@@ -99,7 +96,7 @@ pub async fn report(
 async fn configuration(
     socket: PathBuf,
     (name, pull): (String, Pull),
-    credentials: Option<PathBuf>,
+    api: Arc<Api>,
 ) -> Result<EngineReport, String> {
     let (name, engine) = (
         ImageName::parse(&name)?,
@@ -107,12 +104,17 @@ async fn configuration(
     );
     let find =
         async || engine.find_image(&name.to_string()).await.map_err(|error| error.to_string());
-    if pull == Pull::Always || find().await?.is_none() {
+    if name.stored_digest().is_some() && pull != Pull::Never {
+        api.content.load_in_advance(&socket, &name).await?;
+    } else if pull == Pull::Always || find().await?.is_none() {
         if pull == Pull::Never {
             return Err("the host lacks it, and its pull_policy is never".to_owned());
         }
-        let all = credentials
-            .map(|path| Credentials::load(&path))
+        let all = api
+            .containers
+            .registry_config
+            .as_deref()
+            .map(Credentials::load)
             .transpose()
             .map_err(|error| error.to_string())?
             .flatten();

@@ -67,6 +67,7 @@ pub struct Api {
     pub responses: SharedResponses,
     pub containers: crate::prepare::ContainerDefaults,
     pub lookups: engine::Lookups,
+    pub content: Arc<crate::content::Provider>,
     pub loads: watch::Sender<load::Loads>,
     pub findings: watch::Sender<Vec<mesoform_api::monitoring::Problem>>,
 }

@@ -37,6 +37,9 @@ impl TestApi {
         let (connection, connected) =
             watch::channel(ConnectionState::Searching { last_error: None });
         let (_condition, condition) = watch::channel(HostCondition::default());
+        let tls = rustls::ClientConfig::builder()
+            .with_root_certificates(rustls::RootCertStore::empty())
+            .with_no_client_auth();
         let router = router(Api {
             guard: Default::default(),
             events: sender,
@@ -51,6 +54,7 @@ impl TestApi {
             loads: Default::default(),
             findings: Default::default(),
             lookups: Default::default(),
+            content: crate::content::Provider::new(Vec::new(), &tls).unwrap().into(),
         });
         Self { router, events, changes, connection, _condition }
     }

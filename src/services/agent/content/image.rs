@@ -2,7 +2,7 @@
 //! that tasks could reach, nor settings of the engine.
 
 use super::download::{Downloader, Progress};
-use crate::container::Container;
+use crate::container::ImageName;
 use crate::engine::{Engine, REQUEST_TIMEOUT};
 use bollard::query_parameters::{ImportImageOptions, ListImagesOptions};
 use bytes::Bytes;
@@ -11,6 +11,7 @@ use futures::{SinkExt as _, TryStreamExt as _};
 use mesoform_oci::{Config, Digest, Manifest, REGISTRY, architecture_of};
 use serde_json::json;
 use std::cmp::Reverse;
+use std::path::Path;
 use std::time::Duration;
 
 /// From the first byte until the engine has unpacked all layers.
@@ -27,26 +28,26 @@ struct Archive<'a> {
     progress: &'a Progress,
 }
 
-pub async fn is_missing(container: &Container) -> bool {
-    let Ok(engine) = Engine::connect(&container.engine).await else { return true };
-    !matches!(id_of(&engine, &container.image.to_string()).await, Ok(Some(_)))
+/// The id of the image, if the engine has it.
+pub async fn find(socket: &Path, image: &ImageName) -> Option<String> {
+    id_of(&Engine::connect(socket).await.ok()?, &image.to_string()).await.ok()?
 }
 
 /// Returns the id of the image.
 pub async fn load(
-    container: &Container,
+    socket: &Path,
+    image: &ImageName,
     downloader: &Downloader,
     progress: &Progress,
 ) -> Result<String, String> {
-    let engine = Engine::connect(&container.engine).await.map_err(|error| error.to_string())?;
-    let name = container.image.to_string();
+    let engine = Engine::connect(socket).await.map_err(|error| error.to_string())?;
+    let name = image.to_string();
     if let Some(id) = id_of(&engine, &name).await? {
         return Ok(id);
     }
-    let root = container.image.stored_digest().ok_or("it is not stored in the cluster")?;
+    let root = image.stored_digest().ok_or("it is not stored in the cluster")?;
     let (manifest, config) = for_this_host(root, downloader, progress).await?;
-    let present =
-        present_layers(&engine, &container.image.base(), Config::parse(&config)?.diff_ids()).await;
+    let present = present_layers(&engine, &image.base(), Config::parse(&config)?.diff_ids()).await;
     let archive = Archive { name, manifest, config, downloader, progress };
     // Only Docker's classic store takes an archive without the layers that it has.
     if present == 0 || archive.load(&engine, present).await.is_err() {

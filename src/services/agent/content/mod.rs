@@ -6,6 +6,7 @@
 mod download;
 mod image;
 
+use crate::container::ImageName;
 use crate::disk;
 use crate::engine::PulledImage;
 use crate::executor::{Delivery, TaskFile};
@@ -63,6 +64,28 @@ impl Provider {
         result.map_or_else(Delivery::Failed, |()| Delivery::Done).write(&dir);
     }
 
+    /// Loads a stored image before a task needs it.
+    /// # Errors
+    /// The schedulers or the engine have failed.
+    pub async fn load_in_advance(&self, engine: &Path, name: &ImageName) -> Result<(), String> {
+        self.load(engine, name, &Progress::default()).await.map(drop)
+    }
+
+    /// Returns the id of the image.
+    async fn load(
+        &self,
+        engine: &Path,
+        name: &ImageName,
+        progress: &Progress,
+    ) -> Result<String, String> {
+        if let Some(id) = image::find(engine, name).await {
+            return Ok(id);
+        }
+        let _loading = self.loading.lock().await;
+        let loaded = image::load(engine, name, &self.downloader, progress).await;
+        loaded.map_err(|cause| format!("the image {} cannot be loaded: {cause}", name.repository))
+    }
+
     async fn with_retries(
         &self,
         task: &TaskFile,
@@ -99,15 +122,10 @@ impl Provider {
                 .await;
             saved.map_err(|cause| format!("the file {name} cannot be fetched: {cause}"))?;
         }
-        let Some(container) = &task.container else { return Ok(()) };
-        let _loading = match container.image.stored_digest() {
-            Some(_) if image::is_missing(container).await => self.loading.lock().await,
-            _ => return Ok(()),
-        };
-        let loaded = image::load(container, &self.downloader, progress).await;
-        let id = loaded.map_err(|cause| {
-            format!("the image {} cannot be loaded: {cause}", container.image.repository)
-        })?;
+        let container = task.container.as_ref().filter(|it| it.image.stored_digest().is_some());
+        let Some(container) = container else { return Ok(()) };
+        // Also records an image that was loaded in advance, so that it is removed once it is unused.
+        let id = self.load(&container.engine, &container.image, progress).await?;
         let record = PulledImage { format: 1, name: container.image.to_string(), id, is_new: true };
         disk::write(&PulledImage::path(dir), &record).map_err(|error| error.to_string())
     }

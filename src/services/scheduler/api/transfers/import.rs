@@ -96,7 +96,8 @@ impl Operation {
                 }
             }
         }
-        self.await_result(&self.instance, &new).await.map(drop)
+        self.await_result(&self.instance, &new).await?;
+        self.await_users(&new).await
     }
 
     /// Says what the import does not bring back, although a user may expect it.
@@ -105,7 +106,7 @@ impl Operation {
         else {
             return Ok(());
         };
-        for owner in app.volumes_of() {
+        for owner in app.volumes_of().into_iter().filter(|owner| *owner != app.id) {
             self.say(format!(
                 "{} also mounts volumes of {owner}; they stay as they are, unless you import that app, too",
                 app.id

@@ -7,6 +7,7 @@ use crate::model::Instance;
 use std::io;
 use std::time::Duration;
 
+const USERS_TIMEOUT: Duration = Duration::from_secs(20);
 const UNDO_TIMEOUT: Duration = Duration::from_secs(120);
 
 fn runs(instance: &Instance) -> bool {
@@ -67,6 +68,19 @@ impl Operation {
                 },
             )
             .await
+    }
+
+    /// Waits a while for the other apps that mount the volumes. Their failure undoes nothing.
+    pub(super) async fn await_users(&self, new: &Instance) -> io::Result<()> {
+        let missing = |View { state, .. }: &View| {
+            let mut users = state.users_of_volumes(&new.app);
+            users
+                .find(|app| !state.instances_of(&app.id).any(|it| runs(it)))
+                .map(|app| app.id.clone())
+        };
+        _ = self.steps.wait(USERS_TIMEOUT, "", |view| missing(view).is_none().then_some(())).await;
+        let Some(app) = missing(&self.steps.handle.view()) else { return Ok(()) };
+        self.say(format!("{app} does not run yet; `mesoform app show {app}` says why")).await
     }
 
     pub(super) fn last_failure(&self, new: &Instance) -> String {

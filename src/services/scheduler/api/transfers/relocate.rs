@@ -5,6 +5,7 @@ use super::steps::Transfer;
 use crate::core::{Switch, TransferStep};
 use crate::model::{Awaited, Instance};
 use mesoform_streams::transfer::{Channel, Direction};
+use std::collections::BTreeSet;
 use std::io;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -58,6 +59,7 @@ impl Operation {
             .await?;
         for (old, new) in group.iter().zip(&successors) {
             if self.await_result(old, new).await? || self.await_start(new).await? {
+                self.await_users(new).await?;
                 self.say(format!(
                     "{} runs again, {:.1} s after it was told to stop",
                     new.app,
@@ -69,15 +71,18 @@ impl Operation {
         Ok(())
     }
 
-    /// Fetches the images of registries while the app still runs. If that fails, the launch tries again, with the app's own login.
+    /// Fetches the images of all users of the volumes while these still run. If that fails, the launch tries again, with the app's own login.
     pub(super) async fn pull_images(&self, old: &Instance, new: &Instance) -> io::Result<()> {
         let (view, began) = (self.steps.handle.view(), Instant::now());
-        let app = view.state.versions_of(&old.app).serving();
-        let Some(app) = app.filter(|_| old.host != new.host) else { return Ok(()) };
-        for image in
-            Vec::from_iter(app.images().filter(|it| mesoform_oci::image_digest(it).is_none()))
-        {
-            self.say(format!("pulling {image} on {}", new.host)).await?;
+        if old.host == new.host {
+            return Ok(());
+        }
+        let owner = view.state.versions_of(&old.app).serving();
+        let apps = owner.iter().chain(view.state.users_of_volumes(&old.app));
+        let images = BTreeSet::from_iter(apps.flat_map(|app| app.images()));
+        for image in images {
+            let name = image.split('@').next().unwrap_or(image);
+            self.say(format!("pulling {name} on {}", new.host)).await?;
             while began.elapsed() < PULL_TIME
                 && self.steps.agents.pull(&new.agent_id, image).await == Ok(false)
             {

@@ -74,6 +74,11 @@ impl State {
             .find_map(|app| host_of(&app))
     }
 
+    /// The apps that should run, and mount the volumes of `owner` by their label.
+    pub fn users_of_volumes(&self, owner: &AppId) -> impl Iterator<Item = &Arc<AppDefinition>> {
+        self.apps.values().filter(move |app| app.instances > 0 && app.volumes_of().contains(owner))
+    }
+
     /// The folder of `MESOFORM_FILL` in a volume of `owner`, if no app mounts another part of the volume.
     pub fn mounted_folder(&self, owner: &AppId, volume: &str) -> Option<String> {
         let users = || {
