@@ -229,6 +229,15 @@ impl Wait<'_> {
                 .map(|it| format!("\n{}", one_line(&it))),
         );
         let Some(app) = app else { return text };
+        if !goal.is_new
+            && app.wanted > 0
+            && app.canary.is_none()
+            && app.pre_deploy.is_none()
+            && app.ready == 0
+            && app.instances().iter().all(|it| !it.outdated)
+        {
+            text += &format!("\n{id} is down: no instance of its earlier version is left");
+        }
         if app.pre_deploy.is_some() && app.problem.is_none() && app.deadline.is_none() {
             return format!(
                 "{text}\nthe cluster goes on with the release; the same command follows it again"

@@ -3,7 +3,7 @@
 mod export;
 pub mod import;
 
-use super::app::lookup::absolute;
+use super::app::lookup::{absolute, resolve};
 use super::app::status::short_name;
 use super::app::{volumes, wipe};
 use super::confirm::confirm_on_terminal;
@@ -123,7 +123,7 @@ async fn find_instance(
     id: &str,
     name: Option<&str>,
 ) -> anyhow::Result<(Volume, Vec<Volume>)> {
-    let app = absolute(id);
+    let app = absolute(&resolve(&session.client, id).await);
     let mut all = volumes::read(&session.client, &app).await?;
     all.retain(|it| it.app == app && name.map_or(it.is_current(), |name| wipe::has_name(it, name)));
     let mut names =
@@ -138,9 +138,21 @@ async fn find_instance(
         (None, Some(name)) => bail!(
             "{app} has no instance {name:?} with volumes; `mesoform volume list` shows them, and --to names a host"
         ),
-        (None, None) => bail!(
-            "{app} has no persistent volumes; an app gets them with its first instance, and `mesoform volume list` shows all"
-        ),
+        (None, None) => {
+            let found = session
+                .client
+                .get::<serde_json::Value>(&format!("/v2/apps{app}"))
+                .await
+                .unwrap_or_default();
+            if let Some(owner) =
+                found["app"]["labels"][mesoform_api::labels::VOLUMES_OF.name].as_str()
+            {
+                bail!("the volumes that {app} mounts belong to {owner}; name that app instead");
+            }
+            bail!(
+                "{app} has no persistent volumes; an app gets them with its first instance, and `mesoform volume list` shows all"
+            )
+        }
     }
 }
 
