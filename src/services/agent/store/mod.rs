@@ -62,8 +62,18 @@ impl Store {
         disk::create_directory(&self.paths.run_dir, 0o700)
     }
 
+    /// If the file is lost, running tasks still know the id. With a new one, the cluster would take them for unreachable.
     pub fn agent_state(&self) -> Result<AgentState, DiskError> {
-        Ok(disk::read(&self.paths.agent_state())?.unwrap_or_default())
+        if let Some(state) = disk::read(&self.paths.agent_state())? {
+            return Ok(state);
+        }
+        let running =
+            self.load_tasks()?.into_iter().filter(|(_, progress)| !progress.state.is_terminal());
+        let newest = running.map(|(launch, _)| launch).max_by_key(|launch| launch.requested_ms);
+        Ok(AgentState {
+            agent_id: newest.map(|launch| launch.task.agent_id),
+            ..AgentState::default()
+        })
     }
 
     /// Writes the agent's own state. Creates the folders again if they were deleted.

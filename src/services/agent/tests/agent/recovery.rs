@@ -27,6 +27,16 @@ async fn a_task_survives_a_killed_agent_and_is_recovered() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn an_agent_without_its_state_takes_its_id_from_a_running_task() {
+    let (cluster, mut master, agent) = start_agent().await;
+    master.run("t1", "exec sleep 1000").await;
+    agent.kill();
+    std::fs::remove_file(cluster.dir.path().join("work/agent.json")).unwrap();
+    let _agent = cluster.agent(&[&master]);
+    assert_eq!(master.accept_agent().await.agent_id.unwrap().value, "agent-1");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_task_that_ended_while_the_agent_was_down_is_reported_after_the_restart() {
     let (cluster, mut master, agent) = start_agent().await;
     master.run("t1", "echo $$ > pid; while [ ! -e go ]; do sleep 0.01; done; exit 7").await;
