@@ -132,6 +132,15 @@ fn release_b3d44e54_is_upgraded_with_images_compose_and_backups_long() {
 
 #[test]
 fn proxy_of_b3d44e54_outlasts_the_first_release_long() {
+    expect_that_proxy_outlasts("proxy_and_release", &["deploy", "compose.yaml"], "v2");
+}
+
+#[test]
+fn proxy_of_b3d44e54_outlasts_the_first_restart_long() {
+    expect_that_proxy_outlasts("proxy_and_restart", &["restart", "shop/web"], "v1");
+}
+
+fn expect_that_proxy_outlasts(story: &str, change: &[&str], answer: &str) {
     // Like nginx, the proxy resolves the name only once. wget prints the address.
     const FILE: &str = r#"
 name: shop
@@ -144,18 +153,18 @@ services:
     stop_grace_period: 1s
     command: [sh, -c, "wget -O- web:8000 2>&1 | grep -om1 '10[.][0-9.]*' >/tmp/web; echo proxy | serve 80"]
 "#;
-    let Some(rig) = Rig::new("proxy_of_b3d44e54") else { return };
+    let Some(rig) = Rig::new(story) else { return };
     let (_registry, [h1]) = (rig.start_registry(), rig.docker_hosts(["h1"]));
     let cluster = rig.cluster("[masters]\nh1\n[agents]\nh1\n[all:vars]\nmesoform_overlay=yes\n");
     let (binary, file) = (released_binary(from_0_4::COMMIT), rig.dir().join("compose.yaml"));
-    let deploy = ["app", "deploy", "compose.yaml", "-i", "cluster.ini"];
+    let deploy = ["app", "deploy", "compose.yaml", "--publish", "proxy", "-i", "cluster.ini"];
     std::fs::write(&file, FILE).unwrap();
     rig.run(&binary, &["up", "-i", "cluster.ini"]).expect_success();
     rig.run(&binary, &deploy).expect_success();
     cluster.up().expect_success();
 
     std::fs::write(&file, FILE.replace("v1", "v2")).unwrap();
-    let mut release = rig.start_mesoform(&deploy);
+    let mut release = rig.start_mesoform(&[&["app"], change, &["-i", "cluster.ini"]].concat());
     let ask_all = "for id in $(docker ps -q); do docker exec $id sh -c 'test ! -s /tmp/web || timeout 5 wget -qO- $(cat /tmp/web):8000 || echo lost'; done";
     let mut failures = 0;
     eventually("the release has ended", 3 * TIMEOUT, || {
@@ -163,7 +172,7 @@ services:
         !release.is_running()
     });
     release.wait(TIMEOUT).expect_success().expect_output("restarting it first");
-    h1.run(ask_all).expect_output("v2");
+    h1.run(ask_all).expect_output(answer);
     assert_eq!(failures, 0);
 }
 

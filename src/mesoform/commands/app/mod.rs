@@ -66,7 +66,10 @@ pub async fn run(mut action: AppAction) -> anyhow::Result<Exit> {
         AppAction::Restart { id, change, api } => {
             make_change(&api, &change, false, async |it| match Group::find(it, &id).await? {
                 Some(group) => group.restart(&change).await,
-                None => scale::restart(it, &id, &change).await,
+                None => {
+                    scale::update_old_proxies(it, &id, &change).await?;
+                    scale::restart(it, &id, &change).await
+                }
             })
             .await
         }

@@ -1,7 +1,7 @@
 //! Shows the plan of a release, sends it as one request, and watches the cluster make it.
 
 use super::goal::Goal;
-use super::lookup::find_app;
+
 use super::{locked, older_cluster, plan, run, scale, wait};
 use crate::cli::{ChangeOptions, DeployArgs, RollbackArgs};
 use crate::commands::api::ErrorResponse;
@@ -347,17 +347,12 @@ impl<'a> Release<'a> {
         Ok(plan)
     }
 
-    /// Skips a proxy that has a problem: its restart would fail, and block a release that may correct it.
     async fn restart_proxies(&self) -> anyhow::Result<()> {
         let (session, options) = (self.session, &self.mode.change);
         for id in
             self.restart_first.iter().filter(|_| !options.wait.no_wait && !self.is_older_cluster)
         {
-            let app = find_app(&session.client, id).await?;
-            if app.wanted > 0 && app.deployment.is_none() && app.trouble().is_none() {
-                let line =
-                    format!("{id}: restarting it first, so that it learns the lasting addresses");
-                session.say(&line, "step", json!({ "message": line }))?;
+            if scale::announce_restart_of_proxy(session, id).await? {
                 scale::restart(session, id, options).await?;
             }
         }

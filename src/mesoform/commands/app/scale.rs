@@ -1,7 +1,7 @@
 //! `mesoform app scale`, `restart` and `promote`.
 
 use super::goal::Goal;
-use super::lookup::find_app;
+use super::lookup::{absolute, find_app, project};
 use super::wait;
 use crate::cli::{ChangeOptions, WaitOptions};
 use crate::commands::session::Session;
@@ -10,7 +10,8 @@ use mesoform_api::Route as _;
 use mesoform_api::apps::AppState;
 use mesoform_api::routes::{ChangeApp, PauseScaling, PromoteCanary, RestartApp};
 use mesoform_api::scaling::Pause;
-use serde_json::json;
+use mesoform_compose::labels_for_old_proxy;
+use serde_json::{Value, json};
 
 pub async fn run(
     session: &Session,
@@ -57,6 +58,45 @@ pub async fn restart(session: &Session, id: &str, options: &ChangeOptions) -> an
     let started = session.change(RestartApp.at(&[&app.id]).with("force", options.force)).await?;
     let goal = Goal::running(&app.id, &started.version);
     wait::finish(session, Some(&started.deployment_id), &[goal], options.wait).await
+}
+
+/// A proxy that has run since version 0.4 would keep the address of the instance that a restart of `backend` ends.
+pub async fn update_old_proxies(
+    session: &Session,
+    backend: &str,
+    options: &ChangeOptions,
+) -> anyhow::Result<()> {
+    let (client, backend) = (&session.client, absolute(backend));
+    let group = backend.rsplit_once('/').map_or("", |(group, _)| group);
+    if group.is_empty()
+        || options.wait.no_wait
+        || !project(client, group).await.is_ok_and(|it| it.addresses.contains_key(&backend))
+    {
+        return Ok(());
+    }
+    let all: Value = client.get(&format!("/v2/apps?id={group}/")).await?;
+    for app in all["apps"].as_array().into_iter().flatten() {
+        let Some((id, labels)) = app["id"].as_str().zip(labels_for_old_proxy(app, &backend)) else {
+            continue;
+        };
+        if announce_restart_of_proxy(session, id).await? {
+            let started =
+                session.change(ChangeApp.at(&[id]).body(&json!({ "labels": labels }))).await?;
+            let goals = [Goal::running(id, &started.version)];
+            wait::finish(session, Some(&started.deployment_id), &goals, options.wait).await?;
+        }
+    }
+    Ok(())
+}
+
+/// Returns false for a proxy that has a problem: its restart would fail, and block a change that may correct it.
+pub async fn announce_restart_of_proxy(session: &Session, id: &str) -> anyhow::Result<bool> {
+    let app = find_app(&session.client, id).await?;
+    if app.wanted == 0 || app.unhealthy > 0 || app.deployment.is_some() || app.trouble().is_some() {
+        return Ok(false);
+    }
+    let line = format!("{id}: restarting it first, so that it learns the lasting addresses");
+    session.say(&line, "step", json!({ "message": line })).map(|()| true)
 }
 
 pub async fn promote(session: &Session, id: &str, options: WaitOptions) -> anyhow::Result<Exit> {

@@ -10,7 +10,7 @@ mod host_ports;
 mod image;
 mod mounts;
 mod network;
-mod old_proxies;
+pub mod old_proxies;
 mod options;
 mod owners;
 mod paths;

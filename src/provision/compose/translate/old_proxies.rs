@@ -1,6 +1,8 @@
 //! A proxy that has run since version 0.4 may still know the address of an instance, and not that of its service.
 
-use super::draft::Draft;
+use super::draft::{Draft, items};
+use mesoform_api::labels::PLAIN;
+use serde_json::Value;
 
 /// Adding it restarts the service.
 const LABEL: &str = "compose.knows-addresses";
@@ -24,8 +26,22 @@ pub fn restart_once(drafts: &mut [Draft]) -> Vec<String> {
     restarted
 }
 
+/// If the deployed `app` may be such a proxy of `backend`: its labels with the one that restarts it.
+pub fn labels_for_old_proxy(app: &Value, backend: &str) -> Option<Value> {
+    let is_due = is_from_0_4(app)
+        && app["labels"][PLAIN.name] == "true"
+        && app["labels"][LABEL].is_null()
+        && app["instances"] != 0
+        && items(&app["dependencies"]).any(|it| it == backend)
+        && items(&app["container"]["portMappings"]).next().is_some()
+        && app["upgradeStrategy"]["maximumOverCapacity"].as_f64() != Some(0.0);
+    let mut labels = app["labels"].as_object().filter(|_| is_due)?.clone();
+    labels.insert(LABEL.to_owned(), "true".into());
+    Some(labels.into())
+}
+
 /// Later versions give each new service the parameter `init`.
-pub fn is_from_0_4(definition: &serde_json::Value) -> bool {
+pub fn is_from_0_4(definition: &Value) -> bool {
     let docker = &definition["container"]["docker"];
-    docker.is_object() && super::draft::items(&docker["parameters"]).all(|it| it["key"] != "init")
+    docker.is_object() && items(&docker["parameters"]).all(|it| it["key"] != "init")
 }
