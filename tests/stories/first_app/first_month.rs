@@ -90,3 +90,44 @@ fn return_to_the_first_copy(rig: &Rig) {
     rig.mesoform(&["volume", "use", first["instance"].as_str().unwrap()]).expect_success();
     assert_eq!(backup_time(), of_first_copy);
 }
+
+#[test]
+fn team_keeps_uploads_and_moves_them_long() {
+    const FILE: &str = r#"
+name: files
+services:
+  web: &web
+    build: .
+    command: [sleep, "1000"]
+    stop_grace_period: 1s
+    volumes: ["uploads:/uploads", "cache:/cache"]
+    x-mesoform: {labels: {MESOFORM_PRE_DEPLOY: touch /uploads/migrated}}
+  worker: {<<: *web, volumes: ["uploads:/uploads"], x-mesoform: {}}
+volumes: {uploads: , cache: }
+"#;
+    const DOCKERFILE: &str =
+        "FROM base\nRUN mkdir /uploads && chown 1234 /uploads\nCOPY . /app\nUSER 1234\n";
+    follow_guide("uploads", |rig, hosts| {
+        let run = |script: &str| shell(rig, script).expect_success();
+        run("mkdir files && cp backup.key files/");
+        fs::write(rig.dir().join("files/compose.yaml"), FILE).unwrap();
+        fs::write(rig.dir().join("files/Dockerfile"), DOCKERFILE).unwrap();
+        run("mesoform app deploy files/compose.yaml");
+        run("mesoform app exec files/web -- ls /app")
+            .expect_output("compose.yaml")
+            .expect_no_output("backup.key");
+        shell(rig, "mesoform volume move files/worker")
+            .expect_refused()
+            .expect_output("belong to /files/shared-volumes");
+
+        for (number, host) in hosts.iter().enumerate() {
+            host.run(&format!(
+                "sed -i -E 's/^(mesoform-task:x):[0-9]+/\\1:70{number}/' /etc/passwd"
+            ))
+            .expect_success();
+        }
+        run("mesoform volume move files/shared-volumes")
+            .expect_output("pulling mesoform.internal/files-worker");
+        run("mesoform app exec files/worker -- mv /uploads/migrated /uploads/moved");
+    });
+}
