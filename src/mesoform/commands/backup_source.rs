@@ -174,5 +174,7 @@ pub fn read_key(file: &Path) -> anyhow::Result<Key> {
 pub async fn to_temporary_file(mut content: Box<dyn Read + Send>) -> anyhow::Result<NamedTempFile> {
     let mut file = NamedTempFile::new()?;
     let copy = move || io::copy(&mut content, &mut file).and_then(|_| file.rewind()).map(|()| file);
-    spawn_blocking(copy).await?.context("cannot copy the data to TMPDIR")
+    spawn_blocking(copy).await?.context(
+        "cannot copy the data to TMPDIR (if it is damaged, choose an earlier backup with --at)",
+    )
 }

@@ -98,7 +98,7 @@ impl View {
                 .to_owned();
         }
         item.offers.agents.explain_agent(&item.app, &instance.agent_id).unwrap_or_else(|| {
-            "the agent has not offered them yet; it may be down, or a task may still use them"
+            "the agent has not offered them yet; if this lasts, it is down, or a task still uses them"
                 .to_owned()
         })
     }

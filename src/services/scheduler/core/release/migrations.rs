@@ -369,7 +369,7 @@ pub(super) fn risk_of_killing(app: &AppId, migration: &Instance) -> Risk {
     Risk::new(
         RiskKind::KillMigration,
         format!(
-            "this would kill the migration of {app} on {}, which may leave its data half changed",
+            "this would kill the migration of {app} on {}, which may leave its data half changed, and does not cancel a statement that the database already has",
             migration.host
         ),
         "Wait for its end, as `mesoform app deploy` does without --force",

@@ -16,7 +16,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 const RUN_STATUS: &str = "`mesoform status` names the cause";
-const START_SERVICE: &str = "check the host and its network; `mesoform status` names the cause, and `mesoform up` starts stopped services";
+const START_SERVICE: &str = "check the host and its network; `mesoform status` names the cause, and `mesoform up` starts stopped services; a hung one needs `mesoform restart`";
 
 pub struct Facts {
     pub settings: Arc<SchedulerSettings>,
