@@ -54,8 +54,6 @@ pub struct CopyHistory {
 
 /// A volume without data. It keeps a service of Compose on the host whose address its clients know.
 pub const ANCHOR: &str = "open-ports";
-/// The name of the app that has the volumes which services of a Compose project share.
-pub const HOLDER: &str = "shared-volumes";
 pub const ANCHOR_MIB: u64 = 1;
 /// The name of the app that has the volumes which services of a Compose project share.
 pub const HOLDER: &str = "shared-volumes";

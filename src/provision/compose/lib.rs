@@ -18,7 +18,7 @@ mod translate;
 pub use context::{Build, Dockerfile};
 pub use read::{Project, Sources, is_compose};
 pub use remarks::{Remark, Remarks};
-pub use translate::old_proxies::labels_for_old_proxy;
 pub use translate::{
-    App, Image, ImageFacts, PathUse, PullPolicy, Secret, Surroundings, Translation, translate,
+    App, Image, ImageFacts, PathUse, PullPolicy, Secret, Surroundings, Translation,
+    labels_for_old_proxy, translate,
 };

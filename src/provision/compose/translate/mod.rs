@@ -10,7 +10,7 @@ mod host_ports;
 mod image;
 mod mounts;
 mod network;
-pub mod old_proxies;
+mod old_proxies;
 mod options;
 mod owners;
 mod paths;
@@ -18,6 +18,8 @@ mod placement;
 mod risks;
 mod secrets;
 mod selection;
+
+pub use old_proxies::labels_for_old_proxy;
 
 use crate::context::Build;
 use crate::node::{Fields, Node};

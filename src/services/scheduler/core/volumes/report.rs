@@ -69,7 +69,7 @@ impl State {
             let resumed = self.instances_to_resume(app, app.instances as usize);
             let stays = |it: &Instance| {
                 !it.is_active()
-                    && it.claim() != Some(Claim::Deleting)
+                    && !matches!(it.claim(), Some(Claim::Deleting | Claim::Replaced))
                     && resumed.iter().all(|other| other.id != it.id)
             };
             left.retain(|(instance, _)| !stays(instance));
