@@ -162,6 +162,10 @@ fn project_keeps_its_image_its_data_and_its_backups_long() {
     expect("shop/my_api", 2);
     assert_ne!(cluster.app("/shop/my-api").tasks(), before);
 
+    run("down --keep-data --yes");
+    cluster.up().expect_success();
+    expect("shop/my_api", 2);
+
     h1.run("install -d -o mesoform-scheduler /mnt/backups").expect_success();
     run("backup schedule /mnt/backups --backup-key backup.key");
     run("app scale shop/my_api 2");

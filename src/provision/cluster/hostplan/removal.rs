@@ -11,16 +11,15 @@ pub fn removal_plan(spec: &ClusterSpec, host: &HostSpec, keep_data: bool) -> Pla
     let mut steps = super::layout::remove_first_boot_units();
     let services = Service::ALL.iter().rev();
     steps.extend(services.map(|service| Step::UnitAbsent { name: service.unit() }));
+    // Tasks outlive their agent. If the removal of the overlay stopped them, they would seem to have ended by themselves.
+    steps.push(Step::UnitAbsent { name: "mesoform-tasks.slice".into() });
     for service in Service::ALL {
         steps.extend(super::services::further_removal(&paths, service));
     }
     steps.extend(super::renewal::remove_units(&paths));
     steps.extend(super::extras::remove(host, &paths));
     steps.extend(super::engine::remove_mesoform_files());
-    // Tasks outlive their agent, so stop their slices as well.
-    for slice in ["mesoform-tasks.slice", "mesoform.slice"] {
-        steps.push(Step::UnitAbsent { name: slice.into() });
-    }
+    steps.push(Step::UnitAbsent { name: "mesoform.slice".into() });
     for service in Service::ALL {
         steps.push(absent(paths.units.join(service.unit())));
     }

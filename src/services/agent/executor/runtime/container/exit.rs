@@ -61,7 +61,7 @@ impl ContainerExit {
     }
 }
 
-/// Whether systemd has a job for the shutdown, or for the engine.
+/// Whether systemd has a job for the shutdown, for the engine, or for all tasks.
 fn is_host_stopping() -> bool {
     let mut list = Command::new("systemctl");
     list.args([
@@ -70,6 +70,7 @@ fn is_host_stopping() -> bool {
         "shutdown.target",
         "docker.service",
         "containerd.service",
+        crate::container::SLICE,
     ]);
     let Ok(mut child) = list.stdout(Stdio::piped()).stderr(Stdio::null()).spawn() else {
         return false;
