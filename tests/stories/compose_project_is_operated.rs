@@ -168,17 +168,36 @@ fn project_keeps_its_image_its_data_and_its_backups_long() {
 
     h1.run("install -d -o mesoform-scheduler /mnt/backups").expect_success();
     run("backup schedule /mnt/backups --backup-key backup.key");
+    cluster
+        .run(&["backup", "schedule", "/mnt/backups", "--backup-key", "other.key"])
+        .expect_refused();
+    assert!(!rig.dir().join("other.key").exists());
     run("app scale shop/my_api 2");
     cluster.app("/shop/my-api").expect_running(2).iter().for_each(|task| _ = expect(&task.id, 2));
     run("backup now");
     deploy(rig, cluster, &file.replace("my_api", "api"), &["--remove-orphans"]).expect_success();
     exec(cluster, "shop/api", "rm /rows/all").expect_success();
-    run("volume import shop/my-api --backup-key backup.key");
+    run("volume import shop/api --backup-key backup.key");
+    let copies = run("volume list --output json").events();
+    let live =
+        copies.iter().find(|it| it["state"] != "replaced").unwrap()["instance"].as_str().unwrap();
+    cluster
+        .run(&["volume", "wipe", "shop/my-api", live, "--yes"])
+        .expect_refused()
+        .expect_output("wipe-current-copy");
     expect("shop/api", 2);
 
     // Staging pushes the same tag.
     h1.lend_engine(rig.dir(), "docker");
     let pushed = "{name: own, services: {db: {image: own, init: true, command: sleep 9999}, seed: {image: 'debian:12', command: 'true', depends_on: [db], x-mesoform: {once: true}}}}";
+    for build in 1..=2 {
+        h1.run(&format!(r"printf 'FROM debian:12\nENV BUILD={build}' | docker build -qt own -"))
+            .expect_success();
+        run("image push own");
+        deploy(rig, cluster, pushed, &[]).expect_success().expect_no_output("/own/db: unchanged");
+    }
+    run("app restart own/seed").expect_output("--migration");
+    run("app run own/seed --migration");
     for name in ["own", "staging"] {
         h1.run(&format!(r"printf 'FROM debian:12\nENV FOR={name}' | docker build -qt own -"))
             .expect_success();

@@ -18,6 +18,7 @@ names! {
         SecondRollback = "second-rollback",
         JobOfOtherApp = "job-of-other-app",
         RunTwice = "run-twice",
+        WipeCurrentCopy = "wipe-current-copy",
         EmptyVolumes = "empty-volumes",
         ShrunkenBackup = "shrunken-backup",
         ShorterRetention = "shorter-retention",

@@ -330,6 +330,8 @@ pub struct WipeArgs {
     #[arg(long)]
     pub force: bool,
     #[command(flatten)]
+    pub risks: RiskOptions,
+    #[command(flatten)]
     pub api: ApiOptions,
 }
 

@@ -7,6 +7,11 @@ use anyhow::ensure;
 use mesoform_api::risks::OpenRisks;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
+/// The user or the safeguards have not accepted a risk.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub struct Declined(String);
+
 /// The risks that the user of one command accepts.
 #[derive(Default)]
 pub struct Consent {
@@ -43,10 +48,10 @@ impl Consent {
             let (question, answer) = ("Enter yes to accept this".to_owned(), "yes".to_owned());
             ensure!(
                 confirm(Confirmation { lines, question, answer }).await,
-                "not confirmed; nothing was changed"
+                Declined("not confirmed; nothing was changed".to_owned())
             );
         } else {
-            ensure!(!open.safeguards, "{open}");
+            ensure!(!open.safeguards, Declined(open.to_string()));
             for risk in &open.risks {
                 print_warning(
                     output,

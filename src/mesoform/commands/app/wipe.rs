@@ -4,12 +4,14 @@ use super::lookup::absolute;
 use super::status::short_name;
 use super::volumes::{self, MeasuredVolume, describe};
 use crate::cli::WipeArgs;
+use crate::commands::risks::Consent;
 use crate::commands::session::{Session, print_event};
 use crate::exit::Exit;
 use crate::render::{self, one_line};
 use anyhow::bail;
 use mesoform_api::Route as _;
-use mesoform_api::routes::{DeleteVolumes, KillTask};
+use mesoform_api::risks::{OpenRisks, Risk, RiskKind};
+use mesoform_api::routes::{DeleteVolumes, KillTask, Release};
 use mesoform_api::volumes::{Volume, VolumeState};
 
 pub async fn run(session: &Session, args: &WipeArgs) -> anyhow::Result<Exit> {
@@ -27,6 +29,7 @@ pub async fn run(session: &Session, args: &WipeArgs) -> anyhow::Result<Exit> {
         );
     }
     if !args.instances.is_empty() {
+        confirm_choice(session, args, &volumes).await?;
         volumes.retain(|volume| args.instances.iter().any(|name| has_name(volume, name)));
     } else if let Some(old) = volumes.iter().find(|volume| volume.state == VolumeState::Replaced) {
         let only_old = session.command(&format!("wipe {app} {}", short_name(&old.instance)));
@@ -56,6 +59,22 @@ pub async fn run(session: &Session, args: &WipeArgs) -> anyhow::Result<Exit> {
         }
     }
     Ok(Exit::Success)
+}
+
+/// Whoever deletes old copies can easily take the wrong id from the list.
+async fn confirm_choice(session: &Session, args: &WipeArgs, all: &[Volume]) -> anyhow::Result<()> {
+    let is_named = |volume: &Volume| args.instances.iter().any(|name| has_name(volume, name));
+    let current = all.iter().find(|it| it.is_current() && is_named(it));
+    let old = all.iter().find(|it| it.state == VolumeState::Replaced && !is_named(it));
+    let Some((current, old)) = current.zip(old).filter(|_| args.yes) else { return Ok(()) };
+    let risk = Risk::new(
+        RiskKind::WipeCurrentCopy,
+        format!("{} is the current copy", describe(current)),
+        format!("Name an old one, such as {}", short_name(&old.instance)),
+    );
+    let plan = session.client.dry_run(Release.call().body(&Default::default())).await;
+    let open = OpenRisks { risks: vec![risk], safeguards: plan.is_ok_and(|it| it.safeguards) };
+    Consent::new(&args.risks, true).decide(open, session.output).await
 }
 
 /// Deletes all volumes of the instance that has `volume`, and its task.

@@ -3,10 +3,12 @@
 mod quorum;
 mod verify;
 
+use super::api::ErrorResponse;
 use super::app::status::age;
 use super::backup_source::{location, read_key};
 use super::image::upload::size;
 use super::risks::Consent;
+use super::risks::Declined;
 use super::session::{Session, print_event};
 use crate::cli::{BackupAction, BackupArgs, ScheduleArgs};
 use crate::exit::Exit;
@@ -89,13 +91,13 @@ async fn schedule(session: &Session, args: ScheduleArgs) -> anyhow::Result<Strin
         "the cluster's scheduler is too old to keep omitted options, and for --thin; give --cron and --keep, or run `mesoform up`"
     );
     let (file, name) = (&args.backup_key, args.backup_key.display());
-    if file.symlink_metadata().is_err() {
+    let is_new_key = file.symlink_metadata().is_err();
+    if is_new_key {
         mesoform_files::hide_from_git(file)
             .and_then(|()| {
                 mesoform_files::write_durable(file, Key::generate().to_text().as_bytes(), 0o600)
             })
             .with_context(|| format!("cannot write {name}"))?;
-        session.warn(&format!("{name} is a new key; keep a copy away from this machine, since nothing else opens the backups"));
     }
     let recipient = read_key(file)?.recipient();
     let settings = BackupSettings {
@@ -105,7 +107,18 @@ async fn schedule(session: &Session, args: ScheduleArgs) -> anyhow::Result<Strin
         keep_seconds: args.keep,
         thin_seconds: args.thin,
     };
-    let status = session.change(ScheduleBackups.call().body(&settings)).await?;
+    let result = session.change(ScheduleBackups.call().body(&settings)).await;
+    // After any other error, the cluster may have taken the key.
+    let is_refused = result.as_ref().is_err_and(|error| {
+        error.is::<Declined>()
+            || error.downcast_ref::<ErrorResponse>().is_some_and(|it| it.status.is_client_error())
+    });
+    if is_new_key && is_refused {
+        _ = std::fs::remove_file(file);
+    } else if is_new_key {
+        session.warn(&format!("{name} is a new key; keep a copy away from this machine, since nothing else opens the backups"));
+    }
+    let status = result?;
     warn_of_omissions(session, &status);
     let times = describe_schedule(&status).map(|it| format!(" at {it}")).unwrap_or_default();
     Ok(format!(
@@ -184,7 +197,7 @@ async fn now(session: &Session) -> anyhow::Result<Exit> {
 fn warn_of_omissions(session: &Session, status: &BackupStatus) {
     status.warnings.iter().for_each(|it| session.warn(it));
     if !status.omitted_apps.is_empty() {
-        session.warn(&format!("the volumes of {} are in no backup; set the label MESOFORM_BACKUP or MESOFORM_BACKUP_COMMAND", status.omitted_apps.join(", ")));
+        session.warn(&format!("the volumes of {} are in no backup; set the label MESOFORM_BACKUP or MESOFORM_BACKUP_COMMAND (in a Compose service: `x-mesoform: {{labels: {{MESOFORM_BACKUP: stop}}}}`, or live, postgres or mysql)", status.omitted_apps.join(", ")));
     }
 }
 

@@ -30,7 +30,8 @@ pub async fn run(session: &Session, args: &VerifyArgs) -> anyhow::Result<Exit> {
     let source = &Source::of_cluster(session, args.location.as_deref(), &args.backup)
         .await?
         .context("add --backup-key FILE")?;
-    let running = session.client.ask(ShowBackups.call()).await?.running_since;
+    let status = session.client.ask(ShowBackups.call()).await?;
+    let running = status.running_since;
     let backup = source.catalog.0.iter().rfind(|it| Some(it.time) != running).context(
         "there is no finished backup up to that time; `mesoform backup list` shows them",
     )?;
@@ -81,6 +82,9 @@ pub async fn run(session: &Session, args: &VerifyArgs) -> anyhow::Result<Exit> {
             format!("{} of {}", volume.name(), volume.app),
             Err(anyhow!("the backup lacks it")),
         )?;
+    }
+    if args.app.is_none() {
+        super::warn_of_omissions(session, &status);
     }
     let record = RecordVerification.call().with("time", backup.time).body(&result);
     if (args.app.is_none() || result.failures > 0)
