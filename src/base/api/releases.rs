@@ -95,6 +95,8 @@ pub struct CommandRequest {
     pub volumes: bool,
     /// Do not pass the command to the image's entry point.
     pub no_entrypoint: bool,
+    /// Repeat the app's migration, in place of `args`.
+    pub migration: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

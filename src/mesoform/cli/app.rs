@@ -349,8 +349,11 @@ pub struct RunOnceArgs {
     /// Id of the app
     pub id: String,
     /// The program and its arguments
-    #[arg(value_name = "COMMAND", last = true, required_unless_present = "stop")]
+    #[arg(value_name = "COMMAND", last = true, required_unless_present_any = ["stop", "migration"])]
     pub command: Vec<String>,
+    /// Repeat the app's migration, as after the import of an older backup
+    #[arg(long, conflicts_with_all = ["command", "no_entrypoint", "stop"])]
+    pub migration: bool,
     /// Also mount the app's volumes, although its instances use them
     #[arg(long)]
     pub volumes: bool,

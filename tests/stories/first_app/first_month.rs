@@ -16,6 +16,7 @@ fn team_adds_a_job_and_changes_its_password_long() {
         drain_the_database(rig);
         change_the_password(rig);
         return_to_the_first_copy(rig);
+        suspend_the_database(rig);
         let copy = "sed 's|$COMPOSE_PROJECT_NAME|shop|' compose.yaml >copy.yaml && mesoform app deploy copy.yaml -p copy --check";
         shell(rig, copy)
             .expect_output("is also the password of /shop/db")
@@ -75,7 +76,10 @@ fn change_the_password(rig: &Rig) {
     rig.mesoform(&["app", "restart", "shop"]).expect_success();
     eventually("the app has the new password", TIMEOUT, || get().text() == "tea");
 
-    shell(rig, "mesoform volume import shop/db --backup-key backup.key").expect_success();
+    shell(rig, "mesoform volume import shop/db --backup-key backup.key")
+        .expect_success()
+        .expect_output("app run /shop/web --migration");
+    rig.mesoform(&["app", "run", "shop/web", "--migration"]).expect_success();
     eventually("the older dump has left the password alone", TIMEOUT, || get().text() == "tea");
 }
 
@@ -89,6 +93,19 @@ fn return_to_the_first_copy(rig: &Rig) {
     let first: Value = copies().into_iter().find(|it| it["history"]["origin"].is_null()).unwrap();
     rig.mesoform(&["volume", "use", first["instance"].as_str().unwrap()]).expect_success();
     assert_eq!(backup_time(), of_first_copy);
+}
+
+fn suspend_the_database(rig: &Rig) {
+    rig.mesoform(&["app", "scale", "shop/db", "2"])
+        .expect_refused()
+        .expect_output("MESOFORM_BACKUP");
+    rig.mesoform(&["app", "scale", "shop/db", "0"]).expect_success();
+    rig.mesoform(&["backup", "now"]).expect_success();
+    shell(rig, "mesoform volume import shop/db --backup-key backup.key")
+        .expect_output("takes the last dump");
+    eventually("the cause is named", TIMEOUT, || {
+        rig.mesoform(&["status"]).has_output("it depends on /shop/db")
+    });
 }
 
 #[test]

@@ -39,6 +39,7 @@ pub async fn run(session: &Session, args: &RunOnceArgs) -> anyhow::Result<Exit> 
         args: args.command.clone(),
         volumes: args.volumes,
         no_entrypoint: args.no_entrypoint,
+        migration: args.migration,
     };
     let started = session.change(StartCommand.at(&[&app]).body(&request)).await?;
     if !started.omitted_volumes.is_empty() {

@@ -7,9 +7,12 @@ use crate::cli::{ChangeOptions, WaitOptions};
 use crate::commands::session::Session;
 use crate::exit::Exit;
 use mesoform_api::Route as _;
-use mesoform_api::apps::AppState;
-use mesoform_api::routes::{ChangeApp, PauseScaling, PromoteCanary, RestartApp};
+use mesoform_api::apps::{AppState, AppStatus, ProblemKind};
+use mesoform_api::routes::{
+    ChangeApp, ListCommands, ListSecrets, PauseScaling, PromoteCanary, RestartApp,
+};
 use mesoform_api::scaling::Pause;
+use mesoform_cluster::RunError;
 use mesoform_compose::labels_for_old_proxy;
 use serde_json::{Value, json};
 
@@ -55,9 +58,41 @@ pub async fn run(
 
 pub async fn restart(session: &Session, id: &str, options: &ChangeOptions) -> anyhow::Result<Exit> {
     let app = find_app(&session.client, id).await?;
+    check_restart(session, &app, options).await?;
     let started = session.change(RestartApp.at(&[&app.id]).with("force", options.force)).await?;
     let goal = Goal::running(&app.id, &started.version);
     wait::finish(session, Some(&started.deployment_id), &[goal], options.wait).await
+}
+
+async fn check_restart(
+    session: &Session,
+    app: &AppStatus,
+    options: &ChangeOptions,
+) -> anyhow::Result<()> {
+    let (client, id) = (&session.client, &app.id);
+    if app.state == AppState::Finished {
+        let runs = client.ask(ListCommands.at(&[id])).await;
+        if runs.is_ok_and(|it| it.commands.iter().any(|it| it.is_migration)) {
+            session.warn(&format!(
+                "a restart repeats no migration; {} does",
+                session.command(&format!("run {id} --migration"))
+            ));
+        }
+    }
+    if app.problem.as_ref().is_some_and(|it| it.kind == ProblemKind::Secret)
+        && !options.force
+        && !options.wait.no_wait
+    {
+        let secrets = client.ask(ListSecrets.call()).await?.secrets;
+        if let Some(secret) = secrets.iter().find(|it| it.problem.is_some() && it.apps.contains(id))
+        {
+            anyhow::bail!(RunError::Failed(format!(
+                "{id} could not start without the secret {}, so it was not restarted; set that first, or add --force",
+                secret.name
+            )));
+        }
+    }
+    Ok(())
 }
 
 /// A proxy that has run since version 0.4 would keep the address of the instance that a restart of `backend` ends.

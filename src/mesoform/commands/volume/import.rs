@@ -8,8 +8,9 @@ use crate::commands::session::Session;
 use anyhow::{Context as _, bail, ensure};
 use futures::future::BoxFuture;
 use mesoform_api::backups::SavedVolume;
+use mesoform_api::labels::PRE_DEPLOY;
 use mesoform_api::risks::{OpenRisks, Risk, RiskKind};
-use mesoform_api::routes::{ImportVolumes, Release};
+use mesoform_api::routes::{ImportVolumes, ListCommands, Release};
 use mesoform_api::volumes::{Volume, lineage};
 use mesoform_api::{Call, Route, Timestamp};
 use mesoform_backups::file_of;
@@ -28,6 +29,7 @@ pub async fn run(session: &Session, args: ImportArgs) -> anyhow::Result<()> {
         args.volume.path.as_deref(),
         Source::of_cluster(session, args.source.as_deref(), &args.backup).await?,
     );
+    let mut saved_at = None;
     let (origin, parts) = match &backups {
         Some(source) => {
             let mut saved = choose_backup(source, &first, args.from.as_deref())?;
@@ -50,6 +52,7 @@ pub async fn run(session: &Session, args: ImportArgs) -> anyhow::Result<()> {
                 session.say(&line, "step", serde_json::json!({ "message": line }))?;
             }
             show_choice(session, source, &saved, args.backup.at.is_some()).await?;
+            saved_at = Some(*time);
             (format!("the backup of {time}"), parts_of(source, &saved))
         }
         None => {
@@ -70,7 +73,32 @@ pub async fn run(session: &Session, args: ImportArgs) -> anyhow::Result<()> {
         .at(&[&first.instance])
         .with_each("to", args.to.as_deref())
         .with("origin", origin);
-    send(session, call.with("mounted", backups.is_none()), parts).await
+    send(session, call.with("mounted", backups.is_none()), parts).await?;
+    if let Some(time) = saved_at {
+        _ = name_later_migrations(session, &first.app, time).await;
+    }
+    Ok(())
+}
+
+/// Does not repeat them, since the import may be meant to undo one.
+async fn name_later_migrations(
+    session: &Session,
+    app: &str,
+    saved_at: Timestamp,
+) -> anyhow::Result<()> {
+    let group = app.rsplit_once('/').map_or("", |(group, _)| group);
+    let found: serde_json::Value =
+        session.client.get(&format!("/v2/apps?label={PRE_DEPLOY}")).await?;
+    let ids = found["apps"].as_array().into_iter().flatten().filter_map(|it| it["id"].as_str());
+    for id in ids.filter(|id| id.rsplit_once('/').is_some_and(|(parent, _)| parent == group)) {
+        let runs = session.client.ask(ListCommands.at(&[id])).await?.commands;
+        if runs.iter().any(|it| it.is_migration && it.ended_at > Some(saved_at)) {
+            let [repeat, undo] = [format!("run {id} --migration"), format!("rollback {id}")]
+                .map(|it| session.command(&it));
+            session.warn(&format!("the migration of {id} has run since this backup, so the app may fail with this data; {repeat} repeats it, and {undo} returns to earlier code"));
+        }
+    }
+    Ok(())
 }
 
 /// Prints the age and the size of each copy, beside those of its predecessors.
@@ -101,6 +129,14 @@ async fn show_choice(
         );
         let line = format!("{name}: {}{others}", describe((time, chosen)));
         session.say(&line, "step", serde_json::json!({ "message": line }))?;
+        let has_dump = |(other, it): &(Timestamp, &SavedVolume)| {
+            *other < time
+                && it.app == chosen.app
+                && chosen.container_path.as_ref().is_some_and(|path| it.covers.contains(path))
+        };
+        if let Some((dumped_at, _)) = source.catalog.copies().rfind(has_dump) {
+            session.warn(&format!("this backup has files and no dump, as when the database was stopped. They have its passwords of that time, and any damage; --at {dumped_at} takes the last dump"));
+        }
         if let Some(large) =
             earlier().find(|(_, it)| Some(it.bytes) == chosen.shrunk_from && !has_time)
         {

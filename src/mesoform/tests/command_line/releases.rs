@@ -147,6 +147,7 @@ fn a_mistyped_secret_is_named_and_can_be_undone() {
     cluster.call("app restart shop").expect_code(0);
 
     cluster.call("secret remove password --force").expect_code(0);
+    cluster.call("app restart shop").expect_code(HOST_FAILED).expect_text("it was not restarted");
     cluster.call("secret rollback password").expect_code(REFUSED);
 }
 

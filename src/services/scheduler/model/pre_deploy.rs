@@ -66,14 +66,17 @@ impl AppDefinition {
     }
 
     pub fn pre_deploy_run(&self, id: AppId) -> Self {
+        self.migration_run(id, APP_LABEL, self.migrates_volumes())
+    }
+
+    fn migration_run(&self, id: AppId, app_label: &str, has_volumes: bool) -> Self {
         let (cmd, args) = match self.pre_deploy_command().map(|line| (line, exec_form(line))) {
             Some((_, Some(args))) if !args.is_empty() => (None, args),
             Some((line, None)) => (Some(line.to_owned()), Vec::new()),
             _ => (self.cmd.clone(), self.args.clone()),
         };
-        let mut run =
-            Self { cmd, args, ..self.command_run(id, APP_LABEL, self.migrates_volumes()) };
-        if !self.migrates_volumes() {
+        let mut run = Self { cmd, args, ..self.command_run(id, app_label, has_volumes) };
+        if !has_volumes {
             self.leave_out_own_fills(&mut run);
         }
         run
@@ -96,6 +99,9 @@ impl AppDefinition {
 
     /// The run of a user's command; `None` if an argument has a zero character.
     pub fn single_run(&self, id: AppId, request: &CommandRequest) -> Option<Self> {
+        if request.migration {
+            return Some(self.migration_run(id, SINGLE_RUN_LABEL, request.volumes));
+        }
         let line = shlex::try_join(request.args.iter().map(String::as_str)).ok()?;
         let mut run = self.command_run(id, SINGLE_RUN_LABEL, request.volumes);
         match self.uses_entry_point() && !request.no_entrypoint {

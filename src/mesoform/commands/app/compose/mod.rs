@@ -292,9 +292,9 @@ fn explain_what_stays(
         let id = &app.id;
         if surroundings.apps.contains_key(id) {
             let line = format!(
-                "{}: runs again only if it or a dependency has changed, or after {}",
+                "{}: runs again only if it or a dependency has changed, or with {}",
                 app.service,
-                session.command(&format!("remove {id}"))
+                session.command(&format!("run {id} --migration"))
             );
             session.say(&line, "once", json!({ "service": app.service }))?;
         }

@@ -33,7 +33,9 @@ impl Core {
             self.latest_version.millis().unsigned_abs() * 10_000,
         );
         let bytes: usize = request.args.iter().map(|it| it.len() + 1).sum();
-        let run = app.single_run(run, request).filter(|_| (2..=MAX_COMMAND_BYTES).contains(&bytes));
+        let run = app
+            .single_run(run, request)
+            .filter(|_| request.migration || (2..=MAX_COMMAND_BYTES).contains(&bytes));
         let run = run.ok_or_else(|| invalid("/args", "must be a command of at most 64 KiB"))?;
         let paths = |app: &AppDefinition| {
             BTreeSet::from_iter(
