@@ -33,7 +33,7 @@ impl ErrorResponse {
                 "the hosts of the cluster {name} run a version of mesoform that lacks this \
                  command; `mesoform up` upgrades them"
             ),
-            (_, Some(message)) => message.to_owned(),
+            (_, Some(message)) => format!("{message}{}", details(&body)),
             (_, None) => format!("{name} answers with status {status}"),
         };
         Self { status, message, body }
@@ -42,4 +42,15 @@ impl ErrorResponse {
     pub fn is_unknown_route(&self) -> bool {
         self.status == StatusCode::NOT_FOUND && self.body["message"] == UNKNOWN_ROUTE
     }
+}
+
+/// The causes in Marathon's answer "Object is not valid".
+fn details(body: &Value) -> String {
+    let mut text = String::new();
+    for detail in body["details"].as_array().into_iter().flatten() {
+        let path = detail["path"].as_str().unwrap_or_default();
+        let errors = detail["errors"].as_array().into_iter().flatten().filter_map(Value::as_str);
+        text.extend(errors.map(|error| format!("; {path}: {error}")));
+    }
+    text
 }

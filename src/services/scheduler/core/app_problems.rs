@@ -122,7 +122,11 @@ impl Check<'_> {
             canary_percent: deployment.and_then(|(deployment, _)| {
                 deployment.progress.canary_percent().filter(|_| self.canary.is_some())
             }),
-            remedy: self.view.volume_remedy(self.app, kind).or_else(|| self.remedy_for_ends(kind)),
+            remedy: self
+                .view
+                .volume_remedy(self.app, kind)
+                .or_else(|| self.remedy_for_ends(kind))
+                .or_else(|| self.stopped_dependency(kind)),
         })
     }
 
@@ -190,6 +194,20 @@ impl Check<'_> {
                 false => "",
             };
             Some(format!("the health check has not passed on {}: {cause}{hint}", instance.host))
+        })
+    }
+
+    fn stopped_dependency(&self, kind: Kind) -> Option<String> {
+        let state = &self.view.state;
+        let mut needed = self.app.dependencies.iter().filter_map(|id| state.apps.get(id));
+        let stopped = needed.find(|it| {
+            let is_done = state.ended_instances(it) > 0
+                || it.instances == 0 && it.pre_deploy_command().is_some();
+            !is_done && !state.instances_of(&it.id).any(|it| it.is_running() && !it.is_stopped())
+        })?;
+        let id = &stopped.id;
+        matches!(kind, Kind::Crashing | Kind::Unhealthy).then(|| {
+            format!("it depends on {id}, which does not run; `mesoform app show {id}` says why")
         })
     }
 

@@ -75,6 +75,12 @@ impl Core {
         }
         self.latest_version = self.latest_version.max(version);
         for PlannedChange { app, definition, .. } in draft.apps {
+            // A suspended app may have been repaired.
+            if self.state.apps.get(&app).is_some_and(|it| {
+                it.instances == 0 && it.scaling().is_none() && !it.runs_on_every_agent()
+            }) {
+                self.failure_streaks.remove(&app);
+            }
             match definition {
                 Some(definition) => self.store_app(definition, output),
                 None => self.remove_app(&app, now, output),
