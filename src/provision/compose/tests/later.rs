@@ -75,6 +75,20 @@ fn the_own_files_of_a_colleague_are_risks() {
 }
 
 #[test]
+fn a_password_that_the_balancers_cannot_see_is_a_risk() {
+    let keys = "ports: [80], labels: [HAPROXY_0_AUTH=a:b:c], x-mesoform: {host: example.com}";
+    assert_eq!(risks(&checkout(keys, "").translate(&Surroundings::default())), ["disable-privacy"]);
+}
+
+#[test]
+fn a_service_can_ask_to_stop_before_its_replacement_starts() {
+    let outcome = checkout("deploy: {update_config: {order: stop-first}}", "")
+        .translate(&Surroundings::default());
+    assert_eq!(outcome.app("web")["upgradeStrategy"]["maximumOverCapacity"], 0);
+    assert_eq!(outcome.warnings, [""; 0]);
+}
+
+#[test]
 fn a_host_name_moves_to_a_new_service_in_two_steps() {
     let named = "{image: a, ports: [80], x-mesoform: {host: example.com}}";
     let first =

@@ -434,6 +434,7 @@ fn service<'a>(
 }
 
 fn finish(mut draft: Draft) -> App {
+    placement::order_of_updates(&mut draft);
     if draft.runs_once {
         // It has no instance, and its own command runs before the services that depend on it.
         draft.label(PRE_DEPLOY.name, "[]");

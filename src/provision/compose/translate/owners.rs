@@ -255,11 +255,7 @@ fn follow(draft: &mut Draft, owners: &BTreeSet<String>, holder: &mut Draft) {
     }
     // Two versions of a program must not write at once.
     if draft.data.iter().any(|data| !data.is_read_only) {
-        let capacity = if draft.instances > Some(1) { 0.5 } else { 0.0 };
-        draft.set(
-            "upgradeStrategy",
-            json!({ "minimumHealthCapacity": capacity, "maximumOverCapacity": 0 }),
-        );
+        super::placement::stop_first(draft);
         draft.set("unreachableStrategy", json!("disabled"));
     }
 }

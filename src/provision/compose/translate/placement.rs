@@ -45,10 +45,36 @@ pub fn read<'a>(draft: &mut Draft<'a>, fields: &mut Fields<'a>, deploy: &mut Fie
         }
     }
     deploy.ignore("labels", "has no effect");
-    deploy.ignore(
-        "update_config rollback_config",
-        "has no effect: new instances start before old ones stop, unless they keep data",
+    let mut update = deploy.inner("update_config");
+    // It depends on the service's data, which is known later.
+    update.skip("order");
+    update.ignore("parallelism delay failure_action monitor max_failure_ratio", "has no effect");
+    deploy.ignore("rollback_config", "has no effect");
+}
+
+/// Lets an old instance end before its replacement starts.
+pub fn stop_first(draft: &mut Draft) {
+    let capacity = if draft.instances > Some(1) { 0.5 } else { 0.0 };
+    draft.set(
+        "upgradeStrategy",
+        json!({ "minimumHealthCapacity": capacity, "maximumOverCapacity": 0 }),
     );
+}
+
+pub fn order_of_updates(draft: &mut Draft) {
+    let Some(node) = draft.node.get("deploy").and_then(|it| it.get("update_config")?.get("order"))
+    else {
+        return;
+    };
+    let (remarks, writes_data) =
+        (draft.context.remarks, draft.data.iter().any(|it| !it.is_read_only));
+    match (node.as_text(), writes_data) {
+        (Some("stop-first"), false) if draft.instances.is_some() && !draft.runs_once => {
+            stop_first(draft)
+        }
+        (Some("stop-first"), true) | (Some("start-first"), false) => {}
+        _ => remarks.warn(&node.at, "has no effect for this service"),
+    }
 }
 
 fn resources<'a>(draft: &mut Draft<'a>, fields: &mut Fields<'a>, mut resources: Fields<'a>) {

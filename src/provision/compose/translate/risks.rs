@@ -4,6 +4,7 @@ use super::draft::{Draft, items, source_at};
 use super::{Context, Translation};
 use crate::node::Node;
 use crate::remarks::{FROM_FILE, Found, VariableUse};
+use mesoform_api::labels::EXPOSE;
 use mesoform_api::risks::{Risk, RiskKind};
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -36,6 +37,7 @@ pub fn find(
     }
     result.risks.extend(missing_files(context));
     result.risks.extend(new_override(context));
+    result.risks.extend(drafts.iter().filter_map(|draft| misplaced_protection(draft)));
     // The services that are left out keep their values.
     if drafts.len() == all.len() {
         result.record.merged_files.clear();
@@ -73,6 +75,22 @@ fn missing_files(Context { project, surroundings, .. }: Context) -> Option<Risk>
     );
     let missing = Vec::from_iter(missing).join(", ");
     (!missing.is_empty()).then(|| Risk::new(RiskKind::MissingFile, format!("the project would lack the settings in {missing}, which its last deployment or COMPOSE_FILE names"), "Name all its files after `app deploy`"))
+}
+
+/// The load balancers do not see the labels of a container.
+fn misplaced_protection(draft: &Draft) -> Option<Risk> {
+    let is_public = draft.definition()["labels"][EXPOSE.name] == "true";
+    let labels = draft.node.get("labels").filter(|_| is_public)?.entries(draft.context.remarks);
+    let (name, _) = labels.into_iter().find(|(name, _)| {
+        name.starts_with("HAPROXY_")
+            && (name.ends_with("_AUTH") || name.ends_with("_ACL"))
+            && !draft.own_labels.contains_key(*name)
+    })?;
+    Some(Risk::new(
+        RiskKind::DisablePrivacy,
+        format!("{} would be public without the protection of {name}", draft.name),
+        "Move it into the `labels` of `x-mesoform`",
+    ))
 }
 
 /// Such a file usually has the settings for a developer's own machine.

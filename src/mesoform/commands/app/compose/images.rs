@@ -23,6 +23,16 @@ const CONCURRENT_PULLS: usize = 4;
 /// Above the agent's own limit.
 const PULL_TIMEOUT: Duration = Duration::from_secs(3700);
 
+/// Whether one of the `deployed` apps has this tag, outside the project that needs `image`.
+fn is_used_elsewhere(tag: &Tag, image: &Image, deployed: &Value) -> bool {
+    let group_of = |id: &str| id.rsplit_once('/').map(|(group, _)| group.to_owned());
+    let project = image.apps.first().and_then(|id| group_of(id));
+    deployed["apps"].as_array().into_iter().flatten().any(|app| {
+        let used = app["container"]["docker"]["image"].as_str().and_then(Tag::of_pinned);
+        used.as_ref() == Some(tag) && app["id"].as_str().and_then(group_of) != project
+    })
+}
+
 /// The agents that run containers.
 pub struct Engines<'a> {
     session: &'a Session,
@@ -94,12 +104,17 @@ impl<'a> Engines<'a> {
             }
         }
         let stored = session.client.ask(ListImages.call()).await?.images;
+        let deployed: Value = match plan.safeguards && images.len() > local.len() {
+            true => session.client.get("/v2/apps").await?,
+            false => Value::Null,
+        };
         let ask = async |(name, image): (&String, &Image)| {
             let own = Tag::meant_by(name)
                 .and_then(|tag| Some((stored.iter().find(|it| it.name == tag.to_string())?, tag)));
             // Another project may have moved the tag.
             let wants_latest = args.pull || matches!(image.pull, PullPolicy::AfterSeconds(_));
-            let follows_tag = wants_latest || !plan.safeguards;
+            let follows_tag = wants_latest
+                || own.as_ref().is_none_or(|(_, tag)| !is_used_elsewhere(tag, image, &deployed));
             let warn = || {
                 session.warn(&format!("the cluster stores another {name}; this project keeps its own until you add --pull"))
             };
