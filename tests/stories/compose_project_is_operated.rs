@@ -139,6 +139,10 @@ fn project_keeps_its_image_its_data_and_its_backups_long() {
     push(1);
     fs::write(rig.dir().join("key"), "sesame").unwrap();
     run("secret set key --file key");
+    // A restore sets the values of a backup in this way.
+    cluster
+        .call_api("PUT", "/mesoform/secrets/blank", Some(r#"{"value": "\n"}"#))
+        .expect_status(200);
     deploy(rig, cluster, &file, &[]).expect_success().expect_output("stays on one host for rows");
     exec(cluster, "shop/my_api", "echo row >/rows/all; echo written >/proc/1/fd/1")
         .expect_success();

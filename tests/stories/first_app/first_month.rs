@@ -12,6 +12,8 @@ fn team_adds_a_job_and_changes_its_password_long() {
     follow_guide("first_month", |rig, _| {
         // The guide's import has restarted the database.
         eventually("all checks pass again", TIMEOUT, || rig.mesoform(&["status"]).success());
+        let mistyped = r"sed '/MESOFORM_PRE_DEPLOY/a\        HAPROXY_0_AUTH: a:b:$salt' compose.yaml >auth.yaml && mesoform app deploy auth.yaml";
+        shell(rig, mistyped).expect_refused().expect_output("close-ports");
         release_with_a_job(rig);
         drain_the_database(rig);
         change_the_password(rig);

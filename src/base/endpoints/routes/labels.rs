@@ -81,7 +81,7 @@ impl<'a> Labels<'a> {
 
     fn hide_app(&mut self, reason: &str) {
         self.must_hide_app = true;
-        self.warnings.push(format!("the app is not exposed: {reason}"));
+        self.warnings.push(format!("{}{reason}", mesoform_api::deploy::NOT_EXPOSED));
     }
 
     /// Marks the labels of a port as read, if the port is not meant for these balancers.

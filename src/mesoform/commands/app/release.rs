@@ -274,7 +274,7 @@ impl<'a> Release<'a> {
             ))?,
         }
         Ok(OpenRisks {
-            risks: [&self.risks[..], &plan.risks].concat(),
+            risks: [&self.risks[..], &plan.risks, &plan::risks_of_hiding(plan)].concat(),
             safeguards: plan.safeguards,
         })
     }

@@ -67,6 +67,12 @@ impl Core {
         let copies = self.state.with_reservation_of(id).filter(|it| it.has_usable_volumes());
         if !app.is_app() {
             refuse("it is a pod; use `mesoform app exec`")
+        } else if request.migration && app.pre_deploy_command().is_none() {
+            refuse("it has no migration to repeat")
+        } else if request.migration && self.state.commands_of(id).any(|it| it.is_open()) {
+            refuse("another one has not ended, and may be the same migration")
+        } else if request.migration && app.migrates_volumes() && !request.volumes {
+            refuse("its migration needs its volumes; scale it to 0, and add --volumes")
         } else if self.state.commands_of(id).filter(|it| it.is_open()).count() >= MAX_OPEN_PER_APP {
             refuse(&format!(
                 "{MAX_OPEN_PER_APP} have not ended; `mesoform app show {id}` lists them"

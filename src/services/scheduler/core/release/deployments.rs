@@ -2,7 +2,7 @@ use super::admit::Plan;
 use super::step::{self, Step};
 use crate::core::changes::{Draft, PlannedChange};
 use crate::core::{CommandResult, Core, Event, Now, Output, Refusal};
-use crate::model::{AppId, Deployment, Group, GroupId, Release, Timestamp};
+use crate::model::{AppId, Deployment, Group, GroupId, Release, ScalingPolicy, Timestamp};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -77,7 +77,9 @@ impl Core {
         for PlannedChange { app, definition, .. } in draft.apps {
             // A suspended app may have been repaired.
             if self.state.apps.get(&app).is_some_and(|it| {
-                it.instances == 0 && it.scaling().is_none() && !it.runs_on_every_agent()
+                it.instances == 0
+                    && ScalingPolicy::of(it).metric().is_none()
+                    && !it.runs_on_every_agent()
             }) {
                 self.failure_streaks.remove(&app);
             }

@@ -94,6 +94,17 @@ fn a_crash_loop_is_a_problem_even_while_a_task_runs() {
 }
 
 #[test]
+fn a_suspension_ends_a_crash_loop() {
+    let mut simulation = Simulation::with_agents(1);
+    simulation.create_app("/web", 1).send_offers().run_all_tasks();
+    (0..3).for_each(|_| crash(&mut simulation));
+    for instances in [0, 1] {
+        simulation.force_put("/web", json!({ "instances": instances })).unwrap();
+    }
+    assert_eq!(problems(&simulation), "");
+}
+
+#[test]
 fn rare_failures_and_those_of_an_older_configuration_are_no_crash_loop() {
     let mut simulation = Simulation::with_agents(1);
     simulation.create_app("/web", 1).send_offers().run_all_tasks();
