@@ -59,6 +59,13 @@ impl Catalog {
                 .filter_map(|key| self.copies().rfind(|(_, it)| it.key() == key)),
         );
         found.sort_by_key(|(_, it)| it.container_path.is_none());
+        // A database that was stopped after its dump had failed is saved as files. These may be the cause of that failure.
+        if let Some(&(dumped_at, dump)) = found.last() {
+            found.retain(|(time, it)| {
+                *time <= dumped_at
+                    || it.container_path.as_ref().is_none_or(|path| !dump.covers.contains(path))
+            });
+        }
         found
     }
 

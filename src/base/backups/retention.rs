@@ -69,6 +69,16 @@ impl Catalog {
 mod tests {
     use super::*;
 
+    #[test]
+    fn the_last_good_dump_is_not_mixed_with_the_files_of_a_failed_one() {
+        let mut catalog = catalog(&[5, 0]);
+        catalog.0[0].volumes[0].covers.push("rows".into());
+        catalog.0[1]
+            .volumes
+            .push(SavedVolume { container_path: Some("rows".into()), ..SavedVolume::default() });
+        assert_eq!(catalog.last_of(""), [(catalog.0[0].time, &catalog.0[0].volumes[0])]);
+    }
+
     /// One backup every twelve hours, with a volume of this many MiB. For 0, it has failed.
     fn catalog(sizes: &[u64]) -> Catalog {
         let mut catalog = Catalog::default();
