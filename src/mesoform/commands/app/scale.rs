@@ -7,7 +7,7 @@ use crate::cli::{ChangeOptions, WaitOptions};
 use crate::commands::session::Session;
 use crate::exit::Exit;
 use mesoform_api::Route as _;
-use mesoform_api::apps::{AppState, AppStatus, ProblemKind};
+use mesoform_api::apps::{AppState, AppStatus};
 use mesoform_api::routes::{
     ChangeApp, ListCommands, ListSecrets, PauseScaling, PromoteCanary, RestartApp,
 };
@@ -79,11 +79,9 @@ async fn check_restart(
             ));
         }
     }
-    if app.problem.as_ref().is_some_and(|it| it.kind == ProblemKind::Secret)
-        && !options.force
-        && !options.wait.no_wait
-    {
-        let secrets = client.ask(ListSecrets.call()).await?.secrets;
+    if app.running > 0 && !options.force && !options.wait.no_wait {
+        // Not every token and version can list them.
+        let secrets = client.ask(ListSecrets.call()).await.map(|it| it.secrets).unwrap_or_default();
         if let Some(secret) = secrets.iter().find(|it| it.problem.is_some() && it.apps.contains(id))
         {
             anyhow::bail!(RunError::Failed(format!(

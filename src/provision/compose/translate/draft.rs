@@ -33,7 +33,7 @@ pub struct Draft<'a> {
     pub volume_owners: BTreeSet<String>,
     /// The user's labels, which replace ours.
     pub own_labels: BTreeMap<&'a str, &'a str>,
-    labels: BTreeMap<String, String>,
+    pub labels: BTreeMap<String, String>,
     fields: Value,
 }
 

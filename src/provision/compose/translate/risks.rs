@@ -79,7 +79,7 @@ fn missing_files(Context { project, surroundings, .. }: Context) -> Option<Risk>
 
 /// The load balancers do not see the labels of a container.
 fn misplaced_protection(draft: &Draft) -> Option<Risk> {
-    let is_public = draft.definition()["labels"][EXPOSE.name] == "true";
+    let is_public = draft.labels.get(EXPOSE.name).is_some_and(|it| it == "true");
     let labels = draft.node.get("labels").filter(|_| is_public)?.entries(draft.context.remarks);
     let (name, _) = labels.into_iter().find(|(name, _)| {
         name.starts_with("HAPROXY_")
