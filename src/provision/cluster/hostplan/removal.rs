@@ -9,10 +9,14 @@ pub fn removal_plan(spec: &ClusterSpec, host: &HostSpec, keep_data: bool) -> Pla
     // The first-boot units are removed first: the services wait for them, and the fetch unit would
     // download the binary again.
     let mut steps = super::layout::remove_first_boot_units();
-    let services = Service::ALL.iter().rev();
-    steps.extend(services.map(|service| Step::UnitAbsent { name: service.unit() }));
-    // Tasks outlive their agent. If the removal of the overlay stopped them, they would seem to have ended by themselves.
-    steps.push(Step::UnitAbsent { name: "mesoform-tasks.slice".into() });
+    for service in Service::ALL.into_iter().rev().filter(|it| *it != Service::Overlay) {
+        steps.push(Step::UnitAbsent { name: service.unit() });
+        if service == Service::Agent {
+            // Tasks outlive their agent. If the removal of the overlay stopped them, they would seem to have ended by themselves.
+            steps.push(Step::UnitAbsent { name: "mesoform-tasks.slice".into() });
+            steps.push(Step::UnitAbsent { name: Service::Overlay.unit() });
+        }
+    }
     for service in Service::ALL {
         steps.extend(super::services::further_removal(&paths, service));
     }
