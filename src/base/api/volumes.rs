@@ -55,7 +55,7 @@ pub struct CopyHistory {
 /// A volume without data. It keeps a service of Compose on the host whose address its clients know.
 pub const ANCHOR: &str = "open-ports";
 pub const ANCHOR_MIB: u64 = 1;
-/// The name of the app that has the volumes which services of a Compose project share.
+/// The shared volumes of a Compose project belong to an app with this name.
 pub const HOLDER: &str = "shared-volumes";
 
 impl Volume {

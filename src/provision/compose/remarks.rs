@@ -17,7 +17,7 @@ pub struct Remark {
     pub message: String,
 }
 
-/// Precedes the name of a variable that an `env_file` sets.
+/// In a project's record, this prefix marks the variables that came from an `env_file`.
 pub const FROM_FILE: &str = "env_file ";
 
 /// A place that needs a variable, or an optional `env_file`.

@@ -71,7 +71,8 @@ impl Operation {
         Ok(())
     }
 
-    /// Fetches the images of all users of the volumes while these still run. If that fails, the launch tries again, with the app's own login.
+    /// Fetches the images of all apps that mount the volumes, before these apps stop.
+    /// If that fails, the launch tries again, with the app's own login.
     pub(super) async fn pull_images(&self, old: &Instance, new: &Instance) -> io::Result<()> {
         let (view, began) = (self.steps.handle.view(), Instant::now());
         if old.host == new.host {
