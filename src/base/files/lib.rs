@@ -107,17 +107,42 @@ pub fn hide_if_in_checkout(file: &Path) -> io::Result<()> {
     if is_in_checkout { hide_from_git(file) } else { Ok(()) }
 }
 
-/// Whether the file is exactly as `mesoform backup schedule` writes a new key. Keys of `age-keygen` begin with a date.
+/// Whether this is a key of age that `mesoform backup schedule` has made, or that has the name from the manual. Other keys
+/// may belong to an app; those of `age-keygen` begin with a date.
 pub fn is_backup_key(path: &Path) -> bool {
-    const LENGTH: u64 = 152;
-    path.metadata().is_ok_and(|it| it.is_file() && it.len() == LENGTH)
-        && std::fs::read_to_string(path)
-            .is_ok_and(|it| it.starts_with("# public key: age1") && it.contains("AGE-SECRET-KEY-"))
+    const MAX_LENGTH: u64 = 1024;
+    if !path.metadata().is_ok_and(|it| it.is_file() && it.len() <= MAX_LENGTH) {
+        return false;
+    }
+    // This also drops a BOM, and the zeros of UTF-16.
+    let bytes = std::fs::read(path).unwrap_or_default();
+    let text: String = bytes.into_iter().filter(u8::is_ascii_graphic).map(char::from).collect();
+    let has_usual_name = path.file_name().is_some_and(|it| it.eq_ignore_ascii_case("backup.key"));
+    text.contains("AGE-SECRET-KEY-1") && (has_usual_name || text.starts_with("#publickey:age1"))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn backup_key_is_recognised_as_people_save_it() {
+        let dir = tempfile::tempdir().unwrap();
+        let is_key = |name: &str, content: &[u8]| {
+            std::fs::write(dir.path().join(name), content).unwrap();
+            is_backup_key(&dir.path().join(name))
+        };
+        let own = "# public key: age1abc\nAGE-SECRET-KEY-1ABC\n";
+        let from_windows = format!("\u{feff}\r\n{}", own.replace('\n', "\r\n"));
+        let utf16 = Vec::from_iter(from_windows.encode_utf16().flat_map(u16::to_le_bytes));
+        for content in [own.as_bytes(), from_windows.as_bytes(), &utf16] {
+            assert!(is_key("copy.txt", content));
+        }
+        let generated = format!("# created: 2027-01-02T10:00:00Z\n{own}");
+        assert!(is_key("backup.key", generated.as_bytes()));
+        assert!(!is_key("key-of-the-app.txt", generated.as_bytes()));
+        assert!(!is_key("backup.key", b"# public key: age1abc\n"));
+    }
 
     #[test]
     fn file_is_replaced_with_its_mode() {
