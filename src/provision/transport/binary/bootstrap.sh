@@ -39,10 +39,12 @@ read_gzip() { head -c "$1" | gzip -dc; }
 # head copies small blocks, so that an upload takes a quarter longer. Not every dd has these options.
 read_blocks() { dd bs=65536 count="$1" iflag=count_bytes,fullblock status=none; }
 read_plain() { if [ "$(echo ab | read_blocks 1 2>/dev/null)" = a ]; then read_blocks "$1"; else head -c "$1"; fi; }
+# Prints its input after the file is flushed, or else the error. So the disk works while the hash is computed.
+after_flush() { if output=$(sync "$tmp" 2>&1); then cat; else printf "%s" "$output"; return 1; fi; }
 receive() {
 prepare_folder
 output=$({ "read_$1" "$2" >"$tmp"; } 2>&1) || fail_because "$output"
-got=$(sha256_of "$tmp")
+got=$(sha256_of "$tmp" | after_flush) || fail_because "$got"
 [ "$got" = "$sum" ] || fail hash "$got"
 install_binary
 }

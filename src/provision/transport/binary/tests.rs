@@ -154,6 +154,26 @@ async fn uncompressed_upload_is_verified_after_a_sample() {
     }
 }
 
+#[tokio::test]
+async fn error_of_the_first_flush_fails_the_upload() {
+    let (host, content) = (TempDir::new().unwrap(), "#!/bin/sh\necho called\n");
+    std::fs::write(host.path().join("binary"), content).unwrap();
+    let artifact = Artifact::load(&host.path().join("binary")).await.unwrap();
+    let connection = Connection::open(&Target::local("here"), &Default::default()).await.unwrap();
+    // Like the kernel, it reports the error only once.
+    let sync = host.path().join("sync");
+    let fails_once = "#!/bin/sh\nrm \"$0\"\necho Input/output error >&2\nexit 1\n";
+    std::fs::write(&sync, fails_once).unwrap();
+    std::fs::set_permissions(&sync, Permissions::from_mode(0o755)).unwrap();
+    let folder = host.path().to_str().unwrap();
+    let script = UploadContext::new(&connection, &artifact, folder).bootstrap(OnMissing::Wait, "");
+    let command = format!("PATH={folder}:$PATH; {script}");
+    let input = format!("plain {}\n{content}", content.len());
+    let output = connection.exec(&command, input.as_bytes()).await.unwrap().text();
+    assert!(output.trim_end().ends_with("error place Input/output error"), "{output}");
+    assert_eq!(host.path().join(artifact.version()).read_dir().unwrap().count(), 0);
+}
+
 /// The fake wget prints its help like busybox, with tabs before the options.
 #[test]
 fn busybox_wget_is_called_with_a_timeout() {
