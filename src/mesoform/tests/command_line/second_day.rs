@@ -73,6 +73,29 @@ fn lines_of_all_instances_and_streams_are_in_the_order_of_time() {
 }
 
 #[test]
+fn the_instance_runs_again_while_the_reader_of_its_export_stalls() {
+    let cluster = Cluster::start();
+    cluster.deploy_text(&STORE.replace("size: 8", "size: 200")).expect_code(0);
+    cluster.expect_starts(1, 1);
+    // More than all buffers on the way can hold.
+    cluster
+        .folder
+        .call("app exec store --data-dir data -- dd if=/dev/urandom of=data/rows bs=1M count=80")
+        .expect_code(0);
+    let mut export =
+        cluster.folder.command("volume export store - --path data --stop --data-dir data");
+    let export = export.stdout(std::process::Stdio::piped()).spawn().unwrap();
+    cluster.expect_starts(2, 2);
+
+    let exported = export.wait_with_output().unwrap();
+    assert!(exported.status.success() && exported.stdout.len() > 80 << 20);
+    cluster.folder.write("a.tar", &exported.stdout);
+    cluster.call("volume import store a.tar --path data").expect_code(0);
+    // The archive is from before the second start.
+    cluster.expect_starts(2, 3);
+}
+
+#[test]
 fn an_import_keeps_the_old_data_and_a_bad_one_changes_nothing() {
     let cluster = Cluster::start();
     cluster.deploy_text(STORE).expect_code(0);

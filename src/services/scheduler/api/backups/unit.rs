@@ -1,16 +1,15 @@
 //! Saves one unit of a backup: a volume, a dump, or the volumes of an instance that stops for them.
 
-use crate::api::transfers::{MAX_LIVE_PASSES, SHORT_PASS, Steps};
-use crate::core::{State, TransferStep};
+use crate::api::transfers::{Steps, VolumePart};
+use crate::core::State;
 use crate::model::{BackupMethod, Claim, DumpTool, Instance, Timestamp};
 use mesoform_api::backups::{SavedVolume, UnsavedVolume};
 use mesoform_api::labels::BACKUP_TIMEOUT_SECONDS;
 use mesoform_backups::{Repository, file_of};
-use mesoform_streams::exec::Frame;
 use mesoform_streams::transfer::{CHUNK_SIZE, Channel, Direction};
 use std::io;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 use tokio::time::timeout;
 
 /// How long the return of an instance after its stop is waited for.
@@ -113,8 +112,11 @@ impl Unit {
             let volumes = match &self.kind {
                 Kind::Dump(tool) => return self.save_dump(target, tool).await,
                 Kind::Live => {
-                    self.upload_all(target, self.open(&target.steps, Direction::Read).await?)
-                        .await?
+                    let sources = target
+                        .steps
+                        .open_all(&self.instance, &self.parts(), Direction::Read)
+                        .await?;
+                    self.upload_all(target, sources).await?
                 }
                 Kind::Stop => self.save_stopped(target).await?,
             };
@@ -145,22 +147,9 @@ impl Unit {
 
     async fn save_stopped(&self, target: &Target) -> io::Result<Vec<SavedVolume>> {
         let (steps, instance) = (&target.steps, &self.instance);
-        let transfer = steps.begin(std::slice::from_ref(instance)).await?;
-        let saved = match self.stage(steps).await {
-            Ok(mut copies) => {
-                transfer.pause_for_reading().await?;
-                update(&mut copies).await?;
-                transfer.end(TransferStep::End).await?;
-                self.upload_all(target, copies).await
-            }
-            Err(cause) => {
-                tracing::warn!(instance = %instance.id, %cause, "without a local copy, the instance stops for the whole upload");
-                let sources = self.open(steps, Direction::Read).await?;
-                transfer.pause_for_reading().await?;
-                let saved = self.upload_all(target, sources).await;
-                transfer.end(TransferStep::End).await.and(saved)
-            }
-        };
+        let (sources, pause) = steps.open_stopped(instance, &self.parts()).await?;
+        let saved = self.upload_all(target, sources).await;
+        let saved = pause.end().await.and(saved);
         let serves = |it: &Instance| it.is_running() && !it.is_stopped();
         let is_back = |it: &Arc<Instance>| {
             !it.is_active() || !serves(instance) || serves(it) && it.was_ready >= instance.was_ready
@@ -174,25 +163,8 @@ impl Unit {
         saved
     }
 
-    /// Copies the volumes on their agent, while the instance runs.
-    async fn stage(&self, steps: &Steps) -> io::Result<Vec<Channel>> {
-        let mut copies = self.open(steps, Direction::Stage).await?;
-        for _ in 0..MAX_LIVE_PASSES {
-            let began = Instant::now();
-            update(&mut copies).await?;
-            if began.elapsed() < SHORT_PASS {
-                break;
-            }
-        }
-        Ok(copies)
-    }
-
-    async fn open(&self, steps: &Steps, direction: Direction) -> io::Result<Vec<Channel>> {
-        let mut all = Vec::new();
-        for path in &self.paths {
-            all.push(steps.open(&self.instance, path, direction).await?);
-        }
-        Ok(all)
+    fn parts(&self) -> Vec<VolumePart> {
+        self.paths.iter().map(|path| VolumePart { path: path.clone(), subfolder: None }).collect()
     }
 
     async fn upload_all(
@@ -239,14 +211,4 @@ impl Unit {
             ..SavedVolume::default()
         })
     }
-}
-
-async fn update(copies: &mut [Channel]) -> io::Result<()> {
-    for copy in copies {
-        // If these fail, the answer has the cause.
-        let _ = copy.sender.send(Frame::Stdout("update".into())).await;
-        let _ = copy.sender.end(Ok(())).await;
-        copy.receiver.finish().await?;
-    }
-    Ok(())
 }

@@ -5,10 +5,11 @@ mod import;
 mod outcome;
 mod relocate;
 mod steps;
+mod stopped;
 mod verify;
 
-pub use relocate::{MAX_LIVE_PASSES, SHORT_PASS};
 pub use steps::Steps;
+pub use stopped::VolumePart;
 
 use super::reply::{ErrorResponse, HandlerResult};
 use super::request::ApiRequest;
@@ -111,17 +112,22 @@ impl Operation {
         path: &str,
         direction: Direction,
     ) -> io::Result<Channel> {
-        let subfolder = self
-            .steps
+        self.steps.open_folder(instance, path, self.subfolder(instance, path), direction).await
+    }
+
+    fn subfolder(&self, instance: &Instance, path: &str) -> Option<String> {
+        self.steps
             .handle
             .view()
             .state
             .mounted_folder(&instance.app, path)
-            .filter(|_| self.is_mounted);
-        self.steps.open_folder(instance, path, subfolder, direction).await
+            .filter(|_| self.is_mounted)
     }
 
     async fn export(&self, is_live: bool) -> io::Result<()> {
+        if !is_live && self.instance.is_running() {
+            return self.export_with_short_stop().await;
+        }
         let transfer = self.steps.begin(std::slice::from_ref(&self.instance)).await?;
         let mut volume =
             self.open_for_client(&self.instance, &self.paths.concat(), Direction::Read).await?;
@@ -131,6 +137,17 @@ impl Operation {
         volume.sender.end(Ok(())).await?;
         self.client.sender.forward(&mut volume.receiver).await?;
         transfer.end(TransferStep::End).await
+    }
+
+    async fn export_with_short_stop(&self) -> io::Result<()> {
+        let path = self.paths.concat();
+        let part = VolumePart { subfolder: self.subfolder(&self.instance, &path), path };
+        let (volumes, pause) = self.steps.open_stopped(&self.instance, &[part]).await?;
+        for mut volume in volumes {
+            volume.sender.end(Ok(())).await?;
+            self.client.sender.forward(&mut volume.receiver).await?;
+        }
+        pause.end().await
     }
 
     fn destination(&self, source: &Instance, host: Option<String>) -> Destination {
