@@ -70,8 +70,13 @@ impl<'a> Filter<'a> {
                 return Ok(rule.excludes);
             }
         }
+        Ok(self.options_exclude(path, is_folder))
+    }
+
+    /// Only the options apply to the source itself, since rsync reads no `.rsync-filter` before it enters a folder.
+    pub fn options_exclude(&self, path: &Path, is_folder: bool) -> bool {
         let rule = self.options.iter().find(|rule| rule.is_match(path, is_folder));
-        Ok(rule.is_some_and(|rule| rule.excludes))
+        rule.is_some_and(|rule| rule.excludes)
     }
 }
 

@@ -192,7 +192,7 @@ pub fn synchronized_files(
     };
     let mut filter = Filter::new(Side::Sender, root, &options, &read)?;
     let top = Path::new(name.unwrap_or_default());
-    if name.is_some() && filter.excludes(top, path.is_dir())? {
+    if name.is_some() && filter.options_exclude(top, path.is_dir()) {
         return Ok(None);
     }
     let (mut selected, mut excluded) = (Vec::new(), None);

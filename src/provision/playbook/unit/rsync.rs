@@ -17,6 +17,9 @@ const NAMES: &[&str] = &["app", "data", "uploads", ".env", "a.log", "db.sqlite",
 const WILDCARDS: &[&str] =
     &["*", "**", "***", "*.log", "*.sqlite", ".*", "d?ta", "??", "[a-d]*", "[!a]*", "a**g"];
 
+/// In these cases, a `.rsync-filter` beside the source matches the source itself.
+const KEPT_SEEDS: [u64; 5] = [458, 517, 620, 743, 1162];
+
 fn pick<T: Copy>(rng: &mut StdRng, all: &[T]) -> T {
     *all.choose(rng).unwrap()
 }
@@ -195,7 +198,9 @@ fn synchronize_gives_the_result_of_rsync() {
     }
     let count = if std::env::var_os("MESOFORM_LONG").is_some() { 1500 } else { 120 };
     let seed = std::env::var("MESOFORM_SEED").map(|seed| seed.parse().unwrap());
-    let results = Vec::from_iter(seed.map_or(0..count, |seed| seed..seed + 1).map(compare));
+    let seeds =
+        seed.map_or_else(|_| Vec::from_iter((0..count).chain(KEPT_SEEDS)), |seed| vec![seed]);
+    let results = Vec::from_iter(seeds.into_iter().map(compare));
     let differences = Vec::from_iter(results.iter().filter_map(|it| it.clone().err()));
     assert!(
         differences.is_empty(),
