@@ -107,7 +107,5 @@ impl Core {
                 .is_some_and(|index| index as usize >= self.state.wanted_instances(app))
             && instance.may_be_running()
             && self.state.has_served(instance)
-// In an update, it would exceed the capacity.
-&& (instance.config_version == app.config_version() || app.upgrade_strategy.maximum_over_capacity > 0.0)
     }
 }

@@ -150,7 +150,9 @@ impl Core {
                 && i.started_at.is_some()
         };
         let is_done = |i: &Instance| {
-            i.config_version == wanted.config_version() && (is_kept(i) || self.is_ready(i))
+            i.config_version == wanted.config_version()
+                && (is_kept(i) || self.is_ready(i))
+                && !self.can_stand_in(wanted, i)
         };
         reachable().count() == self.state.wanted_instances(wanted)
             && reachable().all(|i| is_done(i))

@@ -63,7 +63,7 @@ impl Core {
             } else if is_current {
                 available += usize::from(ready.contains(&instance.id) && !self.is_silent(instance));
             } else {
-                outdated.push(instance.id.clone());
+                outdated.push(instance);
             }
         }
         // With the default strategy, which keeps all instances, one slot is replaced at a time.
@@ -72,9 +72,11 @@ impl Core {
         if available > 0 && available == slots.len() {
             to_kill.extend(displaced);
         }
-        let unserved = slots.len().saturating_sub(available + outdated.len());
+        let serving_outdated = outdated.iter().filter(|it| self.state.has_served(it)).count();
+        let unserved = slots.len().saturating_sub(available + serving_outdated);
         to_kill.extend(stand_ins.into_iter().skip(unserved));
-        let to_hand_over = outdated.into_iter().rev().take(removable).collect();
+        let to_hand_over =
+            outdated.into_iter().rev().take(removable).map(|it| it.id.clone()).collect();
         Some(InstanceDiff { to_kill, to_hand_over, missing: empty.len() })
     }
 

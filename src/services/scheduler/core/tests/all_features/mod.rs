@@ -12,6 +12,7 @@ mod ending;
 mod identities;
 mod rules;
 mod scenario;
+mod shrunk_cases;
 mod steps;
 mod transfers;
 
@@ -126,7 +127,7 @@ fn an_instance_that_reads_a_dump_does_not_count_as_serving_in_an_update() {
 }
 
 #[test]
-fn an_index_that_is_scaled_away_does_not_exceed_the_capacity_of_an_update() {
+fn an_update_scales_indexes_down_while_a_host_is_dead() {
     use apps::{Feature::*, Release};
     let app = App {
         id: super::simulation::id("/app0"),
