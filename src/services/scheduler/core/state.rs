@@ -7,7 +7,7 @@ use crate::model::{
 use mesoform_endpoints::Privacy;
 use mesoform_endpoints::routes::PrivacyRules;
 use mesoform_mesos::TaskState;
-use mesoform_sharedmap::SharedMap;
+use mesoform_sharedmap::{SharedMap, SharedSet};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -54,6 +54,8 @@ pub struct State {
     pub wanted_hosts: SharedMap<AppId, usize>,
     /// By the instance whose volumes are read or replaced. They are not stored.
     pub transfers: SharedMap<InstanceId, super::Transfer>,
+    /// Instances from a backup whose volumes were replaced after it, by a copy that no connected agent has. It is not stored.
+    pub with_absent_successor: SharedSet<InstanceId>,
     pub scaling: SharedMap<AppId, Arc<crate::model::ScalingRecord>>,
     /// Drained hosts by name.
     pub drained: SharedMap<Arc<str>, Arc<DrainedHost>>,

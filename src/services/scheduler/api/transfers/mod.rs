@@ -62,7 +62,7 @@ pub async fn serve(steps: Steps, route: RouteId, id: &str, request: &ApiRequest)
     };
     if [RouteId::ImportVolumes, RouteId::UseVolumes].contains(&route) {
         let is_silent = steps.has_stopped(&current, &[]).await.is_none();
-        let twice = view.state.risk_of_running_twice(&current).filter(|_| is_silent);
+        let twice = view.state.risk_of_running_twice(&current, is_silent);
         let emptying = import::risk_of_emptying(&view.state, &current, &paths)
             .filter(|_| is_dump && !is_silent);
         steps.handle.take_risks(request, twice.into_iter().chain(emptying).collect()).await?;

@@ -120,6 +120,7 @@ impl Core {
         let instances = self.state.with_reservation();
         let (mut needs_offers, nothing) = (false, Resources::new());
         self.reservation_polling.missing = SharedSet::default();
+        self.state.with_absent_successor = SharedSet::default();
         for instance in &instances {
             let agent = agents.get(&instance.id).copied();
             let instance = self.follow_agent(instance, agent, now, output);

@@ -71,6 +71,7 @@ impl Core {
             // Until its successor is found, the instance keeps its place, so that no empty one starts.
             Claim::Held if !self.has_successor(instance) => {
                 self.reservation_polling.missing.insert(instance.id.clone(), ());
+                self.state.with_absent_successor.insert(instance.id.clone(), ());
                 return;
             }
             _ => Claim::Replaced,

@@ -89,11 +89,23 @@ impl State {
         app.volumes_of().iter().chain([&app.id]).any(is_taken)
     }
 
-    /// The risk of replacing the volumes of `instance` while its agent does not answer.
-    pub fn risk_of_running_twice(&self, instance: &Instance) -> Option<Risk> {
+    /// The risk of replacing the volumes of `instance` while its agent, or that of a later copy, does not answer.
+    pub fn risk_of_running_twice(&self, instance: &Instance, is_silent: bool) -> Option<Risk> {
         let Instance { app, host, .. } = instance;
+        if self.with_absent_successor.contains_key(&instance.id) {
+            return Some(Risk::new(
+                RiskKind::RunTwice,
+                format!(
+                    "after the restored backup, {app} has left {host} for a host whose agent does not answer; it may still run there, with newer data"
+                ),
+                format!(
+                    "Start all agents again. If that host is really off, repeat the command with `--allow {}`",
+                    RiskKind::RunTwice
+                ),
+            ));
+        }
         let has_ended = instance.is_stopped() && instance.state != TaskState::Unreachable;
-        (!has_ended || !self.guests_of(app).is_empty()).then(|| {
+        (is_silent && (!has_ended || !self.guests_of(app).is_empty())).then(|| {
             Risk::new(
                 RiskKind::RunTwice,
                 format!("the agent on {host} does not answer, so {app} may still run there; it would run twice, and its clients would write to the old copy"),
@@ -147,11 +159,11 @@ impl Core {
                 .map_or_else(|| Ok(instance.clone()), |cause| Err(refuse(cause)))
         };
         let instances = ids.iter().map(check).collect::<Result<Vec<_>, _>>()?;
-        if matches!(step, TransferStep::Switch(it) if !it.is_stop_confirmed) {
+        if let TransferStep::Switch(switch) = step {
             self.take_risks(
-                &Vec::from_iter(
-                    instances.iter().filter_map(|it| self.state.risk_of_running_twice(it)),
-                ),
+                &Vec::from_iter(instances.iter().filter_map(|it| {
+                    self.state.risk_of_running_twice(it, !switch.is_stop_confirmed)
+                })),
                 now,
             )?;
         }

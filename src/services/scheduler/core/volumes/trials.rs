@@ -55,7 +55,8 @@ impl Core {
                 CopyHistory { origin, created_at: Some(now.wall), ..CopyHistory::default() }.into(),
             );
         }
-        let may_have_run_on = !is_stop_confirmed && self.state.risk_of_running_twice(old).is_some();
+        let may_have_run_on =
+            !is_stop_confirmed && self.state.risk_of_running_twice(old, true).is_some();
         self.end_transfer(&old.id);
         if awaits == Awaited::Dump {
             self.state.transfers.insert(new.id.clone(), Transfer::default());

@@ -77,3 +77,24 @@ fn a_scale_down_lasts_until_the_killed_index_is_back() {
         assert_eq!(run(&apps, &steps), Violations::new());
     }
 }
+
+#[test]
+fn no_import_replaces_a_restored_instance_whose_later_copy_may_still_run() {
+    let apps = [
+        app(0, Kind::Volume, &[Priority, StopsFirst, Retention]),
+        app(1, Kind::Preemptible, &[Priority, Retention, ReadinessCheck, Dependency, Service]),
+        app(
+            2,
+            Kind::Autoscaled,
+            &[Deadline, Priority, Retention, HealthCheck, ReadinessCheck, Dependency, Service],
+        ),
+    ];
+    let steps = [
+        Step::Transfer { volume: 4, awaits: Awaited::Dump, steps: 5 },
+        Step::HostDies(2),
+        Step::Restore,
+        Step::Run { seconds: 3 },
+        Step::Transfer { volume: 19, awaits: Awaited::Readiness, steps: 5 },
+    ];
+    assert_eq!(run(&apps, &steps), Violations::new());
+}

@@ -50,6 +50,7 @@ impl Simulation {
         let records = self.records.iter().map(|(k, v)| (k.as_str(), v.as_bytes()));
         let (mut loaded, state) = (State::load(records).unwrap(), self.state());
         loaded.wanted_hosts.clone_from(&state.wanted_hosts);
+        loaded.with_absent_successor.clone_from(&state.with_absent_successor);
         loaded.transfers.clone_from(&state.transfers);
         loaded.quorum_id = state.quorum_id;
         assert_eq!(loaded, state);
