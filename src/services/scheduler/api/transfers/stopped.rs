@@ -29,7 +29,7 @@ impl Pause {
 }
 
 impl Steps {
-    /// Each channel answers an empty request with its archive.
+    /// Returns a channel to the agent for each part. After an empty request, the agent sends the part as a tar archive.
     pub async fn open_stopped(
         &self,
         instance: &Arc<Instance>,
