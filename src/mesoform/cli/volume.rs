@@ -78,7 +78,7 @@ pub struct ExportArgs {
     pub volume: VolumeChoice,
     /// The archive, with gzip if its name says so; - is standard output
     pub file: PathBuf,
-    /// Stop the instance meanwhile, so that the copy is consistent
+    /// Stop the instance until its files are copied, so that they are consistent
     #[arg(long)]
     pub stop: bool,
     /// Read the files while they may change; this damages the copy of a database
