@@ -330,6 +330,23 @@ impl Core {
         self.end_wait_for_agents(now);
         self.roll_back_late_deployments(now, output);
         self.converge_jobs(now, output);
+        self.converge_dirty(now, output);
+        // A convergence may have given up a failing release.
+        self.roll_back_late_deployments(now, output);
+        self.converge_dirty(now, output);
+        self.store_new_failures(output);
+        self.request_tasks_if_due(now);
+        self.start_due_probes(now, output);
+        self.start_due_readiness_checks(now, output);
+        self.send_due_kills(now, output);
+        self.send_due_reconciliations(now, output);
+        self.end_delays(now);
+        self.begin_survey_if_due(now);
+        self.update_offer_filters(output);
+        self.request_reservations(now, output);
+    }
+
+    fn converge_dirty(&mut self, now: Now, output: &mut Output) {
         // A deployment that advances marks its next apps as dirty.
         while !self.dirty.is_empty() {
             let mut touched = BTreeSet::new();
@@ -346,16 +363,6 @@ impl Core {
                 self.converge_jobs(now, output);
             }
         }
-        self.store_new_failures(output);
-        self.request_tasks_if_due(now);
-        self.start_due_probes(now, output);
-        self.start_due_readiness_checks(now, output);
-        self.send_due_kills(now, output);
-        self.send_due_reconciliations(now, output);
-        self.end_delays(now);
-        self.begin_survey_if_due(now);
-        self.update_offer_filters(output);
-        self.request_reservations(now, output);
     }
 
     /// The master has accepted the subscription: records the framework's id, and reconciles all
