@@ -104,7 +104,10 @@ impl State {
                 ),
             ));
         }
-        let has_ended = instance.is_stopped() && instance.state != TaskState::Unreachable;
+        // An instance that a backup lists as stopped may have started again after it.
+        let has_ended = instance.is_stopped()
+            && !matches!(instance.state, TaskState::Unreachable | TaskState::Unknown)
+            && self.quorum.restored_at.is_none_or(|at| instance.stopped_at > Some(at));
         (is_silent && (!has_ended || !self.guests_of(app).is_empty())).then(|| {
             Risk::new(
                 RiskKind::RunTwice,
