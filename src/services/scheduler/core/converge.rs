@@ -124,6 +124,7 @@ impl Core {
         let diff = self.diff_slots(app, &instances, &ready);
         let wanted = self.state.wanted_instances(app);
         let mut diff = diff.unwrap_or_else(|| self.diff_instances(app, wanted, &instances, &ready));
+        self.spare_silent_instances(&mut diff, &instances);
         // Killed instances count until they have ended, since they may still write data.
         let counted = instances.iter().filter(|it| !self.can_stand_in(app, it)).count();
         diff.missing = diff.missing.min(self.capacity(app).saturating_sub(counted));
@@ -131,6 +132,25 @@ impl Core {
             diff.missing = diff.missing.saturating_sub(replaced.len());
         }
         diff
+    }
+
+    /// An instance that has returned with its agent gets requests only after a health check. Until then, it
+    /// displaces none on a silent agent, which may still serve.
+    fn spare_silent_instances(&self, diff: &mut InstanceDiff, instances: &[Arc<Instance>]) {
+        if diff.to_kill.is_empty() {
+            return;
+        }
+        let to_kill = BTreeSet::from_iter(&diff.to_kill);
+        let awaits_check = |it: &Instance| {
+            it.is_running() && it.was_ready && !self.is_ready(it) && !self.is_silent(it)
+        };
+        if instances.iter().any(|it| !to_kill.contains(&it.id) && awaits_check(it)) {
+            let spared = instances
+                .iter()
+                .filter(|it| it.was_ready && self.is_silent(it) && !self.waits_for_agent(it));
+            let spared = BTreeSet::from_iter(spared.map(|it| &it.id));
+            diff.to_kill.retain(|id| !spared.contains(id));
+        }
     }
 
     /// Compares the instances of `app` with its definition. Instances on drained hosts are replaced
