@@ -74,7 +74,12 @@ impl Core {
         }
         let serving_outdated = outdated.iter().filter(|it| self.state.has_served(it)).count();
         let unserved = slots.len().saturating_sub(available + serving_outdated);
-        to_kill.extend(stand_ins.into_iter().skip(unserved));
+        // If the update stops all lower indexes, one stays too, unless it may be what blocks the update.
+        let stops_all = available == 0
+            && !outdated.is_empty()
+            && removable >= outdated.len()
+            && !self.handovers.blocked.contains_key(&app.id);
+        to_kill.extend(stand_ins.into_iter().skip(unserved.max(stops_all.into())));
         let to_hand_over =
             outdated.into_iter().rev().take(removable).map(|it| it.id.clone()).collect();
         Some(InstanceDiff { to_kill, to_hand_over, missing: empty.len() })

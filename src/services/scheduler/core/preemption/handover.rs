@@ -68,6 +68,10 @@ impl Core {
                     Err(cause) => (blocked, reason) = (blocked + group.len(), cause),
                 }
             }
+            if blocked > 0 && app.has_stable_index() && !self.handovers.blocked.contains_key(&id) {
+                // An index that is scaled away now gives up its room.
+                self.dirty.insert(id.clone());
+            }
             let since = self.handovers.blocked.remove(&id).map_or(now.wall, |it| it.since);
             if blocked > 0 {
                 let reason = format!("{reason}; the old instances keep running");
