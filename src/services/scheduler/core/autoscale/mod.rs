@@ -200,7 +200,12 @@ impl Core {
 
     /// Whether only instances of earlier versions serve. They could not be launched again.
     fn depends_on_old_instances(&self, app: &AppDefinition) -> bool {
-        let Some(app) = self.state.versions_of(&app.id).serving() else { return false };
+        let Some(launched) = self.state.versions_of(&app.id).serving() else { return false };
+        // A version that waits only for its dependencies can take over at any moment.
+        let is_undecided = self.state.locks(&app.id).any(|lock| {
+            lock.waits_for_command() || lock.deployment.progress.canary_percent().is_some()
+        });
+        let app = if is_undecided { &launched } else { app };
         let mut serving = self
             .state
             .instances_of(&app.id)
