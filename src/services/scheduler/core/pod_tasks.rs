@@ -31,6 +31,8 @@ impl Core {
             instance = Arc::new(Instance { tasks, ..(*instance).clone() });
             if instance.failed_task().is_some() {
                 self.kills.add(&instance.id);
+                // The master offers the resources of a container before the others have ended.
+                self.rooms.keep(&instance);
             }
             self.store_instance(instance.clone(), output);
         }
