@@ -47,7 +47,11 @@ fn run_counting(apps: &[App], steps: &[Step], counts: &mut BTreeMap<String, usiz
         scenario.finish();
     }));
     if let Err(panic) = result {
-        let message = panic.downcast_ref::<String>().cloned().unwrap_or_default();
+        let message = panic
+            .downcast_ref::<String>()
+            .map(String::as_str)
+            .or(panic.downcast_ref::<&str>().copied())
+            .unwrap_or_default();
         scenario.rules.report("an assertion of the simulated cluster fails", message);
     }
     scenario.rules.violations

@@ -315,13 +315,17 @@ impl<'a> Rules<'a> {
             let is_wanted = |it: &String| cluster.indexes.get(it) < Some(&current.instances);
             let had_lower = before.keys().any(|it| is_wanted(it) && !self.may_end.contains(it));
             let minimum = if is_wanted(task) || had_lower { minimum } else { minimum.max(1) };
-            let is_replaced = index.is_some()
-                && history.serving.keys().any(|it| cluster.indexes.get(it) == index);
-            let is_allowed = is_replaced || self.may_end.contains(task) || must_go(*agent);
             // A task that was given up on a silent agent serves again if it returns to its app.
             let returned = history.routed.iter().filter(|id| self.may_end.contains(*id));
             let returned = returned
                 .filter(|id| cluster.tasks.contains_key(*id) && !cluster.killed.contains(*id));
+            let is_replaced = index.is_some()
+                && history
+                    .serving
+                    .keys()
+                    .chain(returned.clone())
+                    .any(|it| cluster.indexes.get(it) == index);
+            let is_allowed = is_replaced || self.may_end.contains(task) || must_go(*agent);
             if history.serving.len() + returned.count() < minimum && !is_allowed {
                 let rule = match () {
                     () if is_restored => "a restore stops an instance",

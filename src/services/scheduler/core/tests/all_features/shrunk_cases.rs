@@ -98,3 +98,175 @@ fn no_import_replaces_a_restored_instance_whose_later_copy_may_still_run() {
     ];
     assert_eq!(run(&apps, &steps), Violations::new());
 }
+
+#[test]
+fn a_returned_instance_takes_its_index_back_from_one_that_is_not_ready() {
+    let apps = [app(0, Kind::StableIndex, &[Priority, StopsFirst, Service])];
+    let steps = [
+        Step::Disturb { number: 160, phase: Phase::Undoing, is_failover: false },
+        Step::AllAgentsSilent,
+        Step::Remove(0),
+        release(
+            &[Release { number: 333, quality: Quality::TooLarge, instances: 3, cpus: 1 }],
+            false,
+        ),
+        Step::AgentReturns { agent: 2, has_new_id: false },
+        Step::Disturb { number: 225, phase: Phase::Undoing, is_failover: true },
+    ];
+    assert_eq!(run(&apps, &steps), Violations::new());
+}
+
+#[test]
+fn a_crashed_pod_keeps_its_room_while_its_other_container_stops() {
+    let apps = [
+        app(0, Kind::Autoscaled, &[Deadline, StopsFirst, Pod]),
+        app(1, Kind::Preemptible, &[Priority, ReadinessCheck, Service]),
+        app(
+            2,
+            Kind::EveryAgent,
+            &[Deadline, StopsFirst, WaitsForAgent, Retention, HealthCheck, PreDeploy, Service],
+        ),
+    ];
+    let steps = [
+        Step::Demand { app: 0, instances: 12 },
+        Step::Run { seconds: 45 },
+        Step::SlowKills(true),
+        Step::Release { releases: vec![(2, Release::good(838, 2))], force: true },
+        Step::TaskCrashes(4),
+    ];
+    assert_eq!(run(&apps, &steps), Violations::new());
+}
+
+#[test]
+fn a_broken_release_beside_a_silent_agent_sets_no_timer_in_the_past() {
+    let apps = [
+        app(0, Kind::Plain, &[Priority, WaitsForAgent, HealthCheck]),
+        app(1, Kind::Plain, &[Deadline, Priority, HealthCheck]),
+    ];
+    let steps = [
+        Step::AgentSilent(0),
+        release(&[Release { number: 260, quality: Quality::Broken, instances: 2, cpus: 1 }], true),
+        Step::Run { seconds: 45 },
+    ];
+    assert_eq!(run(&apps, &steps), Violations::new());
+}
+
+#[test]
+fn no_copy_replaces_a_restored_instance_whose_end_nobody_has_seen() {
+    let apps = [app(
+        0,
+        Kind::Volume,
+        &[Deadline, StopsFirst, WaitsForAgent, Retention, ReadinessCheck, PreDeploy, Service],
+    )];
+    let steps = [
+        Step::ScaleRootGroup,
+        Step::Run { seconds: 45 },
+        release(&[Release { number: 812, quality: Quality::Good, instances: 3, cpus: 2 }], false),
+        Step::Run { seconds: 1 },
+        Step::Run { seconds: 12 },
+        Step::AgentSilent(1),
+        Step::AgentSilent(2),
+        Step::Restore,
+        Step::Run { seconds: 4 },
+        Step::UseCopy(15),
+    ];
+    assert_eq!(run(&apps, &steps), Violations::new());
+}
+
+#[test]
+fn an_update_with_a_scale_down_keeps_a_serving_index() {
+    let apps = [
+        app(0, Kind::Plain, &[Deadline, WaitsForAgent, Retention, HealthCheck, PreDeploy]),
+        app(1, Kind::StableIndex, &[Deadline, Priority, ReadinessCheck, Dependency, Service]),
+        app(2, Kind::Plain, &[WaitsForAgent, HealthCheck, Service]),
+        app(3, Kind::StableIndex, &[StopsFirst, Retention, ReadinessCheck]),
+    ];
+    let steps = [
+        Step::Release { releases: vec![(1, Release::good(268, 3))], force: false },
+        Step::Disturb { number: 405, phase: Phase::Canary, is_failover: false },
+    ];
+    assert_eq!(run(&apps, &steps), Violations::new());
+}
+
+#[test]
+fn an_update_after_two_restores_keeps_a_serving_index() {
+    let apps = [app(0, Kind::StableIndex, &[Deadline, Priority, WaitsForAgent, Retention, Pod])];
+    let steps = [
+        Step::HostDies(0),
+        Step::Run { seconds: 1 },
+        Step::Disturb { number: 200, phase: Phase::Dependencies, is_failover: false },
+        Step::Run { seconds: 45 },
+        Step::Restore,
+        Step::Run { seconds: 4 },
+        Step::Restore,
+        Step::Disturb { number: 715, phase: Phase::Canary, is_failover: true },
+    ];
+    assert_eq!(run(&apps, &steps), Violations::new());
+}
+
+#[test]
+fn an_app_does_not_scale_down_while_its_release_waits() {
+    let apps = [
+        app(0, Kind::Plain, &[Priority, StopsFirst, WaitsForAgent, Pod]),
+        app(1, Kind::Plain, &[Priority, StopsFirst, HealthCheck]),
+        app(2, Kind::Autoscaled, &[StopsFirst, WaitsForAgent, Retention, HealthCheck, Dependency]),
+        app(3, Kind::Autoscaled, &[Priority, ReadinessCheck, Service]),
+    ];
+    let steps = [
+        release(
+            &[
+                Release { number: 265, quality: Quality::TooLarge, instances: 3, cpus: 1 },
+                Release { number: 278, quality: Quality::Good, instances: 3, cpus: 2 },
+                Release { number: 873, quality: Quality::TooLarge, instances: 2, cpus: 1 },
+                Release { number: 204, quality: Quality::Broken, instances: 3, cpus: 1 },
+            ],
+            false,
+        ),
+        Step::Demand { app: 2, instances: 1 },
+    ];
+    assert_eq!(run(&apps, &steps), Violations::new());
+}
+
+#[test]
+fn silent_instances_outlast_a_release_without_room() {
+    let apps = [
+        app(0, Kind::Plain, &[Deadline, Priority, WaitsForAgent, HealthCheck, ReadinessCheck]),
+        app(1, Kind::Volume, &[Retention, ReadinessCheck, Service]),
+    ];
+    let steps = [
+        Step::AllAgentsSilent,
+        Step::AgentReturns { agent: 2, has_new_id: true },
+        Step::DaysPass,
+        Step::Run { seconds: 45 },
+        Step::AllAgentsSilent,
+        release(
+            &[
+                Release { number: 921, quality: Quality::TooLarge, instances: 2, cpus: 1 },
+                Release { number: 659, quality: Quality::Broken, instances: 1, cpus: 1 },
+            ],
+            true,
+        ),
+    ];
+    assert_eq!(run(&apps, &steps), Violations::new());
+}
+
+#[test]
+fn an_import_between_two_restores_runs_no_second_copy() {
+    let apps =
+        [app(0, Kind::Volume, &[StopsFirst, Retention, HealthCheck, ReadinessCheck, PreDeploy])];
+    let steps = [
+        release(
+            &[Release { number: 446, quality: Quality::TooLarge, instances: 1, cpus: 1 }],
+            true,
+        ),
+        Step::Run { seconds: 12 },
+        Step::AllAgentsSilent,
+        Step::Restore,
+        Step::AgentReturns { agent: 2, has_new_id: false },
+        Step::Run { seconds: 12 },
+        Step::Transfer { volume: 11, awaits: Awaited::Dump, steps: 5 },
+        Step::AllAgentsSilent,
+        Step::Restore,
+    ];
+    assert_eq!(run(&apps, &steps), Violations::new());
+}
