@@ -69,7 +69,7 @@ impl Core {
                 }
             }
             if blocked > 0 && app.has_stable_index() && !self.handovers.blocked.contains_key(&id) {
-                // An index that is scaled away now gives up its room.
+                // The next convergence stops the surplus indexes, which may free enough resources.
                 self.dirty.insert(id.clone());
             }
             let since = self.handovers.blocked.remove(&id).map_or(now.wall, |it| it.since);
