@@ -384,6 +384,7 @@ impl Core {
         // not sent them yet.
         self.kills.add_all(self.state.being_killed());
         self.reconciliation.reconcile_all(now);
+        self.silence.expect_search_for_master(now);
         self.reservation_polling = ReservationPolling::new(now);
         self.unreachable_instances.forget_reports();
     }

@@ -10,6 +10,8 @@ use std::time::Duration;
 const FIRST_WAIT: Duration = Duration::from_secs(60);
 /// How long they wait for further agents after one has returned.
 const RETURN_WAIT: Duration = Duration::from_secs(15);
+/// How long healthy agents may need to find a new master, since their attempts at the dead one must time out.
+const SEARCH_TIME: Duration = Duration::from_secs(10);
 /// Agents that fall silent within this time have a common cause.
 const TOGETHER_SECONDS: f64 = 30.0;
 
@@ -22,12 +24,15 @@ pub struct Silence {
     answering: Option<usize>,
     is_majority: bool,
     wait_until: Option<Duration>,
+    /// Agents that return before this time were only searching for the master.
+    search_until: Option<Duration>,
 }
 
 #[derive(Debug)]
 struct SilentAgent {
     apps: usize,
     since: Timestamp,
+    is_unreachable: bool,
 }
 
 impl Silence {
@@ -48,21 +53,42 @@ impl Silence {
         self.wait_until
     }
 
-    fn set_agents_of(&mut self, app: &AppId, silent: BTreeMap<String, Timestamp>) {
-        for (id, since) in &silent {
-            self.agents.entry(id.clone()).or_insert(SilentAgent { apps: 0, since: *since }).apps +=
-                1;
+    /// Call this after subscribing, since the master may be a new one. A wait that has begun before has another cause.
+    pub fn expect_search_for_master(&mut self, now: Now) {
+        self.search_until = self.wait_until.is_none().then(|| now.monotonic + SEARCH_TIME);
+    }
+
+    /// `silent` tells for each agent since when it is unreachable, if the master has removed it.
+    fn set_agents_of(
+        &mut self,
+        app: &AppId,
+        silent: BTreeMap<String, Option<Timestamp>>,
+        now: Now,
+    ) {
+        for (id, unreachable_since) in &silent {
+            let since = unreachable_since.unwrap_or(now.wall);
+            let new = SilentAgent { apps: 0, since, is_unreachable: false };
+            let agent = self.agents.entry(id.clone()).or_insert(new);
+            agent.apps += 1;
+            agent.is_unreachable |= unreachable_since.is_some();
         }
         for id in self.by_app.remove(app).unwrap_or_default() {
             match self.agents.get_mut(&id) {
                 Some(agent) if agent.apps > 1 => agent.apps -= 1,
-                _ => _ = self.agents.remove(&id),
+                _ => self.remove_agent(&id),
             }
         }
         if !silent.is_empty() {
             self.by_app.insert(app.clone(), silent.into_keys().collect());
         } else if self.agents.is_empty() {
-            *self = Self::default();
+            *self = Self { search_until: self.search_until, ..Self::default() };
+        }
+    }
+
+    fn remove_agent(&mut self, id: &str) {
+        // If an unreachable agent returns, it was cut off, and others may follow.
+        if self.agents.remove(id).is_some_and(|agent| agent.is_unreachable) {
+            self.search_until = None;
         }
     }
 
@@ -79,6 +105,9 @@ impl Silence {
             self.wait_until = Some(now.monotonic + FIRST_WAIT);
         } else if self.is_majority && (answering == 0 || has_returned) {
             self.wait_until = self.wait_until.max(soon);
+        } else if !self.is_majority && self.search_until.is_some_and(|at| now.monotonic < at) {
+            // The master itself waits for the remaining agents before it removes them.
+            self.wait_until = None;
         } else if (was_majority || self.wait_until.is_some()) && has_returned {
             self.wait_until = soon;
         }
@@ -94,11 +123,9 @@ impl Core {
 
     pub(super) fn find_silent_agents(&mut self, app: &AppId, now: Now) {
         let silent = self.state.instances_of(app).filter(|it| self.is_silent(it));
-        let silent = silent
-            .map(|it| (it.agent_id.clone(), it.unreachable_since.unwrap_or(now.wall)))
-            .collect();
+        let silent = silent.map(|it| (it.agent_id.clone(), it.unreachable_since)).collect();
         let before = self.silence.agents.len();
-        self.change_silence(|silence| silence.set_agents_of(app, silent));
+        self.change_silence(|silence| silence.set_agents_of(app, silent, now));
         if self.silence.agents.len() != before && self.silence.needs_survey() {
             self.preemption.survey_at_once();
         }

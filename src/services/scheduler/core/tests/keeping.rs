@@ -48,6 +48,28 @@ fn one_dead_host_is_replaced_at_once_and_most_hosts_after_a_minute() {
 }
 
 #[test]
+fn agents_that_search_for_a_new_master_do_not_delay_the_replacement_of_a_dead_host() {
+    for count in [3, 5] {
+        let mut simulation = running(count, checked(count as u32));
+        simulation.failover().run_for(1).queue_disconnections(&Vec::from_iter(0..count)).run_for(2);
+        (1..count).for_each(|agent| _ = simulation.agent_back(agent).run_for(1));
+        simulation.agent_lost(0).run_for(2).expect_launches(count + 1);
+    }
+}
+
+#[test]
+fn after_a_partition_replacements_wait_for_the_last_agent() {
+    let mut short = running(3, checked(3));
+    short.run_for(30).queue_disconnections(&[0, 1]).run_for(2);
+    let mut with_failover = running(3, checked(3));
+    with_failover.agents_silent(&[0, 1]).run_for(5).failover().run_for(2);
+    for mut simulation in [short, with_failover] {
+        simulation.agent_back(1).run_for(1).agent_lost(0).run_for(10).expect_launches(3);
+        simulation.run_for(10).expect_launches(4);
+    }
+}
+
+#[test]
 fn an_instance_that_returns_late_is_taken_over_if_it_has_no_replacement() {
     let mut app = checked(3);
     app["constraints"] = json!([["hostname", "UNIQUE"]]);

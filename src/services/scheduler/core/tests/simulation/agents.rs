@@ -159,6 +159,12 @@ impl Simulation {
 
     /// Like [`Self::agent_lost`], after the master has noticed that none of `agents` answers.
     pub fn agents_silent(&mut self, agents: &[usize]) -> &mut Self {
+        self.queue_disconnections(agents);
+        agents.iter().fold(self, |simulation, agent| simulation.agent_lost(*agent))
+    }
+
+    /// The agents do not answer, but the master has not removed them yet.
+    pub fn queue_disconnections(&mut self, agents: &[usize]) -> &mut Self {
         for &agent in agents {
             let was_reachable = std::mem::take(&mut self.agents[agent].reachable);
             for task in self
@@ -169,7 +175,7 @@ impl Simulation {
                     Some(reason::AGENT_DISCONNECTED.to_owned());
             }
         }
-        agents.iter().fold(self, |simulation, agent| simulation.agent_lost(*agent))
+        self
     }
 
     pub fn agent_back(&mut self, agent: usize) -> &mut Self {
