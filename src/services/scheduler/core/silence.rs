@@ -53,12 +53,12 @@ impl Silence {
         self.wait_until
     }
 
-    /// Call this after subscribing, since the master may be a new one. A wait that has begun before has another cause.
+    /// Call this after subscribing, since the master may be a new one. If replacements already wait, they keep waiting.
     pub fn expect_search_for_master(&mut self, now: Now) {
         self.search_until = self.wait_until.is_none().then(|| now.monotonic + SEARCH_TIME);
     }
 
-    /// `silent` tells for each agent since when it is unreachable, if the master has removed it.
+    /// `silent` maps each agent to the time when it became unreachable, or to `None` if it is only disconnected.
     fn set_agents_of(
         &mut self,
         app: &AppId,
