@@ -170,9 +170,14 @@ impl Cluster {
             Some(RunningMember { runtime: Some(runtime), shutdown, voter });
     }
 
-    /// Stops a member immediately, like SIGKILL.
+    /// Stops a member immediately, like SIGKILL. Waits until the threads of its runtime have ended,
+    /// since they could still create files in its data directory.
     pub fn kill(&mut self, slot: u8) {
-        drop(self.running[usize::from(slot) - 1].take().expect("the member is not running"));
+        let mut running =
+            self.running[usize::from(slot) - 1].take().expect("the member is not running");
+        let runtime = running.runtime.take().expect("the member is not running");
+        // Tokio does not allow this wait on a thread that runs async code.
+        std::thread::spawn(move || runtime.shutdown_timeout(TEST_TIMEOUT)).join().unwrap();
     }
 
     /// Stops a member gracefully, like SIGTERM.
