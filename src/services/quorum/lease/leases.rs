@@ -122,6 +122,7 @@ impl Leases {
     /// majority must confirm the leadership after the request has arrived; otherwise a new leader
     /// could have revoked the lease already.
     pub async fn renew_as_leader(&self, lease: i64, peek: bool) -> RenewResponse {
+        let term = self.term_as_leader();
         let Some(index) = self.read_index.index_as_leader().await else {
             return RenewResponse { not_leader: true, ..Default::default() };
         };
@@ -131,12 +132,13 @@ impl Leases {
                 return RenewResponse { not_leader: true, ..Default::default() };
             }
         }
-        let Some(term) = self.term_as_leader() else {
-            return RenewResponse { not_leader: true, ..Default::default() };
-        };
         let mut expiry = self.lease_expiry.expiry();
+        // An index from an earlier term can miss a revocation that the new term commits.
+        if self.term_as_leader() != term {
+            return RenewResponse { not_leader: true, ..Default::default() };
+        }
         // `revoke_expired_leases` may not have noticed yet that this voter leads again.
-        if !self.update_for_term(&mut expiry, Some(term)) {
+        if !self.update_for_term(&mut expiry, term) {
             return RenewResponse { not_leader: true, ..Default::default() };
         }
         let now = Instant::now().into_std();
@@ -172,9 +174,7 @@ impl Leases {
     pub async fn revoke_expired_leases(self) {
         let mut leadership = self.peers.leadership.clone();
         loop {
-            let term = self.term_as_leader();
-            self.update_for_term(&mut self.lease_expiry.expiry(), term);
-            self.revoke_expired().await;
+            self.revoke_expired();
             let next = self.lease_expiry.expiry().next();
             let in_one_hour = Instant::now() + Duration::from_secs(3600);
             let next = next.map_or(in_one_hour, Instant::from_std);
@@ -216,8 +216,15 @@ impl Leases {
         expiry.is_valid_in(term)
     }
 
-    async fn revoke_expired(&self) {
-        let expired = self.lease_expiry.expiry().take_expired(Instant::now().into_std());
+    /// Proposes the revocations only in the term in which the leases have expired. A later term
+    /// restarts their TTLs, so that clients can renew them again.
+    fn revoke_expired(&self) {
+        let mut expiry = self.lease_expiry.expiry();
+        let term = self.term_as_leader();
+        self.update_for_term(&mut expiry, term);
+        let Some(term) = term else { return };
+        let expired = expiry.take_expired(Instant::now().into_std());
+        drop(expiry);
         for chunk in expired.chunks(MAX_REVOCATIONS_PER_ENTRY) {
             let commands: Vec<Command> = chunk
                 .iter()
@@ -227,7 +234,7 @@ impl Leases {
             // Propose in the background, since other leases may expire meanwhile. If the proposal
             // fails, `take_expired` returns the leases again.
             tokio::spawn(async move {
-                match proposer.propose_as_leader(commands).await {
+                match proposer.propose_in_term(commands, term).await {
                     Ok(_) | Err(ProposeError::NoLeader | ProposeError::Stopped) => {}
                     Err(error) => {
                         tracing::warn!(%error, "expired leases could not be revoked; trying again")

@@ -4,12 +4,14 @@ use crate::commands::command::Kind;
 use crate::leadership::Leader;
 use crate::log::LogBackpressure;
 use crate::propose::Proposer;
-use crate::raft::Member;
+use crate::raft::{Member, Vote, support_candidate};
 use crate::read_index::ReadIndex;
 use crate::run::RaftNode;
 use crate::simulation::single_node;
 use mesoform_etcd::pb::LeaseGrantRequest;
 use std::collections::BTreeMap;
+use std::pin::pin;
+use std::task::{Context, Waker};
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -68,4 +70,61 @@ async fn expired_lease_exists_until_revoked() {
     assert_eq!(leases.renew(7).await.unwrap().granted, 0);
     assert_eq!(leases.renew_as_leader(7, PEEK).await.granted, 0);
     revocation_task.abort();
+}
+
+/// Lets the only voter win another election, as after a failed transfer of the leadership.
+async fn elect_again(node: &RaftNode) {
+    let (raft, old_term) = (&node.peers.raft, node.peers.leadership.term());
+    let own_id = node.peers.own_id;
+    let vote_for_successor = Vote::new(old_term + 1, own_id + 1);
+    support_candidate(raft, own_id, vote_for_successor).await.unwrap();
+    raft.trigger().elect().await.unwrap();
+    raft.wait(Some(Duration::from_secs(10)))
+        .metrics(|it| it.state.is_leader() && it.current_term > old_term, "leads in a new term")
+        .await
+        .unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn revocation_from_an_earlier_term_does_not_end_a_renewed_lease() {
+    let home = tempfile::tempdir().unwrap();
+    let node = single_node(home.path()).await;
+    let leases = leases_of_new_leader(&node).await;
+    let grant = |id| Kind::LeaseGrant(LeaseGrantRequest { id, ttl: 60 }).into();
+    leases.proposer.propose(grant(7)).await.unwrap();
+    let revocation_task = tokio::spawn(leases.clone().revoke_expired_leases());
+
+    // The lease expires while a transfer of the leadership blocks all proposals.
+    let transfer = node.peers.proposal_gate.write().await;
+    tokio::time::sleep(Duration::from_secs(61)).await;
+    assert_eq!(leases.remaining_time(7).await.unwrap().remaining_ms, 0);
+    elect_again(&node).await;
+    assert_eq!(leases.renew(7).await.unwrap().granted, 60);
+    drop(transfer);
+
+    // This proposal is queued behind the revocation.
+    leases.proposer.propose(grant(8)).await.unwrap();
+    assert_eq!(leases.remaining_time(7).await.unwrap().granted, 60);
+
+    // Without further renewals, the lease still expires in the new term.
+    tokio::time::sleep(Duration::from_secs(61)).await;
+    assert_eq!(leases.renew(7).await.unwrap().granted, 0);
+    revocation_task.abort();
+}
+
+#[tokio::test(start_paused = true)]
+async fn renewal_is_repeated_if_the_term_changes_after_its_confirmation() {
+    let home = tempfile::tempdir().unwrap();
+    let node = single_node(home.path()).await;
+    let leases = leases_of_new_leader(&node).await;
+    let grant = Kind::LeaseGrant(LeaseGrantRequest { id: 7, ttl: 60 });
+    leases.proposer.propose(grant.into()).await.unwrap();
+
+    let mut renewal = pin!(leases.renew_as_leader(7, !PEEK));
+    assert!(renewal.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_pending());
+    // Reads are confirmed in order, so the renewal then has its confirmation, too.
+    leases.read_index.index_as_leader().await.unwrap();
+    elect_again(&node).await;
+    assert!(renewal.await.not_leader);
+    assert_eq!(leases.renew(7).await.unwrap().granted, 60);
 }

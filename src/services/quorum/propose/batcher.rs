@@ -19,6 +19,8 @@ pub(super) const MIN_BATCH_COMMANDS: usize = 32;
 pub struct QueuedProposal {
     pub commands: Vec<Command>,
     pub if_not_leader: IfNotLeader,
+    /// If set, the commands are refused in any other term.
+    pub term: Option<u64>,
     pub bytes: usize,
     pub queued_at: Instant,
     /// These commands' share of [`super::QUEUE_KIB`]. Released when the response is sent.
@@ -94,8 +96,13 @@ async fn forward_or_propose(sender: ProposalSender, batch: Vec<QueuedProposal>) 
     let queued_at = batch.first().map_or_else(Instant::now, |oldest| oldest.queued_at);
     match sender.begin_proposal(queued_at).await {
         Ok(permit) => {
-            let (commands, callers) = split(batch);
-            return respond(sender.propose(&Batch { commands }, permit).await, callers);
+            let term = sender.peers.leadership.term();
+            let batch = refuse_if(batch, |proposal| proposal.term.is_some_and(|own| own != term));
+            if !batch.is_empty() {
+                let (commands, callers) = split(batch);
+                respond(sender.propose(&Batch { commands }, permit).await, callers);
+            }
+            return;
         }
         Err(ProposeError::NoLeader) => {}
         Err(error) => {
@@ -103,14 +110,21 @@ async fn forward_or_propose(sender: ProposalSender, batch: Vec<QueuedProposal>) 
             return respond(Err(error), callers);
         }
     }
-    let (refused, forwardable): (Vec<_>, Vec<_>) =
-        batch.into_iter().partition(|proposal| proposal.if_not_leader == IfNotLeader::Refuse);
-    let (_, refused_callers) = split(refused);
-    respond(Err(ProposeError::NoLeader), refused_callers);
+    let forwardable = refuse_if(batch, |proposal| proposal.if_not_leader == IfNotLeader::Refuse);
     if !forwardable.is_empty() {
         let (commands, callers) = split(forwardable);
         respond(sender.forward_or_propose(Batch { commands }, queued_at).await, callers);
     }
+}
+
+/// Answers the matching proposals with [`ProposeError::NoLeader`], and returns the others.
+fn refuse_if(
+    mut batch: Vec<QueuedProposal>,
+    matches: impl Fn(&QueuedProposal) -> bool,
+) -> Vec<QueuedProposal> {
+    let (_, callers) = split(batch.extract_if(.., |proposal| matches(proposal)).collect());
+    respond(Err(ProposeError::NoLeader), callers);
+    batch
 }
 
 /// A caller and the number of its commands in a batch.

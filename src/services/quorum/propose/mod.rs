@@ -85,8 +85,8 @@ impl Proposer {
     /// # Errors
     /// See [`ProposeError`].
     pub async fn propose(&self, command: Command) -> Result<(Reply, u64), ProposeError> {
-        let mut done =
-            self.request_counts.count(self.enqueue(vec![command], IfNotLeader::Forward)).await?;
+        let proposal = self.enqueue(vec![command], IfNotLeader::Forward, None);
+        let mut done = self.request_counts.count(proposal).await?;
         // This fails only if the number of replies is wrong.
         let reply = done.replies.pop().ok_or(ProposeError::Stopped)?;
         Ok((reply, done.term))
@@ -97,7 +97,16 @@ impl Proposer {
     /// # Errors
     /// See [`ProposeError`].
     pub async fn propose_as_leader(&self, commands: Vec<Command>) -> ProposeResult {
-        self.request_counts.count(self.enqueue(commands, IfNotLeader::Refuse)).await
+        self.request_counts.count(self.enqueue(commands, IfNotLeader::Refuse, None)).await
+    }
+
+    /// Like [`Self::propose_as_leader`], for a decision that is valid only in `term`. This voter can
+    /// lose the leadership and win it again while the commands wait.
+    ///
+    /// # Errors
+    /// See [`ProposeError`].
+    pub async fn propose_in_term(&self, commands: Vec<Command>, term: u64) -> ProposeResult {
+        self.request_counts.count(self.enqueue(commands, IfNotLeader::Refuse, Some(term))).await
     }
 
     /// Counts of proposals in progress and of failed ones.
@@ -105,7 +114,12 @@ impl Proposer {
         &self.request_counts
     }
 
-    async fn enqueue(&self, commands: Vec<Command>, if_not_leader: IfNotLeader) -> ProposeResult {
+    async fn enqueue(
+        &self,
+        commands: Vec<Command>,
+        if_not_leader: IfNotLeader,
+        term: Option<u64>,
+    ) -> ProposeResult {
         let bytes = commands.iter().map(Message::encoded_len).sum();
         let kib = u32::try_from(bytes / 1024 + 1).unwrap_or(u32::MAX);
         let permit = self.capacity.clone().try_acquire_many_owned(kib);
@@ -113,7 +127,7 @@ impl Proposer {
         let (response, done) = oneshot::channel();
         let queued_at = Instant::now();
         let proposal =
-            QueuedProposal { commands, if_not_leader, bytes, queued_at, permit, response };
+            QueuedProposal { commands, if_not_leader, term, bytes, queued_at, permit, response };
         self.queue.try_send(proposal).map_err(|error| match error {
             mpsc::error::TrySendError::Full(_) => ProposeError::TooMany,
             mpsc::error::TrySendError::Closed(_) => ProposeError::Stopped,
