@@ -133,7 +133,7 @@ impl Leases {
             }
         }
         let mut expiry = self.lease_expiry.expiry();
-        // An index from an earlier term can miss a revocation that the new term commits.
+        // After an election, `index` is outdated: the new term may commit a revocation beyond it.
         if self.term_as_leader() != term {
             return RenewResponse { not_leader: true, ..Default::default() };
         }

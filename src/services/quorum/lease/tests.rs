@@ -122,7 +122,7 @@ async fn renewal_is_repeated_if_the_term_changes_after_its_confirmation() {
 
     let mut renewal = pin!(leases.renew_as_leader(7, !PEEK));
     assert!(renewal.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_pending());
-    // Reads are confirmed in order, so the renewal then has its confirmation, too.
+    // Read index requests are answered in order, so this also waits for that of the renewal.
     leases.read_index.index_as_leader().await.unwrap();
     elect_again(&node).await;
     assert!(renewal.await.not_leader);
