@@ -511,6 +511,17 @@ async fn a_container_starts_without_an_init_if_the_engine_has_none() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_second_start_replaces_a_container_that_the_agent_has_created_late() {
+    let mut harness = harness().await;
+    harness.engine.remove_init();
+    harness.engine.repeat_creation_after_next_removal();
+    harness.run("t1").await;
+    assert_eq!(harness.engine.containers()[0].request["HostConfig"]["Init"], false);
+    harness.engine.exit(0);
+    harness.expect_end("t1", TaskState::Finished).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_container_of_type_mesos_starts_in_the_sandbox() {
     let mut harness = harness().await;
     harness.engine.add_image("app:latest");

@@ -70,6 +70,14 @@ pub async fn external_volumes(engine: &Engine, container: &Container) -> Result<
     Ok(())
 }
 
+/// What to do with a container that the agent has created.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum EarlyContainer {
+    TakeOver,
+    /// The request has changed. The agent may be so slow that it creates the container after the executor's first attempt.
+    Replace,
+}
+
 /// Takes over the container that the agent has created, or creates it.
 ///
 /// # Errors
@@ -78,12 +86,15 @@ pub async fn take_or_create(
     engine: &Engine,
     name: &str,
     request: &ContainerCreateBody,
+    early: EarlyContainer,
 ) -> Result<(), EngineError> {
     let deadline = Instant::now() + SLOW_REQUEST_TIMEOUT;
     let mut backoff = BACKOFF;
     loop {
         match engine.inspect(name).await {
-            Ok(details) if was_never_started(&details) => return Ok(()),
+            Ok(details) if early == EarlyContainer::TakeOver && was_never_started(&details) => {
+                return Ok(());
+            }
             // An earlier attempt has left this container, perhaps in a state that `bollard` does not know.
             Ok(_) | Err(EngineError::Unreadable { .. }) => {
                 containers::remove(engine, name).await?;

@@ -166,7 +166,8 @@ impl Filler<'_> {
             ..ContainerCreateBody::default()
         };
         containers::remove(self.engine, &self.name).await?;
-        create::take_or_create(self.engine, &self.name, &request).await
+        create::take_or_create(self.engine, &self.name, &request, create::EarlyContainer::TakeOver)
+            .await
     }
 
     /// Returns false if the image has no folder at `path`.

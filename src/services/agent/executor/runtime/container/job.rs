@@ -1,5 +1,6 @@
 //! Runs a container, from pulling its image to its removal.
 
+use super::create::EarlyContainer;
 use super::error::StartError;
 use super::exit::{ContainerExit, ENGINE_RESTART_TIMEOUT, local_pid, wait_for_exit, watch_memory};
 use super::first_process::FirstProcess;
@@ -179,7 +180,7 @@ impl Job {
     ) -> Result<Running, StartError> {
         let container = self.container.clone();
         let fallback_user = container.fallback_user.as_deref();
-        let mut started = self.try_start(engine, &request, image).await;
+        let mut started = self.try_start(engine, &request, image, EarlyContainer::TakeOver).await;
         let mut port_retries = 0..PORT_RETRIES;
         while let Err(error) = &started {
             let dropped = body::drop_unsupported(error, &mut request, fallback_user)
@@ -192,7 +193,7 @@ impl Job {
                 break;
             }
             self.remove().await;
-            started = self.try_start(engine, &request, image).await;
+            started = self.try_start(engine, &request, image, EarlyContainer::Replace).await;
         }
         let started = started.map_err(|error| body::explain(&error))?;
         let output_stream = started.ok_or_else(killed_before_start)?;
@@ -215,11 +216,12 @@ impl Job {
         engine: &Engine,
         request: &ContainerCreateBody,
         image: &image::Image,
+        early: EarlyContainer,
     ) -> Result<Option<OutputStream>, EngineError> {
         let name = self.container.name.as_str();
         let create = async {
             group_network::create(engine, &self.container).await?;
-            create::take_or_create(engine, name, request).await?;
+            create::take_or_create(engine, name, request, early).await?;
             let folders = ManagedFolder::of_task(&self.container.mounts);
             owner::change_owner(engine, name, request, image, &self.dir, folders).await;
             // Attach before the start, so that no output is lost.

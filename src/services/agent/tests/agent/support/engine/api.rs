@@ -37,11 +37,7 @@ pub(super) async fn handle_request(State(shared): State<Shared>, mut request: Re
             let body = axum::body::to_bytes(request.into_body(), 1 << 20).await.unwrap();
             create(shared, name, &body).await
         }
-        (&Method::DELETE, ["containers", name]) => {
-            let removed = shared.engine.lock().unwrap().containers.remove(*name);
-            shared.changes.send_modify(|n| *n += 1);
-            if removed.is_some() { StatusCode::NO_CONTENT.into_response() } else { not_found() }
-        }
+        (&Method::DELETE, ["containers", name]) => remove(&shared, name),
         (_, ["containers", name, "attach"]) => {
             let upgrade = hyper::upgrade::on(&mut request);
             add_step(&shared, name, "attach");
@@ -154,6 +150,19 @@ async fn create(shared: Shared, name: String, body: &Bytes) -> Response {
         (StatusCode::CREATED, Json(json!({"Id": name, "Warnings": []}))).into_response()
     };
     tokio::spawn(complete).await.unwrap()
+}
+
+fn remove(shared: &Shared, name: &str) -> Response {
+    let mut engine = shared.engine.lock().unwrap();
+    let Some(Container { request, .. }) = engine.containers.remove(name) else {
+        return not_found();
+    };
+    if std::mem::take(&mut engine.repeats_creation) {
+        let container = Container { request, steps: vec!["create"], ..Default::default() };
+        engine.containers.insert(name.to_owned(), container);
+    }
+    shared.changes.send_modify(|n| *n += 1);
+    StatusCode::NO_CONTENT.into_response()
 }
 
 fn add_step(shared: &Shared, name: &str, step: &'static str) {

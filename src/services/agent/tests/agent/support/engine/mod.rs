@@ -52,6 +52,8 @@ struct Engine {
     credentials: Option<String>,
     /// Whether the engine lacks its init program, so that containers with an init do not start.
     init_missing: bool,
+    /// Whether the next removed container is created again at once, with the same request.
+    repeats_creation: bool,
     /// The names of containers that are being created.
     creating: BTreeSet<String>,
     /// The number of requests to create a container, also unsuccessful ones.
@@ -193,6 +195,11 @@ impl FakeEngine {
 
     pub fn remove_init(&self) {
         self.change(|engine| engine.init_missing = true);
+    }
+
+    /// Simulates a request of the agent to create a container that arrives after the executor has removed its own.
+    pub fn repeat_creation_after_next_removal(&self) {
+        self.change(|engine| engine.repeats_creation = true);
     }
 
     pub fn set_response(&self, response: &'static str) {
