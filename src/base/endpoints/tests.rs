@@ -140,7 +140,17 @@ fn copy_is_read_back_and_an_unusable_one_is_ignored() {
 /// The table has a canary, private apps, and the names of a Compose project. Never change the fixture.
 #[test]
 fn copy_of_release_b3d44e54_is_read_whole() {
-    let fixture = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures/b3d44e54");
+    expect_copy_is_read_whole("b3d44e54");
+}
+
+/// The table has lasting addresses, a lost route, and the instances of a failed release. Never change the fixture.
+#[test]
+fn copy_of_release_456984a7_is_read_whole() {
+    expect_copy_is_read_whole("456984a7");
+}
+
+fn expect_copy_is_read_whole(commit: &str) {
+    let fixture = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures").join(commit);
     let folder = tempfile::tempdir().unwrap();
     copy::save(folder.path(), &copy::load(&fixture).unwrap()).unwrap();
     let [written, stored] = [folder.path(), &fixture]

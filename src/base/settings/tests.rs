@@ -56,9 +56,13 @@ fn agent_settings_without_containers_are_read() {
 fn settings_of_the_releases_are_read() {
     // Unknown keys are errors, so a successful load shows that no key of the file was ignored.
     let fixtures = Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures");
-    for (commit, name) in
-        [("c2e32be", "local"), ("6e12f08e", "test"), ("90fa4a5d", "hosts"), ("b3d44e54", "hosts")]
-    {
+    for (commit, name) in [
+        ("c2e32be", "local"),
+        ("6e12f08e", "test"),
+        ("90fa4a5d", "hosts"),
+        ("b3d44e54", "hosts"),
+        ("456984a7", "hosts"),
+    ] {
         let dir = fixtures.join(commit);
         let agent: AgentSettings = load(&dir.join("agent.yml")).unwrap();
         let master: MasterSettings = load(&dir.join("master.yml")).unwrap();
@@ -68,7 +72,7 @@ fn settings_of_the_releases_are_read() {
     }
     let renewal: CertificatesSettings = load(&fixtures.join("6e12f08e/certificates.yml")).unwrap();
     assert_eq!(renewal.cluster, "test");
-    for dir in ["90fa4a5d", "b3d44e54"].map(|commit| fixtures.join(commit)) {
+    for dir in ["90fa4a5d", "b3d44e54", "456984a7"].map(|commit| fixtures.join(commit)) {
         load::<CertificatesSettings>(&dir.join("certificates.yml")).unwrap();
         load::<BalancerSettings>(&dir.join("balancer.yml")).unwrap();
         load::<DnsSettings>(&dir.join("dns.yml")).unwrap();

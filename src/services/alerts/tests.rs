@@ -9,10 +9,22 @@ use std::collections::BTreeMap;
 
 #[test]
 fn alerts_and_events_of_release_b3d44e54_are_read_whole() {
-    let lines = include_str!("fixtures/b3d44e54.txt").lines();
-    let mut stored = BTreeMap::from_iter(lines.map(|line| line.split_once(' ').unwrap()));
-    let record: Record = read_whole(stored.remove("/mesoform/alerts").unwrap());
+    let record = read_fixture(include_str!("fixtures/b3d44e54.txt"));
     assert!(record.open().any(|alert| alert.problem.subject == "/dumped"), "{record:?}");
+}
+
+/// One open alert is about a failed release, and one is a warning.
+#[test]
+fn alerts_and_events_of_release_456984a7_are_read_whole() {
+    let record = read_fixture(include_str!("fixtures/456984a7.txt"));
+    assert!(record.open().any(|alert| alert.problem.subject == "/shop/web"), "{record:?}");
+    assert!(record.open().any(|alert| alert.problem.kind == "live-restore"), "{record:?}");
+}
+
+/// Checks the events, and returns the alerts.
+fn read_fixture(fixture: &str) -> Record {
+    let mut stored = BTreeMap::from_iter(fixture.lines().map(|line| line.split_once(' ').unwrap()));
+    let record: Record = read_whole(stored.remove("/mesoform/alerts").unwrap());
 
     let counts: BTreeMap<String, u64> = read_whole(stored.remove("/mesoform/history").unwrap());
     let mut found = BTreeMap::new();
@@ -20,6 +32,7 @@ fn alerts_and_events_of_release_b3d44e54_are_read_whole() {
         *found.entry(event.kind).or_default() += 1;
     }
     assert_eq!(counts, found);
+    record
 }
 
 /// Parses a value, and checks that writing it again would change nothing.

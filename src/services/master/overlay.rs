@@ -140,4 +140,12 @@ mod tests {
         let leases: Leases = serde_json::from_str(json).unwrap();
         assert_eq!(serde_json::to_string(&leases).unwrap(), json);
     }
+
+    /// The host has a key for WireGuard.
+    #[test]
+    fn leases_of_release_456984a7_are_read_whole() {
+        let json = include_str!("core/tests/fixtures/overlay-456984a7.json");
+        let leases: Leases = serde_json::from_str(json).unwrap();
+        assert_eq!(serde_json::to_string(&leases).unwrap(), json);
+    }
 }

@@ -143,42 +143,83 @@ async fn a_failed_upload_ends_its_source() {
     );
 }
 
-/// The schedule of that release saved an image, a file, secrets, a volume and a dump. The key was
-/// made only for this test. Never change the fixture.
+/// The schedule of that release saved an image, a file, secrets, a volume and a dump.
 #[tokio::test]
 async fn backup_of_release_b3d44e54_is_read_whole() {
-    let url = format!("{}/fixtures/b3d44e54", env!("CARGO_MANIFEST_DIR"));
-    let key = Key::parse(&std::fs::read_to_string(format!("{url}/backup.key")).unwrap()).unwrap();
-    let location = BackupLocation { url, ..BackupLocation::default() };
-    let repository = Repository::find(&location).await.unwrap();
-    let catalog = repository.contents().await.unwrap().catalog;
-    // Pruning deletes each file that the catalog does not name.
-    assert_eq!(catalog.files(), repository.contents().await.unwrap().files.into_keys().collect());
-    let [backup] = &catalog.0[..] else { panic!("{catalog:?}") };
-    let index = format!("{}/{}", repository.url, file_of(backup.time, INDEX_FILE));
-    assert_eq!(
-        serde_json::to_string_pretty(backup).unwrap(),
-        std::fs::read_to_string(index).unwrap()
-    );
-
-    let read = async |file: String| {
-        let (mut reader, mut bytes) = (repository.read(&file, &key).await.unwrap(), Vec::new());
-        let bytes = spawn_blocking(move || reader.read_to_end(&mut bytes).map(|_| bytes));
-        String::from_utf8_lossy(&bytes.await.unwrap().unwrap()).into_owned()
-    };
-    let [volume, dump] = &backup.volumes[..] else { panic!("{backup:?}") };
-    for (name, part) in [
-        (crate::QUORUM_FILE, "/mesoform/scheduler/apps/site"),
-        (crate::SECRETS_FILE, r#""site/password":"c2VzYW1l""#),
-        (&volume.file, "saved row"),
-        (&dump.file, "dumped row"),
-    ] {
-        assert!(read(file_of(backup.time, name)).await.contains(part), "{name}");
-    }
-    let blobs = backup.content.iter().map(|digest| read(crate::content_file(digest)));
+    let fixture = Fixture::open("b3d44e54").await;
+    let [volume, dump] = &fixture.backup.volumes[..] else { panic!("{:?}", fixture.backup) };
+    fixture
+        .expect_parts(&[
+            (crate::QUORUM_FILE, "/mesoform/scheduler/apps/site"),
+            (crate::SECRETS_FILE, r#""site/password":"c2VzYW1l""#),
+            (&volume.file, "saved row"),
+            (&dump.file, "dumped row"),
+        ])
+        .await;
+    let blobs =
+        fixture.backup.content.iter().map(|digest| fixture.read(crate::content_file(digest)));
     let blobs = futures::future::join_all(blobs).await;
     assert_eq!(blobs.len(), 4);
     assert!(blobs.iter().any(|blob| blob.contains("blue")));
+}
+
+/// One app has a method for each volume. The index also has the retention, and the result of `backup verify`.
+#[tokio::test]
+async fn backup_of_release_456984a7_is_read_whole() {
+    let fixture = Fixture::open("456984a7").await;
+    let [uploads, dump, _] = &fixture.backup.volumes[..] else { panic!("{:?}", fixture.backup) };
+    assert_eq!(dump.covers, ["data"]);
+    fixture
+        .expect_parts(&[
+            (crate::QUORUM_FILE, "/mesoform/scheduler/projects/shop"),
+            (crate::SECRETS_FILE, "shop/secrets/token"),
+            (&uploads.file, "uploaded"),
+            (&dump.file, "dumped row"),
+        ])
+        .await;
+}
+
+/// A folder with one backup that a release has written. Its key was made only for these tests. Never change the files.
+struct Fixture {
+    repository: Repository,
+    key: Key,
+    backup: mesoform_api::backups::Backup,
+}
+
+impl Fixture {
+    /// Checks that the catalog has all of the index.
+    async fn open(commit: &str) -> Self {
+        let url = format!("{}/fixtures/{commit}", env!("CARGO_MANIFEST_DIR"));
+        let key =
+            Key::parse(&std::fs::read_to_string(format!("{url}/backup.key")).unwrap()).unwrap();
+        let location = BackupLocation { url, ..BackupLocation::default() };
+        let repository = Repository::find(&location).await.unwrap();
+        let contents = repository.contents().await.unwrap();
+        let catalog = contents.catalog;
+        // Pruning deletes each file that the catalog does not name.
+        assert_eq!(catalog.files(), contents.files.into_keys().collect());
+        let [backup] = &catalog.0[..] else { panic!("{catalog:?}") };
+        let index = format!("{}/{}", repository.url, file_of(backup.time, INDEX_FILE));
+        assert_eq!(
+            serde_json::to_string_pretty(backup).unwrap(),
+            std::fs::read_to_string(index).unwrap()
+        );
+        Self { repository, key, backup: backup.clone() }
+    }
+
+    async fn read(&self, file: String) -> String {
+        let (mut reader, mut bytes) =
+            (self.repository.read(&file, &self.key).await.unwrap(), Vec::new());
+        let bytes = spawn_blocking(move || reader.read_to_end(&mut bytes).map(|_| bytes));
+        String::from_utf8_lossy(&bytes.await.unwrap().unwrap()).into_owned()
+    }
+
+    /// Each pair is a file of the backup, and a part of its content.
+    async fn expect_parts(&self, parts: &[(&str, &str)]) {
+        for (name, part) in parts {
+            assert!(self.read(file_of(self.backup.time, name)).await.contains(part), "{name}");
+        }
+    }
 }
 
 #[tokio::test]

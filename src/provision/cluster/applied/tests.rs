@@ -112,3 +112,12 @@ fn a_host_cannot_put_commands_into_the_inventory() {
         assert!(record.to_ini().is_err(), "{name}={value}");
     }
 }
+
+/// Only the author's folder was replaced. Never change the fixture.
+#[test]
+fn record_of_release_456984a7_is_read_whole() {
+    let json = include_str!("../tests/fixtures/456984a7/applied.json");
+    let applied: AppliedSettings = serde_json::from_str(json).unwrap();
+    assert_eq!(applied.safeguards, Some(true));
+    assert_eq!(serde_json::to_string(&applied).unwrap(), json.trim_end());
+}

@@ -244,4 +244,12 @@ mod tests {
         assert_eq!(Vec::from_iter(file.tasks.values()), [&true]);
         assert_eq!(serde_json::to_vec(&file).unwrap(), std::fs::read(path).unwrap());
     }
+
+    #[test]
+    fn privacy_file_of_release_456984a7_is_read_whole() {
+        let path =
+            Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/456984a7/privacy.json");
+        let file: PrivacyFile = disk::read(&path).unwrap().unwrap();
+        assert_eq!(serde_json::to_vec(&file).unwrap(), std::fs::read(path).unwrap());
+    }
 }

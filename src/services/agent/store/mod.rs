@@ -309,6 +309,17 @@ mod tests {
         read_whole::<ReservationsFile>(&fixture.join("volumes/reservations.json")).unwrap();
     }
 
+    /// An ended migration, a running one that has the volume of its app, a service of a Compose project with a secret,
+    /// and one that shares its volume with another instance.
+    #[test]
+    fn state_of_release_456984a7_is_read_whole() {
+        let running = (TaskState::Running, 0, None);
+        let finished = (TaskState::Finished, 0, Some(Outcome::Code(0)));
+        assert_eq!(read_release("456984a7"), [finished, running, running, running]);
+        let fixture = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/456984a7");
+        read_whole::<ReservationsFile>(&fixture.join("volumes/reservations.json")).unwrap();
+    }
+
     /// The secret is in variables, in a volume, and in the credentials of a registry.
     #[test]
     fn secrets_that_release_90fa4a5d_has_left_are_erased() {

@@ -4,8 +4,10 @@
 use crate::core::{Op, Output, State};
 use crate::model::SecretSource;
 use crate::records::{
-    FRAMEWORK, IMAGES, PRIVACY, QUORUM, SECRETS, app_key, deployment_key, drained_key, encode,
-    group_key, group_version_key, instance_key, job_run_key, outcomes_key, run_key, version_key,
+    COMMANDS, FRAMEWORK, IMAGES, LOST_ROUTES, PRIVACY, PROJECTS, QUORUM, RELEASES, SAFEGUARDS,
+    SECRETS, SERVICES, app_key, deployment_key, drained_key, encode, failure_key, group_key,
+    group_version_key, instance_key, job_run_key, outcomes_key, rollback_key, run_key, scaling_key,
+    version_key,
 };
 use crate::secrets::Secrets;
 use mesoform_api::backups::{BACKUP_SECRET, BackupSettings};
@@ -90,6 +92,22 @@ fn secrets_of_release_b3d44e54_are_decrypted() {
     assert_eq!(serde_json::to_vec(&settings).unwrap(), read(BACKUP_SECRET));
 }
 
+/// The safeguards, projects, migrations, past releases, lasting addresses, a lost route, and each use of format 5:
+/// an import on trial, apps with the labels of that release, and deployments that have jobs, remove an app first, or
+/// have a canary beside another app. The release of `/shop` has failed, and still tries.
+#[test]
+fn records_of_release_456984a7_are_read_whole() {
+    let stored = parse(include_str!("fixtures/456984a7.txt"));
+    for (kind, count) in
+        [("/apps/", 3), ("/deployments/", 4), ("/instances/", 1), ("/runs/", 1), ("/safeguards", 1)]
+    {
+        let records = stored.iter().filter(|(key, _)| key.contains(kind));
+        let in_format_5 = records.filter(|(_, record)| record.starts_with(r#"{"format":5,"#));
+        assert_eq!(in_format_5.count(), count, "{kind}");
+    }
+    assert_eq!(read_and_write(&stored), stored);
+}
+
 fn load(stored: &Records) -> State {
     State::load(stored.iter().map(|(key, value)| (key.as_str(), value.as_bytes()))).unwrap()
 }
@@ -147,6 +165,33 @@ fn read_and_write(stored: &Records) -> Records {
     }
     for secret in state.secrets.values() {
         written.insert(format!("{SECRETS}{}", secret.name), encode(&**secret));
+    }
+    for failure in state.failures.values() {
+        written.insert(failure_key(&failure.app_id), encode(&**failure));
+    }
+    for rollback in state.rollbacks.values() {
+        written.insert(rollback_key(rollback.version), encode(rollback));
+    }
+    for scaling in state.scaling.values() {
+        written.insert(scaling_key(&scaling.app), encode(&**scaling));
+    }
+    for (version, release) in state.past_releases.iter() {
+        written.insert(format!("{RELEASES}{version}"), encode(&(*version, &**release)));
+    }
+    for command in state.commands.values() {
+        written.insert(format!("{COMMANDS}{}", command.key()), encode(&**command));
+    }
+    for project in state.projects.values() {
+        written.insert(format!("{PROJECTS}{}", project.group), encode(&**project));
+    }
+    for (app, service) in state.services.iter() {
+        written.insert(format!("{SERVICES}{app}"), encode(&(app, &**service)));
+    }
+    for (app, routes) in state.lost_routes.iter() {
+        written.insert(format!("{LOST_ROUTES}{app}"), encode(&(app, &**routes)));
+    }
+    if stored.contains_key(SAFEGUARDS) {
+        written.insert(SAFEGUARDS.to_owned(), encode(&state.safeguards));
     }
     if stored.contains_key(QUORUM) {
         written.insert(QUORUM.to_owned(), encode(&state.quorum));
