@@ -11,7 +11,7 @@ const FOLDER: &str = "/var/lib/mesoform/agent";
 const DOCKER: &str = "docker.socket docker.service";
 
 #[test]
-fn agents_with_obstacles() {
+fn agents_with_obstacles_long() {
     let Some(rig) = Rig::with_binary("agents_with_obstacles") else { return };
     let _registry = rig.start_registry();
     let [_, h2] = &rig.docker_hosts(["h1", "h2"]);

@@ -28,7 +28,7 @@ $lib/ld-linux* --library-path $lib /host/bin/openssl s_server -4 -accept 8443 -c
 mkdir www; echo $! >www/server"#;
 
 #[test]
-fn apps_are_checked() {
+fn apps_are_checked_long() {
     let Some(rig) = Rig::with_binary("apps_are_checked") else { return };
     let _registry = rig.start_registry();
     let [host] = &rig.docker_hosts(["h1"]);

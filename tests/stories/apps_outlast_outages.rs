@@ -10,7 +10,7 @@ const TIMEOUT: Duration = Duration::from_secs(120);
 const QUIET_TIME: Duration = Duration::from_secs(8);
 
 #[test]
-fn apps_outlast_outages() {
+fn apps_outlast_outages_long() {
     let Some(rig) = Rig::with_binary("apps_outlast_outages") else { return };
     let _registry = rig.start_registry();
     let [h1, h2] = &rig.docker_hosts(["h1", "h2"]);

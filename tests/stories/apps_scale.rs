@@ -10,7 +10,7 @@ const TIMEOUT: Duration = Duration::from_secs(180);
 const APPS: &str = "http://127.0.0.1:8080/v2/apps";
 
 #[test]
-fn microscaling() {
+fn microscaling_long() {
     let Some(rig) = Rig::new("microscaling") else { return };
     let user = user_with_example(&rig);
     let mut up = user.start_local_cluster("");

@@ -12,7 +12,7 @@ const TIMEOUT: Duration = Duration::from_secs(180);
 const GROUPS: &str = "[mesos_masters]\nh[1:3]\n\n[mesos_slaves]\nh[1:3]\n";
 
 #[test]
-fn apps_through_a_bastion() {
+fn apps_through_a_bastion_long() {
     let Some(rig) = Rig::with_binary("apps_through_a_bastion") else { return };
     let [h1, h2, h3, bastion] = rig.hosts(["h1", "h2", "h3", "bastion"]);
     let hosts = [h1, h2, h3];

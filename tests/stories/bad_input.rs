@@ -118,7 +118,7 @@ fn unreachable_and_unauthorized_hosts_are_refused_long() {
 }
 
 #[test]
-fn unsuitable_host_is_refused() {
+fn unsuitable_host_is_refused_long() {
     let Some(rig) = Rig::new("unsuitable_host_is_refused") else { return };
     let hosts @ [h1, h2, h3] = &rig.hosts(["h1", "h2", "h3"]);
     let before = files(hosts);

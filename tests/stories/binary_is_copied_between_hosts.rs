@@ -11,7 +11,7 @@ const UPLINK: &str = "20mbit";
 const FIND_SERVER: &str = "pgrep -f 'mesoform pass-[o]n'";
 
 #[test]
-fn binary_is_copied_between_hosts() {
+fn binary_is_copied_between_hosts_long() {
     let Some(rig) = Rig::new("binary_is_copied_between_hosts") else { return };
     let mut hosts = ten_hosts(&rig, 1).to_vec();
     // The long run uses 20 hosts, like the measurement in docs/performance.md.

@@ -24,7 +24,7 @@ const PORTS: [(u16, &str); 7] = [
 ];
 
 #[test]
-fn certificates_renew_themselves() {
+fn certificates_renew_themselves_long() {
     let Some(rig) = Rig::with_binary("certificates_renew_themselves") else { return };
     let hosts = rig.hosts(["h1", "h2", "h3"]);
     let cluster = rig.cluster("[masters]\nh[1:3]\n\n[agents]\nh[1:3]\n");

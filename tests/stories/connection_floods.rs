@@ -1,5 +1,5 @@
 //! Clients without credentials open many connections to all ports of a cluster. The cluster's own
-//! services and other users can still connect. A part of the test `old_clients_with_a_password`.
+//! services and other users can still connect. A part of the test `old_clients_with_a_password_long`.
 
 use mesoform_tests::{Cluster, ConnectionFlood, Host, Rig};
 

@@ -14,13 +14,19 @@ use mesoform_transport::{
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 #[test]
-fn sudo_variants_work() {
-    let Some(rig) = Rig::new("sudo_variants_work") else { return };
-    let host = rig.host("h1");
+fn uploads_and_commands_run_as_root() {
+    let Some(rig) = &Rig::new("uploads_and_commands_run_as_root") else { return };
+    let host = &rig.host("h1");
+    uploaded_binary_runs_as_root(rig, host);
+    sudo_variants_work(rig, host);
+}
+
+/// Leaves the host without sudo.
+fn sudo_variants_work(rig: &Rig, host: &Host) {
     let run_as_root_with = |options: SudoOptions, user: &str| -> RootCommandResult {
-        let mut target = target(&rig, &host, user);
+        let mut target = target(rig, host, user);
         target.sudo = Some(options);
-        run_in_operator_network(&rig, move || async move {
+        run_in_operator_network(rig, move || async move {
             let connection = Connection::open(&target, &Auth::default()).await?;
             let output = connection.exec_as_root("id -u; cat", b"the \0 input").await?;
             Ok((output.exit.success(), String::from_utf8(output.stdout).unwrap()))
@@ -46,7 +52,7 @@ fn sudo_variants_work() {
     assert!(matches!(refused, TransportError::SudoPassword { .. }), "{refused}");
     let wrong = run_with_sudo("guarded", Some("wrong")).unwrap_err();
     assert!(matches!(wrong, TransportError::SudoWrongPassword { .. }), "{wrong}");
-    su_and_doas_work(&host, &expected, &run_as_root_by);
+    su_and_doas_work(host, &expected, &run_as_root_by);
     host.run("usermod -p '*' admin; sed -i /admin/d /etc/sudoers.d/rig").expect_success();
     let error = run_with_sudo("admin", Some("x")).unwrap_err();
     assert!(matches!(error, TransportError::SudoWrongPassword { .. }), "{error}");
@@ -143,18 +149,15 @@ fn count_jump_host_prompts(rig: &Rig, host: &Host) -> usize {
     questions.load(Ordering::Relaxed)
 }
 
-#[test]
-fn uploaded_binary_runs_as_root() {
-    let Some(rig) = Rig::new("uploaded_binary_runs_as_root") else { return };
-    let host = rig.host("h1");
-    let file = large_binary(&rig);
+fn uploaded_binary_runs_as_root(rig: &Rig, host: &Host) {
+    let file = large_binary(rig);
     for user in ["root", "guarded"] {
         host.run("rm -rf /opt/mesoform").expect_success();
-        let mut target = target(&rig, &host, user);
+        let mut target = target(rig, host, user);
         let password = Some(Secret::new("correct horse"));
         target.sudo = (user != "root").then(|| SudoOptions { password, ..SudoOptions::default() });
         let file = file.clone();
-        let times = run_in_operator_network(&rig, move || async move {
+        let times = run_in_operator_network(rig, move || async move {
             let artifact = Artifact::load(&file).await?;
             let connection = Connection::open(&target, &Auth::default()).await?;
             let mut times = Vec::new();

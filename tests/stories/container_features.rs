@@ -1,5 +1,5 @@
 //! Container options of apps, checked in the same way on Docker and on Podman. Parts of the tests
-//! `apps_are_checked`, `docker_is_installed` and `podman_runs_long`.
+//! `apps_are_checked_long`, `docker_is_installed` and `podman_runs_long`.
 
 use std::time::Duration;
 

@@ -15,7 +15,7 @@ const TRACES: &str = "{ ip link; ip route show table all; iptables-save; docker 
     2>/dev/null | grep -e mesoform0 -e mesoform-vxlan -e ' mesoform ' -e '10\\.3[2-9]\\.' -e '10\\.4[0-7]\\.'";
 
 #[test]
-fn containers_reach_each_other() {
+fn containers_reach_each_other_long() {
     let Some(guides) = definitions("guides") else { return };
     let Some(rig) = Rig::with_binary("containers_reach_each_other") else { return };
     let _registry = rig.start_registry();

@@ -43,7 +43,7 @@ fn cure(cluster: &Cluster<'_>, hosts: &[Host], expected: &[&str]) {
 }
 
 #[test]
-fn blocked_port_is_named() {
+fn blocked_port_is_named_long() {
     let Some(rig) = Rig::new("blocked_port_is_named") else { return };
     let [m1, a1] = rig.hosts(["m1", "a1"]);
     let cluster = rig.cluster("[masters]\nm1\n[agents]\na1\n");

@@ -77,7 +77,7 @@ fn host_and_repository(rig: &Rig) -> (Host, Repository) {
 }
 
 #[test]
-fn document_adds_a_repository() {
+fn document_adds_a_repository_long() {
     let Some(rig) = Rig::with_binary("document_adds_a_repository") else { return };
     let (host, repository) = host_and_repository(&rig);
     let push = |options: &[&str]| {

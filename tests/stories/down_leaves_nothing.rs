@@ -8,7 +8,7 @@ const TIMEOUT: Duration = Duration::from_secs(120);
 const INVENTORY: &str = "[masters]\nh[1:3]\n\n[agents]\nh[1:3]\n";
 
 #[test]
-fn down_leaves_nothing() {
+fn down_leaves_nothing_long() {
     let Some(rig) = Rig::new("down_leaves_nothing") else { return };
     let hosts = &rig.hosts(["h1", "h2", "h3"]);
     let bare = &hosts.each_ref().map(list_bare_host);

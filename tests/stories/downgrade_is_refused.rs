@@ -10,7 +10,7 @@ const LATER: &str = r#"{"format":99}"#;
 const VERSIONS: &str = "ls /opt/mesoform/versions; readlink /opt/mesoform/bin/*";
 
 #[test]
-fn downgrade_is_refused() {
+fn downgrade_is_refused_long() {
     let Some(rig) = Rig::with_binary("downgrade_is_refused") else { return };
     let h1 = rig.host("h1");
     let cluster = rig.cluster("[mesos_masters]\nh1\n\n[mesos_slaves]\nh1\n");

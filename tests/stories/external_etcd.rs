@@ -15,7 +15,7 @@ const PREFIX: &str = "/cluster/mesoform/";
 const SCHEDULER_PORT: u16 = 8080;
 
 #[test]
-fn external_etcd() {
+fn external_etcd_long() {
     let Some(rig) = Rig::with_binary("external_etcd") else { return };
     let hosts = rig.hosts(["h1", "h2", "h3"]);
     let etcd = Etcd::start(&rig, rig.hosts(["e1", "e2", "e3"]));

@@ -59,7 +59,7 @@ fn frameworks_run() {
 }
 
 #[test]
-fn custom_executors_run() {
+fn custom_executors_run_long() {
     let Some(python) = installed_by("libmesos.sh") else { return };
     let Some(with_drivers) = installed_by("executors.sh") else { return };
     let Some(rig) = Rig::new("custom_executors_run") else { return };

@@ -15,7 +15,7 @@ const CONTAINERS: &str = "docker ps -aq";
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(180);
 
 #[test]
-fn guides_run() {
+fn guides_run_long() {
     let Some(guides) = definitions("guides") else { return };
     let Some(rig) = Rig::with_binary("guides_run") else { return };
     let _registry = rig.start_registry();

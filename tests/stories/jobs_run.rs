@@ -6,11 +6,10 @@ use std::time::Duration;
 use mesoform_tests::{Cluster, Host, Rig, eventually};
 use serde_json::{Value, json};
 
+use crate::look_into_instances::{ONE_HOST, operator_looks_into_instances};
 use crate::voters::leading_host;
 
 const TIMEOUT: Duration = Duration::from_secs(90);
-const ONE_HOST: &str = "[mesos_masters]\nh1\n\n[mesos_slaves]\nh1\n\n[mesos_slaves:vars]\n\
-    mesoform_docker=yes\nmesoform_docker_registries={'mirrors': ['http://10.77.0.1:5000']}\n";
 
 const JOBS: &str = r#"
 - name: report
@@ -31,7 +30,7 @@ const JOBS: &str = r#"
 "#;
 
 #[test]
-fn jobs_run() {
+fn jobs_run_and_the_operator_looks_into_instances() {
     let Some(rig) = Rig::with_binary("jobs_run") else { return };
     let _registry = rig.start_registry();
     let [host] = &rig.docker_hosts(["h1"]);
@@ -44,6 +43,7 @@ fn jobs_run() {
     move_from_chronos(cluster, host);
     rig.log("the definitions of Chronos run");
     each_time_runs_once(cluster, host, 4, || host.service("scheduler").kill());
+    operator_looks_into_instances(&rig, cluster, host);
 }
 
 #[test]

@@ -21,7 +21,7 @@ fn marks(output: &str) -> Vec<String> {
 }
 
 #[test]
-fn logs_are_merged() {
+fn logs_are_merged_long() {
     let Some(rig) = Rig::new("logs_are_merged") else { return };
     let [h1, h2] = rig.hosts(["h1", "h2"]);
     let cluster = rig.cluster(HOSTS);

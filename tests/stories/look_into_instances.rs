@@ -9,35 +9,29 @@ use mesoform_tests::{
 use serde_json::{Value, json};
 
 const TIMEOUT: Duration = Duration::from_secs(60);
-const ONE_HOST: &str = "[mesos_masters]\nh1\n\n[mesos_slaves]\nh1\n\n[mesos_slaves:vars]\n\
+pub const ONE_HOST: &str = "[mesos_masters]\nh1\n\n[mesos_slaves]\nh1\n\n[mesos_slaves:vars]\n\
     mesoform_docker=yes\nmesoform_docker_registries={'mirrors': ['http://10.77.0.1:5000']}\n";
 /// The start of the command of each app.
 const GREETING: &str = r"printf '\033[1mhello\033[0m\033]0;\007\n'; echo oops >&2";
 
-#[test]
-fn operator_looks_into_instances() {
-    let Some(rig) = Rig::with_binary("look_into_instances") else { return };
-    let _registry = rig.start_registry();
-    let host = rig.docker_host("h1");
-    host.boot();
-    let cluster = rig.cluster(ONE_HOST);
-    cluster.up().expect_success();
+/// A part of the story `jobs_run_and_the_operator_looks_into_instances`. It needs the inventory [`ONE_HOST`].
+pub fn operator_looks_into_instances(rig: &Rig, cluster: &Cluster<'_>, host: &Host) {
     let mut definition = App::web("/web", 1);
     definition["cmd"] = json!(format!("{GREETING}; {}", definition["cmd"].as_str().unwrap()));
     let web = cluster.create_app("/web", &definition);
-    let container = create_container(&cluster);
+    let container = create_container(cluster);
     let task = web.expect_responding(1).remove(0);
     container.expect_running(1);
     for app in ["web", "box"] {
-        logs_are_shown(&cluster, app);
-        commands_run(&rig, &cluster, &host, app);
+        logs_are_shown(cluster, app);
+        commands_run(rig, cluster, host, app);
     }
-    commands_have_the_rights_of_the_task(&rig, &cluster);
-    only_the_operator_can_use_the_proxy(&rig, &cluster, &task);
+    commands_have_the_rights_of_the_task(rig, cluster);
+    only_the_operator_can_use_the_proxy(rig, cluster, &task);
     web.remove();
     cluster.app("/web").expect_unlocked();
     cluster.run(&["app", "logs", &task.id]).expect_success().expect_output("| oops");
-    exec(&rig, &cluster, "web -- true").expect_refused().expect_output("does not exist");
+    exec(rig, cluster, "web -- true").expect_refused().expect_output("does not exist");
 }
 
 #[test]

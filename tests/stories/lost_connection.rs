@@ -12,7 +12,7 @@ pub const FIND_INCOMPLETE_FILES: &str = "find /opt/mesoform /etc/mesoform /var/l
     -o -name '*.mesoform' -o -name '*.new' -o -path '*/runs/*/secrets' -o -name '.pair-*' 2>/dev/null || :";
 
 #[test]
-fn lost_connection() {
+fn lost_connection_long() {
     let Some(rig) = Rig::new("lost_connection") else { return };
     let hosts @ [h1, h2, h3] = &rig.hosts(["h1", "h2", "h3"]);
     let cluster = rig.cluster("[masters]\nh[1:3]\n\n[agents]\nh[1:3]\n");
@@ -55,7 +55,7 @@ fn lost_connection() {
 
 /// The hosts get no notice that the connection is lost, but still release their locks soon.
 #[test]
-fn disconnected_operator_unlocks_hosts() {
+fn disconnected_operator_unlocks_hosts_long() {
     let Some(rig) = Rig::with_binary("disconnected_operator_unlocks_hosts") else { return };
     let h1 = rig.host("h1");
     let cluster = rig.cluster("[masters]\nh1\n\n[agents]\nh1\n");

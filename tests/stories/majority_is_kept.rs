@@ -18,7 +18,7 @@ fn cluster_of<'r>(rig: &'r Rig, masters: &str) -> Cluster<'r> {
 }
 
 #[test]
-fn majority_is_kept() {
+fn majority_is_kept_long() {
     let Some(rig) = Rig::with_binary("majority_is_kept") else { return };
     let [h1, h2, h3, _h4] = &rig.hosts(["h1", "h2", "h3", "h4"]);
     let cluster = cluster_of(&rig, "h[1:3]");

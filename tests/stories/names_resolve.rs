@@ -17,7 +17,7 @@ const SERVICE: &str = "169.254.53.53";
 const OUTSIDE: &str = "outside.example";
 
 #[test]
-fn names_resolve() {
+fn names_resolve_long() {
     let Some(rig) = Rig::with_binary("names_resolve") else { return };
     let _registry = rig.start_registry();
     let [host] = rig.docker_hosts(["h1"]);

@@ -13,7 +13,7 @@ const TIMEOUT: Duration = Duration::from_secs(180);
 const PREPARATION_LOCK: &str = ".workshop";
 
 #[test]
-fn backup_and_restore() {
+fn backup_and_restore_long() {
     let Some(rig) = Rig::with_binary("backup_and_restore") else { return };
     let (hosts, cluster) = three_hosts_with_all_services(&rig);
     let web = cluster.create_web("/web", 2);

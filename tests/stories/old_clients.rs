@@ -8,7 +8,7 @@ use crate::connection_floods::floods_do_not_block_cluster_services;
 const SCHEDULER_PORT: u16 = 8080;
 
 #[test]
-fn old_clients_with_a_password() {
+fn old_clients_with_a_password_long() {
     let Some(rig) = Rig::with_binary("old_clients_with_a_password") else { return };
     let hosts = rig.hosts(["h1", "h2", "h3"]);
     let cluster = rig.cluster(

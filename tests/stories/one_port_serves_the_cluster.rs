@@ -17,7 +17,7 @@ const INVENTORY: &str =
     "[quorum]\nh[1:3]\n[masters]\nh[1:2]\n[schedulers]\nh[2:3]\n[agents]\nh1\nh3\n";
 
 #[test]
-fn one_port_serves_the_cluster() {
+fn one_port_serves_the_cluster_long() {
     let Some(rig) = Rig::with_binary("one_port_serves_the_cluster") else { return };
     let hosts = rig.hosts(["h1", "h2", "h3"]);
     let cluster = rig.cluster(INVENTORY);

@@ -36,7 +36,7 @@ yum_repos:
 ";
 
 #[test]
-fn packages_as_cloud_init_does() {
+fn packages_as_cloud_init_does_long() {
     let Some(rig) = Rig::new("packages_as_cloud_init_does") else { return };
     // Each tool has its own syntax for versions. The package for apk has no version, because
     // cloud-init would pass `name-version`, which apk treats as a package name.

@@ -62,7 +62,7 @@ const PLAYBOOK: &str = r#"
 "#;
 
 #[test]
-fn tasks_run_where_and_as_whom_they_say() {
+fn tasks_run_where_and_as_whom_they_say_long() {
     let Some(rig) = Rig::with_binary("tasks_run_where_and_as_whom_they_say") else { return };
     let [h1, h2] = rig.hosts(["h1", "h2"]);
     let socket = rig.dir().join("agent");

@@ -4,7 +4,7 @@
 use std::fs;
 use std::time::Duration;
 
-use mesoform_tests::{Rig, eventually};
+use mesoform_tests::{Host, Rig, eventually};
 
 const BASELINE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../playbooks/baseline.yml");
 
@@ -171,13 +171,20 @@ fn connection_breaks_during_a_play_long() {
     rig.log("the operator was informed");
 }
 
+#[test]
+fn interrupted_plays_stop_or_continue() {
+    let Some(rig) = &Rig::with_binary("interrupted_plays_stop_or_continue") else { return };
+    let hosts @ [h1, _] = &rig.hosts(["h1", "h2"]);
+    rig.write_inventory("[web]\nh1\n");
+    plays_stop_when_told_to(rig, h1);
+    plays_continue_after_a_lost_connection(rig, h1);
+    rig.write_inventory("[web]\nh1\nh2 ansible_user=admin\n");
+    plays_continue_after_reboots(rig, hosts);
+}
+
 /// The host completes its task, and a new connection gets the result. A second play is refused in
 /// the meantime.
-#[test]
-fn plays_continue_after_a_lost_connection() {
-    let Some(rig) = Rig::with_binary("plays_continue_after_a_lost_connection") else { return };
-    let h1 = rig.host("h1");
-    rig.write_inventory("[web]\nh1\n");
+fn plays_continue_after_a_lost_connection(rig: &Rig, h1: &Host) {
     fs::write(rig.dir().join("long.yml"), BLOCKING_PLAYBOOK).unwrap();
     let mut play = rig.start_mesoform(&["play", "long.yml", "-i", "cluster.ini"]);
     eventually("the first task runs", TIMEOUT, || {
@@ -192,11 +199,7 @@ fn plays_continue_after_a_lost_connection() {
     play.wait(TIMEOUT).expect_success().expect_output("ok=2    changed=2");
 }
 
-#[test]
-fn plays_stop_when_told_to() {
-    let Some(rig) = Rig::with_binary("plays_stop_when_told_to") else { return };
-    let h1 = rig.host("h1");
-    rig.write_inventory("[web]\nh1\n");
+fn plays_stop_when_told_to(rig: &Rig, h1: &Host) {
     let playbook = "\
 - hosts: web
   gather_facts: false
@@ -288,14 +291,10 @@ fn play_manages_containers_long() {
     h1.run("! iptables --list-rules INPUT | grep site").expect_success();
 }
 
-#[test]
-fn plays_continue_after_reboots() {
-    let Some(rig) = Rig::with_binary("plays_continue_after_reboots") else { return };
-    let hosts = rig.hosts(["h1", "h2"]);
-    rig.write_inventory("[web]\nh1\nh2 ansible_user=admin\n");
+fn plays_continue_after_reboots(rig: &Rig, hosts: &[Host]) {
     fs::write(rig.dir().join("reboot.yml"), REBOOT).unwrap();
     let mut play = rig.start_mesoform(&["play", "reboot.yml", "-i", "cluster.ini"]);
-    for host in &hosts {
+    for host in hosts {
         eventually("the host shuts down", TIMEOUT, || {
             assert!(play.is_running(), "{}{}", play.stdout(), play.stderr());
             !host.has_power()
@@ -304,7 +303,7 @@ fn plays_continue_after_reboots() {
         host.boot();
     }
     play.wait(3 * TIMEOUT).expect_success().expect_output("ok=3    changed=2");
-    for host in &hosts {
+    for host in hosts {
         host.run("cat /srv/reboots").expect_output("True");
     }
 }

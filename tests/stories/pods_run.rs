@@ -38,7 +38,7 @@ containers:
 "#;
 
 #[test]
-fn pod_runs() {
+fn pod_runs_long() {
     let Some(rig) = Rig::with_binary("pod_runs") else { return };
     pod_runs_on(&rig, &rig.docker_host("h1"), "docker", "");
 }

@@ -61,7 +61,7 @@ const PUBLIC_ROLES: &str = "\
 ";
 
 #[test]
-fn python_modules_run() {
+fn python_modules_run_long() {
     let Some(rig) = Rig::with_binary("python_modules_run") else { return };
     // cloud-init brings Python.
     rig.cloud_host("h1").boot();

@@ -17,7 +17,7 @@ fn inventory(voters: &str) -> String {
 }
 
 #[test]
-fn quorum_grows_and_shrinks() {
+fn quorum_grows_and_shrinks_long() {
     let Some(rig) = Rig::with_binary("quorum_grows_and_shrinks") else { return };
     let hosts = rig.hosts(["h1", "h2", "h3", "h4", "h5"]);
     let cluster_with = |voters: &str| rig.cluster(&inventory(voters));

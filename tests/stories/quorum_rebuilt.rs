@@ -80,7 +80,7 @@ pub fn quorum_rebuilt(rig: &Rig, cluster: &Cluster<'_>, hosts: &[Host; 3], web: 
     rig.log("the app runs again");
 }
 
-/// A part of the test `backup_and_restore`. After all voters have lost their data, the backup can
+/// A part of the test `backup_and_restore_long`. After all voters have lost their data, the backup can
 /// be restored at once. It can also be restored after an empty quorum has started, whose masters
 /// the agents refuse. The app `/web` must have two instances.
 pub fn lost_data_is_restored(rig: &Rig, cluster: &Cluster<'_>, hosts: &[Host], web: &App<'_>) {

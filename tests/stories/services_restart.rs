@@ -1,5 +1,5 @@
 //! Restarts every service by its alternative name, without affecting tasks. A part of the test
-//! `certificates_renew_themselves`.
+//! `certificates_renew_themselves_long`.
 
 use mesoform_tests::{App, Cluster, Task};
 

@@ -15,7 +15,7 @@ const INVENTORY: &str =
 const PLAYBOOK: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../playbooks/keepalived.yml");
 
 #[test]
-fn shared_address_and_canary_outlast_a_host() {
+fn shared_address_and_canary_outlast_a_host_long() {
     let Some(rig) = Rig::with_binary("shared_address") else { return };
     let [masters @ .., _agent] = rig.hosts(["m1", "m2", "m3", "a1"]);
     masters.iter().for_each(Host::install_keepalived);

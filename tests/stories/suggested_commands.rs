@@ -42,7 +42,7 @@ systemctl daemon-reload";
 /// quorums, certificates, full disks, an external etcd, unlisted services, drained hosts, and
 /// unknown host keys.
 #[test]
-fn suggested_commands() {
+fn suggested_commands_long() {
     let Some(rig) = Rig::with_binary("suggested_commands") else { return };
     let hosts = rig.hosts(["h1", "h2", "h3"]);
     let [h1, h2, h3] = &hosts;

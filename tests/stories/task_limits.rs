@@ -1,5 +1,5 @@
 //! Limits of tasks, checked in the same way for plain processes and containers. Parts of the tests
-//! `apps_are_checked`, `containers_fail_long`, `podman_runs_long` and `tasks_are_confined`.
+//! `apps_are_checked_long`, `containers_fail_long`, `podman_runs_long` and `tasks_are_confined_long`.
 
 use mesoform_tests::{App, Cluster, Host, Rig};
 use serde_json::{Value, json};

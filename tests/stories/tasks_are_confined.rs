@@ -31,7 +31,7 @@ mkdir www
 exec busybox httpd -f -p $PORT0 -h www"#;
 
 #[test]
-fn tasks_are_confined() {
+fn tasks_are_confined_long() {
     let Some(rig) = Rig::with_binary("tasks_are_confined") else { return };
     // Needs `container_host`: on other test hosts, cgroups are read-only, so systemd cannot limit
     // tasks.

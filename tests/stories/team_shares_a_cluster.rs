@@ -13,7 +13,7 @@ const HTTPS: &str = "mesoform_balancer_certificates=tls\n";
 const PORTS: [u16; 8] = [2379, 2380, 5050, 5051, 5055, 5056, 5057, 8080];
 
 #[test]
-fn team_shares_a_cluster() {
+fn team_shares_a_cluster_long() {
     let Some(rig) = &Rig::with_binary("team_shares_a_cluster") else { return };
     let hosts @ [h1, ..] = &rig.hosts(["h1", "h2", "h3"]);
     let cluster = &rig.cluster(PRODUCTION);

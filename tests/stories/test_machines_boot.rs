@@ -80,7 +80,7 @@ fn hosts_run_containers_long() {
 }
 
 #[test]
-fn server_that_cannot_start_fails_with_its_output() {
+fn server_that_cannot_start_fails_with_its_output_long() {
     let Some(rig) = Rig::new("server_that_cannot_start") else { return };
     let start =
         || drop(rig.start_on_port(8000, "sh", &["-c", "echo error $((6 * 7)) >&2; exit 3"]));
@@ -93,7 +93,7 @@ fn server_that_cannot_start_fails_with_its_output() {
 
 /// A test host stands for the developer's machine, and Docker for a package with services.
 #[test]
-fn packages_of_the_tests_leave_no_service_behind() {
+fn packages_of_the_tests_leave_no_service_behind_long() {
     let Some(rig) = Rig::new("packages_of_the_tests") else { return };
     let _packages = rig.serve_packages();
     let host = rig.container_host("developer");
@@ -117,7 +117,7 @@ fn packages_of_the_tests_leave_no_service_behind() {
 }
 
 #[test]
-fn rig_removes_everything() {
+fn rig_removes_everything_long() {
     let Some(rig) = Rig::new("rig_removes_everything") else { return };
     let host = rig.host("h1");
     host.pause();
@@ -135,7 +135,7 @@ fn rig_removes_everything() {
 
 /// If a test process is killed, the next test removes its rig.
 #[test]
-fn killed_rig_is_removed_by_next() {
+fn killed_rig_is_removed_by_next_long() {
     let Some(rig) = Rig::new("killed_rig_is_removed_by_next") else { return };
     let mut test = std::process::Command::new(std::env::current_exe().unwrap());
     test.args(["--exact", "test_machines_boot::is_killed_not_a_test", "--ignored", "--nocapture"]);
@@ -158,7 +158,7 @@ fn killed_rig_is_removed_by_next() {
 }
 
 #[test]
-#[ignore = "the part of killed_rig_is_removed_by_next that is killed"]
+#[ignore = "the part of killed_rig_is_removed_by_next_long that is killed"]
 fn is_killed_not_a_test() {
     let rig = Rig::new("is_killed").unwrap();
     let _host = rig.host("h1");

@@ -10,7 +10,7 @@ use crate::boots_from_user_data::has_joined;
 const TIMEOUT: Duration = Duration::from_secs(400);
 
 #[test]
-fn unknown_agents_join() {
+fn unknown_agents_join_long() {
     // Not `Rig::with_binary`, since the agents must download the binary.
     let Some(rig) = Rig::new("unknown_agents_join") else { return };
     let _master = rig.host("m1");

@@ -47,7 +47,7 @@ fn repair(host: &Host) {
 }
 
 #[test]
-fn upgrade_stops_and_the_host_goes_back() {
+fn upgrade_stops_and_the_host_goes_back_long() {
     let Some(rig) = Rig::with_binary("upgrade_stops_and_the_host_goes_back") else { return };
     let hosts = rig.hosts(["h1", "h2", "h3"]);
     let cluster = rig.cluster(THREE);
