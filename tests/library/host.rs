@@ -102,14 +102,18 @@ impl Host {
         self.run("dpkg -i --force-unsafe-io /var/keepalived/*.deb").expect_success();
     }
 
-    /// Starts wireguard-go for the overlay network. The host also gets `wg`, `nft` and `iperf3`.
+    /// Starts wireguard-go for the overlay network, at once or at the next boot. The host also gets `wg`, `nft` and `iperf3`.
     pub fn install_wireguard(&self) {
         let mut copy = Command::new("rsync");
         copy.args(["-rlE", "--ignore-existing"])
             .arg(crate::base::output_path("tests/rig/wireguard", &[]).join(""))
             .arg(self.root());
         run(&mut copy, COMMAND_TIMEOUT).expect_success();
-        self.run("systemctl enable --now wireguard-go").expect_success();
+        if self.has_power() {
+            self.run("systemctl enable --now wireguard-go").expect_success();
+        } else {
+            self.run_in_root(&["systemctl", "--root=/", "enable", "wireguard-go"]).expect_success();
+        }
     }
 
     /// Cuts the power, and boots with a new disk. Only for hosts without a container engine.

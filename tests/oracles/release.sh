@@ -1,25 +1,47 @@
 #!/bin/sh
-# release.sh COMMIT: builds the static binary of a released commit into `target`, and prints its path. If it is already
-# built, this only prints the path. It needs the commit in the repository, and Rust's musl target.
+# release.sh COMMIT: builds the static binary of a released commit into cargo's target folder, and prints its path. If it
+# is already built, this only prints the path. It needs the commit in the repository, and Rust's musl target.
 set -eu
 
-commit=${1:?which release? c2e32be, 6e12f08e, 90fa4a5d or b3d44e54}
+commit=${1:?which release? c2e32be, 6e12f08e, 90fa4a5d, b3d44e54 or 456984a7}
 # The version that the binary prints.
 case $commit in
 c2e32be | 6e12f08e) version=0.1.0 ;;
 90fa4a5d) version=0.3.0 ;;
 b3d44e54) version=0.4.0 ;;
+456984a7) version=0.5.0 ;;
 *) echo "$commit is not a release: add it to $0" >&2; exit 1 ;;
 esac
 triple=$(uname -m)-unknown-linux-musl
 here=$(cd "$(dirname "$0")/../.." && pwd)
-home=$here/target/oracles/release-$commit
+target=$(cd "$here" && realpath -m "${CARGO_TARGET_DIR:-target}")
+home=$target/oracles/release-$commit
 # `up` prefers a binary of this name beside itself to one in the checkout's `dist/`, which is of another commit.
 program=$home/mesoform-$version-$triple
 
+build() {
+    unset RUSTC_WORKSPACE_WRAPPER
+    export CARGO_INCREMENTAL=0 CARGO_PROFILE_DEV_DEBUG=false
+    if [ "$commit" = 456984a7 ]; then
+        # The last release mostly has the dependencies of this checkout. With the same profile, flags and features,
+        # cargo reuses those that `tests/run --all` has compiled. Its own crates are not optimised.
+        sed -i '/^\[profile\./,$d' Cargo.toml
+        sed -n '/^\[profile\./,$p' "$here/Cargo.toml" | grep -v '^mesoform' >>Cargo.toml
+        cp "$here/.cargo/config.toml" .cargo/
+        export CARGO_BUILD_BUILD_DIR="$target"
+        # Dependencies get the features of the tests only in a build with a test or an example.
+        mkdir tests/skip/examples
+        echo 'fn main() {}' >tests/skip/examples/empty.rs
+        set -- --profile full --workspace --features mesoform-tests/hosts --bin mesoform --example empty
+    else
+        set -- --package mesoform
+    fi
+    cargo build --locked --target "$triple" --target-dir "$home/build" "$@"
+}
+
 if [ ! -x "$program" ]; then
-    mkdir -p "$here/target/oracles"
-    exec 9>"$here/target/oracles/release.lock"
+    mkdir -p "$target/oracles"
+    exec 9>"$target/oracles/release.lock"
     flock 9
     if [ ! -x "$program" ]; then
         rm -rf "$home"
@@ -29,13 +51,8 @@ if [ ! -x "$program" ]; then
         trap 'rm -rf "$sources" "$home/build"' EXIT
         git -C "$here" archive --output "$sources/sources.tar" "$commit"
         tar -x -C "$sources" -f "$sources/sources.tar"
-        (
-            cd "$sources"
-            unset RUSTC_WORKSPACE_WRAPPER
-            export CARGO_INCREMENTAL=0 CARGO_PROFILE_DEV_DEBUG=false
-            cargo build --locked --package mesoform --target "$triple" --target-dir "$home/build" >&2
-        )
-        strip -o "$program.new" "$home/build/$triple/debug/mesoform"
+        (cd "$sources" && build >&2)
+        strip -o "$program.new" "$home/build/$triple"/*/mesoform
         mv "$program.new" "$program"
     fi
 fi

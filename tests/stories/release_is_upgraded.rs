@@ -4,6 +4,8 @@
 mod from_0_2;
 mod from_0_3;
 mod from_0_4;
+mod from_0_5;
+mod small_project;
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
@@ -14,7 +16,9 @@ use serde_json::{Value, json};
 use crate::down_leaves_nothing::{expect_bare, list_bare_host};
 
 const TIMEOUT: Duration = Duration::from_secs(120);
-const INVENTORY: &str = "[masters]\nh[1:3]\n\n[agents]\nh[1:3]\n";
+/// The released commits, oldest first.
+const RELEASES: [&str; 5] = ["c2e32be", "6e12f08e", "90fa4a5d", from_0_4::COMMIT, from_0_5::COMMIT];
+const LAST_RELEASE: &str = RELEASES[RELEASES.len() - 1];
 
 /// The routes that return JSON, by the ports of masters, agents and schedulers.
 const ROUTES: &[(u16, &str)] = &[
@@ -86,6 +90,16 @@ trait Workload {
         0
     }
 
+    /// The apps and jobs of [`Self::create`] that are problems during the upgrade.
+    fn failing(&self) -> &[&str] {
+        &[]
+    }
+
+    /// How many hosts [`Self::create`] adds to the inventory.
+    fn added_hosts(&self) -> usize {
+        0
+    }
+
     /// Runs before the upgrade.
     fn create(&self, _: &Cluster<'_>, _release: Mesoform<'_>) {}
 
@@ -97,6 +111,15 @@ trait Workload {
 }
 
 impl Workload for () {}
+
+#[test]
+fn last_release_is_upgraded_on_one_host() {
+    let Some(rig) = Rig::new("last_release_is_upgraded") else { return };
+    expect_commands_and_flags_of(&rig, &[LAST_RELEASE]);
+    let hosts = &rig.docker_hosts(["h1"]);
+    let workload = small_project::SmallProject::new(&rig, &hosts[0]);
+    upgrade_with_containers(&rig, LAST_RELEASE, hosts, &workload);
+}
 
 #[test]
 fn release_c2e32be_is_upgraded_long() {
@@ -128,6 +151,16 @@ fn release_b3d44e54_is_upgraded_with_images_compose_and_backups_long() {
     let [hosts @ .., laptop] = &rig.docker_hosts(["h1", "h2", "h3", "laptop"]);
     laptop.lend_engine(rig.dir(), "docker");
     upgrade_with_containers(&rig, from_0_4::COMMIT, hosts, &from_0_4::StoredData::new(&rig, hosts));
+}
+
+#[test]
+fn release_456984a7_is_upgraded_with_encryption_and_a_failed_release_long() {
+    let Some(rig) = Rig::new("release_456984a7_is_upgraded") else { return };
+    let Some(weed) = mesoform_skip::installed_by("seaweedfs.sh") else { return };
+    let _s3 = rig.start_s3(&weed);
+    let [hosts @ .., laptop] = &rig.docker_hosts(["h1", "h2", "h3", "laptop"]);
+    let workload = from_0_5::Team::new(&rig, hosts, laptop);
+    upgrade_with_containers(&rig, from_0_5::COMMIT, hosts, &workload);
 }
 
 #[test]
@@ -176,7 +209,7 @@ services:
     assert_eq!(failures, 0);
 }
 
-fn upgrade_with_containers(rig: &Rig, commit: &str, hosts: &[Host; 3], workload: &dyn Workload) {
+fn upgrade_with_containers(rig: &Rig, commit: &str, hosts: &[Host], workload: &dyn Workload) {
     let _registry = rig.start_registry();
     let mut web = App::web_in_container("/shop/web", 3);
     web["healthChecks"] = App::web_with_check("/shop/web", 3)["healthChecks"].take();
@@ -191,8 +224,12 @@ fn upgrade_with_containers(rig: &Rig, commit: &str, hosts: &[Host; 3], workload:
 #[test]
 fn commands_and_flags_of_the_releases_exist_long() {
     let Some(rig) = Rig::new("commands_and_flags_of_the_releases_exist") else { return };
+    expect_commands_and_flags_of(&rig, &RELEASES);
+}
+
+fn expect_commands_and_flags_of(rig: &Rig, releases: &[&str]) {
     let current = commands_and_flags(&|args: &[&str]| rig.mesoform(args), &[]);
-    for commit in ["c2e32be", "6e12f08e", "90fa4a5d", "b3d44e54"] {
+    for commit in releases {
         let binary = released_binary(commit);
         let release = commands_and_flags(&|args: &[&str]| rig.run(&binary, args), &[]);
         for known in ["--version", "up", "up -i", "up --inventory", "render --limit-bytes"] {
@@ -208,14 +245,17 @@ fn commands_and_flags_of_the_releases_exist_long() {
 fn upgrade(
     rig: &Rig,
     commit: &str,
-    hosts: &[Host; 3],
+    hosts: &[Host],
     web: Value,
     count_on_hosts: impl Fn() -> usize,
     workload: &dyn Workload,
 ) {
     let binary = released_binary(commit);
-    let bare = hosts.each_ref().map(list_bare_host);
-    let cluster = rig.cluster(&format!("{INVENTORY}\n[all:vars]\n{}", workload.variables()));
+    let bare: Vec<_> = hosts.iter().map(list_bare_host).collect();
+    let names = hosts.iter().map(Host::name).collect::<Vec<_>>().join("\n");
+    let variables = workload.variables();
+    let cluster =
+        rig.cluster(&format!("[masters]\n{names}\n\n[agents]\n{names}\n\n[all:vars]\n{variables}"));
     let inventory = cluster.inventory().display().to_string();
     let release = |args: &[&str]| {
         let (own, rest) = args.split_at(args.iter().take_while(|arg| **arg != "--").count());
@@ -232,7 +272,7 @@ fn upgrade(
         get(&cluster, "/v2/deployments").as_array().is_some_and(|all| all.len() == waiting)
     });
     for (key, value) in [("story/a", "first"), ("story/b", "kept"), ("story/a", "second")] {
-        cluster.etcdctl(&hosts.each_ref(), &["put", key, value]).expect_success();
+        cluster.etcdctl(&Vec::from_iter(hosts), &["put", key, value]).expect_success();
     }
     let credentials = cluster.credentials();
     let keys = read_keys(&cluster, hosts);
@@ -243,10 +283,11 @@ fn upgrade(
 
     let prober = web.probe(&tasks);
     let up = cluster.up().expect_success().expect_output("restart unit mesoform-agent.service");
-    eventually("`status` has no problem but the app that fits nowhere", TIMEOUT, || {
+    let failing = [&["/waiting"], workload.failing()].concat();
+    eventually(&format!("`status` has no problems but those of {failing:?}"), TIMEOUT, || {
         let status = cluster.status();
         let mut problems = status.stdout.lines().filter(|line| line.starts_with("wrong:"));
-        let is_expected = |problem: &str| problem.contains("/waiting");
+        let is_expected = |problem: &str| failing.iter().any(|name| problem.contains(name));
         status.success() || (problems.next().is_some_and(is_expected) && problems.all(is_expected))
     });
     assert_eq!(web.expect_responding(3), tasks);
@@ -258,7 +299,8 @@ fn upgrade(
             changed_values(before, &get(&cluster, path), "")
         });
     }
-    cluster.up().expect_success().expect_output("0 changes on 3 hosts");
+    let host_count = hosts.len() + workload.added_hosts();
+    cluster.up().expect_success().expect_output(&format!("0 changes on {host_count} host"));
     rig.log("the cluster is upgraded");
 
     // Start a new task. c2e32be does not store the statuses of a task, so after the upgrade
@@ -328,6 +370,32 @@ fn restart_and_change_apps(cluster: &Cluster<'_>) {
     }
 }
 
+/// Runs `binary` with the keys of the bucket that [`Rig::start_s3`] serves, and with the key of the backups.
+fn with_bucket(rig: &Rig, binary: &str, args: &[&str]) -> Run {
+    let endpoint = format!("AWS_ENDPOINT_URL=http://{}:8333", rig.operator_address());
+    let program = [&endpoint, "AWS_ACCESS_KEY_ID=operator", "AWS_SECRET_ACCESS_KEY=right", binary];
+    let location = ["s3://safe/backups", "--backup-key", "backup.key", "-i", "cluster.ini"];
+    rig.start("env", &[&program, args, &location].concat()).wait(4 * TIMEOUT)
+}
+
+/// Waits for this number of complete backups, and returns the time of the first one.
+fn expect_backups(cluster: &Cluster<'_>, count: usize) -> String {
+    let mut status = Value::Null;
+    eventually(&format!("{count} backups are listed"), TIMEOUT, || {
+        status = get(cluster, "/mesoform/backups");
+        status["backups"].as_array().unwrap().len() == count
+    });
+    assert!(status["problems"] == json!([]) && status["omittedApps"] == json!([]), "{status:#}");
+    status["backups"][0]["time"].as_str().unwrap().to_owned()
+}
+
+/// The id and the version of each app.
+fn versions(cluster: &Cluster<'_>) -> Vec<String> {
+    let apps = get(cluster, "/v2/apps")["apps"].take();
+    let apps = apps.as_array().unwrap().iter();
+    apps.map(|app| format!("{} {}", app["id"], app["version"])).collect()
+}
+
 /// Reads a route of the schedulers.
 fn get(cluster: &Cluster<'_>, path: &str) -> Value {
     let mut json = None;
@@ -340,9 +408,9 @@ fn get(cluster: &Cluster<'_>, path: &str) -> Value {
 }
 
 /// The keys below `story/`, with their values and revisions.
-fn read_keys(cluster: &Cluster<'_>, hosts: &[Host; 3]) -> Value {
+fn read_keys(cluster: &Cluster<'_>, hosts: &[Host]) -> Value {
     let args = ["get", "--prefix", "story/", "--write-out", "json"];
-    let got = cluster.etcdctl(&hosts.each_ref(), &args).expect_success();
+    let got = cluster.etcdctl(&Vec::from_iter(hosts), &args).expect_success();
     let mut response: Value = serde_json::from_str(got.text()).unwrap();
     assert_eq!(response["count"], 2, "{got}");
     response["kvs"].take()

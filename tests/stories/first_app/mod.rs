@@ -123,7 +123,7 @@ fn shell(rig: &Rig, script: &str) -> Run {
 }
 
 /// Gives the operator a Docker with the image `postgres:17`, and the folder `shop/`.
-fn prepare_engine(rig: &Rig, laptop: &Host) {
+pub fn prepare_engine(rig: &Rig, laptop: &Host) {
     let _registry = rig.start_registry();
     let copy = format!(
         "cd '{FILES}' && cp -r postgres '{}' && cp -r shop '{}'",

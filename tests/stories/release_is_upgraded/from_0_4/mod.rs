@@ -5,10 +5,12 @@ use std::cell::OnceCell;
 use std::collections::BTreeSet;
 use std::fs;
 
-use mesoform_tests::{Cluster, Host, Request, Rig, Run, Task, eventually, released_binary};
+use mesoform_tests::{Cluster, Host, Request, Rig, Run, Task, released_binary};
 use serde_json::{Value, json};
 
-use super::{Mesoform, TIMEOUT, Workload, changed_values, expect_none, get};
+use super::{
+    Mesoform, Workload, changed_values, expect_backups, expect_none, get, versions, with_bucket,
+};
 
 pub const COMMIT: &str = "b3d44e54";
 
@@ -145,7 +147,8 @@ impl Workload for StoredData<'_> {
         expect_rows(release, &[VOLUMES, OF_HOST, TEMPORARY], &["first"]);
 
         // The first backup begins at once, and the next one in a leap year.
-        self.with_bucket(
+        with_bucket(
+            self.rig,
             &released_binary(COMMIT),
             &["backup", "schedule", "--cron", "30 2 29 2 *"],
         )
@@ -183,7 +186,7 @@ impl Workload for StoredData<'_> {
 
         self.replace_cluster(cluster);
         let tested = std::env::var("MESOFORM_BIN").unwrap();
-        self.with_bucket(&tested, &["restore", "--at", backup_time, "--overwrite", "--yes"])
+        with_bucket(self.rig, &tested, &["restore", "--at", backup_time, "--overwrite", "--yes"])
             .expect_success();
         expect_rows(current, &[VOLUMES], &["first"]);
         self.promote_canary(cluster);
@@ -206,15 +209,6 @@ impl<'a> StoredData<'a> {
         for host in self.hosts {
             host.run(command).expect_success();
         }
-    }
-
-    /// Runs `binary` with the location and the keys of the backups.
-    fn with_bucket(&self, binary: &str, args: &[&str]) -> Run {
-        let endpoint = format!("AWS_ENDPOINT_URL=http://{}:8333", self.rig.operator_address());
-        let program =
-            [&endpoint, "AWS_ACCESS_KEY_ID=operator", "AWS_SECRET_ACCESS_KEY=right", binary];
-        let location = ["s3://safe/backups", "--backup-key", "backup.key", "-i", "cluster.ini"];
-        self.rig.start("env", &[&program, args, &location].concat()).wait(4 * TIMEOUT)
     }
 
     /// Exactly the images with these tags answer at the balancer, with the file and the secret.
@@ -267,16 +261,10 @@ fn deploy_files(mesoform: Mesoform<'_>) -> String {
 
 /// The tested binary must translate, build and pack the files exactly as the release did.
 fn expect_deploying_changes_nothing(cluster: &Cluster<'_>) {
-    let versions = || {
-        let apps = get(cluster, "/v2/apps")["apps"].take();
-        Vec::from_iter(
-            apps.as_array().unwrap().iter().map(|app| format!("{} {}", app["id"], app["version"])),
-        )
-    };
-    let before = versions();
+    let before = versions(cluster);
     cluster.run(&["secret", "set", "site/password", "--file", "password"]).expect_success();
     let output = deploy_files(&|args| cluster.run(args));
-    assert_eq!(versions(), before, "{output}");
+    assert_eq!(versions(cluster), before, "{output}");
 }
 
 fn tasks(cluster: &Cluster<'_>) -> Vec<Task> {
@@ -319,15 +307,4 @@ fn expect_rows(mesoform: Mesoform<'_>, mounts: &[&[&str]], rows: &[&str]) {
         of_writer.extend(rows.iter().map(|row| format!("{mount}/rows:{row} {mount}")));
     }
     expect_lines("notes/writer", "cd /mounts && grep -r . *", of_writer);
-}
-
-/// Waits for this number of complete backups, and returns the time of the first one.
-fn expect_backups(cluster: &Cluster<'_>, count: usize) -> String {
-    let mut status = Value::Null;
-    eventually(&format!("{count} backups are listed"), TIMEOUT, || {
-        status = get(cluster, "/mesoform/backups");
-        status["backups"].as_array().unwrap().len() == count
-    });
-    assert!(status["problems"] == json!([]) && status["omittedApps"] == json!([]), "{status:#}");
-    status["backups"][0]["time"].as_str().unwrap().to_owned()
 }
