@@ -15,6 +15,7 @@ mod layers;
 mod markdown;
 mod modules;
 mod skips;
+mod stories;
 mod variables;
 
 use std::process::Command;
@@ -33,9 +34,11 @@ fn licences_and_libraries_are_allowed() {
 fn release_workflow_and_scripts_pass_their_linters() {
     let Some(folder) = mesoform_skip::installed_by("actionlint.sh") else { return };
     let mut workflow = Command::new(folder.join("actionlint"));
-    workflow.arg("-shellcheck").arg(folder.join("shellcheck")).arg(".github/workflows/release.yml");
+    let files = repository().join(".github/workflows").read_dir().unwrap();
+    workflow.arg("-shellcheck").arg(folder.join("shellcheck"));
+    workflow.args(files.map(|file| file.unwrap().path()));
     let mut scripts = Command::new(folder.join("shellcheck"));
-    scripts.args(["release/build", "release/install.sh"]);
+    scripts.args(["release/build", "release/install.sh", ".ci/run", ".ci/clippy"]);
     for mut linter in [workflow, scripts] {
         let output = linter.current_dir(repository()).output().unwrap();
         let findings = [output.stdout, output.stderr].concat();
