@@ -108,6 +108,9 @@ trait Workload {
 
     /// Runs after each app was restarted and changed.
     fn check_after_changes(&self, _: &Cluster<'_>) {}
+
+    /// Runs after `down`, and before the hosts are searched for traces of the cluster.
+    fn clean_up(&self) {}
 }
 
 impl Workload for () {}
@@ -335,6 +338,7 @@ fn upgrade(
     }
 
     cluster.run(&["down", "--yes", "--delete-volumes"]).expect_success();
+    workload.clean_up();
     for (host, bare) in hosts.iter().zip(&bare) {
         expect_bare(host, bare);
     }

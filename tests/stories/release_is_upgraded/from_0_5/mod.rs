@@ -187,6 +187,14 @@ impl Workload for Team<'_> {
             self.count_messages(JOB_ENDED) > 0
         });
     }
+
+    /// The test's own wireguard-go has a unit that names the overlay's service, and a socket with the name of its interface.
+    fn clean_up(&self) {
+        for host in self.hosts {
+            host.run("systemctl mask --runtime --now wireguard-go && rm -rf /run/wireguard")
+                .expect_success();
+        }
+    }
 }
 
 impl<'a> Team<'a> {
