@@ -1,0 +1,47 @@
+//! Plays what a team does with its projects against the real binary, and judges from outside.
+//! It imports no crate of the product. `README.md` in the folder above says how to use it.
+
+#![allow(
+    clippy::unwrap_used,
+    clippy::expect_used,
+    clippy::panic,
+    clippy::print_stdout,
+    clippy::print_stderr,
+    reason = "tests print, and fail by panicking"
+)]
+
+mod clients;
+mod containers;
+mod files;
+mod generate;
+mod history;
+mod judge;
+mod look;
+mod model;
+mod options;
+mod play;
+mod request;
+mod rule;
+mod runner;
+mod shrink;
+mod site;
+#[cfg(test)]
+mod tests;
+mod words;
+
+use mesoform_tests::Rig;
+use options::{Options, USAGE};
+use std::process::ExitCode;
+
+fn main() -> ExitCode {
+    let options = match Options::parse(std::env::args().skip(1)) {
+        Ok(options) => options,
+        Err(error) => {
+            eprintln!("{error}\n{USAGE}");
+            // The exit code of mesoform for wrong options.
+            return ExitCode::from(5);
+        }
+    };
+    let has_held = Rig::with_binary("histories").is_some_and(|rig| runner::run(&rig, &options));
+    if has_held { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+}

@@ -1,0 +1,322 @@
+//! Plays one history with the command line, as a team would.
+
+use crate::clients::Clients;
+use crate::files::{Files, job_name};
+use crate::history::{History, Release, Step};
+use crate::judge::{Judge, SETTLING_TIME};
+use crate::model::Model;
+use crate::rule::{Rule, Violation};
+use crate::site::{COMMAND_TIMEOUT, Site};
+use crate::words::{Feature, Incident, Service};
+use mesoform_tests::{Run, Running, eventually, with_background};
+use std::time::{Duration, Instant};
+
+/// After Ctrl-C, no command waits for the release, so it gets more time.
+const UNATTENDED_TIME: Duration = Duration::from_secs(180);
+
+#[derive(Default)]
+pub struct Outcome {
+    /// The kinds of steps and incidents that have really happened.
+    pub happened: Vec<String>,
+    pub failure: Option<Failure>,
+    /// The commands with their output.
+    pub log: String,
+}
+
+pub struct Failure {
+    /// Includes the failed step. 0 for the first deployment.
+    pub step_count: usize,
+    pub violations: Vec<Violation>,
+}
+
+/// Plays the history as the project with this name, until its end or its first failed step. Then removes the project.
+pub fn play(site: &Site<'_>, project: &str, history: &History) -> Outcome {
+    let clients = &Clients::new(site, project);
+    let mut team = Team {
+        site,
+        project,
+        clients,
+        judge: Judge { site, project, clients },
+        last_build: 1,
+        outcome: Outcome::default(),
+    };
+    let (failure, ()) =
+        with_background(|stopped| clients.run(stopped), || team.play(history).err());
+    site.undisturbed(|| {
+        site.mesoform(&["app", "remove", project, "--yes", "--force", "--allow", "kill-migration"]);
+        if history.features.contains(&Feature::Job) {
+            site.mesoform(&["job", "remove", &job_name(project), "--yes"]);
+        }
+        if history.features.contains(&Feature::Db) {
+            site.mesoform(&["app", "wipe", &format!("{project}/db"), "--yes"]);
+        }
+    });
+    Outcome { failure, ..team.outcome }
+}
+
+struct Team<'a> {
+    site: &'a Site<'a>,
+    project: &'a str,
+    clients: &'a Clients<'a>,
+    judge: Judge<'a>,
+    last_build: usize,
+    outcome: Outcome,
+}
+
+impl Team<'_> {
+    fn play(&mut self, history: &History) -> Result<(), Failure> {
+        let first = self.deploy_first(&Files::first(&history.features));
+        let mut model = self.conclude(first, 0)?;
+        for (step, number) in history.steps.iter().zip(1..) {
+            self.outcome.log += &format!("== step {number}: {step}\n");
+            let result = self.take(step, &model);
+            model = self.conclude(result, number)?;
+        }
+        Ok(())
+    }
+
+    /// Checks the rows, and adds what the clients have found during the step.
+    fn conclude(
+        &self,
+        result: Result<Model, Violation>,
+        step_count: usize,
+    ) -> Result<Model, Failure> {
+        let result = result.and_then(|model| {
+            self.clients.require_answers_of(&[&model.files]);
+            if model.files.has(Feature::Db) {
+                self.judge.expect_confirmed_rows()?;
+            }
+            Ok(model)
+        });
+        let mut violations = self.clients.violations();
+        match result {
+            Ok(model) if violations.is_empty() => return Ok(model),
+            Ok(_) => {}
+            Err(violation) => violations.push(violation),
+        }
+        Err(Failure { step_count, violations })
+    }
+
+    fn take(&mut self, step: &Step, model: &Model) -> Result<Model, Violation> {
+        let project = self.project;
+        if !matches!(step, Step::Kill(_)) {
+            self.outcome.happened.push(step.kind());
+        }
+        let expected = match step {
+            Step::Release(release) => return self.release(release, model),
+            Step::Remove => return self.remove(model),
+            Step::Rollback => self.roll_back(model)?,
+            Step::Scale(service, count) => {
+                self.must_succeed(&[
+                    "app",
+                    "scale",
+                    &format!("{project}/{service}"),
+                    &count.to_string(),
+                ])?;
+                vec![model.scaled(*service, *count)]
+            }
+            Step::Restart if model.is_db_unhealthy => {
+                self.must_succeed(&["app", "restart", &format!("{project}/web")])?;
+                vec![model.unchanged()]
+            }
+            Step::Restart => {
+                self.must_succeed(&["app", "restart", project])?;
+                vec![model.unchanged()]
+            }
+            Step::Kill(service) => {
+                if self.kill(*service) {
+                    self.outcome.happened.push(step.kind());
+                }
+                vec![model.unchanged()]
+            }
+            Step::Host(event, host) => {
+                self.site.cause(*event, *host).map_err(|run| command_has_failed(&run))?;
+                vec![model.unchanged()]
+            }
+        };
+        self.judge.expect_one_of(&expected, Rule::FileDecides, SETTLING_TIME)
+    }
+
+    fn deploy_first(&mut self, files: &Files) -> Result<Model, Violation> {
+        let command = self.deploy_command(files, "operator");
+        self.must_succeed(&as_strs(&command))?;
+        self.judge.expect_one_of(&[Model::first(files.clone())], Rule::FileDecides, SETTLING_TIME)
+    }
+
+    fn remove(&mut self, model: &Model) -> Result<Model, Violation> {
+        self.clients.require_answers_of(&[]);
+        let site = self.site;
+        let run = site.undisturbed(|| self.run(&["app", "remove", self.project, "--yes"]));
+        if !run.success() {
+            return Err(command_has_failed(&run));
+        }
+        self.judge.expect_removed()?;
+        self.deploy_first(&model.files)
+    }
+
+    fn roll_back(&mut self, model: &Model) -> Result<Vec<Model>, Violation> {
+        let versions = Vec::from_iter([&model.files].into_iter().chain(model.previous_release()));
+        self.clients.require_answers_of(&versions);
+        // A second attempt would go further back, so no fault may interrupt the first.
+        let site = self.site;
+        let run = site.undisturbed(|| self.run(&["app", "rollback", self.project]));
+        if run.success() {
+            Ok(model.rolled_back())
+        } else if model.must_accept_rollback() {
+            Err(command_has_failed(&run))
+        } else {
+            Ok(vec![model.unchanged()])
+        }
+    }
+
+    /// Returns whether the service had a container.
+    fn kill(&self, service: Service) -> bool {
+        let containers = self.site.containers_of(self.project);
+        let Some(container) = containers.iter().find(|container| container.service == service)
+        else {
+            return false;
+        };
+        if service == Service::Web {
+            self.clients.require_answers_of(&[]);
+        }
+        let is_killed = self.site.kill_container(container);
+        eventually("the container has ended", SETTLING_TIME, || {
+            !is_killed
+                || self
+                    .site
+                    .containers_of(self.project)
+                    .iter()
+                    .all(|other| other.id != container.id)
+        });
+        is_killed
+    }
+
+    fn release(&mut self, release: &Release, model: &Model) -> Result<Model, Violation> {
+        let files = self.next_files(&model.files, release);
+        // The web service of a release that fails elsewhere may serve before it goes back.
+        if files.defect_of(Service::Web).is_none() {
+            self.clients.require_answers_of(&[&model.files, &files]);
+        }
+        let (command, began) = (self.deploy_command(&files, "operator"), Instant::now());
+        let mut running = self.site.start_mesoform(&as_strs(&command));
+        let incident = release.incident.filter(|_| self.wait_for_container(&files, &mut running));
+        let mut colleague = None;
+        let has_happened = match incident {
+            None => false,
+            Some(Incident::CtrlC) => {
+                running.interrupt();
+                true
+            }
+            Some(Incident::LeaderChange) => self.site.kill_leading_scheduler(),
+            Some(Incident::SecondOperator) => {
+                let theirs = self.next_files(&model.files, &Release::default());
+                let command = self.deploy_command(&theirs, "colleague");
+                colleague = Some((theirs, self.site.start_mesoform(&as_strs(&command)), command));
+                true
+            }
+        };
+        if let Some(incident) = incident.filter(|_| has_happened) {
+            self.outcome.happened.push(incident.to_string());
+        }
+        let run = self.wait(running);
+        let is_unattended = incident == Some(Incident::CtrlC);
+        if files.defect.is_some() && run.success() {
+            return Err(
+                Rule::FailureLeavesNoTrace.broken(format!("a bad release exits with 0\n{run}"))
+            );
+        }
+        if files.defect.is_none() && !is_unattended && colleague.is_none() {
+            self.repeat_if_disturbed(run, began, &as_strs(&command))?;
+        } else if files.defect.is_none()
+            && !is_unattended
+            && !run.success()
+            && !self.site.was_disturbed_since(began)
+        {
+            return Err(command_has_failed(&run));
+        }
+
+        if let Some((theirs, running, command)) = colleague {
+            let run = self.wait(running);
+            self.repeat_if_disturbed(run, began, &as_strs(&command))?;
+            let before =
+                if files.defect.is_none() { model.released(&files) } else { model.clone() };
+            return self.judge.expect_one_of(
+                &[before.released(&theirs)],
+                Rule::FileDecides,
+                SETTLING_TIME,
+            );
+        }
+        let limit = if is_unattended { UNATTENDED_TIME } else { SETTLING_TIME };
+        if files.defect.is_none() {
+            return self.judge.expect_one_of(&[model.released(&files)], Rule::FileDecides, limit);
+        }
+        let has_new_db_run = files.db_version != model.db_version
+            && self.clients.has_seen(Service::Db, files.db_version);
+        self.judge.expect_one_of(
+            &[model.failed(&files, has_new_db_run)],
+            Rule::FailureLeavesNoTrace,
+            limit,
+        )
+    }
+
+    fn next_files(&mut self, files: &Files, release: &Release) -> Files {
+        self.last_build += 1;
+        files.next(release, self.last_build)
+    }
+
+    /// Writes the files into the folder of this person.
+    fn deploy_command(&self, files: &Files, person: &str) -> Vec<String> {
+        self.clients.announce(files);
+        let folder = self.site.rig.dir().join("projects").join(person).join(self.project);
+        [vec!["app".into(), "deploy".into()], files.write(self.project, &folder)].concat()
+    }
+
+    /// Returns false if the command ends before a container of its release runs.
+    fn wait_for_container(&self, files: &Files, command: &mut Running) -> bool {
+        eventually("the release runs or has ended", COMMAND_TIMEOUT, || {
+            let containers = self.site.containers_of(self.project);
+            containers.iter().any(|container| container.version == files.build)
+                || !command.is_running()
+        });
+        command.is_running()
+    }
+
+    fn must_succeed(&mut self, args: &[&str]) -> Result<(), Violation> {
+        let began = Instant::now();
+        let run = self.run(args);
+        self.repeat_if_disturbed(run, began, args)
+    }
+
+    /// A command may fail during the event of a host. Then it must succeed when the user repeats it.
+    fn repeat_if_disturbed(
+        &mut self,
+        mut run: Run,
+        began: Instant,
+        args: &[&str],
+    ) -> Result<(), Violation> {
+        let site = self.site;
+        if !run.success() && site.was_disturbed_since(began) {
+            run = site.undisturbed(|| self.run(args));
+        }
+        if run.success() { Ok(()) } else { Err(command_has_failed(&run)) }
+    }
+
+    fn run(&mut self, args: &[&str]) -> Run {
+        self.wait(self.site.start_mesoform(args))
+    }
+
+    fn wait(&mut self, command: Running) -> Run {
+        let run = command.wait(COMMAND_TIMEOUT);
+        self.outcome.log += &format!("{run}\n");
+        run
+    }
+}
+
+/// The command would have succeeded with a fresh deployment of the same files.
+fn command_has_failed(run: &Run) -> Violation {
+    Rule::FileDecides.broken(format!("an ordinary command fails\n{run}"))
+}
+
+fn as_strs(words: &[String]) -> Vec<&str> {
+    words.iter().map(String::as_str).collect()
+}

@@ -1,0 +1,36 @@
+//! The rules by which a history is judged. `tests/README.md` explains them.
+
+use std::fmt;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Rule {
+    FileDecides,
+    FailureLeavesNoTrace,
+    ConfirmedDataStays,
+    ServedKeepsServing,
+    ClosedStaysClosed,
+}
+
+#[derive(Debug, Clone)]
+pub struct Violation {
+    pub rule: Rule,
+    pub evidence: String,
+}
+
+impl Rule {
+    pub fn broken(self, evidence: impl Into<String>) -> Violation {
+        Violation { rule: self, evidence: evidence.into() }
+    }
+}
+
+impl fmt::Display for Rule {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str(match self {
+            Self::FileDecides => "rule 1, the file decides",
+            Self::FailureLeavesNoTrace => "rule 2, a failure leaves no trace",
+            Self::ConfirmedDataStays => "rule 3, what was confirmed stays",
+            Self::ServedKeepsServing => "rule 4, what served keeps serving",
+            Self::ClosedStaysClosed => "rule 4, what was closed stays closed",
+        })
+    }
+}

@@ -1,0 +1,119 @@
+//! Plays many histories at once on one cluster, and prints the results.
+
+use crate::history::{History, all_kinds};
+use crate::options::Options;
+use crate::play::{Failure, Outcome, play};
+use crate::shrink::shrink;
+use crate::site::Site;
+use mesoform_tests::{Rig, with_background};
+use std::collections::BTreeMap;
+use std::sync::Mutex;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+/// Returns whether all rules have held.
+pub fn run(rig: &Rig, options: &Options) -> bool {
+    let _registry = rig.start_registry();
+    let hosts = rig.docker_hosts(["node1", "node2", "node3"]);
+    let site = &Site::start(rig, &hosts);
+    rig.log("the cluster runs");
+    let runner = Runner { site, options, played: AtomicUsize::new(0), totals: Mutex::default() };
+    let queue = Mutex::new(options.histories.iter());
+    let next = || queue.lock().unwrap().next();
+    let play_all = || {
+        std::thread::scope(|scope| {
+            for _ in 0..options.parallel {
+                scope.spawn(|| {
+                    std::iter::from_fn(next)
+                        .for_each(|(title, history)| runner.check(title, history))
+                });
+            }
+        });
+    };
+    with_background(|stopped| site.watch_containers(stopped), play_all);
+    runner.summarise()
+}
+
+struct Runner<'a> {
+    site: &'a Site<'a>,
+    options: &'a Options,
+    /// Gives each project its own name.
+    played: AtomicUsize,
+    totals: Mutex<Totals>,
+}
+
+#[derive(Default)]
+struct Totals {
+    kinds: BTreeMap<String, usize>,
+    /// A line for each failed history.
+    failures: Vec<String>,
+}
+
+impl Runner<'_> {
+    fn check(&self, title: &str, history: &History) {
+        let outcome = self.play(history);
+        for kind in outcome.happened {
+            *self.totals.lock().unwrap().kinds.entry(kind).or_default() += 1;
+        }
+        let Some(failure) = outcome.failure else {
+            return self.site.rig.log(&format!("{title} holds: {history}"));
+        };
+        let mut failed = history.clone();
+        failed.steps.truncate(failure.step_count);
+        self.site.rig.log(&format!(
+            "{title} FAILS: {failed}\n{}{}",
+            outcome.log,
+            describe(&failure)
+        ));
+
+        let rule = failure.violations[0].rule;
+        let shortest = shrink(failed, self.options.shrink_attempts, |candidate| {
+            let failure = self.play(candidate).failure?;
+            failure
+                .violations
+                .iter()
+                .any(|violation| violation.rule == rule)
+                .then_some(failure.step_count)
+        });
+        self.totals
+            .lock()
+            .unwrap()
+            .failures
+            .push(format!("{title}: {rule}\n    --steps '{shortest}'"));
+    }
+
+    fn play(&self, history: &History) -> Outcome {
+        let project = format!("p{}", self.played.fetch_add(1, Ordering::Relaxed));
+        play(self.site, &project, history)
+    }
+
+    fn summarise(&self) -> bool {
+        let Totals { kinds, failures } = &*self.totals.lock().unwrap();
+        let mut missing = Vec::new();
+        println!("\nThese steps have happened:");
+        for kind in all_kinds() {
+            let count = kinds.get(&kind).copied().unwrap_or_default();
+            println!("{count:6} {kind}");
+            if count == 0 && self.options.needs_all_kinds {
+                missing.push(kind);
+            }
+        }
+        for failure in failures {
+            println!("{failure}");
+        }
+        if !missing.is_empty() {
+            println!("FAILED, since these kinds of step never happened: {}", missing.join(", "));
+        }
+        let passed = self.options.histories.len() - failures.len();
+        println!("histories: {passed} passed, {} failed", failures.len());
+        failures.is_empty() && missing.is_empty()
+    }
+}
+
+fn describe(failure: &Failure) -> String {
+    let violations = failure.violations.iter();
+    violations
+        .map(|violation| {
+            format!("== BROKEN: {}\n{}\n", violation.rule, violation.evidence.trim_end())
+        })
+        .collect()
+}

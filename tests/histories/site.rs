@@ -1,0 +1,183 @@
+//! The cluster that all histories share: its hosts, its containers, and what disturbs it.
+
+use crate::containers::{self, Container};
+use crate::history::HOST_COUNT;
+use crate::words::HostEvent;
+use mesoform_tests::{Cluster, Host, Rig, Run, Running, eventually};
+use std::fs;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Mutex, RwLock};
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+
+/// Longer than the time-out of `app deploy`.
+pub const COMMAND_TIMEOUT: Duration = Duration::from_secs(700);
+/// After a fault of a host, the cluster has this long to heal.
+const HEALING_TIME: Duration = Duration::from_secs(90);
+/// Long enough for the cluster to replace the instances of the host.
+const FAULT_TIME: Duration = Duration::from_secs(25);
+const WATCH_INTERVAL: Duration = Duration::from_millis(700);
+
+pub struct Site<'a> {
+    pub rig: &'a Rig,
+    pub hosts: &'a [Host; HOST_COUNT],
+    /// Only for asking which scheduler leads.
+    cluster: Cluster<'a>,
+    /// Whether each host runs. A command on a host holds its lock, so that the power is not cut meanwhile.
+    has_power: [RwLock<bool>; HOST_COUNT],
+    containers: Mutex<Vec<Container>>,
+    /// One host has an event at a time, since the cluster needs the other two.
+    host_events: RwLock<()>,
+    disturbances: Mutex<Vec<Disturbance>>,
+}
+
+struct Disturbance {
+    event: HostEvent,
+    began: Instant,
+    /// Includes the time to heal. `None` while the event lasts.
+    ends: Option<Instant>,
+}
+
+impl<'a> Site<'a> {
+    /// Sets up a cluster with the inventory of `init`.
+    pub fn start(rig: &'a Rig, hosts: &'a [Host; HOST_COUNT]) -> Self {
+        let cluster = rig.cluster_named("hosts.ini", "");
+        fs::remove_file(cluster.inventory()).unwrap();
+        let connection = format!(
+            "ansible_ssh_private_key_file: {}\n\
+             ansible_ssh_common_args: -F none -o UserKnownHostsFile={} -o GlobalKnownHostsFile=none\n",
+            rig.key().display(),
+            rig.known_hosts().display()
+        );
+        fs::create_dir(rig.dir().join("group_vars")).unwrap();
+        fs::write(rig.dir().join("group_vars/all.yml"), connection).unwrap();
+        let [first, second, third] =
+            hosts.each_ref().map(|host| format!("root@{}", host.address()));
+        rig.mesoform(&["init", &first, &second, &third, "--domain", "apps.example.com"])
+            .expect_success();
+        cluster.up().expect_success();
+        cluster.expect_healthy();
+        Self {
+            rig,
+            hosts,
+            cluster,
+            has_power: [true; HOST_COUNT].map(RwLock::new),
+            containers: Mutex::default(),
+            host_events: RwLock::default(),
+            disturbances: Mutex::default(),
+        }
+    }
+
+    pub fn start_mesoform(&self, args: &[&str]) -> Running {
+        let (own, rest) = args.split_at(args.iter().take_while(|arg| **arg != "--").count());
+        self.rig.start_mesoform(&[own, &["-i", "hosts.ini"], rest].concat())
+    }
+
+    pub fn mesoform(&self, args: &[&str]) -> Run {
+        self.start_mesoform(args).wait(COMMAND_TIMEOUT)
+    }
+
+    /// Keeps [`Self::containers_of`] current.
+    pub fn watch_containers(&self, stopped: &AtomicBool) {
+        while !stopped.load(Ordering::Relaxed) {
+            let on_host =
+                |number| self.on_host(number, |host| containers::running_on(host, number));
+            let running = (1..=HOST_COUNT).filter_map(on_host).flatten().collect();
+            *self.containers.lock().unwrap() = running;
+            sleep(WATCH_INTERVAL);
+        }
+    }
+
+    pub fn containers_of(&self, project: &str) -> Vec<Container> {
+        let all = self.containers.lock().unwrap();
+        all.iter().filter(|container| container.project == project).cloned().collect()
+    }
+
+    /// `None` if the host is off.
+    fn on_host<T>(&self, number: usize, work: impl FnOnce(&Host) -> T) -> Option<T> {
+        let has_power = self.has_power[number - 1].read().unwrap();
+        has_power.then(|| work(&self.hosts[number - 1]))
+    }
+
+    /// Returns whether the container still ran.
+    pub fn kill_container(&self, container: &Container) -> bool {
+        let kill = format!("docker kill {}", container.id);
+        self.on_host(container.host, |host| host.run(&kill).success()).unwrap_or(false)
+    }
+
+    /// systemd starts it again. Returns whether a scheduler led.
+    pub fn kill_leading_scheduler(&self) -> bool {
+        let leader = self.cluster.call_api("GET", "/v2/leader", None).body;
+        let is_leader =
+            |number: &usize| leader.contains(&format!("\"{}:", self.hosts[number - 1].address()));
+        let kill = |host: &Host| host.run("systemctl kill -s KILL mesoform-scheduler").success();
+        (1..=HOST_COUNT)
+            .find(is_leader)
+            .and_then(|number| self.on_host(number, kill))
+            .unwrap_or(false)
+    }
+
+    /// Causes the event and ends it. Returns the command that has failed, if any.
+    pub fn cause(&self, event: HostEvent, number: usize) -> Result<(), Run> {
+        let _only_event = self.host_events.write().unwrap();
+        self.wait_until_undisturbed();
+        let disturbance = Disturbance { event, began: Instant::now(), ends: None };
+        self.disturbances.lock().unwrap().push(disturbance);
+        let (host, has_power) = (&self.hosts[number - 1], &self.has_power[number - 1]);
+        let mut result = Ok(());
+        match event {
+            HostEvent::Drain => result = self.drain(number),
+            HostEvent::PowerCut => {
+                *has_power.write().unwrap() = false;
+                host.kill();
+                sleep(FAULT_TIME);
+                host.boot();
+                *has_power.write().unwrap() = true;
+            }
+            HostEvent::Partition => {
+                self.rig.isolate(host);
+                sleep(FAULT_TIME);
+                self.rig.reconnect(host);
+            }
+        }
+        let healing = if event == HostEvent::Drain { Duration::ZERO } else { HEALING_TIME };
+        self.disturbances.lock().unwrap().last_mut().unwrap().ends = Some(Instant::now() + healing);
+        result
+    }
+
+    fn drain(&self, number: usize) -> Result<(), Run> {
+        // `init` gives the hosts these names.
+        let name = format!("node{number}");
+        let drain = self.mesoform(&["drain", &name, "--yes", "--timeout", "300"]);
+        let undrain = self.mesoform(&["undrain", &name]);
+        [drain, undrain].into_iter().find(|run| !run.success()).map_or(Ok(()), Err)
+    }
+
+    /// Runs `work` at a time when no host has an event or heals from one.
+    pub fn undisturbed<T>(&self, work: impl FnOnce() -> T) -> T {
+        let _no_event = self.host_events.read().unwrap();
+        self.wait_until_undisturbed();
+        work()
+    }
+
+    fn wait_until_undisturbed(&self) {
+        eventually("the time to heal has passed", 2 * HEALING_TIME, || {
+            !self.was_disturbed_since(Instant::now())
+        });
+    }
+
+    /// Whether a host has had an event, or the time to heal from it, at any moment since `time`.
+    pub fn was_disturbed_since(&self, time: Instant) -> bool {
+        let disturbances = self.disturbances.lock().unwrap();
+        disturbances.iter().any(|disturbance| disturbance.ends.is_none_or(|ends| ends > time))
+    }
+
+    /// Whether a host had a fault, or the time to heal from it, during a request. A drain is no fault.
+    pub fn had_fault_between(&self, sent: Instant, ended: Instant) -> bool {
+        self.disturbances.lock().unwrap().iter().any(|disturbance| {
+            disturbance.event != HostEvent::Drain
+                && disturbance.began <= ended
+                && disturbance.ends.is_none_or(|ends| ends >= sent)
+        })
+    }
+}

@@ -1,0 +1,100 @@
+//! The words in which a history is printed and read.
+
+/// Defines an enum whose variants each have a word.
+macro_rules! words {
+    ($(#[$doc:meta])* $name:ident { $($(#[$variant_doc:meta])* $variant:ident = $word:literal,)+ }) => {
+        $(#[$doc])*
+        #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+        pub enum $name {
+            $($(#[$variant_doc])* $variant,)+
+        }
+
+        impl $name {
+            pub const ALL: &[Self] = &[$(Self::$variant,)+];
+
+            pub fn from_word(word: &str) -> Option<Self> {
+                Self::ALL.iter().copied().find(|variant| variant.to_string() == word)
+            }
+        }
+
+        impl std::fmt::Display for $name {
+            fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                formatter.write_str(match self {
+                    $(Self::$variant => $word,)+
+                })
+            }
+        }
+    };
+}
+
+words! {
+    Service {
+        /// Public, with two or more replicas.
+        Web = "web",
+        /// Has the same build as `Web`. Its file omits the number of replicas.
+        Worker = "worker",
+        /// Stores rows in a volume.
+        Db = "db",
+    }
+}
+
+words! {
+    /// What a project has in addition to a web service with a secret and a domain.
+    Feature {
+        Worker = "worker",
+        Db = "db",
+        Job = "job",
+        Migration = "migration",
+        Checks = "checks",
+        /// The other services depend on `db`.
+        Dependencies = "dependencies",
+        /// The balancers ask for a password.
+        Password = "password",
+    }
+}
+
+words! {
+    /// What a release changes in addition to the build of the web service, the worker and the job.
+    Change {
+        Domain = "domain",
+        /// Adds the password, or removes it.
+        Password = "password",
+        /// Makes the web service private, or public again.
+        Privacy = "privacy",
+        Replicas = "replicas",
+        Secret = "secret",
+        Db = "db",
+    }
+}
+
+words! {
+    /// Why the new version of a service cannot work.
+    Defect {
+        Crash = "crash",
+        FailingCheck = "failing-check",
+        MissingImage = "missing-image",
+        MissingSecret = "missing-secret",
+        NoRoom = "no-room",
+        FailingMigration = "failing-migration",
+    }
+}
+
+words! {
+    /// What happens when the first container of a release runs.
+    Incident {
+        CtrlC = "ctrl-c",
+        /// A colleague deploys the next build from another folder.
+        SecondOperator = "second-operator",
+        /// The leading scheduler is killed.
+        LeaderChange = "leader-change",
+    }
+}
+
+words! {
+    /// What happens to a host, and so to all histories.
+    HostEvent {
+        Drain = "drain",
+        PowerCut = "power-cut",
+        Partition = "partition",
+    }
+}
