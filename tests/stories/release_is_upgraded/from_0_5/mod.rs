@@ -188,11 +188,10 @@ impl Workload for Team<'_> {
         });
     }
 
-    /// The test's own wireguard-go has a unit that names the overlay's service, and a socket with the name of its interface.
+    /// The test's own wireguard-go has a socket with the name of mesoform's interface.
     fn clean_up(&self) {
         for host in self.hosts {
-            host.run("systemctl mask --runtime --now wireguard-go && rm -rf /run/wireguard")
-                .expect_success();
+            host.run("systemctl stop wireguard-go && rm -rf /run/wireguard").expect_success();
         }
     }
 }
@@ -202,6 +201,10 @@ impl<'a> Team<'a> {
         prepare_engine(rig, laptop);
         let agent = rig.cloud_host("a1");
         hosts.iter().chain([&agent]).for_each(Host::install_wireguard);
+        for host in hosts {
+            // This line matters only at a boot. After `down`, systemd would list the overlay's service for it.
+            host.run("sed -i /^Before=/d /etc/systemd/system/wireguard-go.service && systemctl daemon-reload").expect_success();
+        }
         let (folder, hook) = (rig.dir().join("chat"), rig.dir().join("chat/cgi-bin/hook"));
         fs::create_dir_all(hook.parent().unwrap()).unwrap();
         fs::write(&hook, HOOK).unwrap();
