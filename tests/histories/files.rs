@@ -63,7 +63,7 @@ impl Files {
         }
     }
 
-    /// The files of a release that a developer makes from these files.
+    /// These files with a new build, and with the changes and the defect of `release`.
     pub fn next(&self, release: &Release, build: usize) -> Self {
         let mut next = Self { build, defect: release.defect, ..self.clone() };
         for change in &release.changes {
@@ -133,7 +133,7 @@ impl Files {
             "image": IMAGE, "init": true, "restart": "always", "stop_grace_period": "2s",
             "command": ["sh", "-c", format!("{MARKER} {project} {service} {version} ; {script}")],
             "environment": { "VERSION": version.to_string() },
-            // The cluster has room for many projects.
+            // A small reservation, so that many projects fit on three hosts.
             "deploy": { "resources": { "reservations": { "cpus": "0.01" } } },
         });
         if self.has(Feature::Checks) {

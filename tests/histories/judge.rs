@@ -62,7 +62,8 @@ impl Judge<'_> {
         Ok(())
     }
 
-    /// The index of the look that the project has and keeps, or its differences from the first one.
+    /// Observes the project several times. If it matches the same entry of `expected` each time, returns the index of
+    /// that entry. Otherwise, returns the lines that differ.
     fn stable_match(&self, expected: &[Look]) -> Result<usize, String> {
         let look = Look::from_outside(self.site, self.project);
         let index = expected.iter().position(|candidate| *candidate == look);

@@ -90,7 +90,7 @@ trait Workload {
         0
     }
 
-    /// The apps and jobs of [`Self::create`] that are problems during the upgrade.
+    /// The apps and jobs that [`Self::create`] leaves failing on purpose, so that `status` may report them.
     fn failing(&self) -> &[&str] {
         &[]
     }
