@@ -9,8 +9,8 @@ use crate::words::{Defect, Service};
 pub struct Model {
     /// The files of the release that is in charge.
     pub files: Files,
-    /// The releases before it, oldest first.
-    earlier: Vec<Files>,
+    /// The project before each release, oldest first.
+    earlier: Vec<Earlier>,
     pub web_instances: usize,
     /// The files omit this number, so the cluster remembers it.
     pub worker_instances: usize,
@@ -18,7 +18,16 @@ pub struct Model {
     pub db_version: usize,
     /// The database has kept a version whose check fails.
     pub is_db_unhealthy: bool,
+    healthy_db_version: usize,
     last_release: LastRelease,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+struct Earlier {
+    files: Files,
+    web_instances: usize,
+    /// The last version of the database that was healthy.
+    db_version: usize,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -38,6 +47,7 @@ impl Model {
             worker_instances: 1,
             db_version: files.db_version,
             is_db_unhealthy: false,
+            healthy_db_version: files.db_version,
             last_release: LastRelease::Succeeded,
             files,
         }
@@ -53,11 +63,17 @@ impl Model {
         services(&self.files.features).into_iter().map(instances).collect()
     }
 
-    /// Like a first deployment of the files, except for the number that they omit.
+    /// Like a first deployment of the files, except for the number that they omit. As under Compose, it starts a stopped
+    /// service.
     pub fn released(&self, files: &Files) -> Self {
+        let before = Earlier {
+            files: self.files.clone(),
+            web_instances: self.web_instances,
+            db_version: self.healthy_db_version,
+        };
         Self {
-            earlier: [&self.earlier[..], std::slice::from_ref(&self.files)].concat(),
-            worker_instances: self.worker_instances,
+            earlier: [&self.earlier[..], &[before]].concat(),
+            worker_instances: self.worker_instances.max(1),
             ..Self::first(files.clone())
         }
     }
@@ -69,6 +85,9 @@ impl Model {
         if has_new_db_run && defect != Some(Defect::Crash) {
             next.db_version = files.db_version;
             next.is_db_unhealthy = defect == Some(Defect::FailingCheck);
+            if !next.is_db_unhealthy {
+                next.healthy_db_version = files.db_version;
+            }
         }
         next
     }
@@ -94,7 +113,7 @@ impl Model {
 
     /// The release to which a rollback may lead.
     pub fn previous_release(&self) -> Option<&Files> {
-        self.earlier.last()
+        self.earlier.last().map(|earlier| &earlier.files)
     }
 
     /// Pipelines run `app deploy || app rollback`, so a rollback after a failure must succeed, too.
@@ -115,12 +134,22 @@ impl Model {
             earlier: earlier.to_vec(),
             worker_instances: self.worker_instances,
             last_release: LastRelease::RolledBack,
-            ..Self::first(previous.clone())
+            ..Self::first(previous.files.clone())
         };
-        let mut results = vec![returned.clone()];
-        // Users may expect a number from `app scale` to stay, or the number of the earlier file.
-        if self.web_instances != self.files.replicas {
-            results.push(Self { web_instances: self.web_instances, ..returned });
+        // Users may expect what the earlier files say, or what ran with them. They may also expect a number from
+        // `app scale` to stay.
+        let mut numbers = vec![previous.files.replicas, previous.web_instances];
+        numbers.extend((self.web_instances != self.files.replicas).then_some(self.web_instances));
+        let mut results = Vec::new();
+        for web_instances in numbers {
+            results.extend([previous.files.db_version, previous.db_version].map(|db_version| {
+                Self {
+                    web_instances,
+                    db_version,
+                    healthy_db_version: db_version,
+                    ..returned.clone()
+                }
+            }));
         }
         match self.last_release {
             LastRelease::JustFailed => return vec![self.unchanged()],

@@ -238,8 +238,10 @@ impl Team<'_> {
         if let Some((theirs, running, command)) = colleague {
             let run = self.wait(running);
             self.repeat_if_disturbed(run, began, &as_strs(&command))?;
-            let before =
-                if files.defect.is_none() { model.released(&files) } else { model.clone() };
+            let before = match files.defect {
+                None => model.released(&files),
+                Some(_) => model.failed(&files, self.has_new_db_run(&files, model)),
+            };
             return self.judge.expect_one_of(
                 &[before.released(&theirs)],
                 Rule::FileDecides,
@@ -250,13 +252,15 @@ impl Team<'_> {
         if files.defect.is_none() {
             return self.judge.expect_one_of(&[model.released(&files)], Rule::FileDecides, limit);
         }
-        let has_new_db_run = files.db_version != model.db_version
-            && self.clients.has_seen(Service::Db, files.db_version);
         self.judge.expect_one_of(
-            &[model.failed(&files, has_new_db_run)],
+            &[model.failed(&files, self.has_new_db_run(&files, model))],
             Rule::FailureLeavesNoTrace,
             limit,
         )
+    }
+
+    fn has_new_db_run(&self, files: &Files, model: &Model) -> bool {
+        files.db_version != model.db_version && self.clients.has_seen(Service::Db, files.db_version)
     }
 
     fn next_files(&mut self, files: &Files, release: &Release) -> Files {

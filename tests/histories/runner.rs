@@ -5,6 +5,7 @@ use crate::options::Options;
 use crate::play::{Failure, Outcome, play};
 use crate::shrink::shrink;
 use crate::site::Site;
+use crate::words::Incident;
 use mesoform_tests::{Rig, with_background};
 use std::collections::BTreeMap;
 use std::sync::Mutex;
@@ -44,6 +45,8 @@ struct Runner<'a> {
 #[derive(Default)]
 struct Totals {
     kinds: BTreeMap<String, usize>,
+    /// The number of histories with a change of the leader during a release.
+    with_leader_change: usize,
     /// A line for each failed history.
     failures: Vec<String>,
 }
@@ -51,6 +54,9 @@ struct Totals {
 impl Runner<'_> {
     fn check(&self, title: &str, history: &History) {
         let outcome = self.play(history);
+        if outcome.happened.contains(&Incident::LeaderChange.to_string()) {
+            self.totals.lock().unwrap().with_leader_change += 1;
+        }
         for kind in outcome.happened {
             *self.totals.lock().unwrap().kinds.entry(kind).or_default() += 1;
         }
@@ -87,7 +93,7 @@ impl Runner<'_> {
     }
 
     fn summarise(&self) -> bool {
-        let Totals { kinds, failures } = &*self.totals.lock().unwrap();
+        let Totals { kinds, with_leader_change, failures } = &*self.totals.lock().unwrap();
         let mut missing = Vec::new();
         println!("\nThese steps have happened:");
         for kind in all_kinds() {
@@ -104,7 +110,10 @@ impl Runner<'_> {
             println!("FAILED, since these kinds of step never happened: {}", missing.join(", "));
         }
         let passed = self.options.histories.len() - failures.len();
-        println!("histories: {passed} passed, {} failed", failures.len());
+        println!(
+            "histories: {passed} passed, {} failed; {with_leader_change} had a change of leader in a release",
+            failures.len()
+        );
         failures.is_empty() && missing.is_empty()
     }
 }

@@ -1,7 +1,9 @@
 //! The state, the addresses and the versions of apps and pods.
 
 use crate::Timestamp;
+use crate::releases::ReleaseSource;
 use crate::scaling::Scaling;
+use crate::verdict::Verdict;
 use mesoform_mesos::TaskState;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -67,6 +69,12 @@ pub struct AppStatus {
     /// The last answer of a check that a new instance has not passed yet.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub pending_check: Option<String>,
+    /// Whether its last change has succeeded. Version 0.5 omits it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub verdict: Option<Verdict>,
+    /// Whether the scheduler undoes its deployment if that fails.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub undoes_failure: bool,
 }
 
 impl AppStatus {
@@ -169,7 +177,7 @@ pub struct RollbackList {
     pub rollbacks: Vec<Rollback>,
 }
 
-/// A deployment that has missed its deadline.
+/// A release that has failed, or missed its deadline.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Rollback {
@@ -181,6 +189,37 @@ pub struct Rollback {
     pub app: String,
     pub timestamp: Timestamp,
     pub reason: String,
+    /// Only for a release that is all or nothing.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub undo: Option<Undo>,
+}
+
+/// How the scheduler has undone a release.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(default, rename_all = "camelCase")]
+pub struct Undo {
+    /// The id of the deployment that undoes it; null if the release was refused before it changed anything.
+    pub deployment: Option<String>,
+    /// The apps that return to their earlier version, or are removed again.
+    pub restored: Vec<String>,
+    /// The apps with volumes that keep their new version.
+    pub kept: BTreeMap<String, KeptBecause>,
+    /// The apps that lose a password or another protection which the release had added.
+    pub unprotected: Vec<String>,
+    /// Whether a migration has started. Its changes stay.
+    pub has_migrated: bool,
+    #[serde(flatten)]
+    pub source: ReleaseSource,
+}
+
+names! {
+    KeptBecause {
+        /// It may have written data that its earlier version cannot read.
+        Ready = "ready",
+        /// It runs and is not ready. It may be converting its files.
+        Starting = "starting",
+    }
 }
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
@@ -293,6 +332,11 @@ pub struct Version {
     pub outcome: VersionOutcome,
     /// The fields that differ from the version before; null for the oldest one.
     pub changed: Option<Vec<String>>,
+    /// Its release has failed, and the app has returned to the version before.
+    #[serde(default, rename = "isUndone", skip_serializing_if = "std::ops::Not::not")]
+    pub is_undone: bool,
+    #[serde(flatten)]
+    pub source: ReleaseSource,
 }
 
 names! {

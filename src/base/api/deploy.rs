@@ -1,15 +1,12 @@
 //! What a deployment changes.
 
-use crate::releases::Turn;
+use crate::releases::{OnFailure, RollbackPlan, Turn};
 use crate::risks::Risk;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::collections::BTreeMap;
 
-/// Begins the warning that an invalid label takes all routes from an app.
-pub const NOT_EXPOSED: &str = "the app is not exposed: ";
-
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug, Default, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct DeployPlan {
@@ -45,6 +42,17 @@ pub struct DeployPlan {
     /// The images that the defined apps and jobs now get from a registry.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub registry_images: Vec<String>,
+    /// Version 0.5 omits it, and keeps trying.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub on_failure: Option<OnFailure>,
+    /// Why the release could only fail. The scheduler refuses it with status 409.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rejection: Option<String>,
+    /// The project has changed since the revision in `base`, so the client must translate its files again.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_outdated: bool,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rollback: Option<RollbackPlan>,
 }
 
 impl DeployPlan {

@@ -51,6 +51,15 @@ pub enum LogEvent {
         times: Vec<Timestamp>,
         position: String,
     },
+    /// With `exact`, in place of the lines of standard output.
+    Bytes {
+        task: String,
+        base64: String,
+        /// Bytes before these may have been removed before they could be read.
+        #[serde(rename = "hasGap")]
+        has_gap: bool,
+        position: String,
+    },
     /// With `ordered`: all lines before this time have been sent, so the client can sort and show them. Null after
     /// the lines that existed at the start.
     Reached {
@@ -88,6 +97,7 @@ impl Resume {
     pub fn record(&mut self, event: &LogEvent) {
         if let LogEvent::Instance { task, position, .. }
         | LogEvent::Lines { task, position, .. }
+        | LogEvent::Bytes { task, position, .. }
         | LogEvent::Finished { task, position } = event
         {
             self.positions.insert(task.clone(), position.clone());

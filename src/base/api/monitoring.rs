@@ -111,6 +111,8 @@ pub struct PastEvent {
     /// The user or token that has asked for it; null for the cluster itself.
     pub author: Option<String>,
     pub deployment: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub release: Option<crate::releases::ReleaseEvent>,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

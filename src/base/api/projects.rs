@@ -30,6 +30,9 @@ pub struct Project {
     pub successors: BTreeSet<String>,
     /// The names of the files that were merged into the first.
     pub merged_files: BTreeSet<String>,
+    /// The apps with `restart: "no"`. If one fails right after its release, it stays stopped.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub not_restarted: BTreeSet<String>,
 }
 
 /// Where the files of a project are from.
@@ -87,4 +90,8 @@ pub struct ProjectStatus {
     pub addresses: BTreeMap<String, String>,
     /// Whether this cluster gives services lasting addresses.
     pub has_addresses: bool,
+    /// Whether a service without `replicas` keeps the number of instances that it has.
+    pub keeps_numbers: bool,
+    /// It changes with the record, and with each app of the project.
+    pub revision: Option<String>,
 }

@@ -1,6 +1,7 @@
 //! Releases, and the commands that run with the definition of an app.
 
 use crate::Timestamp;
+use crate::risks::Risk;
 use crate::secrets::SecretValue;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -15,7 +16,7 @@ pub struct ReleaseRequest {
     pub apps: Vec<Value>,
     /// They change when the apps are ready.
     pub jobs: Vec<Value>,
-    /// They are set when the release is accepted, and keep their values after a rollback.
+    /// They are set when the release is accepted.
     pub secrets: BTreeMap<String, SecretValue>,
     /// The ids of apps that must end before the others change.
     pub remove_first: Vec<String>,
@@ -23,6 +24,107 @@ pub struct ReleaseRequest {
     pub remove_last: Vec<String>,
     /// It is stored when the release is accepted.
     pub project: Option<crate::projects::Project>,
+    /// The risks that only the client can see. The scheduler treats them like its own.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub risks: Vec<Risk>,
+    /// In place of all other fields: the scheduler chooses the definitions.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub roll_back: Option<RollbackRequest>,
+}
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(default, deny_unknown_fields, rename_all = "camelCase")]
+pub struct RollbackRequest {
+    /// Of an app or a group.
+    pub id: String,
+    /// The version to return to, or its start. By default, the last release is undone.
+    pub version: Option<String>,
+    pub keep_instances: bool,
+}
+
+/// What the scheduler has chosen for a rollback.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(default, rename_all = "camelCase")]
+pub struct RollbackPlan {
+    /// The version that returns. With `alreadyUndone`, the version that a further rollback would have to name.
+    pub version: Option<String>,
+    /// The last release has failed and was undone, so the rollback changes nothing.
+    pub already_undone: bool,
+}
+
+names! {
+    /// What the scheduler does if a release fails.
+    OnFailure {
+        Undo = "undo",
+        KeepTrying = "keepTrying",
+    }
+}
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub struct ReleaseList {
+    /// Newest first.
+    pub releases: Vec<PastRelease>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(default, rename_all = "camelCase")]
+pub struct PastRelease {
+    pub version: String,
+    pub is_rollback: bool,
+    /// The apps and jobs that it has changed.
+    pub changed: Vec<String>,
+    #[serde(flatten)]
+    pub source: ReleaseSource,
+    /// Why it has failed; null if it has succeeded.
+    pub failure: Option<String>,
+}
+
+/// Where a release is from.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct ReleaseSource {
+    /// The short hash and the subject of the commit that its files were from.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub commit: Option<String>,
+    /// The user or token that has sent it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub author: Option<String>,
+}
+
+/// The end of the output of the task that has made a release fail.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct FailureOutput {
+    /// Null if no task has run.
+    pub task: Option<String>,
+    /// Without the values of its secrets. Null until shortly after the failure.
+    pub lines: Option<Vec<String>>,
+}
+
+/// The begin or the end of a deployment, in the history of events.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(default, rename_all = "camelCase")]
+pub struct ReleaseEvent {
+    pub state: ReleaseState,
+    pub is_rollback: bool,
+    /// For example `update /shop/web`.
+    pub change: String,
+    pub commit: Option<String>,
+}
+
+names! {
+    ReleaseState {
+        Begun = "begun",
+        Finished = "finished",
+        GivenUp = "givenUp",
+    }
 }
 
 names! {

@@ -8,7 +8,7 @@ pub use digest::{Digest, Hasher};
 pub use manifest::{
     Config, Descriptor, MAX_DOCUMENT_BYTES, Manifest, Platform, architecture_of, media_type,
 };
-pub use name::{REGISTRY, Tag, file_digest, file_uri, image_digest};
+pub use name::{OWNERS_SUFFIX, Owners, REGISTRY, Tag, file_digest, file_uri, image_digest};
 
 /// The OCI distribution API for mesoform's own clients. Below `/v2/`, the routes of Marathon hide some names.
 pub const API: &str = "/mesoform/content/";

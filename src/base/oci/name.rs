@@ -89,6 +89,12 @@ pub fn file_digest(uri: &str) -> Option<Digest> {
     uri.strip_prefix(FILE_SCHEME)?.parse().ok()
 }
 
+/// A sent folder that fills a volume may have a file with its name and this suffix beside it, with [`Owners`] as JSON.
+pub const OWNERS_SUFFIX: &str = ".mesoform-owners";
+
+/// The user and the group of each file that is not root's. The paths begin with the name of the folder.
+pub type Owners = std::collections::BTreeMap<String, (u32, u32)>;
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -93,6 +93,9 @@ pub struct TaskRead {
     pub stop_at_end: bool,
     #[serde(default)]
     pub period: Period,
+    /// Standard output is returned as bytes, and not as lines.
+    #[serde(default)]
+    pub is_exact: bool,
 }
 
 /// Selects lines by their time, including both ends. A log without times is read whole.
@@ -118,6 +121,9 @@ pub struct Chunk {
     /// One for each line, or none.
     #[serde(default)]
     pub times: Vec<Timestamp>,
+    /// In place of `lines`, for an exact read.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub base64: Option<String>,
     pub next: ReadFrom,
     /// Whether the file at the requested position was removed, so that lines may be missing.
     pub has_gap: bool,

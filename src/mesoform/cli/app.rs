@@ -169,6 +169,9 @@ pub struct DeployArgs {
     /// The app that gets the canary if several change; the others wait for its promotion [default: the only one with a URL]
     #[arg(long, value_name = "ID", requires = "canary")]
     pub canary_app: Option<String>,
+    /// If the release fails, do not undo it, and let the cluster keep trying [default without safeguards]
+    #[arg(long)]
+    pub keep_trying: bool,
     /// Replace ${NAME} and ${NAME:-DEFAULT} in the files with this machine's environment variables, except in commands
     #[arg(long)]
     pub substitute: bool,

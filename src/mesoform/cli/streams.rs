@@ -49,6 +49,9 @@ pub struct LogsArgs {
     /// Whether the lines of stderr are printed to standard error.
     #[arg(skip)]
     pub separates_streams: bool,
+    /// Whether the bytes of stdout are printed as they are.
+    #[arg(skip)]
+    pub is_exact: bool,
     #[command(flatten)]
     pub api: ApiOptions,
 }

@@ -41,7 +41,7 @@ pub async fn run(mut args: DrainArgs) -> anyhow::Result<Exit> {
     announce_change_of(&scope.spec);
     if !args.yes && has_terminal() {
         confirm_outages(&args, scope.without_limit()).await?;
-    } else if !args.yes && !args.move_volumes && scope.spec.options.safeguards == Some(true) {
+    } else if !args.yes && !args.move_volumes && has_safeguards(&args, &scope).await? {
         refuse_lasting_outages(&preview(&args, scope.without_limit()).await?)?;
     }
     if args.move_volumes {
@@ -86,6 +86,14 @@ async fn preview(args: &DrainArgs, scope: Scope) -> anyhow::Result<Vec<DrainedAp
     let moved = apps.iter_mut().filter(|app| args.move_volumes && app.effect == DrainEffect::Waits);
     moved.for_each(|app| app.effect = DrainEffect::Restarts);
     Ok(apps)
+}
+
+/// An inventory without the variable leaves the stored setting as it is.
+async fn has_safeguards(args: &DrainArgs, scope: &Scope) -> anyhow::Result<bool> {
+    match scope.spec.options.safeguards {
+        Some(is_on) => Ok(is_on),
+        None => Session::new(&args.hosts.api(args.output)).await?.has_safeguards().await,
+    }
 }
 
 fn print_preview(args: &DrainArgs, apps: &[DrainedApp]) -> anyhow::Result<Exit> {

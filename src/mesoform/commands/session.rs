@@ -9,7 +9,7 @@ use crate::render::{self, Style, one_line};
 use anyhow::bail;
 use axum::http::Method;
 use mesoform_api::risks::OpenRisks;
-use mesoform_api::{Call, Route};
+use mesoform_api::{Call, Route, routes};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize as _, Serialize};
 use serde_json::{Value, json};
@@ -54,7 +54,7 @@ pub fn print_warning(output: OutputOptions, message: &str) {
         return print_event("warning", json!({ "message": message }));
     }
     let label = Style::of(output.color).bad("warning:");
-    let _ = writeln!(std::io::stderr().lock(), "{label} {}", one_line(message));
+    let _ = render::above_progress(|| writeln!(std::io::stderr(), "{label} {}", one_line(message)));
 }
 
 impl Session {
@@ -171,6 +171,16 @@ impl Session {
                 }
                 _ => return Err(error),
             }
+        }
+    }
+
+    /// The setting that the cluster has stored. Version 0.4 has none.
+    pub async fn has_safeguards(&self) -> anyhow::Result<bool> {
+        match self.client.dry_run(routes::Release.call().body(&Default::default())).await {
+            Err(error) if error.downcast_ref().is_some_and(ErrorResponse::is_unknown_route) => {
+                Ok(false)
+            }
+            plan => Ok(plan?.safeguards),
         }
     }
 

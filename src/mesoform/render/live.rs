@@ -42,6 +42,15 @@ pub fn without_progress<T>(ask: impl FnOnce() -> T) -> T {
     answer
 }
 
+/// Lets `write` print lines above the progress bars, which would otherwise erase them.
+pub fn above_progress<T>(write: impl FnOnce() -> T) -> T {
+    let active = ACTIVE_BARS.lock().unwrap_or_else(PoisonError::into_inner).clone();
+    match active {
+        Some(bars) => bars.suspend(write),
+        None => write(),
+    }
+}
+
 impl Live {
     pub fn new(style: Style, is_brief: bool) -> Self {
         let bars = MultiProgress::new();

@@ -9,7 +9,7 @@ mod table;
 mod text;
 
 pub use json::{print as json_line, text as json_text};
-pub use live::without_progress;
+pub use live::{above_progress, without_progress};
 pub use run_log::RunLog;
 pub use stored::readable_json;
 pub use table::Table;

@@ -131,8 +131,9 @@ pub fn count(number: usize, noun: &str) -> String {
 /// # Errors
 /// Standard output cannot be written to.
 pub fn print_result(text: &str) -> std::io::Result<()> {
-    let mut out = std::io::stdout().lock();
-    match out.write_all(text.as_bytes()).and_then(|()| out.flush()) {
+    let mut out = std::io::stdout();
+    match super::live::above_progress(|| out.write_all(text.as_bytes()).and_then(|()| out.flush()))
+    {
         Err(error) if error.kind() == ErrorKind::BrokenPipe => Ok(()),
         result => result,
     }

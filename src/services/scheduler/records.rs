@@ -15,7 +15,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 /// The latest format of records that this version reads and writes.
-pub const FORMAT: u32 = 5;
+pub const FORMAT: u32 = 6;
 
 /// The prefix of all records.
 pub const PREFIX: &str = "/mesoform/scheduler/";
@@ -47,7 +47,7 @@ pub const DRAINED: &str = "/mesoform/scheduler/drained/";
 
 /// The last failed task of each app. Earlier versions of mesoform ignore these records.
 pub const FAILURES: &str = "/mesoform/scheduler/failures/";
-/// The latest deployments that have missed their deadline.
+/// The latest releases that have failed, or missed their deadline.
 pub const ROLLBACKS: &str = "/mesoform/scheduler/rollbacks/";
 /// Which versions of each app became ready. Earlier versions of mesoform ignore these records.
 pub const OUTCOMES: &str = "/mesoform/scheduler/outcomes/";
@@ -62,7 +62,7 @@ pub const IMAGES: &str = "/mesoform/scheduler/images/";
 /// Encrypted secrets, and the changes of those in files. Earlier versions of mesoform ignore these records.
 pub const SECRETS: &str = "/mesoform/scheduler/secrets/";
 
-/// The jobs and secrets of the releases that have succeeded. Earlier versions of mesoform ignore these records.
+/// The releases that have succeeded. Earlier versions of mesoform ignore these records.
 pub const RELEASES: &str = "/mesoform/scheduler/releases/";
 /// Migrations and single commands, with their output. Earlier versions of mesoform ignore these records.
 pub const COMMANDS: &str = "/mesoform/scheduler/commands";
@@ -250,8 +250,10 @@ impl Record for Deployment {
         let definitions = self.originals.iter().filter_map(|original| original.definition.as_ref());
         let has_pod = self.targets.iter().any(|target| target.is_pod);
         let has_canary = self.progress.canary_percent().is_some();
-        // They would also drop jobs, give each app a canary or promote it, and skip a command.
-        let oldest = if self.release.has_last_step()
+        // They would also keep a failed release, drop jobs, give each app a canary or promote it, and skip a command.
+        let oldest = if self.release.is_all_or_nothing {
+            6
+        } else if self.release.has_last_step()
             || self.removes_first()
             || has_canary && self.targets.len() > 1
         {

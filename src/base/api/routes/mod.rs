@@ -135,6 +135,12 @@ const RELEASE: Parameters = &[
     ("canaryApp", "the app that gets the canary, if several change"),
     ("validate", "`true`: a dry run that ignores running releases and `canary`"),
     ("ticket", "from `waits` of an earlier answer"),
+    (
+        "onFailure",
+        "`undo` or `keepTrying`; by default, a cluster with safeguards undoes a release that fails",
+    ),
+    ("commit", "names the release in lists"),
+    ("base", "the `revision` of the project from which the request was translated"),
 ];
 const COMMAND_ID: Parameters = &[("id", "the id of one command")];
 const TAG_AGE: Parameters =
@@ -168,6 +174,7 @@ const LOGS: Parameters = &[
     ("stream", "`stdout` or `stderr`"),
     ("ended", "the number of ended instances to include"),
     ("ordered", "`true`: read all instances side by side, and send the event `reached`"),
+    ("exact", "`true`: send standard output unchanged, in events `bytes`"),
 ];
 const PERIOD: Parameters =
     &[("since", "the earliest time, as in RFC 3339"), ("until", "the latest time")];
@@ -211,6 +218,8 @@ routes! {
     Deploy: POST "/mesoform/deploy" [FORCE, DRY_RUN, CANARY, ROLLBACK, RISKS], Full, Value => 200 Json deploy::DeployPlan;
     /// Deploys apps together with jobs, secrets and removals. It replaces a failed release without `force`.
     Release: POST "/mesoform/releases" [FORCE, DRY_RUN, CANARY, ROLLBACK, RELEASE, RISKS], Full, releases::ReleaseRequest => 200 Json deploy::DeployPlan;
+    /// The releases of an app or a group.
+    ListReleases: GET "/mesoform/releases/{*id}", Read, () => 200 Json releases::ReleaseList;
     /// What the cluster remembers about a Compose project.
     ShowProject: GET "/mesoform/projects/{name}", Read, () => 200 Json projects::ProjectStatus;
     /// The latest migrations and single commands of an app.
@@ -227,6 +236,8 @@ routes! {
     PromoteCanary: POST "/mesoform/promote/{*app}", Full, () => 200 Json deploy::Started;
     /// The latest deployments that have missed their deadline.
     ListRollbacks: GET "/mesoform/rollbacks", ReadFiltered, () => 200 Json apps::RollbackList;
+    /// The last lines of the task that has made a release fail.
+    ShowFailureOutput: GET "/mesoform/rollbacks/{deployment}", Full, () => 200 Json releases::FailureOutput;
 
     /// As `/v2/apps`, with pods. The same holds for all paths below it.
     ListApps: GET "/mesoform/apps", ReadFiltered, () => 200 Json Value;

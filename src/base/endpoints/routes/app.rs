@@ -64,7 +64,7 @@ fn exposed<'a>(
     }
     options::redirect_to_host(&mut labels, &mut ports);
     labels.report_unread(app.ports.len());
-    if labels.must_hide_app || app.privacy == Privacy::Private {
+    if labels.hidden_because.is_some() || app.privacy == Privacy::Private {
         ports.clear();
     }
     labels.warnings.dedup();
@@ -72,7 +72,7 @@ fn exposed<'a>(
         ports,
         hidden: Vec::new(),
         warnings: labels.warnings,
-        is_hidden: labels.must_hide_app,
+        hidden_because: labels.hidden_because,
     }
 }
 

@@ -20,12 +20,12 @@ pub(super) struct Labels<'a> {
     read: BTreeSet<&'a str>,
     pub warnings: Vec<String>,
     /// A label restricts access, and the balancer cannot enforce it.
-    pub must_hide_app: bool,
+    pub hidden_because: Option<String>,
 }
 
 impl<'a> Labels<'a> {
     pub fn new(all: &'a BTreeMap<String, String>) -> Self {
-        Self { all, read: BTreeSet::new(), warnings: Vec::new(), must_hide_app: false }
+        Self { all, read: BTreeSet::new(), warnings: Vec::new(), hidden_because: None }
     }
 
     /// The value of a label. An empty value counts as none, as in packages that fill in templates.
@@ -80,8 +80,8 @@ impl<'a> Labels<'a> {
     }
 
     fn hide_app(&mut self, reason: &str) {
-        self.must_hide_app = true;
-        self.warnings.push(format!("{}{reason}", mesoform_api::deploy::NOT_EXPOSED));
+        self.hidden_because.get_or_insert_with(|| reason.to_owned());
+        self.warnings.push(format!("the app is not exposed: {reason}"));
     }
 
     /// Marks the labels of a port as read, if the port is not meant for these balancers.

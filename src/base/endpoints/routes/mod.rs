@@ -49,7 +49,7 @@ pub struct AppRoutes {
     /// Labels without effect, and the reasons why a route is missing.
     pub warnings: Vec<String>,
     /// A label restricts access in a way that the balancer cannot enforce, so there are no routes.
-    pub is_hidden: bool,
+    pub hidden_because: Option<String>,
 }
 
 /// The routes to one port of an app.

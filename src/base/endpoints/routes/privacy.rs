@@ -67,6 +67,11 @@ impl PrivacyRules {
             && ports().any(|port| port.options.login.is_some())
     }
 
+    /// Why the balancers hide the app: what is wrong with a label that may restrict access.
+    pub fn hidden_because(&self, app: &App) -> Option<String> {
+        app::routes(self.routes.as_ref()?, app).hidden_because
+    }
+
     pub fn reason(&self, app: &App) -> Option<Reason> {
         let labels = &app.labels;
         if EXPOSE.get(labels) == Some(false) {
@@ -86,7 +91,7 @@ impl PrivacyRules {
         if let Some(name) = mistake.or_else(|| traefik::restricting_label(labels)) {
             return Some(Reason::Label(name.to_owned()));
         }
-        if self.routes.as_ref().is_some_and(|settings| app::routes(settings, app).is_hidden) {
+        if self.hidden_because(app).is_some() {
             return Some(Reason::Hidden);
         }
         let is_unasked = self.expose == Some(Expose::Labelled) && !self.asks_for_route(app);

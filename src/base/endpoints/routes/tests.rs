@@ -77,7 +77,7 @@ fn domain_and_labels_give_urls() {
 fn a_mistake_beside_a_restriction_is_named_and_opens_nothing() {
     let of = |labels: &[(&str, &str)]| routes_of(&settings(), &[("/app", labels)]).remove(0);
     assert!(of(&[("HAPROXY_0_AUTH", "")]).warnings[0].contains("restricts nothing"));
-    assert!(of(&[("MESOFORM_AUTH", "a:b:c")]).is_hidden);
+    assert!(of(&[("MESOFORM_AUTH", "a:b:c")]).hidden_because.is_some());
     for (host, path) in
         [("https://a.org/", "/admin/"), ("a.org:80", "/admin/"), ("a.org", "/admin/*")]
     {

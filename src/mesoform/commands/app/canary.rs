@@ -20,8 +20,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 const MIN_REPORT_PAUSE: Duration = Duration::from_secs(2);
 const MAX_REPORT_PAUSE: Duration = Duration::from_secs(60);
 
-/// Shows the figures of both versions until the canary of `goal` is promoted. Fails if it is rolled back.
-pub async fn await_decision(session: &Session, goal: &Goal) -> anyhow::Result<()> {
+/// Shows the figures of both versions until the canary of `goal` is promoted. Returns false if it is rolled back.
+pub async fn await_decision(session: &Session, goal: &Goal) -> anyhow::Result<bool> {
     let choice = choice(session, &goal.app);
     if !session.is_json() {
         render::print_result(&format!(
@@ -36,15 +36,12 @@ pub async fn await_decision(session: &Session, goal: &Goal) -> anyhow::Result<()
         }
     };
     if app.is_none_or(|app| app.version != goal.version) {
-        bail!(RunError::Failed(format!(
-            "{}: the canary was rolled back, or replaced by another change",
-            goal.app
-        )));
+        return Ok(false);
     }
     if !session.is_json() {
         render::print_result("the canary was promoted\n")?;
     }
-    Ok(())
+    Ok(true)
 }
 
 pub fn choice(session: &Session, app: &str) -> String {

@@ -1,5 +1,6 @@
 //! `mesoform app deploy`: reads the files, and pushes their images.
 
+use super::compose::origin;
 use super::release::{Mode, Release};
 use crate::cli::{ComposeOptions, DeployArgs};
 use crate::commands::definitions::images::LocalImages;
@@ -30,6 +31,9 @@ pub async fn run(args: DeployArgs) -> anyhow::Result<Exit> {
     };
     let mut release = Release::new(session, Mode::of(&args), definitions, job_count);
     release.files.mistakes.extend(mistakes);
+    if let Some(file) = args.files.first().filter(|file| file.is_file()) {
+        release.commit = origin::commit(file.parent().unwrap_or(file)).await;
+    }
     if args.suspended && args.check {
         session.warn("only a check without --suspended says whether the instances fit");
     }

@@ -4,9 +4,10 @@ use crate::cli::{LogsArgs, StreamChoice, Tail};
 use crate::commands::api::{ApiClient, ErrorResponse, EventStream};
 use crate::commands::session::{Session, event_line};
 use crate::exit::Exit;
-use crate::render::{Style, one_line, printable};
+use crate::render::{Style, above_progress, one_line, printable};
 use anyhow::Context as _;
 use axum::http::{Request, header};
+use base64::prelude::{BASE64_STANDARD, Engine as _};
 use mesoform_api::logs::{LogEvent, LogStream, Resume};
 use mesoform_api::routes::ReadLogs;
 use mesoform_api::{Call, Route, Timestamp};
@@ -62,6 +63,7 @@ fn path(args: &LogsArgs) -> String {
     let call = call.with("follow", args.follow).with("ended", args.ended);
     let call = call.with_each("since", args.period.since).with_each("until", args.period.until);
     let call = call.with_each("ordered", is_ordered(args).then_some(true));
+    let call = call.with_each("exact", args.is_exact.then_some(true));
     call.with_each("tail", tail).with_each("stream", stream).target
 }
 
@@ -99,6 +101,11 @@ async fn print_logs(session: &Session, args: &LogsArgs) -> anyhow::Result<Exit> 
         if let LogEvent::End { complete } = event {
             printer.release(Timestamp::NEVER).context(WRITE_FAILED)?;
             return Ok(if complete { Exit::Success } else { Exit::Unreachable });
+        }
+        if let LogEvent::Bytes { has_gap: true, .. } = event {
+            anyhow::bail!(
+                "it was written faster than it could be read; `mesoform app exec` has no such limit"
+            );
         }
         resume.record(&event);
         printer.print(event).context(WRITE_FAILED)?;
@@ -179,6 +186,11 @@ impl Printer<'_> {
             LogEvent::Lines { task, stream, lines, times, .. } if !lines.is_empty() => {
                 return self.print_lines(&task, stream, &lines, &times);
             }
+            LogEvent::Bytes { base64, .. } => {
+                let bytes = BASE64_STANDARD.decode(base64).map_err(io::Error::other)?;
+                let mut out = io::stdout().lock();
+                return out.write_all(&bytes).and_then(|()| out.flush());
+            }
             LogEvent::Reached { time } => {
                 self.is_catching_up = time.is_some();
                 return self.release(time.unwrap_or(Timestamp::NEVER));
@@ -252,23 +264,24 @@ impl Printer<'_> {
         let text: String =
             lines.iter().enumerate().map(|(index, line)| format(line, times.get(index))).collect();
         if self.args.separates_streams && stream == LogStream::Stderr && !self.session.is_json() {
-            return io::stderr().lock().write_all(text.as_bytes());
+            return above_progress(|| io::stderr().lock().write_all(text.as_bytes()));
         }
-        io::stdout().lock().write_all(text.as_bytes())
+        above_progress(|| io::stdout().lock().write_all(text.as_bytes()))
     }
 
     /// Prints the held lines up to `time`.
     fn release(&mut self, time: Timestamp) -> io::Result<()> {
         let later = self.held.split_off(&time.plus_millis(1));
         let due = std::mem::replace(&mut self.held, later).into_values();
-        io::stdout().lock().write_all(String::from_iter(due.map(|(_, text)| text)).as_bytes())
+        let text = String::from_iter(due.map(|(_, text)| text));
+        above_progress(|| io::stdout().lock().write_all(text.as_bytes()))
     }
 
     fn remark(&self, text: &str) {
         if !self.session.is_json() {
             let text =
                 Style::of(self.session.output.color).faint(&format!("==> {}", one_line(text)));
-            let _ = writeln!(io::stderr().lock(), "{text}");
+            let _ = above_progress(|| writeln!(io::stderr().lock(), "{text}"));
         }
     }
 

@@ -4,7 +4,7 @@
 //! |---|---|
 //! | `status.rs`, `lookup.rs` | read the state of apps; find an app by its id |
 //! | `release.rs`, `plan.rs`, `locked.rs` | send a release; show what it changes; explain a refusal |
-//! | `wait.rs`, `goal.rs`, `progress.rs` | follow a deployment; decide when it is over; display it |
+//! | `wait.rs`, `goal.rs`, `progress.rs`, `undone.rs` | follow a deployment to its goals; display it; follow its undo |
 
 mod autoscale;
 mod canary;
@@ -30,6 +30,7 @@ mod run;
 mod scale;
 mod show;
 pub mod status;
+mod undone;
 pub mod volumes;
 mod wait;
 pub mod wipe;
@@ -78,10 +79,7 @@ pub async fn run(mut action: AppAction) -> anyhow::Result<Exit> {
         }
         AppAction::Rollback(args) => {
             make_change(&args.api, &args.change, args.yes, async |it| {
-                match Group::find(it, &args.id).await? {
-                    Some(group) => group.roll_back(&args).await,
-                    None => rollback::run(it, &args).await,
-                }
+                rollback::run(it, &args).await
             })
             .await
         }

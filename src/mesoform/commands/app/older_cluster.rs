@@ -1,12 +1,16 @@
-//! Makes a release in several requests, for a cluster that has not been upgraded from version 0.4 yet.
+//! For clusters that have not been upgraded yet: version 0.4 needs several requests for a release, and version 0.5 cannot
+//! choose the version for a rollback.
 
+use super::history::{History, definition};
 use super::remove;
-use crate::cli::{ChangeOptions, WaitOptions};
+use crate::cli::{ChangeOptions, RollbackArgs, WaitOptions};
+use crate::commands::definitions::Definition;
 use crate::commands::image::upload::keep;
 use crate::commands::job;
 use crate::commands::session::Session;
 use crate::exit::Exit;
-use anyhow::{anyhow, ensure};
+use anyhow::{anyhow, bail, ensure};
+use mesoform_api::apps::AppStatus;
 use mesoform_api::deploy::DeployPlan;
 use mesoform_api::releases::ReleaseRequest;
 use mesoform_api::routes::{Deploy, DeployJobs, SetSecret};
@@ -103,6 +107,53 @@ pub async fn finish(
     }
     let plans = session.client.ask(DeployJobs.call().body(&release.jobs.clone().into())).await?;
     job::deploy::show(session, &plans.jobs, false, !options.force).await
+}
+
+/// The version that `args` name, or else the latest one that has other settings.
+pub async fn earlier_version(
+    session: &Session,
+    id: &str,
+    apps: &[AppStatus],
+    args: &RollbackArgs,
+) -> anyhow::Result<Definition> {
+    let Some(app) = apps.iter().find(|app| app.id == id) else {
+        bail!(
+            "the cluster's scheduler is too old to roll back a group; name one of its apps, or run `mesoform up`"
+        );
+    };
+    let (client, history) = (&session.client, History::read(&session.client, id).await?);
+    let current = definition(client, id, app.version.as_deref().unwrap_or_default()).await?;
+    let candidates = match &args.version {
+        Some(start) => Vec::from_iter(history.versions().iter().filter(|it| it.starts_with(start))),
+        None => history.usable_versions().collect(),
+    };
+    ensure!(
+        args.version.is_none() || candidates.len() == 1,
+        "name one of the versions of {id}:\n  {}",
+        history.versions().join("\n  ")
+    );
+    for version in candidates {
+        let mut earlier = definition(client, id, version).await?;
+        let mut fields = earlier.as_object().into_iter().flatten();
+        let ignored = ["version", "versionInfo", "instances", "scaling"];
+        let differs =
+            fields.any(|(name, it)| !ignored.contains(&name.as_str()) && current[name] != *it);
+        if let Some(count) = earlier.get_mut("instances").filter(|_| args.keep_instances) {
+            *count = app.wanted.into();
+        }
+        if differs || args.version.is_some() {
+            return Ok(Definition::new(version, earlier));
+        }
+    }
+    bail!(no_version(session, id))
+}
+
+pub fn no_version(session: &Session, app: &str) -> String {
+    let [show, remove] = ["show", "remove"].map(|verb| session.command(&format!("{verb} {app}")));
+    format!(
+        "{app} has no earlier version that differs and became ready; {show} lists its versions, and \
+         {remove} removes the app"
+    )
 }
 
 /// The digests of the images and files in a definition that the cluster stores.

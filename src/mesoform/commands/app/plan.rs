@@ -3,8 +3,7 @@
 use super::goal::Goal;
 use crate::commands::definitions::diff;
 use crate::render::{Style, count, one_line};
-use mesoform_api::deploy::{Action, AppPlan, DeployPlan, Difference, NOT_EXPOSED};
-use mesoform_api::risks::{Risk, RiskKind};
+use mesoform_api::deploy::{Action, AppPlan, DeployPlan, Difference};
 use std::collections::BTreeSet;
 
 /// The fields that mean nothing to the author of a Compose file, with the line that stands for them.
@@ -26,24 +25,6 @@ pub fn goals(plan: &DeployPlan) -> Vec<Goal> {
         None => Goal::removed(&app.id),
     };
     plan.apps.iter().map(goal).collect()
-}
-
-/// For the running apps that would lose their routes by an invalid label.
-pub fn risks_of_hiding(plan: &DeployPlan) -> Vec<Risk> {
-    let changed = plan.apps.iter().filter(|app| {
-        app.action != Action::Create
-            && app.differences.iter().any(|it| it.field.starts_with("labels"))
-    });
-    let risk = |AppPlan { id, .. }: &AppPlan| {
-        let cause =
-            plan.warnings.iter().find_map(|it| it.strip_prefix(&format!("{id}: {NOT_EXPOSED}")))?;
-        Some(Risk::new(
-            RiskKind::ClosePorts,
-            format!("{id} would get no requests: {cause}"),
-            "Correct it (in a Compose file, write each $ as $$)",
-        ))
-    };
-    changed.filter_map(risk).collect()
 }
 
 /// Only a check shows the fields of new apps, and says that an app fits.

@@ -1,7 +1,6 @@
 //! Shows the plan of a release, sends it as one request, and watches the cluster make it.
 
 use super::goal::Goal;
-
 use super::{locked, older_cluster, plan, run, scale, wait};
 use crate::cli::{ChangeOptions, DeployArgs, RollbackArgs};
 use crate::commands::api::ErrorResponse;
@@ -14,7 +13,7 @@ use crate::exit::{CommandError, Exit};
 use crate::render::{self, count, one_line};
 use anyhow::{bail, ensure};
 use mesoform_api::deploy::{Action, DeployPlan};
-use mesoform_api::releases::{ReleaseRequest, Turn};
+use mesoform_api::releases::{OnFailure, ReleaseRequest, Turn};
 use mesoform_api::risks::{OpenRisks, Risk};
 use mesoform_api::{Call, Route, Timestamp, routes};
 use mesoform_cluster::RunError;
@@ -22,6 +21,11 @@ use serde_json::{Value, json};
 use std::time::{Duration, Instant};
 
 const TURN_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The project has changed since its files were translated. The next attempt keeps this place among the waiting releases.
+#[derive(Debug, thiserror::Error)]
+#[error("the project keeps changing while its files are translated; nothing was changed")]
+pub struct Outdated(pub Option<Timestamp>);
 
 pub struct Mode {
     pub check: bool,
@@ -31,6 +35,8 @@ pub struct Mode {
     pub canary_app: Option<String>,
     pub is_rollback: bool,
     pub is_suspended: bool,
+    /// `None`: the cluster's safeguards decide.
+    pub on_failure: Option<OnFailure>,
     pub change: ChangeOptions,
 }
 
@@ -43,6 +49,7 @@ impl Mode {
             canary_app: args.canary_app.clone(),
             is_rollback: false,
             is_suspended: args.suspended,
+            on_failure: args.keep_trying.then_some(OnFailure::KeepTrying),
             change: args.change.clone(),
         }
     }
@@ -55,6 +62,7 @@ impl Mode {
             canary_app: None,
             is_rollback: false,
             is_suspended: false,
+            on_failure: None,
             change: change.clone(),
         }
     }
@@ -76,7 +84,10 @@ pub struct Release<'a> {
     pub risks: Vec<Risk>,
     /// The proxies that must learn the lasting addresses before their backends are replaced.
     pub restart_first: Vec<String>,
-    ticket: Option<Timestamp>,
+    pub commit: Option<String>,
+    /// The revision of the project from which the definitions were translated.
+    pub base: Option<String>,
+    pub ticket: Option<Timestamp>,
     is_older_cluster: bool,
 }
 
@@ -98,6 +109,8 @@ impl<'a> Release<'a> {
             request,
             risks: Vec::new(),
             restart_first: Vec::new(),
+            commit: None,
+            base: None,
             ticket: None,
             is_older_cluster: false,
         }
@@ -118,17 +131,24 @@ impl<'a> Release<'a> {
         if self.mode.check {
             return self.check().await;
         }
+        // A slow upload must not cost a release its turn.
+        if !self.files.is_empty() {
+            self.dry_run(true).await?;
+            unless_interrupted(self.files.upload(session, false)).await?;
+        }
         let plan = loop {
-            let plan = tokio::select! {
-                plan = self.await_turn(began) => plan?,
-                _ = tokio::signal::ctrl_c() => bail!(interrupted()),
-            };
+            let plan = unless_interrupted(self.await_turn(began)).await?;
+            ensure!(!plan.is_outdated, Outdated(self.ticket));
             let is_free = plan.locked_by.is_empty() && plan.waits.is_none();
             match self.submit(plan).await {
                 Ok(plan) => break plan,
                 // Another release has begun since the plan.
                 Err(error) if error.is::<Locked>() && is_free => {
                     tokio::time::sleep(TURN_INTERVAL).await
+                }
+                Err(error) if is_refusal(&error, "isOutdated") => bail!(Outdated(self.ticket)),
+                Err(error) if is_refusal(&error, "isRejected") => {
+                    bail!(RunError::Failed(error.to_string()))
                 }
                 Err(error) => return Err(locked::explain(session, error).await),
             }
@@ -143,7 +163,7 @@ impl<'a> Release<'a> {
                 false => Ok(Exit::Success),
             };
         }
-        if !self.request.apps.is_empty() {
+        if !self.request.apps.is_empty() || !plan.apps.is_empty() {
             run::with_output(session, &plan, waiting).await?;
         }
         if self.is_older_cluster {
@@ -164,10 +184,13 @@ impl<'a> Release<'a> {
     }
 
     fn call<R: Route>(&self, route: R) -> Call<R> {
-        let Mode { canary_percent, canary_app, is_rollback, change, .. } = &self.mode;
+        let Mode { canary_percent, canary_app, is_rollback, on_failure, change, .. } = &self.mode;
         let call = route.call().with("force", change.force).with_each("ticket", self.ticket);
         call.with_each("canary", canary_percent)
             .with_each("canaryApp", canary_app)
+            .with_each("onFailure", on_failure)
+            .with_each("commit", &self.commit)
+            .with_each("base", &self.base)
             .with_each("rollback", is_rollback.then_some(true))
     }
 
@@ -270,17 +293,19 @@ impl<'a> Release<'a> {
                 session.style,
                 *check,
                 *canary_percent,
-                self.definitions.iter().any(|it| it.is_translated),
+                self.request.roll_back.is_some()
+                    || self.definitions.iter().any(|it| it.is_translated),
             ))?,
         }
         Ok(OpenRisks {
-            risks: [&self.risks[..], &plan.risks, &plan::risks_of_hiding(plan)].concat(),
+            risks: [&self.risks[..], &plan.risks].concat(),
             safeguards: plan.safeguards,
         })
     }
 
     async fn check(&mut self) -> anyhow::Result<Exit> {
         let (session, plan) = (self.session, self.dry_run(false).await?);
+        ensure!(!plan.is_outdated, Outdated(None));
         let is_refused = session.consent.preview(self.show(&plan)?, session.output);
         match &plan.waits {
             Some(turn) => session.warn(&format!("the release would wait, since {}", turn.reason)),
@@ -314,17 +339,18 @@ impl<'a> Release<'a> {
         job::deploy::show(self.session, &plan.jobs, self.mode.check, !self.mode.change.force).await
     }
 
-    async fn submit(&self, plan: DeployPlan) -> anyhow::Result<DeployPlan> {
+    async fn submit(&mut self, plan: DeployPlan) -> anyhow::Result<DeployPlan> {
         let session = self.session;
-        let prepare = async {
-            self.confirm(&plan).await?;
-            self.files.upload(session, false).await
-        };
-        tokio::select! {
-            result = prepare => result?,
-            _ = tokio::signal::ctrl_c() => bail!(interrupted()),
+        unless_interrupted(self.confirm(&plan)).await?;
+        if !self.restart_first.is_empty() {
+            self.restart_proxies().await?;
+            // That has changed the project.
+            self.base = None;
         }
-        self.restart_proxies().await?;
+        // Version 0.5 refuses a request with risks.
+        if plan.on_failure.is_some() {
+            self.request.risks = std::mem::take(&mut self.risks);
+        }
         let plan = match self.is_older_cluster {
             true => {
                 older_cluster::send(
@@ -361,6 +387,10 @@ impl<'a> Release<'a> {
 
     async fn confirm(&self, plan: &DeployPlan) -> anyhow::Result<()> {
         let (session, mode, risks) = (self.session, &self.mode, self.show(plan)?);
+        // The scheduler refuses it, and keeps a record of that.
+        if plan.rejection.is_some() {
+            return Ok(());
+        }
         if let Some(app) =
             plan.without_secrets().filter(|_| !mode.change.force && !mode.change.wait.no_wait)
         {
@@ -391,6 +421,16 @@ impl<'a> Release<'a> {
     }
 }
 
-fn interrupted() -> CommandError {
-    CommandError::Interrupted("interrupted; no app was changed".to_owned())
+async fn unless_interrupted<T>(work: impl Future<Output = anyhow::Result<T>>) -> anyhow::Result<T> {
+    tokio::select! {
+        result = work => result,
+        _ = tokio::signal::ctrl_c() => {
+            bail!(CommandError::Interrupted("interrupted; no app was changed".to_owned()))
+        }
+    }
+}
+
+/// Whether the scheduler has refused a request, and set this field of its answer.
+fn is_refusal(error: &anyhow::Error, field: &str) -> bool {
+    error.downcast_ref().is_some_and(|answer: &ErrorResponse| answer.body[field] == true)
 }

@@ -1,27 +1,22 @@
-//! `mesoform app rollback`.
+//! `mesoform app rollback`. The scheduler chooses the versions.
 
 use super::goal::Goal;
-use super::history::{History, definition};
-use super::lookup::find_app;
+use super::history::{self, History};
 use super::release::{Mode, Release};
-use super::wait;
+use super::status::{self, Detail};
+use super::{lookup, older_cluster, wait};
 use crate::cli::RollbackArgs;
 use crate::commands::api::query_value;
-use crate::commands::definitions::Definition;
 use crate::commands::session::Session;
 use crate::exit::Exit;
 use crate::render::{self, one_line};
 use anyhow::{Context as _, bail};
 use axum::http::Method;
-use mesoform_api::apps::{AppStatus, VersionOutcome};
+use mesoform_api::apps::AppStatus;
 use mesoform_api::deploy::Started;
-use mesoform_api::risks::{Risk, RiskKind};
+use mesoform_api::releases::RollbackRequest;
 use serde::Deserialize;
-use serde_json::Value;
-use std::collections::BTreeMap;
-
-/// How many versions are searched for an earlier rollback.
-const RECENT_VERSIONS: usize = 10;
+use serde_json::json;
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -46,143 +41,50 @@ struct Action {
 
 pub async fn run(session: &Session, args: &RollbackArgs) -> anyhow::Result<Exit> {
     let client = &session.client;
-    let app = find_app(client, &args.id).await?;
-    let history = History::read(client, &app.id).await?;
-    if let (Some(deployment), None) = (&app.deployment, &args.version) {
-        return undo_deployment(session, deployment, &history, args).await;
+    let id = lookup::absolute(&lookup::resolve(client, &args.id).await);
+    let mut apps = status::read(client, &[&id], Detail::Counts).await?;
+    apps.retain(|app| app.version.is_some() && lookup::is_at(&app.id, &id));
+    if apps.is_empty() || id == "/" {
+        return Err(lookup::not_found(client, &id).await);
     }
-    let current = definition(client, &app.id, app.version.as_deref().unwrap_or_default()).await?;
-    let version = match &args.version {
-        Some(start) => named(&app.id, history.versions(), start)?,
-        None => previous(session, &app, &current, &history, args.keep_instances)
-            .await?
-            .with_context(|| no_version(session, &app.id))?,
+    // The undo of a failed release is no deployment to roll back.
+    let is_undo = |app: &AppStatus| {
+        let undo = app.rollback.as_ref().and_then(|rollback| rollback.undo.as_ref());
+        undo.is_some_and(|undo| undo.deployment == app.deployment)
     };
-    let mut earlier = definition(client, &app.id, version).await?;
-
-    if history.outcome(version) == VersionOutcome::NeverReady {
-        session.warn(&format!("the version {version} never became ready"));
+    let running = apps.iter().filter(|app| !is_undo(app)).find_map(|app| app.deployment.as_ref());
+    if let (Some(deployment), None) = (running, &args.version) {
+        return undo_deployment(session, deployment, args).await;
     }
-    if args.version.is_none() && settings(&earlier, false) == settings(&current, false) {
-        let command = session.command(&format!("rollback {} --keep-instances", app.id));
-        session.warn(&format!(
-            "this only undoes a scaling; {command} returns to the previous release"
-        ));
+    if history::releases(client, &id).await?.is_none() {
+        let definition = older_cluster::earlier_version(session, &id, &apps, args).await?;
+        return Release::new(session, Mode::of_rollback(args), vec![definition], 0).apply().await;
     }
-    if args.keep_instances {
-        keep_count(&app, &current, &mut earlier);
-    }
-    if !session.is_json() {
-        render::print_result(&format!("returning to the version {}\n", one_line(version)))?;
-    }
-    let mode = Mode::of_rollback(args);
-    let is_guess = args.version.is_none() && settings(&earlier, false) != settings(&current, false);
-    let mut release = Release::new(session, mode, vec![Definition::new(version, earlier)], 0);
-    if is_guess {
-        release.risks.extend(risk_of_repeating(session, &app.id, &current, &history).await?);
-    }
-    release.apply().await
-}
-
-pub fn keep_count(app: &AppStatus, current: &Value, earlier: &mut Value) {
-    for path in ["/instances", "/scaling/instances"] {
-        if let (Some(count), Some(kept)) = (earlier.pointer_mut(path), current.pointer(path)) {
-            // The history does not follow an automatic number.
-            *count = if app.is_autoscaled() { app.wanted.into() } else { kept.clone() };
+    let mut release = Release::new(session, Mode::of_rollback(args), Vec::new(), 0);
+    let (version, keep_instances) = (args.version.clone(), args.keep_instances);
+    release.request.roll_back = Some(RollbackRequest { id: id.clone(), version, keep_instances });
+    let chosen = release.validate(|_| {}).await?.rollback.unwrap_or_default();
+    if !chosen.already_undone {
+        if let Some(version) = chosen.version.filter(|_| !session.is_json()) {
+            render::print_result(&format!("returning to the version {}\n", one_line(&version)))?;
         }
+        return release.apply().await;
     }
-}
-
-pub async fn risk_of_repeating(
-    session: &Session,
-    app: &str,
-    current: &Value,
-    history: &History,
-) -> anyhow::Result<Option<Risk>> {
-    let loss = format!(
-        "the last release of {app} has been undone already; this would leave the version that it has returned to"
-    );
-    let safe_way = format!("Name a version from {}", session.command(&format!("show {app}")));
-    Ok(has_returned(session, app, current, history)
-        .await?
-        .then(|| Risk::new(RiskKind::SecondRollback, loss, safe_way)))
-}
-
-fn named<'a>(app: &str, versions: &'a [String], start: &str) -> anyhow::Result<&'a str> {
-    let matching: Vec<&String> = versions.iter().filter(|it| it.starts_with(start)).collect();
-    match matching[..] {
-        [version] => Ok(version),
-        [] => bail!("{app} has no version {start}; it has:\n  {}", versions.join("\n  ")),
-        _ => bail!("several versions of {app} begin with {start}:\n  {}", versions.join("\n  ")),
-    }
-}
-
-/// The latest ready version with another definition. A restart creates a version with the same one.
-pub async fn previous<'a>(
-    session: &Session,
-    app: &AppStatus,
-    current: &Value,
-    history: &'a History,
-    keep_instances: bool,
-) -> anyhow::Result<Option<&'a str>> {
-    let with_count = !keep_instances && !app.is_autoscaled();
-    for version in history.rollback_candidates() {
-        let earlier = definition(&session.client, &app.id, version).await?;
-        if settings(&earlier, with_count) != settings(current, with_count) {
-            return Ok(Some(version));
-        }
-    }
-    Ok(None)
-}
-
-/// Whether the app had its `current` definition before, and another one since.
-async fn has_returned(
-    session: &Session,
-    app: &str,
-    current: &Value,
-    history: &History,
-) -> anyhow::Result<bool> {
-    let mut all = vec![current.clone()];
-    for version in history.versions().iter().skip(1).take(RECENT_VERSIONS) {
-        all.push(definition(&session.client, app, version).await?);
-    }
-    let mut all = Vec::from_iter(all.iter().map(|it| settings(it, false)));
-    all.dedup();
-    Ok(is_return(&all))
-}
-
-/// `definitions` begins with the latest. A second attempt at a release that was undone is no return.
-fn is_return<T: PartialEq>(definitions: &[T]) -> bool {
-    definitions.split_first().is_some_and(|(latest, earlier)| {
-        earlier.contains(latest) && !(earlier.get(1) == Some(latest) && is_return(earlier))
-    })
-}
-
-fn no_version(session: &Session, app: &str) -> String {
-    let [show, remove] = ["show", "remove"].map(|verb| session.command(&format!("{verb} {app}")));
-    format!(
-        "{app} has no earlier version that differs and became ready; {show} lists its versions, and \
-         {remove} removes the app"
-    )
-}
-
-/// The fields in which two versions of an app or a pod are compared.
-pub fn settings(definition: &Value, with_count: bool) -> BTreeMap<&String, &Value> {
-    let fields = definition.as_object().into_iter().flatten();
-    let compared = fields.filter(|(name, _)| match name.as_str() {
-        "version" | "versionInfo" => false,
-        "instances" | "scaling" => with_count,
-        _ => true,
+    let further = chosen.version.as_ref().map(|version| {
+        format!(
+            "; to go further back, run {}",
+            session.command(&format!("rollback {id} {version}"))
+        )
     });
-    compared.collect()
+    let line = format!(
+        "the last release of {id} has failed, and the cluster has undone it; nothing was changed{}",
+        further.unwrap_or_default()
+    );
+    session.say(&line, "summary", json!({ "changed": 0, "finished": true, "rollback": chosen }))?;
+    Ok(Exit::Success)
 }
 
-pub async fn undo_deployment(
-    session: &Session,
-    id: &str,
-    history: &History,
-    args: &RollbackArgs,
-) -> anyhow::Result<Exit> {
+async fn undo_deployment(session: &Session, id: &str, args: &RollbackArgs) -> anyhow::Result<Exit> {
     let running: Vec<Deployment> = session.client.get("/v2/deployments").await?;
     let deployment = running.into_iter().find(|deployment| deployment.id == id);
     let deployment = deployment.context("the deployment has just ended; nothing was changed")?;
@@ -192,9 +94,9 @@ pub async fn undo_deployment(
         actions.filter(|it| it.action.starts_with("Start")).map(|it| &it.app).collect();
     if let [app] = &affected[..]
         && created.is_empty()
-        && history.rollback_candidates().is_empty()
+        && History::read(&session.client, app).await?.usable_versions().next().is_none()
     {
-        bail!(no_version(session, app));
+        bail!(older_cluster::no_version(session, app));
     }
     if args.keep_instances {
         session.warn("--keep-instances has no effect on the rollback of a running deployment");
@@ -227,14 +129,4 @@ pub async fn undo_deployment(
     };
     let goals: Vec<Goal> = affected.iter().map(goal).collect();
     wait::finish(session, Some(&started.deployment_id), &goals, args.change.wait).await
-}
-
-#[cfg(test)]
-mod tests {
-    #[test]
-    fn a_second_attempt_can_be_rolled_back() {
-        let histories: [&[u8]; 5] =
-            [&[2, 1], &[1, 2, 1], &[2, 1, 2, 1], &[1, 2, 1, 2, 1], &[1, 3, 2, 1]];
-        assert_eq!(histories.map(super::is_return), [false, true, false, true, true]);
-    }
 }

@@ -7,7 +7,7 @@ use crate::cli::{LogsArgs, RunOnceArgs, Tail};
 use crate::commands::session::{Session, print_event};
 use crate::exit::Exit;
 use crate::render;
-use anyhow::Context as _;
+use anyhow::{Context as _, anyhow};
 use mesoform_api::Route as _;
 use mesoform_api::deploy::DeployPlan;
 use mesoform_api::releases::{CommandRequest, CommandRun, CommandState};
@@ -15,6 +15,7 @@ use mesoform_api::routes::{ListCommands, ListTasks, StartCommand, StopCommand};
 use mesoform_cluster::RunError;
 use mesoform_streams::exec::SESSION_FAILED;
 use serde_json::json;
+use std::io::IsTerminal as _;
 use std::pin::pin;
 use std::time::{Duration, Instant};
 use tokio::time::{sleep, timeout};
@@ -67,13 +68,26 @@ async fn watch(session: &Session, app: &str, id: &str) -> anyhow::Result<Command
         |it: &CommandRun| !matches!(it.state, CommandState::Waiting | CommandState::Running);
     let launched = poll(session, app, id, |it| it.state != CommandState::Waiting).await?;
     let Some(task) = launched.task.clone() else { return Ok(launched) };
-    let mut printing = pin!(follow(session, task, true));
+    // A file or a pipe gets the bytes that the command has written, or else `app run` fails.
+    let is_exact = !std::io::stdout().is_terminal() && !session.is_json();
+    let mut printing = pin!(async {
+        if !is_exact {
+            follow(session, task, true).await;
+            return Ok(());
+        }
+        let args = LogsArgs { is_exact, ..logs_of(session, task, true) };
+        match logs::run(session, &args).await {
+            Ok(Exit::Unreachable) => Err(anyhow!("its host does not answer")),
+            result => result.map(drop),
+        }
+        .with_context(|| format!("the output of the command {id} is incomplete"))
+    });
     let mut ending = pin!(poll(session, app, id, has_result));
     tokio::select! {
-        () = &mut printing => ending.await,
+        printed = &mut printing => printed.and(ending.await),
         ended = &mut ending => {
             if ended.as_ref().is_ok_and(|it| it.state != CommandState::Unknown) {
-                printing.await;
+                printing.await?;
             }
             ended
         }
@@ -194,7 +208,13 @@ async fn print_one(session: &Session, app: &str, task: String, host: String) {
 }
 
 async fn follow(session: &Session, task: String, follow: bool) {
-    let args = LogsArgs {
+    if let Err(error) = logs::run(session, &logs_of(session, task, follow)).await {
+        session.warn(&format!("the output of the command is incomplete: {error:#}"));
+    }
+}
+
+fn logs_of(session: &Session, task: String, follow: bool) -> LogsArgs {
+    LogsArgs {
         command: None,
         container: None,
         id: task,
@@ -208,9 +228,7 @@ async fn follow(session: &Session, task: String, follow: bool) {
         requests: false,
         errors: false,
         separates_streams: true,
+        is_exact: false,
         api: session.options.clone(),
-    };
-    if let Err(error) = logs::run(session, &args).await {
-        session.warn(&format!("the output of the command is incomplete: {error:#}"));
     }
 }

@@ -121,6 +121,7 @@ fn text(session: &Session, details: &Details) -> String {
     }
     text.extend(fields.iter().map(|(name, value)| field(name, value)));
     text.extend(app.scaling.iter().map(super::autoscale::fields));
+    text += &field("release", &history.current_source());
     for (index, version) in history.versions().iter().skip(1).take(MAX_VERSIONS).enumerate() {
         text += &field(if index == 0 { "earlier" } else { "" }, &history.describe(version));
     }

@@ -3,7 +3,8 @@
 use crate::commands::api::{ApiClient, ErrorResponse};
 use crate::render::{count, one_line};
 use mesoform_api::Route as _;
-use mesoform_api::apps::{Addresses, AppStatus, CanaryStatus, InstanceStatus};
+use mesoform_api::apps::{Addresses, AppStatus, CanaryStatus, InstanceStatus, Rollback};
+use mesoform_api::releases::ReleaseSource;
 use mesoform_api::routes::{ListAddresses, ListRollbacks, Overview};
 use mesoform_api::scaling::Scaling;
 use std::collections::BTreeMap;
@@ -28,10 +29,25 @@ pub async fn read(
     Ok(client.ask(call).await?.apps)
 }
 
-/// Why the deployment of this version was rolled back, if it was.
-pub async fn rollback_reason(client: &ApiClient, deployment: &str) -> Option<String> {
-    let rollbacks = client.ask(ListRollbacks.call()).await.ok()?.rollbacks;
-    rollbacks.into_iter().find(|it| it.deployment == deployment).map(|it| it.reason)
+/// The record of a deployment that the scheduler has rolled back.
+pub async fn rollback(
+    client: &ApiClient,
+    deployment: Option<&str>,
+) -> anyhow::Result<Option<Rollback>> {
+    let Some(deployment) = deployment else { return Ok(None) };
+    let rollbacks = match client.ask(ListRollbacks.call()).await {
+        Err(error) if error.downcast_ref().is_some_and(ErrorResponse::is_unknown_route) => {
+            Vec::new()
+        }
+        answer => answer?.rollbacks,
+    };
+    Ok(rollbacks.into_iter().find(|it| it.deployment == deployment))
+}
+
+/// For example `a1b2c3d Fix the checkout, by ci`; empty if neither is known.
+pub fn source(ReleaseSource { commit, author }: &ReleaseSource) -> String {
+    let author = author.as_ref().map(|author| format!("by {author}"));
+    Vec::from_iter(commit.clone().into_iter().chain(author)).join(", ")
 }
 
 /// By app. Empty if the scheduler's version has no addresses.

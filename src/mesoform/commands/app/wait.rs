@@ -1,11 +1,11 @@
 //! Follows a deployment to its end, and reports the result. It polls the state, since the stream of
 //! events ends with each leader.
 
-use super::canary;
-use super::goal::{Goal, Verdict};
+use super::goal::Goal;
 use super::history::History;
 use super::progress::Progress;
 use super::status::{self, Detail, address, address_fields, field, readiness, short_name};
+use super::{canary, undone};
 use crate::cli::WaitOptions;
 use crate::commands::api::ApiClient;
 use crate::commands::session::{Session, print_event};
@@ -14,10 +14,12 @@ use crate::render::{self, one_line, seconds};
 use anyhow::bail;
 use mesoform_api::Route as _;
 use mesoform_api::apps::{
-    Addresses, AppProblem, AppState, AppStatus, InstanceState, ProblemKind, VersionOutcome,
+    Addresses, AppProblem, AppState, AppStatus, InstanceState, ProblemKind, Rollback,
+    VersionOutcome,
 };
 use mesoform_api::logs::LogEvent;
 use mesoform_api::routes::ReadLogs;
+use mesoform_api::verdict::Verdict;
 use mesoform_cluster::RunError;
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
@@ -43,6 +45,9 @@ struct Wait<'a> {
     overtaken: BTreeSet<String>,
     /// When one of several apps was last seen in a deployment.
     deploying_at: Option<Instant>,
+    deployment: Option<&'a str>,
+    /// Set if the scheduler has rolled the deployment back.
+    rollback: Option<Rollback>,
 }
 
 /// Waits until the apps have reached their `goals`. `deployment` is `None` if nothing was changed.
@@ -73,6 +78,8 @@ pub async fn finish(
         unreachable: None,
         overtaken: BTreeSet::new(),
         deploying_at: None,
+        deployment,
+        rollback: None,
     };
     let is_late = loop {
         let is_late = tokio::select! {
@@ -85,17 +92,25 @@ pub async fn finish(
         let Some(goal) = wait.ready_canary().filter(|_| wait.failure(None).is_none()) else {
             break is_late;
         };
-        canary::await_decision(session, goal).await?;
+        let was_promoted = canary::await_decision(session, goal).await?;
+        if !was_promoted && status::rollback(&session.client, deployment).await?.is_none() {
+            bail!(RunError::Failed(format!(
+                "{}: the canary was rolled back, or replaced by another change",
+                goal.app
+            )));
+        }
         started = Instant::now();
     };
     if is_late && let Some(cause) = &wait.unreachable {
         bail!(RunError::Unreachable(format!("the result of the deployment is unknown: {cause}")));
     }
     super::volumes::report_unused(session, goals).await?;
+    if let Some(rollback @ Rollback { undo: Some(undo), .. }) = &wait.rollback {
+        let deadline = started + Duration::from_secs(options.timeout);
+        bail!(RunError::Failed(undone::explain(session, rollback, undo, deadline).await?));
+    }
     if let Some((goal, mut cause)) = wait.failure(is_late.then_some(options.timeout)) {
-        if let Some(deployment) = deployment
-            && let Some(reason) = status::rollback_reason(&session.client, deployment).await
-        {
+        if let Some(Rollback { reason, .. }) = &wait.rollback {
             cause = format!("the deployment is rolled back, since {reason}");
         }
         bail!(RunError::Failed(wait.explain(goal, &cause).await));
@@ -132,11 +147,28 @@ impl Wait<'_> {
                 self.deploying_at = Some(Instant::now());
             }
             self.note_overtaken().await;
-            let is_reached = goals.iter().all(|goal| self.verdict(goal) == Verdict::Reached);
-            if !is_reached || progress.has_begun() {
+            let is_reached = goals.iter().all(|goal| self.verdict(goal) == Some(Verdict::Ready));
+            let is_replaced = goals.iter().any(|goal| self.verdict(goal).is_none());
+            if !is_replaced && (!is_reached || progress.has_begun()) {
                 ids.iter().for_each(|id| progress.update(id, self.apps.get(*id)));
             }
-            if is_reached || self.failure(None).is_some() || self.ready_canary().is_some() {
+            let has_ended =
+                self.apps.values().all(|app| app.deployment.as_deref() != self.deployment);
+            if has_ended {
+                match status::rollback(&session.client, self.deployment).await {
+                    Ok(rollback) => self.rollback = rollback,
+                    Err(error) if error.is::<RunError>() => {
+                        sleep(POLL_INTERVAL).await;
+                        continue;
+                    }
+                    Err(error) => return Err(error),
+                }
+            }
+            if is_reached
+                || self.rollback.is_some()
+                || self.failure(None).is_some()
+                || self.ready_canary().is_some()
+            {
                 return Ok(());
             }
             // Large answers are requested less often.
@@ -144,7 +176,8 @@ impl Wait<'_> {
         }
     }
 
-    fn verdict(&self, goal: &Goal) -> Verdict {
+    /// `None`: another change has replaced this one.
+    fn verdict(&self, goal: &Goal) -> Option<Verdict> {
         let app = self.apps.get(&goal.app);
         let may_recover = |app: &AppStatus| {
             app.deployment.is_none()
@@ -152,15 +185,20 @@ impl Wait<'_> {
                 && self.deploying_at.is_some_and(|it| it.elapsed() < RECOVERY_TIME)
         };
         match goal.verdict(app) {
-            _ if self.overtaken.contains(&goal.app) => Verdict::Reached,
-            Verdict::Failed(_) if app.is_some_and(may_recover) => Verdict::Pending,
-            verdict => verdict,
+            _ if self.overtaken.contains(&goal.app) => Some(Verdict::Ready),
+            _ if goal.is_replaced(app) => None,
+            // The scheduler may still undo the release, and an app that it leaves alone may recover.
+            Verdict::Failed if self.apps.values().any(|app| app.undoes_failure) => {
+                Some(Verdict::Pending)
+            }
+            Verdict::Failed if app.is_some_and(may_recover) => Some(Verdict::Pending),
+            verdict => Some(verdict),
         }
     }
 
     /// A waiting release begins as soon as this one has succeeded, which may be between two polls.
     async fn note_overtaken(&mut self) {
-        let is_replaced = |goal: &&Goal| self.verdict(goal) == Verdict::Replaced;
+        let is_replaced = |goal: &&Goal| self.verdict(goal).is_none();
         for goal in Vec::from_iter(self.goals.iter().filter(is_replaced)) {
             let Ok(history) = History::read(&self.session.client, &goal.app).await else { return };
             let outcome = history.outcome(goal.version.as_deref().unwrap_or_default());
@@ -172,17 +210,17 @@ impl Wait<'_> {
     }
 
     fn ready_canary(&self) -> Option<&Goal> {
-        self.goals.iter().find(|goal| self.verdict(goal) == Verdict::Undecided)
+        self.goals.iter().find(|goal| self.verdict(goal) == Some(Verdict::CanaryReady))
     }
 
     /// The first app that has failed, and the cause. After a time `limit`, pending apps count, too.
     fn failure(&self, limit: Option<u64>) -> Option<(&Goal, String)> {
         self.goals.iter().find_map(|goal| {
             let cause = match self.verdict(goal) {
-                Verdict::Reached | Verdict::Undecided => return None,
-                Verdict::Failed(cause) => cause,
-                Verdict::Replaced => "another change has replaced this one".to_owned(),
-                Verdict::Pending => {
+                Some(Verdict::Ready | Verdict::CanaryReady) => return None,
+                Some(Verdict::Failed) => self.apps.get(&goal.app)?.trouble()?.to_owned(),
+                None => "another change has replaced this one".to_owned(),
+                Some(Verdict::Pending | Verdict::Unknown) => {
                     let (limit, app) = (limit?, self.apps.get(&goal.app)?);
                     let trouble = app
                         .trouble()
@@ -237,6 +275,11 @@ impl Wait<'_> {
             && app.instances().iter().all(|it| !it.outdated)
         {
             text += &format!("\n{id} is down: no instance of its earlier version is left");
+        }
+        if app.undoes_failure {
+            return format!(
+                "{text}\nthe cluster goes on with the release, and undoes it if it fails; the same command follows it again"
+            );
         }
         if app.pre_deploy.is_some() && app.problem.is_none() && app.deadline.is_none() {
             return format!(

@@ -11,7 +11,7 @@ use crate::render::{self, one_line};
 use anyhow::bail;
 use mesoform_api::Route as _;
 use mesoform_api::risks::{OpenRisks, Risk, RiskKind};
-use mesoform_api::routes::{DeleteVolumes, KillTask, Release};
+use mesoform_api::routes::{DeleteVolumes, KillTask};
 use mesoform_api::volumes::{Volume, VolumeState};
 
 pub async fn run(session: &Session, args: &WipeArgs) -> anyhow::Result<Exit> {
@@ -72,8 +72,7 @@ async fn confirm_choice(session: &Session, args: &WipeArgs, all: &[Volume]) -> a
         format!("{} is the current copy", describe(current)),
         format!("Name an old one, such as {}", short_name(&old.instance)),
     );
-    let plan = session.client.dry_run(Release.call().body(&Default::default())).await;
-    let open = OpenRisks { risks: vec![risk], safeguards: plan.is_ok_and(|it| it.safeguards) };
+    let open = OpenRisks { risks: vec![risk], safeguards: session.has_safeguards().await? };
     Consent::new(&args.risks, true).decide(open, session.output).await
 }
 

@@ -29,6 +29,7 @@ const TEXT_FIELDS: [&str; 12] = [
 ];
 
 /// An app, a pod, a group or a job.
+#[derive(Clone)]
 pub struct Definition {
     pub value: Value,
     /// Where its relative paths begin; `None` if it is not from the user's files.

@@ -161,6 +161,7 @@ impl Printer<'_> {
             no_prefix: true,
             requests: false,
             errors: false,
+            is_exact: false,
             separates_streams: true,
             api: self.api.clone(),
         };

@@ -3,7 +3,7 @@
 use super::draft::Draft;
 use crate::node::{Fields, Node, Value};
 use crate::remarks::Remarks;
-use mesoform_api::labels::MAY_END;
+use mesoform_api::labels::{EVERY_AGENT, MAY_END, STABLE_INDEX};
 use serde_json::json;
 
 pub fn read<'a>(draft: &mut Draft<'a>, fields: &mut Fields<'a>) {
@@ -50,7 +50,12 @@ pub fn restart_policy<'a>(draft: &mut Draft<'a>, fields: &mut Fields<'a>, deploy
         "delay max_attempts window",
         "has no effect: a service that fails is restarted, with growing pauses",
     );
-    let Some(node) = policy.take("condition").or(fields.take("restart")) else { return };
+    let Some(node) = policy.take("condition").or(fields.take("restart")) else {
+        if may_be_command(draft) {
+            draft.label(MAY_END.name, "true");
+        }
+        return;
+    };
     match node.as_text().unwrap_or_default().to_lowercase().split(':').next().unwrap_or_default() {
         _ if draft.runs_once => {}
         "always" | "unless-stopped" | "any" | "" => {}
@@ -62,6 +67,20 @@ pub fn restart_policy<'a>(draft: &mut Draft<'a>, fields: &mut Fields<'a>, deploy
         }
         _ => remarks.warn(&node.at, "has no effect: this service is restarted whenever it ends"),
     }
+}
+
+/// Whether a service without `restart` stays stopped after an exit with status 0, as under Compose. A server is restarted,
+/// and so is a service that an earlier version of mesoform has kept running.
+fn may_be_command(draft: &Draft) -> bool {
+    let (node, deployed) = (draft.node, draft.deployed());
+    let is_server = ["ports", "expose", "healthcheck"].iter().any(|name| node.get(name).is_some());
+    let labels = node.get("x-mesoform").and_then(|ours| ours.get("labels"));
+    let has_slots = labels.is_some_and(|it| {
+        [EVERY_AGENT.name, STABLE_INDEX.name].iter().any(|name| it.get(name).is_some())
+    });
+    let is_kept_running =
+        deployed["instances"].as_u64() > Some(0) && deployed["labels"][MAY_END.name].is_null();
+    !(draft.runs_once || is_server || has_slots || is_kept_running) && draft.instances.is_some()
 }
 
 /// Whether it would keep the address of an instance that is gone. Only in a cluster without lasting addresses.

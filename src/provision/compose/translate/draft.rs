@@ -17,6 +17,8 @@ pub struct Draft<'a> {
     /// The configuration of the image; null if it is unknown.
     pub image_config: &'a Value,
     pub runs_once: bool,
+    /// It has `failure_action: rollback`.
+    pub undoes_failure: bool,
     /// `None`: one on each agent.
     pub instances: Option<u32>,
     /// By which other services reach it; `None` if it is in no network with them.
@@ -76,6 +78,7 @@ impl<'a> Draft<'a> {
             image: None,
             image_config: &Value::Null,
             runs_once,
+            undoes_failure: false,
             instances: Some(1),
             names: None,
             links: Vec::new(),

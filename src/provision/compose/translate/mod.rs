@@ -107,6 +107,8 @@ pub struct Translation {
     /// The proposal for each writable path about which the user should decide.
     pub guesses: BTreeMap<String, PathMeaning>,
     pub risks: Vec<Risk>,
+    /// A service has `failure_action: rollback`, so the release is all or nothing in each cluster.
+    pub undoes_failure: bool,
     /// By service: what keeps it on one host, and how to free it.
     pub bindings: BTreeMap<String, String>,
     /// What the cluster is to remember. Origin and images are still those of the last deployment.
@@ -120,10 +122,6 @@ pub struct App {
     /// As in `compose.yaml:12`.
     pub place: String,
     pub runs_once: bool,
-    /// Whether it is restarted after an end with status 0, which Compose would not do.
-    pub may_end: bool,
-    /// Whether Compose would not even restart it after a failure.
-    pub never_restarts: bool,
     /// Its `./paths` begin at the project's folder.
     pub definition: Value,
 }
@@ -263,7 +261,23 @@ pub fn translate(project: &Project, surroundings: &Surroundings, remarks: &Remar
     result.old_proxies = old_proxies::restart_once(&mut drafts);
     selected.extend(result.old_proxies.clone());
     risks::find(context, &drafts, &selected, &mut result);
+    result.undoes_failure = drafts.iter().any(|draft| draft.undoes_failure);
+    let is_not_restarted = |draft: &&Draft| {
+        !draft.runs_once && matches!(draft.node.text_at("restart"), Some("no" | "false"))
+    };
+    result.record.not_restarted =
+        drafts.iter().filter(is_not_restarted).map(|it| it.id.clone()).collect();
+    let numbers = BTreeMap::from_iter(
+        drafts.iter().filter_map(|draft| Some((draft.id.clone(), placement::kept_number(draft)?))),
+    );
     result.apps = finish_all(surroundings, holder, drafts);
+    // Last, since a number must not restart the services that depend on this one.
+    for app in &mut result.apps {
+        numbers
+            .get(&app.id)
+            .into_iter()
+            .for_each(|count| app.definition["instances"] = json!(count));
+    }
     result.orphans = surroundings.apps.keys().filter(|id| !context.has_app(id)).cloned().collect();
     result.record.group = project.group();
     result.record.services = project
@@ -456,19 +470,10 @@ fn finish(mut draft: Draft) -> App {
     }
     let (service, place) =
         (draft.name.to_owned(), format!("{}:{}", draft.node.at.file, draft.node.at.line));
-    let may_end = !draft.runs_once
-        && draft
-            .node
-            .get("restart")
-            .or(draft.node.get("deploy").and_then(|it| it.get("restart_policy")))
-            .is_none();
     App {
         id: draft.id.clone(),
         service,
         place,
-        may_end,
-        never_restarts: !draft.runs_once
-            && matches!(draft.node.text_at("restart"), Some("no" | "false")),
         runs_once: draft.runs_once,
         definition: draft.into_definition(),
     }

@@ -48,8 +48,26 @@ pub fn read<'a>(draft: &mut Draft<'a>, fields: &mut Fields<'a>, deploy: &mut Fie
     let mut update = deploy.inner("update_config");
     // It depends on the service's data, which is known later.
     update.skip("order");
-    update.ignore("parallelism delay failure_action monitor max_failure_ratio", "has no effect");
+    if let Some(node) = update.take("failure_action") {
+        match node.text(remarks) {
+            Some("rollback") => draft.undoes_failure = true,
+            _ => remarks.warn(&node.at, "has no effect; `mesoform app deploy --keep-trying` leaves a failed release in place"),
+        }
+    }
+    update.ignore("parallelism delay monitor max_failure_ratio", "has no effect");
     deploy.ignore("rollback_config", "has no effect");
+}
+
+/// The number of instances that a service without `replicas` and without data keeps, if a user has scaled it up.
+pub fn kept_number(draft: &Draft) -> Option<u64> {
+    let node = draft.node;
+    let has_number =
+        node.get("scale").or(node.get("deploy").and_then(|it| it.get("replicas"))).is_some();
+    let may_keep = draft.context.surroundings.status.as_ref().is_some_and(|it| it.keeps_numbers)
+        && draft.instances.is_some()
+        && !(has_number || draft.runs_once)
+        && draft.data.iter().all(|it| it.is_read_only);
+    draft.deployed()["instances"].as_u64().filter(|count| may_keep && *count > 1)
 }
 
 /// Lets an old instance end before its replacement starts.

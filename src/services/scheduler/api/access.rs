@@ -18,10 +18,7 @@ impl<'a> Access<'a> {
     }
 
     pub fn app(&self, definition: &AppDefinition) -> App {
-        match self.state.replaces_private_instances(definition, &self.rules) {
-            true => App { privacy: Privacy::Private, ..definition.published() },
-            false => self.rules.apply(definition.published()),
-        }
+        self.state.protection(definition, &self.rules).publish(definition, &self.rules)
     }
 
     /// Sets the routes that the app has lost. Those that its serving version lacks may have a holder, too.
@@ -33,7 +30,7 @@ impl<'a> Access<'a> {
                 .into_iter()
                 .flat_map(|all| all.iter().cloned()),
         );
-        let serving = self.state.versions_of(&definition.id).serving();
+        let serving = self.state.versions_of(&definition.id).in_charge();
         if let Some(routes) = self
             .settings
             .routes

@@ -1,4 +1,4 @@
-//! Migrations and single commands: their routes, and the copy of their output.
+//! Migrations and single commands: their routes, and the copy of their output. That of failed releases is copied, too.
 
 use super::apps::internal_error;
 use super::reply::{self, ErrorResponse, HandlerResult};
@@ -6,7 +6,7 @@ use super::request::{ApiRequest, app_id};
 use super::role::LeaderHandle;
 use super::streams::{Agents, task_of};
 use crate::core::{Command, CommandResult, RequestSource, State};
-use crate::model::{CommandRecord, SecretSource, Timestamp};
+use crate::model::Timestamp;
 use crate::secrets::Secrets;
 use axum::response::IntoResponse as _;
 use http::StatusCode;
@@ -58,22 +58,38 @@ pub async fn stop(handle: &LeaderHandle, request: &ApiRequest, path: &[&str]) ->
     Ok(StatusCode::NO_CONTENT.into_response())
 }
 
-/// Copies the last lines of each ended command to its record, since sandboxes and hosts do not last. Never returns.
+/// Copies the last lines of each ended command and each failed release to its record, since sandboxes and hosts do not
+/// last. Never returns.
 pub async fn keep_output(agents: &Agents, secrets: &Secrets, handle: &LeaderHandle) {
     loop {
         tokio::time::sleep(INTERVAL).await;
         let (view, now) = (handle.view(), Timestamp::now());
+        let is_recent = |end: Timestamp| end.seconds_until(now) < MAX_WAIT_SECONDS;
+        let read = async |task: &str, agent_id: &str, names: Vec<String>| {
+            let lines = read_output(agents, task, agent_id, &view.state).await?;
+            Some(last_lines(lines, &values_of(&names, secrets, &view.state)))
+        };
+        // After an error, the next round repeats it.
+        let store =
+            async |command| drop(handle.execute_from(RequestSource::default(), command).await);
         for record in Vec::from_iter(view.state.commands.values().cloned()) {
-            let is_recent =
-                record.status.ended_at.is_some_and(|at| at.seconds_until(now) < MAX_WAIT_SECONDS);
-            if is_recent
+            if record.status.ended_at.is_some_and(is_recent)
                 && record.status.output.is_none()
-                && let Some(lines) = read_output(agents, &record, &view.state).await
+                && let Some((task, agent_id)) =
+                    record.status.task.as_ref().zip(record.agent_id.as_ref())
+                && let Some(lines) = read(task, agent_id, record.secrets.clone()).await
             {
-                let lines = last_lines(lines, &values_of(&record, secrets, &view.state));
-                let command = Command::StoreOutput { key: record.key(), lines };
-                // The next round repeats it.
-                let _ = handle.execute_from(RequestSource::default(), command).await;
+                store(Command::StoreOutput { key: record.key(), lines }).await;
+            }
+        }
+        for failed in view.state.rollbacks.values() {
+            if is_recent(failed.timestamp)
+                && let Some(task) = failed.undo.as_ref().and_then(|undo| undo.task.as_ref())
+                && task.output.is_none()
+                && let Some(lines) =
+                    read(&task.id, &task.agent_id, Vec::from_iter(task.secrets.clone())).await
+            {
+                store(Command::StoreFailureOutput { version: failed.version, lines }).await;
             }
         }
     }
@@ -81,17 +97,19 @@ pub async fn keep_output(agents: &Agents, secrets: &Secrets, handle: &LeaderHand
 
 async fn read_output(
     agents: &Agents,
-    record: &CommandRecord,
+    task: &str,
+    agent_id: &str,
     state: &State,
 ) -> Option<Vec<String>> {
     let task = TaskRead {
-        task: task_of(record.status.task.clone()?, state),
+        task: task_of(task.to_owned(), state),
         streams: LogStream::ALL.map(|stream| (stream, ReadFrom::Tail(MAX_LINES))).to_vec(),
         stop_at_end: true,
         period: Default::default(),
+        is_exact: false,
     };
     let read = Read { tasks: vec![task], max_bytes: READ_BYTES, wait: false };
-    let output = agents.read(record.agent_id.as_ref()?, &read).await.ok()?;
+    let output = agents.read(agent_id, &read).await.ok()?;
     let mut lines = Vec::new();
     for chunk in output.into_iter().flat_map(|it| it.chunks) {
         let mut times = chunk.times.into_iter();
@@ -101,15 +119,9 @@ async fn read_output(
     Some(lines.into_iter().map(|(_, line)| line).collect())
 }
 
-/// The current and the previous values of the command's secrets, as lines.
-fn values_of(record: &CommandRecord, secrets: &Secrets, state: &State) -> String {
-    let values = record.secrets.iter().flat_map(|name| {
-        let previous = state.secrets.get(name.as_str()).and_then(|it| secrets.previous(it));
-        secrets
-            .read(&SecretSource { source: name.clone() }, &state.secrets)
-            .into_iter()
-            .chain(previous)
-    });
+/// The values that a task with these secrets may have had, as lines.
+fn values_of(names: &[String], secrets: &Secrets, state: &State) -> String {
+    let values = names.iter().flat_map(|name| secrets.known_values(name, &state.secrets));
     values.map(|value| String::from_utf8_lossy(&value).into_owned() + "\n").collect()
 }
 

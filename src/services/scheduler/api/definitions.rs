@@ -43,7 +43,7 @@ pub fn read_release(
     let warnings = if problems.is_empty() { problems.take_warnings() } else { Vec::new() };
     problems.ok_if_empty((
         Definitions {
-            takes_turns: true,
+            risks: body.risks,
             jobs,
             remove_first,
             remove_last,

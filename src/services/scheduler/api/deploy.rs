@@ -12,8 +12,8 @@ use super::role::LeaderHandle;
 use super::server::ApiServer;
 use super::{addresses, canaries, secrets};
 use crate::core::{
-    AppChange, Command, CommandResult, Definitions, DeployResult, FitEstimate, Offer, SecretChange,
-    State,
+    AppChange, Command, CommandResult, Definitions, DeployResult, Failure, FitEstimate, Offer,
+    OnConflict, Scope, SecretChange, Stage, State,
 };
 use crate::model::SecretSource;
 use crate::model::{Action, AppId, GroupId};
@@ -22,10 +22,11 @@ use futures::future::BoxFuture;
 use http::StatusCode;
 use mesoform_api::deploy::{self, AppPlan, DeployPlan};
 use mesoform_api::labels::PRE_DEPLOY;
-use mesoform_api::releases::ReleaseRequest;
+use mesoform_api::releases::{OnFailure, ReleaseRequest, RollbackPlan};
 use mesoform_api::routes::Deploy;
 use mesoform_oci::image_digest;
 use mesoform_settings::DiscoverySettings;
+use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use tokio::task::spawn_blocking;
@@ -34,66 +35,149 @@ use tokio::task::spawn_blocking;
 pub type FreeResources =
     Arc<dyn Fn(String) -> BoxFuture<'static, Result<Vec<Offer>, String>> + Send + Sync>;
 
+const MAX_COMMIT_CHARS: usize = 100;
+
+/// A request that has been read.
+struct Submission {
+    definitions: Definitions,
+    warnings: Vec<String>,
+    on_conflict: OnConflict,
+    rollback: Option<RollbackPlan>,
+}
+
 pub async fn serve(api: &ApiServer, handle: &LeaderHandle, request: ApiRequest) -> HandlerResult {
     let (copy, stored) = (request.clone(), handle.view().state.apps.clone());
     // Thousands of apps take long: do not block a thread that serves connections.
     let reading = spawn_blocking(move || Ok::<_, ErrorResponse>(read(&copy.json()?, stored)?));
     let (definitions, warnings) = reading.await.map_err(|_| internal_error())??;
-    execute(api, handle, request, definitions, warnings).await
+    let on_conflict =
+        if request.flag_or("force", false) { OnConflict::Replace } else { OnConflict::Refuse };
+    let submission = Submission { definitions, warnings, on_conflict, rollback: None };
+    execute(api, handle, request, submission).await
 }
 
 pub async fn release(api: &ApiServer, handle: &LeaderHandle, request: ApiRequest) -> HandlerResult {
     let (copy, view, discovery) = (request.clone(), handle.view(), api.feed.settings.clone());
+    let keys = api.secrets.clone();
     let reading = spawn_blocking(move || {
         // The message of the parser is left out, since it may quote a secret.
         let expected = "send an object with apps, jobs, secrets, removeFirst or removeLast";
         let mut body: ReleaseRequest = serde_json::from_slice(&copy.body)
             .map_err(|_| ErrorResponse::new(StatusCode::BAD_REQUEST, expected))?;
         let values = std::mem::take(&mut body.secrets);
-        let (mut definitions, warnings) = read_release(body, &view.state)?;
-        definitions.only_validates = copy.flag_or("validate", false);
-        definitions.ticket = copy.time("ticket")?;
+        let (mut definitions, warnings, rollback) = match body.roll_back.take() {
+            Some(rollback) => {
+                let mut chosen = view.state.choose_return(&rollback)?;
+                chosen.definitions.secrets = secrets::returns(&keys, &view.state, &chosen.secrets)?;
+                (chosen.definitions, chosen.warnings, Some(chosen.plan))
+            }
+            None => {
+                let (definitions, warnings) = read_release(body, &view.state)?;
+                (Definitions { commit: commit(&copy), ..definitions }, warnings, None)
+            }
+        };
+        definitions.scope = Scope::Release;
+        definitions.on_failure = on_failure(&copy)?;
+        definitions.base = copy.param("base").map(str::to_owned);
         definitions.canary_apps = canaries::preferred_apps(&copy, &view.state, &discovery)?;
-        Ok::<_, ErrorResponse>((definitions, values, warnings))
+        let on_conflict = if copy.flag_or("force", false) {
+            OnConflict::Replace
+        } else {
+            OnConflict::Wait { ticket: copy.time("ticket")? }
+        };
+        Ok::<_, ErrorResponse>((
+            Submission { definitions, warnings, on_conflict, rollback },
+            values,
+        ))
     });
-    let (mut definitions, values, warnings) = reading.await.map_err(|_| internal_error())??;
+    let (mut submission, values) = reading.await.map_err(|_| internal_error())??;
     // A file of the same name may have the same value.
     secrets::refresh(&api.secrets, handle, values.keys().cloned().collect()).await;
-    (definitions.secrets, definitions.risks) =
-        secrets::changes(&api.secrets, &handle.view().state, values)?;
-    execute(api, handle, request, definitions, warnings).await
+    let (changes, risks) = secrets::changes(&api.secrets, &handle.view().state, values)?;
+    submission.definitions.secrets.extend(changes);
+    submission.definitions.risks.extend(risks);
+    execute(api, handle, request, submission).await
+}
+
+fn commit(request: &ApiRequest) -> Option<String> {
+    let text = request.param("commit")?.chars().filter(|it| !it.is_control());
+    Some(text.take(MAX_COMMIT_CHARS).collect())
+}
+
+fn on_failure(request: &ApiRequest) -> Result<Option<OnFailure>, ErrorResponse> {
+    let parse = |name| {
+        OnFailure::ALL.iter().copied().find(|it| it.as_str() == name).ok_or_else(|| {
+            ErrorResponse::new(StatusCode::BAD_REQUEST, "onFailure: must be undo or keepTrying")
+        })
+    };
+    request.param("onFailure").map(parse).transpose()
 }
 
 async fn execute(
     api: &ApiServer,
     handle: &LeaderHandle,
     request: ApiRequest,
-    definitions: Definitions,
-    mut warnings: Vec<String>,
+    Submission { mut definitions, mut warnings, on_conflict, rollback }: Submission,
 ) -> HandlerResult {
-    let (force, dry_run) = (request.flag_or("force", false), request.flag_or("dryRun", false));
-    let (new_secrets, knows_risks) = (definitions.secrets.clone(), definitions.takes_turns);
-    let (canary_percent, is_return) =
-        (canaries::percent(&request)?, request.flag_or("rollback", false));
-    let definitions = Definitions { canary_percent, is_return, ..definitions };
+    let stage = match (request.flag_or("dryRun", false), definitions.scope) {
+        (false, _) => Stage::Apply,
+        (true, Scope::Release) if request.flag_or("validate", false) => Stage::Validate,
+        (true, _) => Stage::Plan,
+    };
+    definitions.canary_percent = canaries::percent(&request)?;
+    definitions.is_return |= request.flag_or("rollback", false);
     let named = definitions.apps.iter().flat_map(|app| app.secrets.values());
     secrets::refresh(&api.secrets, handle, named.map(SecretSource::name).collect()).await;
-    let command = Command::Deploy { definitions: definitions.into(), force, dry_run };
-    let CommandResult::Deployed(result) = handle.execute(&request, command).await? else {
-        return Err(internal_error());
+    let send = async |stage| {
+        let command =
+            Command::Deploy { definitions: definitions.clone().into(), on_conflict, stage };
+        match handle.execute(&request, command).await? {
+            CommandResult::Deployed(result) => Ok(result),
+            _ => Err(internal_error()),
+        }
     };
-    warnings.extend(skipped_entry_points(api, &result).await);
-    warnings.extend(result.risks.iter().filter(|_| !knows_risks).map(|it| it.loss.clone()));
-    let view = handle.view();
-    let unused = match view.master.clone() {
-        _ if !dry_run => Ok(None),
-        Some(master) => (api.free_resources)(master).await.map(Some),
-        None => Err("the scheduler is not connected to one".to_owned()),
+    // The state in which the request's secrets are set.
+    let with_secrets = |state: &State| {
+        let mut state = state.clone();
+        for SecretChange { after, .. } in &definitions.secrets {
+            state.secrets.insert(after.name.as_str().into(), Arc::new(after.clone()));
+        }
+        state
     };
-    let unused = unused.unwrap_or_else(|cause| {
-        warnings.push(format!("whether the apps fit is unknown, since no master answers: {cause}"));
+    let is_forced = on_conflict == OnConflict::Replace;
+    let may_be_undone = definitions.on_failure.unwrap_or(handle.view().state.default_on_failure())
+        == OnFailure::Undo;
+    let is_checked_first = stage == Stage::Apply && may_be_undone;
+    let mut result = send(if is_checked_first { Stage::Plan } else { stage }).await?;
+    let agents = if stage != Stage::Apply || is_checked_first {
+        Some(agents(api, handle).await)
+    } else {
         None
-    });
+    };
+    let mut unused = None;
+    match agents {
+        Some(Ok(agents)) => unused = Some(agents),
+        Some(Err(cause)) => warnings
+            .push(format!("whether the apps fit is unknown, since no master answers: {cause}")),
+        None => {}
+    }
+    let state = with_secrets(&handle.view().state);
+    let rejection = rejection(&state, &api.secrets, &result, unused.as_deref(), is_forced);
+    if is_checked_first {
+        if let Some(failure) = rejection {
+            return Err(reject(handle, &request, &result, failure, definitions.commit).await);
+        }
+        (result, unused) = (send(Stage::Apply).await?, None);
+    }
+    if stage == Stage::Apply {
+        api.secrets.remember(definitions.secrets.iter().map(|change| change.after.clone()));
+    }
+    warnings.extend(skipped_entry_points(api, &result).await);
+    if definitions.scope == Scope::Apps {
+        warnings.extend(result.risks.iter().map(|it| it.loss.clone()));
+    }
+    let (view, is_return) = (handle.view(), definitions.is_return);
+    let state = with_secrets(&view.state);
     let (discovery, secrets) = (api.feed.settings.clone(), api.secrets.clone());
     let respond = move || {
         warnings.extend(result.warnings.iter().cloned());
@@ -112,11 +196,11 @@ async fn execute(
             &discovery,
             unused.as_deref(),
         ));
-        let mut state = view.state.clone();
-        for SecretChange { after, .. } in new_secrets {
-            state.secrets.insert(after.name.as_str().into(), Arc::new(after));
-        }
-        let answer = answer(&state, &secrets, *result, unused, warnings);
+        let answer = DeployPlan {
+            rejection: rejection.map(|failure| failure.reason),
+            rollback,
+            ..answer(&state, &secrets, *result, unused, warnings)
+        };
         let deployment = answer.deployment_id.clone();
         let response = reply::answer(Deploy, answer);
         match deployment {
@@ -125,6 +209,53 @@ async fn execute(
         }
     };
     spawn_blocking(respond).await.map_err(|_| internal_error())
+}
+
+/// The unused resources of each agent; the error is the cause.
+async fn agents(api: &ApiServer, handle: &LeaderHandle) -> Result<Vec<Offer>, String> {
+    let master = handle.view().master.clone().ok_or("the scheduler is not connected to one")?;
+    (api.free_resources)(master).await
+}
+
+/// Why a release that is all or nothing could only fail. It is refused before its migration runs.
+fn rejection(
+    state: &State,
+    secrets: &Secrets,
+    plan: &DeployResult,
+    agents: Option<&[Offer]>,
+    is_forced: bool,
+) -> Option<Failure> {
+    if !plan.is_all_or_nothing || plan.attached_to.is_some() {
+        return None;
+    }
+    let may_wait = plan.apps.iter().all(|it| it.action.is_none_or(|it| it == Action::Start));
+    plan.apps.iter().find_map(|change| {
+        let app = change.after.as_ref()?;
+        let has_tasks = app.instances > 0 || plan.commands.contains_key(&app.id);
+        let secret =
+            || secrets::missing(secrets, state, app).pop().filter(|_| has_tasks && !is_forced);
+        let room = || FitEstimate::obstacle(state, change, agents.filter(|_| !may_wait)?);
+        let reason = format!("{} cannot start: {}", app.id, secret().or_else(room)?);
+        Some(Failure { app: app.id.clone(), reason })
+    })
+}
+
+async fn reject(
+    handle: &LeaderHandle,
+    request: &ApiRequest,
+    plan: &DeployResult,
+    failure: Failure,
+    commit: Option<String>,
+) -> ErrorResponse {
+    let message = format!("nothing was changed, since {}", failure.reason);
+    let apps = plan.apps.iter().map(|change| change.app.clone()).collect();
+    match handle.execute(request, Command::RejectRelease { apps, failure, commit }).await {
+        Ok(_) => ErrorResponse::with_body(
+            StatusCode::CONFLICT,
+            json!({ "message": message, "isRejected": true }),
+        ),
+        Err(error) => error,
+    }
 }
 
 /// The migrations that start without the entry point of their app. Only for a stored image is it known whether it has one.
@@ -261,6 +392,14 @@ fn answer(
         retried: result.retried.iter().map(AppId::to_string).collect(),
         canary: result.canary.as_ref().map(AppId::to_string),
         warnings,
+        on_failure: Some(if result.is_all_or_nothing {
+            OnFailure::Undo
+        } else {
+            OnFailure::KeepTrying
+        }),
+        is_outdated: result.is_outdated,
+        rejection: None,
+        rollback: None,
     }
 }
 

@@ -37,6 +37,7 @@ mod own;
 mod pods;
 mod projects;
 mod queue;
+mod releases;
 mod reply;
 mod request;
 mod role;

@@ -1,18 +1,19 @@
 //! The state of apps in short, for `mesoform app` and the web UI.
 
 use super::apps::internal_error;
+use super::releases::show_rollback;
 use super::reply::{self, HandlerResult};
 use super::request::ApiRequest;
 use super::role::LeaderHandle;
 use super::scaling;
-use crate::core::View;
+use crate::core::{View, is_fatal};
 use crate::model::{self, AppDefinition, AppId, Goal, Instance, Task, Timestamp};
-use axum::response::Response;
 use mesoform_api::apps::{
     AppList, AppProblem, AppState, AppStatus, CanaryStatus, ContainerStatus, InstanceState,
-    InstanceStatus, ProblemKind, Rollback, RollbackList, TaskFailure,
+    InstanceStatus, ProblemKind, Rollback, TaskFailure,
 };
-use mesoform_api::routes::{ListRollbacks, Overview};
+use mesoform_api::routes::Overview;
+use mesoform_api::verdict::Verdict;
 use mesoform_mesos::TaskState;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -47,11 +48,6 @@ pub async fn list(handle: &LeaderHandle, request: ApiRequest) -> HandlerResult {
         reply::answer(Overview, AppList { apps: apps.collect() })
     };
     tokio::task::spawn_blocking(respond).await.map_err(|_| internal_error())
-}
-
-pub fn rollbacks(handle: &LeaderHandle) -> Response {
-    let rollbacks = handle.view().state.rollbacks.values().rev().map(show_rollback).collect();
-    reply::answer(ListRollbacks, RollbackList { rollbacks })
 }
 
 fn app_status(view: &View, id: &AppId, waiting: Option<String>, now: Timestamp) -> AppStatus {
@@ -92,7 +88,12 @@ fn app_status(view: &View, id: &AppId, waiting: Option<String>, now: Timestamp) 
     let scaling = app.and_then(|app| scaling::of(view, app));
     let is_automatic = scaling.as_ref().is_some_and(|it| it.metric.is_some() && !it.paused);
     let docker = app.and_then(|app| app.container.as_ref()?.docker.as_ref());
-    AppStatus {
+    let status = AppStatus {
+        verdict: None,
+        undoes_failure: view.state.locks(id).any(|lock| {
+            lock.deployment.is_undoable()
+                && problem.as_ref().is_none_or(|it| is_fatal(it.kind, lock.deployment))
+        }),
         id: id.to_string(),
         phase: view.state.locks(id).next().map(|lock| lock.deployment.progress.phase()),
         pending_check: view.pending_check(id, now),
@@ -142,7 +143,8 @@ fn app_status(view: &View, id: &AppId, waiting: Option<String>, now: Timestamp) 
         }),
         rollback: app.and_then(|app| rollback(view, app)),
         instances: Some(instances),
-    }
+    };
+    AppStatus { verdict: Some(Verdict::of(&status)), ..status }
 }
 
 fn unfinished_apps(view: &View, deployment: &str) -> Vec<String> {
@@ -163,11 +165,6 @@ fn deadline(view: &View, app: &AppDefinition) -> Option<Timestamp> {
 fn rollback(view: &View, app: &AppDefinition) -> Option<Rollback> {
     let (previous, _) = view.state.versions.get(&app.id)?.range(..app.version).next_back()?;
     view.state.rollbacks.get(previous).map(show_rollback)
-}
-
-fn show_rollback(rollback: &model::Rollback) -> Rollback {
-    let model::Rollback { deployment, version, app, timestamp, reason } = rollback.clone();
-    Rollback { deployment, version: version.to_string(), app: app.to_string(), timestamp, reason }
 }
 
 fn show_failure(failure: &model::TaskFailure) -> TaskFailure {

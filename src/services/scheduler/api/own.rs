@@ -6,7 +6,7 @@ use super::role::LeaderHandle;
 use super::server::ApiServer;
 use super::{
     access_log, addresses, canaries, commands, deploy, drained, images, instances, jobs, overview,
-    scaling, secrets, transfers, volumes,
+    releases, scaling, secrets, transfers, volumes,
 };
 use http::Method;
 use mesoform_api::routes::{self, RouteId};
@@ -24,7 +24,9 @@ pub async fn serve(api: &ApiServer, handle: &LeaderHandle, request: ApiRequest) 
     let (name, discovery) = (argument.first().copied().unwrap_or_default(), &api.feed.settings);
     match route.id {
         RouteId::Overview => overview::list(handle, request).await,
-        RouteId::ListRollbacks => Ok(overview::rollbacks(handle)),
+        RouteId::ListRollbacks => Ok(releases::list_rollbacks(&handle.view())),
+        RouteId::ShowFailureOutput => releases::failure_output(&handle.view(), name),
+        RouteId::ListReleases => releases::list(&handle.view(), argument),
         RouteId::ListInstances => Ok(instances::serve(handle, request).await),
         RouteId::ListAddresses | RouteId::ShowAddresses => {
             addresses::serve(handle, discovery, &request, argument).await

@@ -11,6 +11,8 @@ pub fn show(view: &View, name: &str) -> Response {
     let mut status = ProjectStatus {
         project: state.project(&group).map(|it| Project::clone(it)),
         has_addresses: view.has_service_addresses,
+        keeps_numbers: state.safeguards,
+        revision: Some(state.project_revision(&group)),
         ..ProjectStatus::default()
     };
     for app in state.apps.values().filter(|app| app.id.is_within(&group)) {

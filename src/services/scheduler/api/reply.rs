@@ -35,7 +35,7 @@ impl ErrorResponse {
         Self::with_body(status, json!({ "message": message.into() }))
     }
 
-    fn with_body(status: StatusCode, body: Value) -> Self {
+    pub fn with_body(status: StatusCode, body: Value) -> Self {
         Self { status, body, allow: None }
     }
 
@@ -97,6 +97,10 @@ impl From<Refusal> for ErrorResponse {
                 let body = json!({ "message": message, "deployments": ids });
                 Self::with_body(StatusCode::CONFLICT, body)
             }
+            Refusal::Outdated => Self::with_body(
+                StatusCode::CONFLICT,
+                json!({ "message": message, "isOutdated": true }),
+            ),
             Refusal::Risky(open) => {
                 let body = json!({ "message": message, "risks": open.risks, "safeguards": open.safeguards });
                 Self::with_body(StatusCode::CONFLICT, body)

@@ -172,6 +172,23 @@ pub fn changes(
     Ok((changes, risks))
 }
 
+/// The changes that give these secrets their previous values, in a rollback.
+pub fn returns(
+    secrets: &Secrets,
+    state: &State,
+    names: &[String],
+) -> Result<Vec<SecretChange>, ErrorResponse> {
+    let mut changes = Vec::new();
+    for name in names {
+        let previous = state.secrets.get(name.as_str()).and_then(|it| secrets.previous(it));
+        let change = previous.map(|value| change(secrets, state, name, &value)).transpose()?;
+        changes.extend(change.flatten());
+    }
+    // The corrected release will bring the newer value again, which has not leaked.
+    changes.iter_mut().for_each(|change| change.after.previous = None);
+    Ok(changes)
+}
+
 fn change(
     secrets: &Secrets,
     state: &State,

@@ -21,7 +21,13 @@ pub fn list(handle: &LeaderHandle, request: &ApiRequest, app: &[&str]) -> Handle
     let history = versions.values().rev().map(|app| {
         let before = versions.range(..app.version).next_back();
         let changed = before.map(|(_, before)| Vec::from_iter(changed_fields(before, app)));
-        Version { version: app.version.to_string(), outcome: view.state.outcome(app), changed }
+        Version {
+            version: app.version.to_string(),
+            outcome: view.state.outcome(app),
+            changed,
+            is_undone: view.state.is_undone(app),
+            source: view.state.source_of(app.version),
+        }
     });
     Ok(reply::answer(ListVersions, VersionList { versions: names, history: history.collect() }))
 }

@@ -95,7 +95,7 @@ impl Check<'_> {
         let min_run = self.app.min_run().as_secs_f64();
         let is_delayed =
             || self.view.queue_item(&self.app.id).is_some_and(|it| it.delayed_until.is_some());
-        let blocking = as_kind(Kind::Crashing, self.crash_loop())
+        let blocking = as_kind(Kind::Crashing, self.final_failure().or_else(|| self.crash_loop()))
             .or_else(|| as_kind(Kind::Unhealthy, self.failing_checks(self.current())))
             .or_else(|| as_kind(Kind::Unhealthy, self.killed_as_unhealthy()))
             .or_else(|| {
@@ -209,6 +209,16 @@ impl Check<'_> {
         matches!(kind, Kind::Crashing | Kind::Unhealthy).then(|| {
             format!("it depends on {id}, which does not run; `mesoform app show {id}` says why")
         })
+    }
+
+    fn final_failure(&self) -> Option<String> {
+        let state = &self.view.state;
+        let last =
+            state.failures.get(&self.app.id).filter(|_| state.has_failed_for_good(self.app))?;
+        Some(format!(
+            r#"its task has failed on {}, and is not restarted, since its service has `restart: "no"`: {}"#,
+            last.host, last.message
+        ))
     }
 
     fn crash_loop(&self) -> Option<String> {

@@ -36,7 +36,7 @@ impl Core {
     ) -> Result<CommandResult, Refusal> {
         let created = changes.iter().all(|c| !self.state.apps.contains_key(&c.app));
         let draft = self.plan(changes, partial, may_create, now)?;
-        let (deployment, version) = match self.scale_during_migration(&draft, output) {
+        let (deployment, version) = match self.scale_during_release(&draft, output) {
             Some(running) => running,
             None => self.deploy(draft, force, now, output)?,
         };

@@ -7,7 +7,8 @@ use crate::model::{
     Action, AppDefinition, AppId, AppUpdate, Group, GroupId, Problems, Release, Timestamp,
     VersionInfo,
 };
-use mesoform_api::labels::EVERY_AGENT;
+use mesoform_api::labels::{BACKUP, EVERY_AGENT};
+use mesoform_api::releases::OnFailure;
 use mesoform_api::risks::Risk;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
@@ -54,6 +55,10 @@ pub struct Draft {
     pub release: Option<Release>,
     /// Those that the definitions have by themselves. The admission adds the others.
     pub risks: Vec<Risk>,
+    /// Set for a release through one of mesoform's own routes. It is stored, so that a rollback can undo it.
+    pub on_failure: Option<OnFailure>,
+    /// The versions of the releases that a rollback of a group undoes.
+    pub undoes: Option<Vec<Timestamp>>,
 }
 
 impl PlannedChange {
@@ -120,7 +125,9 @@ impl Core {
             }
         }
         let definitions = problems.ok_if_empty(definitions).map_err(Refusal::Invalid)?;
-        Ok(Draft { is_return, ..self.draft(definitions, BTreeMap::new(), now)? })
+        let is_release = is_return && self.source.consent.is_own_route;
+        let on_failure = is_release.then(|| self.state.default_on_failure());
+        Ok(Draft { is_return, on_failure, ..self.draft(definitions, BTreeMap::new(), now)? })
     }
 
     /// Plans the change from the current apps and groups to the given ones; `None` deletes an app or
@@ -171,10 +178,21 @@ impl Core {
             if current.is_some_and(|it| it.instances <= 1)
                 && self.state.share_own_volumes(&mut definition)
             {
+                if definition.labels.contains_key(BACKUP.name) {
+                    let message = format!(
+                        "{app} can have only one instance, since it has a volume with the label {BACKUP}"
+                    );
+                    return Err(invalid("/instances", &message));
+                }
                 (definition, _) = AppUpdate::default()
                     .apply_with(definition, &self.state.apps)
                     .map_err(Refusal::Invalid)?;
+            } else if current.is_some_and(|it| it.instances > 1 && definition.instances <= 1)
+                && let Some(single) = self.state.before_sharing(&definition)
+            {
+                definition = AppDefinition { instances: definition.instances, ..single.clone() };
             }
+            risks.extend(self.state.risk_of_second_writer(&definition));
             self.check_kind(&definition)?;
             if let Some(current) = self.state.apps.get(&app) {
                 let versions = self.state.versions.get(&app).into_iter();
@@ -298,6 +316,10 @@ impl Core {
     /// The deployment step in which each app of `draft` changes, starting at 1; 0 for deletions that nothing waits for.
     pub(super) fn step_numbers(&self, draft: &Draft) -> Result<Vec<u32>, Refusal> {
         let mut levels = self.levels_after(draft)?;
+        // In an undo, no app keeps its failed version while it waits for another one.
+        if draft.is_rollback && draft.on_failure == Some(OnFailure::Undo) {
+            levels.clear();
+        }
         // If a command or a canary fails, only the apps that it depends on have been updated.
         let with_command = draft.apps.iter().filter(|it| {
             it.action == Action::Restart

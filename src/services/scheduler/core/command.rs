@@ -77,8 +77,14 @@ pub enum Command {
     /// Make apps and groups match their complete definitions, in one deployment.
     Deploy {
         definitions: Box<Definitions>,
-        force: bool,
-        dry_run: bool,
+        on_conflict: super::OnConflict,
+        stage: super::Stage,
+    },
+    /// Record a release of these apps that has failed before it changed anything.
+    RejectRelease {
+        apps: std::collections::BTreeSet<AppId>,
+        failure: super::Failure,
+        commit: Option<String>,
     },
     /// Let the version of the app's canary replace all instances.
     Promote {
@@ -160,6 +166,11 @@ pub enum Command {
     /// For the command whose record has this key.
     StoreOutput {
         key: String,
+        lines: Vec<String>,
+    },
+    /// For the failed release with this version.
+    StoreFailureOutput {
+        version: crate::model::Timestamp,
         lines: Vec<String>,
     },
     /// Those that were pushed before this time.

@@ -82,6 +82,10 @@ pub enum Refusal {
     Invalid(Problems),
     #[error("a change may include at most {max} apps, this one has {count}; split it")]
     TooMany { count: usize, max: usize },
+    #[error(
+        "the project has changed since its files were translated; nothing was changed. Try again"
+    )]
+    Outdated,
     #[error("{0}")]
     Risky(mesoform_api::risks::OpenRisks),
 }

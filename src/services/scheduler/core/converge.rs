@@ -27,6 +27,8 @@ pub(super) struct InstanceDiff {
     pub to_hand_over: Vec<InstanceId>,
     /// The number of instances to launch.
     pub missing: usize,
+    /// The number of instances to launch of the version that is still in charge; see `repairs`.
+    pub repairs: usize,
 }
 
 impl Core {
@@ -74,7 +76,7 @@ impl Core {
         if self.takeover.is_restoring {
             return;
         }
-        self.review_weakened_release(app, now);
+        self.record_proof(app, output);
         self.advance_trials(app, now, output);
         let canary = self.state.canary(app);
         let diff = match definition {
@@ -102,6 +104,7 @@ impl Core {
             }
         }
         self.request_handover(app, diff.to_hand_over);
+        self.queue_repairs(app, diff.repairs);
         self.rooms.limit(app, diff.missing, &self.state);
         // The stable version comes first.
         let is_canary = diff.missing == 0 && of_canary.missing > 0;
@@ -122,14 +125,28 @@ impl Core {
             .partition(|i| self.is_unreachable_too_long(i));
         let ready = instances.iter().filter(|i| self.is_ready(i)).map(|i| &i.id).collect();
         let diff = self.diff_slots(app, &instances, &ready);
+        let predecessor = self.state.versions_of(&app.id).predecessor().filter(|old| {
+            // An instance with a slot or its own volumes cannot run beside its successor.
+            diff.is_none() && !old.is_resident() && self.diff_slots(old, &[], &ready).is_none()
+        });
         let wanted = self.state.wanted_instances(app);
         let mut diff = diff.unwrap_or_else(|| self.diff_instances(app, wanted, &instances, &ready));
         self.spare_silent_instances(&mut diff, &instances);
         // Killed instances count until they have ended, since they may still write data.
         let counted = instances.iter().filter(|it| !self.can_stand_in(app, it)).count();
-        diff.missing = diff.missing.min(self.capacity(app).saturating_sub(counted));
+        let mut capacity = self.capacity(app);
+        if let Some(old) = &predecessor {
+            capacity += self.state.wanted_instances(old).saturating_sub(wanted);
+            diff.repairs = self.spare_predecessor(old, &instances, &ready, &mut diff);
+        }
+        let room = capacity.saturating_sub(counted);
+        diff.missing = diff.missing.min(room);
+        // Another strategy stops old instances on purpose.
+        let keeps_old = app.replacement_strategy().minimum_health_capacity >= 1.0;
+        diff.repairs = if keeps_old { diff.repairs.min(room - diff.missing) } else { 0 };
         if self.silence.delays_replacements() && !app.runs_on_every_agent() {
             diff.missing = diff.missing.saturating_sub(replaced.len());
+            diff.repairs = diff.repairs.saturating_sub(replaced.len());
         }
         diff
     }
@@ -183,7 +200,7 @@ impl Core {
         let early =
             available.min(wanted).saturating_sub(app.replacement_strategy().min_healthy(wanted));
         let to_hand_over = ordered.take(if missing > 0 { early } else { 0 }).collect();
-        InstanceDiff { to_kill, to_hand_over, missing }
+        InstanceDiff { to_kill, to_hand_over, missing, repairs: 0 }
     }
 
     /// The maximum number of instances of `app`. During a scale-down, the previous number is

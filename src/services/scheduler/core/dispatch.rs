@@ -24,8 +24,14 @@ impl Core {
                 self.change_group(*change, options, now, output)
             }
             Command::DeleteGroup { group, force } => self.delete_group(&group, force, now, output),
-            Command::Deploy { definitions, force, dry_run } => {
-                self.deploy_definitions(*definitions, force, dry_run, now, output)
+            Command::Deploy { definitions, on_conflict, stage } => {
+                self.deploy_definitions(*definitions, on_conflict, stage, now, output)
+            }
+            Command::RejectRelease { apps, failure, commit } => {
+                Ok(self.reject_release(apps, failure, commit, now, output))
+            }
+            Command::StoreFailureOutput { version, lines } => {
+                Ok(self.store_failure_output(version, lines, output))
             }
             Command::RunOnce { app, request } => self.run_once(&app, &request, now, output),
             Command::StopOnce { app, id } => self.stop_once(&app, &id, now, output),

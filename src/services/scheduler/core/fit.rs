@@ -69,6 +69,18 @@ impl<'a> FitEstimate<'a> {
         Misfit::of(state, specification, agents.iter()).map(|it| it.reason)
     }
 
+    /// Why a changed app could not start, even if no other task ran.
+    pub fn obstacle(state: &State, change: &AppChange, agents: &[Offer]) -> Option<String> {
+        let is_launched = matches!(change.action, Some(Action::Start | Action::Restart));
+        // A master that has just been elected knows no agents yet.
+        let app = change.after.as_ref().filter(|_| is_launched && !agents.is_empty())?;
+        let anywhere = || {
+            let misfit = misfit(state, app, agents)?;
+            (misfit.has_match || !may_await_agent(state, change)).then_some(misfit.reason)
+        };
+        misfit_at_home(state, app, agents).or_else(anywhere)
+    }
+
     /// Names the apps that are deployed without running: idle ones, and those for every agent that match none.
     pub fn warnings(state: &State, changes: &[AppChange], agents: &[Offer]) -> Vec<String> {
         let warning = |change: &AppChange| {

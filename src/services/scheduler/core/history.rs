@@ -3,6 +3,7 @@
 use super::{Command, CommandResult, Core, DeployMode, JobCommand, JobResult, Now, TransferStep};
 use crate::model::{Action, AppId, Deployment, InstanceId, Target, TaskFailure};
 use mesoform_api::monitoring::{PastEvent, excerpt};
+use mesoform_api::releases::{ReleaseEvent, ReleaseState};
 
 const MAX_APPS: usize = 50;
 
@@ -97,7 +98,8 @@ impl Core {
         let steps =
             Vec::from_iter(deployment.targets.iter().take(MAX_APPS).map(describe)).join(", ");
         if !steps.is_empty() {
-            self.note_about(deployment, &format!("has begun: {steps}"), now);
+            let predicate = format!("has begun: {steps}");
+            self.note_about(deployment, ReleaseState::Begun, &predicate, &steps, now);
         }
     }
 
@@ -107,12 +109,14 @@ impl Core {
         succeeded: bool,
         now: Now,
     ) {
-        let result = if succeeded { "has finished" } else { "was given up" };
-        self.note_about(
-            deployment,
-            &format!("{result} after {:.0} s", deployment.version.seconds_until(now.wall)),
-            now,
-        );
+        let (state, result) = if succeeded {
+            (ReleaseState::Finished, "has finished")
+        } else {
+            (ReleaseState::GivenUp, "was given up")
+        };
+        let predicate =
+            format!("{result} after {:.0} s", deployment.version.seconds_until(now.wall));
+        self.note_about(deployment, state, &predicate, "", now);
     }
 
     pub(super) fn note_failure(&mut self, instance: &InstanceId, failure: &TaskFailure, now: Now) {
@@ -128,16 +132,24 @@ impl Core {
         }
     }
 
-    fn note_about(&mut self, deployment: &Deployment, predicate: &str, now: Now) {
-        let subject = if deployment.progress.is_rollback() { "a rollback" } else { "a deployment" };
+    fn note_about(
+        &mut self,
+        deployment: &Deployment,
+        state: ReleaseState,
+        predicate: &str,
+        change: &str,
+        now: Now,
+    ) {
+        let is_rollback = deployment.progress.is_rollback();
+        let subject = if is_rollback { "a rollback" } else { "a deployment" };
         let apps = deployment.targets.iter().map(|target| &target.app);
-        self.note(
-            "deployment",
-            apps,
-            &format!("{subject} {predicate}"),
-            Some(deployment.id.clone()),
-            now,
-        );
+        let commit = deployment.release.source.commit.clone();
+        let event = PastEvent {
+            deployment: Some(deployment.id.clone()),
+            release: Some(ReleaseEvent { state, is_rollback, change: excerpt(change), commit }),
+            ..self.past_event("deployment", apps, &format!("{subject} {predicate}"), now)
+        };
+        self.history.add(now, event);
     }
 
     pub(super) fn note<'a>(
@@ -148,10 +160,19 @@ impl Core {
         deployment: Option<String>,
         now: Now,
     ) {
+        self.history.add(now, PastEvent { deployment, ..self.past_event(kind, apps, text, now) });
+    }
+
+    fn past_event<'a>(
+        &self,
+        kind: &str,
+        apps: impl IntoIterator<Item = &'a AppId>,
+        text: &str,
+        now: Now,
+    ) -> PastEvent {
         let mut apps = Vec::from_iter(apps.into_iter().take(MAX_APPS).map(AppId::to_string));
         apps.dedup();
         let (kind, message, author) = (kind.to_owned(), excerpt(text), self.source.author.clone());
-        self.history
-            .add(now, PastEvent { timestamp: now.wall, kind, apps, message, author, deployment });
+        PastEvent { timestamp: now.wall, kind, apps, message, author, ..PastEvent::default() }
     }
 }

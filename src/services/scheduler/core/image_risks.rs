@@ -68,7 +68,8 @@ fn rolled_back(state: &State) -> RolledBack<'_> {
     for history in state.versions.values() {
         let (mut first_uses, mut left) = (BTreeMap::new(), BTreeMap::new());
         let mut before: Vec<&String> = Vec::new();
-        for version in history.values() {
+        // A failed release may be repeated, since its cause may have been elsewhere.
+        for version in history.values().filter(|it| !state.is_undone(it)) {
             let images = Vec::from_iter(version.images());
             for image in &images {
                 first_uses.entry(*image).or_insert(version.version);

@@ -125,6 +125,10 @@ impl State {
                 add(None, app.images().collect(), app.artifacts().collect());
             }
         }
+        let earlier = self.past_releases.values().flat_map(|release| &release.before);
+        for app in earlier.flat_map(|before| &before.removed) {
+            add(None, app.images().collect(), app.artifacts().collect());
+        }
         let jobs = self.jobs_in_use().map(|job| (Some(format!("job {}", job.name)), job));
         for (user, job) in jobs.chain(self.jobs_kept_for_rollback().map(|job| (None, job))) {
             add(

@@ -55,11 +55,13 @@ mod pod_tasks;
 mod pods;
 mod preemption;
 mod projects;
+mod protection;
 mod random;
 mod readiness;
 mod reconcile;
 mod rejections;
 mod release;
+mod repairs;
 mod risks;
 mod roles;
 mod rooms;
@@ -99,8 +101,11 @@ pub use now::Now;
 pub use offer::{Offer, decimal};
 pub use offer_stats::OfferStats;
 pub use output::Output;
+pub use protection::Protection;
 pub use readiness::{ReadinessProbeResult, ReadinessResponse, ReadinessResult};
-pub use release::{AppChange, Canary, Definitions, DeployResult};
+pub use release::{
+    AppChange, Canary, Definitions, DeployResult, Failure, OnConflict, Scope, Stage, is_fatal,
+};
 pub use risks::Consent;
 pub use secrets::{SecretChange, SecretRecords};
 pub use start_check::{Endpoint, PortCheck};
@@ -153,6 +158,8 @@ pub struct Core {
     preemption: Preemption,
     handovers: preemption::Handovers,
     rooms: rooms::Rooms,
+    repairs: repairs::Repairs,
+    privacy: mesoform_endpoints::routes::PrivacyRules,
     /// `None`: the cluster has no balancer.
     claims: Option<route_holders::Claims>,
     /// The subnets of the overlay network from which services get their addresses.
@@ -217,6 +224,8 @@ impl Core {
             preemption: Preemption::default(),
             handovers: Default::default(),
             rooms: Default::default(),
+            repairs: Default::default(),
+            privacy: Default::default(),
             claims: None,
             service_subnets: BTreeSet::new(),
             silence: Default::default(),
@@ -331,8 +340,7 @@ impl Core {
         self.roll_back_late_deployments(now, output);
         self.converge_jobs(now, output);
         self.converge_dirty(now, output);
-        // A convergence may have given up a failing release.
-        self.roll_back_late_deployments(now, output);
+        self.review_releases(now, output);
         self.converge_dirty(now, output);
         self.store_new_failures(output);
         self.request_tasks_if_due(now);

@@ -47,6 +47,16 @@ impl State {
         since.any(|(_, it)| it.config_version() == config && self.outcome(it).counts_as_ready())
     }
 
+    /// Whether an instance with the configuration of `app` became ready in a release that is all or nothing.
+    pub(super) fn is_proven(&self, app: &AppDefinition) -> bool {
+        self.outcomes.get(&app.id).is_some_and(|all| all.proven == Some(app.config_version()))
+    }
+
+    /// Whether the release of this version has failed, and the app has returned to the version before.
+    pub fn is_undone(&self, app: &AppDefinition) -> bool {
+        self.rollbacks.get(&app.version).is_some_and(|it| it.has_restored(&app.id))
+    }
+
     /// The latest version before `app` that became ready.
     pub(super) fn last_ready_before(&self, app: &AppDefinition) -> Option<&Arc<AppDefinition>> {
         let mut earlier = self.versions.get(&app.id)?.range(..app.version).map(|(_, it)| it);
@@ -111,11 +121,43 @@ impl Core {
         let (earlier, history) =
             (self.state.outcomes.get(&app.id), self.state.versions.get(&app.id));
         let mut versions = earlier.map(|all| all.versions.clone()).unwrap_or_default();
+        let proven = earlier.and_then(|all| all.proven);
         versions.retain(|version, _| history.is_some_and(|all| all.contains_key(version)));
         versions.insert(app.version, outcome);
-        let record = Outcomes { app: app.id.clone(), versions, changed_at };
-        output.put(records::outcomes_key(&app.id), &record);
-        self.state.outcomes.insert(app.id.clone(), Arc::new(record));
+        self.put_outcomes(Outcomes { app: app.id.clone(), versions, changed_at, proven }, output);
+    }
+
+    /// Notes the first ready instance of a release that can still be undone. The app must be converged.
+    pub(super) fn record_proof(&mut self, id: &AppId, output: &mut Output) {
+        let (Some(app), Some(record)) = (self.state.apps.get(id), self.state.outcomes.get(id))
+        else {
+            return;
+        };
+        let config = app.config_version();
+        if record.proven != Some(config)
+            && self.state.locks(id).any(|lock| lock.deployment.is_undoable())
+            && self
+                .state
+                .instances_of(id)
+                .any(|it| it.config_version == config && self.is_ready(it))
+        {
+            self.put_outcomes(Outcomes { proven: Some(config), ..Outcomes::clone(record) }, output);
+        }
+    }
+
+    fn put_outcomes(&mut self, record: Outcomes, output: &mut Output) {
+        output.put(records::outcomes_key(&record.app), &record);
+        self.state.outcomes.insert(record.app.clone(), Arc::new(record));
+    }
+
+    /// Whether the new instances of the app are ready, and all others have been told to stop.
+    pub(super) fn only_awaits_stops(&self, id: &AppId) -> bool {
+        let Some(app) = self.state.apps.get(id) else { return false };
+        let is_held = self.state.locks(id).any(|lock| lock.is_held());
+        let active = || self.state.instances_of(id).filter(|it| it.goal == Goal::Running);
+        !is_held
+            && active().count() == self.state.wanted_instances(app).max(1)
+            && active().all(|it| it.config_version == app.config_version() && self.is_ready(it))
     }
 
     pub(super) fn delete_outcomes(&mut self, app: &AppId, output: &mut Output) {
@@ -136,7 +178,10 @@ impl Core {
         {
             return false;
         }
-        if wanted.runs_on_every_agent() && self.agents.is_none() || self.may_fit_nowhere(wanted) {
+        if wanted.runs_on_every_agent() && self.agents.is_none()
+            || self.may_fit_nowhere(wanted)
+            || self.state.has_failed_for_good(wanted)
+        {
             return false;
         }
         if let Some(required) = self.state.required_instances(wanted) {

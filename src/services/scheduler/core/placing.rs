@@ -36,6 +36,9 @@ impl Core {
         for app in self.apps_with_rooms() {
             self.set_rooms_aside(&app, &mut offer_plans, &mut aside);
         }
+        self.place_repairs(&mut offer_plans, now, output);
+        let may_lack_offers = self.subscription.may_lack_offers();
+        let mut awaits_other_agents = false;
         for id in self.launchable_by_priority() {
             let has_rooms = rooms::give_back(&id, &mut offer_plans, &mut aside);
             let usable = if has_rooms {
@@ -43,7 +46,7 @@ impl Core {
             } else {
                 self.unclaimed(&id, &mut offer_plans)
             };
-            self.place_app(&id, usable, now, output);
+            awaits_other_agents |= self.place_app(&id, usable, may_lack_offers, now, output);
             if let Some(app) =
                 self.state.versions_of(&id).serving().filter(|app| has_rooms || app.is_resident())
             {
@@ -53,6 +56,9 @@ impl Core {
         self.place_copies(&mut offer_plans, now, output);
         // This call clears earlier requests to revive offers, so it must precede `request_revive`.
         self.subscription.record_declined_offers();
+        if awaits_other_agents {
+            self.subscription.request_all_offers();
+        }
         if offer_plans.iter().any(OfferPlan::is_full) {
             // A full offer has reached the size limit for its tasks, but its remaining resources
             // may suffice for further instances.
@@ -60,31 +66,30 @@ impl Core {
         }
         let short =
             (REFUSAL_PER_OFFER * offer_plans.len() as u32).clamp(MISMATCH_REFUSAL, IDLE_REFUSAL);
-        let refuse = if self.launch_queue.any_launchable() || self.state.has_unplaced_copies() {
-            short
-        } else {
-            IDLE_REFUSAL
-        };
+        let refuse = if self.has_anything_to_place() { short } else { IDLE_REFUSAL };
         answer_offers(offer_plans, refuse, output);
     }
 
+    /// With `may_lack_offers`, no agent gets a second instance. Returns whether that has left instances unplaced.
     fn place_app(
         &mut self,
         id: &AppId,
         offer_plans: &mut [OfferPlan],
+        may_lack_offers: bool,
         now: Now,
         output: &mut Output,
-    ) {
+    ) -> bool {
         let is_canary = self.launch_queue.get(id).is_some_and(|pending| pending.is_canary);
-        let Some(app) = self.state.definition_to_launch(id, is_canary) else { return };
-        let Some(mut pending) = self.launch_queue.remove(id) else { return };
+        let Some(app) = self.state.definition_to_launch(id, is_canary) else { return false };
+        let Some(mut pending) = self.launch_queue.remove(id) else { return false };
         let rules = self.state.rules_of(&app);
         // The stopped instances that no offer has matched.
         let mut waiting = 0;
         if app.is_resident() {
             waiting = self.relaunch(&app, offer_plans, &mut pending, now, output);
             if pending.missing <= waiting || !self.reservation_polling.allows_new_volumes(now) {
-                return self.launch_queue.set(id, pending);
+                self.launch_queue.set(id, pending);
+                return false;
             }
         }
         let counted = self.placed.remove(id).filter(|_| !app.is_resident());
@@ -94,8 +99,13 @@ impl Core {
         let launches_before: Vec<usize> =
             offer_plans.iter().map(|offer_plan| offer_plan.launches.len()).collect();
         let task_size = LazyCell::new(|| max_task_size(&app));
+        let mut awaits_other_agents = false;
         while pending.missing > waiting {
             let Some(offer_plan) = queue.best(offer_plans, &app, &rules, &placed) else { break };
+            awaits_other_agents = may_lack_offers && placed.on_host(&offer_plan.offer.host) > 0;
+            if awaits_other_agents {
+                break;
+            }
             if app.is_resident() {
                 let Some(instance) = self.reserve_on(offer_plan, &app, now, output) else { break };
                 placed.add(&app, &instance);
@@ -111,7 +121,7 @@ impl Core {
             pending.missing -= 1;
         }
         if pending.missing == 0 {
-            return;
+            return false;
         }
         let offers = Arc::make_mut(&mut pending.offers);
         for (offer_plan, before) in offer_plans.iter().zip(launches_before) {
@@ -127,6 +137,7 @@ impl Core {
         }
         self.placed.insert(id.clone(), placed);
         self.launch_queue.set(id, pending);
+        awaits_other_agents
     }
 
     /// The instances that the constraints of `app` count. A killed one counts until it has ended.
@@ -159,7 +170,7 @@ impl Core {
     }
 
     /// Records a new instance. Its task is launched after the record is committed.
-    fn launch_on(
+    pub(super) fn launch_on(
         &mut self,
         offer_plan: &mut OfferPlan,
         app: &Arc<AppDefinition>,

@@ -30,7 +30,7 @@ impl State {
 }
 
 impl Versions<'_> {
-    /// The version that replaces a failed instance. That is the old one while the app's release waits for dependencies, a
+    /// The version that the instances are brought to. That is the old one while the app's release waits for dependencies, a
     /// migration or a promotion.
     pub fn serving(self) -> Option<Arc<AppDefinition>> {
         let mut held = self.state.locks(self.app).filter(|lock| lock.is_held());
@@ -38,6 +38,20 @@ impl Versions<'_> {
             Some(original) => self.state.definition_of(original),
             None => self.state.definition(self.app).cloned(),
         }
+    }
+
+    /// The version that decides about routes and commands: the predecessor, or else the serving one.
+    pub fn in_charge(self) -> Option<Arc<AppDefinition>> {
+        self.predecessor().or_else(|| self.serving())
+    }
+
+    /// The version that a release replaces, if that is all or nothing, and has no ready instance yet.
+    pub fn predecessor(self) -> Option<Arc<AppDefinition>> {
+        let Self { state, app } = self;
+        let lock = state.locks(app).find(|it| it.deployment.is_undoable() && !it.is_held())?;
+        let (old, new) = (state.definition_of(lock.original?)?, state.apps.get(app)?);
+        let is_untried = !state.is_proven(new) && state.wanted_instances(new) > 0;
+        (old.config_version() != new.config_version() && is_untried).then_some(old)
     }
 
     /// The version that waits to serve.

@@ -16,7 +16,7 @@ use std::sync::Arc;
 
 pub type LostRoutes = SharedMap<AppId, Arc<BTreeSet<String>>>;
 
-/// The routes that the serving versions ask for. Clones are cheap.
+/// The routes that the versions in charge ask for. Clones are cheap.
 #[derive(Debug, Clone)]
 pub(super) struct Claims {
     settings: RouteSettings,
@@ -124,9 +124,10 @@ impl Claims {
 impl Core {
     #[must_use]
     pub fn with_routes(mut self, discovery: &DiscoverySettings) -> Self {
+        self.privacy = PrivacyRules::new(discovery, self.state.enforces_privacy);
         self.claims = discovery.routes.clone().map(|settings| Claims {
             settings,
-            privacy: PrivacyRules::new(discovery, self.state.enforces_privacy),
+            privacy: self.privacy.clone(),
             by_app: SharedMap::default(),
             by_route: SharedMap::default(),
         });
@@ -147,7 +148,7 @@ impl Core {
         let serving = apps
             .iter()
             .filter(|app| !app.is_job_run())
-            .map(|app| (app, state.versions_of(app).serving()));
+            .map(|app| (app, state.versions_of(app).in_charge()));
         let decided = claims.change(serving, &state.lost_routes);
         let affected = BTreeSet::from_iter(
             decided.keys().flat_map(|route| claims.claimants(route)).chain(apps),
@@ -182,7 +183,21 @@ impl Core {
         }
     }
 
-    /// Describes the routes that `draft` moves from one app to another.
+    /// The risk if an invalid label would take all routes from a running app.
+    fn risk_of_hiding(&self, new: &AppDefinition) -> Option<Risk> {
+        self.state.apps.get(&new.id).filter(|old| old.labels != new.labels)?;
+        Some(Risk::new(
+            RiskKind::ClosePorts,
+            format!(
+                "{} would get no requests: {}",
+                new.id,
+                self.privacy.hidden_because(&new.published())?
+            ),
+            "Correct it (in a Compose file, write each $ as $$)",
+        ))
+    }
+
+    /// Describes the routes that `draft` removes, or moves from one app to another.
     pub(super) fn plan_routes(
         &self,
         draft: &Draft,
@@ -190,6 +205,8 @@ impl Core {
         warnings: &mut Vec<String>,
     ) {
         let Some(mut claims) = self.claims.clone() else { return };
+        let defined = draft.apps.iter().flat_map(|it| &it.definition);
+        risks.extend(defined.filter_map(|new| self.risk_of_hiding(new)));
         let (changed, changes) =
             (draft.changed_apps(), draft.apps.iter().map(|it| (&it.app, it.definition.clone())));
         for (route, Holders { before, after }) in claims.change(changes, &self.state.lost_routes) {

@@ -98,7 +98,6 @@ impl Core {
         output: &mut Output,
     ) {
         self.end_run(&instance.app, Some(instance.clone()), state, message, now, output);
-        self.give_up_failing_release(instance, now);
         self.rooms.keep(instance);
         match instance.reservation {
             Some(_) => self.keep_stopped(instance, state, now, output),

@@ -3,7 +3,7 @@
 use super::changes::{Draft, PlannedChange};
 use super::{CommandResult, Core, Now, Op, Output, Refusal, State};
 use crate::model::{
-    Action, AppDefinition, AppId, Goal, Instance, SecretRecord, SecretSource, Timestamp,
+    Action, AppDefinition, AppId, Goal, Instance, Release, SecretRecord, SecretSource, Timestamp,
 };
 use crate::records::SECRETS;
 use mesoform_api::apps::{AppProblem, ProblemKind};
@@ -123,6 +123,53 @@ impl Core {
         }
     }
 
+    /// Keeps the record that a release has replaced, until that release has ended.
+    pub(super) fn keep_replaced_secret(&mut self, change: &SecretChange) {
+        let replaced = change.before.as_deref().filter(|_| change.has_new_value);
+        let record = self.state.secrets.get_mut(change.after.name.as_str());
+        if let Some((replaced, record)) = replaced.zip(record) {
+            let first = replaced.before_release.clone().unwrap_or_else(|| replaced.clone().into());
+            Arc::make_mut(record).before_release = Some(first);
+        }
+    }
+
+    /// Forgets the records that `ended` has replaced, unless another release has taken over its values.
+    pub(super) fn settle_secrets(&mut self, ended: &Release, output: &mut Output) {
+        for record in self.state.brought_by(ended) {
+            let is_open = (self.state.deployments().values().filter(|it| it.is_undoable()))
+                .any(|it| it.release.brought_secrets().any(|(name, _)| *name == record.name));
+            if record.before_release.is_some() && !is_open {
+                self.put_secret(SecretRecord { before_release: None, ..(*record).clone() }, output);
+            }
+        }
+    }
+
+    /// Undoes the change that has made `brought`. The apps must have their restored definitions.
+    pub(super) fn restore_secret(&mut self, brought: &SecretRecord, now: Now, output: &mut Output) {
+        let (name, revision) = (&brought.name, brought.changed_at.unwrap_or_default());
+        let uses_it = |app: &AppDefinition| app.secrets.values().any(|it| it.name() == *name);
+        let users = Vec::from_iter(self.state.apps.values().filter(|app| uses_it(app)));
+        let Some(mut earlier) = brought.before_release.as_deref().cloned() else {
+            let is_used = !users.is_empty()
+                || self.state.jobs_in_use().any(|job| uses_it(&job.sample_specification()));
+            if !is_used {
+                output.ops.push(Op::delete(format!("{SECRETS}{name}")));
+                self.state.secrets.remove(name.as_str());
+            }
+            return;
+        };
+        // The restored apps have never got the value. An app that stays new, or is not in the release, may have.
+        let has_rejected_value = |app: &&Arc<AppDefinition>| {
+            let is_restored = self.state.locks(&app.id).any(|lock| lock.deployment.is_undo());
+            !is_restored && self.state.instances_of(&app.id).any(|it| it.staged_at >= revision)
+        };
+        if users.iter().any(has_rejected_value) {
+            earlier.earlier_period = Some(earlier.changed_at.unwrap_or_default()..revision);
+            earlier.changed_at = Some(now.wall);
+        }
+        self.put_secret(earlier, output);
+    }
+
     fn put_secret(&mut self, record: SecretRecord, output: &mut Output) {
         let name = record.name.clone();
         self.state.secrets.insert(name.as_str().into(), Arc::new(record));
@@ -170,6 +217,33 @@ impl State {
             Arc::new(SecretRecord { changed_at, ..after.clone() }),
         );
         Ok(())
+    }
+
+    /// The secrets that still have the values which `release` has brought.
+    pub(super) fn brought_by(&self, release: &Release) -> Vec<Arc<SecretRecord>> {
+        let unchanged = release.brought_secrets().filter_map(|(name, revision)| {
+            self.secrets.get(name.as_str()).filter(|record| record.changed_at == Some(*revision))
+        });
+        unchanged.cloned().collect()
+    }
+
+    /// The secrets for a task of `app`. The values of a release that can still be undone reach neither its old versions,
+    /// nor jobs and commands, apart from its migrations.
+    pub(super) fn secrets_for(&self, app: &AppDefinition) -> SecretRecords {
+        let mut records = self.secrets.clone();
+        for record in app.secrets.values().filter_map(|it| self.secrets.get(it.name().as_str())) {
+            let Some(earlier) = &record.before_release else { continue };
+            let is_old = if app.id.is_job_run() {
+                app.pre_deploy_of().is_none()
+            } else {
+                Some(app.config_version()) < record.changed_at
+                    && self.locks(&app.id).any(|lock| lock.deployment.is_undoable())
+            };
+            if is_old {
+                records.insert(record.name.as_str().into(), Arc::new(SecretRecord::clone(earlier)));
+            }
+        }
+        records
     }
 
     pub fn secret_users(&self) -> BTreeMap<String, SecretUsers> {

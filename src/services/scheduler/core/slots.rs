@@ -82,7 +82,7 @@ impl Core {
         to_kill.extend(stand_ins.into_iter().skip(unserved.max(stops_all.into())));
         let to_hand_over =
             outdated.into_iter().rev().take(removable).map(|it| it.id.clone()).collect();
-        Some(InstanceDiff { to_kill, to_hand_over, missing: empty.len() })
+        Some(InstanceDiff { to_kill, to_hand_over, missing: empty.len(), repairs: 0 })
     }
 
     /// Whether `instance` serves on an agent that the new version of its app does not match. It stays

@@ -5,6 +5,7 @@
 //! when it can report success.
 
 use super::health::address_of;
+use super::state::Lock;
 use super::{Core, Now};
 use crate::model::{Action, AppDefinition, AppId, Instance, Protocol};
 use std::time::Duration;
@@ -43,8 +44,12 @@ impl Core {
                 && !self.state.awaits_readiness(it)
         });
         let old: Vec<_> = old.take(MAX_PREDECESSORS).cloned().collect();
-        // An update without overlap has stopped the predecessor already.
-        if !old.is_empty() || self.state.locks(id).any(|it| it.target.action == Action::Restart) {
+        // An update without overlap has stopped the predecessor already. A new app must not crash after its release has ended.
+        let needs_check = |lock: Lock<'_>| match lock.target.action {
+            Action::Start => lock.deployment.is_undoable(),
+            action => action == Action::Restart,
+        };
+        if !old.is_empty() || self.state.locks(id).any(needs_check) {
             self.readiness.predecessors.insert(id.clone(), old);
         }
     }

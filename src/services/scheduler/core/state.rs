@@ -4,9 +4,6 @@ use crate::model::{
     AppDefinition, AppId, Deployment, DrainedHost, Goal, Group, GroupId, GroupVersion, Instance,
     InstanceId, OriginalApp, Outcomes, Rollback, Target, TaskFailure, TaskId, Timestamp,
 };
-use mesoform_endpoints::Privacy;
-use mesoform_endpoints::routes::PrivacyRules;
-use mesoform_mesos::TaskState;
 use mesoform_sharedmap::{SharedMap, SharedSet};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -48,7 +45,7 @@ pub struct State {
     /// Older versions of the root group.
     pub group_versions: BTreeMap<Timestamp, Arc<GroupVersion>>,
     pub failures: SharedMap<AppId, Arc<TaskFailure>>,
-    /// The latest deployments that have missed their deadline, by their version.
+    /// The latest releases that have failed or missed their deadline, by their version.
     pub rollbacks: Arc<BTreeMap<Timestamp, Rollback>>,
     /// The number of matching agents, for each app that runs on all of them. It is not stored.
     pub wanted_hosts: SharedMap<AppId, usize>,
@@ -62,7 +59,7 @@ pub struct State {
     /// By `REPOSITORY:TAG`.
     pub images: SharedMap<Arc<str>, Arc<mesoform_api::images::StoredImage>>,
     pub secrets: super::SecretRecords,
-    /// The releases that have succeeded and had jobs or new secrets, by their version.
+    /// The releases that have succeeded, by their version.
     pub past_releases: SharedMap<Timestamp, Arc<crate::model::Release>>,
     pub commands: SharedMap<Arc<str>, Arc<crate::model::CommandRecord>>,
     pub safeguards: bool,
@@ -273,25 +270,6 @@ impl State {
         let has_same_config =
             |app: &Arc<AppDefinition>| app.config_version() == instance.config_version;
         launched.or_else(|| self.definition(&instance.app).cloned().filter(has_same_config))
-    }
-
-    /// Whether instances run that `definition` replaces, and that were private. They may lack the login that
-    /// `definition` adds, so the app stays private until they have ended.
-    pub fn replaces_private_instances(
-        &self,
-        definition: &AppDefinition,
-        rules: &PrivacyRules,
-    ) -> bool {
-        let running = self.instances_of(&definition.id).filter(|it| it.state == TaskState::Running);
-        let mut replaced: BTreeSet<Timestamp> = running.map(|it| it.config_version).collect();
-        replaced.remove(&definition.config_version());
-        let versions = self.versions.get(&definition.id);
-        replaced.into_iter().any(|config| {
-            // The last labels of a configuration apply to all its instances.
-            let mut newest_first = versions.iter().flat_map(|all| all.values().rev());
-            let last = newest_first.find(|version| version.config_version() == config);
-            last.is_some_and(|last| rules.apply(last.published()).privacy == Privacy::Private)
-        })
     }
 
     /// Whether the task of `instance` has been ready at some time.

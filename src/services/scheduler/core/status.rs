@@ -158,7 +158,10 @@ impl Core {
         if instance.app.is_job_run() {
             return self.task_of_run_ended(instance, update, now, output);
         }
-        if self.record_final_end(instance, update.state, output) {
+        if self.record_final_end(instance, update.state, now, output) {
+            if update.state != TaskState::Finished {
+                self.record_failure(instance, update.state, update.message.clone(), now);
+            }
             self.end_instance(instance, update.state, &update.message, now, output);
             output.atomic_ops = output.ops.len();
             return;

@@ -13,6 +13,18 @@ pub struct Subscription {
     /// Declined resources may be needed again, for example because an instance became launchable
     /// after the last offers, or a host is no longer drained.
     revive_requested: bool,
+    next_offers: NextOffers,
+}
+
+/// Whether the next offers are from all agents with free resources.
+#[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
+enum NextOffers {
+    #[default]
+    Complete,
+    /// A revive call was sent while offers were flowing. One that was already on its way arrives alone.
+    MayBePartial,
+    /// Such offers were answered, and the next revive call is for the instances that they have left.
+    Requested,
 }
 
 impl Subscription {
@@ -33,6 +45,16 @@ impl Subscription {
         self.revive_requested = true;
     }
 
+    /// Whether the offers that have just arrived may lack those of other agents.
+    pub fn may_lack_offers(&mut self) -> bool {
+        std::mem::take(&mut self.next_offers) == NextOffers::MayBePartial
+    }
+
+    /// Revives offers, and takes the next ones for complete.
+    pub fn request_all_offers(&mut self) {
+        (self.revive_requested, self.next_offers) = (true, NextOffers::Requested);
+    }
+
     /// Records that the last offers were compared with all missing instances, and that their unused resources are
     /// declined.
     pub fn record_declined_offers(&mut self) {
@@ -42,19 +64,29 @@ impl Subscription {
 }
 
 impl Core {
+    pub(super) fn has_anything_to_place(&self) -> bool {
+        self.launch_queue.any_launchable()
+            || self.repairs.needs_offers()
+            || self.state.has_unplaced_copies()
+    }
+
     /// Revives offers as soon as an instance can be launched, and suppresses offers while no
     /// instance can be launched.
     pub(super) fn update_offer_filters(&mut self, output: &mut Output) {
         if !self.subscription.is_connected() {
             return;
         }
-        let wanted = self.launch_queue.any_launchable()
-            || self.reservation_polling.needs_offers
-            || self.state.has_unplaced_copies();
+        let wanted = self.has_anything_to_place() || self.reservation_polling.needs_offers;
         if wanted
             && (self.subscription.suppressed
                 || self.subscription.filtered && self.subscription.revive_requested)
         {
+            let is_repeated = self.subscription.next_offers == NextOffers::Requested;
+            self.subscription.next_offers = if self.subscription.suppressed || is_repeated {
+                NextOffers::Complete
+            } else {
+                NextOffers::MayBePartial
+            };
             self.subscription.suppressed = false;
             self.subscription.filtered = false;
             self.subscription.revive_requested = false;

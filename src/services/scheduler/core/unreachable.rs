@@ -120,9 +120,6 @@ impl Core {
             let age =
                 known.age_when_seen.saturating_add(now.monotonic.saturating_sub(known.seen_at));
             known.is_inactive |= age >= inactive_after;
-            if known.is_inactive {
-                self.give_up_failing_release(&instance, now);
-            }
             let serving = *serving.get_or_insert_with(|| self.count_serving(app));
             if age < expunge_after || self.is_needed(&instance, age, serving) {
                 let later =

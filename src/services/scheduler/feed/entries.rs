@@ -1,11 +1,11 @@
 //! Converts the apps and instances of a view to the entries of the table.
 
 use super::addresses::Addresses;
-use crate::core::{CheckResult, Instances, Results, View};
+use crate::core::{CheckResult, Instances, Protection, Results, View};
 use crate::model::{self, AppDefinition, AppId, Goal};
 use ipnet::Ipv4Net;
 use mesoform_endpoints::routes::PrivacyRules;
-use mesoform_endpoints::{App, AppEntry, Canary, Health, Instance, InstancePort, Privacy};
+use mesoform_endpoints::{App, AppEntry, Canary, Health, Instance, InstancePort};
 use mesoform_mesos::TaskState;
 use mesoform_sharedmap::SharedMap;
 use std::collections::BTreeMap;
@@ -27,7 +27,7 @@ struct Converted {
     definition: Arc<AppDefinition>,
     instances: Option<Instances>,
     health: Option<Results>,
-    stays_private: bool,
+    protection: Protection,
     entry: Arc<AppEntry>,
 }
 
@@ -74,7 +74,7 @@ impl Entries {
         let (state, old) = (&view.state, self.by_app.get(id));
         // A deleted app stays in the table while its instances drain.
         let definition =
-            state.versions_of(id).serving().or_else(|| Some(old?.definition.clone())).or_else(
+            state.versions_of(id).in_charge().or_else(|| Some(old?.definition.clone())).or_else(
                 || state.instances_of(id).find_map(|instance| state.launched_from(instance)),
             )?;
         let (instances, health) = (state.instances.get(id), view.health.get(id));
@@ -91,10 +91,15 @@ impl Entries {
                 && old.entry.app.is_removed == is_removed
                 && old.entry.app.service == service
         });
-        if old.is_some_and(|old| is_same(&old.instances, instances) && is_same(&old.health, health))
-        {
+        // The end of a deployment may end a protection, and change nothing else.
+        if old.is_some_and(|old| {
+            is_same(&old.instances, instances)
+                && is_same(&old.health, health)
+                && old.protection == Protection::default()
+        }) {
             return None;
         }
+        let protection = state.protection(&definition, &self.privacy);
         let running = state
             .instances_of(id)
             .filter(|i| (i.state == TaskState::Running || i.may_be_running()) && !i.is_hidden());
@@ -119,6 +124,11 @@ impl Entries {
                 true => Health::Unhealthy,
                 false => health,
             };
+            let (health, may_serve) = if protection.withholds(instance.config_version) {
+                (Health::Pending, false)
+            } else {
+                (health, may_serve)
+            };
             let is_canary = canary.as_ref().is_some_and(|canary| canary.has(instance));
             let mut instance = Instance {
                 is_canary,
@@ -130,23 +140,14 @@ impl Entries {
             }
             Some(Candidate { instance, may_serve, is_unreachable })
         });
-        let stays_private = state.replaces_private_instances(&definition, &self.privacy);
         let app = match old {
-            Some(old) if old.stays_private == stays_private => old.entry.app.clone(),
-            _ if stays_private => Arc::new(App {
-                privacy: Privacy::Private,
-                canary: share,
-                lost_routes,
-                is_removed,
-                service,
-                ..definition.published()
-            }),
+            Some(old) if old.protection == protection => old.entry.app.clone(),
             _ => Arc::new(App {
                 canary: share,
                 lost_routes,
                 is_removed,
                 service,
-                ..self.privacy.apply(definition.published())
+                ..protection.publish(&definition, &self.privacy)
             }),
         };
         let entry = AppEntry { app, instances: keep_last_instances(converted.collect()) };
@@ -157,7 +158,7 @@ impl Entries {
             definition,
             instances: instances.cloned(),
             health: health.cloned(),
-            stays_private,
+            protection,
             entry,
         })
     }

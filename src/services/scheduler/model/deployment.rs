@@ -105,6 +105,16 @@ impl Deployment {
         !self.progress.is_rollback() && self.progress.canary_percent().is_none()
     }
 
+    /// Whether the scheduler undoes it if it fails.
+    pub fn is_undoable(&self) -> bool {
+        self.release.is_all_or_nothing && !self.progress.is_rollback()
+    }
+
+    /// Whether it undoes a release that is all or nothing.
+    pub fn is_undo(&self) -> bool {
+        self.release.is_all_or_nothing && self.progress.is_rollback()
+    }
+
     /// The state that the app `targets[target]` had before the deployment.
     pub fn original(&self, target: usize) -> Option<&OriginalApp> {
         self.originals.get(target)

@@ -106,10 +106,9 @@ impl AppDefinition {
         self.container.as_ref().is_some_and(Container::has_exclusive_volume)
     }
 
-    /// The strategy by which instances are replaced. The instance with an exclusive volume must end before its
-    /// successor starts.
+    /// The strategy by which instances are replaced. The only writer of a volume must end before its successor starts.
     pub fn replacement_strategy(&self) -> UpgradeStrategy {
-        match self.has_exclusive_volume() {
+        match self.has_exclusive_volume() || self.instances <= 1 && self.shares_own_volumes() {
             true => UpgradeStrategy { minimum_health_capacity: 0.0, maximum_over_capacity: 0.0 },
             false => self.upgrade_strategy,
         }

@@ -11,4 +11,7 @@ pub struct Outcomes {
     pub versions: BTreeMap<Timestamp, Outcome>,
     /// When the current version got its outcome.
     pub changed_at: Timestamp,
+    /// The last configuration of which an instance became ready in a release that is all or nothing.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub proven: Option<Timestamp>,
 }

@@ -36,6 +36,20 @@ impl AppDefinition {
         self.container.iter().flat_map(|it| &it.volumes).any(holds_data)
     }
 
+    /// Whether an instance can write to files that its successor gets. Sockets and sent files do not count.
+    pub fn keeps_data_outside_sandbox(&self) -> bool {
+        let mounts_others = !self.volumes_of().is_empty();
+        let holds_data = |volume: &Volume| match volume {
+            Volume::Host { host_path, mode: VolumeMode::Rw, .. } if host_path.starts_with('/') => {
+                !host_path.ends_with(".sock")
+            }
+            Volume::Host { mode, .. } => *mode == VolumeMode::Rw && mounts_others,
+            Volume::External { mode, .. } => *mode == VolumeMode::Rw,
+            Volume::Persistent { .. } | Volume::Secret { .. } => false,
+        };
+        self.is_resident() || self.container.iter().flat_map(|it| &it.volumes).any(holds_data)
+    }
+
     pub(super) fn has_policy_labels(&self) -> bool {
         let names = [DEADLINE_SECONDS.name, EVERY_AGENT.name, STABLE_INDEX.name];
         names.iter().any(|name| self.labels.contains_key(*name))

@@ -20,6 +20,9 @@ pub struct SecretRecord {
     /// After a return to the previous value: when the secret had it before.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub earlier_period: Option<Range<Timestamp>>,
+    /// While the release that has brought this value can still be undone: the record that it has replaced.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub before_release: Option<Box<SecretRecord>>,
 }
 
 /// It is encrypted with the key of its record.

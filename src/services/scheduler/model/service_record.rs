@@ -20,6 +20,19 @@ pub struct ServiceRecord {
 pub struct Ended {
     pub config: Timestamp,
     pub count: u32,
+    /// One of them has failed.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_failed: bool,
+    /// The configuration that had ended before this one, with its count. It stays ended if this one is undone.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub earlier: Option<(Timestamp, u32)>,
+}
+
+impl Ended {
+    pub fn count_of(&self, config: Timestamp) -> u32 {
+        let mut all = [(self.config, self.count)].into_iter().chain(self.earlier);
+        all.find(|(ended, _)| *ended == config).map_or(0, |(_, count)| count)
+    }
 }
 
 impl ServiceRecord {

@@ -10,12 +10,17 @@ use mesoform_settings::StoreSettings;
 use std::fs::File;
 use std::io::{self, Read};
 use std::path::PathBuf;
+use std::sync::{Arc, Mutex, PoisonError};
+
+/// The number of values that [`Secrets::remember`] keeps.
+const MAX_RECENT: usize = 100;
 
 #[derive(Debug, Clone)]
 pub struct Secrets {
     /// The folder with the files.
     dir: PathBuf,
     keys: KeyRing,
+    recent: Arc<Mutex<Vec<SecretRecord>>>,
 }
 
 /// The secrets of one app.
@@ -28,7 +33,7 @@ pub struct AppSecrets<'a> {
 
 impl Secrets {
     pub fn new(dir: PathBuf) -> Self {
-        Self { dir, keys: KeyRing::default() }
+        Self { dir, keys: KeyRing::default(), recent: Arc::default() }
     }
 
     pub fn with_keys(self, store: Option<&StoreSettings>) -> Self {
@@ -119,7 +124,40 @@ impl Secrets {
             let sealed = kept.map(|kept| key.seal(name, &kept)).transpose()?;
             after.previous = sealed.map(|sealed| PreviousValue { sealed, changed_at });
         }
+        let replaced = before.as_ref().and_then(|it| it.before_release.as_deref());
+        if let Some(replaced) = replaced.filter(|_| !has_new_value) {
+            after.before_release = Some(Box::new(self.with_current_key(replaced)));
+        }
         Ok(Some(SecretChange { before, after, has_new_value }))
+    }
+
+    /// `record` itself, if its value cannot be read.
+    fn with_current_key(&self, record: &SecretRecord) -> SecretRecord {
+        let records =
+            SecretRecords::from_iter([(record.name.as_str().into(), record.clone().into())]);
+        match self.updates([record.name.clone()].into_iter(), &records).pop() {
+            Some(change) => SecretRecord { changed_at: record.changed_at, ..change.after },
+            None => record.clone(),
+        }
+    }
+
+    /// Notes the values of an accepted release. An undo deletes them, but the output of its tasks may still show them.
+    pub fn remember(&self, records: impl Iterator<Item = SecretRecord>) {
+        let mut recent = self.recent.lock().unwrap_or_else(PoisonError::into_inner);
+        recent.extend(records);
+        let excess = recent.len().saturating_sub(MAX_RECENT);
+        recent.drain(..excess);
+    }
+
+    /// The values of `name` that a task may have had: the current, the previous and the remembered ones.
+    pub fn known_values(&self, name: &str, records: &SecretRecords) -> Vec<Vec<u8>> {
+        let recent = self.recent.lock().unwrap_or_else(PoisonError::into_inner);
+        let remembered = recent.iter().filter(|it| it.name == name).filter_map(|record| {
+            self.keys.get(&record.key).ok()?.open(name, record.sealed.as_ref()?).ok()
+        });
+        let current = self.read(&SecretSource { source: name.to_owned() }, records);
+        let previous = records.get(name).and_then(|record| self.previous(record));
+        remembered.chain(current).chain(previous).collect()
     }
 
     /// The changes that note new values in files, and encrypt stored values with the current key.
@@ -209,7 +247,6 @@ impl AppSecrets<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::sync::Arc;
 
     #[test]
     fn values_outlast_a_new_key_and_only_new_ones_count_as_changes() {

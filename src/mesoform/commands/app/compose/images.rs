@@ -66,16 +66,18 @@ impl<'a> Engines<'a> {
     }
 
     /// With `--push`, also pushes those without `build`, if this machine has them. `resolved` gets the digests of the others.
+    /// An image that is in `pushed` is not built again.
     pub async fn provide(
         &self,
         images: &BTreeMap<String, Image>,
         plan: &DeployPlan,
         args: &DeployArgs,
+        pushed: &mut BTreeMap<String, ImageFacts>,
         resolved: &mut BTreeMap<String, ResolvedImage>,
     ) -> anyhow::Result<BTreeMap<String, ImageFacts>> {
         let (session, pusher, mut local) =
             (self.session, Pusher::new(self.session, false).await?, BTreeMap::new());
-        for (name, image) in images {
+        for (name, image) in images.iter().filter(|(name, _)| !pushed.contains_key(*name)) {
             if let Some(build) = &image.build {
                 session.say(&format!("{name}: building"), "build", json!({ "name": name }))?;
                 let mut build = build.clone();
@@ -141,7 +143,8 @@ impl<'a> Engines<'a> {
             };
             anyhow::Ok((name.clone(), facts))
         };
-        let others = stream::iter(images.iter().filter(|(name, _)| !local.contains_key(*name)))
+        let is_other = |name: &String| !local.contains_key(name) && !pushed.contains_key(name);
+        let others = stream::iter(images.iter().filter(|(name, _)| is_other(name)))
             .map(ask)
             .buffered(CONCURRENT_PULLS);
         let (mut facts, mut failures) = (BTreeMap::new(), Vec::new());
@@ -155,12 +158,13 @@ impl<'a> Engines<'a> {
             );
         }
         let configs = Vec::from_iter(local.values().map(|found| found.config().clone()));
-        for ((name, pinned), config) in
+        for ((name, stored), config) in
             pusher.push_found(local, args.check).await?.into_iter().zip(configs)
         {
-            facts
-                .insert(name, ImageFacts { pinned: Some(pinned), config, ..ImageFacts::default() });
+            pushed
+                .insert(name, ImageFacts { pinned: Some(stored), config, ..ImageFacts::default() });
         }
+        facts.extend(pushed.clone());
         resolved.retain(|name, _| images.contains_key(name) || !args.compose.service.is_empty());
         for (name, digest, is_latest) in
             facts.iter().filter_map(|(name, it)| Some((name, it.digest.clone()?, it.is_latest)))

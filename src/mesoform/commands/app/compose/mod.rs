@@ -8,7 +8,7 @@ pub mod origin;
 mod questions;
 
 use super::lookup;
-use super::release::{Mode, Release};
+use super::release::{Mode, Outdated, Release};
 use crate::cli::{ComposeOptions, ConvertArgs, DeployArgs, OutputOptions};
 use crate::commands::confirm::has_terminal;
 use crate::commands::definitions::files::LocalFiles;
@@ -18,13 +18,22 @@ use crate::exit::Exit;
 use crate::render;
 use anyhow::bail;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
-use mesoform_api::Route as _;
+use mesoform_api::deploy::DeployPlan;
+use mesoform_api::labels::FILL;
+use mesoform_api::releases::OnFailure;
 use mesoform_api::risks::RiskKind;
 use mesoform_api::routes::ListVolumes;
 use mesoform_api::secrets::SecretValue;
-use mesoform_compose::{PathUse, Project, Remarks, Sources, Surroundings, Translation, translate};
+use mesoform_api::{Route as _, Timestamp};
+use mesoform_compose::{
+    ImageFacts, PathUse, Project, Remarks, Sources, Surroundings, Translation, translate,
+};
 use serde_json::{Value, json};
+use std::collections::BTreeMap;
 use std::path::PathBuf;
+
+/// How often the files are translated, while others keep changing the project.
+const MAX_TRANSLATIONS: usize = 20;
 
 pub fn is_meant(files: &[PathBuf]) -> bool {
     files
@@ -65,7 +74,7 @@ pub async fn deploy(mut args: DeployArgs) -> anyhow::Result<Exit> {
         !args.suspended,
         "--suspended is for definitions of apps and jobs, not for Compose files"
     );
-    let mut jobs = jobs::take(&mut args)?;
+    let jobs = jobs::take(&mut args)?;
     let (remarks, output) = (Remarks::default(), args.api.output);
     let (project, mut surroundings) = read(&args.files, &args.compose, output, &remarks);
     surroundings.removes_orphans = args.remove_orphans;
@@ -76,49 +85,53 @@ pub async fn deploy(mut args: DeployArgs) -> anyhow::Result<Exit> {
         Ok(session) => add_deployed(session, &project, &mut surroundings).await,
         Err(_) => Ok(()),
     };
-    let first = translate(&project, &surroundings, &remarks);
+    let mut first = translate(&project, &surroundings, &remarks);
     finish_reading(&remarks, output)?;
     let session = &known.and(session)?;
     if args.example.is_some() {
         bail!("--example excludes a Compose file");
     }
     let engines = images::Engines::find(session).await?;
-    let plan = release_of(session, &args, &project, &first, Vec::new()).validate(|_| {}).await?;
-
+    let mut deployment = Deployment {
+        session,
+        args: &args,
+        project: &project,
+        engines,
+        jobs,
+        commit: origin::commit(&project.folder).await,
+        pushed: BTreeMap::new(),
+        ticket: None,
+    };
+    let mut plan = deployment.release_of(&first).validate(|_| {}).await?;
     if has_terminal() && !args.check && !args.yes && !args.change.force && !session.is_json() {
         surroundings.answers = questions::choose_paths(first.guesses.clone()).await?;
         questions::choose_ports(&first, &mut surroundings).await;
     } else if allows(RiskKind::SendWritable) {
         surroundings.answers.clone_from(&first.guesses);
     }
-    let mut resolved = first.record.images.clone();
-    surroundings.images = engines.provide(&first.images, &plan, &args, &mut resolved).await?;
-    let mut translation = translate(&project, &surroundings, &remarks);
-    finish_reading(&remarks, output)?;
-    if surroundings.may_have_old_proxies() {
-        let plan =
-            release_of(session, &args, &project, &translation, Vec::new()).validate(|_| {}).await?;
-        surroundings.updated =
-            plan.apps.into_iter().filter(|it| !it.differences.is_empty()).map(|it| it.id).collect();
-        translation = translate(&project, &surroundings, &remarks);
-    }
-    translation.record.images = resolved;
-    if let Some(risk) =
-        origin::replace(&mut translation.record.origin, origin::find(&project).await, &project.name)
-    {
-        translation.risks.insert(0, risk);
-    }
-    translation.paths.iter().try_for_each(|path| session.say(&describe(path), "path", path))?;
-    explain_what_stays(session, &project, &surroundings, &translation)?;
-    jobs::pin_images(&mut jobs, &surroundings);
-    let exit = release_of(session, &args, &project, &translation, jobs).apply().await;
-    let tidied = match exit {
-        _ if args.check => Ok(()),
-        Ok(Exit::Success) => afterwards::remove_old_configs(session, &translation).await,
-        _ => afterwards::suspend_ended(session, &surroundings, &translation).await,
+    let mut attempts = 1..MAX_TRANSLATIONS;
+    let (exit, translation) = loop {
+        let translation = deployment.translate(&first, &plan, &mut surroundings, &remarks).await?;
+        match deployment.send(&translation, &surroundings).await.map_err(anyhow::Error::downcast) {
+            Ok(exit) => break (exit, translation),
+            Err(Ok(Outdated(ticket))) if attempts.next().is_some() => deployment.ticket = ticket,
+            Err(Ok(outdated)) => bail!(outdated),
+            Err(Err(error)) => return Err(error),
+        }
+        let line = "the project has changed meanwhile; translating the files again";
+        session.say(line, "step", json!({ "message": line }))?;
+        add_deployed(session, &project, &mut surroundings).await?;
+        surroundings.images.clear();
+        first = translate(&project, &surroundings, &remarks);
+        finish_reading(&remarks, output)?;
+        plan = deployment.release_of(&first).validate(|_| {}).await?;
     };
-    let exit = exit?;
-    tidied.unwrap_or_else(|error| session.warn(&format!("{error:#}")));
+    if exit == Exit::Success
+        && !args.check
+        && let Err(error) = afterwards::remove_old_configs(session, &translation).await
+    {
+        session.warn(&format!("{error:#}"));
+    }
     for (service, port) in
         translation.unpublished.iter().filter_map(|(service, all)| Some((service, all.first()?)))
     {
@@ -195,6 +208,8 @@ async fn add_deployed(
     surroundings: &mut Surroundings,
 ) -> anyhow::Result<()> {
     let (group, path) = (project.group(), format!("/v2/apps?id={}/", project.group()));
+    // Its revision must not be later than anything else that is read.
+    surroundings.status = Some(lookup::project(&session.client, &group).await?);
     let (mut apps, volumes) = tokio::try_join!(
         session.client.get::<Value>(&path),
         session.client.ask(ListVolumes.call())
@@ -206,6 +221,8 @@ async fn add_deployed(
         .filter_map(|app| Some((app["id"].as_str().filter(|id| is_member(id))?.to_owned(), app)))
         .collect();
     let volumes = volumes.volumes.into_iter().filter(|it| is_member(&it.app) && it.is_current());
+    (surroundings.hosts, surroundings.volumes, surroundings.with_several_copies) =
+        Default::default();
     for volume in volumes {
         surroundings.hosts.insert(volume.app.clone(), volume.host);
         if !surroundings.volumes.insert((volume.app.clone(), volume.container_path)) {
@@ -215,45 +232,109 @@ async fn add_deployed(
     let mut named = session.client.get::<Value>("/v2/apps?label=HAPROXY_0_VHOST").await?;
     surroundings.with_host_names =
         named["apps"].as_array_mut().map(std::mem::take).unwrap_or_default();
-    surroundings.status = Some(lookup::project(&session.client, &group).await?);
     Ok(())
 }
 
-fn release_of<'a>(
+/// What the attempts of one command have in common.
+struct Deployment<'a> {
     session: &'a Session,
-    args: &DeployArgs,
-    project: &Project,
-    translation: &Translation,
+    args: &'a DeployArgs,
+    project: &'a Project,
+    engines: images::Engines<'a>,
     jobs: Vec<Definition>,
-) -> Release<'a> {
-    let here = std::env::current_dir().unwrap_or_default();
-    let folder = project
-        .folder
-        .strip_prefix(here)
-        .map_or(project.folder.clone(), |rest| PathBuf::from(".").join(rest));
-    let mut definitions = Vec::from_iter(translation.apps.iter().map(|app| {
-        let mut definition =
-            Definition::new(&format!("{}: {}", app.place, app.service), app.definition.clone());
-        (definition.folder, definition.is_translated) = (Some(folder.clone()), true);
-        definition
-    }));
-    let job_count = jobs.len();
-    definitions.extend(jobs);
-    let mut release = Release::new(session, Mode::of(args), definitions, job_count);
-    for (name, secret) in &translation.secrets {
-        let value = SecretValue { value: None, base64: Some(BASE64_STANDARD.encode(&secret.0)) };
-        release.request.secrets.insert(name.clone(), value);
+    commit: Option<String>,
+    pushed: BTreeMap<String, ImageFacts>,
+    ticket: Option<Timestamp>,
+}
+
+impl Deployment<'_> {
+    /// Provides the images that the `first` translation names, and translates the files with what these define.
+    async fn translate(
+        &mut self,
+        first: &Translation,
+        plan: &DeployPlan,
+        surroundings: &mut Surroundings,
+        remarks: &Remarks,
+    ) -> anyhow::Result<Translation> {
+        let (project, args, mut resolved) = (self.project, self.args, first.record.images.clone());
+        surroundings.images = self
+            .engines
+            .provide(&first.images, plan, args, &mut self.pushed, &mut resolved)
+            .await?;
+        let mut translation = translate(project, surroundings, remarks);
+        finish_reading(remarks, args.api.output)?;
+        if surroundings.may_have_old_proxies() {
+            let plan = self.release_of(&translation).validate(|_| {}).await?;
+            surroundings.updated = plan
+                .apps
+                .into_iter()
+                .filter(|it| !it.differences.is_empty())
+                .map(|it| it.id)
+                .collect();
+            translation = translate(project, surroundings, remarks);
+        }
+        translation.record.images = resolved;
+        let found = origin::find(project).await;
+        if let Some(risk) = origin::replace(&mut translation.record.origin, found, &project.name) {
+            translation.risks.insert(0, risk);
+        }
+        Ok(translation)
     }
-    release.risks.clone_from(&translation.risks);
-    release.restart_first.clone_from(&translation.old_proxies);
-    release.request.project = Some(translation.record.clone());
-    release.request.remove_first.extend(translation.superseded.clone());
-    let orphans = translation
-        .orphans
-        .iter()
-        .filter(|id| args.remove_orphans && !translation.superseded.contains(*id));
-    release.request.remove_last.extend(orphans.cloned());
-    release
+
+    async fn send(
+        &self,
+        translation: &Translation,
+        surroundings: &Surroundings,
+    ) -> anyhow::Result<Exit> {
+        let session = self.session;
+        translation.paths.iter().try_for_each(|path| session.say(&describe(path), "path", path))?;
+        explain_what_stays(session, self.project, surroundings, translation)?;
+        let mut jobs = self.jobs.clone();
+        jobs::pin_images(&mut jobs, surroundings);
+        let mut release = self.release_with(translation, jobs);
+        release.base = surroundings.status.as_ref().and_then(|status| status.revision.clone());
+        (release.commit, release.ticket) = (self.commit.clone(), self.ticket);
+        release.apply().await
+    }
+
+    fn release_of(&self, translation: &Translation) -> Release<'_> {
+        self.release_with(translation, Vec::new())
+    }
+
+    fn release_with(&self, translation: &Translation, jobs: Vec<Definition>) -> Release<'_> {
+        let Self { session, args, project, .. } = self;
+        let here = std::env::current_dir().unwrap_or_default();
+        let folder = project
+            .folder
+            .strip_prefix(here)
+            .map_or(project.folder.clone(), |rest| PathBuf::from(".").join(rest));
+        let mut definitions = Vec::from_iter(translation.apps.iter().map(|app| {
+            let mut definition =
+                Definition::new(&format!("{}: {}", app.place, app.service), app.definition.clone());
+            (definition.folder, definition.is_translated) = (Some(folder.clone()), true);
+            definition
+        }));
+        let job_count = jobs.len();
+        definitions.extend(jobs);
+        let mut mode = Mode::of(args);
+        mode.on_failure = mode.on_failure.or(translation.undoes_failure.then_some(OnFailure::Undo));
+        let mut release = Release::new(session, mode, definitions, job_count);
+        for (name, secret) in &translation.secrets {
+            let value =
+                SecretValue { value: None, base64: Some(BASE64_STANDARD.encode(&secret.0)) };
+            release.request.secrets.insert(name.clone(), value);
+        }
+        release.risks.clone_from(&translation.risks);
+        release.restart_first.clone_from(&translation.old_proxies);
+        release.request.project = Some(translation.record.clone());
+        release.request.remove_first.extend(translation.superseded.clone());
+        let orphans = translation
+            .orphans
+            .iter()
+            .filter(|id| args.remove_orphans && !translation.superseded.contains(*id));
+        release.request.remove_last.extend(orphans.cloned());
+        release
+    }
 }
 
 /// Names what Compose would do again, and this deployment may not.
@@ -273,11 +354,19 @@ fn explain_what_stays(
     }
     for (path, entry) in &translation.copies {
         let name = entry["destPath"].as_str().unwrap_or_default().trim_end_matches(".tar");
-        let mut now =
-            [Definition::new(path, json!({ "fetch": [{ "uri": path, "destPath": name }] }))];
-        now[0].folder = Some(project.folder.clone());
-        LocalFiles::default().attach(session, &mut now);
-        if now[0].value["fetch"][0]["uri"] != entry["uri"] {
+        // Version 0.5 has copied folders without their owners.
+        let mut now = [format!("volume/folder={name}"), String::new()].map(|fill| {
+            let fetch = json!([{ "uri": path, "destPath": name }]);
+            let mut copy =
+                Definition::new(path, json!({ "fetch": fetch, "labels": { FILL.name: fill } }));
+            copy.folder = Some(project.folder.clone());
+            copy
+        });
+        let is_unchanged = now.chunks_mut(1).any(|copy| {
+            LocalFiles::default().attach(session, copy);
+            copy.iter().all(|it| it.value["fetch"][0]["uri"] == entry["uri"])
+        });
+        if !is_unchanged {
             session.warn(&format!("{path} has changed since it was copied, and is not sent again, since it is data; if it is none, choose `send` for it in `x-mesoform.paths`"));
         }
     }

@@ -1,4 +1,4 @@
-//! Tells another checkout of a project from another project with the same name.
+//! Where the files of a release are from. That tells another checkout of a project from another project with the same name.
 
 use mesoform_api::projects::Origin;
 use mesoform_api::risks::{Risk, RiskKind};
@@ -33,6 +33,16 @@ pub async fn find(project: &Project) -> Origin {
             .filter(|_| is_common)
             .map(|it| it.display().to_string()),
     }
+}
+
+/// The short hash and the subject of the commit that `folder` has checked out. `-dirty` marks changed files.
+pub async fn commit(folder: &Path) -> Option<String> {
+    let folder = &Path::new(".").join(folder);
+    let (hash, subject) = tokio::join!(
+        git(folder, "describe --always --dirty --exclude=*"),
+        git(folder, "log -1 --no-show-signature --format=%s")
+    );
+    Some(format!("{} {:.80}", hash?, subject?))
 }
 
 /// `None` without git, and outside of a repository.

@@ -8,7 +8,9 @@ mod pack;
 use crate::commands::definitions::read::{Definition, Mistake};
 use crate::commands::image::upload::{Blob, size};
 use crate::commands::session::Session;
+use mesoform_api::labels::FILL;
 use mesoform_api::labels::VOLUMES_OF;
+use mesoform_mesos::Fill;
 use mesoform_oci::file_uri;
 use pack::{Folder, Packed, relative};
 use serde_json::{Value, json};
@@ -73,6 +75,10 @@ impl LocalFiles {
                 }
             }
         }
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.packed.is_empty()
     }
 
     /// Sends those that the cluster lacks, or only names them.
@@ -209,7 +215,9 @@ impl LocalFiles {
     ) -> Option<Value> {
         let key = (task.folder.shown(path), name.to_owned());
         if !self.packed.contains_key(&key) {
-            match task.folder.pack(path, name) {
+            let fills = task.definition.value["labels"][FILL.name].as_str().unwrap_or_default();
+            let is_data = fills.lines().filter_map(Fill::parse).any(|fill| fill.source == name);
+            match task.folder.pack(path, name, is_data) {
                 Ok(packed) => drop(self.packed.insert(key.clone(), packed)),
                 Err(cause) => self.mistakes.push(task.definition.mistake(at, &cause)),
             }

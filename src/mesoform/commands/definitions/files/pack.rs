@@ -2,9 +2,10 @@
 
 use crate::commands::definitions::read::read_text;
 use crate::commands::image::upload::Blob;
+use mesoform_oci::{OWNERS_SUFFIX, Owners};
 use std::fs::{self, File, Metadata};
 use std::io::{self, Read as _, Write};
-use std::os::unix::fs::PermissionsExt as _;
+use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
 use std::path::{Component, Path, PathBuf};
 use tar::{Builder, EntryType, Header};
 
@@ -37,6 +38,7 @@ struct Packer<'a, W: Write> {
     entries: usize,
     files: usize,
     bytes: u64,
+    owners: Owners,
 }
 
 /// `path` without `.` and doubled slashes; `None` if it is absolute or has `..`.
@@ -67,13 +69,13 @@ impl Folder {
         self.shown.join(path).components().collect()
     }
 
-    /// A folder becomes a tar file in which it is `name`.
-    pub fn pack(&self, path: &str, name: &str) -> Result<Packed, String> {
-        self.try_pack(path, name)
+    /// A folder becomes a tar file in which it is `name`. If it `is_data` for a volume, a file beside it lists its owners.
+    pub fn pack(&self, path: &str, name: &str, is_data: bool) -> Result<Packed, String> {
+        self.try_pack(path, name, is_data)
             .map_err(|error| format!("{} cannot be sent: {error}", self.shown(path).display()))
     }
 
-    fn try_pack(&self, path: &str, name: &str) -> io::Result<Packed> {
+    fn try_pack(&self, path: &str, name: &str, is_data: bool) -> io::Result<Packed> {
         let real = self.resolve(&self.root.join(path))?.ok_or_else(|| {
             io::Error::other("it holds secrets or belongs to Git; use `mesoform secret set`")
         })?;
@@ -90,9 +92,13 @@ impl Folder {
                 entries: 0,
                 files: 0,
                 bytes: 0,
+                owners: Owners::new(),
             };
             packer.add(&real, Path::new(name))?;
             files = packer.files;
+            if is_data {
+                packer.add_owners(name)?;
+            }
             packer.tar.finish()
         })?;
         Ok(Packed {
@@ -127,6 +133,19 @@ impl Folder {
 }
 
 impl<W: Write> Packer<'_, W> {
+    fn add_owners(&mut self, name: &str) -> io::Result<()> {
+        if self.owners.is_empty() {
+            return Ok(());
+        }
+        let (list, mut header) = (serde_json::to_vec(&self.owners)?, Header::new_gnu());
+        header.set_mode(0o644);
+        header.set_uid(0);
+        header.set_gid(0);
+        header.set_mtime(0);
+        header.set_size(list.len() as u64);
+        self.tar.append_data(&mut header, format!("{name}{OWNERS_SUFFIX}"), &list[..])
+    }
+
     fn add(&mut self, path: &Path, name: &Path) -> io::Result<()> {
         let Some(real) = self.folder.resolve(path)? else { return Ok(()) };
         // A virtual environment of Python works only with the interpreter that it links to.
@@ -148,6 +167,10 @@ impl<W: Write> Packer<'_, W> {
         header.set_gid(0);
         header.set_mtime(0);
         header.set_size(0);
+        if (metadata.uid(), metadata.gid()) != (0, 0) {
+            self.owners
+                .insert(name.to_string_lossy().into_owned(), (metadata.uid(), metadata.gid()));
+        }
         // A link within the sent folder stays one. Any other is replaced by its target.
         let stays_inside = |target: &PathBuf| {
             let ups = target.components().filter(|part| *part == Component::ParentDir).count();

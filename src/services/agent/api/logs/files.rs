@@ -15,6 +15,8 @@ use std::path::{Path, PathBuf};
 
 /// The number of bytes that are read at once. It must exceed [`MAX_LINE_BYTES`].
 const READ_SIZE: usize = 64 << 10;
+/// A reader of a dump must keep up with the rotation of the files.
+const EXACT_READ_SIZE: usize = 1 << 20;
 /// The number of bytes at the start of a file that identify it.
 const FINGERPRINT_BYTES: u64 = 256;
 
@@ -24,11 +26,14 @@ pub struct LogFiles<'a> {
     /// The file to which the executor writes.
     pub newest: PathBuf,
     pub period: Period,
+    /// Batches have bytes in place of lines.
+    pub is_exact: bool,
 }
 
 pub struct Batch {
     pub lines: Vec<String>,
     pub times: Vec<Timestamp>,
+    pub bytes: Vec<u8>,
     pub next: ReadFrom,
     pub has_gap: bool,
     pub is_at_end: bool,
@@ -64,6 +69,7 @@ impl LogFiles<'_> {
         let empty = |next| Batch {
             lines: Vec::new(),
             times: Vec::new(),
+            bytes: Vec::new(),
             next,
             has_gap: false,
             is_at_end: true,
@@ -84,9 +90,16 @@ impl LogFiles<'_> {
             ReadFrom::Start | ReadFrom::Position(_) => found.unwrap_or(0),
         };
         let start = start.max(since.and_then(|time| sequence.first_line_at(time)).unwrap_or(0));
-        let bytes = sequence.read(start, end.saturating_sub(start).min(READ_SIZE as u64) as usize);
-        let has_all_bytes = bytes.len() < READ_SIZE;
-        let (lines, taken) = lines::split(&bytes, is_complete && has_all_bytes);
+        let limit = if self.is_exact { EXACT_READ_SIZE } else { READ_SIZE };
+        let bytes = sequence.read(start, end.saturating_sub(start).min(limit as u64) as usize);
+        let has_all_bytes = bytes.len() < limit;
+        let (lines, taken) = if self.is_exact {
+            (Vec::new(), bytes.len())
+        } else {
+            lines::split(&bytes, is_complete && has_all_bytes)
+        };
+        // With all files in use, earlier ones may have been removed.
+        let may_lack_start = self.is_exact && position.is_none() && sequence.0.len() > MAX_FILES;
         let Some(next) = sequence.position(start + taken as u64) else {
             // There is no file yet, so all lines that appear later are new.
             return Some(empty(ReadFrom::Start));
@@ -96,8 +109,9 @@ impl LogFiles<'_> {
             times: sequence.times(&Vec::from_iter(starts)).unwrap_or_default(),
             lines,
             next: ReadFrom::Position(next.to_string()),
-            has_gap: position.is_some() && found.is_none(),
+            has_gap: position.is_some() && found.is_none() || may_lack_start,
             is_at_end: has_all_bytes && taken == bytes.len(),
+            bytes: if self.is_exact { bytes } else { Vec::new() },
         })
     }
 

@@ -11,8 +11,10 @@ use crate::view::TaskView;
 use axum::Json;
 use axum::extract::State;
 use axum::response::Response;
+use base64::prelude::{BASE64_STANDARD, Engine as _};
 use files::LogFiles;
 use http::StatusCode;
+use mesoform_api::logs::LogStream;
 use mesoform_http::error_response;
 use mesoform_streams::agent::{
     Chunk, FoundTask, MAX_WAIT, Read, Search, TaskOutput, TaskRead, TaskRef,
@@ -75,6 +77,8 @@ fn read_tasks(paths: &AgentPaths, request: &Read) -> Vec<TaskOutput> {
     for output in request.tasks.iter().filter_map(|task| read_task(paths, task)) {
         let lines = output.chunks.iter().flat_map(|chunk| &chunk.lines);
         size += lines.map(|line| size_of::<String>() + line.len()).sum::<usize>();
+        size +=
+            output.chunks.iter().flat_map(|chunk| &chunk.base64).map(String::len).sum::<usize>();
         outputs.push(output);
         if size >= request.max_bytes.min(MAX_RESPONSE_BYTES) {
             break;
@@ -94,6 +98,7 @@ fn read_task(paths: &AgentPaths, read: &TaskRead) -> Option<TaskOutput> {
             paths,
             newest: paths.sandbox(&key).join(stream.name()),
             period: read.period,
+            is_exact: read.is_exact && *stream == LogStream::Stdout,
         };
         let Some(batch) = files.read(from, is_complete) else {
             is_finished = false;
@@ -101,8 +106,9 @@ fn read_task(paths: &AgentPaths, read: &TaskRead) -> Option<TaskOutput> {
         };
         is_finished &= batch.is_at_end;
         if batch.next != *from {
-            let files::Batch { lines, times, next, has_gap, .. } = batch;
-            chunks.push(Chunk { stream: *stream, lines, times, next, has_gap });
+            let files::Batch { lines, times, bytes, next, has_gap, .. } = batch;
+            let base64 = files.is_exact.then(|| BASE64_STANDARD.encode(bytes));
+            chunks.push(Chunk { stream: *stream, lines, times, base64, next, has_gap });
         }
     }
     (is_finished || !chunks.is_empty()).then_some(TaskOutput {

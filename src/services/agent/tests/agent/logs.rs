@@ -28,6 +28,7 @@ async fn an_ended_task_is_found_and_read_through_its_rotated_files() {
     while !is_finished {
         let streams = vec![(LogStream::Stdout, from.clone())];
         let tasks = vec![TaskRead {
+            is_exact: false,
             task: found.task.clone(),
             streams,
             stop_at_end: false,
@@ -54,7 +55,13 @@ async fn the_latest_task_with_an_id_is_read() {
     }
     let task = TaskRef { framework: "f".into(), task: "web.1".into(), run: 0 };
     let streams = vec![(LogStream::Stdout, ReadFrom::Start)];
-    let tasks = vec![TaskRead { task, streams, stop_at_end: true, period: Default::default() }];
+    let tasks = vec![TaskRead {
+        is_exact: false,
+        task,
+        streams,
+        stop_at_end: true,
+        period: Default::default(),
+    }];
     let post =
         cluster.client(Role::Scheduler, "s1").post(format!("https://{}{READ_PATH}", agent.api));
     let read = post.json(&Read { tasks, max_bytes: 100, wait: false });

@@ -46,6 +46,8 @@ impl Core {
             self.state.plan_return(draft, &mut plan);
         }
         self.plan_routes(draft, &mut plan.risks, &mut plan.warnings);
+        self.prepare_undo(draft, &mut plan.deployment);
+        self.inherit_undo(draft, &mut plan);
         self.inherit_last_step(draft, &mut plan);
         self.note_new_secrets(draft, &mut plan.deployment.release);
         let Deployment { targets, inherited, release, .. } = &plan.deployment;
@@ -126,10 +128,10 @@ impl Core {
         Ok(deployment)
     }
 
-    /// The definition that an app keeps while it waits for its dependencies or a promotion. If it waits already,
-    /// that is not its current one.
+    /// The definition that stays in charge until a change of the app takes effect. If an earlier change has not
+    /// taken effect yet, that is not its current one.
     pub(in crate::core) fn definition_before(&self, app: &AppId) -> Option<Arc<AppDefinition>> {
-        let effective = self.state.versions_of(app).serving();
+        let effective = self.state.versions_of(app).in_charge();
         // A first version whose command has not succeeded must not run while its correction waits.
         if effective.is_none()
             && self

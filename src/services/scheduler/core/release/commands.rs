@@ -52,7 +52,7 @@ impl Core {
         Ok(CommandResult::Started(started))
     }
 
-    /// The version that serves. During an update, that is the old one until the new one has become ready.
+    /// During an update, that is the old version until the new one has become ready.
     fn version_for_command(
         &self,
         id: &AppId,

@@ -159,6 +159,7 @@ impl Core {
         self.releases.unfinished_by_deployment.remove(id);
         self.stop_deadlines(&deployment);
         self.stop_commands(&deployment, now, output);
+        self.settle_secrets(&deployment.release, output);
         for target in &deployment.targets {
             if self.state.locks(&target.app).next().is_none() {
                 self.releases.unfinished.remove(&target.app);
@@ -170,6 +171,9 @@ impl Core {
             it.step_number > progress.step() || progress.awaits_promotion(it.step_number)
         });
         self.dirty.extend(waiting.map(|target| target.app.clone()));
+        // The old versions of these are no longer in charge.
+        let all = deployment.targets.iter().filter(|_| deployment.is_undoable());
+        self.dirty.extend(all.map(|target| target.app.clone()));
         for original in deployment.originals.iter().filter(|o| o.version.is_some()) {
             self.prune_versions(&original.app, output);
         }
@@ -198,11 +202,20 @@ impl Core {
             if let Some(command) = deployment.progress.commands().first() {
                 return Err(Refusal::waits_for_command(&command.app));
             }
-            self.end_deployment(id, End::Canceled, now, output);
             // The apps keep their new definitions, so the jobs get theirs.
-            let release = Release { removals: BTreeMap::new(), ..deployment.release.clone() };
+            let release = Release { removals: BTreeMap::new(), ..self.completed(&deployment) };
+            self.end_deployment(id, End::Canceled, now, output);
             self.take_last_step(&release, deployment.version, now, output);
             return Ok(CommandResult::Done);
+        }
+        if deployment.is_undo() {
+            return Err(Refusal::Conflict(
+                "this deployment undoes a release that has failed; nothing was changed. Wait for its end"
+                    .to_owned(),
+            ));
+        }
+        if deployment.is_undoable() {
+            return self.undo_on_request(&deployment, now, output);
         }
         // Clients ask before a rollback removes apps, but they know only those of this deployment.
         let may_remove_inherited = false;
@@ -253,8 +266,9 @@ impl Core {
                 self.events.add(now, Event::DeploymentStep(deployment));
             }
             Step::Finish => {
+                let release = self.completed(deployment);
                 self.end_deployment(&deployment.id, End::Succeeded, now, output);
-                self.take_last_step(&deployment.release, deployment.version, now, output);
+                self.take_last_step(&release, deployment.version, now, output);
             }
         }
     }

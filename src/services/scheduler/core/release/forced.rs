@@ -1,14 +1,97 @@
 //! What a forced change does to the deployments that lock its apps. As in Marathon, it ends them,
-//! but it never ends a deadline without replacing it.
+//! but it never ends a deadline or the duty to undo without replacing it.
 
+use super::admit::Plan;
 use super::deployments::End;
 use crate::core::changes::{Draft, PlannedChange};
 use crate::core::{Core, Now, Output};
-use crate::model::{Action, AppId, Deployment, InheritedApp, OriginalApp, Target};
+use crate::model::{
+    Action, AppDefinition, AppId, Deployment, InheritedApp, OriginalApp, Target, Timestamp,
+};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 impl Core {
+    /// Gives the old and the new version another number of instances, if that is all that `draft` does to an app that waits
+    /// for a migration, or whose release is all or nothing. Returns the id and the version of the running deployment.
+    pub(in crate::core) fn scale_during_release(
+        &mut self,
+        draft: &Draft,
+        output: &mut Output,
+    ) -> Option<(String, Timestamp)> {
+        let [PlannedChange { app, definition: Some(scaled), action: Action::Scale }] =
+            &draft.apps[..]
+        else {
+            return None;
+        };
+        let lock = self.state.locks(app).find(|lock| {
+            lock.waits_for_command()
+                || lock.deployment.release.is_all_or_nothing && !lock.waits_for_promotion()
+        })?;
+        let with_count = |app: &AppDefinition| {
+            Arc::new(AppDefinition { instances: scaled.instances, ..app.clone() })
+        };
+        let candidate = with_count(self.state.apps.get(app)?);
+        if !self.source.consent.is_own_route
+            || !draft.risks.is_empty()
+            || scaled.labels != candidate.labels
+            || lock.waits_for_command() && candidate.migrates_volumes()
+        {
+            return None;
+        }
+        let mut deployment = Deployment::clone(lock.deployment);
+        let inherited = deployment.inherited.iter_mut().map(|it| &mut it.original);
+        for original in deployment.originals.iter_mut().chain(inherited).filter(|it| it.app == *app)
+        {
+            let old = with_count(&*self.state.definition_of(original)?);
+            if !old.violations().is_empty() {
+                return None;
+            }
+            (original.definition, original.version) = (Some(old), None);
+        }
+        self.pause_if_scaled_by_hand(scaled, output);
+        output.put_app(&candidate);
+        self.state.put_version(&candidate);
+        self.state.apps.insert(app.clone(), candidate);
+        let running = (deployment.id.clone(), deployment.version);
+        self.update_deployment(deployment, output);
+        Some(running)
+    }
+
+    /// A change through our own routes takes over the duty to undo the releases that it replaces.
+    pub(super) fn inherit_undo(&self, draft: &Draft, plan: &mut Plan) {
+        let only_removes = draft.apps.iter().all(|it| it.action == Action::Stop);
+        if !self.source.consent.is_own_route || draft.is_rollback || only_removes {
+            return;
+        }
+        let (changed, new) = (draft.changed_apps(), &mut plan.deployment);
+        let replaced =
+            plan.conflicting.iter().filter_map(|id| self.state.deployments().get(id.as_str()));
+        for old in replaced.filter(|old| old.is_undoable()) {
+            if draft.on_failure.is_none() {
+                new.release.is_all_or_nothing = true;
+                new.release.source = old.release.source.clone();
+            }
+            let is_whole = self.ends_for(old, &changed);
+            for original in self.rollback_originals(old, true) {
+                if is_whole || changed.contains(&original.app) {
+                    new.inherited.retain(|it| it.original.app != original.app);
+                    new.inherited.push(self.inherited_app(original));
+                }
+            }
+            let before = new.release.before.get_or_insert_default();
+            if let Some(earlier) = old.release.before.as_ref().filter(|_| is_whole) {
+                before.project = earlier.project.clone().or(before.project.take());
+                for (name, revision) in &earlier.secrets {
+                    before.secrets.entry(name.clone()).or_insert(*revision);
+                }
+                new.release.apps.extend(old.release.apps.iter().cloned());
+                new.groups.retain(|own| old.groups.iter().all(|it| it.id != own.id));
+                new.groups.extend(old.groups.iter().cloned());
+            }
+        }
+    }
+
     /// Makes the rollback of a correction with a deadline also undo the deployments that it corrects.
     pub(in crate::core) fn inherit_rollback(&self, new: &mut Deployment, draft: &Draft) {
         let mut definitions = draft.apps.iter().filter_map(|it| it.definition.as_ref());
@@ -110,10 +193,10 @@ impl Core {
     /// Whether `old` ends if a forced change takes these apps.
     pub(super) fn ends_for(&self, old: &Deployment, changed: &BTreeSet<&AppId>) -> bool {
         let with_commands = old.progress.commands().iter().map(|command| &command.app);
-        // The jobs wait for all apps, and a canary for its user.
+        // The jobs and the verdict wait for all apps, and a canary for its user.
+        let needs_all = old.release.has_last_step() || old.is_undoable();
         let awaited = old.targets.iter().map(|target| &target.app).filter(|app| {
-            old.progress.is_canary(app)
-                || old.release.has_last_step() && self.releases.unfinished.contains_key(*app)
+            old.progress.is_canary(app) || needs_all && self.releases.unfinished.contains_key(*app)
         });
         self.late_candidates(old)
             .chain(with_commands)

@@ -3,17 +3,33 @@
 use super::admit::Plan;
 use crate::core::changes::{Draft, PlannedChange};
 use crate::core::{Core, Now, Op, Output};
-use crate::model::{Action, Release, Timestamp};
+use crate::model::{Action, Deployment, Release, Timestamp};
 use crate::records::{RELEASES, encode};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// For each app; as many as its versions.
 const MAX_PAST_RELEASES: usize = 50;
-/// Only a release of thousands of jobs and no changed app is larger. It is not kept.
+/// Only a release of thousands of apps or jobs is larger. It is not kept.
 const MAX_RECORD_BYTES: usize = 1 << 20;
 
 impl Core {
+    /// The release of a deployment that is about to end, with the versions that it has replaced.
+    pub(super) fn completed(&self, deployment: &Deployment) -> Release {
+        let mut release = deployment.release.clone();
+        let Some(before) = &mut release.before else { return release };
+        for original in self.rollback_originals(deployment, true) {
+            let earlier = self.state.definition_of(original);
+            if self.state.apps.contains_key(&original.app) {
+                before.apps.insert(original.app.clone(), earlier.map(|it| it.version));
+                release.apps.insert(original.app.clone());
+            } else {
+                before.removed.extend(earlier);
+            }
+        }
+        release
+    }
+
     /// All of it is in the transaction that ends the deployment.
     pub(super) fn take_last_step(
         &mut self,
@@ -26,16 +42,14 @@ impl Core {
             return;
         }
         let jobs = self.update_jobs(&release.jobs, now, output);
-        self.keep_release(
-            Release { jobs, removals: BTreeMap::new(), ..release.clone() },
-            version,
-            output,
-        );
-        let removed = release.removals.iter().filter(|(app, config)| {
-            self.state.apps.get(*app).is_some_and(|it| it.config_version() == **config)
-        });
-        let removed = removed.map(|(app, _)| PlannedChange {
-            app: app.clone(),
+        let removed = Vec::from_iter(release.removals.iter().filter_map(|(app, config)| {
+            self.state.apps.get(app).filter(|it| it.config_version() == *config).cloned()
+        }));
+        let mut kept = Release { jobs, removals: BTreeMap::new(), ..release.clone() };
+        kept.before.iter_mut().for_each(|before| before.removed.extend(removed.iter().cloned()));
+        self.keep_release(kept, version, output);
+        let removed = removed.iter().map(|app| PlannedChange {
+            app: app.id.clone(),
             definition: None,
             action: Action::Stop,
         });
@@ -51,8 +65,11 @@ impl Core {
 
     fn keep_release(&mut self, release: Release, version: Timestamp, output: &mut Output) {
         let record = encode(&(version, &release));
-        if release.jobs.is_empty() && release.secrets.is_empty() || record.len() > MAX_RECORD_BYTES
-        {
+        let has_changed = release.has_jobs_or_secrets()
+            || release.before.as_ref().is_some_and(|before| {
+                !(before.apps.is_empty() && before.removed.is_empty() && before.secrets.is_empty())
+            });
+        if !has_changed || record.len() > MAX_RECORD_BYTES {
             return;
         }
         output.ops.push(Op::put(format!("{RELEASES}{version}"), record));
@@ -62,7 +79,8 @@ impl Core {
         for (version, release) in Vec::from_iter(all.iter()).into_iter().rev() {
             let mut is_needed = false;
             for app in release.apps.iter().filter(|app| self.state.apps.contains_key(*app)) {
-                let count = counts.entry(app).or_default();
+                // Releases without jobs must not displace the one that says whose a job is.
+                let count = counts.entry((app, release.jobs.is_empty())).or_default();
                 *count += 1;
                 is_needed |= *count <= MAX_PAST_RELEASES;
             }

@@ -3,11 +3,11 @@
 //! Until it has succeeded, the apps of its step keep their old definitions. The deployment's record has the id of the
 //! run, and loses it before the run's record is deleted. So no leader starts a command that has ended.
 
-use crate::core::changes::{Draft, PlannedChange};
+use super::undo::Failure;
 use crate::core::runs::RunEnd;
 use crate::core::{Core, Now, Output, Refusal, State, View};
 use crate::model::{
-    Action, AppDefinition, AppId, Deployment, Instance, PendingCommand, Rollback, Target, Timestamp,
+    Action, AppDefinition, AppId, Deployment, Instance, PendingCommand, Target, Timestamp,
 };
 use mesoform_api::apps::{AppProblem, ProblemKind};
 use mesoform_api::releases::CommandState;
@@ -73,44 +73,6 @@ impl Core {
                 self.give_up_command(&instance, now, output);
             }
         }
-    }
-
-    /// Gives the serving version and the candidate another number of instances, if that is all that `draft` does to an app
-    /// that waits for a migration. Returns the id and the version of the running deployment.
-    pub(in crate::core) fn scale_during_migration(
-        &mut self,
-        draft: &Draft,
-        output: &mut Output,
-    ) -> Option<(String, Timestamp)> {
-        let [PlannedChange { app, definition: Some(scaled), action: Action::Scale }] =
-            &draft.apps[..]
-        else {
-            return None;
-        };
-        let lock = self.state.locks(app).find(|lock| lock.waits_for_command())?;
-        let (serving, candidate) =
-            (self.state.versions_of(app).serving()?, self.state.versions_of(app).candidate()?);
-        let with_count = |app: &AppDefinition| {
-            Arc::new(AppDefinition { instances: scaled.instances, ..app.clone() })
-        };
-        let (serving, candidate) = (with_count(&serving), with_count(&candidate));
-        if !self.source.consent.is_own_route
-            || scaled.labels != candidate.labels
-            || candidate.migrates_volumes()
-            || !serving.violations().is_empty()
-        {
-            return None;
-        }
-        let mut deployment = Deployment::clone(lock.deployment);
-        let original = deployment.originals.iter_mut().find(|it| it.app == *app)?;
-        (original.definition, original.version) = (Some(serving), None);
-        self.pause_if_scaled_by_hand(scaled, output);
-        output.put_app(&candidate);
-        self.state.put_version(&candidate);
-        self.state.apps.insert(app.clone(), candidate);
-        let running = (deployment.id.clone(), deployment.version);
-        self.update_deployment(deployment, output);
-        Some(running)
     }
 
     pub(in crate::core) fn record_command_end(
@@ -186,7 +148,7 @@ impl Core {
         }
     }
 
-    /// Restores the definitions of the apps that have waited. Earlier steps stay, so no instance is touched.
+    /// Restores the definitions of the apps that have waited. Earlier steps stay, unless the release is all or nothing.
     pub(super) fn undo_from(
         &mut self,
         deployment: &Deployment,
@@ -194,6 +156,17 @@ impl Core {
         now: Now,
         output: &mut Output,
     ) {
+        let (app, cause) = (failed.app.clone(), failed.failure.as_deref().unwrap_or_default());
+        let is_unknown = self
+            .state
+            .commands_of(&app)
+            .any(|it| it.run == failed.run && it.status.state == CommandState::Unknown);
+        let result = if is_unknown { "has an unknown result" } else { "has failed" };
+        let reason = format!("the command before the release of {app} {result}: {cause}");
+        let failure = Failure { app, reason };
+        if deployment.is_undoable() {
+            return self.undo_failed(deployment, failure, now, output);
+        }
         let mut rest = deployment.clone();
         let pairs = rest.targets.into_iter().zip(rest.originals);
         (rest.targets, rest.originals) = pairs
@@ -203,33 +176,9 @@ impl Core {
         if failed.step > 1 {
             rest.groups.clear();
         }
-        let (app, cause) = (failed.app.clone(), failed.failure.as_deref().unwrap_or_default());
-        let is_unknown = self
-            .state
-            .commands_of(&app)
-            .any(|it| it.run == failed.run && it.status.state == CommandState::Unknown);
-        let result = if is_unknown { "has an unknown result" } else { "has failed" };
-        let reason = format!("the command before the release of {app} {result}: {cause}");
         let may_remove_inherited = false;
-        if let Err(refusal) = self.roll_back(&rest, may_remove_inherited, now, output) {
-            tracing::warn!(
-                deployment = rest.id,
-                reason,
-                ?refusal,
-                "a deployment cannot be rolled back"
-            );
-            return;
-        }
-        self.store_rollback(
-            Rollback {
-                deployment: rest.id,
-                version: rest.version,
-                app,
-                timestamp: now.wall,
-                reason,
-            },
-            output,
-        );
+        let result = self.roll_back(&rest, may_remove_inherited, now, output);
+        self.record_rollback(&rest, failure, result.map(|_| None), now, output);
     }
 }
 

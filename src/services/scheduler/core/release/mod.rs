@@ -6,24 +6,32 @@
 //! | `admit.rs`, `returns.rs` | check the change of any route, and find its risks; the same for a return to an earlier version |
 //! | `step.rs` | decides what a stored release does next |
 //! | `deployments.rs`, `last_step.rs` | begin, advance and end a release; change its jobs, and keep its record |
+//! | `review.rs`, `undo.rs` | decide that a release has failed; restore what it has changed |
+//! | `past.rs`, `choice.rs` | list the releases of a group; choose what a rollback returns to |
 //! | `migrations.rs`, `canary.rs`, `rollbacks.rs`, `forced.rs` | the phases, and what a forced change does to them |
 //! | `commands.rs` | the records of migrations and single commands |
 
 mod admit;
 mod canary;
+mod choice;
 mod commands;
 mod deployments;
 mod forced;
 mod last_step;
 mod migrations;
+mod past;
 mod queue;
 mod request;
 mod returns;
+mod review;
 mod rollbacks;
 mod step;
+mod undo;
 
 pub use canary::Canary;
-pub use request::{AppChange, Definitions, DeployResult};
+pub use request::{AppChange, Definitions, DeployResult, OnConflict, Scope, Stage};
+pub use review::is_fatal;
+pub use undo::Failure;
 
 use crate::model::AppId;
 use mesoform_sharedmap::SharedSet;
@@ -41,8 +49,7 @@ pub struct Releases {
     unfinished: SharedSet<AppId>,
     unfinished_by_deployment: BTreeMap<Arc<str>, Unfinished>,
     deadlines: rollbacks::DeploymentDeadlines,
-    /// The apps that have lost an old instance during their release, with its id.
-    weakened: BTreeMap<AppId, String>,
+    reviews: review::Reviews,
     queue: queue::Queue,
 }
 
@@ -53,6 +60,6 @@ impl Releases {
     }
 
     pub fn next_deadline(&self) -> Option<Duration> {
-        self.deadlines.next()
+        self.deadlines.next().into_iter().chain(self.reviews.due).min()
     }
 }

@@ -3,6 +3,7 @@
 //! A waiting release is not stored: its plan depends on how the others end, and a cancelled pipeline must change nothing.
 //! Its client asks again, with a ticket that keeps the order of arrival, also for a new leader.
 
+use super::review::is_fatal;
 use crate::core::changes::{Draft, PlannedChange};
 use crate::core::{Core, Now};
 use crate::model::{Action, AppId, Deployment, Timestamp};
@@ -48,13 +49,14 @@ impl Core {
         let ticket = ticket.unwrap_or(now.wall.max(last.plus_millis(1)));
         let wait = |reason, is_migration| Verdict::Wait(Turn { reason, is_migration, ticket });
         let conflicting = self.conflicting_deployments(&draft.apps);
-        // The other apps of a file must not pass its migration, nor its jobs the apps.
+        // The other apps of a file must pass neither its migration nor its verdict, and its jobs not the apps.
         let related =
             named.iter().flat_map(|app| self.state.locks(app)).map(|lock| lock.deployment);
         let related = related.filter(|it| {
             conflicting.contains(&it.id)
                 || !it.progress.commands().is_empty()
                 || it.release.has_last_step()
+                || it.release.is_all_or_nothing
         });
         let related = BTreeMap::from_iter(related.map(|it| (&it.id, it)));
         let commands = related.values().flat_map(|it| it.progress.commands());
@@ -88,8 +90,11 @@ impl Core {
 
     fn failing_apps(&self, deployment: &Deployment, now: Now) -> BTreeSet<AppId> {
         let view = self.view(now);
+        // The scheduler ends such a release by itself.
+        let will_end = |kind| deployment.release.is_all_or_nothing && is_fatal(kind, deployment);
         let fails = |app: &&AppId| {
-            view.app_problem(app, now.wall).is_some_and(|it| it.deployment.is_some())
+            view.app_problem(app, now.wall)
+                .is_some_and(|it| it.deployment.is_some() && !will_end(it.kind))
         };
         deployment.targets.iter().map(|it| &it.app).filter(fails).cloned().collect()
     }

@@ -10,10 +10,11 @@ use crate::core::{
 };
 use crate::model::job::{JobDefinition, JobRequest};
 use crate::model::{
-    Action, AppDefinition, AppId, Deployment, GroupId, GroupUpdate, JobUpdate, Release, Timestamp,
+    Action, AppDefinition, AppId, Before, Deployment, GroupId, GroupUpdate, JobUpdate, Release,
+    Timestamp,
 };
 use mesoform_api::deploy::Action as JobChange;
-use mesoform_api::releases::Turn;
+use mesoform_api::releases::{OnFailure, ReleaseSource, Turn};
 use mesoform_api::risks::Risk;
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::take;
@@ -30,11 +31,14 @@ pub struct Definitions {
     pub is_return: bool,
     /// If several apps change, one of these gets the canary.
     pub canary_apps: BTreeSet<AppId>,
-    /// It waits for running releases, and replaces failed ones. Otherwise both refuse it, and it has none of the next fields.
-    pub takes_turns: bool,
-    pub ticket: Option<Timestamp>,
-    /// A dry run ends before it looks at running releases.
-    pub only_validates: bool,
+    pub scope: Scope,
+    /// `None`: the safeguards decide.
+    pub on_failure: Option<OnFailure>,
+    pub commit: Option<String>,
+    /// The revision of `project` from which it was translated.
+    pub base: Option<String>,
+    /// The versions of the releases that it undoes, as the rollback of a group.
+    pub undoes: Option<Vec<Timestamp>>,
     pub jobs: Vec<JobRequest>,
     pub secrets: Vec<SecretChange>,
     /// Those that only the API can see.
@@ -42,6 +46,37 @@ pub struct Definitions {
     pub remove_first: Vec<AppId>,
     pub remove_last: Vec<AppId>,
     pub project: Option<mesoform_api::projects::Project>,
+}
+
+/// What a request defines.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum Scope {
+    /// Only apps and groups. It takes over the jobs of the releases that it replaces.
+    #[default]
+    Apps,
+    /// Also jobs, secrets and removals.
+    Release,
+}
+
+/// What a request does if running deployments lock its apps.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum OnConflict {
+    Refuse,
+    /// It waits for running releases, and replaces failed ones. The ticket keeps its place among the waiting ones.
+    Wait {
+        ticket: Option<Timestamp>,
+    },
+    Replace,
+}
+
+/// How far a request goes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Stage {
+    /// Compare the definitions with the cluster, without a look at running releases.
+    Validate,
+    /// Make all checks, and change nothing.
+    Plan,
+    Apply,
 }
 
 #[derive(Debug, Clone, Default, PartialEq)]
@@ -71,6 +106,10 @@ pub struct DeployResult {
     /// The running deployment that already has these definitions.
     pub attached_to: Option<String>,
     pub waits: Option<Turn>,
+    /// Whether the scheduler undoes the release if it fails.
+    pub is_all_or_nothing: bool,
+    /// The project has changed since the revision in `base`.
+    pub is_outdated: bool,
 }
 
 #[derive(Debug, Clone, PartialEq)]
@@ -96,8 +135,8 @@ impl Core {
     pub(in crate::core) fn deploy_definitions(
         &mut self,
         definitions: Definitions,
-        force: bool,
-        dry_run: bool,
+        on_conflict: OnConflict,
+        stage: Stage,
         now: Now,
         output: &mut Output,
     ) -> Result<CommandResult, Refusal> {
@@ -105,13 +144,20 @@ impl Core {
         let (before, secrets) = (self.state.secrets.clone(), definitions.secrets.clone());
         let project = definitions.project.clone();
         let result = secrets.iter().try_for_each(|change| self.state.set_secret(change, now.wall));
-        let result = result.and_then(|()| self.release(definitions, force, dry_run, now, output));
-        if dry_run || result.is_err() {
-            self.state.secrets = before;
-        } else {
-            secrets.iter().for_each(|change| self.write_secret(&change.after.name, output));
-            project.into_iter().for_each(|project| self.store_project(project, output));
-            output.atomic_ops = output.ops.len();
+        let result =
+            result.and_then(|()| self.release(definitions, on_conflict, stage, now, output));
+        match &result {
+            Ok(accepted) if stage == Stage::Apply => {
+                for change in &secrets {
+                    if accepted.is_all_or_nothing && accepted.attached_to.is_none() {
+                        self.keep_replaced_secret(change);
+                    }
+                    self.write_secret(&change.after.name, output);
+                }
+                project.into_iter().for_each(|project| self.store_project(project, output));
+                output.atomic_ops = output.ops.len();
+            }
+            _ => self.state.secrets = before,
         }
         result.map(|result| CommandResult::Deployed(Box::new(result)))
     }
@@ -119,50 +165,76 @@ impl Core {
     fn release(
         &mut self,
         mut definitions: Definitions,
-        mut force: bool,
-        dry_run: bool,
+        on_conflict: OnConflict,
+        stage: Stage,
         now: Now,
         output: &mut Output,
     ) -> Result<DeployResult, Refusal> {
         let mut request = self.draft_request(&mut definitions, now)?;
-
-        if dry_run && definitions.only_validates {
-            self.describe_changes(&mut request, now);
-            return Ok(request.result);
+        if stage == Stage::Validate {
+            return Ok(self.described(request, now));
         }
-        // Only a new value of a secret changes the waiting canary, so that is no other version.
-        force |= request.renews_canary;
-        let Request { draft, named, result, .. } = &mut request;
-        if definitions.takes_turns && !force {
-            match self.find_turn(draft, named, definitions.ticket, now) {
-                Verdict::Proceed => force = true,
-                Verdict::Wait(turn) => result.waits = Some(turn),
-                Verdict::Locked => {}
-            }
-        }
-        if !(force && definitions.takes_turns) {
-            result.locked_by = self.conflicting_deployments(&draft.apps);
-        }
-        if definitions.takes_turns && !force {
-            if !dry_run {
-                return Err(Refusal::Locked(Vec::from_iter(request.result.locked_by)));
-            }
-            self.describe_changes(&mut request, now);
-            return Ok(request.result);
-        }
-        if definitions.takes_turns {
-            self.take_over_unfinished(draft, named, self.next_version(now));
-        }
+        let Some(replaces) = self.clear_conflicts(&definitions, &mut request, on_conflict, now)
+        else {
+            return match stage {
+                Stage::Apply if request.result.is_outdated => Err(Refusal::Outdated),
+                Stage::Apply => Err(Refusal::Locked(Vec::from_iter(request.result.locked_by))),
+                _ => Ok(self.described(request, now)),
+            };
+        };
         let running = self.attach_or_plan_canary(&definitions, &mut request)?;
         let plan = self.admit(&request.draft, now)?;
-        self.describe_changes(&mut request, now);
         request.result.describe(&plan, running.as_ref());
-        if dry_run {
-            return Ok(request.result);
+        if stage == Stage::Plan {
+            return Ok(self.described(request, now));
         }
-        let result = self.accept(request, plan, running, force, now, output)?;
-        self.releases.queue.retain(|ticket, _| Some(*ticket) != definitions.ticket);
+        self.describe_changes(&mut request, now);
+        let result = self.accept(request, plan, running, replaces, now, output)?;
+        if let OnConflict::Wait { ticket: Some(ticket) } = on_conflict {
+            self.releases.queue.remove(&ticket);
+        }
         Ok(result)
+    }
+
+    /// Whether the request may replace the deployments that lock its apps. `None` if it cannot go on; its result says why.
+    fn clear_conflicts(
+        &mut self,
+        definitions: &Definitions,
+        Request { draft, named, result, renews_canary, .. }: &mut Request,
+        on_conflict: OnConflict,
+        now: Now,
+    ) -> Option<bool> {
+        result.locked_by = self.conflicting_deployments(&draft.apps);
+        let replaces = match on_conflict {
+            // Only a new value of a secret changes the waiting canary, so that is no other version.
+            _ if *renews_canary => true,
+            OnConflict::Refuse => false,
+            OnConflict::Replace => true,
+            OnConflict::Wait { ticket } => match self.find_turn(draft, named, ticket, now) {
+                Verdict::Proceed => true,
+                Verdict::Locked => return None,
+                Verdict::Wait(turn) => {
+                    result.waits = Some(turn);
+                    return None;
+                }
+            },
+        };
+        if let Some((base, project)) = definitions.base.as_ref().zip(definitions.project.as_ref())
+            && *base != self.state.project_revision(&project.group)
+        {
+            result.is_outdated = true;
+            return None;
+        }
+        if replaces && definitions.scope == Scope::Release {
+            result.locked_by.clear();
+            self.take_over_unfinished(draft, named, self.next_version(now));
+        }
+        Some(replaces)
+    }
+
+    fn described(&self, mut request: Request, now: Now) -> DeployResult {
+        self.describe_changes(&mut request, now);
+        request.result
     }
 
     /// Takes the apps, groups and jobs out of `definitions`, and compares them with the cluster.
@@ -190,12 +262,14 @@ impl Core {
             changes_groups: !groups.is_empty(),
             is_return: definitions.is_return,
             removes_first: !definitions.remove_first.is_empty(),
+            on_failure: definitions.on_failure.or(Some(self.state.default_on_failure())),
+            undoes: definitions.undoes.clone(),
             ..self.group_draft(edits, now)?
         };
         let has_canary = |app: &&AppId| self.state.awaited_canary(app).is_some();
-        let keeps_canary = definitions.takes_turns
-            && definitions.canary_percent.is_some()
-            && draft.apps.is_empty();
+        let is_release = definitions.scope == Scope::Release;
+        let keeps_canary =
+            is_release && definitions.canary_percent.is_some() && draft.apps.is_empty();
         let renewed = named.iter().filter(|app| keeps_canary || !has_canary(app));
         let old_secrets = self.replace_old_secrets(renewed, &mut draft, version);
         let renews_canary = keeps_canary && old_secrets.keys().any(|app| has_canary(&app));
@@ -207,7 +281,7 @@ impl Core {
             now,
         )?;
         draft.risks.append(&mut definitions.risks);
-        if definitions.takes_turns && !definitions.is_return {
+        if is_release && !definitions.is_return {
             warnings.extend(self.state.omitted_jobs(&named, &jobs));
         }
         let related = BTreeSet::from_iter(named.iter().chain(&definitions.remove_last).cloned());
@@ -215,16 +289,29 @@ impl Core {
             updates.iter().filter_map(|it| self.state.risk_of_taking(&it.after.name, &related)),
         );
         let removed = definitions.remove_last.iter().filter(|app| !named.contains(*app));
-        draft.release = definitions.takes_turns.then(|| Release {
+        draft.release = is_release.then(|| Release {
             apps: named.clone(),
             jobs: updates,
             removals: removed
                 .filter_map(|app| Some((app.clone(), self.state.apps.get(app)?.config_version())))
                 .collect(),
-            secrets: BTreeMap::new(),
+            before: Some(self.replaced_by(definitions, now)),
+            source: ReleaseSource { commit: definitions.commit.clone(), author: None },
+            ..Release::default()
         });
         let result = DeployResult { old_secrets, warnings, jobs, ..DeployResult::default() };
         Ok(Request { draft, named, groups, renews_canary, result })
+    }
+
+    /// The record and the secrets that the request replaces.
+    fn replaced_by(&self, definitions: &Definitions, now: Now) -> Before {
+        let project = definitions
+            .project
+            .as_ref()
+            .and_then(|new| self.state.project(&new.group).filter(|old| ***old != *new).cloned());
+        let brought = definitions.secrets.iter().filter(|change| change.has_new_value);
+        let secrets = brought.map(|change| (change.after.name.clone(), now.wall)).collect();
+        Before { project, secrets, ..Before::default() }
     }
 
     /// The plans of all jobs, and the updates of those that change. `first` is the position of the first in the request.
@@ -296,7 +383,7 @@ impl Core {
                 let all =
                     named.iter().flat_map(|app| self.state.locks(app)).map(|lock| lock.deployment);
                 match all.max_by_key(|it| (!it.progress.commands().is_empty(), it.version)) {
-                    Some(running) if changed.is_empty() && definitions.takes_turns => {
+                    Some(running) if changed.is_empty() && definitions.scope == Scope::Release => {
                         Deployment::clone(running)
                     }
                     _ => return Ok(None),
@@ -374,6 +461,7 @@ impl Core {
             None => self.take_last_step(&release, version, now, output),
         }
         for app in &result.retried {
+            self.forget_final_failure(app, output);
             self.backoffs.reset(app);
             self.failure_streaks.remove(app);
             self.launch_queue.remove(app);
@@ -386,9 +474,10 @@ impl Core {
     fn failing<'a>(&self, changes: impl Iterator<Item = &'a AppChange>, now: Now) -> Vec<AppId> {
         let view = self.view(now);
         let failing = changes.filter_map(|change| change.after.as_ref()).filter(|app| {
-            self.failure_streak(app).is_some()
-                && (self.backoffs.delayed_until(app, now).is_some()
-                    || view.app_problem(&app.id, now.wall).is_some())
+            self.state.has_failed_for_good(app)
+                || self.failure_streak(app).is_some()
+                    && (self.backoffs.delayed_until(app, now).is_some()
+                        || view.app_problem(&app.id, now.wall).is_some())
         });
         failing.map(|app| app.id.clone()).collect()
     }
@@ -400,7 +489,8 @@ impl DeployResult {
     }
 
     fn describe(&mut self, plan: &Plan, running: Option<&Deployment>) {
-        let Deployment { progress, targets, .. } = running.unwrap_or(&plan.deployment);
+        let deployment @ Deployment { progress, targets, .. } = running.unwrap_or(&plan.deployment);
+        self.is_all_or_nothing = deployment.is_undoable();
         self.attached_to = running.map(|it| it.id.clone());
         self.commands.extend(progress.commands().iter().map(|it| (it.app.clone(), it.run.clone())));
         let held = targets

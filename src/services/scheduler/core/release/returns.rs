@@ -1,4 +1,4 @@
-//! A return to earlier versions of apps: the jobs of their releases return too, and their secrets do not.
+//! A return to earlier versions of apps: the jobs of their releases return too. It names what stays new.
 
 use super::admit::Plan;
 use crate::core::changes::Draft;
@@ -31,7 +31,11 @@ impl State {
             }
             _ => return Vec::new(),
         };
-        let undone = Vec::from_iter(self.releases_since(apps.iter()).into_values());
+        let undoes = match command {
+            Command::Deploy { definitions, .. } => definitions.undoes.as_deref(),
+            _ => None,
+        };
+        let undone = self.undone_releases(undoes, apps.iter());
         let jobs = self.undo_jobs(&undone, &mut Vec::new());
         apps.extend(jobs.iter().map(|it| Arc::new(it.after.sample_specification())));
         apps
@@ -45,15 +49,22 @@ impl State {
                 .filter(|it| it.action == Action::Restart)
                 .flat_map(|it| &it.definition)
         };
-        let undone = Vec::from_iter(self.releases_since(apps()).into_values());
+        let undone = self.undone_releases(draft.undoes.as_deref(), apps());
         let release = &mut plan.deployment.release;
         release.jobs.extend(self.undo_jobs(&undone, &mut plan.warnings));
         if !release.jobs.is_empty() {
             release.apps.extend(apps().map(|app| app.id.clone()));
         }
         plan.warnings.extend(apps().flat_map(|app| self.jobs_left_behind(app, release)));
-        plan.risks.extend(apps().filter_map(|app| self.risk_of_passing_job(app)));
-        let revisions = BTreeSet::from_iter(undone.iter().flat_map(|it| &it.secrets));
+        if draft.undoes.is_some() {
+            release.apps.extend(undone.iter().flat_map(|it| &it.apps).cloned());
+        } else {
+            plan.risks.extend(apps().filter_map(|app| self.risk_of_passing_job(app)));
+            plan.warnings.extend(apps().filter_map(|app| self.apps_left_behind(app, draft)));
+        }
+        // A later restart may have brought a value, too.
+        let since = self.undone_releases(None, apps());
+        let revisions = BTreeSet::from_iter(since.iter().flat_map(|it| &it.secrets));
         for (name, revision) in revisions {
             let record = self
                 .secrets
@@ -73,16 +84,14 @@ impl State {
                 )),
             }
         }
-        plan.warnings.extend(apps().filter_map(|app| self.apps_left_behind(app, draft)));
     }
 
     /// The risk if the last release of the app has changed only a job.
     fn risk_of_passing_job(&self, AppDefinition { id, .. }: &AppDefinition) -> Option<Risk> {
         let config = self.apps.get(id)?.config_version();
-        let (_, last) = self
-            .past_releases
-            .iter()
-            .rfind(|(version, it)| **version > config && it.apps.contains(id))?;
+        let (_, last) = self.past_releases.iter().rfind(|(version, it)| {
+            **version > config && it.apps.contains(id) && it.has_jobs_or_secrets()
+        })?;
         let job = &last.jobs.iter().find(|it| !it.is_rollback)?.after.name;
         Some(Risk::new(
             RiskKind::RollbackPastJob,
@@ -93,23 +102,28 @@ impl State {
         ))
     }
 
-    /// The releases that a return to these earlier versions undoes.
-    fn releases_since<'a>(
+    /// The releases with the versions `named`, or else those that a return to the earlier `apps` undoes. Oldest first.
+    fn undone_releases<'a>(
         &self,
+        named: Option<&[Timestamp]>,
         apps: impl Iterator<Item = &'a Arc<AppDefinition>>,
-    ) -> BTreeMap<Timestamp, &Release> {
+    ) -> Vec<&Release> {
+        if let Some(versions) = named {
+            return versions.iter().filter_map(|it| Some(&**self.past_releases.get(it)?)).collect();
+        }
         let mut releases = BTreeMap::new();
         for (app, since) in apps.filter_map(|app| Some((app, self.replaced_at(app)?))) {
             let later =
                 self.past_releases.iter_from(&since).filter(|(_, it)| it.apps.contains(&app.id));
             releases.extend(later.map(|(version, it)| (*version, &**it)));
         }
-        releases
+        releases.into_values().collect()
     }
 
     /// When another configuration last took the place of that of `earlier`; `None` if the app has it now.
     fn replaced_at(&self, earlier: &AppDefinition) -> Option<Timestamp> {
-        let newest_first = self.versions.get(&earlier.id)?.values().rev();
+        let history = self.versions.get(&earlier.id)?;
+        let newest_first = history.values().rev().filter(|it| !self.is_undone(it));
         newest_first.take_while(|it| !it.same_configuration(earlier)).last().map(|it| it.version)
     }
 
@@ -123,7 +137,6 @@ impl State {
 
     /// Names the other apps that have got their configuration together with `app`.
     fn apps_left_behind(&self, app: &AppDefinition, draft: &Draft) -> Option<String> {
-        // The return of a whole group leaves nothing behind.
         let config = self.apps.get(&app.id).filter(|_| draft.apps.len() == 1)?.config_version();
         let others =
             self.apps.values().filter(|it| it.config_version() == config && it.id != app.id);

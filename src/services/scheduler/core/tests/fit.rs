@@ -1,7 +1,7 @@
 //! Dry runs: whether changed apps fit, and why not.
 
 use super::simulation::{Simulation, id, update};
-use crate::core::{Command, CommandResult, Definitions, FitEstimate};
+use crate::core::{Command, CommandResult, Definitions, FitEstimate, OnConflict, Stage};
 use crate::model::AppDefinition;
 use insta::assert_snapshot;
 use serde_json::{Value, json};
@@ -14,7 +14,11 @@ fn estimate(simulation: &mut Simulation, apps: &[Value]) -> String {
     };
     let definitions =
         Definitions { apps: apps.iter().map(definition).collect(), ..Definitions::default() };
-    let command = Command::Deploy { definitions: definitions.into(), force: false, dry_run: true };
+    let command = Command::Deploy {
+        definitions: definitions.into(),
+        on_conflict: OnConflict::Refuse,
+        stage: Stage::Plan,
+    };
     let Ok(CommandResult::Deployed(result)) = simulation.command(command) else { panic!() };
     let unused = simulation.make_offers();
     let fits = FitEstimate::of(&simulation.state(), &result.apps, unused);

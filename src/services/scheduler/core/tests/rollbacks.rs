@@ -1,7 +1,7 @@
 //! Deadlines, rollbacks, and the record of ready versions.
 
 use super::simulation::{Simulation, id, update};
-use crate::core::{Command, CommandResult, Definitions, DeployResult};
+use crate::core::{Command, CommandResult, Definitions, DeployResult, OnConflict, Stage};
 use crate::model::{AppDefinition, Outcome};
 use mesoform_mesos::TaskState;
 use serde_json::{Value, json};
@@ -94,8 +94,8 @@ pub(super) fn deploy(simulation: &mut Simulation, apps: &[Value], dry_run: bool)
         Definitions { apps: apps.iter().map(definition).collect(), ..Definitions::default() };
     match simulation.command(Command::Deploy {
         definitions: definitions.into(),
-        force: true,
-        dry_run,
+        on_conflict: OnConflict::Replace,
+        stage: if dry_run { Stage::Plan } else { Stage::Apply },
     }) {
         Ok(CommandResult::Deployed(result)) => *result,
         other => panic!("{other:?}"),

@@ -1,7 +1,7 @@
 //! Instances of pods.
 
 use super::simulation::{Simulation, id};
-use crate::core::{Command, Definitions};
+use crate::core::{Command, Definitions, OnConflict, Stage};
 use crate::model::Pod;
 use mesoform_mesos::TaskState;
 use serde_json::json;
@@ -13,7 +13,11 @@ fn with_pod() -> Simulation {
     let definitions = Definitions { apps, ..Definitions::default() };
     let mut simulation = Simulation::with_agents(1);
     simulation
-        .command(Command::Deploy { definitions: definitions.into(), force: false, dry_run: false })
+        .command(Command::Deploy {
+            definitions: definitions.into(),
+            on_conflict: OnConflict::Refuse,
+            stage: Stage::Apply,
+        })
         .unwrap();
     simulation.send_offers();
     simulation

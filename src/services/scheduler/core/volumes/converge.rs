@@ -37,7 +37,7 @@ impl Core {
         // A wiped instance is replaced only after it has ended.
         let others = self.state.instances_of(&app.id).filter(|i| i.claim() != Some(Claim::Held));
         let missing = stopped + wanted.saturating_sub(members.len() + others.count());
-        InstanceDiff { to_kill: Vec::new(), to_hand_over, missing }
+        InstanceDiff { to_hand_over, missing, ..InstanceDiff::default() }
     }
 
     /// Keeps the record of an instance whose tasks have ended in `state`.

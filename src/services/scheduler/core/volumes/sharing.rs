@@ -4,6 +4,7 @@ use crate::core::constraints::PlacementRules;
 use crate::core::{Launch, Refusal, State};
 use crate::model::{AppDefinition, AppId, Instance, Volume};
 use mesoform_api::labels::VOLUMES_OF;
+use mesoform_api::risks::{Risk, RiskKind};
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
@@ -25,6 +26,41 @@ impl State {
             BTreeSet::from_iter(app.volumes_of().iter().chain([&app.id]).map(AppId::to_string));
         app.labels.insert(VOLUMES_OF.name.to_owned(), Vec::from_iter(owners).join(" "));
         true
+    }
+
+    /// The version of a service before [`Self::share_own_volumes`] has changed it to `app`.
+    pub(in crate::core) fn before_sharing(&self, app: &AppDefinition) -> Option<&AppDefinition> {
+        let history = self.versions.get(&app.id).filter(|_| app.shares_own_volumes())?;
+        let mut newest_first = history.values().rev().filter(|it| !self.is_undone(it));
+        let earlier = newest_first.find(|it| !it.same_configuration(app))?;
+        let mut shared = AppDefinition { instances: 2, ..AppDefinition::clone(earlier) };
+        (self.share_own_volumes(&mut shared)
+            && shared.container == app.container
+            && shared.labels == app.labels
+            && (&shared.env, &shared.args, &shared.cmd) == (&app.env, &app.args, &app.cmd))
+            .then_some(earlier)
+    }
+
+    /// The risk if several instances of a Compose service would write to a volume that one has had to itself.
+    pub(in crate::core) fn risk_of_second_writer(&self, app: &AppDefinition) -> Option<Risk> {
+        let writes_to_shared =
+            app.is_plain() && !app.volumes_of().is_empty() && app.keeps_data_outside_sandbox();
+        let history =
+            self.versions.get(&app.id).filter(|_| writes_to_shared && app.instances > 1)?;
+        let last = history.values().rfind(|it| it.instances > 0 && !self.is_undone(it))?;
+        (last.instances == 1 && last.keeps_data_outside_sandbox()).then(|| {
+            Risk::new(
+                RiskKind::RunTwice,
+                format!(
+                    "{} instances of {} would write to the same volume; a database loses its data that way",
+                    app.instances, app.id
+                ),
+                format!(
+                    "If the program can share its files, repeat the command with `--allow {}`",
+                    RiskKind::RunTwice
+                ),
+            )
+        })
     }
 
     /// The instance of `owner` whose volumes `app` mounts. There is none while the choice is ambiguous, or a volume is missing.
@@ -114,7 +150,7 @@ impl State {
         Launch {
             instance,
             app: app.clone(),
-            secrets: self.secrets.clone(),
+            secrets: self.secrets_for(app),
             service: self.service(&app.command_of().unwrap_or_else(|| app.id.clone())),
             shared_volumes: mounted.cloned().collect(),
         }

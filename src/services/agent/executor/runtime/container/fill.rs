@@ -14,7 +14,7 @@ use bollard::query_parameters::{
     DownloadFromContainerOptionsBuilder, UploadToContainerOptionsBuilder,
 };
 use futures::StreamExt as _;
-use mesoform_oci::Digest;
+use mesoform_oci::{Digest, OWNERS_SUFFIX, Owners};
 use nix::fcntl::{Flock, FlockArg};
 use std::fs::{self, File};
 use std::io::{self, Seek as _, Write as _};
@@ -127,9 +127,18 @@ impl Filler<'_> {
         let sent = Some(self.sandbox.join(source))
             .filter(|_| !source.is_empty() && !source.starts_with('/'));
         let (renamed, top) = (tempfile::tempfile_in(&folder.root)?, name.clone());
+        let source = PathBuf::from(source);
+        let list = self.sandbox.join(format!("{}{OWNERS_SUFFIX}", source.display()));
         let prepare = move || {
+            // A container that starts as root may change to any user, so the files keep the owners that they had.
+            let is_root = owner.is_some_and(|(uid, _)| uid == 0) && sent.is_some();
+            let owners = if is_root { read_owners(&list)? } else { Owners::new() };
+            let owner_of = |path: &Path| {
+                let path = PathBuf::from_iter(source.iter().chain(path));
+                owners.get(&*path.to_string_lossy()).copied().or(owner)
+            };
             sent.map_or(Ok(()), |folder| pack(&folder, &mut original))?;
-            rename_entries(original, renamed, &top, owner)
+            rename_entries(original, renamed, &top, owner_of)
         };
         self.upload(tokio::task::spawn_blocking(prepare).await??).await?;
         let written = folder.root.join(name);
@@ -218,6 +227,14 @@ impl Filler<'_> {
     }
 }
 
+/// Empty if the sender has listed none.
+fn read_owners(list: &Path) -> io::Result<Owners> {
+    if !list.symlink_metadata().is_ok_and(|it| it.is_file()) {
+        return Ok(Owners::new());
+    }
+    Ok(serde_json::from_reader(io::BufReader::new(File::open(list)?))?)
+}
+
 fn pack(folder: &Path, archive: &mut File) -> io::Result<()> {
     if !folder.symlink_metadata()?.is_dir() {
         return Err(io::Error::other("it is no folder in the sandbox"));
@@ -230,11 +247,12 @@ fn pack(folder: &Path, archive: &mut File) -> io::Result<()> {
 }
 
 /// Copies the archive of a folder, which is its first entry, and calls that `top`. An empty archive gives an empty folder.
+/// `owner_of` gets the paths within the folder.
 fn rename_entries(
     mut original: File,
     renamed: File,
     top: &Path,
-    owner: Option<(u32, u32)>,
+    owner_of: impl Fn(&Path) -> Option<(u32, u32)>,
 ) -> io::Result<File> {
     original.rewind()?;
     let (mut archive, mut builder, mut depth) = (
@@ -242,8 +260,8 @@ fn rename_entries(
         Builder::new(io::BufWriter::new(renamed)),
         None,
     );
-    let with_owner = |mut header: Header| {
-        if let Some((uid, gid)) = owner {
+    let with_owner = |mut header: Header, path: &Path| {
+        if let Some((uid, gid)) = owner_of(path) {
             header.set_uid(uid.into());
             header.set_gid(gid.into());
         }
@@ -258,12 +276,9 @@ fn rename_entries(
         let depth = *depth.get_or_insert(path.iter().count());
         let below_top =
             |path: &Path| PathBuf::from_iter(top.iter().chain(parts(path).iter().skip(depth)));
-        let mut header = with_owner(header_of(
-            old.entry_type(),
-            old.mode()?,
-            (old.uid()?, old.gid()?),
-            old.mtime()?,
-        ));
+        let header =
+            header_of(old.entry_type(), old.mode()?, (old.uid()?, old.gid()?), old.mtime()?);
+        let mut header = with_owner(header, &PathBuf::from_iter(path.iter().skip(depth)));
         match (old.entry_type(), entry.link_name()?.map(|it| it.into_owned())) {
             (EntryType::Link, Some(target)) => {
                 builder.append_link(&mut header, below_top(&path), below_top(&target))?
@@ -280,7 +295,7 @@ fn rename_entries(
     }
     if depth.is_none() {
         builder.append_data(
-            &mut with_owner(header_of(EntryType::Directory, 0o755, (0, 0), 0)),
+            &mut with_owner(header_of(EntryType::Directory, 0o755, (0, 0), 0), Path::new("")),
             top,
             io::empty(),
         )?;

@@ -48,6 +48,7 @@ pub async fn open(streams: &Streams, handle: &LeaderHandle, request: &ApiRequest
     }
     let mut tasks = Tasks::new(query.streams, query.follow);
     tasks.period = Period { since: request.time("since")?, until: request.time("until")? };
+    tasks.is_exact = request.flag_or("exact", false);
     let mut first_events: Vec<_> =
         notice.map(|message| LogEvent::Notice { message }).into_iter().collect();
     first_events.extend(tasks.add_first(found, &query.from, &query.resume));

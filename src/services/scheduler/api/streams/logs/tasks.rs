@@ -35,6 +35,7 @@ pub struct Tasks {
     pub streams: Vec<LogStream>,
     pub follow: bool,
     pub period: Period,
+    pub is_exact: bool,
     /// By id, in the order in which they were added.
     tasks: IndexMap<String, Task>,
 }
@@ -83,7 +84,7 @@ impl Task {
 
 impl Tasks {
     pub fn new(streams: Vec<LogStream>, follow: bool) -> Self {
-        Self { streams, follow, period: Period::default(), tasks: IndexMap::new() }
+        Self { streams, follow, period: Period::default(), is_exact: false, tasks: IndexMap::new() }
     }
 
     /// Adds the tasks that exist when the stream begins. If it is resumed, those that the client does
@@ -150,6 +151,7 @@ impl Tasks {
             streams: self.streams.iter().copied().zip(task.cursors.clone()?).collect(),
             stop_at_end: task.has_ended || !self.follow,
             period: self.period,
+            is_exact: self.is_exact,
         })
     }
 
@@ -174,6 +176,16 @@ impl Tasks {
                 let name = display_name(&task.id.task);
                 let message = format!("lines of {name} were removed before they could be read");
                 events.push(LogEvent::Notice { message });
+            }
+            if let Some(base64) = chunk.base64 {
+                let (has_gap, position) = (chunk.has_gap, task.position());
+                events.push(LogEvent::Bytes {
+                    task: output.task.clone(),
+                    base64,
+                    has_gap,
+                    position,
+                });
+                continue;
             }
             let (stream, lines, position) = (chunk.stream, chunk.lines, task.position());
             events.push(LogEvent::Lines {
@@ -219,6 +231,7 @@ mod tests {
             stream: LogStream::Stderr,
             lines: vec!["x".into()],
             times: Vec::new(),
+            base64: None,
             next,
             has_gap,
         };

@@ -3,7 +3,7 @@
 use super::apps::{Feature, Release, release_number, secret_name};
 use super::scenario::Scenario;
 use super::steps::Step;
-use crate::core::{Command, Definitions};
+use crate::core::{Command, Definitions, OnConflict, Stage};
 use crate::model::{AppDefinition, Phase};
 use mesoform_api::risks::RiskKind;
 use mesoform_mesos::TaskState;
@@ -101,7 +101,11 @@ impl Scenario<'_> {
             is_return: true,
             ..self.release_of(&[])
         };
-        let command = Command::Deploy { definitions: release.into(), force: false, dry_run: false };
+        let command = Command::Deploy {
+            definitions: release.into(),
+            on_conflict: OnConflict::Refuse,
+            stage: Stage::Apply,
+        };
         if !self.may_return(&command) {
             self.rules.report("the last ready version is pruned", &earlier.id);
         }

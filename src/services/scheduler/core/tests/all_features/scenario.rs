@@ -8,6 +8,7 @@ use crate::core::tests::simulation::{Backup, Simulation, update};
 
 use crate::core::{
     Change, Command, Definitions, DeployMode, GroupOptions, Input, JobResult, KillScope,
+    OnConflict, Stage,
 };
 use crate::model::{GroupChange, GroupId, Pod};
 use mesoform_api::releases::CommandRequest;
@@ -326,8 +327,8 @@ impl<'a> Scenario<'a> {
         let definitions = Definitions { apps: vec![(*current).clone()], ..Definitions::default() };
         let result = self.cluster.command(Command::Deploy {
             definitions: definitions.into(),
-            force: false,
-            dry_run: false,
+            on_conflict: OnConflict::Refuse,
+            stage: Stage::Apply,
         });
         let state = self.cluster.state();
         if result.is_ok() && state.canary(id).is_none() && !state.old_secrets_of(id).is_empty() {

@@ -3,7 +3,7 @@
 use super::{Simulation, id, update};
 use crate::core::{
     Change, Command, CommandResult, Consent, Core, Definitions, DeployResult, Input, KillScope,
-    Refusal, RequestSource, SecretChange, State,
+    OnConflict, Refusal, RequestSource, Scope, SecretChange, Stage, State,
 };
 use crate::model::{AppDefinition, Pod, SecretRecord};
 use mesoform_api::risks::RiskKind;
@@ -91,7 +91,12 @@ impl Simulation {
             canary_percent: Some(percent),
             ..Definitions::default()
         };
-        self.command(Command::Deploy { definitions: definitions.into(), force, dry_run: false })
+        let on_conflict = if force { OnConflict::Replace } else { OnConflict::Refuse };
+        self.command(Command::Deploy {
+            definitions: definitions.into(),
+            on_conflict,
+            stage: Stage::Apply,
+        })
     }
 
     /// Like `POST /mesoform/deploy`.
@@ -100,8 +105,8 @@ impl Simulation {
             Definitions { apps: apps.iter().map(definition).collect(), ..Definitions::default() };
         match self.command(Command::Deploy {
             definitions: definitions.into(),
-            force: false,
-            dry_run: false,
+            on_conflict: OnConflict::Refuse,
+            stage: Stage::Apply,
         })? {
             CommandResult::Deployed(result) => Ok(*result),
             other => panic!("{other:?}"),
@@ -168,7 +173,7 @@ impl Simulation {
         Definitions {
             apps: apps.iter().map(definition).collect(),
             jobs,
-            takes_turns: true,
+            scope: Scope::Release,
             ..Definitions::default()
         }
     }
@@ -180,14 +185,27 @@ impl Simulation {
         force: bool,
         allowed: &[RiskKind],
     ) -> Result<DeployResult, Refusal> {
-        let mut send = |dry_run| {
-            let command = Command::Deploy { definitions: release.clone().into(), force, dry_run };
+        let on_conflict =
+            if force { OnConflict::Replace } else { OnConflict::Wait { ticket: None } };
+        self.release_with(release, on_conflict, allowed)
+    }
+
+    pub fn release_with(
+        &mut self,
+        release: &Definitions,
+        on_conflict: OnConflict,
+        allowed: &[RiskKind],
+    ) -> Result<DeployResult, Refusal> {
+        let mut send = |stage| {
+            let command =
+                Command::Deploy { definitions: release.clone().into(), on_conflict, stage };
             let CommandResult::Deployed(result) = self.own_command(command, allowed)? else {
                 panic!()
             };
             Ok(*result)
         };
-        send(true).and_then(|plan| if plan.waits.is_some() { Ok(plan) } else { send(false) })
+        send(Stage::Plan)
+            .and_then(|plan| if plan.waits.is_some() { Ok(plan) } else { send(Stage::Apply) })
     }
 
     pub fn command_with(
@@ -195,7 +213,7 @@ impl Simulation {
         command: Command,
         consent: Consent,
     ) -> Result<CommandResult, Refusal> {
-        let is_change = !matches!(command, Command::Deploy { dry_run: true, .. });
+        let is_change = !matches!(command, Command::Deploy { stage: Stage::Plan, .. });
         self.commands += 1;
         let id = self.commands;
         self.input(Input::Command {

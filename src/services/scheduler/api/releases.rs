@@ -1,0 +1,46 @@
+//! The past of releases: their list, and why they have failed.
+
+use super::reply::{self, ErrorResponse, HandlerResult};
+use super::request::app_id;
+use crate::core::View;
+use crate::model::{self, AppId};
+use axum::response::Response;
+use mesoform_api::apps::{Rollback, RollbackList, Undo};
+use mesoform_api::releases::{FailureOutput, ReleaseList};
+use mesoform_api::routes::{ListReleases, ListRollbacks, ShowFailureOutput};
+use std::collections::BTreeSet;
+
+pub fn list(view: &View, path: &[&str]) -> HandlerResult {
+    let releases = view.state.list_releases(app_id(path)?.as_str());
+    Ok(reply::answer(ListReleases, ReleaseList { releases }))
+}
+
+pub fn list_rollbacks(view: &View) -> Response {
+    let rollbacks = view.state.rollbacks.values().rev().map(show_rollback).collect();
+    reply::answer(ListRollbacks, RollbackList { rollbacks })
+}
+
+pub fn failure_output(view: &View, deployment: &str) -> HandlerResult {
+    let failed = view.state.rollbacks.values().find(|it| it.deployment == deployment);
+    let failed = failed.ok_or_else(|| {
+        ErrorResponse::not_found(format!("no failed release with the id {deployment} is stored"))
+    })?;
+    let task = failed.undo.as_ref().and_then(|undo| undo.task.clone());
+    let output = task.map(|task| FailureOutput { task: Some(task.id), lines: task.output });
+    Ok(reply::answer(ShowFailureOutput, output.unwrap_or_default()))
+}
+
+pub fn show_rollback(rollback: &model::Rollback) -> Rollback {
+    let model::Rollback { deployment, version, app, timestamp, reason, undo } = rollback.clone();
+    let names = |apps: &BTreeSet<AppId>| apps.iter().map(AppId::to_string).collect();
+    let undo = undo.map(|undo| Undo {
+        restored: names(&undo.restored),
+        unprotected: names(&undo.unprotected),
+        kept: undo.kept.iter().map(|(app, reason)| (app.to_string(), *reason)).collect(),
+        deployment: undo.deployment,
+        has_migrated: undo.has_migrated,
+        source: undo.source,
+    });
+    let (version, app) = (version.to_string(), app.to_string());
+    Rollback { deployment, version, app, timestamp, reason, undo }
+}
