@@ -138,7 +138,8 @@ impl Files {
         });
         if self.has(Feature::Checks) {
             let test = if service == Service::Worker { "true" } else { "wget -qO- 127.0.0.1:8000" };
-            definition["healthcheck"] = health_check(test);
+            // Each check is a `docker exec`, and those of many projects would take most of the CPU time.
+            definition["healthcheck"] = health_check(test, "60s");
         }
         if service == Service::Db {
             definition["volumes"] = json!(["rows:/data"]);
@@ -173,15 +174,15 @@ impl Files {
     }
 }
 
-fn health_check(test: &str) -> Value {
-    json!({ "test": test, "interval": "5s", "timeout": "30s", "retries": 3 })
+fn health_check(test: &str, interval: &str) -> Value {
+    json!({ "test": test, "interval": interval, "timeout": "30s", "retries": 3 })
 }
 
 fn add_defect(defect: Defect, definition: &mut Value) {
     match defect {
         // This one is in the command.
         Defect::Crash => {}
-        Defect::FailingCheck => definition["healthcheck"] = health_check("false"),
+        Defect::FailingCheck => definition["healthcheck"] = health_check("false", "5s"),
         Defect::MissingImage => definition["image"] = json!("example/missing:1"),
         Defect::MissingSecret => {
             definition["x-mesoform"]["secrets"] = json!({ "KEY": "missing/key" })

@@ -231,6 +231,7 @@ impl Team<'_> {
             && !is_unattended
             && !run.success()
             && !self.site.was_disturbed_since(began)
+            && !has_lost_leader(&run)
         {
             return Err(command_has_failed(&run));
         }
@@ -299,7 +300,7 @@ impl Team<'_> {
         args: &[&str],
     ) -> Result<(), Violation> {
         let site = self.site;
-        if !run.success() && site.was_disturbed_since(began) {
+        if !run.success() && (site.was_disturbed_since(began) || has_lost_leader(&run)) {
             run = site.undisturbed(|| self.run(args));
         }
         if run.success() { Ok(()) } else { Err(command_has_failed(&run)) }
@@ -314,6 +315,11 @@ impl Team<'_> {
         self.outcome.log += &format!("{run}\n");
         run
     }
+}
+
+/// Another history may kill the leader in the moment in which it gets a change. Then the command must say so.
+fn has_lost_leader(run: &Run) -> bool {
+    run.stderr.contains("it is unknown whether a change was made")
 }
 
 /// The command would have succeeded with a fresh deployment of the same files.

@@ -105,8 +105,9 @@ impl<'a> Site<'a> {
         self.on_host(container.host, |host| host.run(&kill).success()).unwrap_or(false)
     }
 
-    /// systemd starts it again. Returns whether a scheduler led.
+    /// systemd starts it again. Returns false if no scheduler leads, or another history must not be disturbed.
     pub fn kill_leading_scheduler(&self) -> bool {
+        let Ok(_only_event) = self.host_events.try_write() else { return false };
         let leader = self.cluster.call_api("GET", "/v2/leader", None).body;
         let is_leader =
             |number: &usize| leader.contains(&format!("\"{}:", self.hosts[number - 1].address()));

@@ -38,6 +38,10 @@ impl AgentPaths {
     }
 
     /// The folder of a task.
+    pub fn spare_images(&self) -> PathBuf {
+        self.tasks().with_file_name(crate::engine::SPARE_IMAGES)
+    }
+
     pub fn task(&self, key: &TaskKey) -> PathBuf {
         self.tasks().join(key.short_name())
     }

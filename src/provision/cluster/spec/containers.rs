@@ -1,6 +1,7 @@
 //! Container settings of agents: `mesoform_container_socket`, `mesoform_container_allow` and
 //! `mesoform_registry_config`.
 
+use super::credential_helpers;
 use super::list_items::list_items;
 use super::paths::resolve_path;
 use super::reader::Reader;
@@ -78,11 +79,27 @@ pub(super) fn registry_config(reader: &mut Reader, folder: &Path) -> Option<Regi
     let path = resolve_path(text.trim(), folder);
     let path = std::path::absolute(&path).unwrap_or(path);
     let read = read_secret(&path).map_err(|error| (error.to_string(), ""));
+    let read = read.and_then(|content| with_stored_logins(content, &path));
     let read = read.and_then(|content| match check_credentials(content.expose()) {
         Ok(()) => Ok(RegistryConfig { path: path.clone(), content }),
         Err((cause, remedy)) => Err((format!("{}: {cause}", path.display()), remedy)),
     });
     read.map_err(|(cause, remedy)| reader.spec_errors.add(&var.origin, cause, remedy)).ok()
+}
+
+/// On a machine with a keychain, `docker login` writes only the names of registries to the file.
+fn with_stored_logins(content: Secret, path: &Path) -> Result<Secret, (String, &'static str)> {
+    if check_credentials(content.expose()).is_ok() {
+        return Ok(content);
+    }
+    let config = serde_json::from_str(content.expose()).unwrap_or_default();
+    match credential_helpers::resolve(&config, credential_helpers::run_helper) {
+        Ok(resolved) => Ok(resolved.map_or(content, |config| Secret::new(config.to_string()))),
+        Err(cause) => Err((
+            format!("{}: {cause}", path.display()),
+            "unlock the credential store, or run `docker --config FOLDER login REGISTRY` on this machine",
+        )),
+    }
 }
 
 /// Checks that the content of a `config.json` has credentials.
@@ -100,10 +117,6 @@ fn check_credentials(text: &str) -> Result<(), (&'static str, &'static str)> {
     };
     match auths {
         Some(auths) if auths.values().any(has_secret) => Ok(()),
-        _ if config.get("credsStore").is_some() || config.get("credHelpers").is_some() => Err((
-            "it contains no credentials, since they are in a credential store of this machine",
-            "create a config.json without credsStore: `docker --config FOLDER login REGISTRY`",
-        )),
         _ => Err(("it contains no credentials (auths)", login)),
     }
 }

@@ -5,6 +5,7 @@ mod balancer;
 mod balancer_tls;
 mod connection;
 mod containers;
+mod credential_helpers;
 mod discovery;
 mod dns;
 mod engine;

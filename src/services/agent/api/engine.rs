@@ -2,8 +2,9 @@
 
 use super::Api;
 use crate::container::{Credentials, ImageName};
-use crate::engine::Engine;
+use crate::engine::{Engine, PulledImage};
 use crate::executor::explain_pull;
+use crate::host::disk_usage;
 use axum::Json;
 use axum::extract::{Query, State};
 use bollard::query_parameters::CreateImageOptionsBuilder;
@@ -21,6 +22,7 @@ use tokio::time::timeout;
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
 const PULL_TIMEOUT: Duration = Duration::from_secs(3600);
 const MAX_PULLS: usize = 16;
+const MAX_USAGE_FOR_SPARES: f64 = 0.8;
 
 type Lookup = Shared<BoxFuture<'static, Result<EngineReport, String>>>;
 
@@ -42,6 +44,8 @@ enum Pull {
     #[default]
     Missing,
     Never,
+    /// As `Missing`, for a later failover. The image is removed like that of a task.
+    Spare,
 }
 
 pub async fn report(
@@ -104,11 +108,18 @@ async fn configuration(
     );
     let find =
         async || engine.find_image(&name.to_string()).await.map_err(|error| error.to_string());
+    let is_new = find().await?.is_none();
     if name.stored_digest().is_some() && pull != Pull::Never {
         api.content.load_in_advance(&socket, &name).await?;
-    } else if pull == Pull::Always || find().await?.is_none() {
+    } else if pull == Pull::Always || is_new {
         if pull == Pull::Never {
             return Err("the host lacks it, and its pull_policy is never".to_owned());
+        }
+        let data_dir = api.condition.borrow().engine().and_then(|it| it.data_dirs.first().cloned());
+        if pull == Pull::Spare
+            && data_dir.and_then(|it| disk_usage(&it)) > Some(MAX_USAGE_FOR_SPARES)
+        {
+            return Err("its disk is too full for an image that no task needs yet".to_owned());
         }
         let all = api
             .containers
@@ -135,6 +146,10 @@ async fn configuration(
             .map_err(|error| explain_pull(&engine.error(&error), is_anonymous))?;
     }
     let image = find().await?.ok_or("the engine does not list it after the pull")?;
+    if let Some(id) = image.id.clone().filter(|_| pull == Pull::Spare) {
+        let pulled = PulledImage { format: 1, name: name.to_string(), id, is_new };
+        pulled.note_as_spare(&api.paths.spare_images()).map_err(|error| error.to_string())?;
+    }
     let digest = name.digest_among(&image.repo_digests.unwrap_or_default());
     Ok(EngineReport {
         image: Some(serde_json::json!(image.config.unwrap_or_default())),

@@ -3,6 +3,7 @@
 use super::{Engine, EngineError, REQUEST_TIMEOUT, SLOW_REQUEST_TIMEOUT, lenient};
 use crate::disk::{self, DiskError, Stored};
 use bollard::query_parameters::{ListContainersOptionsBuilder, RemoveImageOptions};
+use mesoform_oci::Digest;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -10,6 +11,8 @@ use std::time::Duration;
 
 /// Images are kept at least this long after their last use: the container for a new image may not exist yet.
 const MIN_AGE: Duration = Duration::from_secs(15 * 60);
+/// The folder in the agent's work folder that has a [`PulledImage`] for each image that it holds for a failover.
+pub const SPARE_IMAGES: &str = "spare-images";
 
 /// `pulled.json` in a task's folder: an image that its executor has pulled. The agent adds it to `images.json`, and
 /// removes the file.
@@ -26,6 +29,19 @@ pub struct PulledImage {
 impl PulledImage {
     pub fn path(dir: &Path) -> PathBuf {
         dir.join("pulled.json")
+    }
+
+    /// Leaves this record in `folder` for the next clean-up, which counts it as a use of the image.
+    /// # Errors
+    /// The file cannot be written.
+    pub fn note_as_spare(&self, folder: &Path) -> Result<(), DiskError> {
+        let path = folder.join(format!("{}.json", Digest::of(self.name.as_bytes()).short()));
+        // Only the first record says that mesoform has pulled the image.
+        if path.exists() {
+            return Ok(());
+        }
+        let _ = std::fs::create_dir_all(folder);
+        disk::write(&path, self)
     }
 }
 
@@ -122,7 +138,7 @@ pub async fn clean(
     let path = work_dir.join("images.json");
     let mut images: Images = disk::read(&path)?.unwrap_or_default();
     let before = images.clone();
-    let pulled = read_pulled(&work_dir.join("tasks"));
+    let pulled = read_pulled(work_dir);
     for (_, image) in &pulled {
         images.add(image.clone(), now_ms);
     }
@@ -158,11 +174,12 @@ pub enum CleanError {
     Disk(#[from] DiskError),
 }
 
-/// The `pulled.json` files of all tasks, in the order of the pulls. The order matters, since
+/// The records of all tasks and of spare images, in the order of the pulls. The order matters, since
 /// whether [`Images::add`] adds an image depends on the images that were pulled before.
-fn read_pulled(tasks: &Path) -> Vec<(PathBuf, PulledImage)> {
-    let tasks = std::fs::read_dir(tasks).into_iter().flatten().flatten();
-    let mut paths: Vec<PathBuf> = tasks.map(|task| PulledImage::path(&task.path())).collect();
+fn read_pulled(work_dir: &Path) -> Vec<(PathBuf, PulledImage)> {
+    let list = |name| std::fs::read_dir(work_dir.join(name)).into_iter().flatten().flatten();
+    let of_tasks = list("tasks").map(|task| PulledImage::path(&task.path()));
+    let mut paths = Vec::from_iter(of_tasks.chain(list(SPARE_IMAGES).map(|file| file.path())));
     paths.sort_by_cached_key(|path| path.metadata().and_then(|file| file.modified()).ok());
     paths.into_iter().filter_map(|path| Some((path.clone(), disk::read(&path).ok()??))).collect()
 }

@@ -10,7 +10,7 @@ mod socket;
 
 pub use error::EngineError;
 pub use find::{SearchResult, find, sockets};
-pub use images::PulledImage;
+pub use images::{PulledImage, SPARE_IMAGES};
 pub use socket::SocketState;
 
 use bollard::models::{ContainerInspectResponse, ImageInspect};

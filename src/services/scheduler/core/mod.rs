@@ -72,6 +72,7 @@ mod service_ports;
 mod services;
 mod silence;
 mod slots;
+mod spare_images;
 mod start_check;
 mod state;
 mod status;

@@ -56,13 +56,10 @@ impl Core {
         self.place_copies(&mut offer_plans, now, output);
         // This call clears earlier requests to revive offers, so it must precede `request_revive`.
         self.subscription.record_declined_offers();
-        if awaits_other_agents {
+        // A full offer has reached the size limit for its tasks, but its remaining resources
+        // may suffice for further instances.
+        if awaits_other_agents || offer_plans.iter().any(OfferPlan::is_full) {
             self.subscription.request_all_offers();
-        }
-        if offer_plans.iter().any(OfferPlan::is_full) {
-            // A full offer has reached the size limit for its tasks, but its remaining resources
-            // may suffice for further instances.
-            self.subscription.request_revive();
         }
         let short =
             (REFUSAL_PER_OFFER * offer_plans.len() as u32).clamp(MISMATCH_REFUSAL, IDLE_REFUSAL);

@@ -153,6 +153,8 @@ declare namespace Api {
     oldSecrets?: Array<string>;
     phase?: Phase | null;
     pendingCheck?: string | null;
+    verdict?: Verdict | null;
+    undoesFailure?: boolean;
   };
   type Attempt = {
     number: number;
@@ -301,6 +303,10 @@ declare namespace Api {
     risks?: Array<Risk>;
     safeguards?: boolean;
     registryImages?: Array<string>;
+    onFailure?: OnFailure | null;
+    rejection?: string | null;
+    isOutdated?: boolean;
+    rollback?: RollbackPlan | null;
   };
   type Difference = {
     field: string;
@@ -332,6 +338,10 @@ declare namespace Api {
     image: unknown;
     error: string | null;
     digest: string | null;
+  };
+  type FailureOutput = {
+    task: string | null;
+    lines: Array<string> | null;
   };
   type FencedEntry = {
     id: string | null;
@@ -474,6 +484,7 @@ declare namespace Api {
     items: Array<JobRow>;
   };
   type JobState = "starting" | "running" | "unreachable" | "retrying" | "stopping" | "succeeded" | "failed" | "timed-out" | "lost" | "killed" | "unknown" | "new" | "disabled" | "waiting" | "queued";
+  type KeptBecause = "unknown" | "ready" | "starting";
   type Leader = {
     revision?: number | null;
     host: string;
@@ -510,6 +521,12 @@ declare namespace Api {
     stream: LogStream;
     lines: Array<string>;
     times: Array<Timestamp>;
+    position: string;
+  } | {
+    type: "bytes";
+    task: string;
+    base64: string;
+    hasGap: boolean;
     position: string;
   } | {
     type: "reached";
@@ -569,6 +586,7 @@ declare namespace Api {
     blocks: Blocked;
     reason: string;
   };
+  type OnFailure = "undo" | "keepTrying" | "unknown";
   type Origin = {
     remotes: Array<string>;
     firstCommits: Array<string>;
@@ -582,9 +600,18 @@ declare namespace Api {
     message: string;
     author: string | null;
     deployment: string | null;
+    release?: ReleaseEvent | null;
   };
   type PastEventList = {
     events: Array<PastEvent>;
+  };
+  type PastRelease = {
+    version: string;
+    isRollback: boolean;
+    changed: Array<string>;
+    commit?: string | null;
+    author?: string | null;
+    failure: string | null;
   };
   type PathChoice = {
     meaning: PathMeaning;
@@ -618,12 +645,15 @@ declare namespace Api {
     opened: Array<string>;
     successors: Array<string>;
     mergedFiles: Array<string>;
+    notRestarted?: Array<string>;
   };
   type ProjectStatus = {
     project: Project | null;
     runningImages: Record<string, string>;
     addresses: Record<string, string>;
     hasAddresses: boolean;
+    keepsNumbers: boolean;
+    revision: string | null;
   };
   type PruneResult = {
     hosts: Array<PrunedHost>;
@@ -646,6 +676,16 @@ declare namespace Api {
     state: JobState;
     parents: Array<string>;
   };
+  type ReleaseEvent = {
+    state: ReleaseState;
+    isRollback: boolean;
+    change: string;
+    commit: string | null;
+  };
+  type ReleaseList = {
+    releases: Array<PastRelease>;
+  };
+  type ReleaseState = "begun" | "finished" | "givenUp" | "unknown";
   type RequestLog = {
     requests: Array<LoggedRequest>;
     position: string;
@@ -671,9 +711,14 @@ declare namespace Api {
     app: string;
     timestamp: Timestamp;
     reason: string;
+    undo?: Undo | null;
   };
   type RollbackList = {
     rollbacks: Array<Rollback>;
+  };
+  type RollbackPlan = {
+    version: string | null;
+    alreadyUndone: boolean;
   };
   type Run = {
     number: number;
@@ -905,6 +950,15 @@ declare namespace Api {
     isMigration: boolean;
     ticket: Timestamp;
   };
+  type Undo = {
+    deployment: string | null;
+    restored: Array<string>;
+    kept: Record<string, KeptBecause>;
+    unprotected: Array<string>;
+    hasMigrated: boolean;
+    commit?: string | null;
+    author?: string | null;
+  };
   type UnsavedVolume = {
     app: string;
     instance: string;
@@ -927,6 +981,7 @@ declare namespace Api {
     files: Array<string>;
     users: Record<string, Array<string>>;
   };
+  type Verdict = "ready" | "pending" | "unknown" | "canaryReady" | "failed";
   type Verification = {
     time: Timestamp;
     failures: number;
@@ -936,6 +991,9 @@ declare namespace Api {
     version: string;
     outcome: VersionOutcome;
     changed: Array<string> | null;
+    isUndone?: boolean;
+    commit?: string | null;
+    author?: string | null;
   };
   type VersionFigures = {
     version: string;

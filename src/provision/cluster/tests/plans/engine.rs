@@ -246,7 +246,11 @@ fn unusable_registry_config_is_an_error() {
     for (text, mode, cause) in [
         ("{", 0o600, "it is not valid JSON"),
         ("{}", 0o600, "it contains no credentials"),
-        ("{\"auths\": {\"r\": {}}, \"credsStore\": \"pass\"}", 0o600, "in a credential store"),
+        (
+            "{\"auths\": {\"r\": {}}, \"credsStore\": \"missing\"}",
+            0o600,
+            "docker-credential-missing gives no login for r",
+        ),
         (CONFIG, 0o644, "644"),
     ] {
         let (_dir, vars) = config(text, mode);

@@ -298,6 +298,7 @@ mod tests {
 
         fn read(&mut self, is_complete: bool) -> Vec<String> {
             let files = LogFiles {
+                is_exact: false,
                 paths: &self.paths,
                 newest: self.newest.clone(),
                 period: Period::default(),
@@ -329,7 +330,7 @@ mod tests {
             let last = expected.split_off(expected.len().saturating_sub(tail));
             let expected: (Vec<_>, Vec<_>) = last.into_iter().map(|(line, time)| (line.replace('\n', ""), time)).unzip();
             let [since, until] = [since, until].map(|time| Some(Timestamp::from_millis(time)));
-            let files = LogFiles { paths: &reader.paths, newest: reader.newest, period: Period { since, until } };
+            let files = LogFiles { is_exact: false, paths: &reader.paths, newest: reader.newest, period: Period { since, until } };
             let batch = files.read(&reader.from, true).unwrap();
             prop_assert!(batch.is_at_end);
             prop_assert_eq!((batch.lines, batch.times), expected);

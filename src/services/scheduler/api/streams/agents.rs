@@ -78,10 +78,19 @@ impl Agents {
 
     /// Lets the agent pull an image that it lacks. Returns false if that goes on after some seconds.
     pub async fn pull(&self, agent_id: &str, image: &str) -> Result<bool, String> {
+        self.ask_engine(agent_id, &[("image", image)]).await
+    }
+
+    /// The same for an image that no task needs yet. The agent removes it some time after the last request.
+    pub async fn keep_spare(&self, agent_id: &str, image: &str) -> Result<bool, String> {
+        self.ask_engine(agent_id, &[("image", image), ("pull", "spare")]).await
+    }
+
+    async fn ask_engine(&self, agent_id: &str, query: &[(&str, &str)]) -> Result<bool, String> {
         let address =
             self.find(agent_id).await?.address.ok_or("it is not registered with the master")?;
         let mut url = client::url(&address, "/engine").map_err(|error| error.message)?;
-        url.query_pairs_mut().append_pair("image", image);
+        url.query_pairs_mut().extend_pairs(query);
         let request = self.client.get(url).timeout(REQUEST_TIMEOUT);
         match read_json(send(request, StatusCode::OK).await?).await? {
             EngineReport { image: Some(_), .. } => Ok(true),

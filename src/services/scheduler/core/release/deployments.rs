@@ -265,6 +265,7 @@ impl Core {
                 self.state.put_deployment(deployment.clone());
                 self.events.add(now, Event::DeploymentStep(deployment));
             }
+            Step::Finish if !self.has_settled(deployment, now) => {}
             Step::Finish => {
                 let release = self.completed(deployment);
                 self.end_deployment(&deployment.id, End::Succeeded, now, output);

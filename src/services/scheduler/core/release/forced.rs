@@ -6,7 +6,7 @@ use super::deployments::End;
 use crate::core::changes::{Draft, PlannedChange};
 use crate::core::{Core, Now, Output};
 use crate::model::{
-    Action, AppDefinition, AppId, Deployment, InheritedApp, OriginalApp, Target, Timestamp,
+    Action, AppDefinition, AppId, Before, Deployment, InheritedApp, OriginalApp, Target, Timestamp,
 };
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -67,21 +67,30 @@ impl Core {
         let (changed, new) = (draft.changed_apps(), &mut plan.deployment);
         let replaced =
             plan.conflicting.iter().filter_map(|id| self.state.deployments().get(id.as_str()));
-        for old in replaced.filter(|old| old.is_undoable()) {
+        for old in replaced {
+            let is_whole = self.ends_for(old, &changed);
+            let earlier = old.release.before.as_ref().filter(|_| is_whole);
+            if let Some((before, earlier)) = new.release.before.as_mut().zip(earlier) {
+                before.project = earlier.project.clone().or(before.project.take());
+            }
+            if !old.is_undoable() {
+                continue;
+            }
             if draft.on_failure.is_none() {
                 new.release.is_all_or_nothing = true;
                 new.release.source = old.release.source.clone();
             }
-            let is_whole = self.ends_for(old, &changed);
             for original in self.rollback_originals(old, true) {
                 if is_whole || changed.contains(&original.app) {
                     new.inherited.retain(|it| it.original.app != original.app);
                     new.inherited.push(self.inherited_app(original));
                 }
             }
-            let before = new.release.before.get_or_insert_default();
-            if let Some(earlier) = old.release.before.as_ref().filter(|_| is_whole) {
-                before.project = earlier.project.clone().or(before.project.take());
+            let before = new.release.before.get_or_insert_with(|| Before {
+                project: earlier.and_then(|it| it.project.clone()),
+                ..Before::default()
+            });
+            if let Some(earlier) = earlier {
                 for (name, revision) in &earlier.secrets {
                     before.secrets.entry(name.clone()).or_insert(*revision);
                 }
@@ -219,7 +228,9 @@ impl Core {
     fn inherited_app(&self, original: &OriginalApp) -> InheritedApp {
         let app = original.app.clone();
         let config_version = self.state.apps.get(&app).map(|current| current.config_version());
-        let original = match original.definition.as_ref().filter(|it| self.is_in_history(it)) {
+        // A scaling during the release has changed only the copy in its record.
+        let is_stored = |it: &&Arc<AppDefinition>| self.state.version_at(&app, it.version) == Some(it);
+        let original = match original.definition.as_ref().filter(is_stored) {
             Some(before) => OriginalApp { app, definition: None, version: Some(before.version) },
             None => original.clone(),
         };

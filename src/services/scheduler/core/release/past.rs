@@ -84,7 +84,7 @@ impl State {
     /// By version. Restarts and scalings are no releases.
     pub(super) fn releases_of(&self, path: &str) -> BTreeMap<Timestamp, Entry> {
         let mut entries = self.changes_in_histories(path);
-        // Older records are of apps that were removed, or name versions that are no longer stored.
+        // Older records name versions that are no longer stored.
         let Some(oldest) = entries.keys().next().copied() else { return entries };
         for (version, release) in self.past_releases.iter_from(&oldest) {
             if !release.apps.iter().any(|app| is_at(app, path)) {
@@ -104,7 +104,13 @@ impl State {
                 entries.insert(*version, Entry { record: Some(release.clone()), ..entry });
             }
         }
-        entries
+        // A group that was removed and deployed again begins anew.
+        let creation = |app: &AppId| {
+            entries.iter().rfind(|(_, entry)| entry.apps.get(app) == Some(&None)).map(|(at, _)| *at)
+        };
+        let apps = self.apps.keys().filter(|app| is_at(app, path));
+        let first = apps.map(|app| creation(app).unwrap_or(oldest)).min().unwrap_or(oldest);
+        entries.split_off(&first)
     }
 
     /// The version that `app` had at `time`.

@@ -3,25 +3,37 @@
 use super::deployments::End;
 use super::undo::Failure;
 use crate::core::{Core, Now, Output, ProblemKind, View};
-use crate::model::{Action, Deployment, Goal, Target};
+use crate::model::{Action, AppDefinition, AppId, Deployment, Goal, Target};
+use mesoform_api::apps::AppProblem;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 /// Some problems arise only by the passing of time.
 const INTERVAL: Duration = Duration::from_secs(1);
 /// An app may fail while its database restarts, and for this long afterwards.
 const RECOVERY_TIME: Duration = Duration::from_secs(20);
+/// A release ends only after its instances have run for this long. A task may pass a simple check, and then crash.
+const MIN_RUN_SECONDS: f64 = 3.0;
+/// The limit for that time after a crash during the release.
+const MAX_RUN_SECONDS: f64 = 30.0;
 
 #[derive(Debug, Default)]
 pub(super) struct Reviews {
     pub due: Option<Duration>,
     /// By the id of a release: the step in which an app with data has last been restarting, and when.
     restarts: BTreeMap<String, (u32, Duration)>,
+    /// Since when an app whose new version has been ready is unhealthy.
+    relapses: BTreeMap<AppId, Duration>,
 }
 
 impl Reviews {
     pub fn begin(&mut self, now: Now) {
-        self.due.get_or_insert(now.monotonic + INTERVAL);
+        self.begin_within(INTERVAL, now);
+    }
+
+    fn begin_within(&mut self, time: Duration, now: Now) {
+        self.due = self.due.into_iter().chain([now.monotonic + time]).min();
     }
 }
 
@@ -45,10 +57,14 @@ impl Core {
         self.resume_repairs(now);
         let running = self.state.deployments().clone();
         self.releases.reviews.restarts.retain(|id, _| running.contains_key(id.as_str()));
+        let relapses = std::mem::take(&mut self.releases.reviews.relapses);
         for release in running.values().filter(|it| it.release.is_all_or_nothing) {
             self.releases.reviews.begin(now);
+            if self.unfinished_targets(release).next().is_none() {
+                self.dirty.extend(release.targets.first().map(|target| target.app.clone()));
+            }
             self.note_restart_of_data(release, now);
-            let Some(failure) = self.find_failure(release, now) else { continue };
+            let Some(failure) = self.find_failure(release, &relapses, now) else { continue };
             if release.is_undo() {
                 // The apps have their earlier definitions. A lock would only keep their operator out.
                 self.end_deployment(&release.id, End::Canceled, now, output);
@@ -58,6 +74,26 @@ impl Core {
         }
     }
 
+    /// Whether a release whose apps are all ready may end. Otherwise the review asks again.
+    pub(super) fn has_settled(&mut self, release: &Deployment, now: Now) -> bool {
+        let launched = release.targets.iter().filter(|it| it.action != Action::Scale);
+        let seconds_left = |app: &Arc<AppDefinition>| {
+            let crash = self.failure_streak(app).filter(|it| it.last.timestamp >= release.version);
+            let needed = crash.map_or(MIN_RUN_SECONDS, |it| {
+                (2.0 * (it.run_seconds + MIN_RUN_SECONDS)).min(MAX_RUN_SECONDS)
+            });
+            let latest = self.state.instances_of(&app.id).filter_map(|it| it.started_at).max()?;
+            Some(needed - latest.seconds_until(now.wall).max(0.0))
+        };
+        let apps = launched.filter_map(|target| self.state.apps.get(&target.app));
+        let left = apps.filter_map(seconds_left).fold(0.0, f64::max);
+        if left <= 0.0 || !release.is_undoable() {
+            return true;
+        }
+        self.releases.reviews.begin_within(Duration::from_secs_f64(left + 0.001), now);
+        false
+    }
+
     fn note_restart_of_data(&mut self, release: &Deployment, now: Now) {
         let restarting = self.unfinished_targets(release).filter(|it| self.keeps_data(it));
         if let Some(step) = restarting.map(|target| target.step_number).max() {
@@ -65,7 +101,12 @@ impl Core {
         }
     }
 
-    fn find_failure(&self, release: &Deployment, now: Now) -> Option<Failure> {
+    fn find_failure(
+        &mut self,
+        release: &Deployment,
+        relapses: &BTreeMap<AppId, Duration>,
+        now: Now,
+    ) -> Option<Failure> {
         // An undo would kill a running migration, and could leave it half done.
         let is_migrating = release.progress.commands().iter().any(|command| {
             self.state.instances.contains_key(&command.run) || command.failure.is_some()
@@ -80,8 +121,28 @@ impl Core {
             }) && !self.keeps_data(target)
         };
         let view = self.view(now);
-        let mut judged = self.unfinished_targets(release).filter(|it| !may_lack_database(it));
-        judged.find_map(|target| failure_of(&view, release, target, now))
+        let judged = self.unfinished_targets(release).filter(|it| !may_lack_database(it));
+        let problems = Vec::from_iter(
+            judged.filter_map(|it| Some((it.app.clone(), fatal_problem(&view, release, it, now)?))),
+        );
+        problems.into_iter().find_map(|(app, problem)| {
+            let since = relapses.get(&app).copied().unwrap_or(now.monotonic);
+            if problem.kind == ProblemKind::Unhealthy && now.monotonic < since + self.patience(&app)
+            {
+                self.releases.reviews.relapses.insert(app, since);
+                return None;
+            }
+            Some(Failure { reason: format!("{app} has failed: {}", problem.cause), app })
+        })
+    }
+
+    /// How long an app may be unhealthy. If its new version has been ready, one failed check is no failure.
+    fn patience(&self, id: &AppId) -> Duration {
+        let app = self.state.apps.get(id).filter(|app| self.state.is_proven(app));
+        let checks = app.into_iter().flat_map(|app| &app.health_checks);
+        let seconds =
+            checks.map(|it| 2 * u64::from(it.interval_seconds) + u64::from(it.timeout_seconds));
+        Duration::from_secs(seconds.max().unwrap_or(0))
     }
 
     /// The apps whose step has begun, and that have not reached their goal.
@@ -100,7 +161,12 @@ impl Core {
     }
 }
 
-fn failure_of(view: &View, release: &Deployment, target: &Target, now: Now) -> Option<Failure> {
+fn fatal_problem(
+    view: &View,
+    release: &Deployment,
+    target: &Target,
+    now: Now,
+) -> Option<AppProblem> {
     let problem = view.app_problem(&target.app, now.wall)?;
     // Instances that are stopping will free their resources.
     let awaits_stops = problem.kind == ProblemKind::Waiting
@@ -108,6 +174,5 @@ fn failure_of(view: &View, release: &Deployment, target: &Target, now: Now) -> O
     let has_failed = problem.deployment.as_ref() == Some(&release.id)
         && is_fatal(problem.kind, release)
         && !awaits_stops;
-    let app = target.app.clone();
-    has_failed.then(|| Failure { reason: format!("{app} has failed: {}", problem.cause), app })
+    has_failed.then_some(problem)
 }

@@ -1,4 +1,5 @@
 mod all_features;
+mod all_or_nothing;
 mod app_problems;
 mod autoscaling;
 mod canaries;

@@ -132,3 +132,12 @@ fn the_reason_says_no_agent_runs_images_only_if_none_has_a_container_engine() {
         "1 agent has no Docker or Podman; 1 agent does not meet the constraint hostname:LIKE:h1"
     );
 }
+
+#[test]
+fn replicas_spread_although_one_offer_was_already_on_its_way() {
+    let mut simulation = Simulation::with_agents(2);
+    simulation.create(json!({ "id": "/large", "cmd": "run", "cpus": 100 })).send_offers();
+    let early = simulation.make_offers().split_off(1);
+    simulation.create_app("/web", 2).input(crate::core::Input::Offers(early)).send_offers();
+    assert_eq!(simulation.run_all_tasks().hosts("/web"), ["h1", "h2"]);
+}

@@ -233,3 +233,12 @@ fn a_version_without_a_record_is_tried_only_once() {
         assert_eq!(simulation.state().apps["/web"].cmd, expected);
     }
 }
+
+#[test]
+fn a_deadline_does_not_count_the_time_in_which_old_instances_stop() {
+    let mut simulation = with_good_version();
+    simulation.slow_kills = true;
+    simulation.put("/web", version("better")).unwrap();
+    simulation.send_offers().run_all_tasks().wait(200.0).end_killed_tasks().expect_deployed();
+    assert_eq!((command(&simulation).unwrap().as_str(), reasons(&simulation).len()), ("better", 0));
+}

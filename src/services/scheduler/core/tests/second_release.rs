@@ -106,19 +106,19 @@ fn in_migration() -> Simulation {
 #[test]
 fn waiting_releases_keep_their_order_under_a_new_leader() {
     let mut cluster = in_migration();
-    let mut waiting = ["v3", "v4"].map(|it| cluster.release_of(&[app("/web", it)], &[job(it)]));
-    for release in &mut waiting {
-        let turn = cluster.wait(1.0).release(release, false, &[]).unwrap().waits.unwrap();
+    let waiting = ["v3", "v4"].map(|version| {
+        let release = cluster.release_of(&[app("/web", version)], &[job(version)]);
+        let turn = cluster.wait(1.0).release(&release, false, &[]).unwrap().waits.unwrap();
         assert!(turn.is_migration);
-        release.ticket = Some(turn.ticket);
-    }
+        (release, crate::core::OnConflict::Wait { ticket: Some(turn.ticket) })
+    });
     cluster.failover().end_all("migrate", TaskState::Finished).send_offers();
     let [first, second] = &waiting;
-    assert!(cluster.release(first, false, &[]).unwrap().waits.is_some());
+    assert!(cluster.release_with(&first.0, first.1, &[]).unwrap().waits.is_some());
     assert_eq!(cluster.launch().expect_deployed().job_version(), "v2");
-    assert!(cluster.release(second, false, &[]).unwrap().waits.is_some());
-    for (release, version) in [(first, "v3"), (second, "v4")] {
-        cluster.release(release, false, &[]).unwrap();
+    assert!(cluster.release_with(&second.0, second.1, &[]).unwrap().waits.is_some());
+    for ((release, turn), version) in [(first, "v3"), (second, "v4")] {
+        cluster.release_with(release, *turn, &[]).unwrap();
         assert_eq!(cluster.go_on().running_commands(), version);
     }
     assert_eq!(cluster.command_states(), [CommandState::Succeeded]);
@@ -434,13 +434,14 @@ fn an_index_that_is_scaled_away_serves_until_the_lower_one_is_back() {
 }
 
 #[test]
-fn with_safeguards_a_failing_release_ends_when_an_old_instance_is_lost() {
+fn only_with_safeguards_the_old_version_replaces_an_instance_after_a_failed_release() {
     for (safeguards, expected) in [(true, "v1"), (false, "v2")] {
         let mut cluster = Simulation::with_agents(2);
         cluster.command(Command::SetSafeguards(safeguards)).unwrap();
         cluster.ship(&[app("/web", "v1")], &[]).go_on().go_on().ship(&[app("/web", "v2")], &[]);
         (0..4).for_each(|_| _ = cluster.send_offers().end_all("v2", TaskState::Failed).wait(3.0));
-        assert_eq!(cluster.problem_of_web().unwrap().kind, ProblemKind::Crashing);
+        let problem = cluster.problem_of_web().map(|it| it.kind);
+        assert_eq!(problem, (!safeguards).then_some(ProblemKind::Crashing));
         assert_eq!(cluster.end_all("v1", TaskState::Failed).go_on().running_commands(), expected);
     }
 }
@@ -523,18 +524,6 @@ fn the_rollback_of_a_failed_correction_returns_all_apps_of_the_file() {
     }
     cluster.undo().unwrap();
     assert_eq!(cluster.go_on().go_on().running_commands(), "v1 work-v1");
-}
-
-#[test]
-fn with_safeguards_a_failing_release_ends_when_the_host_of_an_old_instance_is_lost() {
-    let mut cluster = Simulation::with_agents(2);
-    cluster.command(Command::SetSafeguards(true)).unwrap();
-    cluster.ship(&[app("/web", "v1")], &[]).go_on();
-    let agent = cluster.tasks.values().next().unwrap().agent;
-    cluster.ship(&[app("/web", "v2")], &[]);
-    (0..4).for_each(|_| _ = cluster.send_offers().end_all("v2", TaskState::Failed).wait(5.0));
-    cluster.agent_lost(agent).wait(1.0);
-    assert_eq!(cluster.state().apps.get("/web").unwrap().cmd.as_deref(), Some("v1"));
 }
 
 #[test]

@@ -1,5 +1,6 @@
 use super::simulation::{Simulation, id};
-use crate::core::Command;
+use crate::core::{Command, Definitions};
+use mesoform_api::projects::Project;
 use mesoform_mesos::TaskState;
 use serde_json::json;
 
@@ -50,4 +51,34 @@ fn only_its_own_end_with_0_is_final_until_a_restart() {
     run(end_one(simulation, TaskState::Finished).failover()).expect_running(WEB, 1);
     simulation.command(Command::Restart { app: id(WEB), force: false }).unwrap();
     run(simulation).expect_running(WEB, 2).expect_deployed();
+}
+
+#[test]
+fn a_new_service_that_is_not_restarted_fails_once_for_each_deployment() {
+    let simulation = &mut with_service();
+    let seed = json!({ "id": "/shop/seed", "container": { "docker": { "image": "seed" } }, "cpus": 0.1, "labels": { "MESOFORM_MAY_END": "true" } });
+    let not_restarted = ["/shop/seed".to_owned()].into();
+    let project = Some(Project { group: "/shop".into(), not_restarted, ..Project::default() });
+    let release = Definitions { project, ..simulation.release_of(&[seed], &[]) };
+    for launches in 1..=2 {
+        simulation.release(&release, false, &[]).unwrap();
+        let task = simulation.launch().tasks_where(|task| task.app == "/shop/seed").remove(0);
+        run(simulation.set_task_state(&task, TaskState::Failed).failover());
+        assert_eq!(simulation.launches_of(&id("/shop/seed")), launches);
+    }
+}
+
+#[test]
+fn each_agent_that_an_app_could_move_to_holds_its_image() {
+    let simulation = &mut with_service();
+    let agents = simulation.make_offers();
+    let spares = |simulation: &Simulation| {
+        let state = simulation.state();
+        Vec::from_iter(agents.iter().map(|agent| state.spare_images_for(agent).len()))
+    };
+    assert_eq!(spares(simulation), [0, 0, 0], "a tag could name another image by now");
+    simulation.command(Command::SetSafeguards(true)).unwrap();
+    simulation.put(WEB, json!({ "constraints": [["rack", "LIKE", "r1"]] })).unwrap();
+    assert_eq!(spares(simulation), [0, 0, 0], "its release has not ended");
+    assert_eq!(spares(run(simulation).expect_deployed()), [1, 0, 1]);
 }

@@ -1,5 +1,5 @@
-use super::simulation::{Simulation, id};
-use crate::core::{Command, KillScope, Refusal};
+use super::simulation::{Simulation, id, update};
+use crate::core::{Change, Command, KillScope, Refusal};
 use serde_json::json;
 
 fn run(simulation: &mut Simulation) -> &mut Simulation {
@@ -85,9 +85,18 @@ fn a_compose_service_keeps_its_volume_when_any_client_scales_it() {
     ]);
     simulation.create(json!({ "id": "/api", "cpus": 0.1, "container": { "docker": { "image": "api" }, "volumes": volumes }, "labels": { "MESOFORM_PLAIN": "true" } }));
     let host = run(&mut simulation).expect_deployed().hosts("/api").remove(0);
-    let before = simulation.volumes();
+    let (before, single) = (simulation.volumes(), simulation.state().apps.get("/api").cloned().unwrap());
+    let changes = vec![Change { app: id("/api"), update: update(&json!({ "instances": 3 })) }];
+    let scaling = Command::Update { changes, partial: true, may_create: false, force: false };
+    let refusal = simulation.own_command(scaling, &[]).unwrap_err();
+    assert!(refusal.to_string().ends_with("`--allow run-twice`"), "{refusal}");
     simulation.scale("/api", 3);
     (0..4).for_each(|_| _ = run(simulation.wait(10.0)));
     assert_eq!(simulation.hosts("/api"), [host.as_str(); 3]);
     assert_eq!(simulation.volumes(), before);
+
+    simulation.scale("/api", 1);
+    (0..4).for_each(|_| _ = run(simulation.wait(10.0)));
+    assert!(simulation.state().apps.get("/api").unwrap().same_configuration(&single));
+    assert_eq!((simulation.expect_deployed().hosts("/api"), simulation.volumes()), (vec![host], before));
 }

@@ -1,6 +1,7 @@
-//! While this scheduler leads, looks for problems each second, stores past events, and makes backups.
+//! While this scheduler leads, looks for problems each second, stores past events, makes backups, and spreads images.
 
 mod problems;
+mod spare_images;
 
 use crate::api::{Backups, LeaderHandle, Monitoring, Role, SafeguardsFile, keep_output};
 use crate::core::Command;
@@ -46,7 +47,8 @@ impl Monitor {
                     self.watch(handle, events),
                     self.keep_history(handle, queue),
                     self.backups.keep_schedule(handle),
-                    keep_output(&self.backups.agents, &self.shared.secrets, handle)
+                    keep_output(&self.backups.agents, &self.shared.secrets, handle),
+                    spare_images::keep(&self.backups.agents, handle)
                 )
             };
             tokio::select! {

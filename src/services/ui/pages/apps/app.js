@@ -111,7 +111,9 @@ function rollbackNotice(app, tab) {
   // It lasts until the next version, so it stays out of the other tabs.
   if (!app.rollback || !["", "releases"].includes(tab)) return nothing;
   const title = html`The last release was rolled back ${time(app.rollback.timestamp)}`;
-  return notice("warn", title, capitalize(app.rollback.reason), releasesButton(app, tab));
+  const unprotected = app.rollback.undo?.unprotected.includes(app.id);
+  const warning = unprotected ? "The app lacks the password or other protection that it would have added. " : "";
+  return notice("warn", title, warning + capitalize(app.rollback.reason), releasesButton(app, tab));
 }
 
 /**

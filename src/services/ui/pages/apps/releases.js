@@ -10,13 +10,11 @@ import { pageOf, pager, table } from "../parts/table.js";
 import { html, nothing } from "../vendor/lit-html.js";
 
 /** @import { Resource } from "../core/resources.js" */
-/** @typedef {{ begin: Api.PastEvent, isRollback: boolean, change: string, end?: Api.PastEvent, migration?: Api.CommandRun }} Release */
+/** @typedef {{ begin: Api.PastEvent, isRollback: boolean, change: string, commit: string | null, end?: Api.PastEvent, migration?: Api.CommandRun }} Release */
 
 const RELEASES_PER_PAGE = 10;
 /** Past events and the output of migrations are stored shortly after the change that is reported. */
 const LIVE = { on: ["deployments"], every: 3000 };
-/** The scheduler's `core/history.rs` words these messages. */
-const [BEGIN, SUCCESS] = [/^a (deployment|rollback) has begun: (.*)/, /^a \w+ has finished/];
 
 /** @type {Record<string, Tone>} */
 const TONES = { running: "busy", succeeded: "good", failed: "bad" };
@@ -47,9 +45,8 @@ function releasesIn(events, migrations) {
   /** @type {Map<string | null, Release>} */
   const byId = new Map();
   for (const event of events.filter(({ kind }) => kind === "deployment")) {
-    const [, subject, change] = BEGIN.exec(event.message) ?? [];
     const begun = byId.get(event.deployment);
-    if (change) byId.set(event.deployment, { begin: event, isRollback: subject === "rollback", change });
+    if (event.release?.state === "begun") byId.set(event.deployment, { ...event.release, begin: event });
     else if (begun) begun.end = event;
   }
   const all = [...byId.values()].reverse();
@@ -73,12 +70,13 @@ function releaseTable(app, all) {
     return empty("deployment", "No recent releases", html`${code("mesoform app deploy")} starts one.`);
   /** @param {Release} release */
   const state = ({ begin, end }) => {
-    if (end) return SUCCESS.test(end.message) ? badge("good", "finished") : badge("bad", "given up");
+    if (end) return end.release?.state === "finished" ? badge("good", "finished") : badge("bad", "given up");
     return begin.deployment === app.deployment ? badge("busy", app.phase ?? "running") : badge("idle", "ended");
   };
   /** @type {(import("../parts/table.js").Column<Release> | false)[]} */
   const columns = [
     { title: "Change", kind: "wide", cell: (it) => (it.isRollback ? `Rollback: ${it.change}` : capitalize(it.change)) },
+    all.some((it) => it.commit) && { title: "Commit", cell: (it) => it.commit ?? "" },
     { title: "State", cell: state },
     all.some((it) => it.migration) && {
       title: "Migration",

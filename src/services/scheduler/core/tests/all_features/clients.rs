@@ -11,10 +11,12 @@ use mesoform_oci::file_digest;
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 
+const FIRST_ATTEMPT: OnConflict = OnConflict::Wait { ticket: None };
+
 #[derive(Default)]
 pub struct Clients {
     /// The releases that wait for their turn, oldest first.
-    pub waiting: Vec<Definitions>,
+    pub waiting: Vec<(Definitions, OnConflict)>,
     /// The digests in the store.
     pub files: BTreeSet<String>,
     /// The tasks whose launch was checked.
@@ -36,7 +38,12 @@ impl Scenario<'_> {
     }
 
     /// Only a forced release accepts risks.
-    pub fn send(&mut self, mut release: Definitions, force: bool) {
+    pub fn send(&mut self, release: Definitions, force: bool) {
+        self.ask(release, if force { OnConflict::Replace } else { FIRST_ATTEMPT });
+    }
+
+    fn ask(&mut self, release: Definitions, on_conflict: OnConflict) {
+        let force = on_conflict == OnConflict::Replace;
         release.apps.iter().for_each(|app| self.upload(app));
         let migrations = self.cluster.tasks_where(|it| it.definition.pre_deploy_of().is_some());
         let killed =
@@ -44,14 +51,15 @@ impl Scenario<'_> {
         let before = killed(self);
         match self
             .cluster
-            .release(&release, force, if force { RiskKind::ALL } else { &[] })
+            .release_with(&release, on_conflict, if force { RiskKind::ALL } else { &[] })
             .map(|it| it.waits)
         {
             Ok(Some(turn)) => {
-                release.ticket = Some(turn.ticket);
-                self.clients.waiting.push(release);
+                self.clients
+                    .waiting
+                    .push((release, OnConflict::Wait { ticket: Some(turn.ticket) }));
             }
-            Ok(None) if release.ticket.is_some() => {
+            Ok(None) if !force && on_conflict != FIRST_ATTEMPT => {
                 self.count("a release after a wait".to_owned());
                 self.rules.expect(&Step::Release { releases: Vec::new(), force }, &self.cluster);
             }
@@ -64,8 +72,8 @@ impl Scenario<'_> {
     }
 
     pub fn ask_again(&mut self) {
-        for release in std::mem::take(&mut self.clients.waiting) {
-            self.send(release, false);
+        for (release, turn) in std::mem::take(&mut self.clients.waiting) {
+            self.ask(release, turn);
         }
     }
 

@@ -37,7 +37,7 @@ impl Simulation {
 
     pub(super) fn accept(&mut self, offer_id: &str, launches: Vec<Launch>) {
         let agent = self.offered[offer_id];
-        for Launch { instance, app, .. } in launches {
+        for Launch { instance, app, secrets, .. } in launches {
             let key = crate::records::instance_key(&instance.id);
             assert!(self.records.contains_key(&key), "{} is launched unrecorded", instance.id);
             let mut resources = instance.apply_reservation(app.task_resources(&instance.ports));
@@ -64,6 +64,7 @@ impl Simulation {
                     resources,
                     definition,
                     instance: launched,
+                    secrets: secrets.clone(),
                 };
                 self.indexes.extend(instance.index.map(|index| (id.clone(), index)));
                 if !self.task_ids.insert(id.clone()) {
@@ -96,6 +97,9 @@ impl Simulation {
         let before = scaling.filter_map(|lock| state.definition_of(lock.original?));
         let capacity =
             definition.upgrade_strategy.max_capacity(state.wanted_instances(&definition));
+        // The instances that a release scales away stay until it has a ready one.
+        let old = state.versions_of(app).predecessor().map_or(0, |it| state.wanted_instances(&it));
+        let capacity = capacity + old.saturating_sub(state.wanted_instances(&definition));
         let capacity = before.map(|app| app.instances as usize).fold(capacity, usize::max);
         assert!(count <= capacity, "{app} has {count} instances, {capacity} are allowed");
     }

@@ -41,6 +41,7 @@ pub struct Task {
     /// What the task was launched from.
     pub definition: Arc<AppDefinition>,
     pub instance: Arc<Instance>,
+    pub secrets: crate::core::SecretRecords,
 }
 
 pub struct Simulation {

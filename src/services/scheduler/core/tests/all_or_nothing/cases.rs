@@ -1,0 +1,138 @@
+//! What the random histories do not reach.
+
+use super::files::{DB, Defect, Files, WEB, WORKER};
+use super::team::Team;
+use crate::core::tests::simulation::id;
+use crate::core::{Command, Definitions, Refusal};
+use crate::model::Undo;
+use mesoform_api::apps::KeptBecause;
+use mesoform_api::releases::OnFailure;
+
+fn bad(defect: Defect, app: &'static str) -> Files {
+    Files { build: 2, defect: Some((defect, app)), ..Files::first() }
+}
+
+fn last_undo(team: &Team) -> Undo {
+    team.cluster.state().rollbacks.values().next_back().unwrap().undo.clone().unwrap()
+}
+
+#[test]
+fn a_slow_database_keeps_running_while_the_other_apps_go_back() {
+    let mut team = Team::new(true);
+    team.deploy(&Files { db_version: 2, ..bad(Defect::FailingCheck, DB) }).unwrap();
+    let database = team.run(5).cluster.tasks_where(|task| task.app == DB);
+    team.settle();
+    assert!(team.roll_back("/shop").unwrap().already_undone);
+    assert_eq!(team.run(30).look(), Files { db_version: 2, ..Files::first() }.look());
+    assert_eq!(team.cluster.tasks_where(|task| task.app == DB), database);
+    assert_eq!(last_undo(&team).kept, [(id(DB), KeptBecause::Starting)].into());
+    let now = team.cluster.now();
+    assert!(team.cluster.core.view(now).app_problem(&id(DB), now.wall).is_some());
+}
+
+#[test]
+fn the_old_version_is_repaired_with_its_own_secret_while_the_new_one_starts() {
+    let mut team = Team::new(true);
+    team.deploy(&Files { secret: 2, replicas: 1, ..bad(Defect::FailingCheck, WEB) }).unwrap();
+    team.run(1).crash_web(1);
+    let look = team.run(3).look();
+    for line in ["2 of /shop/web 1 with the secret 1", "1 of /shop/web 2 with the secret 2"] {
+        assert!(look.contains(line), "{look:?}");
+    }
+}
+
+#[test]
+fn a_value_from_secret_set_survives_the_undo() {
+    let mut team = Team::new(true);
+    team.deploy(&Files { secret: 2, ..bad(Defect::Crash, WEB) }).unwrap();
+    let change = team.run(1).secret_change("3").unwrap();
+    team.cluster.command(Command::ChangeSecret(change.into())).unwrap();
+    team.settle();
+    assert!(team.look().contains("the stored secret 3"));
+}
+
+#[test]
+fn a_password_lasts_until_the_end_and_its_loss_by_an_undo_is_recorded() {
+    let mut team = Team::new(true);
+    let open = Files { has_password: false, ..bad(Defect::Crash, WORKER) };
+    team.deploy(&open).unwrap();
+    assert_eq!(team.settle(), [Files::first().route()]);
+    assert!(last_undo(&team).unprotected.is_empty());
+
+    team.deploy(&Files { build: 3, defect: None, ..open }).unwrap();
+    team.settle();
+    team.deploy(&Files { build: 4, ..bad(Defect::Crash, WORKER) }).unwrap();
+    team.settle();
+    assert_eq!(last_undo(&team).unprotected, [id(WEB)].into());
+}
+
+#[test]
+fn scaling_and_a_forced_restart_do_not_end_the_duty_to_undo() {
+    let mut team = Team::new(true);
+    team.deploy(&bad(Defect::FailingCheck, WEB)).unwrap();
+    team.run(5).scale(3);
+    team.cluster.own_command(Command::Restart { app: id(WEB), force: true }, &[]).unwrap();
+    team.settle();
+    assert_eq!(team.look(), Files { replicas: 3, ..Files::first() }.look());
+}
+
+#[test]
+fn a_rollback_after_a_correction_skips_the_failed_release_in_each_mode() {
+    for on_failure in [OnFailure::Undo, OnFailure::KeepTrying] {
+        let mut team = Team::new(true);
+        for files in [bad(Defect::Crash, WEB), Files { build: 3, ..Files::first() }] {
+            let request = Definitions { on_failure: Some(on_failure), ..team.request(&files) };
+            team.cluster.release(&request, false, &[]).unwrap();
+            team.settle();
+            let keeps_trying = on_failure == OnFailure::KeepTrying && files.defect.is_some();
+            assert_eq!(team.look().contains("a deployment"), keeps_trying);
+        }
+        team.roll_back("/shop").unwrap();
+        team.settle();
+        assert_eq!(team.look(), Files::first().look(), "{on_failure}");
+    }
+}
+
+#[test]
+fn scaling_is_no_release_to_return_to() {
+    let mut team = Team::new(true);
+    team.deploy(&Files { build: 2, ..Files::first() }).unwrap();
+    for count in [0, 3] {
+        team.settle();
+        team.scale(count);
+    }
+    team.settle();
+    team.roll_back(WEB).unwrap();
+    team.settle();
+    assert!(team.look().contains("3 of /shop/web 1 with the secret 1"));
+}
+
+#[test]
+fn a_request_from_an_outdated_project_is_refused() {
+    let mut team = Team::new(true);
+    let base = Some(team.cluster.state().project_revision("/shop"));
+    let request = Definitions { base, ..team.request(&Files { build: 2, ..Files::first() }) };
+    team.scale(3);
+    team.settle();
+    assert_eq!(team.cluster.release(&request, false, &[]), Err(Refusal::Outdated));
+}
+
+#[test]
+fn the_routes_of_marathon_keep_trying_with_safeguards() {
+    let mut team = Team::new(true);
+    let [web, ..] = bad(Defect::Crash, WEB).apps();
+    team.cluster.put(WEB, web).unwrap();
+    team.settle();
+    assert!(team.look().contains("a deployment"));
+}
+
+#[test]
+fn one_failed_check_does_not_undo_a_version_that_has_been_ready() {
+    let mut team = Team::new(true);
+    let files = Files { build: 2, ..Files::first() };
+    team.deploy(&files).unwrap();
+    let new = team.run(1).cluster.tasks_where(|task| task.app == WORKER);
+    team.cluster.fails_once.extend(new);
+    team.settle();
+    assert_eq!(team.look(), files.look());
+}
