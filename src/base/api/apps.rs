@@ -3,7 +3,6 @@
 use crate::Timestamp;
 use crate::releases::ReleaseSource;
 use crate::scaling::Scaling;
-use crate::verdict::Verdict;
 use mesoform_mesos::TaskState;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -116,6 +115,18 @@ names! {
         /// Without instances, until there is demand or room.
         Idle = "idle",
         Removing = "removing",
+    }
+}
+
+names! {
+    /// Whether the last change of an app has succeeded.
+    Verdict {
+        Ready = "ready",
+        Pending = "pending",
+        /// Its canary is ready, and waits for its promotion.
+        CanaryReady = "canaryReady",
+        /// Its `problem` has the cause.
+        Failed = "failed",
     }
 }
 

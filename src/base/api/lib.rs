@@ -38,7 +38,7 @@ pub mod tasks;
 mod tests;
 mod timestamp;
 pub mod tokens;
-pub mod verdict;
+mod verdict;
 pub mod volumes;
 
 pub use lists::{Amounts, MAX_LIMIT, Page};

@@ -2,22 +2,11 @@
 //!
 //! The scheduler reports the verdict with the app. A client calls [`Verdict::of`] only for an older scheduler.
 
-use crate::apps::{AppStatus, ProblemKind};
+use crate::apps::{AppStatus, ProblemKind, Verdict};
 
 /// How long instances without health checks must run. Their deployment may end as soon as they have
 /// started, also if they fail a moment later.
 const MIN_RUN_SECONDS: f64 = 3.0;
-
-names! {
-    Verdict {
-        Ready = "ready",
-        Pending = "pending",
-        /// Its canary is ready, and waits for its promotion.
-        CanaryReady = "canaryReady",
-        /// Its `problem` has the cause.
-        Failed = "failed",
-    }
-}
 
 impl Verdict {
     /// `app` must have its instances.

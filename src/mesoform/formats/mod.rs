@@ -11,7 +11,7 @@ use anyhow::bail;
 use mesoform_artifact::SupportedFormats;
 use std::path::Path;
 
-const LIST: &[u8] = b"quorum=3 master=1 scheduler=5 agent.json=2 images.json=1 launch.json=2 \
+const LIST: &[u8] = b"quorum=3 master=1 scheduler=6 agent.json=2 images.json=1 launch.json=2 \
     progress.json=1 task.json=3 exit.json=1 pulled.json=1 reservations.json=1 plan=2 settings=1";
 
 /// The newest format of each kind of data. Command lines read it from the file of this binary
@@ -75,7 +75,7 @@ mod tests {
     fn the_release_refuses_each_format_that_it_cannot_read() {
         let release = SupportedFormats::parse("quorum=3 scheduler=2 agent.json=2 task.json=2");
         let refused_by_services =
-            SupportedFormats::parse("scheduler=5 launch.json=2 task.json=3 reservations.json=1");
+            SupportedFormats::parse("scheduler=6 launch.json=2 task.json=3 reservations.json=1");
         let is_refused = mesoform_quorum::NEWEST_LEVEL > release.newest("quorum");
         for (kind, format) in formats_of_the_crates() {
             let is_rewritten_by_up = matches!(kind, "plan" | "settings");

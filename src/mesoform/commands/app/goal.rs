@@ -1,7 +1,7 @@
 //! What a command waits for.
 
 use mesoform_api::apps::AppStatus;
-use mesoform_api::verdict::Verdict;
+use mesoform_api::apps::Verdict;
 
 #[derive(Debug, Clone)]
 pub struct Goal {

@@ -13,13 +13,13 @@ use crate::exit::{CommandError, Exit};
 use crate::render::{self, one_line, seconds};
 use anyhow::bail;
 use mesoform_api::Route as _;
+use mesoform_api::apps::Verdict;
 use mesoform_api::apps::{
     Addresses, AppProblem, AppState, AppStatus, InstanceState, ProblemKind, Rollback,
     VersionOutcome,
 };
 use mesoform_api::logs::LogEvent;
 use mesoform_api::routes::ReadLogs;
-use mesoform_api::verdict::Verdict;
 use mesoform_cluster::RunError;
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};

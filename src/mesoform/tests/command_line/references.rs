@@ -140,8 +140,19 @@ async fn the_answers_of_all_routes_match_the_openapi_document() {
     let command = text(&api.call("POST commands/web", Some(command)).await["id"]);
     let release =
         ReleaseRequest { apps: vec![json!({ "id": "new", "cmd": "x" })], ..Default::default() };
+    let crashing = json!({ "id": "web", "cmd": "echo broken; exit 1", "cpus": 0.01, "mem": 32 });
+    let failed =
+        api.call("POST releases?onFailure=undo", Some(json!({ "apps": [crashing] }))).await;
+    let failed = failed["deploymentId"].as_str().unwrap();
+    let began = std::time::Instant::now();
+    while api.get("rollbacks").await["rollbacks"] == json!([])
+        || !api.get("overview?id=/web").await["apps"][0]["deployment"].is_null()
+    {
+        assert!(began.elapsed().as_secs() < 60, "the release is not undone");
+        tokio::time::sleep(std::time::Duration::from_millis(200)).await;
+    }
     let reads = format!(
-        "overview?instances=true instances addresses addresses/web rollbacks apps apps/pod projects/shop \
+        "overview?instances=true instances addresses addresses/web rollbacks/{failed} apps apps/pod projects/shop releases/web \
          apps/web/versions/{version} scaling/web reservations jobs job?name=job logs?app=/web agents \
          agents/{agent} agents/{agent}/engine agents/{agent}/monitor/statistics {files}/browse?path={sandbox} \
          {files}/read?path={sandbox}/stdout&offset=0 {files}/download?path={sandbox}/stdout tasks/{id} \

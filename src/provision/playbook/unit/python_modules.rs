@@ -58,7 +58,6 @@ fn modules_do_not_notice_their_server() {
         import uuid; os.chdir('/proc'); os.umask(0o777); os.environ['LEFT'] = sys.left = 'over'
     register: first
   - {probe: {code: 'os.kill(os.getpid(), 9)'}, register: crash, ignore_errors: yes}
-  - {probe: {code: 'import time; time.sleep(600)'}, timeout: 2, register: late, ignore_errors: yes}
   - {probe: {code: "out['pid'] = subprocess.Popen(['sleep', '600']).pid"}, register: daemon}
   - probe:
       value: '{{ playbook_dir }}/unclosed'
@@ -67,6 +66,8 @@ fn modules_do_not_notice_their_server() {
         assert os.getcwd() != '/proc' and os.umask(0) != 0o777 and 'LEFT' not in os.environ and not hasattr(sys, 'left')
         assert open(value).read() == 'kept' and sys.stdin.read() == ''
     register: last
+  # Its server may still be busy when the next task begins, which then gets another one.
+  - {probe: {code: 'import time; time.sleep(600)'}, timeout: 2, register: late, ignore_errors: yes}
   - {name: see, debug: {msg: '{{ daemon.server == last.server }} {{ crash.rc }} {{ late.timedout.period }}'}}
   - probe: {code: 'from ansible.module_utils.common import respawn; respawn.has_respawned() or respawn.respawn_module(sys.executable)'}
   - environment: {PYTHONPATH: '{{ playbook_dir }}/site'}

@@ -280,17 +280,20 @@ mod tests {
 
     #[test]
     fn pulls_are_read_in_their_order() {
-        let tasks = tempfile::tempdir().unwrap();
+        let work_dir = tempfile::tempdir().unwrap();
         for (task, second) in [("a", 3), ("b", 1), ("c", 2)] {
-            let folder = tasks.path().join(task);
-            std::fs::create_dir(&folder).unwrap();
+            let folder = work_dir.path().join("tasks").join(task);
+            std::fs::create_dir_all(&folder).unwrap();
             let path = PulledImage::path(&folder);
             disk::write(&path, &pulled("app:1", task, NEW)).unwrap();
             let file = std::fs::File::options().write(true).open(path).unwrap();
             file.set_modified(UNIX_EPOCH + Duration::from_secs(second)).unwrap();
         }
-        let ids = read_pulled(tasks.path()).into_iter().map(|(_, image)| image.id);
-        assert_eq!(ids.collect::<Vec<_>>(), ["b", "c", "a"]);
+        for id in ["spare", "asked again"] {
+            pulled("app:2", id, NEW).note_as_spare(&work_dir.path().join(SPARE_IMAGES)).unwrap();
+        }
+        let ids = read_pulled(work_dir.path()).into_iter().map(|(_, image)| image.id);
+        assert_eq!(ids.collect::<Vec<_>>(), ["b", "c", "a", "spare"]);
     }
 
     #[test]

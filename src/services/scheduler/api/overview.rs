@@ -8,12 +8,12 @@ use super::role::LeaderHandle;
 use super::scaling;
 use crate::core::{View, is_fatal};
 use crate::model::{self, AppDefinition, AppId, Goal, Instance, Task, Timestamp};
+use mesoform_api::apps::Verdict;
 use mesoform_api::apps::{
     AppList, AppProblem, AppState, AppStatus, CanaryStatus, ContainerStatus, InstanceState,
     InstanceStatus, ProblemKind, Rollback, TaskFailure,
 };
 use mesoform_api::routes::Overview;
-use mesoform_api::verdict::Verdict;
 use mesoform_mesos::TaskState;
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -229,7 +229,8 @@ impl Core {
         let app = original.app.clone();
         let config_version = self.state.apps.get(&app).map(|current| current.config_version());
         // A scaling during the release has changed only the copy in its record.
-        let is_stored = |it: &&Arc<AppDefinition>| self.state.version_at(&app, it.version) == Some(it);
+        let is_stored =
+            |it: &&Arc<AppDefinition>| self.state.version_at(&app, it.version) == Some(it);
         let original = match original.definition.as_ref().filter(is_stored) {
             Some(before) => OriginalApp { app, definition: None, version: Some(before.version) },
             None => original.clone(),

@@ -85,7 +85,8 @@ fn a_compose_service_keeps_its_volume_when_any_client_scales_it() {
     ]);
     simulation.create(json!({ "id": "/api", "cpus": 0.1, "container": { "docker": { "image": "api" }, "volumes": volumes }, "labels": { "MESOFORM_PLAIN": "true" } }));
     let host = run(&mut simulation).expect_deployed().hosts("/api").remove(0);
-    let (before, single) = (simulation.volumes(), simulation.state().apps.get("/api").cloned().unwrap());
+    let (before, single) =
+        (simulation.volumes(), simulation.state().apps.get("/api").cloned().unwrap());
     let changes = vec![Change { app: id("/api"), update: update(&json!({ "instances": 3 })) }];
     let scaling = Command::Update { changes, partial: true, may_create: false, force: false };
     let refusal = simulation.own_command(scaling, &[]).unwrap_err();
@@ -98,5 +99,8 @@ fn a_compose_service_keeps_its_volume_when_any_client_scales_it() {
     simulation.scale("/api", 1);
     (0..4).for_each(|_| _ = run(simulation.wait(10.0)));
     assert!(simulation.state().apps.get("/api").unwrap().same_configuration(&single));
-    assert_eq!((simulation.expect_deployed().hosts("/api"), simulation.volumes()), (vec![host], before));
+    assert_eq!(
+        (simulation.expect_deployed().hosts("/api"), simulation.volumes()),
+        (vec![host], before)
+    );
 }
