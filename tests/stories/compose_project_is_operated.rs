@@ -1,6 +1,6 @@
 //! A Compose project after its first deployment: updates, lost hosts, new images, and the commands for the whole project.
 
-use mesoform_tests::{Cluster, Request, Rig, Run, eventually, with_background};
+use mesoform_tests::{Cluster, Request, Rig, Run, Terminal, eventually, with_background};
 use std::fs;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -43,6 +43,17 @@ services:
     volumes: ["rows:/rows"]
     x-mesoform: {secrets: {KEY: key}, labels: {MESOFORM_BACKUP: stop}}
 volumes: {rows: }
+"#;
+const WITH_OWNERS: &str = r#"
+services:
+  migrate: {image: "debian:12", command: [sh, -c, "echo migrated $$((6 * 7))"]}
+  web:
+    image: debian:12
+    init: true
+    command: sleep 9999
+    depends_on: {migrate: {condition: service_completed_successfully}}
+  files: {image: "debian:12", init: true, command: sleep 9999, volumes: ["./content:/content"]}
+x-mesoform: {paths: {./content: copy}}
 "#;
 
 fn deploy(rig: &Rig, cluster: &Cluster<'_>, file: &str, options: &[&str]) -> Run {
@@ -221,4 +232,51 @@ fn project_keeps_its_image_its_data_and_its_backups_long() {
 
     let never = "services: {web: {image: example/webapp:v1, pull_policy: never}}";
     deploy(rig, cluster, never, &[]).expect_refused().expect_output("its pull_policy is never");
+}
+
+#[test]
+fn failover_needs_no_registry_long() {
+    let Some(rig) = &Rig::with_binary("failover_needs_no_registry") else { return };
+    let (_mirror, [h1, h2, h3]) = (rig.start_registry(), &rig.docker_hosts(["h1", "h2", "h3"]));
+    let image = format!("{}/tool", rig.start_registry_on(h1));
+    h1.run(&format!(
+        r"printf 'FROM debian:12\nENV A=1' | docker build -qt {image} - && docker push {image}"
+    ))
+    .expect_success();
+    let cluster = &rig.cluster(&format!("[masters]\nh1\n[agents]\nh[2:3]\n{SETTINGS}"));
+    cluster.up().expect_success();
+    let file = format!("services: {{web: {{image: '{image}', init: true, command: sleep 9999}}}}");
+    deploy(rig, cluster, &file, &[]).expect_success();
+    let is_on_h2 = cluster.app("/shop/web").expect_running(1)[0].host == "h2";
+    let (first, other) = if is_on_h2 { (h2, h3) } else { (h3, h2) };
+    eventually("the other host has the image", PATIENCE / 4, || {
+        other.run("docker images --digests").has_output(&image)
+    });
+    h1.run("systemctl stop registry").expect_success();
+    first.kill();
+    eventually("the other host runs the app", PATIENCE, || {
+        other.run("docker ps").has_output("sleep 9999")
+    });
+}
+
+#[test]
+fn owners_and_output_arrive_unchanged_long() {
+    let Some(rig) = &Rig::with_binary("owners_and_output") else { return };
+    let _hosts = (rig.start_registry(), rig.docker_hosts(["h1"]));
+    let cluster = &rig.cluster(&format!("[masters]\nh1\n[agents]\nh1\n{SETTINGS}"));
+    cluster.up().expect_success();
+    let script = "mkdir -p shop/content/uploads && chown -R 1234:1235 shop/content/uploads";
+    rig.run("sh", &["-c", script]).expect_success();
+    fs::write(rig.dir().join("shop/compose.yaml"), WITH_OWNERS).unwrap();
+    let inventory = cluster.inventory().to_str().unwrap();
+    let mut terminal =
+        Terminal::start(rig, &["app", "deploy", "shop/compose.yaml", "-i", inventory]);
+    terminal.expect_output("migrated 42");
+    terminal.expect_output("finished in");
+    terminal.expect_exit(0);
+    assert_eq!(exec(cluster, "shop/files", "stat -c %u:%g /content/uploads").text(), "1234:1235");
+
+    let print = r"head -c 40000 /dev/zero | tr '\0' x; printf '\r\n\001\002 no line break'";
+    let run = cluster.run(&["app", "run", "shop/web", "--", "sh", "-c", print]).expect_success();
+    assert!(run.stdout == "x".repeat(40_000) + "\r\n\x01\x02 no line break", "{}", run.stdout);
 }
