@@ -128,7 +128,12 @@ impl Files {
             Service::Worker => (self.build, WORKER),
             Service::Db => (self.db_version, DB),
         };
-        let script = if defect == Some(Defect::Crash) { "sleep 1; exit 1" } else { script };
+        let script = match defect {
+            Some(Defect::Crash) => "sleep 1; exit 1",
+            Some(Defect::EarlyEnd) => "sleep 1",
+            Some(Defect::WrongAddress) => "echo $VERSION | serve 127.0.0.1:8000",
+            _ => script,
+        };
         let mut definition = json!({
             "image": IMAGE, "init": true, "restart": "always", "stop_grace_period": "2s",
             "command": ["sh", "-c", format!("{MARKER} {project} {service} {version} ; {script}")],
@@ -182,6 +187,10 @@ fn add_defect(defect: Defect, definition: &mut Value) {
     match defect {
         // This one is in the command.
         Defect::Crash => {}
+        Defect::EarlyEnd => definition["restart"] = json!("on-failure"),
+        Defect::WrongAddress => {
+            definition["healthcheck"] = health_check("wget -qO- 127.0.0.1:8000", "60s")
+        }
         Defect::FailingCheck => definition["healthcheck"] = health_check("false", "5s"),
         Defect::MissingImage => definition["image"] = json!("example/missing:1"),
         Defect::MissingSecret => {

@@ -20,7 +20,11 @@ fn step(rng: &mut StdRng, services: &[Service]) -> Step {
     match rng.random_range(0..100) {
         0..24 => Step::Release(release(rng, services, None)),
         24..56 => {
-            let defect = (pick(rng, Defect::ALL), service);
+            let defect = match pick(rng, Defect::ALL) {
+                // Only the web service has a port.
+                Defect::WrongAddress => (Defect::WrongAddress, Service::Web),
+                defect => (defect, service),
+            };
             Step::Release(release(rng, services, Some(defect)))
         }
         56..66 => Step::Rollback,

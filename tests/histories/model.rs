@@ -82,7 +82,7 @@ impl Model {
     pub fn failed(&self, files: &Files, has_new_db_run: bool) -> Self {
         let mut next = Self { last_release: LastRelease::JustFailed, ..self.clone() };
         let defect = files.defect_of(Service::Db);
-        if has_new_db_run && defect != Some(Defect::Crash) {
+        if has_new_db_run && !matches!(defect, Some(Defect::Crash | Defect::EarlyEnd)) {
             next.db_version = files.db_version;
             next.is_db_unhealthy = defect == Some(Defect::FailingCheck);
             if !next.is_db_unhealthy {

@@ -71,6 +71,8 @@ words! {
     /// Why the new version of a service cannot work.
     Defect {
         Crash = "crash",
+        EarlyEnd = "early-end",
+        WrongAddress = "wrong-address",
         FailingCheck = "failing-check",
         MissingImage = "missing-image",
         MissingSecret = "missing-secret",

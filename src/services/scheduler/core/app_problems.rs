@@ -17,6 +17,8 @@ const MIN_START_SECONDS: f64 = 5.0;
 const MAX_STAGING_SECONDS: f64 = 120.0;
 /// How long a deployment may launch nothing, beyond the time that its tasks need to start and stop.
 const MAX_IDLE_SECONDS: f64 = 300.0;
+/// How long a port may stay closed after the task has passed its health checks.
+const MAX_CLOSED_SECONDS: f64 = 60.0;
 /// This many failures in a row are a crash loop.
 const CRASH_LOOP_FAILURES: u32 = 3;
 /// A crash loop is over when a task has run half as long again as the last failed one, plus this.
@@ -93,6 +95,8 @@ impl Check<'_> {
     fn problem(&self) -> Option<AppProblem> {
         let as_kind = |kind, cause: Option<String>| Some((kind, cause?));
         let min_run = self.app.min_run().as_secs_f64();
+        let max_start =
+            if self.app.has_only_inner_checks() { MAX_CLOSED_SECONDS } else { MAX_IDLE_SECONDS };
         let is_delayed =
             || self.view.queue_item(&self.app.id).is_some_and(|it| it.delayed_until.is_some());
         let blocking = as_kind(Kind::Crashing, self.final_failure().or_else(|| self.crash_loop()))
@@ -107,7 +111,7 @@ impl Check<'_> {
             .or_else(|| as_kind(Kind::Waiting, self.blocked_handover()))
             .or_else(|| as_kind(Kind::Staging, self.long_staging()))
             .or_else(|| as_kind(Kind::Unreachable, self.unreachable()))
-            .or_else(|| as_kind(Kind::Stalled, self.not_ready(MAX_IDLE_SECONDS + min_run)))
+            .or_else(|| as_kind(Kind::Stalled, self.not_ready(max_start + min_run)))
             .or_else(|| as_kind(Kind::Stalled, self.stalled_deployment()));
         let deployment = self.deployment().filter(|_| blocking.is_some());
         // Unhealthy instances of an older configuration do not block the update that replaces them.
@@ -169,7 +173,12 @@ impl Check<'_> {
 
     /// Instances that have failed their readiness check for this many seconds.
     fn not_ready(&self, seconds: f64) -> Option<String> {
-        let is_late = |it: &&Instance| it.started_at.is_some_and(|at| self.age(at) >= seconds);
+        // A task need not listen before its health checks pass.
+        let since = |it: &Instance| match self.app.has_only_inner_checks() {
+            true => self.healthy_since(it),
+            false => it.started_at,
+        };
+        let is_late = |it: &&Instance| since(it).is_some_and(|at| self.age(at) >= seconds);
         let results = self
             .current()
             .filter(is_late)
@@ -179,6 +188,11 @@ impl Check<'_> {
         let share = self.share(1 + failing.count());
         let kind = if result.is_start_check { "start" } else { "readiness" };
         Some(format!("the {kind} check fails for {share} (on {host}: {})", result.cause))
+    }
+
+    fn healthy_since(&self, instance: &Instance) -> Option<Timestamp> {
+        let all = self.results(instance).iter().map(|check| check.first_success);
+        all.collect::<Option<Vec<_>>>()?.into_iter().max()
     }
 
     /// A health check that fails in the grace period of an instance that has run for `seconds`.

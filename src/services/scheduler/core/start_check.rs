@@ -3,10 +3,13 @@
 //!
 //! Only a replacement must pass it to be ready. For other tasks, the result tells the command line
 //! when it can report success.
+//!
+//! A check that runs inside a task also passes if the server listens only on loopback, or on another port than its
+//! definition names. So in a release that can be undone, such an app must listen where its predecessors do, too.
 
 use super::health::address_of;
 use super::state::Lock;
-use super::{Core, Now};
+use super::{Core, Now, State};
 use crate::model::{Action, AppDefinition, AppId, Instance, Protocol};
 use std::time::Duration;
 
@@ -29,14 +32,24 @@ pub struct PortCheck {
     pub predecessors: Option<Vec<Endpoint>>,
 }
 
+impl State {
+    fn needs_check_from_outside(&self, app: &AppDefinition) -> bool {
+        app.has_only_inner_checks()
+            && app.ports().next().is_some()
+            && app.labelled_min_run() != Some(Duration::ZERO)
+            && self.locks(&app.id).any(|it| it.deployment.is_undoable() && it.original.is_some())
+    }
+}
+
 impl Core {
     /// Records whether instances of the app are being replaced, and some of them.
     pub(super) fn find_predecessors(&mut self, id: &AppId) {
         self.readiness.predecessors.remove(id);
         let app = self.state.definition_to_launch(id, self.state.canary(id).is_some());
-        let Some(app) = app.filter(|app| !id.is_job_run() && !app.min_run().is_zero()) else {
+        let Some(app) = app.filter(|_| !id.is_job_run()) else { return };
+        if app.min_run().is_zero() && !self.state.needs_check_from_outside(&app) {
             return;
-        };
+        }
         let has_no_other = !self.state.instances_of(id).any(|it| self.is_ready(it));
         let old = self.state.instances_of(id).filter(|it| {
             (self.is_outdated(&app, it) || it.unreachable_since.is_some() && has_no_other)
@@ -69,7 +82,9 @@ impl Core {
         let old = self.readiness.predecessors.get(&instance.app).into_iter().flatten();
         let old: Vec<_> = old.filter_map(|it| Some((it, self.state.launched_from(it)?))).collect();
         let tcp = app.ports().enumerate().filter(|(_, port)| port.protocol != Protocol::Udp);
-        let checks = tcp.filter(|_| !app.has_checks()).filter_map(|(index, _)| {
+        let is_checked =
+            !app.has_checks() || !old.is_empty() && self.state.needs_check_from_outside(app);
+        let checks = tcp.filter(|_| is_checked).filter_map(|(index, _)| {
             Some(PortCheck { index, endpoint: endpoint(app, instance, index)?, predecessors: None })
         });
         if old.is_empty() {

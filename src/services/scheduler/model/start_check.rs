@@ -12,6 +12,13 @@ impl AppDefinition {
         !self.health_checks.is_empty() || !self.readiness_checks.is_empty()
     }
 
+    /// Whether it has checks, and all of them run in the network of the task.
+    pub fn has_only_inner_checks(&self) -> bool {
+        self.has_checks()
+            && self.readiness_checks.is_empty()
+            && self.health_checks.iter().all(|check| check.protocol.is_run_by_executor())
+    }
+
     /// How long an instance must run before it replaces another one. Zero: no start check.
     pub fn min_run(&self) -> Duration {
         let default = if self.has_checks() { Duration::ZERO } else { DEFAULT_MIN_RUN };

@@ -23,7 +23,7 @@ pub async fn check(ports: &[PortCheck]) -> Result<(), String> {
         let Some(predecessors) = predecessors else { return Err(cause) };
         if join_all(predecessors.iter().map(accepts)).await.contains(&true) {
             return Err(format!(
-                "{cause}, unlike on the old instances; if that is intended, set the label {MIN_RUN_SECONDS} to 0"
+                "{cause}, unlike on the old instances; listen on 0.0.0.0 and on that port, or set the label {MIN_RUN_SECONDS} to 0"
             ));
         }
     }

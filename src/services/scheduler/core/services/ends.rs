@@ -27,6 +27,25 @@ impl State {
             && self.instances_of(&app.id).all(|it| it.config_version == app.config_version())
             && (is_undoable || self.last_ready_before(app).is_none())
     }
+
+    /// Whether a running release replaces a service that has kept running, so that an end of `app` is a crash. That is not
+    /// so with `restart: "no"`, or after a recent failure of the old version, which may be a command, too.
+    fn replaces_running_service(&self, app: &AppDefinition, now: Now) -> bool {
+        let project = self.projects.get(GroupId::parent_of_app(&app.id).as_str());
+        let has_old_failed = self.failures.get(&app.id).is_some_and(|it| {
+            it.version < app.config_version()
+                && it.timestamp.seconds_until(now.wall) < LONG_RUN_SECONDS
+        });
+        let locks = self.locks(&app.id).filter(|lock| lock.deployment.is_undoable());
+        let mut replaced = locks.filter_map(|lock| self.definition_of(lock.original?));
+        project.is_some_and(|it| !it.not_restarted.contains(app.id.as_str()))
+            && replaced.any(|old| {
+                old.config_version() != app.config_version()
+                    && !(has_old_failed && old.may_end())
+                    && self.outcome(&old).counts_as_ready()
+                    && self.wanted_instances(&old) > 0
+            })
+    }
 }
 
 impl Core {
@@ -49,8 +68,10 @@ impl Core {
         let has_failed = state == TaskState::Failed
             && instance.started_at.is_some()
             && self.state.ends_with_failure(&app, now);
+        let is_done =
+            state == TaskState::Finished && !self.state.replaces_running_service(&app, now);
         let is_final = knows_label
-            && (state == TaskState::Finished || has_failed)
+            && (is_done || has_failed)
             && instance.goal == Goal::Running
             && !self.is_unreachable_too_long(instance);
         if is_final {

@@ -69,6 +69,31 @@ fn a_new_service_that_is_not_restarted_fails_once_for_each_deployment() {
 }
 
 #[test]
+fn a_release_fails_if_a_service_that_has_kept_running_ends_at_once() {
+    for may_end in [false, true] {
+        let simulation = &mut with_service();
+        let old = simulation.tasks_where(|_| true);
+        simulation.command(Command::SetSafeguards(true)).unwrap();
+        let app = json!({
+            "id": WEB, "cmd": "true", "container": { "docker": { "image": "web" } },
+            "labels": { "MESOFORM_MAY_END": "true" }, "networks": [{ "mode": "container/bridge" }],
+        });
+        let not_restarted = FromIterator::from_iter(may_end.then(|| WEB.to_owned()));
+        let project = Some(Project { group: "/shop".into(), not_restarted, ..Project::default() });
+        let release = Definitions { project, ..simulation.release_of(&[app], &[]) };
+        simulation.release(&release, false, &[]).unwrap();
+        for _ in 0..30 {
+            let tasks = simulation.wait(1.0).send_offers().start_all_tasks().tasks_where(|_| true);
+            for new in tasks.iter().filter(|task| !old.contains(task)) {
+                simulation.set_task_state(new, TaskState::Finished);
+            }
+        }
+        let left = simulation.expect_deployed().tasks_where(|_| true);
+        assert_eq!(left, if may_end { Vec::new() } else { old });
+    }
+}
+
+#[test]
 fn each_agent_that_an_app_could_move_to_holds_its_image() {
     let simulation = &mut with_service();
     let agents = simulation.make_offers();

@@ -131,6 +131,29 @@ fn updates_and_drains_wait_for_the_ports_of_the_predecessor() {
 }
 
 #[test]
+fn a_release_with_a_check_inside_the_task_must_listen_like_its_predecessor() {
+    let checks = json!([{ "protocol": "MESOS_HTTP", "gracePeriodSeconds": 600 }]);
+    for listens in [true, false] {
+        let mut simulation = web(json!({ "healthChecks": checks }));
+        let old = simulation.tasks_where(|_| true);
+        listen(simulation.report_health(&old[0], true));
+        simulation.command(Command::SetSafeguards(true)).unwrap();
+        let app = json!({ "id": "/web", "cmd": "v2", "healthChecks": checks });
+        simulation.release(&simulation.release_of(&[app], &[]), false, &[]).unwrap();
+        let new = launch(&mut simulation);
+        simulation.wait(400.0).expect_deploying().report_health(&new[0], true);
+        assert_eq!(serving(simulation.wait(50.0).expect_deploying()), old);
+        if listens {
+            listen(&mut simulation);
+        }
+        assert_eq!(
+            serving(simulation.wait(30.0).expect_deployed()),
+            if listens { new } else { old }
+        );
+    }
+}
+
+#[test]
 fn scaling_and_an_update_with_the_time_0_do_not_wait() {
     let mut simulation = web(json!({}));
     listen(&mut simulation);
