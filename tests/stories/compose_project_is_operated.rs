@@ -274,7 +274,7 @@ fn owners_and_output_arrive_unchanged_long() {
     terminal.expect_output("migrated 42");
     terminal.expect_output("finished in");
     terminal.expect_exit(0);
-    assert_eq!(exec(cluster, "shop/files", "stat -c %u:%g /content/uploads").text(), "1234:1235");
+    exec(cluster, "shop/files", "echo $(ls -nd /content/uploads)").expect_output(" 1234 1235 ");
 
     let print = r"head -c 40000 /dev/zero | tr '\0' x; printf '\r\n\001\002 no line break'";
     let run = cluster.run(&["app", "run", "shop/web", "--", "sh", "-c", print]).expect_success();
