@@ -265,7 +265,7 @@ fn owners_and_output_arrive_unchanged_long() {
     let _hosts = (rig.start_registry(), rig.docker_hosts(["h1"]));
     let cluster = &rig.cluster(&format!("[masters]\nh1\n[agents]\nh1\n{SETTINGS}"));
     cluster.up().expect_success();
-    let script = "mkdir -p shop/content/uploads && chown -R 1234:1235 shop/content/uploads";
+    let script = "mkdir -p shop/content/uploads && cd shop/content && touch uploads/old && chown -R 1234:1235 uploads";
     rig.run("sh", &["-c", script]).expect_success();
     fs::write(rig.dir().join("shop/compose.yaml"), WITH_OWNERS).unwrap();
     let inventory = cluster.inventory().to_str().unwrap();
