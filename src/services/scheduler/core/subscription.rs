@@ -21,7 +21,7 @@ pub struct Subscription {
 enum NextOffers {
     #[default]
     Complete,
-    /// A revive call was sent while offers were flowing. One that was already on its way arrives alone.
+    /// A revive call was sent while the master was sending offers. So an earlier offer may arrive before those of the other agents.
     MayBePartial,
     /// Such offers were answered, and the next revive call is for the instances that they have left.
     Requested,

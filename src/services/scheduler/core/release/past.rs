@@ -152,7 +152,7 @@ impl State {
         entries
     }
 
-    /// A version whose deployment was only replaced by a scaling has not failed.
+    /// Whether this version has failed. It has not if a change of the number of instances has only interrupted its deployment.
     fn has_failed(&self, app: &AppDefinition) -> bool {
         self.outcome(app) == Outcome::NeverReady
             && !self.past_releases.contains_key(&app.version)
