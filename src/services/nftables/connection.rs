@@ -66,9 +66,12 @@ impl Connection {
     /// Makes the kernel translate some flows of UDP again.
     pub fn forget_udp_flows(&self, is_stale: impl Fn(&Flow) -> bool) -> io::Result<()> {
         let mut removals = Vec::new();
-        self.visit_flows(|it| {
-            removals.extend((it.protocol == UDP && is_stale(&it)).then(|| it.removal()))
-        })?;
+        for query in flows::queries_of_protocol(UDP) {
+            self.exchange(&query, |_, body| {
+                let stale = Flow::parse(body).filter(|flow| flow.protocol == UDP && is_stale(flow));
+                removals.extend(stale.map(|flow| flow.removal()));
+            })?;
+        }
         // A flow may have ended meanwhile.
         removals.iter().for_each(|removal| drop(self.send(removal)));
         Ok(())

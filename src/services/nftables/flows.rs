@@ -1,11 +1,12 @@
 //! The messages for tracked connections. The numbers are from the kernel's `linux/netfilter/nfnetlink_conntrack.h`.
 
-use crate::encode::{DUMP, NESTED, message, nested};
+use crate::encode::{DUMP, NESTED, attribute, message, nested};
 use std::net::IpAddr;
 
 const GET: u16 = 0x101;
 const DELETE: u16 = 0x102;
 const ALL_FAMILIES: [u8; 4] = [0; 4];
+const IPV4_AND_IPV6: [u8; 2] = [2, 10];
 /// Paths of nested attributes. Addresses have one for IPv4, and one for IPv6.
 const ORIGINAL: &[u16] = &[1];
 const ORIGINAL_DESTINATION: [&[u16]; 2] = [&[1, 1, 2], &[1, 1, 4]];
@@ -13,6 +14,9 @@ const REPLY_SOURCE: [&[u16]; 2] = [&[2, 1, 1], &[2, 1, 3]];
 const PROTOCOL: &[u16] = &[1, 2, 1];
 const PORT: &[u16] = &[1, 2, 3];
 const TCP_STATE: &[u16] = &[4, 1, 1];
+const FILTER: u16 = 25;
+/// The filter compares the protocol of the original direction.
+const BY_PROTOCOL: u32 = 1 << 3;
 const ESTABLISHED: &[u8] = &[3];
 
 pub struct Flow<'a> {
@@ -28,6 +32,15 @@ pub struct Flow<'a> {
 
 pub fn query() -> Vec<u8> {
     message(GET, DUMP, ALL_FAMILIES, &[])
+}
+
+/// A busy host tracks hundreds of thousands of TCP connections. Kernels before 5.8 ignore the filter, which needs a family.
+pub fn queries_of_protocol(protocol: u8) -> [Vec<u8>; 2] {
+    let attributes = [
+        nested(1, &[nested(2, &[attribute(1, &[protocol])])]),
+        nested(FILTER, &[attribute(1, &BY_PROTOCOL.to_ne_bytes())]),
+    ];
+    IPV4_AND_IPV6.map(|family| message(GET, DUMP, [family, 0, 0, 0], &attributes))
 }
 
 impl<'a> Flow<'a> {
