@@ -24,6 +24,8 @@ pub enum Event {
     Prepared(Result<(), String>),
     /// The task has started.
     Started(Started),
+    /// The task's main process has ended, and its engine is slow to say how. [`Event::Ended`] follows.
+    Ending,
     /// The task's main process has ended, or was never started.
     Ended(Ended),
     /// The result of the health checks changed.

@@ -134,7 +134,7 @@ impl ExecutorLoop {
     }
 
     fn report_troubles(&mut self) {
-        self.troubles.reason_to_end = self.lifecycle.reason_to_end().cloned();
+        self.troubles.reason_to_end = self.lifecycle.reason_to_end().map(str::to_owned);
         if let Some(ExecutorMessage::Running { troubles, .. }) = &mut self.last_message
             && **troubles != self.troubles
         {
@@ -256,6 +256,7 @@ impl ExecutorLoop {
                 }
             }
             Event::Started(started) => self.handle_started(started),
+            Event::Ending => self.handle(Input::Ending),
             Event::Ended(ended) => {
                 let memory_watch = self.memory_watch.as_mut();
                 // Handle the failure before `Input::Ended`, so that the exit records its reason.

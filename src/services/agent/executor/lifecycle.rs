@@ -26,6 +26,8 @@ const INSTRUCTION_TIMEOUT: Duration = Duration::from_secs(30);
 /// An event for the executor. The `grace` periods are the time between SIGTERM and SIGKILL.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Input {
+    /// The task's main process has ended, but its status is not known yet.
+    Ending,
     /// The task's main process has ended, or was never started.
     Ended(Ended),
     Kill {
@@ -110,6 +112,8 @@ pub struct Lifecycle {
     started_at: Duration,
     /// Whether anybody has asked the task to stop, also after a failure.
     was_stopped: bool,
+    /// See [`Input::Ending`].
+    is_ending: bool,
     /// Whether an end with status 0 is final.
     may_end: bool,
 }
@@ -124,6 +128,7 @@ impl Lifecycle {
             backoff: RESTART_BACKOFF,
             started_at: Duration::ZERO,
             was_stopped: false,
+            is_ending: false,
             may_end: false,
         }
     }
@@ -143,16 +148,23 @@ impl Lifecycle {
     }
 
     /// Why the task would end at [`Input::PermitEnd`].
-    pub fn reason_to_end(&self) -> Option<&String> {
+    pub fn reason_to_end(&self) -> Option<&str> {
         match &self.phase {
             Phase::Held { exit, .. } => Some(&exit.message),
-            Phase::Running { kill_at: None, .. } => self.unfit.as_ref().map(|(it, _)| &it.message),
+            Phase::Running { kill_at: None, .. } if self.is_ending && self.keeping.is_some() => {
+                Some("its process has ended")
+            }
+            Phase::Running { kill_at: None, .. } => self.unfit.as_ref().map(|(it, _)| &*it.message),
             _ => None,
         }
     }
 
     pub fn handle(&mut self, input: Input, now: Duration) -> Vec<Effect> {
         match input {
+            Input::Ending => {
+                self.is_ending = true;
+                vec![]
+            }
             Input::Ended(ended) => self.handle_end(ended, now),
             Input::Kill { grace } => self.kill(StopCause::Requested, grace, now),
             Input::Fail { failure, grace } => self.fail(failure, grace, now),
@@ -204,6 +216,7 @@ impl Lifecycle {
         let Phase::Held { exit, restart_at: None } = &self.phase else { return vec![] };
         let effect = Effect::Restart(exit.message.clone());
         (self.phase, self.unfit, self.started_at) = (RUNNING, None, now);
+        self.is_ending = false;
         vec![effect]
     }
 
@@ -320,6 +333,20 @@ mod tests {
     fn ended(lifecycle: &mut Lifecycle, now: Duration) -> Vec<Effect> {
         let ended = Ended { outcome: Outcome::Code(0), message: "x".into(), reason: None };
         lifecycle.handle(Input::Ended(ended), now)
+    }
+
+    #[test]
+    fn an_end_without_a_status_is_announced_and_the_status_is_still_awaited() {
+        let mut lifecycle = kept(Restart::Always);
+        lifecycle.handle(Input::Ending, SECOND);
+        assert_eq!(lifecycle.reason_to_end(), Some("its process has ended"));
+        assert_eq!(lifecycle.handle(Input::PermitEnd, SECOND), []);
+        assert_eq!(ended(&mut lifecycle, SECOND), [Effect::CleanUp]);
+        assert_eq!(lifecycle.reason_to_end(), Some("x"));
+
+        lifecycle.handle(Input::Tick, 60 * SECOND);
+        lifecycle.handle(Input::Clean, 60 * SECOND);
+        assert_eq!(lifecycle.reason_to_end(), None);
     }
 
     fn kept(restart: Restart) -> Lifecycle {

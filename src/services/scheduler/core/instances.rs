@@ -51,6 +51,7 @@ impl Core {
         self.kills.remove(id);
         self.health.forget(app, id);
         self.readiness.results.remove(id);
+        self.readiness.ending.remove(id);
         self.unreachable_instances.remove(id);
         self.reconciliation.stop_asking_about(id);
         self.on_disconnected_agents.remove(id);
@@ -72,6 +73,7 @@ impl Core {
         instance.is_running()
             && self.health.is_healthy(instance)
             && !self.state.awaits_readiness(instance)
+            && !self.readiness.ending.contains(&instance.id)
     }
 
     /// After how long an unreachable instance is replaced, and removed; `None`: never.

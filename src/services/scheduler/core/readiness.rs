@@ -8,7 +8,7 @@ use crate::model::{AppId, Instance, InstanceId, ReadinessCheck};
 use mesoform_api::labels::MIN_RUN_SECONDS;
 use mesoform_sharedmap::SharedMap;
 use serde::Serialize;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -60,6 +60,8 @@ pub struct Readiness {
     due: Deadlines<InstanceId>,
     running: usize,
     pub results: SharedMap<InstanceId, Arc<ReadinessResult>>,
+    /// The instances whose process has ended, while their last status is still on its way.
+    pub(super) ending: BTreeSet<InstanceId>,
     /// The apps whose new instances need the start check, with some of the instances that they replace.
     pub(super) predecessors: BTreeMap<AppId, Vec<Arc<Instance>>>,
 }

@@ -101,6 +101,8 @@ impl Core {
         let reason = update.reason.as_deref().filter(|_| update.uuid.is_some());
         if reason == Some(Keeping::RESTARTED) {
             self.record_failure(instance, TaskState::Failed, update.message.clone(), now);
+            self.readiness.ending.remove(&instance.id);
+            self.dirty.insert(instance.app.clone());
             if !same_addresses {
                 self.health.forget(&instance.app, &instance.id);
             }
@@ -108,6 +110,11 @@ impl Core {
         // The acknowledgement follows the write, so only a scheduler that can replace the task lets it end.
         if reason == Some(Keeping::ASKS_TO_END) {
             output.put_instance(instance);
+            // An unhealthy task asks, too, but it may recover.
+            if update.healthy != Some(false) {
+                self.readiness.ending.insert(instance.id.clone());
+                self.dirty.insert(instance.app.clone());
+            }
         }
         if instance.state == update.state && same_addresses {
             return self.update_health(instance, update, now);

@@ -6,12 +6,13 @@
 //! container itself. So either process can exit at any time, and a leftover container is found by
 //! its name or its labels.
 
-use super::{body, checked_mounts, image, overlay};
+use super::{address, body, checked_mounts, image, overlay};
 use crate::container::{Container, volume_request};
 use crate::engine::{Engine, EngineError, RETRY_PAUSE, SLOW_REQUEST_TIMEOUT, containers};
 use bollard::Docker;
 use bollard::models::{ContainerCreateBody, ContainerInspectResponse, ContainerStateStatusEnum};
 use bollard::query_parameters::CreateContainerOptionsBuilder;
+use futures::FutureExt as _;
 use mesoform_backoff::Backoff;
 use std::path::Path;
 use std::time::Duration;
@@ -50,6 +51,7 @@ pub async fn create_container_early(container: &Container, sandbox: &Path) -> Re
         }
     }
     let request = body::of(container, &image, sandbox, None)?;
+    let request = address::assign(&engine, container, sandbox, &request).await;
     create(&engine, &container.name, request).await.map_err(to_message)
 }
 
@@ -78,16 +80,17 @@ pub enum EarlyContainer {
     Replace,
 }
 
-/// Takes over the container that the agent has created, or creates it.
+/// Takes over the container that the agent has created, or awaits `request` and creates it.
 ///
 /// # Errors
 /// The engine refuses, or does not respond.
 pub async fn take_or_create(
     engine: &Engine,
     name: &str,
-    request: &ContainerCreateBody,
+    request: impl Future<Output = ContainerCreateBody>,
     early: EarlyContainer,
 ) -> Result<(), EngineError> {
+    let request = request.shared();
     let deadline = Instant::now() + SLOW_REQUEST_TIMEOUT;
     let mut backoff = BACKOFF;
     loop {
@@ -102,7 +105,7 @@ pub async fn take_or_create(
             // There is no container, or the engine is busy.
             Err(_) => {}
         }
-        match create(engine, name, request.clone()).await {
+        match create(engine, name, request.clone().await).await {
             // The engine is still creating the container for the agent, so `inspect` has missed it.
             Err(EngineError::Conflict { .. }) if Instant::now() < deadline => {
                 tokio::time::sleep(backoff.next_pause()).await;

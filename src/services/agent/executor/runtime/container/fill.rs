@@ -175,8 +175,13 @@ impl Filler<'_> {
             ..ContainerCreateBody::default()
         };
         containers::remove(self.engine, &self.name).await?;
-        create::take_or_create(self.engine, &self.name, &request, create::EarlyContainer::TakeOver)
-            .await
+        create::take_or_create(
+            self.engine,
+            &self.name,
+            async { request },
+            create::EarlyContainer::TakeOver,
+        )
+        .await
     }
 
     /// Returns false if the image has no folder at `path`.

@@ -3,11 +3,11 @@
 use super::create::EarlyContainer;
 use super::error::StartError;
 use super::exit::{ContainerExit, ENGINE_RESTART_TIMEOUT, local_pid, wait_for_exit, watch_memory};
-use super::first_process::FirstProcess;
+use super::first_process::{self, FirstProcess};
 use super::shell::CommandShell;
 use super::streams::{OutputStream, Sinks, attach};
 use super::{DesiredState, body, checked_mounts, create, exec, image, open_files, overlay, owner};
-use super::{dns_relay, fill, group_network};
+use super::{address, dns_relay, fill, group_network};
 use crate::container::{Container, ManagedFolder, pause};
 use crate::engine::{
     Engine, EngineError, REQUEST_TIMEOUT, RETRY_PAUSE, SLOW_REQUEST_TIMEOUT, SocketState,
@@ -35,7 +35,8 @@ const CREATION_GRACE: Duration = Duration::from_secs(5);
 /// The service of Podman 4.3 keeps listening on the host ports of a removed container for a while,
 /// and then refuses the next container with this message.
 const PORT_IS_HELD: &str = "cannot listen on the";
-const PORT_RETRIES: u32 = 10;
+/// For a port or an address that is taken.
+const NETWORK_RETRIES: u32 = 10;
 
 /// Runs one container.
 pub struct Job {
@@ -181,14 +182,16 @@ impl Job {
         let container = self.container.clone();
         let fallback_user = container.fallback_user.as_deref();
         let mut started = self.try_start(engine, &request, image, EarlyContainer::TakeOver).await;
-        let mut port_retries = 0..PORT_RETRIES;
+        let mut retries = 0..NETWORK_RETRIES;
         while let Err(error) = &started {
             let dropped = body::drop_unsupported(error, &mut request, fallback_user)
                 .or_else(|| open_files::drop_default(error, &mut request, &container.body));
             if let Some(dropped) = dropped {
                 tracing::warn!(%error, "the container starts without {dropped}");
-            } else if error.to_string().contains(PORT_IS_HELD) && port_retries.next().is_some() {
+            } else if error.to_string().contains(PORT_IS_HELD) && retries.next().is_some() {
                 tokio::time::sleep(RETRY_PAUSE).await;
+            } else if address::is_taken(error, &container, &request) && retries.next().is_some() {
+                tracing::warn!(%error, "the container gets the next address");
             } else {
                 break;
             }
@@ -221,7 +224,9 @@ impl Job {
         let name = self.container.name.as_str();
         let create = async {
             group_network::create(engine, &self.container).await?;
-            create::take_or_create(engine, name, request, early).await?;
+            let with_address =
+                address::assign(engine, &self.container, &self.task.sandbox, request);
+            create::take_or_create(engine, name, with_address, early).await?;
             let folders = ManagedFolder::of_task(&self.container.mounts);
             owner::change_owner(engine, name, request, image, &self.dir, folders).await;
             // Attach before the start, so that no output is lost.
@@ -256,6 +261,10 @@ impl Job {
         work.spawn(watch_memory(engine.clone(), name.clone(), limit, self.events.clone()));
         if let Some(server) = self.container.dns_relay {
             work.spawn(dns_relay::run(reported_pid, server));
+        }
+        let is_local = pid.is_some() || self.container.overlay.is_some();
+        if is_local {
+            work.spawn(first_process::report_end(reported_pid, self.events.clone()));
         }
         // The state for which the last signal was sent.
         let mut signalled = DesiredState::Run;

@@ -10,6 +10,7 @@
 //! The executor reads the output over a connection to the container. The engine also keeps a log of limited size, from
 //! which the executor reads what the task wrote while the engine did not respond.
 
+mod address;
 mod body;
 mod checked_mounts;
 mod create;
@@ -137,7 +138,7 @@ impl Runtime for EngineRuntime {
     ) -> Result<Option<Started>, String> {
         let mut container = Container { force_pull: false, ..Container::clone(&self.container) };
         if let Some(address) = address.filter(|_| container.overlay.is_some()) {
-            overlay::request_address(&mut container, address);
+            overlay::request_address(&mut container.body, address);
         }
         self.desired = watch::Sender::new(DesiredState::Run);
         self.run_job(background, container.into()).map(|()| None)

@@ -6,7 +6,7 @@ use crate::engine::{
     Engine, EngineError, REQUEST_TIMEOUT, SLOW_REQUEST_TIMEOUT, TASK_LABEL, containers, lenient,
 };
 use crate::executor::events::{Event, EventSender};
-use bollard::models::{Ipam, IpamConfig, NetworkCreateRequest};
+use bollard::models::{ContainerCreateBody, Ipam, IpamConfig, NetworkCreateRequest};
 use bollard::query_parameters::{ListContainersOptionsBuilder, ListNetworksOptions};
 use mesoform_subnets::{BRIDGE_INTERFACE, ENGINE_NETWORK, HostNetwork, SUBNET_LABEL};
 use nix::fcntl::{Flock, FlockArg};
@@ -94,18 +94,14 @@ pub async fn check_unused(engine: &Engine, container: &Container) -> Result<(), 
     }
 }
 
-pub fn request_address(container: &mut Container, address: std::net::IpAddr) {
-    let networks = container
-        .body
-        .networking_config
-        .get_or_insert_default()
-        .endpoints_config
-        .get_or_insert_default();
+pub fn request_address(request: &mut ContainerCreateBody, address: std::net::IpAddr) {
+    let networks =
+        request.networking_config.get_or_insert_default().endpoints_config.get_or_insert_default();
     let endpoint = networks.entry(ENGINE_NETWORK.to_owned()).or_default();
     endpoint.ipam_config.get_or_insert_default().ipv4_address = Some(address.to_string());
 }
 
-fn read(network_file: &Path) -> Option<HostNetwork> {
+pub fn read(network_file: &Path) -> Option<HostNetwork> {
     serde_json::from_slice(&std::fs::read(network_file).ok()?).ok()
 }
 
@@ -129,7 +125,7 @@ async fn lock(folder: &Path) -> Result<Flock<File>, String> {
     lock.ok_or_else(|| format!("{}: cannot be locked", folder.display()))
 }
 
-async fn poll<T>(limit: Duration, attempt: impl Fn() -> Option<T>) -> Option<T> {
+pub async fn poll<T>(limit: Duration, attempt: impl Fn() -> Option<T>) -> Option<T> {
     let deadline = Instant::now() + limit;
     loop {
         match attempt() {

@@ -71,6 +71,16 @@ impl Simulation {
         self.flush()
     }
 
+    /// A status of a running task with one of the reasons of `Keeping`.
+    pub fn report_keeping(&mut self, task: &str, reason: &str) -> &mut Self {
+        let agent = self.tasks[task].agent;
+        self.push_agent_update(task, agent, TaskState::Running);
+        if let Some(update) = self.updates.back_mut() {
+            update.reason = Some(reason.to_owned());
+        }
+        self.flush()
+    }
+
     /// Passes the results of all requested health checks to the core.
     pub(super) fn answer_probes(&mut self) {
         for Probe { instance, index, check, .. } in std::mem::take(&mut self.probes) {
