@@ -188,7 +188,8 @@ impl Core {
             let crashes = view
                 .app_problem(&new.id, now.wall)
                 .is_some_and(|problem| problem.kind == ProblemKind::Crashing);
-            if self.state.is_proven(new) {
+            // Without checks, a version that needs some seconds to crash passes for ready meanwhile.
+            if self.state.is_proven(new) && (new.has_checks() || !crashes) {
                 Some(KeptBecause::Ready)
             } else {
                 (runs && !crashes).then_some(KeptBecause::Starting)

@@ -7,6 +7,8 @@ use crate::core::{Command, Definitions, Refusal};
 use crate::model::Undo;
 use mesoform_api::apps::KeptBecause;
 use mesoform_api::releases::OnFailure;
+use mesoform_mesos::{Keeping, TaskState};
+use serde_json::json;
 
 fn bad(defect: Defect, app: &'static str) -> Files {
     Files { build: 2, defect: Some((defect, app)), ..Files::first() }
@@ -135,4 +137,37 @@ fn one_failed_check_does_not_undo_a_version_that_has_been_ready() {
     team.cluster.fails_once.extend(new);
     team.settle();
     assert_eq!(team.look(), files.look());
+}
+
+#[test]
+fn a_task_whose_process_has_ended_completes_no_release() {
+    let mut team = Team::new(true);
+    let files = Files { build: 2, ..Files::first() };
+    let old = team.cluster.tasks_where(|task| task.app == WORKER);
+    team.deploy(&files).unwrap();
+    let all = team.run(1).cluster.tasks_where(|task| task.app == WORKER);
+    let new = all.iter().find(|task| !old.contains(task)).unwrap();
+    team.cluster.report_keeping(new, Keeping::ASKS_TO_END);
+    assert!(team.run(20).look().contains("a deployment"));
+
+    team.cluster.report_keeping(new, Keeping::RESTARTED);
+    team.settle();
+    assert_eq!(team.look(), files.look());
+}
+
+#[test]
+fn a_database_without_checks_goes_back_if_it_crashes_after_its_start_check() {
+    let mut team = Team::new(true);
+    let files = Files { db_version: 2, ..bad(Defect::FailingCheck, WEB) };
+    let [mut web, worker, mut db] = files.apps();
+    web["healthChecks"][0]["gracePeriodSeconds"] = json!(100);
+    db["healthChecks"] = json!([]);
+    let request = team.cluster.release_of(&[web, worker, db], &[]);
+    team.cluster.release(&request, false, &[]).unwrap();
+    for _ in 0..3 {
+        let running = team.run(12).cluster.tasks_where(|task| task.app == DB);
+        team.cluster.set_task_state(&running[0], TaskState::Failed);
+    }
+    team.settle();
+    assert_eq!(team.look(), Files::first().look());
 }
