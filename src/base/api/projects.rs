@@ -33,6 +33,9 @@ pub struct Project {
     /// The apps with `restart: "no"`. If one fails right after its release, it stays stopped.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub not_restarted: BTreeSet<String>,
+    /// By app: the main TCP port in `ports` or `expose`. A new version must listen there if the old one does.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub ports: BTreeMap<String, u16>,
 }
 
 /// Where the files of a project are from.

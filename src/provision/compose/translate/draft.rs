@@ -23,6 +23,8 @@ pub struct Draft<'a> {
     pub instances: Option<u32>,
     /// By which other services reach it; `None` if it is in no network with them.
     pub names: Option<BTreeSet<String>>,
+    /// The TCP port on which it most likely serves.
+    pub main_port: Option<u16>,
     /// The names that it gives other services.
     pub links: Vec<(&'a str, &'a str)>,
     pub dependencies: BTreeSet<String>,
@@ -81,6 +83,7 @@ impl<'a> Draft<'a> {
             undoes_failure: false,
             instances: Some(1),
             names: None,
+            main_port: None,
             links: Vec::new(),
             dependencies: BTreeSet::new(),
             restarts_with: Vec::new(),

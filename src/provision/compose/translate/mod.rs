@@ -267,6 +267,8 @@ pub fn translate(project: &Project, surroundings: &Surroundings, remarks: &Remar
     };
     result.record.not_restarted =
         drafts.iter().filter(is_not_restarted).map(|it| it.id.clone()).collect();
+    result.record.ports =
+        drafts.iter().filter_map(|draft| Some((draft.id.clone(), draft.main_port?))).collect();
     let numbers = BTreeMap::from_iter(
         drafts.iter().filter_map(|draft| Some((draft.id.clone(), placement::kept_number(draft)?))),
     );

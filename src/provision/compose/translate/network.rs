@@ -79,11 +79,14 @@ remarks.warn(&node.at, "it does not reach the `ports` of other services at local
     draft.set("networks", json!([{ "mode": mode }]));
     draft.set(if mode == "host" { "portDefinitions" } else { "container/portMappings" }, json!([]));
     // All ports are open to the other services.
-    fields.skip("expose");
+    let exposed = fields.take("expose").into_iter().flat_map(Node::items);
+    let exposed = exposed.filter_map(|node| node.as_text()?.trim_end_matches("/tcp").parse().ok());
     let ports = Vec::from_iter(fields.items("ports").iter().filter_map(|node| {
         remarks
             .check(&node.at, Port::read(node, remarks).ok_or("is not a port, such as \"8080:80\""))
     }));
+    let main_port = likely_for_http(&ports).into_iter().chain(exposed).next();
+    draft.main_port = main_port.filter(|_| draft.names.is_some());
     publish(draft, ours, &ports)
 }
 

@@ -646,6 +646,7 @@ declare namespace Api {
     successors: Array<string>;
     mergedFiles: Array<string>;
     notRestarted?: Array<string>;
+    ports?: Record<string, number>;
   };
   type ProjectStatus = {
     project: Project | null;
