@@ -134,8 +134,12 @@ impl<'a> Clients<'a> {
             return;
         }
         let path = format!("/cgi-bin/add?{row}");
-        if (0..2).any(|domain| self.send(row, Caller::Staff, domain, &path).body == "stored") {
-            self.state.lock().unwrap().confirmed_rows.insert(row);
+        let mut answers = (0..2).map(|domain| self.send(row, Caller::Staff, domain, &path).body);
+        let Some(answer) = answers.find(|body| body.starts_with("stored in ")) else { return };
+        self.state.lock().unwrap().confirmed_rows.insert(row);
+        if answer != format!("stored in {}", self.project) {
+            let evidence = format!("row {row} went to the database of another project: {answer}");
+            self.report(Rule::ConfirmedDataStays.broken(evidence));
         }
     }
 

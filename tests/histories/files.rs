@@ -19,8 +19,8 @@ const WEB: &str = r#"mkdir -p /tmp/www/cgi-bin; cd /tmp/www
 printf '#!/bin/sh\necho; exec timeout 5 wget -qO- "db:8000/cgi-bin/add?$QUERY_STRING"\n' >cgi-bin/add; chmod 755 cgi-bin/add
 echo $VERSION $(cat /run/secrets/token) | serve 8000"#;
 const WORKER: &str = "exec sleep 100000";
-const DB: &str = r#"mkdir -p /tmp/www/cgi-bin; cd /tmp/www; touch /data/rows
-printf '#!/bin/sh\necho; echo $QUERY_STRING >>/data/rows && echo stored\n' >cgi-bin/add; chmod 755 cgi-bin/add
+const DB: &str = r#"mkdir -p /tmp/www/cgi-bin; cd /tmp/www; touch /data/rows; echo $PROJECT >/tmp/project
+printf '#!/bin/sh\necho; echo $QUERY_STRING >>/data/rows && echo stored in $(cat /tmp/project)\n' >cgi-bin/add; chmod 755 cgi-bin/add
 echo $VERSION | serve 8000"#;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -137,7 +137,7 @@ impl Files {
         let mut definition = json!({
             "image": IMAGE, "init": true, "restart": "always", "stop_grace_period": "2s",
             "command": ["sh", "-c", format!("{MARKER} {project} {service} {version} ; {script}")],
-            "environment": { "VERSION": version.to_string() },
+            "environment": { "PROJECT": project, "VERSION": version.to_string() },
             // A small reservation, so that many projects fit on three hosts.
             "deploy": { "resources": { "reservations": { "cpus": "0.01" } } },
         });

@@ -41,7 +41,12 @@ fn release(rng: &mut StdRng, services: &[Service], defect: Option<(Defect, Servi
     let is_possible = |change: &Change| *change != Change::Db || services.contains(&Service::Db);
     let possible = Change::ALL.iter().copied().filter(is_possible);
     let changes = possible.filter(|_| rng.random_bool(0.2)).collect();
-    let incident = rng.random_bool(0.3).then(|| pick(rng, Incident::ALL));
+    // Many releases end before they have a container, so a third of the histories need this many changes of the leader.
+    let incident = match rng.random_range(0..100) {
+        0..12 => Some(Incident::LeaderChange),
+        12..40 => Some(pick(rng, Incident::ALL)),
+        _ => None,
+    };
     Release { changes, defect, incident }
 }
 

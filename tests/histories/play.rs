@@ -99,7 +99,7 @@ impl Team<'_> {
 
     fn take(&mut self, step: &Step, model: &Model) -> Result<Model, Violation> {
         let project = self.project;
-        if !matches!(step, Step::Kill(_)) {
+        if !matches!(step, Step::Kill(_) | Step::Host(..)) {
             self.outcome.happened.push(step.kind());
         }
         let expected = match step {
@@ -130,7 +130,10 @@ impl Team<'_> {
                 vec![model.unchanged()]
             }
             Step::Host(event, host) => {
-                self.site.cause(*event, *host).map_err(|run| command_has_failed(&run))?;
+                let caused = self.site.cause(*event, *host, project);
+                if caused.map_err(|run| command_has_failed(&run))? {
+                    self.outcome.happened.push(step.kind());
+                }
                 vec![model.unchanged()]
             }
         };
@@ -238,11 +241,15 @@ impl Team<'_> {
 
         if let Some((theirs, running, command)) = colleague {
             let run = self.wait(running);
-            self.repeat_if_disturbed(run, began, &as_strs(&command))?;
             let before = match files.defect {
                 None => model.released(&files),
                 Some(_) => model.failed(&files, self.has_new_db_run(&files, model)),
             };
+            // The colleague's checkout still has the secret that this release has replaced.
+            if theirs.secret != before.files.secret {
+                return self.expect_refusal(run, began, &as_strs(&command), before);
+            }
+            self.repeat_if_disturbed(run, began, &as_strs(&command))?;
             return self.judge.expect_one_of(
                 &[before.released(&theirs)],
                 Rule::FileDecides,
@@ -258,6 +265,26 @@ impl Team<'_> {
             Rule::FailureLeavesNoTrace,
             limit,
         )
+    }
+
+    /// A value that was replaced may have leaked, so no release may bring it back unasked.
+    fn expect_refusal(
+        &mut self,
+        mut run: Run,
+        began: Instant,
+        args: &[&str],
+        model: Model,
+    ) -> Result<Model, Violation> {
+        let is_refused = |run: &Run| run.stderr.contains("--allow earlier-secret");
+        let site = self.site;
+        if !is_refused(&run) && (site.was_disturbed_since(began) || has_lost_leader(&run)) {
+            run = site.undisturbed(|| self.run(args));
+        }
+        if !is_refused(&run) {
+            let evidence = format!("a replaced secret is not refused\n{run}");
+            return Err(Rule::ClosedStaysClosed.broken(evidence));
+        }
+        self.judge.expect_one_of(&[model], Rule::FailureLeavesNoTrace, SETTLING_TIME)
     }
 
     fn has_new_db_run(&self, files: &Files, model: &Model) -> bool {

@@ -16,6 +16,8 @@ pub const COMMAND_TIMEOUT: Duration = Duration::from_secs(700);
 const HEALING_TIME: Duration = Duration::from_secs(90);
 /// Long enough for the cluster to replace the instances of the host.
 const FAULT_TIME: Duration = Duration::from_secs(25);
+/// From one event of a host to the next. Without calm times, no client would ever be entitled to an answer.
+const EVENT_INTERVAL: Duration = Duration::from_secs(300);
 const WATCH_INTERVAL: Duration = Duration::from_millis(700);
 
 pub struct Site<'a> {
@@ -33,6 +35,8 @@ pub struct Site<'a> {
 
 struct Disturbance {
     event: HostEvent,
+    /// The history that has caused it.
+    project: String,
     began: Instant,
     /// Includes the time to heal. `None` while the event lasts.
     ends: Option<Instant>,
@@ -118,11 +122,26 @@ impl<'a> Site<'a> {
             .unwrap_or(false)
     }
 
-    /// Causes the event and ends it. Returns the command that has failed, if any.
-    pub fn cause(&self, event: HostEvent, number: usize) -> Result<(), Run> {
+    /// Whether another history has just caused an event, which has hit this one, too. Each kind happens at least once.
+    fn has_had_enough(&self, event: HostEvent, project: &str) -> bool {
+        let all = self.disturbances.lock().unwrap();
+        let last = all.last().filter(|last| last.project != project);
+        last.is_some_and(|last| last.began.elapsed() < EVENT_INTERVAL)
+            && all.iter().any(|earlier| earlier.event == event)
+    }
+
+    /// Causes the event and ends it. Returns whether it has happened, or the command that has failed.
+    pub fn cause(&self, event: HostEvent, number: usize, project: &str) -> Result<bool, Run> {
+        if self.has_had_enough(event, project) {
+            return Ok(false);
+        }
         let _only_event = self.host_events.write().unwrap();
+        if self.has_had_enough(event, project) {
+            return Ok(false);
+        }
         self.wait_until_undisturbed();
-        let disturbance = Disturbance { event, began: Instant::now(), ends: None };
+        let disturbance =
+            Disturbance { event, project: project.to_owned(), began: Instant::now(), ends: None };
         self.disturbances.lock().unwrap().push(disturbance);
         let (host, has_power) = (&self.hosts[number - 1], &self.has_power[number - 1]);
         let mut result = Ok(());
@@ -143,7 +162,7 @@ impl<'a> Site<'a> {
         }
         let healing = if event == HostEvent::Drain { Duration::ZERO } else { HEALING_TIME };
         self.disturbances.lock().unwrap().last_mut().unwrap().ends = Some(Instant::now() + healing);
-        result
+        result.map(|()| true)
     }
 
     fn drain(&self, number: usize) -> Result<(), Run> {
