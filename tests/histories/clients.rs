@@ -27,7 +27,7 @@ struct State {
     closed_builds: BTreeSet<usize>,
     has_db: bool,
     confirmed_rows: BTreeSet<usize>,
-    /// The services and versions whose containers have run.
+    /// The services and versions whose containers have run since [`Clients::forget_containers`].
     seen: BTreeSet<(Service, usize)>,
     violations: Vec<Violation>,
 }
@@ -61,6 +61,10 @@ impl<'a> Clients<'a> {
 
     pub fn confirmed_rows(&self) -> BTreeSet<usize> {
         self.state.lock().unwrap().confirmed_rows.clone()
+    }
+
+    pub fn forget_containers(&self) {
+        self.state.lock().unwrap().seen.clear();
     }
 
     pub fn has_seen(&self, service: Service, version: usize) -> bool {

@@ -200,6 +200,7 @@ impl Team<'_> {
         if files.defect_of(Service::Web).is_none() {
             self.clients.require_answers_of(&[&model.files, &files]);
         }
+        self.clients.forget_containers();
         let (command, began) = (self.deploy_command(&files, "operator"), Instant::now());
         let mut running = self.site.start_mesoform(&as_strs(&command));
         let incident = release.incident.filter(|_| self.wait_for_container(&files, &mut running));

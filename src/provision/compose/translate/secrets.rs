@@ -87,14 +87,16 @@ fn value<'a>(draft: &Draft<'a>, declared: &'a Node) -> Option<Result<Option<&'a 
         (.., Some(content)) => Ok(content.into()),
         _ => Err("needs `file`, `environment`, `content` or `external`".to_owned()),
     };
-    let is_small = |bytes: Vec<u8>| {
-        if bytes.len() > MAX_BYTES {
+    let check_size = |bytes: Vec<u8>| {
+        if bytes.is_empty() {
+            Err("is empty, which no secret can be; give it a value, or remove it".to_owned())
+        } else if bytes.len() > MAX_BYTES {
             Err("is larger than 256 KiB; mount it in `volumes` with `:ro`".to_owned())
         } else {
             Ok(bytes)
         }
     };
-    remarks.check(&declared.at, bytes.and_then(is_small)).map(|bytes| Err(Secret(bytes)))
+    remarks.check(&declared.at, bytes.and_then(check_size)).map(|bytes| Err(Secret(bytes)))
 }
 
 /// `secrets` in a service's `x-mesoform` has the secret of the cluster for each variable. It replaces a value in `environment`.
