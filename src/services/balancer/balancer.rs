@@ -121,6 +121,7 @@ impl Balancer {
         let Some(router) = self.routing.apply(&table) else { return false };
         self.state.access_log.follow(&table);
         self.state.router.store(Some(Arc::new(router)));
+        self.routing.finish();
         true
     }
 

@@ -21,6 +21,8 @@ pub(crate) struct Routing {
     retired: Vec<Arc<Member>>,
     /// Pools whose index means another port in the new router. They serve until that is in use.
     replaced: Vec<Arc<Pool>>,
+    /// The apps whose pools wait for the new router. The old one may lack the password that their new instances need.
+    redefined: Vec<Arc<str>>,
 }
 
 #[derive(Debug, Default)]
@@ -33,6 +35,13 @@ struct AppState {
     warnings: Vec<String>,
 }
 
+impl AppState {
+    /// Returns the members that have left.
+    fn update_pools(&self) -> impl Iterator<Item = Arc<Member>> {
+        self.pools.iter().flat_map(|(index, pool)| pool.update(&self.entry, *index))
+    }
+}
+
 impl Routing {
     pub fn new(settings: RouteSettings) -> Self {
         Self {
@@ -41,10 +50,11 @@ impl Routing {
             meters: BTreeMap::new(),
             retired: Vec::new(),
             replaced: Vec::new(),
+            redefined: Vec::new(),
         }
     }
 
-    /// Updates the pools. Returns a new router if the routes may have changed.
+    /// Updates the pools. Returns a new router if the routes may have changed; [`Self::finish`] must then follow.
     pub fn apply(&mut self, table: &Table) -> Option<Router> {
         let mut definitions_changed = self.apps.is_empty();
         let mut left = Vec::new();
@@ -65,7 +75,11 @@ impl Routing {
                     self.replaced.extend(std::mem::take(&mut app.pools).into_values());
                 }
                 app.entry = entry.clone();
-                left.extend(app.pools.iter().flat_map(|(index, pool)| pool.update(entry, *index)));
+                if is_redefined {
+                    self.redefined.push(id.clone());
+                } else {
+                    left.extend(app.update_pools());
+                }
             }
         }
         let router = definitions_changed.then(|| self.build_router(table, &mut left));
@@ -113,13 +127,18 @@ impl Routing {
         router
     }
 
-    /// The tasks that get no new requests, but still have some in flight. The last router from
-    /// [`Self::apply`] must be in use.
-    pub fn busy_tasks(&mut self) -> BTreeSet<Arc<str>> {
-        for member in self.replaced.drain(..).flat_map(|pool| empty(&pool)) {
+    /// Updates the other pools, once the router from [`Self::apply`] is in use.
+    pub fn finish(&mut self) {
+        let redefined = self.redefined.drain(..).filter_map(|id| self.apps.get(&id));
+        let replaced = self.replaced.drain(..).flat_map(|pool| empty(&pool));
+        for member in redefined.flat_map(AppState::update_pools).chain(replaced) {
             member.retire();
             self.retired.push(member);
         }
+    }
+
+    /// The tasks that get no new requests, but still have some in flight.
+    pub fn busy_tasks(&mut self) -> BTreeSet<Arc<str>> {
         self.retired.retain(|member| member.leases() > 0);
         self.retired.iter().map(|member| member.task_id.clone()).collect()
     }

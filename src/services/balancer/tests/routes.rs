@@ -144,6 +144,30 @@ async fn only_trusted_proxies_can_name_the_client() {
 }
 
 #[tokio::test]
+async fn an_instance_that_needs_a_password_gets_no_request_from_the_previous_router() {
+    let (open, closed) = (TestInstance::web("open").await, TestInstance::web("closed").await);
+    let host = ("HAPROXY_0_VHOST", "a.example");
+    let password = ("HAPROXY_0_AUTH", "Staff:staff:$1$history$qfLfC.igNHWWz9jjrYiZu/");
+    let entries =
+        [app("/www", &[host], &[&open]), app("/www", &[host, password], &[&open, &closed])];
+    let mut routing = Routing::new(RouteSettings {
+        domain: None,
+        groups: Vec::new(),
+        http_port: 80,
+        https_port: None,
+        ..RouteSettings::default()
+    });
+    let routers = entries.map(|entry| {
+        routing.finish();
+        routing.apply(&Table::from_iter([entry])).unwrap()
+    });
+    let sizes = || routers.each_ref().map(|router| router.backends()[0].pool.size());
+    assert_eq!(sizes(), [1, 1]);
+    routing.finish();
+    assert_eq!(sizes()[1], 2);
+}
+
+#[tokio::test]
 async fn the_previous_router_serves_until_that_with_moved_ports_is_in_use() {
     let web = TestInstance::web("web").await;
     let old = app("/www", &[("HAPROXY_0_VHOST", "a.example")], &[&web]);
@@ -160,6 +184,7 @@ async fn the_previous_router_serves_until_that_with_moved_ports_is_in_use() {
     let routers = [old, new].map(|entry| routing.apply(&Table::from_iter([entry])).unwrap());
     let sizes = || routers.each_ref().map(|router| router.backends()[0].pool.size());
     assert_eq!(sizes(), [1, 1]);
+    routing.finish();
     assert!(routing.busy_tasks().is_empty());
     assert_eq!(sizes(), [0, 1]);
 }

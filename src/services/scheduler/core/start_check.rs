@@ -6,13 +6,11 @@
 //!
 //! A check that runs inside a task also passes if the server listens only on loopback, or on another port than its
 //! definition names. So in a release that can be undone, such an app must listen where its predecessors do, too.
-//! The definition of a private service of a Compose project has no port, so the project's record names it.
 
 use super::health::address_of;
 use super::state::Lock;
 use super::{Core, Now, State};
-use crate::model::{Action, AppDefinition, AppId, GroupId, Instance, Protocol};
-use std::sync::Arc;
+use crate::model::{Action, AppDefinition, AppId, Instance, Protocol};
 use std::time::Duration;
 
 /// More than one, since a predecessor may be broken.
@@ -27,60 +25,29 @@ pub type Endpoint = (String, u16);
 /// A port that must accept connections.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PortCheck {
-    /// For messages, such as `the port 8000`.
-    pub name: String,
+    /// In the app's definition.
+    pub index: usize,
     pub endpoint: Endpoint,
     /// If set, the port is only required if one of these accepts connections.
     pub predecessors: Option<Vec<Endpoint>>,
 }
 
 impl State {
-    fn is_in_undoable_update(&self, app: &AppDefinition) -> bool {
-        self.locks(&app.id).any(|it| it.deployment.is_undoable() && it.original.is_some())
+    fn needs_check_from_outside(&self, app: &AppDefinition) -> bool {
+        app.has_only_inner_checks()
+            && app.ports().next().is_some()
+            && app.labelled_min_run() != Some(Duration::ZERO)
+            && self.locks(&app.id).any(|it| it.deployment.is_undoable() && it.original.is_some())
     }
 }
 
 impl Core {
-    fn needs_check_from_outside(&self, app: &AppDefinition) -> bool {
-        app.has_only_inner_checks()
-            && (app.ports().next().is_some() || self.listed_port(app).is_some())
-            && app.labelled_min_run() != Some(Duration::ZERO)
-            && self.state.is_in_undoable_update(app)
-    }
-
-    /// The port that the Compose file lists for a service. Only the overlay network makes it reachable from here.
-    fn listed_port(&self, app: &AppDefinition) -> Option<u16> {
-        let project = self.state.projects.get(GroupId::parent_of_app(&app.id).as_str())?;
-        let is_checked = !self.service_subnets.is_empty() && self.state.is_in_undoable_update(app);
-        project.ports.get(app.id.as_str()).copied().filter(|_| is_checked)
-    }
-
-    /// Compares the listed port at the containers' own addresses, unless all versions have ports in their definitions.
-    fn check_of_listed_port(
-        &self,
-        instance: &Instance,
-        app: &AppDefinition,
-        old: &[(&Arc<Instance>, Arc<AppDefinition>)],
-    ) -> Option<PortCheck> {
-        let mut versions = old.iter().map(|(_, version)| &**version).chain([app]);
-        if versions.all(|version| version.ports().next().is_some()) {
-            return None;
-        }
-        let port = self.listed_port(app)?;
-        let endpoint = |instance: &Instance| Some((instance.task_addresses.first()?.clone(), port));
-        Some(PortCheck {
-            name: format!("the port {port}"),
-            endpoint: endpoint(instance)?,
-            predecessors: Some(old.iter().filter_map(|(old, _)| endpoint(old)).collect()),
-        })
-    }
-
     /// Records whether instances of the app are being replaced, and some of them.
     pub(super) fn find_predecessors(&mut self, id: &AppId) {
         self.readiness.predecessors.remove(id);
         let app = self.state.definition_to_launch(id, self.state.canary(id).is_some());
         let Some(app) = app.filter(|_| !id.is_job_run()) else { return };
-        if app.min_run().is_zero() && !self.needs_check_from_outside(&app) {
+        if app.min_run().is_zero() && !self.state.needs_check_from_outside(&app) {
             return;
         }
         let has_no_other = !self.state.instances_of(id).any(|it| self.is_ready(it));
@@ -114,30 +81,25 @@ impl Core {
     ) -> Vec<PortCheck> {
         let old = self.readiness.predecessors.get(&instance.app).into_iter().flatten();
         let old: Vec<_> = old.filter_map(|it| Some((it, self.state.launched_from(it)?))).collect();
-        if app.has_checks() && (old.is_empty() || !self.needs_check_from_outside(app)) {
-            return Vec::new();
-        }
         let tcp = app.ports().enumerate().filter(|(_, port)| port.protocol != Protocol::Udp);
-        let endpoints = tcp.filter_map(|(index, _)| Some((index, endpoint(app, instance, index)?)));
-        let check = |(index, endpoint), predecessors| PortCheck {
-            name: format!("the port with the index {index}"),
-            endpoint,
-            predecessors,
-        };
+        let is_checked =
+            !app.has_checks() || !old.is_empty() && self.state.needs_check_from_outside(app);
+        let checks = tcp.filter(|_| is_checked).filter_map(|(index, _)| {
+            Some(PortCheck { index, endpoint: endpoint(app, instance, index)?, predecessors: None })
+        });
         if old.is_empty() {
-            let count = usize::from(app.needs_image() && waited < MAX_LISTEN_WAIT);
-            return endpoints.take(count).map(|port| check(port, None)).collect();
+            return checks
+                .take(usize::from(app.needs_image() && waited < MAX_LISTEN_WAIT))
+                .collect();
         }
         let matches: Vec<_> = old.iter().map(|(_, version)| app.matching_ports(version)).collect();
-        let with_predecessors = |port: (usize, Endpoint)| {
+        let with_predecessors = |check: PortCheck| {
             let same = old.iter().zip(&matches).filter_map(|((old, version), matches)| {
-                endpoint(version, old, (*matches.get(port.0)?)?)
+                endpoint(version, old, (*matches.get(check.index)?)?)
             });
-            let predecessors = Some(same.collect());
-            check(port, predecessors)
+            PortCheck { predecessors: Some(same.collect()), ..check }
         };
-        let listed = self.check_of_listed_port(instance, app, &old);
-        endpoints.map(with_predecessors).chain(listed).collect()
+        checks.map(with_predecessors).collect()
     }
 }
 

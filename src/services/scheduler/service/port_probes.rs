@@ -15,11 +15,11 @@ const CLOSE_TIME: Duration = Duration::from_millis(250);
 
 /// The error names the first required port that accepts no connections.
 pub async fn check(ports: &[PortCheck]) -> Result<(), String> {
-    for PortCheck { name, endpoint, predecessors } in ports {
+    for PortCheck { index, endpoint, predecessors } in ports {
         if accepts(endpoint).await {
             continue;
         }
-        let cause = format!("{name} accepts no connections");
+        let cause = format!("the port with the index {index} accepts no connections");
         let Some(predecessors) = predecessors else { return Err(cause) };
         if join_all(predecessors.iter().map(accepts)).await.contains(&true) {
             return Err(format!(
@@ -60,7 +60,7 @@ mod tests {
             (closed, None, false),
         ] {
             let predecessors = old.map(|old| old.into_iter().map(local).collect());
-            let ports = [PortCheck { name: "it".into(), endpoint: local(new), predecessors }];
+            let ports = [PortCheck { index: 0, endpoint: local(new), predecessors }];
             assert_eq!(check(&ports).await.is_ok(), passes, "{ports:?}");
         }
     }
