@@ -52,6 +52,8 @@ pub struct RollbackPlan {
     pub version: Option<String>,
     /// The last release has failed and was undone, so the rollback changes nothing.
     pub already_undone: bool,
+    /// With `alreadyUndone`: the apps with volumes that have kept their new version, each with the version that it had before.
+    pub kept: BTreeMap<String, String>,
 }
 
 names! {

@@ -76,10 +76,16 @@ pub async fn run(session: &Session, args: &RollbackArgs) -> anyhow::Result<Exit>
             session.command(&format!("rollback {id} {version}"))
         )
     });
-    let line = format!(
+    let mut line = format!(
         "the last release of {id} has failed, and the cluster has undone it; nothing was changed{}",
         further.unwrap_or_default()
     );
+    for (app, version) in &chosen.kept {
+        let command = session.command(&format!("rollback {app} {version}"));
+        line += &format!(
+            "; {app} has kept its new version, and {command} returns it to the one before"
+        );
+    }
     session.say(&line, "summary", json!({ "changed": 0, "finished": true, "rollback": chosen }))?;
     Ok(Exit::Success)
 }

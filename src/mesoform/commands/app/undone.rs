@@ -101,11 +101,12 @@ fn what_is_left(session: &Session, undo: &Undo, restored: Option<&[AppStatus]>) 
     }
     for (app, reason) in &undo.kept {
         let show = session.command(&format!("show {app}"));
+        let rollback = session.command(&format!("rollback {app} VERSION"));
         lines.push(match reason {
             KeptBecause::Starting => format!(
-                "{app} keeps running with its new version, which is not ready and may be converting its volume; {show} shows its state and its earlier versions"
+                "{app} keeps running with its new version, which is not ready and may be converting its volume; {show} shows its state and its versions, and {rollback} goes back"
             ),
-            _ => format!("{app} keeps its new version, which is ready and may have changed its volume"),
+            _ => format!("{app} keeps its new version, which is ready and may have changed its volume; {show} lists its versions, and {rollback} goes back"),
         });
     }
     lines.extend(undo.has_migrated.then(|| "what the migration has changed stays".to_owned()));

@@ -55,6 +55,9 @@ impl Core {
         };
         let streak = FailureStreak { config_version, count, counted_at, last, run_seconds };
         self.failure_streaks.insert(app.id.clone(), streak);
+        if app.keeps_data_outside_sandbox() {
+            self.releases.review_soon(now);
+        }
     }
 
     /// Stores how a task ended, for `lastTaskFailure`.

@@ -33,12 +33,7 @@ impl State {
         }
         let releases = self.releases_of(path);
         if request.version.is_none() && self.has_just_failed(path, &releases) {
-            let further = match app {
-                Some(app) => self.previous_version(app, request).map(|it| it.version),
-                None => releases.keys().nth_back(1).copied(),
-            };
-            let plan =
-                RollbackPlan { version: further.map(|it| it.to_string()), already_undone: true };
+            let plan = self.plan_after_undo(path, &releases, request);
             return Ok(Return { plan, ..Return::default() });
         }
         let mut chosen = match app {
@@ -47,6 +42,50 @@ impl State {
         };
         chosen.definitions.is_return = true;
         Ok(chosen)
+    }
+
+    /// Names the versions to which a user can still go back.
+    fn plan_after_undo(
+        &self,
+        path: &str,
+        releases: &BTreeMap<Timestamp, Entry>,
+        request: &RollbackRequest,
+    ) -> RollbackPlan {
+        let undo = self.failed_releases_of(path).last().and_then(|failed| failed.undo.as_ref());
+        let kept = undo.into_iter().flat_map(|undo| undo.kept.keys()).filter(|id| is_at(id, path));
+        let way_back = |id: &AppId| {
+            let earlier = self.previous_version(self.apps.get(id)?, request)?;
+            Some((id.to_string(), earlier.version.to_string()))
+        };
+        let kept = BTreeMap::from_iter(kept.filter_map(way_back));
+        let further = self.standing_releases(releases).into_iter().nth_back(1);
+        let has_returned = releases.values().next_back().is_some_and(Entry::is_return);
+        let further = match self.apps.values().find(|app| app.id.as_str() == path) {
+            None => further,
+            Some(app) if has_returned && kept.is_empty() => {
+                further.and_then(|time| self.version_at(&app.id, time)).map(|it| it.version)
+            }
+            Some(app) => self.previous_version(app, request).map(|it| it.version),
+        };
+        RollbackPlan { version: further.map(|it| it.to_string()), already_undone: true, kept }
+    }
+
+    /// The versions of `releases`, without the rollbacks and those that they have undone.
+    fn standing_releases(&self, releases: &BTreeMap<Timestamp, Entry>) -> Vec<Timestamp> {
+        let mut standing = Vec::new();
+        for (version, entry) in releases {
+            let is_target = |earlier: &Timestamp| {
+                entry.apps.keys().all(|app| {
+                    let both = self.version_at(app, *earlier).zip(self.version_at(app, *version));
+                    both.is_some_and(|(one, other)| has_same_settings(one, other))
+                })
+            };
+            match standing.iter().rposition(is_target) {
+                Some(target) if entry.is_return() => standing.truncate(target + 1),
+                _ => standing.push(*version),
+            }
+        }
+        standing
     }
 
     /// Whether the last thing that happened to the apps at `path` is a release that the scheduler has undone or refused.

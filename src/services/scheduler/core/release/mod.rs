@@ -17,6 +17,7 @@ mod choice;
 mod commands;
 mod deployments;
 mod forced;
+mod kept;
 mod last_step;
 mod migrations;
 mod past;
@@ -33,6 +34,7 @@ pub use request::{AppChange, Definitions, DeployResult, OnConflict, Scope, Stage
 pub use review::is_fatal;
 pub use undo::Failure;
 
+use crate::core::Now;
 use crate::model::AppId;
 use mesoform_sharedmap::SharedSet;
 use std::collections::{BTreeMap, BTreeSet};
@@ -57,6 +59,10 @@ impl Releases {
     /// Apps in deployments that have not reached their goal yet.
     pub fn unfinished(&self) -> &SharedSet<AppId> {
         &self.unfinished
+    }
+
+    pub fn review_soon(&mut self, now: Now) {
+        self.reviews.begin(now);
     }
 
     pub fn next_deadline(&self) -> Option<Duration> {

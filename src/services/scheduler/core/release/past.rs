@@ -17,6 +17,10 @@ pub(super) struct Entry {
 }
 
 impl Entry {
+    pub fn is_return(&self) -> bool {
+        self.before().is_some_and(|before| before.is_return)
+    }
+
     pub fn before(&self) -> Option<&crate::model::Before> {
         self.record.as_ref()?.before.as_ref()
     }
@@ -37,7 +41,7 @@ impl State {
             let removed = entry.before().into_iter().flat_map(|it| &it.removed).map(|it| &it.id);
             let release = PastRelease {
                 version: version.to_string(),
-                is_rollback: entry.before().is_some_and(|before| before.is_return),
+                is_rollback: entry.is_return(),
                 changed: entry
                     .apps
                     .keys()

@@ -55,6 +55,7 @@ impl Core {
             return;
         }
         self.resume_repairs(now);
+        self.review_kept_versions(now, output);
         let running = self.state.deployments().clone();
         self.releases.reviews.restarts.retain(|id, _| running.contains_key(id.as_str()));
         let relapses = std::mem::take(&mut self.releases.reviews.relapses);

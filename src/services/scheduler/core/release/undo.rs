@@ -6,7 +6,7 @@
 use super::deployments::End;
 use crate::core::changes::{Draft, PlannedChange};
 use crate::core::protection::is_stricter;
-use crate::core::{CommandResult, Core, Now, Output, ProblemKind, Refusal, State};
+use crate::core::{CommandResult, Core, Now, Output, Refusal, State};
 use crate::model::{
     Action, AppDefinition, AppId, Deployment, FailedTask, OriginalApp, Outcome, Rollback,
     SecretRecord, Timestamp, Undo,
@@ -185,14 +185,12 @@ impl Core {
             let mut instances = self.state.instances_of(&new.id);
             let runs = instances
                 .any(|it| it.config_version == new.config_version() && it.may_be_running());
-            let crashes = view
-                .app_problem(&new.id, now.wall)
-                .is_some_and(|problem| problem.kind == ProblemKind::Crashing);
-            // Without checks, a version that needs some seconds to crash passes for ready meanwhile.
-            if self.state.is_proven(new) && (new.has_checks() || !crashes) {
+            if self.state.has_only_crashed(new, &view, now) {
+                None
+            } else if self.state.is_proven(new) {
                 Some(KeptBecause::Ready)
             } else {
-                (runs && !crashes).then_some(KeptBecause::Starting)
+                runs.then_some(KeptBecause::Starting)
             }
         };
         originals.iter().filter_map(|it| Some((it.app.clone(), reason(it)?))).collect()

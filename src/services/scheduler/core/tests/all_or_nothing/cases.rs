@@ -171,3 +171,37 @@ fn a_database_without_checks_goes_back_if_it_crashes_after_its_start_check() {
     team.settle();
     assert_eq!(team.look(), Files::first().look());
 }
+
+#[test]
+fn a_kept_database_goes_back_if_it_turns_out_to_crash() {
+    let mut team = Team::new(true);
+    team.deploy(&Files { db_version: 2, ..bad(Defect::FailingCheck, DB) }).unwrap();
+    team.settle();
+    let plan = team.roll_back("/shop").unwrap();
+    assert_eq!(Vec::from_iter(plan.kept.keys()), [DB]);
+    for _ in 0..3 {
+        let running = team.run(10).cluster.tasks_where(|task| task.app == DB);
+        team.cluster.set_task_state(&running[0], TaskState::Failed);
+    }
+    team.run(2).settle();
+    assert_eq!(team.look(), Files::first().look());
+    let plan = team.roll_back("/shop").unwrap();
+    assert!(plan.already_undone && plan.kept.is_empty(), "{plan:?}");
+}
+
+#[test]
+fn the_way_further_back_skips_a_release_that_was_rolled_back() {
+    let mut team = Team::new(true);
+    let first = team.cluster.state().apps[&id(WEB)].version.to_string();
+    for build in [2, 3] {
+        team.deploy(&Files { build, ..Files::first() }).unwrap();
+        team.settle();
+    }
+    team.roll_back("/shop").unwrap();
+    team.settle();
+    team.deploy(&Files { build: 4, ..bad(Defect::Crash, WEB) }).unwrap();
+    team.settle();
+    for path in ["/shop", WEB] {
+        assert_eq!(team.roll_back(path).unwrap().version.as_ref(), Some(&first), "{path}");
+    }
+}
