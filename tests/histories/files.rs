@@ -161,7 +161,9 @@ impl Files {
     }
 
     fn add_web_settings(&self, project: &str, definition: &mut Value) {
-        definition["ports"] = json!(["8000"]);
+        if self.is_public {
+            definition["ports"] = json!(["8000"]);
+        }
         definition["secrets"] = json!(["token"]);
         definition["deploy"]["replicas"] = json!(self.replicas);
         let own = &mut definition["x-mesoform"];
@@ -185,12 +187,9 @@ fn health_check(test: &str, interval: &str) -> Value {
 
 fn add_defect(defect: Defect, definition: &mut Value) {
     match defect {
-        // This one is in the command.
-        Defect::Crash => {}
+        // These are in the command.
+        Defect::Crash | Defect::WrongAddress => {}
         Defect::EarlyEnd => definition["restart"] = json!("on-failure"),
-        Defect::WrongAddress => {
-            definition["healthcheck"] = health_check("wget -qO- 127.0.0.1:8000", "60s")
-        }
         Defect::FailingCheck => definition["healthcheck"] = health_check("false", "5s"),
         Defect::MissingImage => definition["image"] = json!("example/missing:1"),
         Defect::MissingSecret => {

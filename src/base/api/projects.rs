@@ -33,7 +33,7 @@ pub struct Project {
     /// The apps with `restart: "no"`. If one fails right after its release, it stays stopped.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub not_restarted: BTreeSet<String>,
-    /// By app: the main TCP port in `ports` or `expose`. A new version must listen there if the old one does.
+    /// By app: the main TCP port in `ports` or `expose`. A new version must listen there if the old one does, and need not have its other ports.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub ports: BTreeMap<String, u16>,
 }

@@ -7,6 +7,7 @@ use crate::exec::Command;
 use mesoform_api::Timestamp;
 use mesoform_api::logs::LogStream;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// Takes a [`Search`], and returns a list of [`FoundTask`].
@@ -15,6 +16,8 @@ pub const SEARCH_PATH: &str = "/mesoform/logs/search";
 pub const READ_PATH: &str = "/mesoform/logs/read";
 /// Takes an [`Exec`], and upgrades the connection to [`crate::exec::PROTOCOL`].
 pub const EXEC_PATH: &str = "/mesoform/exec";
+/// Takes the id of a running task, and returns its [`Listeners`].
+pub const LISTENERS_PATH: &str = "/mesoform/listeners";
 
 /// How long a [`Read`] with `wait` waits for new lines.
 pub const MAX_WAIT: Duration = Duration::from_secs(4);
@@ -26,6 +29,13 @@ pub struct TaskRef {
     pub task: String,
     /// Distinguishes tasks for which a framework has used the same id.
     pub run: u32,
+}
+
+/// The TCP ports on which a task's network has a listening socket.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Listeners {
+    pub open: BTreeSet<u16>,
+    pub on_loopback: BTreeSet<u16>,
 }
 
 /// Selects tasks by their id.

@@ -1,10 +1,12 @@
-//! The sockets of the host's network, and the tasks that have them open. See proc(5).
+//! The sockets of the host's network or a container's, and the tasks that have them open. See proc(5).
 
 use crate::executor::tree::Processes;
 use crate::live_task::MainProcess;
 use std::fs::{self, File};
 use std::io::{BufRead as _, BufReader};
 use std::net::{IpAddr, SocketAddr};
+
+const TCP_LISTEN: u8 = 10;
 
 pub struct Socket {
     pub inode: u64,
@@ -15,7 +17,18 @@ pub struct Socket {
 
 /// Reads `/proc/net/{name}` as far as the caller needs it.
 pub fn table(name: &str) -> impl Iterator<Item = Socket> + use<> {
-    let file = File::open(format!("/proc/net/{name}")).into_iter();
+    table_of("self", name)
+}
+
+/// In the network of `process`, which is an id or `self`.
+pub fn tcp_listeners(process: &str) -> impl Iterator<Item = Socket> + use<> {
+    // Listeners come before all connections.
+    let listeners = |name| table_of(process, name).take_while(|it| it.state == TCP_LISTEN);
+    listeners("tcp").chain(listeners("tcp6"))
+}
+
+fn table_of(process: &str, name: &str) -> impl Iterator<Item = Socket> + use<> {
+    let file = File::open(format!("/proc/{process}/net/{name}")).into_iter();
     let lines = file.flat_map(|file| BufReader::new(file).lines().map_while(Result::ok).skip(1));
     lines.filter_map(|line| parse(&line))
 }

@@ -6,6 +6,7 @@ mod browse;
 mod engine;
 mod exec;
 mod files;
+mod listeners;
 pub mod load;
 mod logs;
 mod metrics;
@@ -36,7 +37,7 @@ use mesoform_http::{DataSource, SharedResponses, error_response, require_roles};
 use mesoform_identity::Role;
 use mesoform_mesos::AgentInfo;
 use mesoform_mesosapi::{OPERATOR_PATHS, prometheus, views};
-use mesoform_streams::agent::{EXEC_PATH, READ_PATH, SEARCH_PATH, TaskRef};
+use mesoform_streams::agent::{EXEC_PATH, LISTENERS_PATH, READ_PATH, SEARCH_PATH, TaskRef};
 use mesoform_streams::load::LOAD_PATH;
 use mesoform_streams::transfer::VOLUME_PATH;
 use serde_json::{Value, json};
@@ -115,6 +116,7 @@ fn stream_routes(api: Arc<Api>) -> Router {
     let router = Router::new()
         .route("/engine", get(engine::report))
         .route(LOAD_PATH, get(load::show))
+        .route(LISTENERS_PATH, post(listeners::show))
         .route(VOLUME_PATH, post(volume::open))
         .route(SEARCH_PATH, post(logs::search))
         .route(READ_PATH, post(logs::read))

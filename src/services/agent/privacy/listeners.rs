@@ -7,7 +7,6 @@ use crate::live_task::MainProcess;
 use crate::sockets;
 use std::collections::BTreeMap;
 
-const TCP_LISTEN: u8 = 10;
 const UDP_UNCONNECTED: u8 = 7;
 /// Sockets of UDP from this port on are usually those of clients, and last for one query.
 const FIRST_EPHEMERAL_PORT: u16 = 32_768;
@@ -39,10 +38,8 @@ impl Listeners {
 }
 
 fn listening_sockets() -> BTreeMap<u64, u16> {
-    // Listeners come before all connections.
-    let tcp = |name| sockets::table(name).take_while(|it| it.state == TCP_LISTEN);
     let udp = |name| sockets::table(name).filter(|it| it.state == UDP_UNCONNECTED);
     let udp = udp("udp").chain(udp("udp6")).filter(|it| it.local.port() < FIRST_EPHEMERAL_PORT);
-    let all = tcp("tcp").chain(tcp("tcp6")).chain(udp);
+    let all = sockets::tcp_listeners("self").chain(udp);
     all.filter(|it| !it.local.ip().is_loopback()).map(|it| (it.inode, it.local.port())).collect()
 }

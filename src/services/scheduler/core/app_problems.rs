@@ -17,7 +17,7 @@ const MIN_START_SECONDS: f64 = 5.0;
 const MAX_STAGING_SECONDS: f64 = 120.0;
 /// How long a deployment may launch nothing, beyond the time that its tasks need to start and stop.
 const MAX_IDLE_SECONDS: f64 = 300.0;
-/// How long a port may stay closed after the task has passed its health checks.
+/// How long a port may stay closed after the task has passed its health checks, or while it listens elsewhere.
 const MAX_CLOSED_SECONDS: f64 = 60.0;
 /// This many failures in a row are a crash loop.
 const CRASH_LOOP_FAILURES: u32 = 3;
@@ -178,12 +178,12 @@ impl Check<'_> {
             true => self.healthy_since(it),
             false => it.started_at,
         };
-        let is_late = |it: &&Instance| since(it).is_some_and(|at| self.age(at) >= seconds);
-        let results = self
-            .current()
-            .filter(is_late)
-            .filter_map(|it| Some((it, self.view.readiness.get(&it.id)?)));
-        let mut failing = results.filter(|(_, result)| !result.ready);
+        let results = self.current().filter_map(|it| Some((it, self.view.readiness.get(&it.id)?)));
+        let mut failing = results.filter(|(instance, result)| {
+            let limit =
+                if result.listens_elsewhere { seconds.min(MAX_CLOSED_SECONDS) } else { seconds };
+            !result.ready && since(instance).is_some_and(|at| self.age(at) >= limit)
+        });
         let (Instance { host, .. }, result) = failing.next()?;
         let share = self.share(1 + failing.count());
         let kind = if result.is_start_check { "start" } else { "readiness" };
@@ -341,8 +341,9 @@ impl Check<'_> {
         let launches = self.instances().map(|instance| instance.staged_at).chain(promoted);
         let idle = self.age(launches.chain([deployment.version, self.view.leading_since]).max()?);
         let stop_seconds = self.app.task_kill_grace_period_seconds.unwrap_or(0) as f64;
-        (idle > MAX_IDLE_SECONDS + self.start_seconds() + stop_seconds)
-            .then(|| format!("no instance was launched for {idle:.0} s"))
+        (idle > MAX_IDLE_SECONDS + self.start_seconds() + stop_seconds).then(|| {
+            self.not_ready(0.0).unwrap_or(format!("no instance was launched for {idle:.0} s"))
+        })
     }
 
     /// The deployment that waits for this app.

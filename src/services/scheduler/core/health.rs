@@ -2,7 +2,7 @@
 
 use super::deadlines::Deadlines;
 use super::random::Random;
-use super::{Now, PortCheck};
+use super::{ListenerCheck, Now, PortCheck};
 use crate::model::{
     AppDefinition, AppId, HealthCheck, Instance, InstanceId, ReadinessCheck, Timestamp,
 };
@@ -50,7 +50,7 @@ pub enum Check {
     Health(Arc<HealthCheck>),
     Readiness(Arc<ReadinessCheck>),
     /// The start check. It is answered like a readiness check; any response means that it has passed.
-    Ports(Vec<PortCheck>),
+    Ports(Vec<PortCheck>, Option<ListenerCheck>),
 }
 
 /// A check that the scheduler must run.

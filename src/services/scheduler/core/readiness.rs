@@ -33,6 +33,8 @@ pub struct ReadinessProbeResult {
     pub instance: InstanceId,
     /// The error is the cause why there is no response.
     pub response: Result<ReadinessResponse, String>,
+    /// See [`super::Mismatch`].
+    pub listens_elsewhere: bool,
 }
 
 /// The last check of a task, as Marathon's API shows it.
@@ -51,6 +53,9 @@ pub struct ReadinessResult {
     /// Marathon's API does not show such a result.
     #[serde(skip)]
     pub is_start_check: bool,
+    /// See [`super::Mismatch`].
+    #[serde(skip)]
+    pub listens_elsewhere: bool,
 }
 
 #[derive(Debug, Default)]
@@ -93,6 +98,7 @@ impl ReadinessResult {
             cause: status.map_or_else(Clone::clone, |it| format!("status {it}")),
             last_response: response.ok().filter(|_| check.preserve_last_response),
             is_start_check: false,
+            listens_elsewhere: false,
         }
     }
 
@@ -104,6 +110,7 @@ impl ReadinessResult {
             last_response: None,
             cause: failure.unwrap_or_default(),
             is_start_check: true,
+            listens_elsewhere: false,
         }
     }
 }
@@ -181,7 +188,7 @@ impl Core {
         now: Now,
         output: &mut Output,
     ) {
-        let ReadinessProbeResult { instance: id, response } = result;
+        let ReadinessProbeResult { instance: id, response, listens_elsewhere } = result;
         self.readiness.running = self.readiness.running.saturating_sub(1);
         let Some((instance, probe)) = self.next_readiness_probe(&id, now) else {
             return self.end_readiness_checks(&id, now);
@@ -206,7 +213,9 @@ impl Core {
         starting.passed += usize::from(passes);
         let ready =
             starting.passed >= starting.checks + usize::from(starting.start_delay.is_some());
-        self.readiness.results.insert(id.clone(), Arc::new(ReadinessResult { ready, ..result }));
+        self.readiness
+            .results
+            .insert(id.clone(), Arc::new(ReadinessResult { ready, listens_elsewhere, ..result }));
         if ready {
             self.readiness.starting.remove(&id);
             if self.state.awaits_readiness(&instance) {
@@ -235,7 +244,8 @@ impl Core {
             }
             None => {
                 let waited = now.monotonic.saturating_sub(starting.since);
-                (Check::Ports(self.port_checks(instance, &app, waited)), None)
+                let ports = self.port_checks(instance, &app, waited);
+                (Check::Ports(ports, self.listener_check(instance, &app)), None)
             }
         };
         let (host, port) = address_of(&app, instance, port_index);

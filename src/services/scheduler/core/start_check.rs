@@ -9,8 +9,9 @@
 
 use super::health::address_of;
 use super::state::Lock;
-use super::{Core, Now, State};
-use crate::model::{Action, AppDefinition, AppId, Instance, Protocol};
+use super::{AgentTask, Core, ListenerCheck, Now, State};
+use crate::model::{Action, AppDefinition, AppId, GroupId, Instance, Protocol};
+use mesoform_api::projects::Project;
 use std::time::Duration;
 
 /// More than one, since a predecessor may be broken.
@@ -35,8 +36,16 @@ pub struct PortCheck {
 impl State {
     fn needs_check_from_outside(&self, app: &AppDefinition) -> bool {
         app.has_only_inner_checks()
-            && app.ports().next().is_some()
-            && app.labelled_min_run() != Some(Duration::ZERO)
+            && (app.ports().next().is_some() || self.project_of(app).is_some())
+            && self.is_in_checked_update(app)
+    }
+
+    fn project_of(&self, app: &AppDefinition) -> Option<&Project> {
+        self.projects.get(GroupId::parent_of_app(&app.id).as_str()).map(|project| &**project)
+    }
+
+    fn is_in_checked_update(&self, app: &AppDefinition) -> bool {
+        app.labelled_min_run() != Some(Duration::ZERO)
             && self.locks(&app.id).any(|it| it.deployment.is_undoable() && it.original.is_some())
     }
 }
@@ -70,6 +79,25 @@ impl Core {
     /// Whether `instance`, which is about to be recorded as running, must pass the start check.
     pub(super) fn starts_as_replacement(&self, instance: &Instance) -> bool {
         instance.started_at.is_none() && self.readiness.predecessors.contains_key(&instance.app)
+    }
+
+    pub(super) fn listener_check(
+        &self,
+        instance: &Instance,
+        app: &AppDefinition,
+    ) -> Option<ListenerCheck> {
+        let old = self.readiness.predecessors.get(&instance.app).filter(|old| !old.is_empty())?;
+        let project =
+            self.state.project_of(app).filter(|_| self.state.is_in_checked_update(app))?;
+        let task = |instance: &Instance| AgentTask {
+            agent_id: instance.agent_id.clone(),
+            task_id: instance.task_id(),
+        };
+        Some(ListenerCheck {
+            task: task(instance),
+            predecessors: old.iter().map(|old| task(old)).collect(),
+            listed_port: project.ports.get(app.id.as_str()).copied(),
+        })
     }
 
     /// The ports that `instance` must listen on, after it has been checked for the time `waited`.

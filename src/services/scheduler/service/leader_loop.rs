@@ -1,7 +1,7 @@
 use super::demand::DemandSources;
 use super::{agent_list, framework, master_views, probes};
 use crate::SchedulerError;
-use crate::api::{Candidate, ElectedLeader, LeaderHandle, Role};
+use crate::api::{Agents, Candidate, ElectedLeader, LeaderHandle, Role};
 use crate::core::{Core, Input, MAX_PROBES, State, View};
 use crate::engine::{Engine, Inbox, JournalError, StopCause, journal, write_error_message};
 use crate::feed::{EndpointFeed, TermInputs};
@@ -43,6 +43,7 @@ pub struct LeaderLoop {
     /// serves reads from it while no leader answers.
     pub records: RecordsCopy,
     pub demand: DemandSources,
+    pub agents: Agents,
     pub feed: EndpointFeed,
 }
 
@@ -316,7 +317,12 @@ impl LeaderLoop {
                 .with_overlay(overlay, leases)
         };
         let engine = Engine::new(core, leadership, inbox, effects, probe_sender, view_sender);
-        let probing = tokio::spawn(probes::run(probe_queue, inputs.clone(), end_of_term.clone()));
+        let probing = tokio::spawn(probes::run(
+            probe_queue,
+            self.agents.clone(),
+            inputs.clone(),
+            end_of_term.clone(),
+        ));
         let listing = agent_list::run(
             master_views::free_resources(&self.identity)?,
             view.clone(),

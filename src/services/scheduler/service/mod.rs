@@ -69,6 +69,7 @@ pub async fn run(
     )?;
     let agents_tls = identity.client_config_to(&[CertRole::Agent], &[b"http/1.1"])?;
     let streams = Streams::new(gateway.agents().clone(), &agents_tls)?;
+    let agents = streams.agents.clone();
     let store = open_store(&settings, &identity)?;
     let content = store.as_ref().map_or(api_server.content.clone(), |store| store.usage());
     let client =
@@ -136,6 +137,7 @@ pub async fn run(
         role,
         records,
         demand,
+        agents,
         feed,
     };
     let outcome = if await_consensus(&coordination, &notifier, &stop).await {

@@ -1,6 +1,7 @@
-//! Connects to the ports of a start check.
+//! Connects to the ports of a start check, or asks the agents about them.
 
-use crate::core::{Endpoint, PortCheck};
+use crate::api::Agents;
+use crate::core::{AgentTask, Endpoint, ListenerCheck, Mismatch, PortCheck};
 use futures::future::join_all;
 use mesoform_api::labels::MIN_RUN_SECONDS;
 use std::time::Duration;
@@ -28,6 +29,16 @@ pub async fn check(ports: &[PortCheck]) -> Result<(), String> {
         }
     }
     Ok(())
+}
+
+/// Without an answer there is no mismatch, since agents before version 0.6 lack the route. The start check itself fails while the
+/// agent of the new task is away.
+pub async fn compare_listeners(check: Option<&ListenerCheck>, agents: &Agents) -> Option<Mismatch> {
+    let check = check?;
+    let ask = async |task: &AgentTask| agents.listeners(&task.agent_id, &task.task_id).await.ok();
+    let (new, old) = tokio::join!(ask(&check.task), join_all(check.predecessors.iter().map(ask)));
+    let old = old.into_iter().flatten().find(|old| !check.expected(old).is_empty())?;
+    check.compare(&new?, &old)
 }
 
 async fn accepts((host, port): &Endpoint) -> bool {

@@ -1,6 +1,7 @@
 //! Runs the scheduler's health checks and readiness checks.
 
 use super::{port_probes, tunnels};
+use crate::api::Agents;
 use crate::core::{Check, Input, Probe, ProbeResult, ReadinessProbeResult, ReadinessResponse};
 use crate::model::{HealthCheck, HealthProtocol, ReadinessCheck, ReadinessProtocol};
 use futures::StreamExt;
@@ -21,6 +22,7 @@ const MAX_BODY_BYTES: usize = 16 << 10;
 /// number of concurrent checks.
 pub async fn run(
     mut probes: mpsc::Receiver<Probe>,
+    agents: Agents,
     inputs: mpsc::Sender<Input>,
     stop: CancellationToken,
 ) {
@@ -30,7 +32,7 @@ pub async fn run(
             () = stop.cancelled() => return,
             probe = probes.recv() => match probe {
                 Some(probe) => {
-                    running.push(check(probe));
+                    running.push(check(probe, &agents));
                     continue;
                 }
                 None => return,
@@ -43,43 +45,49 @@ pub async fn run(
     }
 }
 
-async fn check(probe: Probe) -> Input {
+async fn check(probe: Probe, agents: &Agents) -> Input {
     let (instance, index) = (probe.instance.clone(), probe.index);
     match &probe.check {
         Check::Health(check) => {
-            let limit = Duration::from_secs(u64::from(check.timeout_seconds)).max(MIN_TIMEOUT);
-            let result = match resolve(&probe, check.port_index.unwrap_or(0), limit).await {
-                Ok(address) => {
-                    let started = Instant::now();
-                    let result = health_probe(
-                        check,
-                        probe.host_header.as_ref().unwrap_or(&probe.host),
-                        address,
-                    )
-                    .run(limit)
-                    .await;
-                    if started.elapsed() >= limit && tunnels::is_cut_off(address.ip()).await {
-                        None
-                    } else {
-                        result
-                    }
-                }
-                Err(cause) => Some(Err(cause)),
-            };
+            let result = check_health(&probe, check).await;
             Input::Probed(ProbeResult { instance, index, result })
         }
-        Check::Ports(ports) => {
-            let response = port_probes::check(ports).await.map(|()| ReadinessResponse::default());
-            Input::ReadinessProbed(ReadinessProbeResult { instance, response })
+        Check::Ports(ports, listeners) => {
+            let mismatch = port_probes::compare_listeners(listeners.as_ref(), agents).await;
+            let (result, listens_elsewhere) = match mismatch {
+                Some(mismatch) => (Err(mismatch.cause), mismatch.listens_elsewhere),
+                None => (port_probes::check(ports).await, false),
+            };
+            let response = result.map(|()| ReadinessResponse::default());
+            Input::ReadinessProbed(ReadinessProbeResult { instance, response, listens_elsewhere })
         }
         Check::Readiness(check) => {
             let limit = Duration::from_secs(check.timeout_seconds);
             let response = timeout(limit, request_readiness(&probe, check, limit)).await;
             let response =
                 response.unwrap_or_else(|_| Err(format!("no response within {limit:?}")));
-            Input::ReadinessProbed(ReadinessProbeResult { instance, response })
+            Input::ReadinessProbed(ReadinessProbeResult {
+                instance,
+                response,
+                listens_elsewhere: false,
+            })
         }
     }
+}
+
+/// `None` if the check says nothing about the instance.
+async fn check_health(probe: &Probe, check: &HealthCheck) -> Option<Result<(), String>> {
+    let limit = Duration::from_secs(u64::from(check.timeout_seconds)).max(MIN_TIMEOUT);
+    let address = match resolve(probe, check.port_index.unwrap_or(0), limit).await {
+        Ok(address) => address,
+        Err(cause) => return Some(Err(cause)),
+    };
+    let (host, started) = (probe.host_header.as_ref().unwrap_or(&probe.host), Instant::now());
+    let result = health_probe(check, host, address).run(limit).await;
+    if started.elapsed() >= limit && tunnels::is_cut_off(address.ip()).await {
+        return None;
+    }
+    result
 }
 
 async fn request_readiness(
@@ -146,23 +154,15 @@ mod tests {
 
     async fn result(check: HealthCheck, host: &str, port: Option<u16>) -> Result<(), String> {
         let instance = InstanceId::new(&AppId::parse("/web").unwrap(), uuid::Uuid::nil());
-        let (probes, queue) = mpsc::channel(1);
-        let (inputs, mut results) = mpsc::channel(1);
-        tokio::spawn(run(queue, inputs, CancellationToken::new()));
-        let (check, host) = (Check::Health(Arc::new(check)), host.to_owned());
-        probes
-            .send(Probe {
-                instance,
-                index: 0,
-                check,
-                host,
-                port,
-                host_header: Some("shop.example".into()),
-            })
-            .await
-            .unwrap();
-        let Some(Input::Probed(probed)) = results.recv().await else { panic!() };
-        probed.result.unwrap()
+        let probe = Probe {
+            instance,
+            index: 0,
+            check: Check::Health(Arc::new(check.clone())),
+            host: host.to_owned(),
+            port,
+            host_header: Some("shop.example".into()),
+        };
+        check_health(&probe, &check).await.unwrap()
     }
 
     #[tokio::test]

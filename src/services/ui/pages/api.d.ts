@@ -720,6 +720,7 @@ declare namespace Api {
   type RollbackPlan = {
     version: string | null;
     alreadyUndone: boolean;
+    kept: Record<string, string>;
   };
   type Run = {
     number: number;

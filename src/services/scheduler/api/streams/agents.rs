@@ -7,7 +7,8 @@ use mesoform_api::agents::{AgentRow, AgentState, EngineReport};
 use mesoform_errors::cause;
 use mesoform_gateway::{AgentDirectory, client};
 use mesoform_streams::agent::{
-    EXEC_PATH, Exec, FoundTask, MAX_WAIT, READ_PATH, Read, SEARCH_PATH, Search, TaskOutput,
+    EXEC_PATH, Exec, FoundTask, LISTENERS_PATH, Listeners, MAX_WAIT, READ_PATH, Read, SEARCH_PATH,
+    Search, TaskOutput,
 };
 use mesoform_streams::exec;
 use mesoform_streams::transfer::{self, OpenVolume};
@@ -74,6 +75,12 @@ impl Agents {
         let agent = self.find(agent_id).await?;
         let limit = REQUEST_TIMEOUT + if read.wait { MAX_WAIT } else { Duration::ZERO };
         timeout(limit, self.call(&agent, READ_PATH, read)).await.map_err(|_| no_answer(limit))?
+    }
+
+    pub async fn listeners(&self, agent_id: &str, task: &str) -> Result<Listeners, String> {
+        let agent = self.find(agent_id).await?;
+        let answer = timeout(REQUEST_TIMEOUT, self.call(&agent, LISTENERS_PATH, &task)).await;
+        answer.map_err(|_| no_answer(REQUEST_TIMEOUT))?
     }
 
     /// Lets the agent pull an image that it lacks. Returns false if that goes on after some seconds.

@@ -198,9 +198,12 @@ fn scheduler_with(cpus: Option<u64>, discovery: Option<DiscoverySettings>) -> Te
 /// All health checks pass, except those with the path `/fails`.
 async fn answer_probes(inputs: mpsc::Sender<Input>, mut probes: mpsc::Receiver<Probe>) {
     while let Some(Probe { instance, index, check, .. }) = probes.recv().await {
-        if matches!(check, crate::core::Check::Ports(_)) {
-            let result =
-                crate::core::ReadinessProbeResult { instance, response: Ok(Default::default()) };
+        if matches!(check, crate::core::Check::Ports(..)) {
+            let result = crate::core::ReadinessProbeResult {
+                instance,
+                response: Ok(Default::default()),
+                listens_elsewhere: false,
+            };
             let _ = inputs.send(Input::ReadinessProbed(result)).await;
             continue;
         }

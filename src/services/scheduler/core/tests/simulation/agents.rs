@@ -90,13 +90,17 @@ impl Simulation {
             let reachable = running.is_some_and(|t| self.agents[t.agent].reachable);
             let passes = reachable && !self.unhealthy.contains(&task) && !self.all_unhealthy;
             let passes = passes && !self.fails_once.remove(&task);
-            let input = if let Check::Ports(ports) = &check {
+            let input = if let Check::Ports(ports, _) = &check {
                 let accepts = |endpoint| self.listening.contains(endpoint);
                 let mut closed = ports.iter().filter(|port| !accepts(&port.endpoint));
                 let fails = closed
                     .any(|it| it.predecessors.as_ref().is_none_or(|old| old.iter().any(accepts)));
                 let response = if fails { Err("closed".into()) } else { Ok(Default::default()) };
-                Input::ReadinessProbed(ReadinessProbeResult { instance, response })
+                Input::ReadinessProbed(ReadinessProbeResult {
+                    instance,
+                    response,
+                    listens_elsewhere: false,
+                })
             } else if matches!(check, Check::Readiness(_)) {
                 let status = if passes { 200 } else { 503 };
                 let response = Ok(ReadinessResponse {
@@ -104,7 +108,11 @@ impl Simulation {
                     content_type: String::new(),
                     body: String::new(),
                 });
-                Input::ReadinessProbed(ReadinessProbeResult { instance, response })
+                Input::ReadinessProbed(ReadinessProbeResult {
+                    instance,
+                    response,
+                    listens_elsewhere: false,
+                })
             } else {
                 let result = Some(if passes { Ok(()) } else { Err("status 503".to_owned()) });
                 Input::Probed(ProbeResult { instance, index, result })
