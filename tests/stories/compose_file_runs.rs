@@ -150,7 +150,7 @@ fn projects_are_apart_and_data_outlasts_changes_of_the_file_long() {
         fs::write(rig.dir().join("seed.yaml"), text).unwrap();
         deploy(cluster, &["seed.yaml"])
     };
-    seed("").expect_output("seed has ended with status 0, and is suspended");
+    seed("").expect_success().expect_output("/shop/seed is finished");
     seed("volumes: [/opt/postgres/bin], x-mesoform: {once: true}").expect_success();
 
     let file = rig.dir().join("shop/compose.yaml");

@@ -178,15 +178,16 @@ impl Core {
             if current.is_some_and(|it| it.instances <= 1)
                 && self.state.share_own_volumes(&mut definition)
             {
-                if definition.labels.contains_key(BACKUP.name) {
+                let has_label = definition.labels.contains_key(BACKUP.name);
+                let shared = AppUpdate::default().apply_with(definition, &self.state.apps);
+                // A dump needs an instance with a volume of its own.
+                if has_label && shared.is_err() {
                     let message = format!(
-                        "{app} can have only one instance, since it has a volume with the label {BACKUP}"
+                        "{app} can have only one instance, since its label {BACKUP} asks for a dump of its volume"
                     );
                     return Err(invalid("/instances", &message));
                 }
-                (definition, _) = AppUpdate::default()
-                    .apply_with(definition, &self.state.apps)
-                    .map_err(Refusal::Invalid)?;
+                (definition, _) = shared.map_err(Refusal::Invalid)?;
             } else if current.is_some_and(|it| it.instances > 1 && definition.instances <= 1)
                 && let Some(single) = self.state.before_sharing(&definition)
             {
