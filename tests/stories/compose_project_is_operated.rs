@@ -187,7 +187,8 @@ fn project_keeps_its_image_its_data_and_its_backups_long() {
         .run(&["backup", "schedule", "/mnt/backups", "--backup-key", "other.key"])
         .expect_refused();
     assert!(!rig.dir().join("other.key").exists());
-    run("app scale shop/my_api 2");
+    cluster.run(&["app", "scale", "shop/my_api", "2"]).expect_refused().expect_output("run-twice");
+    run("app scale shop/my_api 2 --allow run-twice");
     cluster.app("/shop/my-api").expect_running(2).iter().for_each(|task| _ = expect(&task.id, 2));
     run("backup now");
     deploy(rig, cluster, &file.replace("my_api", "api"), &["--remove-orphans"]).expect_success();
