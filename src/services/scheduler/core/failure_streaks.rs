@@ -20,6 +20,8 @@ pub struct FailureStreak {
     pub last: Arc<TaskFailure>,
     /// How long the last task ran.
     pub run_seconds: f64,
+    /// Of all failed tasks of this configuration, also before the streak.
+    pub longest_run_seconds: f64,
 }
 
 /// The limit for the stored message of a failure.
@@ -53,7 +55,16 @@ impl Core {
             Some(streak) => (streak.count.saturating_add(1), now.wall),
             None => (1, now.wall),
         };
-        let streak = FailureStreak { config_version, count, counted_at, last, run_seconds };
+        let longest_run_seconds =
+            self.failure_streak(&app).map_or(0.0, |it| it.longest_run_seconds).max(run_seconds);
+        let streak = FailureStreak {
+            config_version,
+            count,
+            counted_at,
+            last,
+            run_seconds,
+            longest_run_seconds,
+        };
         self.failure_streaks.insert(app.id.clone(), streak);
         if app.keeps_data_outside_sandbox() {
             self.releases.review_soon(now);

@@ -8,6 +8,8 @@ use mesoform_api::releases::OnFailure;
 
 /// After this time from the undo, the version may have served, and its crashes may have another cause.
 const WATCH_SECONDS: f64 = 300.0;
+/// A version that has once run for this long may have served or converted its files, whatever its checks say.
+const MAX_RUN_SECONDS: f64 = 15.0;
 
 impl State {
     /// Whether a new version crashes, and has never worked. Without checks, it may have passed for ready before a crash.
@@ -32,6 +34,7 @@ impl Core {
     fn return_if_crashing(&mut self, failed: &Rollback, id: &AppId, now: Now, output: &mut Output) {
         let Some(app) = self.state.apps.get(id).cloned() else { return };
         let is_broken = app.config_version() == failed.version
+            && self.failure_streak(&app).is_some_and(|it| it.longest_run_seconds < MAX_RUN_SECONDS)
             && self.state.locks(id).next().is_none()
             && !self.state.has_worked(&app)
             && self.state.has_only_crashed(&app, &self.view(now), now);

@@ -173,20 +173,24 @@ fn a_database_without_checks_goes_back_if_it_crashes_after_its_start_check() {
 }
 
 #[test]
-fn a_kept_database_goes_back_if_it_turns_out_to_crash() {
-    let mut team = Team::new(true);
-    team.deploy(&Files { db_version: 2, ..bad(Defect::FailingCheck, DB) }).unwrap();
-    team.settle();
-    let plan = team.roll_back("/shop").unwrap();
-    assert_eq!(Vec::from_iter(plan.kept.keys()), [DB]);
-    for _ in 0..3 {
-        let running = team.run(10).cluster.tasks_where(|task| task.app == DB);
-        team.cluster.set_task_state(&running[0], TaskState::Failed);
+fn a_kept_database_goes_back_only_if_each_of_its_runs_ends_soon() {
+    for (first_run_seconds, db_version) in [(10, 1), (30, 2)] {
+        let mut team = Team::new(true);
+        let [.., mut db] = Files { db_version: 2, ..bad(Defect::FailingCheck, DB) }.apps();
+        db["healthChecks"][0]["gracePeriodSeconds"] = json!(1);
+        let request = team.cluster.release_of(&[db], &[]);
+        team.cluster.release(&request, false, &[]).unwrap();
+        let plan = team.run(first_run_seconds).roll_back("/shop").unwrap();
+        assert_eq!(Vec::from_iter(plan.kept.keys()), [DB]);
+        for _ in 0..3 {
+            let running = team.cluster.tasks_where(|task| task.app == DB);
+            team.cluster.set_task_state(&running[0], TaskState::Failed);
+            team.run(10);
+        }
+        team.settle();
+        assert_eq!(team.look(), Files { db_version, ..Files::first() }.look());
+        assert!(team.roll_back("/shop").unwrap().already_undone);
     }
-    team.run(2).settle();
-    assert_eq!(team.look(), Files::first().look());
-    let plan = team.roll_back("/shop").unwrap();
-    assert!(plan.already_undone && plan.kept.is_empty(), "{plan:?}");
 }
 
 #[test]
