@@ -41,7 +41,7 @@ fn release(rng: &mut StdRng, services: &[Service], defect: Option<(Defect, Servi
     let is_possible = |change: &Change| *change != Change::Db || services.contains(&Service::Db);
     let possible = Change::ALL.iter().copied().filter(is_possible);
     let changes = possible.filter(|_| rng.random_bool(0.2)).collect();
-    // Many releases end before they have a container, so a third of the histories need this many changes of the leader.
+    // A third of the histories should have a change of the leader. It is chosen more often, since many releases end before it happens.
     let incident = match rng.random_range(0..100) {
         0..12 => Some(Incident::LeaderChange),
         12..40 => Some(pick(rng, Incident::ALL)),

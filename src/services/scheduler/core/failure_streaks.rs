@@ -20,7 +20,7 @@ pub struct FailureStreak {
     pub last: Arc<TaskFailure>,
     /// How long the last task ran.
     pub run_seconds: f64,
-    /// Of all failed tasks of this configuration, also before the streak.
+    /// The longest run of any failed task of this configuration, also of those before the streak.
     pub longest_run_seconds: f64,
 }
 

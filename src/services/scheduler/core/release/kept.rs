@@ -1,5 +1,5 @@
-//! An undo keeps the new version of an app with data while that may still come to work. If it then turns out to crash, it goes
-//! back, too.
+//! When a release is undone, an app with a volume may keep its new version, which may have changed the data. If that version
+//! then crashes at each start, this module restores the previous one.
 
 use crate::core::changes::Draft;
 use crate::core::{Core, Now, Output, ProblemKind, State, View};
