@@ -27,8 +27,6 @@ struct State {
     closed_builds: BTreeSet<usize>,
     has_db: bool,
     confirmed_rows: BTreeSet<usize>,
-    /// The services and versions whose containers have run since [`Clients::forget_containers`].
-    seen: BTreeSet<(Service, usize)>,
     violations: Vec<Violation>,
 }
 
@@ -63,14 +61,6 @@ impl<'a> Clients<'a> {
         self.state.lock().unwrap().confirmed_rows.clone()
     }
 
-    pub fn forget_containers(&self) {
-        self.state.lock().unwrap().seen.clear();
-    }
-
-    pub fn has_seen(&self, service: Service, version: usize) -> bool {
-        self.state.lock().unwrap().seen.contains(&(service, version))
-    }
-
     /// The first violation of each rule so far.
     pub fn violations(&self) -> Vec<Violation> {
         self.state.lock().unwrap().violations.clone()
@@ -88,8 +78,6 @@ impl<'a> Clients<'a> {
 
     fn look_at_containers(&self) {
         let containers = self.site.containers_of(self.project);
-        let versions = containers.iter().map(|container| (container.service, container.version));
-        self.state.lock().unwrap().seen.extend(versions);
         let writers: Vec<_> =
             containers.iter().filter(|container| container.service == Service::Db).collect();
         if writers.len() > 1 {

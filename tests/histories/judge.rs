@@ -29,7 +29,18 @@ impl Judge<'_> {
         rule: Rule,
         limit: Duration,
     ) -> Result<Model, Violation> {
+        self.expect(|| models.to_vec(), rule, limit)
+    }
+
+    /// The same for models that depend on what happens meanwhile.
+    pub fn expect(
+        &self,
+        models: impl Fn() -> Vec<Model>,
+        rule: Rule,
+        limit: Duration,
+    ) -> Result<Model, Violation> {
         self.retry(rule, limit, || {
+            let models = models();
             let expected = |model| Look::expected_from_outside(Some(model), self.project);
             let model = &models[self.stable_match(&Vec::from_iter(models.iter().map(expected)))?];
             let differences = Look::from_commands(self.site, self.project, model)

@@ -200,7 +200,7 @@ impl Team<'_> {
         if files.defect_of(Service::Web).is_none() {
             self.clients.require_answers_of(&[&model.files, &files]);
         }
-        self.clients.forget_containers();
+        self.site.forget_containers_of(self.project);
         let (command, began) = (self.deploy_command(&files, "operator"), Instant::now());
         let mut running = self.site.start_mesoform(&as_strs(&command));
         let incident = release.incident.filter(|_| self.wait_for_container(&files, &mut running));
@@ -261,11 +261,9 @@ impl Team<'_> {
         if files.defect.is_none() {
             return self.judge.expect_one_of(&[model.released(&files)], Rule::FileDecides, limit);
         }
-        self.judge.expect_one_of(
-            &[model.failed(&files, self.has_new_db_run(&files, model))],
-            Rule::FailureLeavesNoTrace,
-            limit,
-        )
+        // After Ctrl-C, the database may still start.
+        let expected = || vec![model.failed(&files, self.has_new_db_run(&files, model))];
+        self.judge.expect(expected, Rule::FailureLeavesNoTrace, limit)
     }
 
     /// A value that was replaced may have leaked, so no release may bring it back unasked.
@@ -289,7 +287,8 @@ impl Team<'_> {
     }
 
     fn has_new_db_run(&self, files: &Files, model: &Model) -> bool {
-        files.db_version != model.db_version && self.clients.has_seen(Service::Db, files.db_version)
+        files.db_version != model.db_version
+            && self.site.has_seen(self.project, Service::Db, files.db_version)
     }
 
     fn next_files(&mut self, files: &Files, release: &Release) -> Files {

@@ -2,8 +2,9 @@
 
 use crate::containers::{self, Container};
 use crate::history::HOST_COUNT;
-use crate::words::HostEvent;
+use crate::words::{HostEvent, Service};
 use mesoform_tests::{Cluster, Host, Rig, Run, Running, eventually};
+use std::collections::BTreeSet;
 use std::fs;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, RwLock};
@@ -28,6 +29,8 @@ pub struct Site<'a> {
     /// Whether each host runs. A command on a host holds its lock, so that the power is not cut meanwhile.
     has_power: [RwLock<bool>; HOST_COUNT],
     containers: Mutex<Vec<Container>>,
+    /// The project, the service and the version of each container that has run since [`Self::forget_containers_of`].
+    seen: Mutex<BTreeSet<(String, Service, usize)>>,
     /// One host has an event at a time, since the cluster needs the other two.
     host_events: RwLock<()>,
     disturbances: Mutex<Vec<Disturbance>>,
@@ -67,6 +70,7 @@ impl<'a> Site<'a> {
             cluster,
             has_power: [true; HOST_COUNT].map(RwLock::new),
             containers: Mutex::default(),
+            seen: Mutex::default(),
             host_events: RwLock::default(),
             disturbances: Mutex::default(),
         }
@@ -86,7 +90,11 @@ impl<'a> Site<'a> {
         while !stopped.load(Ordering::Relaxed) {
             let on_host =
                 |number| self.on_host(number, |host| containers::running_on(host, number));
-            let running = (1..=HOST_COUNT).filter_map(on_host).flatten().collect();
+            let running = Vec::from_iter((1..=HOST_COUNT).filter_map(on_host).flatten());
+            let versions = running
+                .iter()
+                .map(|container| (container.project.clone(), container.service, container.version));
+            self.seen.lock().unwrap().extend(versions);
             *self.containers.lock().unwrap() = running;
             sleep(WATCH_INTERVAL);
         }
@@ -95,6 +103,14 @@ impl<'a> Site<'a> {
     pub fn containers_of(&self, project: &str) -> Vec<Container> {
         let all = self.containers.lock().unwrap();
         all.iter().filter(|container| container.project == project).cloned().collect()
+    }
+
+    pub fn forget_containers_of(&self, project: &str) {
+        self.seen.lock().unwrap().retain(|(other, ..)| other != project);
+    }
+
+    pub fn has_seen(&self, project: &str, service: Service, version: usize) -> bool {
+        self.seen.lock().unwrap().contains(&(project.to_owned(), service, version))
     }
 
     /// `None` if the host is off.
