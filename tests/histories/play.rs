@@ -248,7 +248,12 @@ impl Team<'_> {
             };
             // The colleague's checkout still has the secret that this release has replaced.
             if theirs.secret != before.files.secret {
-                return self.expect_refusal(run, began, &as_strs(&command), before);
+                return self.expect_refusal(
+                    run,
+                    began,
+                    &as_strs(&command),
+                    before.failed(&theirs, false),
+                );
             }
             self.repeat_if_disturbed(run, began, &as_strs(&command))?;
             return self.judge.expect_one_of(

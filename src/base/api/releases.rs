@@ -64,6 +64,17 @@ names! {
     }
 }
 
+/// A release that has failed in its client, such as at the build of an image.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(default, deny_unknown_fields, rename_all = "camelCase")]
+pub struct UnsentRelease {
+    /// Of its apps or groups.
+    pub ids: Vec<String>,
+    /// Null: the safeguards decide.
+    pub on_failure: Option<OnFailure>,
+}
+
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct ReleaseList {

@@ -15,6 +15,7 @@ use serde::{Deserialize as _, Serialize};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::io::Write as _;
+use std::sync::atomic::AtomicBool;
 use std::sync::{Mutex, PoisonError};
 
 /// The refusal of a change whose apps these deployments lock.
@@ -29,6 +30,8 @@ pub struct Session {
     /// For standard output.
     pub style: Style,
     pub consent: Consent,
+    /// Whether the scheduler may have accepted a release of this command, or has recorded its refusal.
+    pub has_sent_release: AtomicBool,
     printed_warnings: Mutex<BTreeSet<String>>,
 }
 
@@ -66,6 +69,7 @@ impl Session {
             output,
             style: Style::of_stdout(output.color),
             consent: Consent::default(),
+            has_sent_release: AtomicBool::new(false),
             printed_warnings: Mutex::default(),
         })
     }

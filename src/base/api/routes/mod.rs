@@ -236,6 +236,8 @@ routes! {
     PromoteCanary: POST "/mesoform/promote/{*app}", Full, () => 200 Json deploy::Started;
     /// The latest deployments that have missed their deadline.
     ListRollbacks: GET "/mesoform/rollbacks", ReadFiltered, () => 200 Json apps::RollbackList;
+    /// Records it as refused if it is all or nothing, so that a following rollback spares the release before it.
+    ReportUnsentRelease: POST "/mesoform/rollbacks", Full, releases::UnsentRelease => 204 Empty ();
     /// The last lines of the task that has made a release fail.
     ShowFailureOutput: GET "/mesoform/rollbacks/{deployment}", Full, () => 200 Json releases::FailureOutput;
 

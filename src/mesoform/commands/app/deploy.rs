@@ -2,12 +2,14 @@
 
 use super::compose::origin;
 use super::release::{Mode, Release};
+use super::unsent;
 use crate::cli::{ComposeOptions, DeployArgs};
 use crate::commands::definitions::images::LocalImages;
 use crate::commands::definitions::{Files, export, report, variables};
 use crate::commands::session::{Session, print_warning};
 use crate::exit::{CommandError, Exit};
 use anyhow::bail;
+use mesoform_api::releases::UnsentRelease;
 use mesoform_api::risks::OpenRisks;
 
 pub async fn run(args: DeployArgs) -> anyhow::Result<Exit> {
@@ -29,8 +31,23 @@ pub async fn run(args: DeployArgs) -> anyhow::Result<Exit> {
         Err(error) if mistakes.is_empty() => return Err(error),
         _ => return Err(report(output, mistakes)),
     };
-    let mut release = Release::new(session, Mode::of(&args), definitions, job_count);
+    let mode = Mode::of(&args);
+    let ids = definitions.iter().filter_map(|definition| definition.value["id"].as_str());
+    let unsent =
+        UnsentRelease { ids: ids.map(str::to_owned).collect(), on_failure: mode.on_failure };
+    let mut release = Release::new(session, mode, definitions, job_count);
     release.files.mistakes.extend(mistakes);
+    let result = push_and_apply(session, &args, release).await;
+    unsent::report(session, &args, unsent, &result).await;
+    result
+}
+
+async fn push_and_apply(
+    session: &Session,
+    args: &DeployArgs,
+    mut release: Release<'_>,
+) -> anyhow::Result<Exit> {
+    let output = session.output;
     if let Some(file) = args.files.first().filter(|file| file.is_file()) {
         release.commit = origin::commit(file.parent().unwrap_or(file)).await;
     }

@@ -3,7 +3,7 @@
 //! | file | job |
 //! |---|---|
 //! | `status.rs`, `lookup.rs` | read the state of apps; find an app by its id |
-//! | `release.rs`, `plan.rs`, `locked.rs` | send a release; show what it changes; explain a refusal |
+//! | `release.rs`, `plan.rs`, `locked.rs`, `unsent.rs` | send a release; show what it changes; explain a refusal; report an early failure |
 //! | `wait.rs`, `goal.rs`, `progress.rs`, `undone.rs` | follow a deployment to its goals; display it; follow its undo |
 
 mod autoscale;
@@ -31,6 +31,7 @@ mod scale;
 mod show;
 pub mod status;
 mod undone;
+mod unsent;
 pub mod volumes;
 mod wait;
 pub mod wipe;

@@ -8,6 +8,7 @@ use crate::commands::confirm::confirm_on_terminal;
 use crate::commands::definitions::files::LocalFiles;
 use crate::commands::definitions::{self, Definition, export, report};
 use crate::commands::job;
+use crate::commands::risks::Declined;
 use crate::commands::session::{Locked, Session, print_event};
 use crate::exit::{CommandError, Exit};
 use crate::render::{self, count, one_line};
@@ -18,6 +19,7 @@ use mesoform_api::risks::{OpenRisks, Risk};
 use mesoform_api::{Call, Route, Timestamp, routes};
 use mesoform_cluster::RunError;
 use serde_json::{Value, json};
+use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 const TURN_INTERVAL: Duration = Duration::from_secs(1);
@@ -351,7 +353,7 @@ impl<'a> Release<'a> {
         if plan.on_failure.is_some() {
             self.request.risks = std::mem::take(&mut self.risks);
         }
-        let plan = match self.is_older_cluster {
+        let result = match self.is_older_cluster {
             true => {
                 older_cluster::send(
                     session,
@@ -360,10 +362,14 @@ impl<'a> Release<'a> {
                     &self.mode.change,
                     self.mode.is_rollback,
                 )
-                .await?
+                .await
             }
-            false => session.change(self.call(routes::Release).body(&self.request)).await?,
+            false => session.change(self.call(routes::Release).body(&self.request)).await,
         };
+        session
+            .has_sent_release
+            .store(!result.as_ref().is_err_and(is_unrecorded_refusal), Ordering::Relaxed);
+        let plan = result?;
         for app in plan.retried.iter().filter(|_| !session.is_json()) {
             render::print_result(&format!(
                 "{}: its tasks have failed; trying again\n",
@@ -428,6 +434,12 @@ async fn unless_interrupted<T>(work: impl Future<Output = anyhow::Result<T>>) ->
             bail!(CommandError::Interrupted("interrupted; no app was changed".to_owned()))
         }
     }
+}
+
+fn is_unrecorded_refusal(error: &anyhow::Error) -> bool {
+    let is_answer =
+        error.downcast_ref().is_some_and(|answer: &ErrorResponse| answer.status.is_client_error());
+    error.is::<Declined>() || error.is::<Locked>() || is_answer && !is_refusal(error, "isRejected")
 }
 
 /// Whether the scheduler has refused a request, and set this field of its answer.

@@ -77,7 +77,7 @@ pub async fn run(session: &Session, args: &RollbackArgs) -> anyhow::Result<Exit>
         )
     });
     let mut line = format!(
-        "the last release of {id} has failed, and the cluster has undone it; nothing was changed{}",
+        "the last release of {id} has failed, and was undone or refused; nothing was changed{}",
         further.unwrap_or_default()
     );
     for (app, version) in &chosen.kept {

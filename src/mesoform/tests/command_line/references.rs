@@ -173,6 +173,7 @@ async fn the_answers_of_all_routes_match_the_openapi_document() {
         ("POST logs?app=/web", Some(json!({ "positions": {} }))),
         ("POST deploy?dryRun=true", Some(json!({ "id": "new", "cmd": "x", "mem": 1e9 }))),
         ("POST releases?dryRun=true", Some(json!(release))),
+        ("POST rollbacks", Some(json!({ "ids": ["new"], "onFailure": "undo" }))),
         ("GET commands/web", None),
         (&format!("DELETE commands/web?id={command}"), None),
         ("POST secret-rollback/shop/password", None),

@@ -124,6 +124,25 @@ fn a_failed_migration_keeps_its_output_and_a_command_gives_its_exit_code() {
 }
 
 #[test]
+fn a_rollback_after_a_release_with_a_mistake_spares_the_release_before() {
+    let cluster = &start();
+    for version in ["v1", "v2"] {
+        write_release(cluster, version);
+        cluster.folder.write(&format!("{version}.code"), b"0");
+        cluster.call(&format!("app deploy {version}.json")).expect_code(0);
+    }
+    cluster.folder.write("v3.json", br#"{"id": "shop", "cmd": "true", "mem": "much"}"#);
+    cluster.call("app deploy v3.json --check").expect_code(REFUSED);
+    cluster.call("app rollback shop").expect_code(0);
+    expect_version(cluster, "v1");
+
+    cluster.call("app deploy v2.json").expect_code(0);
+    cluster.call("app deploy v3.json").expect_code(REFUSED);
+    cluster.call("app rollback shop").expect_code(0).expect_text("to go further back");
+    expect_version(cluster, "v2");
+}
+
+#[test]
 fn a_mistyped_secret_is_named_and_can_be_undone() {
     let cluster = &start();
     let set = |value: &str| {

@@ -25,6 +25,7 @@ pub async fn serve(api: &ApiServer, handle: &LeaderHandle, request: ApiRequest) 
     match route.id {
         RouteId::Overview => overview::list(handle, request).await,
         RouteId::ListRollbacks => Ok(releases::list_rollbacks(&handle.view())),
+        RouteId::ReportUnsentRelease => releases::report_unsent(handle, &request).await,
         RouteId::ShowFailureOutput => releases::failure_output(&handle.view(), name),
         RouteId::ListReleases => releases::list(&handle.view(), argument),
         RouteId::ListInstances => Ok(instances::serve(handle, request).await),

@@ -1,12 +1,14 @@
 //! The past of releases: their list, and why they have failed.
 
 use super::reply::{self, ErrorResponse, HandlerResult};
-use super::request::app_id;
-use crate::core::View;
+use super::request::{ApiRequest, app_id};
+use super::role::LeaderHandle;
+use crate::core::{Command, Failure, View};
 use crate::model::{self, AppId};
-use axum::response::Response;
+use axum::response::{IntoResponse as _, Response};
+use http::StatusCode;
 use mesoform_api::apps::{Rollback, RollbackList, Undo};
-use mesoform_api::releases::{FailureOutput, ReleaseList};
+use mesoform_api::releases::{FailureOutput, ReleaseList, UnsentRelease};
 use mesoform_api::routes::{ListReleases, ListRollbacks, ShowFailureOutput};
 use std::collections::BTreeSet;
 
@@ -18,6 +20,19 @@ pub fn list(view: &View, path: &[&str]) -> HandlerResult {
 pub fn list_rollbacks(view: &View) -> Response {
     let rollbacks = view.state.rollbacks.values().rev().map(show_rollback).collect();
     reply::answer(ListRollbacks, RollbackList { rollbacks })
+}
+
+pub async fn report_unsent(handle: &LeaderHandle, request: &ApiRequest) -> HandlerResult {
+    let release: UnsentRelease =
+        serde_json::from_slice(&request.body).map_err(|error| ErrorResponse::bad_json(&error))?;
+    let apps = handle.view().state.apps_of_unsent(&release);
+    if let Some(app) = apps.first().cloned() {
+        // The client's own message may quote its files, and all tokens can read this one.
+        let reason = "`app deploy` has failed before it could send the release".to_owned();
+        let failure = Failure { app, reason };
+        handle.execute(request, Command::RejectRelease { apps, failure, commit: None }).await?;
+    }
+    Ok(StatusCode::NO_CONTENT.into_response())
 }
 
 pub fn failure_output(view: &View, deployment: &str) -> HandlerResult {

@@ -7,8 +7,8 @@ mod jobs;
 pub mod origin;
 mod questions;
 
-use super::lookup;
 use super::release::{Mode, Outdated, Release};
+use super::{lookup, unsent};
 use crate::cli::{ComposeOptions, ConvertArgs, DeployArgs, OutputOptions};
 use crate::commands::confirm::has_terminal;
 use crate::commands::definitions::files::LocalFiles;
@@ -20,7 +20,7 @@ use anyhow::bail;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use mesoform_api::deploy::DeployPlan;
 use mesoform_api::labels::FILL;
-use mesoform_api::releases::OnFailure;
+use mesoform_api::releases::{OnFailure, UnsentRelease};
 use mesoform_api::risks::RiskKind;
 use mesoform_api::routes::ListVolumes;
 use mesoform_api::secrets::SecretValue;
@@ -78,24 +78,57 @@ pub async fn deploy(mut args: DeployArgs) -> anyhow::Result<Exit> {
     let (remarks, output) = (Remarks::default(), args.api.output);
     let (project, mut surroundings) = read(&args.files, &args.compose, output, &remarks);
     surroundings.removes_orphans = args.remove_orphans;
-    let allows = |kind: RiskKind| args.change.risks.allow.iter().any(|it| it == kind.as_str());
-    surroundings.allows_empty_volumes = allows(RiskKind::EmptyVolumes);
+    surroundings.allows_empty_volumes = allows(&args, RiskKind::EmptyVolumes);
     let session = Session::for_change(&args.api, &args.change, args.yes).await;
     let known = match &session {
         Ok(session) => add_deployed(session, &project, &mut surroundings).await,
         Err(_) => Ok(()),
     };
-    let mut first = translate(&project, &surroundings, &remarks);
-    finish_reading(&remarks, output)?;
-    let session = &known.and(session)?;
+    let first = translate(&project, &surroundings, &remarks);
+    let read = finish_reading(&remarks, output);
+    let session = &match session {
+        Ok(session) => session,
+        Err(error) => return read.and(Err(error)),
+    };
+    let unsent =
+        UnsentRelease { ids: vec![project.group()], on_failure: on_failure(&args, &first) };
+    let result = match read.and(known) {
+        Ok(()) => {
+            deploy_project(session, &args, &project, jobs, surroundings, first, &remarks).await
+        }
+        Err(error) => Err(error),
+    };
+    unsent::report(session, &args, unsent, &result).await;
+    result
+}
+
+fn allows(args: &DeployArgs, kind: RiskKind) -> bool {
+    args.change.risks.allow.iter().any(|name| name == kind.as_str())
+}
+
+fn on_failure(args: &DeployArgs, translation: &Translation) -> Option<OnFailure> {
+    Mode::of(args).on_failure.or(translation.undoes_failure.then_some(OnFailure::Undo))
+}
+
+/// `first` is the translation without the facts about images.
+async fn deploy_project(
+    session: &Session,
+    args: &DeployArgs,
+    project: &Project,
+    jobs: Vec<Definition>,
+    mut surroundings: Surroundings,
+    mut first: Translation,
+    remarks: &Remarks,
+) -> anyhow::Result<Exit> {
+    let output = session.output;
     if args.example.is_some() {
         bail!("--example excludes a Compose file");
     }
     let engines = images::Engines::find(session).await?;
     let mut deployment = Deployment {
         session,
-        args: &args,
-        project: &project,
+        args,
+        project,
         engines,
         jobs,
         commit: origin::commit(&project.folder).await,
@@ -106,12 +139,12 @@ pub async fn deploy(mut args: DeployArgs) -> anyhow::Result<Exit> {
     if has_terminal() && !args.check && !args.yes && !args.change.force && !session.is_json() {
         surroundings.answers = questions::choose_paths(first.guesses.clone()).await?;
         questions::choose_ports(&first, &mut surroundings).await;
-    } else if allows(RiskKind::SendWritable) {
+    } else if allows(args, RiskKind::SendWritable) {
         surroundings.answers.clone_from(&first.guesses);
     }
     let mut attempts = 1..MAX_TRANSLATIONS;
     let (exit, translation) = loop {
-        let translation = deployment.translate(&first, &plan, &mut surroundings, &remarks).await?;
+        let translation = deployment.translate(&first, &plan, &mut surroundings, remarks).await?;
         match deployment.send(&translation, &surroundings).await.map_err(anyhow::Error::downcast) {
             Ok(exit) => break (exit, translation),
             Err(Ok(Outdated(ticket))) if attempts.next().is_some() => deployment.ticket = ticket,
@@ -120,10 +153,10 @@ pub async fn deploy(mut args: DeployArgs) -> anyhow::Result<Exit> {
         }
         let line = "the project has changed meanwhile; translating the files again";
         session.say(line, "step", json!({ "message": line }))?;
-        add_deployed(session, &project, &mut surroundings).await?;
+        add_deployed(session, project, &mut surroundings).await?;
         surroundings.images.clear();
-        first = translate(&project, &surroundings, &remarks);
-        finish_reading(&remarks, output)?;
+        first = translate(project, &surroundings, remarks);
+        finish_reading(remarks, output)?;
         plan = deployment.release_of(&first).validate(|_| {}).await?;
     };
     if exit == Exit::Success
@@ -316,8 +349,7 @@ impl Deployment<'_> {
         }));
         let job_count = jobs.len();
         definitions.extend(jobs);
-        let mut mode = Mode::of(args);
-        mode.on_failure = mode.on_failure.or(translation.undoes_failure.then_some(OnFailure::Undo));
+        let mode = Mode { on_failure: on_failure(args, translation), ..Mode::of(args) };
         let mut release = Release::new(session, mode, definitions, job_count);
         for (name, secret) in &translation.secrets {
             let value =

@@ -4,6 +4,7 @@
 //! An undo harms no data. It deletes no volume, and leaves a new version alone that may have changed the files in one.
 
 use super::deployments::End;
+use super::past::is_at;
 use crate::core::changes::{Draft, PlannedChange};
 use crate::core::protection::is_stricter;
 use crate::core::{CommandResult, Core, Now, Output, Refusal, State};
@@ -12,7 +13,7 @@ use crate::model::{
     SecretRecord, Timestamp, Undo,
 };
 use mesoform_api::apps::KeptBecause;
-use mesoform_api::releases::{OnFailure, ReleaseSource};
+use mesoform_api::releases::{OnFailure, ReleaseSource, UnsentRelease};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -27,6 +28,16 @@ pub struct Failure {
 impl State {
     pub fn default_on_failure(&self) -> OnFailure {
         if self.safeguards { OnFailure::Undo } else { OnFailure::KeepTrying }
+    }
+
+    /// The apps for which `release` counts as refused. There are none while another release of them runs, which may succeed later.
+    pub fn apps_of_unsent(&self, release: &UnsentRelease) -> BTreeSet<AppId> {
+        let ids = BTreeSet::from_iter(release.ids.iter().filter_map(|id| AppId::parse(id).ok()));
+        let is_named = |app: &&AppId| ids.iter().any(|id| is_at(app, id.as_str()));
+        let apps = BTreeSet::from_iter(self.apps.keys().filter(is_named).cloned());
+        let is_undone = release.on_failure.unwrap_or(self.default_on_failure()) == OnFailure::Undo;
+        let is_free = apps.iter().all(|app| self.locks(app).next().is_none());
+        if is_undone && is_free { apps } else { BTreeSet::new() }
     }
 
     /// Whether there is nothing to return to: the request has only new apps, or changes only apps that have never worked.
