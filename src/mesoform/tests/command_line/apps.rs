@@ -75,13 +75,14 @@ fn mistakes_failures_and_shortages_are_explained() {
     folder.write("a.yml", &utf16.flat_map(u16::to_le_bytes).collect::<Vec<u8>>());
     folder.write("b.json", b"{\n\"id\": }");
     folder.write("ok.yml", b"{id: ok, cmd: sleep 1000}");
-    assert_snapshot!(folder.call("app deploy ok.yml a.yml b.json").expect_code(REFUSED).stderr, @r"
+    assert_snapshot!(folder.call("app deploy ok.yml a.yml b.json").expect_code(REFUSED).stderr, @r#"
     warning: a.yml:4: cpu: unknown field, ignored; did you mean 'cpus'?
+    note: on the cluster "local"
     mesoform: 3 mistakes in the definitions; nothing was changed:
       a.yml:3: mem: must be a number
       a.yml:6: an app needs cmd, args or a container, and not both cmd and args
       b.json:2: invalid JSON in column 7: expected value
-    ");
+    "#);
     assert!(folder.call("app list -o json").events().is_empty());
 
     let labelled =
