@@ -32,7 +32,7 @@ impl Judge<'_> {
         self.expect(|| models.to_vec(), rule, limit)
     }
 
-    /// The same for models that depend on what happens meanwhile.
+    /// Like [`Self::expect_one_of`], but computes the models again before each look, since a release may still run.
     pub fn expect(
         &self,
         models: impl Fn() -> Vec<Model>,

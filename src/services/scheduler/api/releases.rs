@@ -27,7 +27,7 @@ pub async fn report_unsent(handle: &LeaderHandle, request: &ApiRequest) -> Handl
         serde_json::from_slice(&request.body).map_err(|error| ErrorResponse::bad_json(&error))?;
     let apps = handle.view().state.apps_of_unsent(&release);
     if let Some(app) = apps.first().cloned() {
-        // The client's own message may quote its files, and all tokens can read this one.
+        // The reason is fixed, since read-only tokens see it, and the client's error may quote a secret.
         let reason = "`app deploy` has failed before it could send the release".to_owned();
         let failure = Failure { app, reason };
         handle.execute(request, Command::RejectRelease { apps, failure, commit: None }).await?;

@@ -110,7 +110,7 @@ fn on_failure(args: &DeployArgs, translation: &Translation) -> Option<OnFailure>
     Mode::of(args).on_failure.or(translation.undoes_failure.then_some(OnFailure::Undo))
 }
 
-/// `first` is the translation without the facts about images.
+/// `first` was translated before any image was pulled or built, so it lacks their digests, volumes and health checks.
 async fn deploy_project(
     session: &Session,
     args: &DeployArgs,

@@ -30,7 +30,8 @@ impl State {
         if self.safeguards { OnFailure::Undo } else { OnFailure::KeepTrying }
     }
 
-    /// The apps for which `release` counts as refused. There are none while another release of them runs, which may succeed later.
+    /// The apps for which a release that has failed in its client is recorded. Returns none if the release is not all
+    /// or nothing, or while another deployment of these apps runs.
     pub fn apps_of_unsent(&self, release: &UnsentRelease) -> BTreeSet<AppId> {
         let ids = BTreeSet::from_iter(release.ids.iter().filter_map(|id| AppId::parse(id).ok()));
         let is_named = |app: &&AppId| ids.iter().any(|id| is_at(app, id.as_str()));
