@@ -153,7 +153,7 @@ fn certificate_is_replaced(
     eventually("the cluster is healthy", TIMEOUT, || cluster.status().success());
 }
 
-/// Changes fail with 503 and an explanation. The first answer may say that it is unknown whether the change was made.
+/// Changes fail with 503 and an explanation. The first answer may say that it is unknown whether a change was made.
 fn expect_changes_refused(cluster: &Cluster<'_>, hosts: &[Host]) {
     let late = App::web("/late", 1).to_string();
     // The first answer may come late, since the schedulers have to notice the failure.

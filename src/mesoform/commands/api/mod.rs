@@ -192,7 +192,7 @@ impl ApiClient {
     pub async fn send(&self, request: Request<Body>) -> anyhow::Result<Response<Body>> {
         let is_read = request.method().is_safe();
         self.0.send(request, RESPONSE_TIMEOUT).await?.map_err(|cause| {
-            let advice = if is_read { "" } else { "; check whether the change was made" };
+            let advice = if is_read { "" } else { "; it is unknown whether a change was made" };
             RunError::Unreachable(format!("{cause}{advice}")).into()
         })
     }

@@ -32,7 +32,7 @@ pub enum CommandError {
     NotCommitted(String),
     /// The change may have been made.
     #[error(
-        "it is unknown whether the change was made: {0}. Check the app before you repeat the request; the next \
+        "it is unknown whether a change was made: {0}. Check the app before you repeat the request; the next \
          leader uses the state in the quorum"
     )]
     Unknown(String),
