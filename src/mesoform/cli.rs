@@ -46,7 +46,7 @@ pub use app::{
     AppAction, AppArgs, AutoscaleArgs, ChangeOptions, ComposeOptions, ConvertArgs, DeployArgs,
     Example, RollbackArgs, RunOnceArgs, WaitOptions, WipeArgs,
 };
-pub use backups::{BackupAction, BackupSource, S3Options, ScheduleArgs, VerifyArgs};
+pub use backups::{BackupAction, BackupSource, S3Options, ScheduleArgs, VerifyArgs, VolumesOption};
 pub use binary::BinaryOptions;
 pub use bundle::BundleArgs;
 pub use certificates::{CertificatesAction, CertificatesArgs};

@@ -1,12 +1,32 @@
 //! Scheduled backups.
 
 use crate::Timestamp;
-use crate::monitoring::Problem;
+use crate::monitoring::{Problem, excerpt};
 use crate::volumes::lineage;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 /// The secret that has the [`BackupSettings`].
 pub const BACKUP_SECRET: &str = "mesoform/backup";
+/// In a [`Verification`], the quorum, the secrets, and the images and files.
+pub const CLUSTER_PART: &str = "cluster";
+/// The kind of the problem of a backup that could not be loaded.
+pub const VERIFICATION_PROBLEM: &str = "verification";
+/// The scheduler's remark if a verification has run a database on its files.
+pub const STARTED_WITH_FILES: &str = "the database has started with them";
+/// The start of its remark for each object of a dump that an import could not create.
+pub const MISSING_OBJECT: &str = "missing: ";
+
+/// Which volumes a schedule saves.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(rename_all = "lowercase")]
+pub enum VolumeSelection {
+    /// All that do not say `none`. Those without a method get a snapshot.
+    All,
+    /// Only those for which a label names a method.
+    Labelled,
+}
 
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
@@ -26,6 +46,10 @@ pub struct BackupSettings {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[cfg_attr(test, schemars(with = "u64"))]
     pub thin_seconds: Option<u64>,
+    /// A new schedule has `all`, and one of version 0.5 or earlier has `labelled`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, schemars(with = "VolumeSelection"))]
+    pub volumes: Option<VolumeSelection>,
 }
 
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -56,7 +80,7 @@ pub struct BackupStatus {
     /// Oldest first.
     pub backups: Vec<Backup>,
     pub problems: Vec<Problem>,
-    /// The apps with volumes that ask for no backup.
+    /// The apps with volumes that the schedule leaves out, although they do not say `none`.
     pub omitted_apps: Vec<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[cfg_attr(test, schemars(with = "String"))]
@@ -64,6 +88,9 @@ pub struct BackupStatus {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[cfg_attr(test, schemars(with = "Retention"))]
     pub retention: Option<Retention>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, schemars(with = "VolumeSelection"))]
+    pub volumes: Option<VolumeSelection>,
     /// The `writer` of the backups of this cluster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[cfg_attr(test, schemars(with = "String"))]
@@ -138,6 +165,13 @@ pub struct SavedVolume {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[cfg_attr(test, schemars(with = "u64"))]
     pub shrunk_from: Option<u64>,
+    /// Its files are of one moment at which the app was paused or idle.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_snapshot: bool,
+    /// A file of a database that has changed during a `live` copy, so that the copy may be damaged.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, schemars(with = "String"))]
+    pub changed_database: Option<String>,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -159,7 +193,7 @@ pub struct Retention {
     pub thin_seconds: Option<u64>,
 }
 
-/// The result of the last `mesoform backup verify`.
+/// What happened when a backup was loaded, by `mesoform backup verify` or by an import.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
@@ -168,6 +202,57 @@ pub struct Verification {
     pub failures: usize,
     /// The volumes whose files were read, but not restored.
     pub only_read: usize,
+    /// By the ids of apps, and `cluster` for the rest.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub parts: BTreeMap<String, PartResult>,
+    /// Only the `parts` were loaded. In a request, the stored results of the others stay.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_partial: bool,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub struct PartResult {
+    pub state: PartState,
+    /// Empty for `loaded`.
+    pub cause: String,
+}
+
+names! {
+    PartState {
+        Loaded = "loaded",
+        OnlyRead = "only-read",
+        Failed = "failed",
+    }
+}
+
+impl Verification {
+    /// Counts the result of one volume. An app keeps the worst result of its volumes.
+    pub fn add(&mut self, part: &str, state: PartState, cause: &str) {
+        self.failures += usize::from(state == PartState::Failed);
+        self.only_read += usize::from(state == PartState::OnlyRead);
+        let stored = self.parts.get(part).map(|result| result.state);
+        if stored.is_none_or(|stored| stored == PartState::Loaded || state == PartState::Failed) {
+            let cause = if state == PartState::Loaded { String::new() } else { excerpt(cause) };
+            self.parts.insert(part.to_owned(), PartResult { state, cause });
+        }
+    }
+
+    /// The result after this one has followed `earlier`.
+    #[must_use]
+    pub fn after(self, earlier: Option<Self>) -> Self {
+        let Some(earlier) = earlier.filter(|_| self.is_partial) else { return self };
+        // Version 0.5 has stored no parts, so it is not known what has failed.
+        let has_unknown_parts =
+            earlier.parts.is_empty() && earlier.failures + earlier.only_read > 0;
+        let time = if earlier.is_partial { self.time } else { earlier.time };
+        let mut merged =
+            Self { time, is_partial: earlier.is_partial || has_unknown_parts, ..Self::default() };
+        for (part, result) in BTreeMap::from_iter(earlier.parts.into_iter().chain(self.parts)) {
+            merged.add(&part, result.state, &result.cause);
+        }
+        merged
+    }
 }
 
 /// What pruning deletes, wholly or in part.
@@ -182,6 +267,11 @@ pub struct PrunedBackups {
 pub type VolumeKey = (String, Option<String>);
 
 impl SavedVolume {
+    /// Pruning keeps the last copy for which this holds.
+    pub fn is_good(&self) -> bool {
+        self.shrunk_from.is_none() && self.changed_database.is_none()
+    }
+
     pub fn key(&self) -> VolumeKey {
         self.unsaved().key()
     }

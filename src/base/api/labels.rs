@@ -95,10 +95,10 @@ labels! {
     STABLE_INDEX: Flag = Flag, "false", Replace;
     /// How long the persistent volumes are kept after the app was removed.
     VOLUME_RETENTION_SECONDS: Integer<u64> = whole_number(0..=MAX_SECONDS), "until they are wiped", Replace;
-    /// Puts the persistent volumes into scheduled backups: as the dump of a database, while the instance is stopped, or while they may change.
-    BACKUP: Text = Text("postgres, mysql, stop or live"), "no backup", Keep;
-    /// How single volumes are saved, as in `data=dump uploads=live cache=none`.
-    BACKUP_VOLUMES: Text = Text("`PATH=METHOD` with dump, stop, live or none, with blanks between them"), "as the app", Keep;
+    /// How scheduled backups save the persistent volumes: as files of one moment, as the dump of a database, while the instance is stopped, while they may change, or not at all.
+    BACKUP: Text = Text("snapshot, postgres, mysql, stop, live or none"), "as the schedule says", Keep;
+    /// How single volumes are saved, as in `data=dump uploads=snapshot cache=none`.
+    BACKUP_VOLUMES: Text = Text("`PATH=METHOD` with snapshot, dump, stop, live or none, with blanks between them"), "as the app", Keep;
     /// The time limit for the backup of each volume or dump.
     BACKUP_TIMEOUT_SECONDS: Integer<u64> = integer(1..=DAY), "86400", Keep;
     /// Runs in each instance during a scheduled backup, which saves its standard output instead of the volumes.

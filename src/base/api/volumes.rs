@@ -50,6 +50,9 @@ pub struct CopyHistory {
     pub left_at: Option<Timestamp>,
     /// Its host did not answer then, so it may have later writes.
     pub may_have_run_on: bool,
+    /// The objects of its dump that could not be created, with the causes.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub missing: Vec<String>,
 }
 
 /// A volume without data. It keeps a service of Compose on the host whose address its clients know.
@@ -57,6 +60,8 @@ pub const ANCHOR: &str = "open-ports";
 pub const ANCHOR_MIB: u64 = 1;
 /// The shared volumes of a Compose project belong to an app with this name.
 pub const HOLDER: &str = "shared-volumes";
+/// The start of the name of a volume that `app deploy` adds for a `VOLUME` of the image.
+pub const OF_IMAGE: &str = "image.";
 
 impl Volume {
     pub fn is_anchor(&self) -> bool {

@@ -36,10 +36,24 @@ pub(crate) fn is_own(file: &str) -> bool {
     match file.split_once('/') {
         Some(("content", name)) => name.starts_with("sha256-") && name.ends_with(".age"),
         Some((time, name)) => {
-            time.parse::<Timestamp>().is_ok() && (name == INDEX_FILE || name.ends_with(".age"))
+            time.parse::<Timestamp>().is_ok()
+                && (index_number(name).is_some() || name.ends_with(".age"))
         }
         None => false,
     }
+}
+
+/// A bucket with a lock replaces no file, so later versions of an index get a number there: `index.1.json`.
+pub(crate) fn numbered_index(number: u32) -> String {
+    format!("index.{number}.json")
+}
+
+/// 0 for [`INDEX_FILE`]; `None` if `name` is that of no index.
+pub(crate) fn index_number(name: &str) -> Option<u32> {
+    if name == INDEX_FILE {
+        return Some(0);
+    }
+    name.strip_prefix("index.")?.strip_suffix(".json")?.parse().ok()
 }
 
 impl Catalog {

@@ -13,5 +13,5 @@ mod storage;
 pub use catalog::{Catalog, FORMAT, INDEX_FILE, QUORUM_FILE, SECRETS_FILE, content_file, file_of};
 pub use encryption::decrypt;
 pub use key::Key;
-pub use repository::{Contents, Repository};
+pub use repository::{Contents, Repository, unless_locked};
 pub use retention::Occasion;

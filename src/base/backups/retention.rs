@@ -33,8 +33,8 @@ impl Catalog {
             let mut is_needed = |volume: Option<&SavedVolume>| {
                 let key = volume.map(SavedVolume::key);
                 let is_last = seen.insert(key.clone());
-                let is_last_large = volume
-                    .is_some_and(|it| it.shrunk_from.is_none() && seen_large.insert(it.key()));
+                let is_last_large =
+                    volume.is_some_and(|it| it.is_good() && seen_large.insert(it.key()));
                 let is_last_of_day =
                     seen_on_day.insert((backup.time.millis() / DAY_MILLIS, key.clone()));
                 is_recent

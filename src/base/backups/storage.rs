@@ -83,3 +83,10 @@ pub fn describe(error: impl Into<io::Error>) -> io::Error {
     });
     io::Error::new(error.kind(), String::from_iter(answer.unwrap_or(cause).chars().take(500)))
 }
+
+/// Whether a [described](describe) error says that a file may not be replaced or deleted yet, as with the bucket locks
+/// of R2 and the retention policies of Google.
+pub fn is_locked(error: &io::Error) -> bool {
+    let text = error.to_string();
+    ["ObjectLocked", "RetentionPolicyNotMet"].iter().any(|code| text.contains(code))
+}

@@ -19,6 +19,13 @@ pub const PROTOCOL: &str = "mesoform-volume";
 /// A POST to an agent with an [`OpenVolume`], which upgrades the connection.
 pub const VOLUME_PATH: &str = "/mesoform/volume";
 pub const CHUNK_SIZE: usize = 120 << 10;
+/// How long the writers of volumes may be paused for a snapshot.
+pub const MAX_PAUSE: Duration = Duration::from_secs(2);
+/// The cure if no snapshot is possible.
+pub const OTHER_METHODS: &str = "the label MESOFORM_BACKUP offers other methods: postgres or mysql for a dump, stop, or live for files of no database";
+/// The remarks for a volume with the data of these servers.
+pub const POSTGRES_FILES: &str = "postgres";
+pub const MYSQL_FILES: &str = "mysql";
 
 /// The limit for a side that sends only pings, for example since its disk hangs.
 const STALL_TIMEOUT: Duration = Duration::from_secs(900);
@@ -31,6 +38,33 @@ pub struct OpenVolume {
     pub direction: Direction,
     /// A name in the volume. The archives have only the content of that folder.
     pub subfolder: Option<String>,
+    /// For [`Direction::Snapshot`]: the other volumes of the instance.
+    #[serde(default)]
+    pub further_ids: Vec<String>,
+    /// Asks for a remark after each archive. When reading, it names a database's file that has changed meanwhile. When
+    /// writing, it is [`POSTGRES_FILES`] or [`MYSQL_FILES`].
+    #[serde(default)]
+    pub finds_databases: bool,
+    /// For [`Direction::Guard`]: what is known to be written.
+    #[serde(default)]
+    pub expected_bytes: u64,
+    /// For [`Direction::Guard`]: an app is going to use the copy, so it may take a part of the last tenth of the disk.
+    #[serde(default)]
+    pub is_for_use: bool,
+}
+
+impl OpenVolume {
+    pub fn new(id: String, direction: Direction) -> Self {
+        Self {
+            id,
+            direction,
+            subfolder: None,
+            further_ids: Vec::new(),
+            finds_databases: false,
+            expected_bytes: 0,
+            is_for_use: false,
+        }
+    }
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -42,7 +76,12 @@ pub enum Direction {
     Write,
     /// A request with data updates a copy on the agent's disk, and is acknowledged. An empty one gets the archive of that copy.
     Stage,
-    /// The agent sends an error as soon as the disk has no more room for scratch copies. Before that, it sends one empty stream.
+    /// The agent copies the volumes on its disk. With a stream that has data, it asks for its turn to pause their writers; a
+    /// request grants that, and an empty stream reports the end of the pause. This may repeat. An empty stream in place
+    /// of the question says that the copies are of one moment. Then each request gets the archive of the next volume.
+    Snapshot,
+    /// The agent sends an error as soon as the disk has no more room for the copy, and kills its writers. Before that, it sends
+    /// one empty stream.
     Guard,
 }
 

@@ -1,5 +1,5 @@
 use super::{ApiOptions, RiskOptions, time};
-use clap::{Args, Subcommand};
+use clap::{Args, Subcommand, ValueEnum};
 use jiff::{Span, SpanTotal, Timestamp, Unit};
 use std::path::PathBuf;
 
@@ -27,7 +27,7 @@ pub enum BackupAction {
         #[command(flatten)]
         api: ApiOptions,
     },
-    /// Accept that the last backup of an app is much smaller than those before
+    /// Accept that the last backup of an app has shrunk or was only read, or that its import lacks objects
     Accept {
         /// Id of the app
         id: String,
@@ -62,12 +62,22 @@ pub struct ScheduleArgs {
     /// Of older backups, keep only the last one of each day [default: as before; at first all stay]
     #[arg(long, value_name = "DURATION", value_parser = parse_seconds)]
     pub thin: Option<u64>,
+    /// Save all volumes that do not say none, or only those with a label [default: as before; at first all]
+    #[arg(long, value_name = "WHICH", ignore_case = true)]
+    pub volumes: Option<VolumesOption>,
     #[command(flatten)]
     pub risks: RiskOptions,
     #[command(flatten)]
     pub s3: S3Options,
     #[command(flatten)]
     pub api: ApiOptions,
+}
+
+#[derive(Debug, Clone, Copy, ValueEnum)]
+pub enum VolumesOption {
+    All,
+    #[value(alias = "labeled")]
+    Labelled,
 }
 
 #[derive(Debug, Args)]

@@ -56,6 +56,11 @@ pub struct RestoreArgs {
     /// that they are powered off or destroyed; otherwise the old quorum continues to run on them
     #[arg(long, value_name = "HOST,…", value_delimiter = ',')]
     pub without: Vec<String>,
+    /// Revoke all other tokens of the backup; repeat the option for each token that stays
+    #[arg(long, value_name = "NAME")]
+    pub keep_token: Vec<String>,
+    #[command(flatten)]
+    pub risks: super::RiskOptions,
     /// Do not ask for confirmation
     #[arg(short, long)]
     pub yes: bool,

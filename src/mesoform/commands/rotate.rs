@@ -89,21 +89,8 @@ impl Steps<'_> {
         ApiClient::new(&self.args.hosts.api(self.args.output)).await
     }
 
-    /// Those that `--keep-token` names, and the others.
     async fn tokens(&self) -> anyhow::Result<(Vec<TokenInfo>, Vec<TokenInfo>)> {
-        let (all, names) =
-            (self.client().await?.ask(ListTokens.call()).await?.tokens, &self.args.keep_token);
-        let unknown = Vec::from_iter(
-            names.iter().filter(|name| all.iter().all(|it| !it.name.eq_ignore_ascii_case(name))),
-        );
-        ensure!(
-            unknown.is_empty(),
-            "--keep-token: there is no token {unknown:?}; the cluster has: {}",
-            list(&all)
-        );
-        Ok(all
-            .into_iter()
-            .partition(|it| names.iter().any(|name| it.name.eq_ignore_ascii_case(name))))
+        split_tokens(&self.client().await?, &self.args.keep_token).await
     }
 
     async fn begin(&self) -> anyhow::Result<Rotation> {
@@ -209,6 +196,23 @@ impl Steps<'_> {
     }
 }
 
+/// The tokens that `--keep-token` names, and the others.
+pub async fn split_tokens(
+    client: &ApiClient,
+    names: &[String],
+) -> anyhow::Result<(Vec<TokenInfo>, Vec<TokenInfo>)> {
+    let all = client.ask(ListTokens.call()).await?.tokens;
+    let unknown = Vec::from_iter(
+        names.iter().filter(|name| all.iter().all(|it| !it.name.eq_ignore_ascii_case(name))),
+    );
+    ensure!(
+        unknown.is_empty(),
+        "--keep-token: there is no token {unknown:?}; the cluster has: {}",
+        list(&all)
+    );
+    Ok(all.into_iter().partition(|it| names.iter().any(|name| it.name.eq_ignore_ascii_case(name))))
+}
+
 async fn revoke_tokens(rotation: &Rotation, client: &ApiClient) -> anyhow::Result<Vec<TokenInfo>> {
     let mut tokens = client.ask(ListTokens.call()).await?.tokens;
     tokens.retain(|token| rotation.revokes(token));
@@ -269,7 +273,7 @@ pub async fn open_problem(
     lasting(&risk.loss, "run `mesoform backup schedule` with a new path and a new --backup-key")
 }
 
-fn list(tokens: &[TokenInfo]) -> String {
+pub fn list(tokens: &[TokenInfo]) -> String {
     if tokens.is_empty() {
         "none".to_owned()
     } else {

@@ -19,6 +19,6 @@ pub use context::{Build, Dockerfile};
 pub use read::{Project, Sources, is_compose};
 pub use remarks::{Remark, Remarks};
 pub use translate::{
-    App, Image, ImageFacts, PathUse, PullPolicy, Secret, Surroundings, Translation,
-    labels_for_old_proxy, translate,
+    App, Image, ImageFacts, PathUse, PullPolicy, Secret, Surroundings, Translation, VOLUME_MIB,
+    labels_for_old_proxy, sandbox_name, translate,
 };

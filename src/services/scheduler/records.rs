@@ -223,7 +223,11 @@ impl Record for Instance {
 
 impl Record for AppDefinition {
     fn format(&self) -> u32 {
-        // Earlier versions would run the command without its volumes, or silently make no backup.
+        // Earlier versions would silently make no backup.
+        if self.asks_for_snapshots() {
+            return 6;
+        }
+        // The same, or they would run the command without its volumes.
         if self.has_newer_backup_labels()
             || self.shares_own_volumes()
             || self.borrows_volumes()

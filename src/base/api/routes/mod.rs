@@ -193,6 +193,10 @@ const VOLUME: Parameters = &[
 ];
 const LIVE: Parameters = &[("live", "`true`: do not stop the instance")];
 const DUMP: Parameters = &[("dump", "`true`: the data is a dump for `MESOFORM_RESTORE_COMMAND`")];
+const DATA: Parameters = &[
+    ("bytes", "the size of the archives, so that a lack of room shows at once"),
+    ("foreign", "`true`: the data is of another app, so a database keeps its own passwords"),
+];
 const ORIGIN: Parameters = &[("origin", "where the data is from, for the list of copies")];
 const REFRESH: Parameters = &[("refresh", "`true`: read the bucket first")];
 const KEEP: Parameters = &[("keep", "seconds, in place of the stored setting")];
@@ -234,7 +238,7 @@ routes! {
     ShowCanary: GET "/mesoform/canary/{*app}", Read, () => 200 Json requests::CanaryFigures;
     /// Lets the canary's version replace all instances.
     PromoteCanary: POST "/mesoform/promote/{*app}", Full, () => 200 Json deploy::Started;
-    /// The latest deployments that have missed their deadline.
+    /// The latest deployments and releases that have failed and were undone.
     ListRollbacks: GET "/mesoform/rollbacks", ReadFiltered, () => 200 Json apps::RollbackList;
     /// Records it as refused if it is all or nothing, so that a following rollback spares the release before it.
     ReportUnsentRelease: POST "/mesoform/rollbacks", Full, releases::UnsentRelease => 204 Empty ();
@@ -274,9 +278,9 @@ routes! {
     /// Sends a volume as a tar archive. This and the next two requests need the header `Upgrade: mesoform-volume`.
     ExportVolume: POST "/mesoform/volumes/{instance}/export" [VOLUME, LIVE], Full, () => 101 Empty ();
     /// Replaces the data of an instance by one archive for each `path`.
-    ImportVolumes: POST "/mesoform/volumes/{instance}/import" [VOLUME, DUMP, DESTINATION, ORIGIN, RISKS], Full, () => 101 Empty ();
+    ImportVolumes: POST "/mesoform/volumes/{instance}/import" [VOLUME, DUMP, DATA, DESTINATION, ORIGIN, RISKS], Full, () => 101 Empty ();
     /// Restores an archive or a dump into scratch volumes, and deletes them. Data in the answer says why that is not possible.
-    VerifyVolume: POST "/mesoform/volumes/{instance}/verify" [VOLUME, DUMP], Full, () => 101 Empty ();
+    VerifyVolume: POST "/mesoform/volumes/{instance}/verify" [VOLUME, DUMP, DATA], Full, () => 101 Empty ();
     /// Lets this old copy take the place of the current one, which is kept.
     UseVolumes: POST "/mesoform/volumes/{instance}/use" [RISKS], Full, () => 101 Empty ();
     /// Moves the volumes of an instance, and those that an app mounts together with them.
@@ -291,11 +295,11 @@ routes! {
     ConfirmRestore: POST "/mesoform/backups/confirm" [RISKS], Full, () => 200 Json backups::BackupStatus;
     /// Deletes old backups, except for the last good copy of each volume.
     PruneBackups: POST "/mesoform/backups/prune" [KEEP, DRY_RUN, RISKS], Full, () => 200 Json backups::PrunedBackups;
-    /// Accepts that the last backup of an app is much smaller than earlier ones.
+    /// Accepts that the last backup of an app is much smaller than earlier ones, or was only read, or that its import lacks objects.
     AcceptShrink: POST "/mesoform/backups/accept" [APP], Full, () => 200 Json backups::BackupStatus;
     /// Sends an encrypted file of the backups, in the protocol of volumes.
     ReadBackupFile: POST "/mesoform/backups/read" [BACKUP_FILE], Full, () => 101 Empty ();
-    /// Stores the result of `mesoform backup verify`.
+    /// Stores the result of `mesoform backup verify`, or of an import.
     RecordVerification: PUT "/mesoform/backups/verification" [BACKUP_TIME], Full, backups::Verification => 200 Json backups::BackupStatus;
     /// The reserved resources of all frameworks, and the space that their volumes use.
     ListReservations: GET "/mesoform/reservations", Read, () => 200 Json volumes::Reservations;

@@ -2,9 +2,11 @@
 
 mod transfer;
 
-use crate::catalog::{Catalog, FORMAT, INDEX_FILE, drop_missing, file_of, is_own};
+use crate::catalog::{
+    Catalog, FORMAT, INDEX_FILE, drop_missing, file_of, index_number, is_own, numbered_index,
+};
 use crate::encryption::encryptor;
-use crate::storage::{self, describe};
+use crate::storage::{self, describe, is_locked};
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use mesoform_api::Timestamp;
 use mesoform_api::backups::{Backup, BackupLocation};
@@ -95,6 +97,25 @@ impl Repository {
         }
     }
 
+    /// The name of the folder of the cluster `id`, if it has one. After a restore, the cluster may have another name than its folder.
+    pub async fn folder_of(
+        location: &BackupLocation,
+        cluster: &str,
+        id: &str,
+    ) -> io::Result<Option<String>> {
+        let usual = format!("{cluster}-{id}");
+        if Self::open(location, &usual)?.other_folders().await?.is_none() {
+            return Ok(Some(usual));
+        }
+        let folders = match Self::open(location, "")?.other_folders().await {
+            // The account may have rights only in its own folder.
+            Err(error) if error.to_string().contains("AccessDenied") => None,
+            result => result?,
+        };
+        let suffix = format!("-{id}");
+        Ok(folders.into_iter().flatten().find(|folder| folder.ends_with(&suffix)))
+    }
+
     /// The subfolders; `None` if this is the folder of a cluster.
     async fn other_folders(&self) -> io::Result<Option<Vec<String>>> {
         let listed = self.store.list_with_delimiter(None).await.map_err(describe)?;
@@ -113,7 +134,8 @@ impl Repository {
     }
 
     async fn mark(&self) -> io::Result<()> {
-        self.put(MARKER, b"Backups of a mesoform cluster, encrypted with age.\n".into()).await
+        let text = b"Backups of a mesoform cluster, encrypted with age.\n";
+        unless_locked(self.put(MARKER, text.into()).await)
     }
 
     async fn put(&self, file: &str, content: Vec<u8>) -> io::Result<()> {
@@ -128,8 +150,7 @@ impl Repository {
         let has_marker = files.contains_key(MARKER);
         files.retain(|file, _| is_own(file));
         let names = BTreeSet::from_iter(files.keys().cloned());
-        let indexes = Vec::from_iter(names.iter().filter(|it| it.ends_with(INDEX_FILE)).cloned());
-        let mut indexes = stream::iter(indexes)
+        let mut indexes = stream::iter(latest_indexes(&names))
             .map(|file| async { (self.index(&file).await, file) })
             .buffered(CONCURRENT_READS);
         let mut contents = Contents { files, has_marker, ..Contents::default() };
@@ -148,12 +169,23 @@ impl Repository {
         StreamReader::new(self.download(file)).take(MAX_INDEX_BYTES).read_to_end(&mut json).await?;
         let backup = serde_json::from_slice::<Backup>(&json).ok();
         let backup =
-            backup.filter(|it| it.format <= FORMAT && file_of(it.time, INDEX_FILE) == file);
+            backup.filter(|it| it.format <= FORMAT && file.starts_with(&file_of(it.time, "")));
         backup.ok_or_else(|| io::Error::other("it is damaged, or of a newer version"))
     }
 
     pub async fn commit(&self, backup: &Backup) -> io::Result<()> {
-        self.put(&file_of(backup.time, INDEX_FILE), serde_json::to_vec_pretty(backup)?).await
+        let (folder, json) = (file_of(backup.time, ""), serde_json::to_vec_pretty(backup)?);
+        let listed = self.store.list_with_delimiter(Some(&folder.as_str().into())).await;
+        let files = listed.map_err(describe)?.objects;
+        let numbers = files.iter().filter_map(|file| index_number(file.location.filename()?));
+        let last = numbers.max().unwrap_or(0);
+        if last == 0 {
+            match self.put(&file_of(backup.time, INDEX_FILE), json.clone()).await {
+                Err(error) if is_locked(&error) => {}
+                result => return result,
+            }
+        }
+        self.put(&file_of(backup.time, &numbered_index(last.saturating_add(1))), json).await
     }
 
     /// Deletes the files of `before` that `kept` does not name, except in the backups that are `running`. It writes nothing, so
@@ -165,23 +197,50 @@ impl Repository {
         running: &[Timestamp],
     ) -> io::Result<()> {
         let mut spared = Vec::from_iter(running.iter().map(|time| file_of(*time, "")));
-        spared.extend(before.unreadable.keys().map(|it| it.replace(INDEX_FILE, "")));
+        spared.extend(
+            before.unreadable.keys().filter_map(|file| Some(format!("{}/", index_of(file)?.0))),
+        );
         // It is not known which images they need.
         spared.extend((!spared.is_empty()).then(|| "content/".to_owned()));
         let used = kept.files();
-        let mut unused =
-            Vec::from_iter(before.files.keys().filter(|file| {
-                !used.contains(*file) && !spared.iter().any(|it| file.starts_with(it))
-            }));
-        unused.sort_by_key(|file| !file.ends_with(INDEX_FILE));
+        let is_used = |file: &String| match index_of(file) {
+            Some((folder, _)) => used.contains(&format!("{folder}/{INDEX_FILE}")),
+            None => used.contains(file),
+        };
+        let mut unused = Vec::from_iter(
+            before
+                .files
+                .keys()
+                .filter(|file| !is_used(file) && !spared.iter().any(|it| file.starts_with(it))),
+        );
+        unused.sort_by_key(|file| index_of(file).is_none());
         for file in unused {
             match self.store.delete(&file.as_str().into()).await {
                 Ok(()) | Err(object_store::Error::NotFound { .. }) => {}
-                Err(error) => return Err(describe(error)),
+                // A later pruning deletes it when its lock has ended.
+                Err(error) => unless_locked(Err(describe(error)))?,
             }
         }
         Ok(())
     }
+}
+
+/// For a change that is not needed if the file exists and is locked.
+pub fn unless_locked(result: io::Result<()>) -> io::Result<()> {
+    result.or_else(|error| if is_locked(&error) { Ok(()) } else { Err(error) })
+}
+
+/// The folder and the number of an index.
+fn index_of(file: &str) -> Option<(&str, u32)> {
+    let (folder, name) = file.split_once('/')?;
+    Some((folder, index_number(name)?))
+}
+
+/// The last version of the index of each backup, oldest backup first.
+fn latest_indexes(files: &BTreeSet<String>) -> Vec<String> {
+    let sorted = BTreeMap::from_iter(files.iter().filter_map(|file| Some((index_of(file)?, file))));
+    let latest = BTreeMap::from_iter(sorted.into_iter().map(|((folder, _), file)| (folder, file)));
+    latest.into_values().cloned().collect()
 }
 
 #[cfg(test)]

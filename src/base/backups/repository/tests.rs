@@ -240,3 +240,32 @@ async fn a_backup_needs_no_marker_and_names_no_deleted_file() {
         (1, 0, 1)
     );
 }
+
+#[tokio::test]
+async fn the_index_with_the_highest_number_counts_and_is_pruned_with_its_backup() {
+    let (dir, key) = (tempfile::tempdir().unwrap(), Key::generate());
+    let repository = prepared(&dir, "shop", &key).await;
+    let time = save(&repository, &key, 0, &[]).await;
+    let path = |name| dir.path().join("shop").join(file_of(time, name));
+    std::fs::copy(path(INDEX_FILE), path("index.9.json")).unwrap();
+    let mut backup = prune(&repository, time).await.0.remove(0);
+    backup.schedule = Some("@daily".to_owned());
+    repository.commit(&backup).await.unwrap();
+    assert_eq!(prune(&repository, time).await.0, [backup]);
+    assert!(path("index.11.json").exists());
+    save(&repository, &key, 1, &[]).await;
+    prune(&repository, Timestamp::NEVER).await;
+    assert!(!path("").exists());
+}
+
+#[tokio::test]
+async fn a_cluster_finds_its_folder_under_another_name() {
+    let (dir, key) = (tempfile::tempdir().unwrap(), Key::generate());
+    prepared(&dir, "shop-12ab", &key).await;
+    for (id, folder) in [("12ab", Some("shop-12ab")), ("34cd", None)] {
+        assert_eq!(
+            Repository::folder_of(&location(&dir), "hosts", id).await.unwrap().as_deref(),
+            folder
+        );
+    }
+}

@@ -10,11 +10,13 @@ use super::image::upload::size;
 use super::risks::Consent;
 use super::risks::Declined;
 use super::session::{Session, print_event};
-use crate::cli::{BackupAction, BackupArgs, ScheduleArgs};
+use crate::cli::{BackupAction, BackupArgs, ScheduleArgs, VolumesOption};
 use crate::exit::Exit;
 use crate::render::{self, Table, one_line};
 use anyhow::Context as _;
-use mesoform_api::backups::{BACKUP_SECRET, Backup, BackupSettings, BackupStatus};
+use mesoform_api::backups::{
+    BACKUP_SECRET, Backup, BackupSettings, BackupStatus, VERIFICATION_PROBLEM, VolumeSelection,
+};
 use mesoform_api::risks::OpenRisks;
 use mesoform_api::routes::{
     AcceptShrink, ConfirmRestore, PruneBackups, RemoveSecret, ScheduleBackups, ShowBackups,
@@ -46,7 +48,9 @@ pub async fn run(mut args: BackupArgs) -> anyhow::Result<Exit> {
         BackupAction::Verify(args) => return verify::run(session, &args).await,
         BackupAction::Accept { id, .. } => {
             session.client.ask(AcceptShrink.call().with("app", &id)).await?;
-            format!("the smaller backup of {id} counts as good; earlier ones are pruned as usual")
+            format!(
+                "the last backup and the last import of {id} count as good; earlier backups are pruned as usual"
+            )
         }
         BackupAction::Prune { keep, check, .. } => {
             let times = session
@@ -106,6 +110,10 @@ async fn schedule(session: &Session, args: ScheduleArgs) -> anyhow::Result<Strin
         schedule: args.cron,
         keep_seconds: args.keep,
         thin_seconds: args.thin,
+        volumes: args.volumes.map(|volumes| match volumes {
+            VolumesOption::All => VolumeSelection::All,
+            VolumesOption::Labelled => VolumeSelection::Labelled,
+        }),
     };
     let result = session.change(ScheduleBackups.call().body(&settings)).await;
     // After any other error, the cluster may have taken the key.
@@ -119,6 +127,10 @@ async fn schedule(session: &Session, args: ScheduleArgs) -> anyhow::Result<Strin
         session.warn(&format!("{name} is a new key; keep a copy away from this machine, since nothing else opens the backups"));
     }
     let status = result?;
+    anyhow::ensure!(
+        status.volumes.is_some() || settings.volumes != Some(VolumeSelection::All),
+        "the schedule saves only volumes with a label, since the cluster's scheduler is too old for --volumes; run `mesoform up`, and repeat the command"
+    );
     warn_of_omissions(session, &status);
     let times = describe_schedule(&status).map(|it| format!(" at {it}")).unwrap_or_default();
     Ok(format!(
@@ -133,8 +145,13 @@ fn describe_schedule(status: &BackupStatus) -> Option<String> {
         .thin_seconds
         .filter(|it| *it < retention.keep_seconds)
         .map(|it| format!(", after {} one a day", age(it)));
+    let volumes = if status.volumes == Some(VolumeSelection::All) {
+        "all volumes"
+    } else {
+        "the labelled volumes"
+    };
     Some(format!(
-        "{schedule:?} (UTC), kept for {}{}",
+        "{schedule:?} (UTC), kept for {}{}, with {volumes}",
         age(retention.keep_seconds),
         thin.unwrap_or_default()
     ))
@@ -152,8 +169,12 @@ fn apps_of(backup: &Backup, is_running: bool) -> String {
                 .filter(|it| it.app == *app)
                 .map(|it| it.container_path.as_deref().unwrap_or("dump")),
         );
+        let may_be_damaged =
+            backup.volumes.iter().any(|it| it.app == *app && it.changed_database.is_some());
         let state = if backup.failed_apps.contains(app) {
             "failed"
+        } else if lacking.is_empty() && may_be_damaged {
+            "inconsistent"
         } else if lacking.is_empty() {
             return app.clone();
         } else if is_running {
@@ -170,8 +191,9 @@ fn apps_of(backup: &Backup, is_running: bool) -> String {
 fn verification_of(backup: &Backup) -> String {
     let Some(result) = &backup.verification else { return "never".to_owned() };
     let remark = match (result.failures, result.only_read) {
+        (0, 0) if result.is_partial => " (in part)",
         (0, 0) => "",
-        (0, _) => " (in part only read)",
+        (0, _) => return "no (in part only read)".to_owned(),
         _ => " (failed)",
     };
     format!("{} ago{remark}", age(result.time.seconds_until(Timestamp::now()) as u64))
@@ -184,6 +206,8 @@ async fn now(session: &Session) -> anyhow::Result<Exit> {
         let mut status = session.client.ask(ShowBackups.call()).await?;
         if status.last_attempt >= Some(requested) {
             status.backups.retain(|backup| backup.time >= requested);
+            // It concerns an earlier backup, and this one may be its cure.
+            status.problems.retain(|problem| problem.kind != VERIFICATION_PROBLEM);
             return print(session, &status);
         }
         idle_polls += u32::from(status.running_since.is_none());
@@ -197,7 +221,17 @@ async fn now(session: &Session) -> anyhow::Result<Exit> {
 fn warn_of_omissions(session: &Session, status: &BackupStatus) {
     status.warnings.iter().for_each(|it| session.warn(it));
     if !status.omitted_apps.is_empty() {
-        session.warn(&format!("the volumes of {} are in no backup; set the label MESOFORM_BACKUP or MESOFORM_BACKUP_COMMAND (in a Compose service: `x-mesoform: {{labels: {{MESOFORM_BACKUP: stop}}}}`, or live, postgres or mysql)", status.omitted_apps.join(", ")));
+        let cure = match (&status.url, status.volumes) {
+            (None, _) => "run `mesoform backup schedule`",
+            (_, Some(_)) => "repeat `mesoform backup schedule` with `--volumes all`",
+            (_, None) => {
+                "run `mesoform up`, and repeat `mesoform backup schedule` with `--volumes all`"
+            }
+        };
+        session.warn(&format!(
+            "the volumes of {} are in no backup; {cure}, or set the label MESOFORM_BACKUP",
+            status.omitted_apps.join(", ")
+        ));
     }
 }
 

@@ -6,11 +6,14 @@ use crate::commands::app::volumes;
 use crate::commands::backup_source::Source;
 use crate::commands::image::upload::{Blob, size};
 use crate::commands::session::Session;
-use crate::commands::volume::import::{parts_of, upload};
+use crate::commands::volume::import::{archive_bytes, parts_of, upload};
+use crate::commands::volume::{Answer, Remarks};
 use crate::exit::Exit;
 use crate::render::count;
 use anyhow::{Context as _, anyhow, ensure};
-use mesoform_api::backups::{Backup, SavedVolume, Verification};
+use mesoform_api::backups::{
+    Backup, CLUSTER_PART, PartState, STARTED_WITH_FILES, SavedVolume, Verification,
+};
 use mesoform_api::routes::{RecordVerification, ShowBackups, VerifyVolume};
 use mesoform_api::volumes::lineage;
 use mesoform_api::{Route as _, Timestamp};
@@ -49,45 +52,59 @@ pub async fn run(session: &Session, args: &VerifyArgs) -> anyhow::Result<Exit> {
         backup.time
     );
 
-    let mut result = Verification { time: Timestamp::now(), ..Verification::default() };
-    let mut report = |part: String, checked: anyhow::Result<Checked>| {
-        let (state, text) = match checked {
-            Ok(Checked::Whole(text)) => ("ok", text),
-            Ok(Checked::OnlyRead(reason)) => {
-                result.only_read += 1;
-                ("only read", format!("its file is whole, but was not restored: {reason}"))
-            }
-            Err(error) => {
-                result.failures += 1;
-                ("failed", format!("{error:#}"))
-            }
+    let mut result = Verification {
+        time: Timestamp::now(),
+        is_partial: args.app.is_some(),
+        ..Verification::default()
+    };
+    let mut report = |id: &str, part: String, checked: &anyhow::Result<Checked>| {
+        let (state, word, text) = match checked {
+            Ok(Checked::Whole(text)) => (PartState::Loaded, "ok", text.clone()),
+            Ok(Checked::OnlyRead(reason)) => (
+                PartState::OnlyRead,
+                "only read",
+                format!("its file is whole, but was not restored: {reason}"),
+            ),
+            Err(error) => (PartState::Failed, "failed", format!("{error:#}")),
         };
+        result.add(id, state, &text);
         session.say(
-            &format!("{part}: {state}: {text}"),
+            &format!("{part}: {word}: {text}"),
             "verified",
-            json!({ "part": part, "state": state, "message": text }),
+            json!({ "part": part, "state": word, "message": text }),
         )
     };
     if backup.has_quorum && args.app.is_none() {
-        report("the cluster".to_owned(), check_cluster(source, backup).await)?;
+        report(CLUSTER_PART, "the cluster".to_owned(), &check_cluster(source, backup).await)?;
     }
-    for volume in saved {
-        report(
-            format!("{} of {}", volume.unsaved().name(), volume.app),
-            check_volume(session, source, backup.time, volume).await,
-        )?;
+    // A database may need all volumes of its instance.
+    let belong_together = |one: &&SavedVolume, other: &&SavedVolume| {
+        one.instance == other.instance
+            && one.container_path.is_some() == other.container_path.is_some()
+    };
+    for volumes in saved.chunk_by(belong_together) {
+        let checked = check_volumes(session, source, backup.time, volumes).await;
+        for volume in volumes {
+            let damage = volume.changed_database.as_ref().map(|file| {
+                Err(anyhow!("{file} is a file of a database, and has changed during the live copy"))
+            });
+            let part = format!("{} of {}", volume.unsaved().name(), volume.app);
+            report(&volume.app, part, damage.as_ref().unwrap_or(&checked))?;
+        }
     }
     for volume in backup.unsaved.iter().filter(|it| is_at(&it.app, &group)) {
         report(
+            &volume.app,
             format!("{} of {}", volume.name(), volume.app),
-            Err(anyhow!("the backup lacks it")),
+            &Err(anyhow!("the backup lacks it")),
         )?;
     }
     if args.app.is_none() {
         super::warn_of_omissions(session, &status);
     }
     let record = RecordVerification.call().with("time", backup.time).body(&result);
-    if (args.app.is_none() || result.failures > 0)
+    // Version 0.5 would take the result of one app for that of all.
+    if (args.app.is_none() || result.failures > 0 || status.volumes.is_some())
         && let Err(error) = session.client.ask(record).await
     {
         session.warn(&format!("the result is not stored: {error:#}"));
@@ -99,7 +116,7 @@ pub async fn run(session: &Session, args: &VerifyArgs) -> anyhow::Result<Exit> {
         result.only_read
     );
     session.say(&summary, "summary", &result)?;
-    Ok(if result.failures == 0 { Exit::Success } else { Exit::HostFailed })
+    Ok(if result.failures + result.only_read == 0 { Exit::Success } else { Exit::HostFailed })
 }
 
 async fn check_cluster(source: &Source, backup: &Backup) -> anyhow::Result<Checked> {
@@ -125,37 +142,45 @@ async fn check_cluster(source: &Source, backup: &Backup) -> anyhow::Result<Check
     )))
 }
 
-async fn check_volume(
+/// `volumes` are the dump of an instance, or its archives.
+async fn check_volumes(
     session: &Session,
     source: &Source,
     time: Timestamp,
-    saved: &SavedVolume,
+    volumes: &[&SavedVolume],
 ) -> anyhow::Result<Checked> {
-    let mut instances = volumes::read(&session.client, &saved.app).await?;
-    instances.retain(|it| it.app == saved.app && it.is_current());
-    let obstacle =
-        match instances.iter().max_by_key(|it| lineage(&it.instance) == lineage(&saved.instance)) {
+    let (first, saved) = (
+        volumes.first().context("there is no volume")?,
+        Vec::from_iter(volumes.iter().map(|it| (time, *it))),
+    );
+    let mut instances = volumes::read(&session.client, &first.app).await?;
+    instances.retain(|it| it.app == first.app && it.is_current());
+    let answer =
+        match instances.iter().max_by_key(|it| lineage(&it.instance) == lineage(&first.instance)) {
             Some(volume) => {
-                upload(
-                    session,
-                    VerifyVolume.at(&[&volume.instance]),
-                    parts_of(source, &[(time, saved)]),
-                )
-                .await?
+                let call =
+                    VerifyVolume.at(&[&volume.instance]).with("bytes", archive_bytes(&saved));
+                upload(session, call, parts_of(source, &saved), Remarks::OnlyCollect).await?
             }
-            None => Some("the cluster has no such app with volumes".to_owned()),
+            None => Answer {
+                data: Some("the cluster has no such app with volumes".to_owned()),
+                ..Answer::default()
+            },
         };
-    if let Some(obstacle) = obstacle {
-        return read_whole(source, &file_of(time, &saved.file))
-            .await
-            .map(|()| Checked::OnlyRead(obstacle));
+    if let Some(obstacle) = answer.data {
+        for volume in volumes {
+            read_whole(source, &file_of(time, &volume.file)).await?;
+        }
+        return Ok(Checked::OnlyRead(obstacle));
     }
-    Ok(Checked::Whole(match saved.container_path {
-        Some(_) => format!(
-            "{} were unpacked into a scratch volume; the app was not started with them",
-            size(saved.bytes)
-        ),
-        None => format!("{} were loaded without an error by a scratch instance", size(saved.bytes)),
+    let bytes = size(volumes.iter().map(|volume| volume.bytes).sum());
+    let has_started = answer.remarks.iter().any(|remark| remark == STARTED_WITH_FILES);
+    let start = if has_started { STARTED_WITH_FILES } else { "the app was not started with them" };
+    let all =
+        if volumes.len() > 1 { format!(" of {} volumes", volumes.len()) } else { String::new() };
+    Ok(Checked::Whole(match first.container_path {
+        Some(_) => format!("{bytes}{all} were unpacked into a scratch volume; {start}"),
+        None => format!("{bytes} were loaded without an error by a scratch instance"),
     }))
 }
 

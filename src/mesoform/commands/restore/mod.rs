@@ -1,12 +1,14 @@
 //! `mesoform restore`: the `quorum` from a file; from a scheduled backup, also what the cluster then lacks.
 
 mod quorum;
+mod tokens;
 
 use super::app::status::short_name;
 use super::app::volumes;
 use super::app::wipe::delete_instance;
 use super::backup_source::{Source, to_temporary_file};
 use super::image::upload::{Blob, keep};
+use super::risks::Consent;
 use super::session::{Session, print_warning};
 use super::volume::import;
 use crate::cli::RestoreArgs;
@@ -41,8 +43,11 @@ pub async fn run(args: RestoreArgs) -> anyhow::Result<Exit> {
         let file =
             to_temporary_file(source.read(&file_of(backup.time, QUORUM_FILE)).await?).await?;
         quorum::run(&args, file.path()).await?;
+    } else if !args.keep_token.is_empty() {
+        tokens::review(&args).await?;
     }
-    let session = &Session::new(&args.hosts.api(args.output)).await?;
+    let session = Session::new(&args.hosts.api(args.output)).await?;
+    let session = &session.with_consent(Consent::new(&args.risks, args.yes));
     // Only the volumes of hosts that this cluster does not have are replaced, so none of its apps can run twice or lose a file.
     session
         .consent
@@ -60,7 +65,11 @@ pub async fn run(args: RestoreArgs) -> anyhow::Result<Exit> {
         }
     }
     let mut kept = BTreeSet::new();
-    if !restore_volumes(session, &source, &mut kept).await.context(CONTINUE)? || !is_complete {
+    if !restore_volumes(session, &source, backup, args.backup.at.is_some(), &mut kept)
+        .await
+        .context(CONTINUE)?
+        || !is_complete
+    {
         session.warn(CONTINUE);
         return Ok(Exit::HostFailed);
     }
@@ -121,6 +130,8 @@ async fn restore_blob(session: &Session, source: &Source, digest: &str) -> anyho
 async fn restore_volumes(
     session: &Session,
     source: &Source,
+    backup: &Backup,
+    has_time: bool,
     kept: &mut BTreeSet<String>,
 ) -> anyhow::Result<bool> {
     let agents = session.client.ask(ListReservations.call()).await?.0.agents;
@@ -170,7 +181,8 @@ async fn restore_volumes(
             }
             continue;
         }
-        if !volume.app_exists {
+        // A backup has the volumes of a removed app if another app mounts them.
+        if !volume.app_exists && backup.volumes.iter().all(|saved| saved.app != *app) {
             session.warn(&format!("the volumes of the removed app {app} are not restored; `mesoform volume import` can do that"));
             continue;
         }
@@ -184,13 +196,13 @@ async fn restore_volumes(
             "volume",
             json!({ "app": app, "time": time }),
         )?;
-        if let Err(error) = import::send(
-            session,
-            ImportVolumes.at(&[&volume.instance]).with("origin", format!("the backup of {time}")),
-            import::parts_of(source, &saved),
-        )
-        .await
-        {
+        let call =
+            ImportVolumes.at(&[&volume.instance]).with("origin", format!("the backup of {time}"));
+        let result = async {
+            import::show_choice(session, source, &saved, has_time).await?;
+            import::send_backup(session, call, source, &saved).await
+        };
+        if let Err(error) = result.await {
             session.warn(&format!("{app}: {error:#}"));
             is_complete = false;
         }

@@ -44,9 +44,7 @@ pub async fn run(args: &RestoreArgs, file: &Path) -> anyhow::Result<Exit> {
         }
         crate::commands::rotate::revoke_again(&rotation, &args.hosts.api(args.output)).await;
     }
-    crate::commands::find_cluster::note(
-        "tokens that `mesoform token revoke` has ended after this backup are valid again; check `mesoform token list`",
-    );
+    super::tokens::review(args).await?;
     let object = json!({
         "event": "summary", "cluster": cluster, "restored": info, "hosts": summary.hosts,
         "changed": summary.changed, "unreachable": summary.unreachable, "millis": summary.millis(),

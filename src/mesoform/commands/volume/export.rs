@@ -55,17 +55,21 @@ pub async fn run(
         (progress(session)?, name.ends_with(".gz") || name.ends_with(".tgz"));
     let copying = tokio::task::spawn_blocking(move || {
         let mut archive = bar.wrap_read(channel.receiver.reader());
-        if !is_compressed {
-            return io::copy(&mut archive, &mut output)
-                .and_then(|bytes| output.flush().map(|()| bytes));
-        }
-        let mut compressed = GzEncoder::new(output, Compression::fast());
-        io::copy(&mut archive, &mut compressed).and_then(|bytes| compressed.finish().map(|_| bytes))
+        let bytes = if is_compressed {
+            let mut compressed = GzEncoder::new(output, Compression::fast());
+            io::copy(&mut archive, &mut compressed)
+                .and_then(|bytes| compressed.finish().map(|_| bytes))
+        } else {
+            io::copy(&mut archive, &mut output).and_then(|bytes| output.flush().map(|()| bytes))
+        };
+        drop(archive);
+        bytes.map(|bytes| (bytes, channel.receiver.last_remark()))
     });
-    let bytes = tokio::select! {
+    let (bytes, warning) = tokio::select! {
         copied = copying => copied?.map_err(|error| RunError::Failed(format!("the export is incomplete: {error}")))?,
         _ = tokio::signal::ctrl_c() => bail!(crate::exit::CommandError::Interrupted("interrupted; no archive was written".to_owned())),
     };
+    warning.iter().for_each(|warning| session.warn(warning));
     let Some(partial) = partial else { return Ok(()) };
     persist_durable(partial, &file).with_context(|| format!("cannot write {name}"))?;
     session.say(

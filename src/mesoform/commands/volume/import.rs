@@ -1,4 +1,4 @@
-use super::{confirm_switch, find_instance, find_path, follow, open, progress};
+use super::{Answer, Remarks, confirm_switch, find_instance, find_path, follow, open, progress};
 use crate::cli::ImportArgs;
 use crate::commands::app::lookup::absolute;
 use crate::commands::app::status::{age, short_name};
@@ -7,10 +7,10 @@ use crate::commands::image::upload::size;
 use crate::commands::session::Session;
 use anyhow::{Context as _, bail, ensure};
 use futures::future::BoxFuture;
-use mesoform_api::backups::SavedVolume;
+use mesoform_api::backups::{MISSING_OBJECT, PartState, SavedVolume, Verification};
 use mesoform_api::labels::PRE_DEPLOY;
 use mesoform_api::risks::{OpenRisks, Risk, RiskKind};
-use mesoform_api::routes::{ImportVolumes, ListCommands, Release};
+use mesoform_api::routes::{ImportVolumes, ListCommands, RecordVerification, Release, ShowBackups};
 use mesoform_api::volumes::{Volume, lineage};
 use mesoform_api::{Call, Route, Timestamp};
 use mesoform_backups::file_of;
@@ -29,8 +29,8 @@ pub async fn run(session: &Session, args: ImportArgs) -> anyhow::Result<()> {
         args.volume.path.as_deref(),
         Source::of_cluster(session, args.source.as_deref(), &args.backup).await?,
     );
-    let mut saved_at = None;
-    let (origin, parts) = match &backups {
+    let call = ImportVolumes.at(&[&first.instance]).with_each("to", args.to.as_deref());
+    match &backups {
         Some(source) => {
             let mut saved = choose_backup(source, &first, args.from.as_deref())?;
             let paths = Vec::from_iter(
@@ -44,7 +44,7 @@ pub async fn run(session: &Session, args: ImportArgs) -> anyhow::Result<()> {
                     it.container_path.iter().chain(&it.covers).any(|it| it == path)
                 })
             });
-            let time = saved.iter().map(|(time, _)| time).max().with_context(|| {
+            let time = saved.iter().map(|(time, _)| *time).max().with_context(|| {
                 format!("the backup has no volume with this --path; it has {paths:?}")
             })?;
             if let Some(place) = &args.source {
@@ -52,8 +52,13 @@ pub async fn run(session: &Session, args: ImportArgs) -> anyhow::Result<()> {
                 session.say(&line, "step", serde_json::json!({ "message": line }))?;
             }
             show_choice(session, source, &saved, args.backup.at.is_some()).await?;
-            saved_at = Some(*time);
-            (format!("the backup of {time}"), parts_of(source, &saved))
+            let origin = format!("the backup of {time}");
+            confirm_switch(session, &first.app, &origin, args.yes).await?;
+            let is_foreign = saved.iter().any(|(_, volume)| volume.app != first.app);
+            let call = call.with("origin", origin).with_each("foreign", is_foreign.then_some(true));
+            send_backup(session, call, source, &saved).await?;
+            _ = name_later_migrations(session, &first.app, time).await;
+            Ok(())
         }
         None => {
             let (file, path) = (
@@ -62,22 +67,12 @@ pub async fn run(session: &Session, args: ImportArgs) -> anyhow::Result<()> {
             );
             let content = open_file(&file, args.dump)
                 .with_context(|| format!("cannot read {}", file.display()))?;
-            (
-                format!("the file {}", file.display()),
-                vec![(path, Box::pin(async { Ok(content) }) as _)],
-            )
+            let origin = format!("the file {}", file.display());
+            confirm_switch(session, &first.app, &origin, args.yes).await?;
+            let parts = vec![(path, Box::pin(async { Ok(content) }) as _)];
+            send(session, call.with("origin", origin).with("mounted", true), parts).await.map(drop)
         }
-    };
-    confirm_switch(session, &first.app, &origin, args.yes).await?;
-    let call = ImportVolumes
-        .at(&[&first.instance])
-        .with_each("to", args.to.as_deref())
-        .with("origin", origin);
-    send(session, call.with("mounted", backups.is_none()), parts).await?;
-    if let Some(time) = saved_at {
-        _ = name_later_migrations(session, &first.app, time).await;
     }
-    Ok(())
 }
 
 /// Does not repeat them, since the import may be meant to undo one.
@@ -102,7 +97,7 @@ async fn name_later_migrations(
 }
 
 /// Prints the age and the size of each copy, beside those of its predecessors.
-async fn show_choice(
+pub async fn show_choice(
     session: &Session,
     source: &Source,
     saved: &[(Timestamp, &SavedVolume)],
@@ -134,7 +129,12 @@ async fn show_choice(
                 && it.app == chosen.app
                 && chosen.container_path.as_ref().is_some_and(|path| it.covers.contains(path))
         };
-        if let Some((dumped_at, _)) = source.catalog.copies().rfind(has_dump) {
+        if let Some(file) = &chosen.changed_database {
+            session.warn(&format!("{file} is a file of a database, and has changed during this live copy, so it may be damaged; --at takes an earlier backup"));
+        }
+        if !chosen.is_snapshot
+            && let Some((dumped_at, _)) = source.catalog.copies().rfind(has_dump)
+        {
             session.warn(&format!("this backup has files and no dump, as when the database was stopped. They have its passwords of that time, and any damage; --at {dumped_at} takes the last dump"));
         }
         if let Some(large) =
@@ -205,6 +205,43 @@ fn choose_backup<'a>(
     })
 }
 
+/// The size of the archives. That of a dump says little about the files that it gives.
+pub fn archive_bytes(saved: &[(Timestamp, &SavedVolume)]) -> u64 {
+    saved
+        .iter()
+        .filter(|(_, volume)| volume.container_path.is_some())
+        .map(|(_, volume)| volume.bytes)
+        .sum()
+}
+
+/// A success shows that the backup can be loaded. A failure may have other causes, which a verification tells apart.
+pub async fn send_backup(
+    session: &Session,
+    call: Call<ImportVolumes>,
+    source: &Source,
+    saved: &[(Timestamp, &SavedVolume)],
+) -> anyhow::Result<()> {
+    let call = call.with("bytes", archive_bytes(saved));
+    let answer = send(session, call, parts_of(source, saved)).await?;
+    let Some(&(time, volume)) = saved.first() else { return Ok(()) };
+    let mut result =
+        Verification { time: Timestamp::now(), is_partial: true, ..Verification::default() };
+    for object in answer.remarks.iter().filter(|remark| remark.starts_with(MISSING_OBJECT)) {
+        result.add(&volume.app, PartState::Failed, object);
+    }
+    result.add(&volume.app, PartState::Loaded, "");
+    let backup = source.catalog.0.iter().find(|backup| backup.time == time);
+    let of_app =
+        backup.iter().flat_map(|backup| &backup.volumes).filter(|other| other.app == volume.app);
+    // A restored cluster may not write to the bucket yet, and version 0.5 would take this for the result of all parts.
+    if saved.iter().filter(|(other, _)| *other == time).count() == of_app.count()
+        && session.client.ask(ShowBackups.call()).await.is_ok_and(|status| status.volumes.is_some())
+    {
+        _ = session.client.ask(RecordVerification.call().with("time", time).body(&result)).await;
+    }
+    Ok(())
+}
+
 pub fn parts_of<'a>(source: &'a Source, saved: &[(Timestamp, &SavedVolume)]) -> Vec<Part<'a>> {
     let read = |file: String| Box::pin(async move { source.read(&file).await }) as _;
     saved
@@ -213,26 +250,26 @@ pub fn parts_of<'a>(source: &'a Source, saved: &[(Timestamp, &SavedVolume)]) -> 
         .collect()
 }
 
-pub async fn send(
+async fn send(
     session: &Session,
     call: Call<ImportVolumes>,
     mut parts: Vec<Part<'_>>,
-) -> anyhow::Result<()> {
+) -> anyhow::Result<Answer> {
     if let Some((None, content)) = parts.last_mut() {
         // The app is out of service while it reads a dump, so it must not wait for the bucket then.
         let copy =
             crate::commands::backup_source::to_temporary_file(content.as_mut().await?).await?;
         *content = Box::pin(async { Ok(Box::new(copy.into_file()) as _) });
     }
-    upload(session, call, parts).await.map(drop)
+    upload(session, call, parts, Remarks::Print).await
 }
 
-/// Returns what the scheduler answers as data.
 pub async fn upload<R: Route>(
     session: &Session,
     call: Call<R>,
     parts: Vec<Part<'_>>,
-) -> anyhow::Result<Option<String>> {
+    remarks: Remarks,
+) -> anyhow::Result<Answer> {
     let is_dump = parts.iter().any(|(path, _)| path.is_none());
     let call = call.with_each("path", parts.iter().flat_map(|(path, _)| path));
     let Channel { sender, mut receiver } =
@@ -253,7 +290,7 @@ pub async fn upload<R: Route>(
         std::future::pending().await
     };
     tokio::select! {
-        result = follow(session, &mut receiver, &bar) => result,
+        result = follow(session, &mut receiver, &bar, remarks) => result,
         failure = upload => failure,
     }
 }

@@ -22,6 +22,19 @@ use mesoform_streams::transfer::{Channel, PROTOCOL, Receiver};
 use serde_json::json;
 use std::collections::BTreeMap;
 
+/// What the scheduler has sent during a transfer.
+#[derive(Default)]
+pub struct Answer {
+    pub data: Option<String>,
+    pub remarks: Vec<String>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Remarks {
+    Print,
+    OnlyCollect,
+}
+
 pub async fn run(action: VolumeAction) -> anyhow::Result<Exit> {
     let consent = match &action {
         VolumeAction::Import(ImportArgs { risks, yes, .. })
@@ -77,7 +90,7 @@ pub async fn evacuate(session: &Session, hosts: &[String]) -> anyhow::Result<()>
 
 async fn relocate(session: &Session, call: Call<MoveVolumes>) -> anyhow::Result<()> {
     let mut channel = open(session, &call.target).await?;
-    follow(session, &mut channel.receiver, &ProgressBar::hidden()).await.map(drop)
+    follow(session, &mut channel.receiver, &ProgressBar::hidden(), Remarks::Print).await.map(drop)
 }
 
 async fn go_back(session: &Session, name: &str, is_confirmed: bool) -> anyhow::Result<()> {
@@ -96,7 +109,7 @@ async fn go_back(session: &Session, name: &str, is_confirmed: bool) -> anyhow::R
     )
     .await?;
     let mut channel = open(session, &UseVolumes.at(&[&copy.instance]).target).await?;
-    follow(session, &mut channel.receiver, &ProgressBar::hidden()).await.map(drop)
+    follow(session, &mut channel.receiver, &ProgressBar::hidden(), Remarks::Print).await.map(drop)
 }
 
 async fn confirm_switch(
@@ -173,26 +186,30 @@ async fn open(session: &Session, target: &str) -> anyhow::Result<Channel> {
     Ok(Channel::new(connection.await?, "the scheduler"))
 }
 
-/// Prints the scheduler's remarks until it has finished. Returns the text that it has sent as data.
+/// Waits until the scheduler has finished.
 async fn follow(
     session: &Session,
     receiver: &mut Receiver,
     bar: &ProgressBar,
-) -> anyhow::Result<Option<String>> {
+    remarks: Remarks,
+) -> anyhow::Result<Answer> {
     let failed = |error: std::io::Error| match error.kind() {
         std::io::ErrorKind::ConnectionAborted => RunError::Failed(format!(
             "{error}; no data is lost; `mesoform volume list` shows which copy is in use"
         )),
         _ => RunError::Failed(error.to_string()),
     };
-    let mut answer = None;
+    let mut answer = Answer::default();
     while let Some(frame) = receiver.frame().await.map_err(failed)? {
         match frame {
             Frame::Stderr(text) => {
                 let text = String::from_utf8_lossy(&text);
-                bar.suspend(|| session.say(&text, "step", json!({ "message": text })))?;
+                if remarks == Remarks::Print {
+                    bar.suspend(|| session.say(&text, "step", json!({ "message": text })))?;
+                }
+                answer.remarks.push(text.into_owned());
             }
-            Frame::Stdout(text) => answer = Some(String::from_utf8_lossy(&text).into_owned()),
+            Frame::Stdout(text) => answer.data = Some(String::from_utf8_lossy(&text).into_owned()),
             _ => {}
         }
     }

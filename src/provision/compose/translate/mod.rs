@@ -19,7 +19,9 @@ mod risks;
 mod secrets;
 mod selection;
 
+pub use mounts::VOLUME_MIB;
 pub use old_proxies::labels_for_old_proxy;
+pub use paths::sandbox_name;
 
 use crate::context::Build;
 use crate::node::{Fields, Node};

@@ -9,7 +9,7 @@ use serde_json::json;
 use std::path::Path;
 
 /// What a volume sets aside. It is no limit.
-const VOLUME_MIB: u64 = 100;
+pub const VOLUME_MIB: u64 = 100;
 
 struct Mount<'a, 'b> {
     draft: &'b mut Draft<'a>,

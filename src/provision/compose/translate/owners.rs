@@ -11,6 +11,11 @@ use mesoform_mesos::CONTAINERIZERS;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
+/// The values of the label for backups that pass to the app that has a volume, safest first.
+const FILE_METHODS: [&str; 5] = ["stop", "snapshot", "live", "", "none"];
+const SAYS_NOTHING: usize = 3;
+const SAYS_NONE: usize = 4;
+
 /// The size of each volume, by its name.
 type Sizes = BTreeMap<String, u64>;
 
@@ -51,22 +56,22 @@ pub fn assign<'a>(
                 .insert(data.volume.clone(), data.mib)
         });
     }
-    let mut backups = BTreeMap::<String, BTreeSet<String>>::new();
+    let mut backups = BTreeMap::<String, usize>::new();
     for draft in drafts.iter_mut().filter(|draft| !draft.data.is_empty()) {
+        let label = draft.own_labels.get(BACKUP.name).copied().unwrap_or_default();
+        let rank = FILE_METHODS.iter().position(|method| method.eq_ignore_ascii_case(label.trim()));
         // A dump runs in the service itself.
-        if draft
-            .own_labels
-            .get(BACKUP.name)
-            .is_some_and(|it| !["stop", "live"].contains(&it.to_lowercase().trim()))
-        {
-            continue;
+        let Some(rank) = rank else { continue };
+        draft.own_labels.remove(BACKUP.name);
+        if rank == SAYS_NONE {
+            draft.label(BACKUP.name, FILE_METHODS[rank]);
         }
-        let Some(method) = draft.own_labels.remove(BACKUP.name) else { continue };
         for data in &draft.data {
-            if data.mount.is_none() && data.is_shared {
+            if data.mount.is_none() && data.is_shared && rank < SAYS_NOTHING {
                 context.remarks.warn(&data.at, "is a path of the host, which no backup has");
             }
-            backups.entry(owner_of(draft, data)).or_default().insert(method.to_lowercase());
+            let safest = backups.entry(owner_of(draft, data)).or_insert(rank);
+            *safest = rank.min(*safest);
         }
     }
     pass_on_backups(backups, drafts, &mut holder);
@@ -110,19 +115,21 @@ pub fn assign<'a>(
     Some(holder)
 }
 
-/// `methods` has the values of the label for backups, by the apps that have the volumes of their services.
+/// `methods` has an index into [`FILE_METHODS`] for each app that has the volumes of services.
 fn pass_on_backups<'a>(
-    mut methods: BTreeMap<String, BTreeSet<String>>,
+    mut methods: BTreeMap<String, usize>,
     drafts: &mut [Draft<'a>],
     holder: &mut Draft<'a>,
 ) {
     let Context { project, remarks, .. } = holder.context;
     for draft in drafts.iter_mut().chain([holder]) {
-        let safest =
-            methods.remove(&draft.id).into_iter().flatten().min_by_key(|method| method == "live");
-        safest.into_iter().for_each(|method| draft.label(BACKUP.name, method));
+        match methods.remove(&draft.id) {
+            Some(SAYS_NOTHING) => _ = draft.labels.remove(BACKUP.name),
+            Some(rank) => draft.label(BACKUP.name, FILE_METHODS[rank]),
+            None => {}
+        }
     }
-    for owner in methods.keys() {
+    for (owner, _) in methods.iter().filter(|(_, rank)| **rank < SAYS_NOTHING) {
         let message = format!(
             "the volumes of {owner} cannot get backups without its service; add --remove-orphans, or else export them, and import them into volumes with new names"
         );

@@ -205,7 +205,8 @@ impl ExecutorLoop {
             self.memory_watch = MemoryWatch::of_container(started.pid, container.memory_limit());
         }
         if let Some(check) = self.task.health_check.clone() {
-            let work = health::run(check, started.clone(), self.event_sender.clone());
+            let work =
+                health::run(check, started.clone(), self.dir.clone(), self.event_sender.clone());
             self.start_check(work);
         }
         if let Some(check) = self.task.check.clone() {

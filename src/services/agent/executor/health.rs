@@ -1,13 +1,14 @@
 //! Health checks that the executor runs, as in Mesos' `HealthCheck`.
 
-use super::FailureReason;
 use super::events::{CheckError, Event, EventSender, Execute, Failure, Health, Started};
+use super::{FailureReason, pause_mark};
 use mesoform_health::{Probe, Timing, Tracker};
 use mesoform_mesos::{CommandInfo, HealthCheck, HealthCheckType, HttpCheck};
 use nix::sched::{CloneFlags, setns};
 use std::fs::File;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
-use std::time::Duration;
+use std::path::PathBuf;
+use std::time::{Duration, SystemTime};
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep_until, timeout};
 
@@ -45,7 +46,7 @@ pub fn invalid_reason(check: &HealthCheck) -> Option<String> {
 }
 
 /// Runs the health check of a task, and reports its results.
-pub async fn run(check: HealthCheck, task: Started, events: EventSender) {
+pub async fn run(check: HealthCheck, task: Started, folder: PathBuf, events: EventSender) {
     let start = Instant::now();
     // The agent rejects invalid checks.
     let Ok(parsed) = Check::parse(&check) else { return };
@@ -56,8 +57,13 @@ pub async fn run(check: HealthCheck, task: Started, events: EventSender) {
     let mut unchecked_since = None;
     loop {
         sleep_until(start + recheck.unwrap_or(tracker.next_probe())).await;
-        let began = start.elapsed();
-        let result = parsed.run(&task, tracker.timeout(), &events).await;
+        let (began, wall_time) = (start.elapsed(), SystemTime::now());
+        let mut result = parsed.run(&task, tracker.timeout(), &events).await;
+        if matches!(result, Err(CheckError::Failed(_)) | Ok(Finding::ExitCode(1..)))
+            && pause_mark::was_paused_since(&folder, wall_time)
+        {
+            result = Err(CheckError::NotRun("the task was paused for a backup".to_owned()));
+        }
         let result = match result {
             Ok(Finding::ExitCode(0)) => Ok(()),
             Ok(Finding::ExitCode(status)) => Err(format!("exited with status {status}")),

@@ -23,6 +23,7 @@ pub(crate) mod log;
 pub(crate) mod log_times;
 mod oom;
 mod output;
+pub(crate) mod pause_mark;
 pub mod protocol;
 mod runtime;
 pub(crate) mod session;

@@ -5,12 +5,15 @@
 //! work_dir/volumes/reservations.json   the reservations and volumes
 //! work_dir/volumes/<id>-<hash>/        the data of a volume
 //! work_dir/volumes/.destroyed/         folders that are being deleted
-//! work_dir/volumes/.staging/           copies that a backup is uploading
 //! ```
 
 pub mod archive;
+pub mod databases;
+mod inode;
 mod monitor;
+pub mod room;
 pub mod staging;
+mod walk;
 
 pub use monitor::monitor;
 
@@ -21,7 +24,7 @@ use mesoform_mesos::{PersistentVolume, Resources};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 use std::fs;
-use std::io::ErrorKind;
+use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
 /// Maximum number of characters of an id in the name of a folder.
@@ -109,4 +112,9 @@ fn discard(paths: &AgentPaths, folder: &Path) -> Result<(), DiskError> {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
         removed => removed.map_err(DiskError::io("deleted", folder)),
     }
+}
+
+/// Adds `path` to the message of an error.
+fn at(path: &Path) -> impl Fn(io::Error) -> io::Error {
+    move |error| io::Error::new(error.kind(), format!("{}: {error}", path.display()))
 }

@@ -24,7 +24,7 @@ pub async fn monitor(
     mut reserved: watch::Receiver<Resources>,
     events: mpsc::Sender<Event>,
 ) {
-    super::staging::discard_all(&paths);
+    super::staging::discard_old_copies(&paths);
     loop {
         let (paths, current) = (paths.clone(), reserved.borrow_and_update().clone());
         let has_volumes = current.volumes().next().is_some();

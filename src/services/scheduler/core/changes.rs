@@ -194,6 +194,7 @@ impl Core {
                 definition = AppDefinition { instances: definition.instances, ..single.clone() };
             }
             risks.extend(self.state.risk_of_second_writer(&definition));
+            risks.extend(self.state.risk_of_other_postgres(&definition));
             self.check_kind(&definition)?;
             if let Some(current) = self.state.apps.get(&app) {
                 let versions = self.state.versions.get(&app).into_iter();

@@ -114,6 +114,10 @@ pub enum Command {
         instances: Vec<InstanceId>,
         step: TransferStep,
     },
+    /// The writers of some volumes are about to pause for a snapshot, or have resumed.
+    NotePause {
+        has_ended: bool,
+    },
     /// End the rehearsal after a restore.
     ConfirmRestore,
     /// Roll a deployment back, or only remove it if `force` is set.

@@ -49,6 +49,10 @@ impl Core {
             Command::Transfer { instances, step } => {
                 self.transfer(&instances, &step, now, output).map(|()| CommandResult::Done)
             }
+            Command::NotePause { has_ended } => {
+                self.health.note_pause(has_ended, now);
+                Ok(CommandResult::Done)
+            }
             Command::TakeRisks(risks) => self.take_risks(&risks, now).map(|()| CommandResult::Done),
             Command::ConfirmRestore => self.confirm_restore(output).map(|()| CommandResult::Done),
             Command::Cancel { deployment, force } => self.cancel(&deployment, force, now, output),

@@ -24,6 +24,8 @@ const MIN_PAUSE: Duration = Duration::from_millis(100);
 /// The master reports a silent agent within this time. Until then, a check that times out may mean
 /// that the scheduler is cut off, and kills nothing.
 const AGENT_REPORT_TIME: Duration = Duration::from_secs(10);
+/// The longest pause for a snapshot, with the time until the agent begins it.
+const PAUSE_TIME: Duration = Duration::from_secs(3);
 
 /// The state of one health check of an instance, for `healthCheckResults`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -124,6 +126,8 @@ pub struct Health {
     /// When the delay of the newest check begins.
     last_turn: Duration,
     running: usize,
+    /// The end of the last pause for a snapshot.
+    pause_ends: Duration,
 }
 
 impl Health {
@@ -198,6 +202,17 @@ impl Health {
                 self.due.set(key, Some(now.monotonic));
             }
         }
+    }
+
+    pub fn note_pause(&mut self, has_ended: bool, now: Now) {
+        self.pause_ends = now.monotonic + if has_ended { Duration::ZERO } else { PAUSE_TIME };
+    }
+
+    /// Whether the check has failed while a task was paused. That holds for all apps, since a check may need a database.
+    pub fn has_failed_in_pause(&self, probed: &ProbeResult) -> bool {
+        let check = || self.scheduled.get(&(probed.instance.clone(), probed.index));
+        matches!(probed.result, Some(Err(_)))
+            && check().is_some_and(|check| check.started < self.pause_ends)
     }
 
     /// Sends the checks of an instance that go to the host `old` to `new` instead.

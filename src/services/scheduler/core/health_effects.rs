@@ -39,6 +39,11 @@ impl Core {
         now: Now,
         output: &mut Output,
     ) {
+        let excused = self
+            .health
+            .has_failed_in_pause(probed)
+            .then(|| ProbeResult { result: None, ..probed.clone() });
+        let probed = excused.as_ref().unwrap_or(probed);
         // The scheduler may be the one that is cut off. Its kill would hide an instance that serves.
         let has_contact = self.reaches_agent_of(&probed.instance);
         let runs = |app: &AppId| {

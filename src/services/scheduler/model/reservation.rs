@@ -225,6 +225,13 @@ impl Instance {
         self.is_loading() || self.trial().is_some()
     }
 
+    /// The objects of its dump that could not be created.
+    pub fn missing_objects(&self) -> &[String] {
+        let history =
+            self.reservation.as_ref().and_then(|reservation| reservation.history.as_ref());
+        history.map_or(&[], |history| &history.missing)
+    }
+
     pub fn is_loading(&self) -> bool {
         self.reservation.as_ref().is_some_and(|reservation| reservation.is_loading)
     }

@@ -191,6 +191,7 @@ declare namespace Api {
     omittedApps: Array<string>;
     schedule?: string;
     retention?: Retention;
+    volumes?: VolumeSelection;
     writer?: string;
     runningApps?: Array<string>;
     warnings?: Array<string>;
@@ -267,6 +268,7 @@ declare namespace Api {
     createdAt: Timestamp | null;
     leftAt: Timestamp | null;
     mayHaveRunOn: boolean;
+    missing?: Array<string>;
   };
   type CreatedToken = {
     name: string;
@@ -593,6 +595,11 @@ declare namespace Api {
     folder: string | null;
     parent: string | null;
   };
+  type PartResult = {
+    state: PartState;
+    cause: string;
+  };
+  type PartState = "loaded" | "only-read" | "failed" | "unknown";
   type PastEvent = {
     timestamp: Timestamp;
     kind: string;
@@ -750,6 +757,8 @@ declare namespace Api {
     covers?: Array<string>;
     retriedAt?: Timestamp;
     shrunkFrom?: number;
+    isSnapshot?: boolean;
+    changedDatabase?: string;
   };
   type Scaling = {
     metric: string | null;
@@ -988,6 +997,8 @@ declare namespace Api {
     time: Timestamp;
     failures: number;
     onlyRead: number;
+    parts?: Record<string, PartResult>;
+    isPartial?: boolean;
   };
   type Version = {
     version: string;
@@ -1028,6 +1039,7 @@ declare namespace Api {
   type VolumeList = {
     volumes: Array<Volume>;
   };
+  type VolumeSelection = "all" | "labelled";
   type VolumeState = "creating" | "in-use" | "stopped" | "missing" | "deleting" | "unknown" | "unused" | "retained" | "copying" | "replaced" | "loading";
   type WaitingApp = {
     app: string;

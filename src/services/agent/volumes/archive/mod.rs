@@ -5,32 +5,21 @@
 
 mod pack;
 #[cfg(test)]
-mod tests;
+pub(super) mod tests;
 mod unpack;
+mod writer;
 
 pub use pack::Packer;
 pub use unpack::unpack;
-
-use std::io;
-use std::path::Path;
+pub(super) use writer::Writer;
 
 const BEGIN: &str = "27 comment=mesoform volume\n";
 const END: &str = "35 comment=mesoform crc32 ";
 const REMOVAL: u8 = b'R';
-const CAPABILITIES: &str = "security.capability";
 const XATTR: &str = "SCHILY.xattr.";
 /// For values with line breaks, which the crate `tar` cannot read.
 const XATTR_IN_BASE64: &str = "LIBARCHIVE.xattr.";
 
 fn end_record(checksum: &crc32fast::Hasher) -> String {
     format!("{END}{:08x}\n", checksum.clone().finalize())
-}
-
-/// Labels of SELinux and the like belong to the host.
-fn is_kept_attribute(name: &str) -> bool {
-    name == CAPABILITIES || name.starts_with("user.") || name.starts_with("system.posix_acl_")
-}
-
-fn at(path: &Path) -> impl Fn(io::Error) -> io::Error {
-    move |error| io::Error::new(error.kind(), format!("{}: {error}", path.display()))
 }

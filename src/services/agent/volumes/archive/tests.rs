@@ -6,20 +6,20 @@ use std::process::Command;
 use tempfile::TempDir;
 
 /// No file counts as recent at this time.
-const LATER: i64 = i64::MAX;
-const FILES: &str = r"
+pub const LATER: i64 = i64::MAX;
+pub const FILES: &str = r"
     mkdir -p base/empty wal && head -c 300001 /dev/urandom >base/table && echo 1 >wal/1 && echo x >$(printf 'n%.0s' $(seq 200))
     ln base/table wal/table && ln -s /etc//passwd outside && ln -s $(printf 'l%.0s' $(seq 200)) long && mkfifo pipe && : >none
     for n in $(seq 30); do echo $n | dd of=holes bs=64k seek=$n status=none; done && truncate -s 20M holes hole
     chown -h 70:71 . wal/1 outside 2>/dev/null; chmod 3770 base && chmod 4500 wal/1 && chmod 700 . && touch -d 2020-02-02 base wal/1";
 
-fn run(dir: &TempDir, script: &str) -> Vec<u8> {
+pub fn run(dir: &TempDir, script: &str) -> Vec<u8> {
     let output = Command::new("sh").args(["-c", script]).current_dir(dir).output().unwrap();
     assert!(output.status.success() && output.stderr.is_empty(), "{output:?}");
     output.stdout
 }
 
-fn listing(dir: &TempDir) -> String {
+pub fn listing(dir: &TempDir) -> String {
     String::from_utf8(run(
         dir,
         r"find . -printf '%p %y %m %U:%G %n %Ts %l\n' -type f -exec cksum {} + | sort; du -m hole*",
@@ -27,7 +27,7 @@ fn listing(dir: &TempDir) -> String {
     .unwrap()
 }
 
-fn folders<const N: usize>() -> [TempDir; N] {
+pub fn folders<const N: usize>() -> [TempDir; N] {
     std::array::from_fn(|_| tempfile::tempdir().unwrap())
 }
 

@@ -1,8 +1,9 @@
 //! Applies an archive to a folder that no task uses. The archive may come from anywhere, so no link is followed.
 
-use super::{
-    BEGIN, CAPABILITIES, END, REMOVAL, XATTR, XATTR_IN_BASE64, at, end_record, is_kept_attribute,
-};
+use super::{BEGIN, END, REMOVAL, XATTR, XATTR_IN_BASE64, end_record};
+use crate::volumes::at;
+use crate::volumes::inode::{CAPABILITIES, is_kept_attribute};
+use crate::volumes::room::Reserve;
 use base64::prelude::{BASE64_STANDARD_NO_PAD, Engine as _};
 use mesoform_streams::transfer::CHUNK_SIZE;
 use nix::fcntl::AT_FDCWD;
@@ -17,15 +18,13 @@ use tar::{Archive, Entry, EntryType};
 
 /// Of the headers of one entry, which the crate `tar` keeps in memory.
 const MAX_HEADER_BYTES: u64 = 8 << 20;
-/// The disk may also have a voter and other volumes.
-const MIN_FREE_BYTES: u64 = 256 << 20;
 const SPACE_CHECK_BYTES: u64 = 16 << 20;
 const DEFAULT_ACL: &str = "system.posix_acl_default";
 
 /// Reads the archive, and checks it and the free space meanwhile.
 struct Input<'a> {
     source: &'a mut dyn Read,
-    root: &'a Path,
+    root: File,
     state: &'a RefCell<InputState>,
     unchecked_bytes: u64,
 }
@@ -56,7 +55,8 @@ pub fn unpack(source: &mut dyn Read, root: &Path) -> io::Result<()> {
         checksum: crc32fast::Hasher::new(),
         allowance: MAX_HEADER_BYTES,
     });
-    let mut archive = Archive::new(Input { source, root, state: &state, unchecked_bytes: 0 });
+    let mut archive =
+        Archive::new(Input { source, root: File::open(root)?, state: &state, unchecked_bytes: 0 });
     let mut tree = Tree { root, folders: Vec::new(), buffer: vec![0; CHUNK_SIZE] };
     let (mut lacks_checksum, mut is_empty) = (false, true);
     for entry in archive.entries()? {
@@ -103,12 +103,7 @@ impl Read for Input<'_> {
         self.unchecked_bytes += length as u64;
         if self.unchecked_bytes > SPACE_CHECK_BYTES {
             self.unchecked_bytes = 0;
-            let disk = nix::sys::statvfs::statvfs(self.root)?;
-            if disk.blocks_available().saturating_mul(disk.fragment_size()) < MIN_FREE_BYTES {
-                return Err(io::Error::other(
-                    "the disk is nearly full; free some space, or choose another host",
-                ));
-            }
+            Reserve::Minimum.check(&self.root, 0)?;
         }
         Ok(length)
     }

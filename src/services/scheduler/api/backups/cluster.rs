@@ -6,7 +6,9 @@ use crate::model::{SecretSource, Timestamp};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use futures::TryStreamExt as _;
 use mesoform_api::backups::Backup;
-use mesoform_backups::{Contents, QUORUM_FILE, Repository, SECRETS_FILE, content_file, file_of};
+use mesoform_backups::{
+    Contents, QUORUM_FILE, Repository, SECRETS_FILE, content_file, file_of, unless_locked,
+};
 use std::collections::BTreeMap;
 use std::io::{self, Read};
 use tokio_util::io::{StreamReader, SyncIoBridge};
@@ -45,7 +47,10 @@ impl Backups {
             });
             match path {
                 Some(path) if !is_fresh => {
-                    write(repository, &file, &recipient, std::fs::File::open(path)?).await?
+                    let result =
+                        write(repository, &file, &recipient, std::fs::File::open(path)?).await;
+                    // A locked file cannot expire. It serves if it has the present key.
+                    if uploaded.is_some() { unless_locked(result)? } else { result? }
                 }
                 None if uploaded.is_none() => {
                     backup.omissions.push(format!("the image or file {digest}"));

@@ -6,13 +6,16 @@
 //! | `cluster.rs`, `unit.rs` | save the quorum, secrets and images; save a volume or a dump |
 //! | `settings.rs`, `requests.rs` | change the settings, with their risks; the other routes that change something |
 //! | `report.rs` | the list, the problems and the metrics |
+//! | `coverage.rs`, `verification.rs` | the problems of data that is not saved, and of data that did not load |
 
 mod cluster;
+mod coverage;
 mod report;
 mod requests;
 mod schedule;
 mod settings;
 mod unit;
+mod verification;
 
 use super::reply::ErrorResponse;
 use super::streams::Agents;
@@ -22,7 +25,7 @@ use crate::model::{SecretSource, Timestamp};
 use crate::secrets::Secrets;
 use http::StatusCode;
 use mesoform_api::backups::{
-    BACKUP_SECRET, Backup, BackupSettings, Retention, UnsavedVolume, VolumeKey,
+    BACKUP_SECRET, Backup, BackupSettings, Retention, UnsavedVolume, VolumeKey, VolumeSelection,
 };
 use mesoform_backups::{Catalog, Contents, Occasion, Repository};
 use mesoform_content::Store;
@@ -63,6 +66,8 @@ pub struct Progress {
     /// Of the last backup as a whole.
     error: Option<String>,
     attempts: BTreeMap<VolumeKey, Attempt>,
+    /// The URL of a location, and the name of this cluster's folder there.
+    folder: Option<(String, String)>,
 }
 
 /// The last attempt to save one volume.
@@ -75,7 +80,7 @@ struct Attempt {
     failures: u32,
     retry_at: Timestamp,
     error: Option<String>,
-    has_lax_pipe: bool,
+    warning: Option<String>,
 }
 
 fn times(schedule: &str) -> io::Result<CronTimes> {
@@ -94,6 +99,15 @@ fn retention(settings: &BackupSettings) -> Retention {
         keep_seconds: settings.keep_seconds.unwrap_or(u64::MAX),
         thin_seconds: settings.thin_seconds,
     }
+}
+
+fn selection(settings: &BackupSettings) -> VolumeSelection {
+    settings.volumes.unwrap_or(VolumeSelection::Labelled)
+}
+
+/// Two clusters may have the same name, but not the same id of the framework, which a restore keeps.
+fn cluster_id(state: &State) -> Option<String> {
+    Some(hex::encode(&Sha256::digest(state.framework_id.as_ref()?)[..4]))
 }
 
 fn writer(state: &State) -> String {
@@ -127,20 +141,30 @@ impl Backups {
         }))
     }
 
-    /// Two clusters may have the same name, but not the same id of the framework, which a restore keeps.
-    fn folder(&self, state: &State) -> Option<String> {
-        Some(format!(
-            "{}-{}",
-            self.cluster,
-            hex::encode(&Sha256::digest(state.framework_id.as_ref()?)[..4])
-        ))
+    /// `None` without a schedule.
+    fn selection(&self, state: &State) -> Option<VolumeSelection> {
+        Some(self.settings(state)?.as_ref().map_or(VolumeSelection::Labelled, selection))
     }
 
-    fn repository(&self, settings: &BackupSettings, state: &State) -> io::Result<Repository> {
-        let folder = self
-            .folder(state)
+    fn known_folder(&self, settings: &BackupSettings) -> Option<String> {
+        let (url, folder) = self.progress.borrow().folder.clone()?;
+        (url == settings.location.url).then_some(folder)
+    }
+
+    async fn repository(&self, settings: &BackupSettings, state: &State) -> io::Result<Repository> {
+        let location = &settings.location;
+        if let Some(folder) = self.known_folder(settings) {
+            return Repository::open(location, &folder);
+        }
+        let id = cluster_id(state)
             .ok_or_else(|| io::Error::other("the scheduler has not reached a master yet"))?;
-        Repository::open(&settings.location, &folder)
+        let Some(folder) = Repository::folder_of(location, &self.cluster, &id).await? else {
+            return Repository::open(location, &format!("{}-{id}", self.cluster));
+        };
+        let repository = Repository::open(location, &folder)?;
+        self.progress
+            .send_modify(|progress| progress.folder = Some((location.url.clone(), folder)));
+        Ok(repository)
     }
 
     /// Reads the bucket again.
@@ -206,7 +230,8 @@ impl Backups {
         occasion: Occasion,
         state: &State,
     ) -> io::Result<()> {
-        let (repository, _lock) = (self.repository(settings, state)?, self.writing.lock().await);
+        let (repository, _lock) =
+            (self.repository(settings, state).await?, self.writing.lock().await);
         let before = repository.contents().await?;
         let running = {
             let progress = self.progress.borrow();

@@ -1,13 +1,16 @@
 //! What lists, `mesoform status`, alerts and metrics say about backups.
 
 use super::unit::Unit;
-use super::{Backups, CONFIRM, Progress, REHEARSAL, retention, writer};
+use super::{
+    Backups, CONFIRM, Progress, REHEARSAL, cluster_id, coverage, retention, selection,
+    verification, writer,
+};
 use crate::api::reply;
 use crate::core::State;
 use crate::model::{AppId, BackupMethod, Claim, Instance, Timestamp};
 use axum::response::Response;
-use mesoform_api::backups::{BACKUP_SECRET, Backup, BackupStatus, SavedVolume};
-use mesoform_api::labels::BACKUP_VOLUMES;
+use mesoform_api::backups::{BACKUP_SECRET, Backup, BackupStatus, SavedVolume, UnsavedVolume};
+use mesoform_api::labels::BACKUP;
 use mesoform_api::monitoring::Problem;
 use mesoform_api::routes::ShowBackups;
 use mesoform_api::volumes::{Volume, lineage};
@@ -55,15 +58,22 @@ impl Backups {
         let (time, saved) = progress.catalog.copies().rfind(|(time, it)| {
             lineage(&it.instance) == lineage(&volume.instance)
                 && has_it(it)
+                && it.changed_database.is_none()
                 && !is_of_later_copy(*time, it)
         })?;
         Some(saved.retried_at.unwrap_or(time))
     }
 
-    /// Of the volumes that apps want saved.
+    /// What the schedule saves.
+    fn selected_volumes(&self, state: &State) -> Vec<UnsavedVolume> {
+        let units = self.selection(state).map(|selection| Unit::all(state, selection));
+        units.iter().flatten().flat_map(Unit::volumes).collect()
+    }
+
+    /// Of the volumes that the schedule saves.
     pub(super) fn last_copies(&self, state: &State) -> Vec<(Timestamp, SavedVolume)> {
         let mut wanted =
-            BTreeSet::from_iter(Unit::all(state).iter().flat_map(Unit::volumes).map(|it| it.key()));
+            BTreeSet::from_iter(self.selected_volumes(state).iter().map(|it| it.key()));
         let (progress, count) = (self.progress.borrow(), wanted.len());
         progress
             .catalog
@@ -97,7 +107,12 @@ impl Backups {
             ));
         }
         problems.extend(state.with_reservation().iter().filter_map(|it| later_writes(it)));
+        problems.extend(verification::of_imports(state));
+        if !state.is_rehearsal() {
+            problems.extend(coverage::warnings(state, self.selection(state)));
+        }
         if !state.is_rehearsal() && state.secrets.contains_key(BACKUP_SECRET) {
+            problems.extend(verification::of_backups(&self.progress.borrow().catalog, state));
             problems.extend(
                 self.problems_of_apps(state)
                     .into_iter()
@@ -155,7 +170,18 @@ impl Backups {
     fn problems_of_apps(&self, state: &State) -> BTreeMap<String, (String, String)> {
         let mut problems = BTreeMap::new();
         for (_, saved) in self.last_copies(state) {
-            let (app, Some(large)) = (&saved.app, saved.shrunk_from) else { continue };
+            let app = &saved.app;
+            if let Some(file) = &saved.changed_database {
+                let cause = format!(
+                    "the backup of {app} may be damaged: {file} in {} is a file of a database, and has changed during the live copy",
+                    saved.unsaved().name()
+                );
+                let cure = format!(
+                    "replace live by snapshot in the label {BACKUP}, and run `mesoform backup now`"
+                );
+                problems.insert(app.clone(), (cause, cure));
+            }
+            let Some(large) = saved.shrunk_from else { continue };
             let cause = format!(
                 "the backup of {app} has shrunk: {} has {} KiB after {} KiB",
                 saved.unsaved().name(),
@@ -167,9 +193,9 @@ impl Backups {
                 (cause, format!("the last large one is kept; if the small one is right, run `mesoform backup accept {app}`")),
             );
         }
-        let progress = self.progress.borrow();
+        let (selected, progress) = (self.selected_volumes(state), self.progress.borrow());
         let Some(last) = progress.last() else { return problems };
-        for volume in Unit::all(state).iter().flat_map(Unit::volumes) {
+        for volume in selected {
             let (attempt, app, name) =
                 (progress.attempts.get(&volume.key()), &volume.app, volume.name());
             let is_late = attempt.is_some_and(|it| {
@@ -196,23 +222,10 @@ impl Backups {
         problems
     }
 
-    fn warnings(&self, state: &State) -> Vec<String> {
-        let mut warnings = self.progress.borrow().warnings.clone();
-        for attempt in self.progress.borrow().attempts.values().filter(|it| it.has_lax_pipe) {
-            warnings.push(format!(
-                "the shell of {} has no pipefail, so only the last program of a pipe can fail its dump; backups are compressed anyway",
-                attempt.volume.app
-            ));
-        }
-        for app in state.all_versions().filter_map(|it| it.serving()) {
-            if app.backup_methods().values().any(|it| *it == BackupMethod::Unstated) {
-                warnings.push(format!(
-                    "{} has several volumes, and its dump may not cover all; set the label {BACKUP_VOLUMES}",
-                    app.id
-                ));
-            }
-        }
-        warnings
+    fn warnings(&self) -> Vec<String> {
+        let progress = self.progress.borrow();
+        let of_dumps = progress.attempts.values().filter_map(|attempt| attempt.warning.as_ref());
+        progress.warnings.iter().chain(of_dumps).cloned().collect()
     }
 
     /// With only the backups that have finished.
@@ -223,11 +236,16 @@ impl Backups {
     }
 
     pub(super) fn status(&self, state: &State) -> BackupStatus {
-        let (mut problems, warnings, settings) =
-            (self.problems(state), self.warnings(state), self.settings(state).and_then(Result::ok));
-        problems.retain(|it| !it.warning);
-        let omitted = state.all_versions().filter_map(|it| it.serving()).filter(|app| {
-            app.is_resident() && !app.wants_backups() && !app.has_newer_backup_labels()
+        let (mut problems, mut warnings, settings) =
+            (self.problems(state), self.warnings(), self.settings(state).and_then(Result::ok));
+        let early = problems.extract_if(.., |problem| problem.warning);
+        let early = early.filter(|problem| problem.kind != coverage::UNSAVED_VOLUME);
+        warnings.extend(early.map(|problem| format!("{}; {}", problem.cause, problem.cure)));
+        let omitted = coverage::omitted_apps(state, self.selection(state));
+        let url = settings.as_ref().and_then(|settings| {
+            let usual = || Some(format!("{}-{}", self.cluster, cluster_id(state)?));
+            let folder = self.known_folder(settings).or_else(usual)?;
+            Some(format!("{}/{folder}", settings.location.url.trim_end_matches('/')))
         });
         let Progress { catalog, next_at, running_since, last_attempt, attempts, .. } =
             &*self.progress.borrow();
@@ -235,10 +253,7 @@ impl Backups {
             attempts.values().filter(|it| it.is_running).map(|it| it.volume.app.clone()),
         );
         BackupStatus {
-            url: settings
-                .as_ref()
-                .zip(self.folder(state))
-                .map(|(it, folder)| format!("{}/{folder}", it.location.url.trim_end_matches('/'))),
+            url,
             next_at: next_at.filter(|_| running_since.is_none()),
             running_since: *running_since,
             last_attempt: *last_attempt,
@@ -247,9 +262,10 @@ impl Backups {
                 .iter()
                 .map(|it| Backup { content: Vec::new(), ..it.clone() })
                 .collect(),
-            omitted_apps: omitted.map(|app| app.id.to_string()).collect(),
+            omitted_apps: omitted.iter().map(AppId::to_string).collect(),
             running_apps: running.into_iter().collect(),
             retention: settings.as_ref().map(retention),
+            volumes: settings.as_ref().map(selection),
             schedule: settings.and_then(|it| it.schedule),
             writer: Some(writer(state)),
             problems,

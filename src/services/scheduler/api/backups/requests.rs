@@ -5,34 +5,38 @@ use super::{Backups, CONFIRM, REHEARSAL, conflict, kept, retention};
 use crate::api::reply::{self, ErrorResponse, HandlerResult};
 use crate::api::request::{ApiRequest, app_id};
 use crate::api::role::LeaderHandle;
-use crate::core::{Command, State};
+use crate::core::{Command, State, TransferStep};
 use crate::model::Timestamp;
 use futures::TryStreamExt as _;
-use mesoform_api::backups::{Backup, BackupSettings, PrunedBackups};
+use mesoform_api::backups::{Backup, BackupSettings, PartState, PrunedBackups, Verification};
 use mesoform_api::routes::{PruneBackups, ShowBackups, StartBackup};
-use mesoform_backups::{Occasion, Repository};
+use mesoform_backups::{Contents, Occasion, Repository};
 use mesoform_streams::exec::Frame;
 use mesoform_streams::transfer::{CHUNK_SIZE, PROTOCOL};
 use mesoform_streams::upgrade::Upgrade;
+use std::io;
 use std::time::Duration;
 
 /// The command line waits 10 s for a list, so reading the bucket must end earlier.
 const LIST_TIMEOUT: Duration = Duration::from_secs(7);
 
 impl Backups {
-    fn scheduled(&self, state: &State) -> Result<(BackupSettings, Repository), ErrorResponse> {
-        let settings = self
-            .settings(state)
+    fn scheduled(&self, state: &State) -> Result<BackupSettings, ErrorResponse> {
+        let settings = self.settings(state);
+        settings
             .ok_or_else(|| conflict("no backups are scheduled; run `mesoform backup schedule`"))?
-            .map_err(conflict)?;
-        self.repository(&settings, state).map(|it| (settings, it)).map_err(conflict)
+            .map_err(conflict)
     }
 
-    fn writable(&self, state: &State) -> Result<(BackupSettings, Repository), ErrorResponse> {
+    fn writable(&self, state: &State) -> Result<BackupSettings, ErrorResponse> {
         if state.is_rehearsal() {
             return Err(conflict(format!("{REHEARSAL}; {CONFIRM}")));
         }
         self.scheduled(state)
+    }
+
+    async fn contents(&self, settings: &BackupSettings, state: &State) -> io::Result<Contents> {
+        in_time(async { self.repository(settings, state).await?.contents().await }).await
     }
 
     pub fn start(&self, state: &State) -> HandlerResult {
@@ -46,8 +50,8 @@ impl Backups {
     pub async fn confirm(&self, handle: &LeaderHandle, request: &ApiRequest) -> HandlerResult {
         let view = handle.view();
         if view.state.is_rehearsal()
-            && let Ok((_, repository)) = self.scheduled(&view.state)
-            && let Ok(contents) = in_time(repository.contents()).await
+            && let Ok(settings) = self.scheduled(&view.state)
+            && let Ok(contents) = self.contents(&settings, &view.state).await
         {
             handle
                 .take_risks(request, Vec::from_iter(risk_of_second_writer(&contents, &view.state)))
@@ -65,8 +69,12 @@ impl Backups {
         if !request.flag_or("refresh", false) {
             return Ok(self.show(&view.state));
         }
-        if let Ok((_, repository)) = self.scheduled(&view.state)
-            && let Err(error) = within(LIST_TIMEOUT, self.refresh(&repository, &view.state)).await
+        let state = &view.state;
+        let refresh = |settings: BackupSettings| async move {
+            self.refresh(&self.repository(&settings, state).await?, state).await
+        };
+        if let Ok(settings) = self.scheduled(state)
+            && let Err(error) = within(LIST_TIMEOUT, refresh(settings)).await
         {
             self.progress.send_modify(|it| {
                 it.warnings = vec![format!("the list may be out of date: {error}")]
@@ -81,13 +89,13 @@ impl Backups {
         request: &ApiRequest,
     ) -> HandlerResult {
         let view = handle.view();
-        let (mut settings, repository) = self.writable(&view.state)?;
+        let mut settings = self.writable(&view.state)?;
         let (stored, keep) =
             (retention(&settings), request.param("keep").map(str::parse).transpose());
         settings.keep_seconds = keep
             .map_err(|_| conflict("`keep` must be a number of seconds"))?
             .or(settings.keep_seconds);
-        let contents = in_time(repository.contents()).await.map_err(conflict)?;
+        let contents = self.contents(&settings, &view.state).await.map_err(conflict)?;
         let times = contents.catalog.lost_in(&kept(
             &contents,
             retention(&settings),
@@ -117,10 +125,26 @@ impl Backups {
         let (app, view) = (app_id(&[request.param("app").unwrap_or_default()])?, handle.view());
         let mut shrunk = self.last_copies(&view.state);
         shrunk.retain(|(_, it)| it.app == app.as_str() && it.shrunk_from.is_some());
-        if shrunk.is_empty() {
+        let copies =
+            view.state.with_reservation_of(&app).filter(|copy| !copy.missing_objects().is_empty());
+        let instances = Vec::from_iter(copies.map(|copy| copy.id.clone()));
+        let unverified = self.only_read(app.as_str());
+        if shrunk.is_empty() && instances.is_empty() && unverified.is_empty() {
             return Err(conflict(format!(
-                "the last backup of {app} has not shrunk; nothing was changed"
+                "the last backup of {app} has not shrunk, and there is nothing else to accept; nothing was changed"
             )));
+        }
+        if !instances.is_empty() {
+            let step = TransferStep::NoteMissing(Vec::new());
+            handle.execute(request, Command::Transfer { instances, step }).await?;
+        }
+        for time in unverified {
+            let accept = |backup: &mut Backup| {
+                if let Some(result) = &mut backup.verification {
+                    result.parts.remove(app.as_str());
+                }
+            };
+            self.edit_on_request(&view.state, time, accept).await?;
         }
         for (time, volume) in shrunk {
             let accept = |backup: &mut Backup| {
@@ -135,19 +159,37 @@ impl Backups {
         Ok(self.show(&view.state))
     }
 
+    /// The times of the backups whose verification could only read the files of `app`.
+    fn only_read(&self, app: &str) -> Vec<Timestamp> {
+        let is_only_read = |backup: &&Backup| {
+            let result = backup.verification.as_ref().and_then(|result| result.parts.get(app));
+            result.is_some_and(|result| result.state == PartState::OnlyRead)
+        };
+        self.progress
+            .borrow()
+            .catalog
+            .0
+            .iter()
+            .filter(is_only_read)
+            .map(|backup| backup.time)
+            .collect()
+    }
+
     pub async fn record_verification(
         &self,
         handle: &LeaderHandle,
         request: &ApiRequest,
     ) -> HandlerResult {
-        let result = serde_json::from_slice(&request.body)
+        let result: Verification = serde_json::from_slice(&request.body)
             .map_err(|error| ErrorResponse::bad_json(&error))?;
         let time = request
             .param("time")
             .and_then(|it| it.parse().ok())
             .ok_or_else(|| conflict("`time` must be that of a backup"))?;
-        self.edit_on_request(&handle.view().state, time, |it| it.verification = Some(result))
-            .await?;
+        let record = |backup: &mut Backup| {
+            backup.verification = Some(result.after(backup.verification.take()))
+        };
+        self.edit_on_request(&handle.view().state, time, record).await?;
         Ok(self.show(&handle.view().state))
     }
 
@@ -157,8 +199,9 @@ impl Backups {
         time: Timestamp,
         change: impl FnOnce(&mut Backup),
     ) -> Result<(), ErrorResponse> {
-        let (settings, repository) = self.writable(state)?;
+        let settings = self.writable(state)?;
         in_time(async {
+            let repository = self.repository(&settings, state).await?;
             self.edit(&repository.prepare(&settings.recipient).await?, time, change).await
         })
         .await
@@ -173,7 +216,13 @@ impl Backups {
         if !self.progress.borrow().catalog.files().contains(file) {
             return Err(ErrorResponse::not_found(format!("no backup has the file {file:?}")));
         }
-        let mut chunks = self.scheduled(&handle.view().state)?.1.download(file);
+        // The catalog was read from that folder.
+        let settings = self.scheduled(&handle.view().state)?;
+        let folder = self
+            .known_folder(&settings)
+            .ok_or_else(|| conflict("the schedule has changed; try again"))?;
+        let mut chunks =
+            Repository::open(&settings.location, &folder).map_err(conflict)?.download(file);
         Ok(upgrade.serve("the client", |client| async move {
             let send = async {
                 while let Some(mut chunk) = chunks.try_next().await? {

@@ -3,7 +3,7 @@
 //! The due time and the unsaved volumes follow from the last index, so a new leader continues.
 
 use super::unit::{Kind, Saved, Target, Unit};
-use super::{Attempt, Backups, DEFAULT_SCHEDULE, Progress, retention, times, writer};
+use super::{Attempt, Backups, DEFAULT_SCHEDULE, Progress, retention, selection, times, writer};
 use crate::api::role::LeaderHandle;
 use crate::api::transfers::Steps;
 use crate::model::Timestamp;
@@ -14,6 +14,7 @@ use std::collections::BTreeSet;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::sync::Mutex;
 use tokio::time::sleep;
 use tokio_util::task::AbortOnDropHandle;
 
@@ -35,6 +36,7 @@ struct Schedule<'a> {
     target: Option<Target>,
     running: Vec<(Arc<Unit>, AbortOnDropHandle<()>)>,
     needs_index: bool,
+    turn_to_pause: Arc<Mutex<()>>,
 }
 
 fn retry_time(failures: u32) -> Timestamp {
@@ -65,7 +67,11 @@ impl Backups {
             self.progress.send_modify(|progress| {
                 let requested_at =
                     progress.requested_at.filter(|at| progress.last_attempt < Some(*at));
-                *progress = Progress { requested_at, ..Progress::default() };
+                *progress = Progress {
+                    requested_at,
+                    folder: progress.folder.take(),
+                    ..Progress::default()
+                };
             });
             let follow = async {
                 match &state {
@@ -77,6 +83,7 @@ impl Backups {
                             target: None,
                             running: Vec::new(),
                             needs_index: false,
+                            turn_to_pause: Arc::default(),
                         }
                         .follow()
                         .await
@@ -119,8 +126,8 @@ impl Backups {
                 .await;
         }
         self.change_attempts(&unit, |it| {
-            (it.is_running, it.retry_at, it.has_lax_pipe) =
-                (false, retry_time(it.failures), matches!(result, Ok(true)));
+            (it.is_running, it.retry_at, it.warning) =
+                (false, retry_time(it.failures), result.as_ref().ok().cloned().flatten());
             (it.failures, it.error) = (
                 it.failures + u32::from(result.is_err()),
                 result.as_ref().err().map(ToString::to_string),
@@ -128,13 +135,13 @@ impl Backups {
         });
     }
 
-    /// Adds the volumes to the index. Returns [`Saved::has_lax_pipe`].
+    /// Adds the volumes to the index. Returns [`Saved::warning`].
     async fn record(
         &self,
         target: &Target,
-        Saved { mut volumes, has_lax_pipe }: Saved,
+        Saved { mut volumes, warning }: Saved,
         retried_at: Option<Timestamp>,
-    ) -> io::Result<bool> {
+    ) -> io::Result<Option<String>> {
         let all = target.steps.handle.view().state.with_reservation();
         let is_gone = |id: &str| {
             !all.iter().any(|it| it.id.lineage() == lineage(id) && it.has_usable_volumes())
@@ -151,9 +158,9 @@ impl Backups {
             backup.volumes.extend(volumes);
             // An import takes a dump last.
             backup.volumes.sort_by_key(|it| (it.instance.clone(), it.container_path.is_none()));
-            backup.verification = None;
+            backup.verification.iter_mut().for_each(|result| result.is_partial = true);
         };
-        self.edit(&target.repository, target.time, add).await.map(|()| has_lax_pipe)
+        self.edit(&target.repository, target.time, add).await.map(|()| warning)
     }
 
     fn change_attempts(&self, unit: &Unit, change: impl Fn(&mut Attempt)) {
@@ -232,9 +239,8 @@ impl Schedule<'_> {
     async fn resume(&mut self) -> io::Result<()> {
         let (view, progress) = (self.handle.view(), &self.backups.progress);
         let has_catalog = !progress.borrow().catalog.0.is_empty();
-        self.backups
-            .refresh(&self.backups.repository(self.settings, &view.state)?, &view.state)
-            .await?;
+        let repository = self.backups.repository(self.settings, &view.state).await?;
+        self.backups.refresh(&repository, &view.state).await?;
         // Only the reading has failed before.
         progress
             .send_modify(|it| _ = it.error.take_if(|_| !has_catalog && !it.catalog.0.is_empty()));
@@ -262,7 +268,8 @@ impl Schedule<'_> {
         let recipient = self.settings.recipient.clone();
         let repository = self
             .backups
-            .repository(self.settings, &self.handle.view().state)?
+            .repository(self.settings, &self.handle.view().state)
+            .await?
             .prepare(&recipient)
             .await?;
         let steps = Steps {
@@ -270,20 +277,23 @@ impl Schedule<'_> {
             agents: self.backups.agents.clone(),
             source: Default::default(),
         };
-        Ok(Target { steps, repository, recipient, time })
+        Ok(Target { steps, repository, recipient, time, turn_to_pause: self.turn_to_pause.clone() })
     }
 
     async fn begin(&mut self) -> io::Result<()> {
         let (backups, time, view) = (self.backups, Timestamp::now(), self.handle.view());
         backups.progress.send_modify(|it| it.running_since = Some(time));
-        let present =
-            backups.refresh(&backups.repository(self.settings, &view.state)?, &view.state).await?;
+        let repository = backups.repository(self.settings, &view.state).await?;
+        let present = backups.refresh(&repository, &view.state).await?;
         let target = self.target_at(time).await?;
         let mut backup = Backup {
             format: FORMAT,
             time,
             has_quorum: true,
-            unsaved: Unit::all(&view.state).iter().flat_map(Unit::volumes).collect(),
+            unsaved: Unit::all(&view.state, selection(self.settings))
+                .iter()
+                .flat_map(Unit::volumes)
+                .collect(),
             recipient: Some(target.recipient.clone()),
             writer: Some(writer(&view.state)),
             retention: Some(retention(self.settings)),
@@ -365,7 +375,7 @@ impl Schedule<'_> {
         let open = BTreeSet::from_iter(backup.unsaved.iter().map(|it| lineage(&it.instance)));
         let is_unsaved =
             |it: &UnsavedVolume| open.contains(lineage(&it.instance)) && !saved.contains(&it.key());
-        Unit::all(&self.handle.view().state)
+        Unit::all(&self.handle.view().state, selection(self.settings))
             .into_iter()
             .filter(|unit| unit.volumes().iter().any(is_unsaved))
             .collect()

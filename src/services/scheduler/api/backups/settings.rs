@@ -1,14 +1,14 @@
 //! Checks and stores the settings of the schedule.
 
-use super::{Backups, DEFAULT_SCHEDULE, conflict, kept, retention, times, writer};
+use super::{Backups, DEFAULT_SCHEDULE, conflict, kept, retention, selection, times, writer};
 use crate::api::reply::{ErrorResponse, HandlerResult};
 use crate::api::request::ApiRequest;
 use crate::api::role::LeaderHandle;
 use crate::core::{Command, Refusal, State};
 use crate::model::Timestamp;
-use mesoform_api::backups::{BACKUP_SECRET, BackupSettings, Retention};
+use mesoform_api::backups::{BACKUP_SECRET, BackupSettings, Retention, VolumeSelection};
 use mesoform_api::risks::{OpenRisks, Risk, RiskKind};
-use mesoform_backups::{Catalog, Contents, Occasion};
+use mesoform_backups::{Catalog, Contents, Occasion, Repository};
 use std::io;
 use std::time::Duration;
 
@@ -37,16 +37,21 @@ impl Backups {
         }
         new.schedule = new.schedule.or(old.as_ref().and_then(|it| it.schedule.clone()));
         new.schedule.as_deref().map(times).transpose().map_err(conflict)?;
-        let repository = self.repository(&new, state).map_err(conflict)?;
-        let advice = match repository.is_folder() {
+        new.volumes = new.volumes.or(old.as_ref().map(selection)).or(Some(VolumeSelection::All));
+        // This finds the mistakes that need no request.
+        let place = Repository::open(&new.location, "").map_err(conflict)?;
+        let advice = match place.is_folder() {
             true => {
                 "; each master needs the folder below /mnt, writable for the user mesoform-scheduler. If it is full, run `mesoform backup prune --keep 7d`"
             }
             false => "",
         };
-        let check = async { repository.prepare(&new.recipient).await?.contents().await };
-        let contents = in_time(check).await.map_err(|error| {
-            conflict(format!("the scheduler cannot write to {}: {error}{advice}", repository.url))
+        let check = async {
+            let repository = self.repository(&new, state).await?.prepare(&new.recipient).await?;
+            Ok((repository.contents().await?, repository))
+        };
+        let (contents, repository) = in_time(check).await.map_err(|error| {
+            conflict(format!("the scheduler cannot write to {}: {error}{advice}", new.location.url))
         })?;
 
         let stored = contents.catalog.0.last().and_then(|it| it.schedule.as_deref());

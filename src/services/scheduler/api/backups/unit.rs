@@ -1,15 +1,19 @@
-//! Saves one unit of a backup: a volume, a dump, or the volumes of an instance that stops for them.
+//! Saves one unit of a backup: a volume, a dump, or the volumes of an instance that pauses or stops for them.
 
-use crate::api::transfers::{Steps, VolumePart};
+use crate::api::transfers::{DUMP_WARNING, Steps, VolumePart, request_for};
 use crate::core::State;
-use crate::model::{BackupMethod, Claim, DumpTool, Instance, Timestamp};
-use mesoform_api::backups::{SavedVolume, UnsavedVolume};
+use crate::model::{AppDefinition, BackupMethod, Claim, DumpTool, Instance, Timestamp};
+use mesoform_api::backups::{SavedVolume, UnsavedVolume, VolumeSelection};
 use mesoform_api::labels::BACKUP_TIMEOUT_SECONDS;
+use mesoform_api::monitoring::excerpt;
+use mesoform_api::volumes::ANCHOR;
 use mesoform_backups::{Repository, file_of};
-use mesoform_streams::transfer::{CHUNK_SIZE, Channel, Direction};
+use mesoform_streams::transfer::{CHUNK_SIZE, Channel, Direction, OpenVolume, Receiver, Sender};
+use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::sync::Mutex;
 use tokio::time::timeout;
 
 /// How long the return of an instance after its stop is waited for.
@@ -25,6 +29,7 @@ pub struct Unit {
 
 #[derive(PartialEq, Eq)]
 pub enum Kind {
+    Snapshot,
     Stop,
     Live,
     Dump(DumpTool),
@@ -37,59 +42,113 @@ pub struct Target {
     pub repository: Repository,
     pub recipient: String,
     pub time: Timestamp,
+    /// Held by the instance that pauses.
+    pub turn_to_pause: Arc<Mutex<()>>,
 }
 
 #[derive(Default)]
 pub struct Saved {
     pub volumes: Vec<SavedVolume>,
-    pub has_lax_pipe: bool,
+    pub warning: Option<String>,
+}
+
+/// An instance whose volumes an app uses.
+pub struct Owner {
+    pub instance: Arc<Instance>,
+    /// `None` if only other apps mount them, as after the rename of a Compose service.
+    app: Option<Arc<AppDefinition>>,
+    methods: Vec<(String, BackupMethod)>,
+}
+
+/// An agent or a command that sends what is saved. The uploads read it on other threads.
+struct Source {
+    sender: Sender,
+    receiver: Arc<Mutex<Receiver>>,
+}
+
+pub fn owners(state: &State) -> Vec<Owner> {
+    // For each app whose volumes others mount: whether all of these say `none`.
+    let mut mounted = BTreeMap::new();
+    for app in state.apps.values() {
+        for owner in app.volumes_of() {
+            *mounted.entry(owner).or_insert(true) &=
+                app.default_backup_method() == BackupMethod::None;
+        }
+    }
+    let owner = |instance: Arc<Instance>| {
+        let (app, users_say_none) =
+            (state.versions_of(&instance.app).serving(), mounted.get(&instance.app));
+        let is_used = instance.claim() == Some(Claim::Held)
+            || instance.has_usable_volumes() && users_say_none.is_some();
+        let default = match &app {
+            _ if !is_used || !instance.has_created_volumes() => return None,
+            Some(app) => app.default_backup_method(),
+            None if *users_say_none? => BackupMethod::None,
+            None => BackupMethod::Default,
+        };
+        let stated = app.as_ref().map(|app| app.backup_methods()).unwrap_or_default();
+        let method = |path: &str| match stated.get(path).copied().unwrap_or(default) {
+            BackupMethod::Default if path == ANCHOR => BackupMethod::None,
+            // The files of a suspended instance are consistent.
+            BackupMethod::Dump | BackupMethod::Unstated if !instance.is_active() => {
+                BackupMethod::Stop
+            }
+            method => method,
+        };
+        let paths = instance.all_volumes().map(|volume| &volume.container_path);
+        let methods = paths.map(|path| (path.clone(), method(path))).collect();
+        Some(Owner { instance, app, methods })
+    };
+    state.with_reservation().into_iter().filter_map(owner).collect()
+}
+
+impl Owner {
+    pub fn has_volume_with(&self, method: BackupMethod) -> bool {
+        self.methods.iter().any(|(_, own)| *own == method)
+    }
+
+    fn units(&self, selection: VolumeSelection) -> Vec<Unit> {
+        let paths = |wanted: &[BackupMethod]| {
+            let selected = self.methods.iter().filter(|(_, method)| wanted.contains(method));
+            Vec::from_iter(selected.map(|(path, _)| path.clone()))
+        };
+        let labels = self.app.as_ref().map(|app| app.labels.clone()).unwrap_or_default();
+        let time_limit = Duration::from_secs(BACKUP_TIMEOUT_SECONDS.get_or_default(&labels));
+        let unit = |kind, paths| Unit { instance: self.instance.clone(), kind, paths, time_limit };
+        let of_snapshot: &[_] = match selection {
+            VolumeSelection::All => &[BackupMethod::Snapshot, BackupMethod::Default],
+            VolumeSelection::Labelled => &[BackupMethod::Snapshot],
+        };
+        let mut units = vec![
+            unit(Kind::Snapshot, paths(of_snapshot)),
+            unit(Kind::Stop, paths(&[BackupMethod::Stop])),
+        ];
+        units.retain(|unit| !unit.paths.is_empty());
+        let tool =
+            self.app.as_ref().and_then(|app| app.dump_tool()).filter(|_| self.instance.is_active());
+        units.extend(tool.map(|tool| unit(Kind::Dump(tool), paths(&[BackupMethod::Dump]))));
+        units.extend(
+            paths(&[BackupMethod::Live]).into_iter().map(|path| unit(Kind::Live, vec![path])),
+        );
+        units
+    }
+}
+
+impl From<Channel> for Source {
+    fn from(Channel { sender, receiver }: Channel) -> Self {
+        Self { sender, receiver: Arc::new(Mutex::new(receiver)) }
+    }
+}
+
+impl Source {
+    async fn last_remark(&self) -> Option<String> {
+        self.receiver.lock().await.last_remark().as_deref().map(excerpt)
+    }
 }
 
 impl Unit {
-    /// All that the apps ask for.
-    pub fn all(state: &State) -> Vec<Self> {
-        let is_shared = |it: &Instance| {
-            it.has_usable_volumes()
-                && state.apps.get(&it.app).is_some_and(|app| app.shares_own_volumes())
-        };
-        let held = state.with_reservation().into_iter().filter(|it| {
-            (it.claim() == Some(Claim::Held) || is_shared(it)) && it.has_created_volumes()
-        });
-        held.flat_map(|instance| Self::of(&instance, state)).collect()
-    }
-
-    fn of(instance: &Arc<Instance>, state: &State) -> Vec<Self> {
-        let Some(app) = state.versions_of(&instance.app).serving() else { return Vec::new() };
-        let methods = app.backup_methods();
-        let method_of =
-            |path: &str| match methods.get(path).copied().unwrap_or(app.default_backup_method()) {
-                // The files of a suspended instance are consistent.
-                BackupMethod::Dump | BackupMethod::Unstated if !instance.is_active() => {
-                    BackupMethod::Stop
-                }
-                method => method,
-            };
-        let paths = |method| {
-            Vec::from_iter(
-                instance
-                    .all_volumes()
-                    .map(|it| it.container_path.clone())
-                    .filter(|it| method_of(it) == method),
-            )
-        };
-        let time_limit = Duration::from_secs(BACKUP_TIMEOUT_SECONDS.get_or_default(&app.labels));
-        let unit = |kind, paths| Self { instance: instance.clone(), kind, paths, time_limit };
-        let stopped =
-            Some(unit(Kind::Stop, paths(BackupMethod::Stop))).filter(|it| !it.paths.is_empty());
-        let dump = app
-            .dump_tool()
-            .filter(|_| instance.is_active())
-            .map(|tool| unit(Kind::Dump(tool), paths(BackupMethod::Dump)));
-        stopped
-            .into_iter()
-            .chain(dump)
-            .chain(paths(BackupMethod::Live).into_iter().map(|path| unit(Kind::Live, vec![path])))
-            .collect()
+    pub fn all(state: &State, selection: VolumeSelection) -> Vec<Self> {
+        owners(state).iter().flat_map(|owner| owner.units(selection)).collect()
     }
 
     pub fn volumes(&self) -> Vec<UnsavedVolume> {
@@ -111,13 +170,8 @@ impl Unit {
         let save = async {
             let volumes = match &self.kind {
                 Kind::Dump(tool) => return self.save_dump(target, tool).await,
-                Kind::Live => {
-                    let sources = target
-                        .steps
-                        .open_all(&self.instance, &self.parts(), Direction::Read)
-                        .await?;
-                    self.upload_all(target, sources).await?
-                }
+                Kind::Snapshot => self.save_snapshot(target).await?,
+                Kind::Live => vec![self.save_live(target).await?],
                 Kind::Stop => self.save_stopped(target).await?,
             };
             Ok(Saved { volumes, ..Saved::default() })
@@ -133,6 +187,7 @@ impl Unit {
 
     async fn save_dump(&self, target: &Target, tool: &DumpTool) -> io::Result<Saved> {
         let (command, has_lax_pipe) = target.steps.write_dump(&self.instance, tool).await?;
+        let command = &Source::from(command);
         let dump = SavedVolume {
             covers: self.paths.clone(),
             ..self.upload(target, "dump", command).await?
@@ -142,7 +197,38 @@ impl Unit {
                 "its command has printed nothing; it must write the dump to standard output",
             ));
         }
-        Ok(Saved { volumes: vec![dump], has_lax_pipe })
+        let (app, remark) = (&self.instance.app, command.last_remark().await.unwrap_or_default());
+        let warning = if has_lax_pipe {
+            Some(format!(
+                "the shell of {app} has no pipefail, so only the last program of a pipe can fail its dump; backups are compressed anyway"
+            ))
+        } else {
+            remark.strip_prefix(DUMP_WARNING).map(|text| format!("the dump of {app}: {text}"))
+        };
+        Ok(Saved { volumes: vec![dump], warning })
+    }
+
+    async fn save_snapshot(&self, target: &Target) -> io::Result<Vec<SavedVolume>> {
+        let agent = target.steps.open_snapshot(&self.instance, &self.paths, &target.turn_to_pause);
+        let (agent, mut saved) = (&Source::from(agent.await?), Vec::new());
+        for path in &self.paths {
+            saved.push(SavedVolume {
+                is_snapshot: true,
+                ..self.upload_files(target, path, agent).await?
+            });
+        }
+        Ok(saved)
+    }
+
+    async fn save_live(&self, target: &Target) -> io::Result<SavedVolume> {
+        let path = &self.paths.concat();
+        let request = OpenVolume {
+            finds_databases: true,
+            ..request_for(&self.instance, path, Direction::Read)?
+        };
+        let agent = &Source::from(target.steps.open_with(&self.instance, &request).await?);
+        let saved = self.upload_files(target, path, agent).await?;
+        Ok(SavedVolume { changed_database: agent.last_remark().await, ..saved })
     }
 
     async fn save_stopped(&self, target: &Target) -> io::Result<Vec<SavedVolume>> {
@@ -174,27 +260,36 @@ impl Unit {
     ) -> io::Result<Vec<SavedVolume>> {
         let mut saved = Vec::new();
         for (path, source) in self.paths.iter().zip(sources) {
-            source.sender.end(Ok(())).await?;
-            // A number could be that of another volume in a later attempt.
-            let kind =
-                format!("{}.tar", hex::encode(&<sha2::Sha256 as sha2::Digest>::digest(path)[..4]));
-            saved.push(SavedVolume {
-                container_path: Some(path.clone()),
-                ..self.upload(target, &kind, source).await?
-            });
+            saved.push(self.upload_files(target, path, &source.into()).await?);
         }
         Ok(saved)
+    }
+
+    async fn upload_files(
+        &self,
+        target: &Target,
+        path: &str,
+        agent: &Source,
+    ) -> io::Result<SavedVolume> {
+        agent.sender.end(Ok(())).await?;
+        // A number could be that of another volume in a later attempt.
+        let kind =
+            format!("{}.tar", hex::encode(&<sha2::Sha256 as sha2::Digest>::digest(path)[..4]));
+        Ok(SavedVolume {
+            container_path: Some(path.to_owned()),
+            ..self.upload(target, &kind, agent).await?
+        })
     }
 
     async fn upload(
         &self,
         target: &Target,
         kind: &str,
-        source: Channel,
+        source: &Source,
     ) -> io::Result<SavedVolume> {
         let Instance { app, id, .. } = &*self.instance;
         let file = format!("{}.{}.{kind}.gz.age", app.safe_path(), id.short_name());
-        let Channel { sender: _open, mut receiver } = source;
+        let mut receiver = source.receiver.clone().lock_owned().await;
         let fill = move |output: &mut dyn io::Write| {
             io::copy(
                 &mut io::BufReader::with_capacity(CHUNK_SIZE, receiver.reader_with_timeout()),

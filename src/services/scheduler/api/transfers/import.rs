@@ -1,16 +1,22 @@
 //! Replaces the data of an instance by archives, and by a dump that its app reads. Its old host may be lost.
 
 use super::Operation;
+use super::load::{Load, Purpose};
 use super::relocate::Copies;
 use super::steps::TASK_TIMEOUT;
 use crate::core::{State, Switch, TransferStep, View};
 use crate::model::{AppDefinition, Awaited, BackupMethod, DumpTool, Instance};
 use mesoform_api::agents::AgentState;
-use mesoform_api::labels::{BACKUP, BACKUP_VOLUMES, RESTORE_COMMAND};
+use mesoform_api::backups::MISSING_OBJECT;
+use mesoform_api::labels::BACKUP_VOLUMES;
 use mesoform_api::risks::{Risk, RiskKind};
+use mesoform_api::volumes::ANCHOR;
 use mesoform_streams::transfer::Direction;
 use std::io;
 use std::sync::Arc;
+
+/// The record of an instance must stay small.
+const MAX_STORED_OBJECTS: usize = 20;
 
 /// The volumes that start empty for a dump, each with whether the app says that the dump covers it.
 fn emptied<'a>(app: &'a AppDefinition, sent: &[String]) -> Vec<(&'a str, bool)> {
@@ -40,20 +46,18 @@ pub(super) fn risk_of_emptying(
         Risk::new(
             RiskKind::EmptyVolumes,
             format!("the volumes {paths} of {} would start empty, and the dump may not have the data of each", app.id),
-            format!("Give the app the label {BACKUP_VOLUMES}, as in `data=dump uploads=live`"),
+            format!("Give the app the label {BACKUP_VOLUMES}, as in `data=dump uploads=snapshot`"),
         )
     })
 }
 
 impl Operation {
-    /// The client sends an archive for each of its paths, and then the dump.
-    pub(super) async fn import(&mut self, has_dump: bool, origin: String) -> io::Result<()> {
+    pub(super) async fn import(&self, origin: String) -> io::Result<()> {
+        let has_dump = self.data.has_dump;
         let reader = has_dump.then(|| self.reader_of_dump()).transpose()?;
         // A user's command may need the app's network and mounts.
-        let in_place = reader.filter(|(app, tool)| {
-            matches!(tool, DumpTool::Command(_))
-                || app.scratch_run(app.id.clone(), &self.instance).is_none()
-        });
+        let in_place = reader
+            .filter(|(_, tool)| matches!(tool, DumpTool::Command(_)) || !self.can_run_in_scratch());
         if in_place.is_some() && !self.instance.is_active() {
             return Err(io::Error::other(format!(
                 "to read a dump, {} must run; scale it up",
@@ -64,22 +68,30 @@ impl Operation {
         let transfer = self.steps.begin(std::slice::from_ref(&self.instance)).await?;
         let (new, mut others) = (self.reserve().await?, Copies::default());
         self.pull_images(&self.instance, &new).await?;
-        self.connect(
-            &self.instance,
-            &new,
-            &self.paths_without_old_data(has_dump).await?,
-            &mut others,
-        )
-        .await?;
-        self.receive_archives(&new).await?;
-        let (_, is_stop_confirmed) = self.copy_and_stop(&transfer, others).await?;
-        if has_dump && in_place.is_none() {
-            self.say("a scratch instance without a network reads the dump".to_owned()).await?;
-            if let Err(cause) = self.load_in_scratch(&self.instance.id.clone(), &new).await {
-                drop(transfer);
-                return Err(self.await_undo(&self.instance, &new, &cause.to_string()).await);
+        let replaced = self.paths_without_old_data(has_dump).await?;
+        self.connect(&self.instance, &new, &replaced, &mut others).await?;
+        let may_run = in_place.is_none() && self.can_run_in_scratch();
+        let load =
+            Load { purpose: Purpose::Import, transfer: &self.instance.id, copy: &new, may_run };
+        let mut has_stopped = false;
+        let stop = async {
+            let (_, is_confirmed) = self.copy_and_stop(&transfer, others).await?;
+            has_stopped = true;
+            if has_dump && may_run {
+                self.say("a scratch instance without a network reads the dump".to_owned()).await?;
             }
-        }
+            Ok(is_confirmed)
+        };
+        let (is_stop_confirmed, loaded) =
+            match self.load(&load, stop).await.map_err(io::Error::from) {
+                Ok(result) => result,
+                Err(cause) if !has_stopped => return Err(cause),
+                Err(cause) => {
+                    drop(transfer);
+                    return Err(self.await_undo(&self.instance, &new, &cause.to_string()).await);
+                }
+            };
+        self.note_missing(&new, loaded.missing).await?;
         let awaits = if in_place.is_some() { Awaited::Dump } else { Awaited::Readiness };
         let switch =
             TransferStep::Switch(Switch { awaits, origin: Some(origin), is_stop_confirmed });
@@ -87,7 +99,9 @@ impl Operation {
             None => transfer.end(switch).await?,
             Some((app, tool)) => {
                 let transfer = transfer.continue_as(&new, switch).await?;
-                let loaded = self.load_in_place(&app, &tool, &new).await;
+                let work = self.load_in_place(&app, &tool, &new);
+                let loaded =
+                    self.guarded(&new, Purpose::Import, 0, work).await.map_err(io::Error::from);
                 let ended = transfer
                     .end(if loaded.is_ok() { TransferStep::Loaded } else { TransferStep::End })
                     .await;
@@ -113,31 +127,24 @@ impl Operation {
             ))
             .await?;
         }
-        if has_dump && app.restore_tool() == Some(DumpTool::Postgres) {
+        if has_dump && self.reader_of_dump()?.1 == DumpTool::Postgres {
             self.say("a dump lacks the settings in the data folder, such as those of ALTER SYSTEM and pg_hba.conf; set them again".to_owned())
                 .await?;
         }
         Ok(())
     }
 
-    pub(super) fn reader_of_dump(&self) -> io::Result<(Arc<AppDefinition>, DumpTool)> {
-        let app = self.steps.handle.view().state.versions_of(&self.instance.app).serving();
-        app.and_then(|app| app.restore_tool().map(|tool| (app, tool))).ok_or_else(|| {
-            io::Error::other(format!(
-                "to read a dump, {} needs the label {RESTORE_COMMAND}, or {BACKUP} with postgres or mysql",
-                self.instance.app
-            ))
-        })
-    }
-
-    pub(super) async fn receive_archives(&mut self, copy: &Instance) -> io::Result<()> {
-        for path in &self.paths {
-            self.open_for_client(copy, path, Direction::Write)
-                .await?
-                .deliver(&mut self.client.receiver)
-                .await?;
+    async fn note_missing(&self, new: &Instance, mut objects: Vec<String>) -> io::Result<()> {
+        if objects.is_empty() {
+            return Ok(());
         }
-        Ok(())
+        for object in &objects {
+            self.say(format!("{MISSING_OBJECT}{object}")).await?;
+        }
+        let further = objects.len().saturating_sub(MAX_STORED_OBJECTS);
+        objects.truncate(MAX_STORED_OBJECTS);
+        objects.extend((further > 0).then(|| format!("{further} more")));
+        self.steps.take(std::slice::from_ref(&new.id), TransferStep::NoteMissing(objects)).await
     }
 
     /// The other volumes keep their data. One that no backup is meant to have starts empty if its host is lost.
@@ -155,11 +162,12 @@ impl Operation {
         );
         for path in Vec::from_iter(self.instance.all_volumes().map(|it| &it.container_path)) {
             let is_optional = has_dump
-                || app.wants_backups()
-                    && app
-                        .backup_methods()
-                        .get(path.as_str())
-                        .is_none_or(|it| *it == BackupMethod::None);
+                || path == ANCHOR
+                || match app.backup_methods().get(path.as_str()) {
+                    Some(BackupMethod::None) => true,
+                    Some(BackupMethod::Default) | None => app.wants_backups(),
+                    Some(_) => false,
+                };
             if is_optional
                 && !paths.contains(path)
                 && let Err(cause) = self.steps.open(&self.instance, path, Direction::Read).await
@@ -172,7 +180,7 @@ impl Operation {
     }
 
     async fn load_in_place(
-        &mut self,
+        &self,
         app: &AppDefinition,
         tool: &DumpTool,
         new: &Instance,
@@ -200,12 +208,13 @@ impl Operation {
                 find(view).is_none_or(|it| it.was_ready).then_some(())
             })
             .await;
-        let remark = self.steps.load_dump(&running, tool, &mut self.client.receiver).await?;
-        if let Some(remark) = remark.filter(|_| matches!(tool, DumpTool::Command(_))) {
+        let input = &mut *self.input.lock().await;
+        let loaded = self.steps.load_dump(&running, tool, self.passwords(), input).await?;
+        if let Some(remark) = loaded.remark {
             // The dump is loaded, even if the client has left.
             let _ = self.say(format!("{} says: {remark}", app.id)).await;
         }
-        Ok(())
+        self.note_missing(new, loaded.missing).await
     }
 
     /// By default, stays on the host, or joins the volumes that an app mounts together with these.

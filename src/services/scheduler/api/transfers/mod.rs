@@ -2,13 +2,17 @@
 
 mod dumps;
 mod import;
+mod load;
 mod outcome;
 mod relocate;
+mod scratch;
+mod snapshot;
 mod steps;
 mod stopped;
 mod verify;
 
-pub use steps::Steps;
+pub use dumps::DUMP_WARNING;
+pub use steps::{Steps, request_for};
 pub use stopped::VolumePart;
 
 use super::reply::{ErrorResponse, HandlerResult};
@@ -16,18 +20,22 @@ use super::request::ApiRequest;
 use crate::core::{Destination, Refusal, State, TransferStep};
 use crate::model::{Claim, Instance, InstanceId};
 use http::StatusCode;
+use load::Data;
 use mesoform_api::monitoring::excerpt;
 use mesoform_api::routes::RouteId;
 use mesoform_streams::exec::Frame;
-use mesoform_streams::transfer::{Channel, Direction, PROTOCOL};
+use mesoform_streams::transfer::{Channel, Direction, OpenVolume, PROTOCOL, Receiver, Sender};
 use mesoform_streams::upgrade::Upgrade;
 use std::io;
 use std::sync::Arc;
+use tokio::sync::Mutex;
 
 struct Operation {
     steps: Steps,
     instance: Arc<Instance>,
-    client: Channel,
+    client: Sender,
+    input: Mutex<Receiver>,
+    data: Data,
     paths: Vec<String>,
     /// Whether the client's archives have only the folder of a volume that containers mount.
     is_mounted: bool,
@@ -68,15 +76,29 @@ pub async fn serve(steps: Steps, route: RouteId, id: &str, request: &ApiRequest)
         steps.handle.take_risks(request, twice.into_iter().chain(emptying).collect()).await?;
     }
     let origin = excerpt(request.param("origin").unwrap_or("an import"));
-    Ok(upgrade.serve("the client", move |client| async move {
-        let sender = client.sender.clone();
-        let mut operation =
-            Operation { steps: steps.clone(), instance, client, paths, is_mounted, host, avoided };
+    let data = Data {
+        has_dump: is_dump,
+        bytes: request.param("bytes").and_then(|bytes| bytes.parse().ok()).unwrap_or(0),
+        is_of_other_app: request.flag_or("foreign", false),
+    };
+    Ok(upgrade.serve("the client", move |Channel { sender, receiver }| async move {
+        let (client, input) = (sender.clone(), Mutex::new(receiver));
+        let operation = Operation {
+            steps: steps.clone(),
+            instance,
+            client,
+            input,
+            data,
+            paths,
+            is_mounted,
+            host,
+            avoided,
+        };
         let work = async move {
             match route {
                 RouteId::ExportVolume => operation.export(is_live).await,
-                RouteId::ImportVolumes => operation.import(is_dump, origin).await,
-                RouteId::VerifyVolume => operation.verify(is_dump).await,
+                RouteId::ImportVolumes => operation.import(origin).await,
+                RouteId::VerifyVolume => operation.verify().await,
                 RouteId::UseVolumes => operation.go_back(&current).await,
                 _ => operation.relocate().await,
             }
@@ -103,16 +125,7 @@ fn current_copy(state: &State, old: &Instance) -> Result<Arc<Instance>, Refusal>
 
 impl Operation {
     async fn say(&self, text: String) -> io::Result<()> {
-        self.client.sender.send(Frame::Stderr(text.into())).await
-    }
-
-    async fn open_for_client(
-        &self,
-        instance: &Instance,
-        path: &str,
-        direction: Direction,
-    ) -> io::Result<Channel> {
-        self.steps.open_folder(instance, path, self.subfolder(instance, path), direction).await
+        self.client.send(Frame::Stderr(text.into())).await
     }
 
     fn subfolder(&self, instance: &Instance, path: &str) -> Option<String> {
@@ -129,13 +142,21 @@ impl Operation {
             return self.export_with_short_stop().await;
         }
         let transfer = self.steps.begin(std::slice::from_ref(&self.instance)).await?;
-        let mut volume =
-            self.open_for_client(&self.instance, &self.paths.concat(), Direction::Read).await?;
+        let path = &self.paths.concat();
+        let request = OpenVolume {
+            subfolder: self.subfolder(&self.instance, path),
+            finds_databases: is_live,
+            ..request_for(&self.instance, path, Direction::Read)?
+        };
+        let mut volume = self.steps.open_with(&self.instance, &request).await?;
         if !is_live {
             transfer.pause_for_reading().await?;
         }
         volume.sender.end(Ok(())).await?;
-        self.client.sender.forward(&mut volume.receiver).await?;
+        self.client.forward(&mut volume.receiver).await?;
+        if let Some(file) = volume.receiver.last_remark() {
+            self.say(format!("{file} is a file of a database, and has changed meanwhile, so its copy may be damaged; use --stop")).await?;
+        }
         transfer.end(TransferStep::End).await
     }
 
@@ -145,7 +166,7 @@ impl Operation {
         let (volumes, pause) = self.steps.open_stopped(&self.instance, &[part]).await?;
         for mut volume in volumes {
             volume.sender.end(Ok(())).await?;
-            self.client.sender.forward(&mut volume.receiver).await?;
+            self.client.forward(&mut volume.receiver).await?;
         }
         pause.end().await
     }

@@ -32,16 +32,17 @@ impl Copies {
 }
 
 impl Operation {
-    pub(super) async fn relocate(&mut self) -> io::Result<()> {
+    pub(super) async fn relocate(&self) -> io::Result<()> {
         let mut group = self.steps.handle.view().state.companions(&self.instance);
         group.retain(|instance| Some(&instance.host) != self.host.as_ref());
         if group.is_empty() {
             return self.say(format!("the volumes are on {} already", self.instance.host)).await;
         }
         let transfer = self.steps.begin(&group).await?;
-        let (mut copies, mut successors) = (Copies::default(), Vec::new());
+        let (mut copies, mut successors, mut host) =
+            (Copies::default(), Vec::new(), self.host.clone());
         for old in &group {
-            let new = self.steps.reserve(old, self.destination(old, self.host.clone())).await?;
+            let new = self.steps.reserve(old, self.destination(old, host)).await?;
             self.pull_images(old, &new).await?;
             self.say(format!(
                 "copying the volumes of {} from {} to {}",
@@ -49,7 +50,7 @@ impl Operation {
             ))
             .await?;
             self.connect(old, &new, &[], &mut copies).await?;
-            self.host = Some(new.host.clone());
+            host = Some(new.host.clone());
             successors.push(new);
         }
         let (paused_at, is_stop_confirmed) = self.copy_and_stop(&transfer, copies).await?;

@@ -77,7 +77,10 @@ impl Steps {
     }
 
     pub async fn take(&self, instances: &[InstanceId], step: TransferStep) -> io::Result<()> {
-        let command = Command::Transfer { instances: instances.to_vec(), step };
+        self.execute(Command::Transfer { instances: instances.to_vec(), step }).await
+    }
+
+    pub(super) async fn execute(&self, command: Command) -> io::Result<()> {
         let result = self.handle.execute_from(self.source.clone(), command).await;
         result.map(drop).map_err(|error| {
             io::Error::other(error.into_parts().1["message"].as_str().unwrap_or_default())
@@ -179,27 +182,16 @@ impl Steps {
         path: &str,
         direction: Direction,
     ) -> io::Result<Channel> {
-        self.open_folder(instance, path, None, direction).await
+        self.open_with(instance, &request_for(instance, path, direction)?).await
     }
 
-    pub async fn open_folder(
+    pub async fn open_with(
         &self,
         instance: &Instance,
-        path: &str,
-        subfolder: Option<String>,
-        direction: Direction,
+        request: &OpenVolume,
     ) -> io::Result<Channel> {
-        let volume = instance.all_volumes().find(|volume| volume.container_path == path);
-        let id = volume
-            .ok_or_else(|| io::Error::other(format!("{} has no volume {path}", instance.app)))?
-            .persistence_id
-            .clone();
-        let (opened, peer) = (
-            self.agents
-                .open_volume(&instance.agent_id, &OpenVolume { id, direction, subfolder })
-                .await,
-            agent_of(instance),
-        );
+        let (opened, peer) =
+            (self.agents.open_volume(&instance.agent_id, request).await, agent_of(instance));
         opened
             .map(|it| Channel::new(it, &peer))
             .map_err(|cause| io::Error::other(format!("{peer}: {cause}")))
@@ -217,6 +209,17 @@ impl Steps {
             .map(|it| Channel::new(it, "its command"))
             .map_err(|cause| io::Error::other(format!("{}: {cause}", agent_of(instance))))
     }
+}
+
+pub fn request_for(
+    instance: &Instance,
+    path: &str,
+    direction: Direction,
+) -> io::Result<OpenVolume> {
+    let volume = instance.all_volumes().find(|volume| volume.container_path == path);
+    let volume =
+        volume.ok_or_else(|| io::Error::other(format!("{} has no volume {path}", instance.app)))?;
+    Ok(OpenVolume::new(volume.persistence_id.clone(), direction))
 }
 
 fn agent_of(instance: &Instance) -> String {

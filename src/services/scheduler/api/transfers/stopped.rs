@@ -1,11 +1,11 @@
 //! Reads volumes as they are while their instance is stopped. With a copy on the agent's disk, the instance does not wait for the reader.
 
 use super::relocate::{MAX_LIVE_PASSES, SHORT_PASS};
-use super::steps::{Steps, Transfer};
+use super::steps::{Steps, Transfer, request_for};
 use crate::core::TransferStep;
 use crate::model::Instance;
 use mesoform_streams::exec::Frame;
-use mesoform_streams::transfer::{Channel, Direction};
+use mesoform_streams::transfer::{Channel, Direction, OpenVolume};
 use std::io;
 use std::sync::Arc;
 use std::time::Instant;
@@ -65,7 +65,7 @@ impl Steps {
         Ok(copies)
     }
 
-    pub async fn open_all(
+    async fn open_all(
         &self,
         instance: &Instance,
         parts: &[VolumePart],
@@ -73,7 +73,11 @@ impl Steps {
     ) -> io::Result<Vec<Channel>> {
         let mut all = Vec::new();
         for VolumePart { path, subfolder } in parts {
-            all.push(self.open_folder(instance, path, subfolder.clone(), direction).await?);
+            let request = OpenVolume {
+                subfolder: subfolder.clone(),
+                ..request_for(instance, path, direction)?
+            };
+            all.push(self.open_with(instance, &request).await?);
         }
         Ok(all)
     }

@@ -13,6 +13,11 @@ use mesoform_mesos::{Operation, Resources};
 use std::cmp::Reverse;
 use std::sync::Arc;
 
+/// The size of a volume whose declared size another copy has.
+const NOMINAL_MIB: u64 = 1;
+/// For the marks of an old and a new copy.
+const MARKS_MIB: u64 = 2;
+
 impl State {
     pub(super) fn scratch_run_for(&self, transfer: &InstanceId) -> Option<AppId> {
         Some(self.scratch_run_of(self.transfers.get(transfer)?.copy.as_ref()?)?.id.clone())
@@ -86,6 +91,57 @@ impl Core {
         }
     }
 
+    /// If `stopped` has less than its declared sizes, and the offer lacks the rest, its old copies give up theirs. Returns
+    /// whether they do, so that the launch needs a later offer.
+    pub(super) fn take_sizes_of_old_copies(
+        &mut self,
+        plan: &mut OfferPlan,
+        stopped: &Instance,
+        app: &AppDefinition,
+        output: &mut Output,
+    ) -> bool {
+        let reserved = &plan.offer.reserved;
+        let is_nominal = |volume: &&LocalVolume| {
+            volume.find_in(reserved).is_some_and(|found| found.milli == NOMINAL_MIB * 1000)
+        };
+        let sizes = app.volume_sizes();
+        let lacking = stopped
+            .all_volumes()
+            .filter(is_nominal)
+            .filter_map(|volume| sizes.get(&*volume.container_path));
+        if lacking.map(|size| size.saturating_sub(NOMINAL_MIB)).sum::<u64>() as f64
+            <= plan.offer.resources.scalar("disk")
+        {
+            return false;
+        }
+        let count = plan.operations.len();
+        let is_old_copy = |other: &&Arc<Instance>| {
+            other.id.lineage() == stopped.id.lineage() && self.can_return(other)
+        };
+        for old in
+            Vec::from_iter(self.state.with_reservation_of(&app.id).filter(is_old_copy).cloned())
+        {
+            let found = old.all_volumes().filter_map(|volume| volume.find_in(&plan.offer.reserved));
+            let large = Vec::from_iter(found.filter(|volume| volume.milli > NOMINAL_MIB * 1000));
+            for volume in &large {
+                let freed = volume.milli - NOMINAL_MIB * 1000;
+                let disk = old.apply_reservation(Resources::new().with_milli("disk", freed));
+                plan.operations
+                    .extend([Operation::shrink_volume(volume, freed), Operation::unreserve(&disk)]);
+            }
+            if !large.is_empty() {
+                let shrink = |it: &mut Reservation| {
+                    it.volumes
+                        .iter_mut()
+                        .chain(&mut it.unmounted)
+                        .for_each(|volume| volume.size = NOMINAL_MIB)
+                };
+                self.change_reservation(&old, shrink, output);
+            }
+        }
+        plan.operations.len() > count
+    }
+
     /// What the copy reserves besides its volumes, and its ports. An error says what the agent lacks.
     fn room_for_task(
         &mut self,
@@ -106,9 +162,9 @@ impl Core {
             offers.agents.add(app, &plan.offer, mismatch);
             Err(offers.agents.explain_agent(app, &plan.offer.agent_id).unwrap_or_default())
         };
-        if let Destination::Scratch { loads_dump } = destination {
+        if let Destination::Scratch { runs_app } = destination {
             // The data must not leave the hosts that the constraints allow, nor its task take the memory of others.
-            let run = app.scratch_run(app.id.clone(), source).filter(|_| *loads_dump);
+            let run = app.scratch_run(app.id.clone(), source).filter(|_| *runs_app);
             let mem = if run.is_some() { app.mem } else { 0.0 };
             let run = run.unwrap_or_else(|| AppDefinition {
                 cpus: 0.0,
@@ -145,11 +201,17 @@ impl Core {
     ) -> Result<Instance, String> {
         let (mut needed, ports) = self.room_for_task(plan, source, destination)?;
         let id = source.id.of_copy(self.random.uuid());
+        // The agent judges by the real sizes. Only a copy that stays on another host needs room for the declared ones.
+        let declared: u64 = source.all_volumes().map(|volume| volume.size).sum();
+        let is_nominal = matches!(destination, Destination::Scratch { .. })
+            || plan.offer.agent_id == source.agent_id
+                && plan.offer.resources.scalar("disk") < (declared + MARKS_MIB) as f64;
         let copied = |volumes: &[LocalVolume]| {
+            let size = |volume: &LocalVolume| if is_nominal { NOMINAL_MIB } else { volume.size };
             Vec::from_iter(
                 volumes
                     .iter()
-                    .map(|it| LocalVolume::new(&source.app, &id, &it.container_path, it.size)),
+                    .map(|it| LocalVolume::new(&source.app, &id, &it.container_path, size(it))),
             )
         };
         let (claim, is_created) = (Claim::Incomplete { quorum: self.state.quorum_id }, false);

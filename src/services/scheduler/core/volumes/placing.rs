@@ -90,6 +90,10 @@ impl Core {
             self.set_reservation(stopped, reservation, output);
             return None;
         }
+        if self.take_sizes_of_old_copies(offer_plan, stopped, app, output) {
+            self.reservation_polling.expect_change(now);
+            return None;
+        }
         // Plan as if the reservation were released, and then keep what is still needed.
         let reserved = stopped.reserved_part_of(&offer_plan.offer.reserved);
         let reservation = next_reservation(stopped, app, &reserved)?;

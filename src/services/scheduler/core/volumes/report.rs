@@ -1,8 +1,10 @@
 //! What plans, results and `mesoform status` say about volumes.
 
 use crate::core::{AppChange, ProblemKind, State, View};
-use crate::model::{AppDefinition, AppId, Claim, Instance, LocalVolume};
+use crate::model::{AppDefinition, AppId, BackupMethod, Claim, Instance, LocalVolume};
+use mesoform_api::backups::BACKUP_SECRET;
 use mesoform_api::labels::VOLUME_RETENTION_SECONDS;
+use mesoform_api::risks::{Risk, RiskKind};
 use std::collections::BTreeSet;
 
 impl State {
@@ -28,6 +30,23 @@ impl State {
             unused.extend(volumes.map(|volume| (&**instance, volume)));
         }
         unused
+    }
+
+    /// PostgreSQL cannot read the files of another major version. Going back to a version that has run is no risk.
+    pub(in crate::core) fn risk_of_other_postgres(&self, app: &AppDefinition) -> Option<Risk> {
+        let (old, new) = (self.apps.get(&app.id)?.postgres_version()?, app.postgres_version()?);
+        let mut earlier = self.versions.get(&app.id).into_iter().flat_map(|all| all.values());
+        let has_run = earlier.any(|it| !self.is_undone(it) && it.postgres_version() == Some(new));
+        (old != new && !has_run).then(|| {
+            Risk::new(
+                RiskKind::LeaveData,
+                format!(
+                    "PostgreSQL {new} cannot read the files that version {old} has written for {}",
+                    app.id
+                ),
+                "Follow \"A new major version of PostgreSQL\" in docs/operate/dumps.md",
+            )
+        })
     }
 
     /// All volumes that are kept, although no app uses them.
@@ -102,8 +121,10 @@ impl View {
             instance.all_volumes().map(|it| it.container_path.as_str()).collect();
         let noun = if paths.len() == 1 { "volume" } else { "volumes" };
         let volumes = format!("the {noun} {}", paths.join(", "));
-        let import = app
-            .wants_backups()
+        let may_be_saved = app.wants_backups()
+            || self.state.secrets.contains_key(BACKUP_SECRET)
+                && app.default_backup_method() != BackupMethod::None;
+        let import = may_be_saved
             .then(|| format!("if {host} is off for good, `mesoform volume import {id} --backup-key FILE --allow run-twice` brings the last backup, whose age `mesoform volume list` shows; "));
         let import = import.unwrap_or_default();
         let wipe = format!(

@@ -4,7 +4,7 @@
 //! failover before that, the old instance runs again, and the incomplete copy is deleted. `trials.rs` has what follows.
 
 use crate::core::{Core, Now, Output, Refusal, State};
-use crate::model::{AppId, Awaited, Claim, Goal, Instance, InstanceId};
+use crate::model::{AppId, Awaited, Claim, Goal, Instance, InstanceId, Reservation};
 use mesoform_api::risks::{Risk, RiskKind};
 use mesoform_mesos::TaskState;
 use std::collections::BTreeMap;
@@ -19,7 +19,7 @@ pub enum TransferStep {
     Choose(InstanceId),
     /// Frees the instance, and continues the transfer under the id of its scratch copy.
     Detach,
-    /// Runs the app on the copy, cut off from everything else, so that it can read a dump.
+    /// Runs the app on the copy, cut off from everything else, so that it can read a dump or recover its files.
     StartScratch,
     StopScratch,
     /// Stops the instance and the tasks that mount its volumes, until the transfer ends.
@@ -30,6 +30,8 @@ pub enum TransferStep {
     End,
     /// Ends the transfer of a copy that has read its dump.
     Loaded,
+    /// Records the objects of a dump that the copy lacks, or that the user no longer misses any. It needs no transfer.
+    NoteMissing(Vec<String>),
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -47,7 +49,7 @@ pub enum Destination {
     AnyExcept(Vec<String>),
     /// Any host, for a copy that never takes over.
     Scratch {
-        loads_dump: bool,
+        runs_app: bool,
     },
 }
 
@@ -205,6 +207,13 @@ impl Core {
                     self.switch(&instance, switch, ids.len() == 1, now, output);
                     continue;
                 }
+                TransferStep::NoteMissing(objects) => {
+                    let note = |it: &mut Reservation| {
+                        it.history.get_or_insert_default().missing.clone_from(objects)
+                    };
+                    self.change_reservation(&instance, note, output);
+                    continue;
+                }
                 TransferStep::Loaded => {
                     self.pass_trial(&instance, output);
                     self.end_transfer(&instance.id);
@@ -244,7 +253,7 @@ impl Core {
             {
                 "has not finished a move or an import; try again after that"
             }
-            TransferStep::Begin => return None,
+            TransferStep::Begin | TransferStep::NoteMissing(_) => return None,
             _ if !has_begun => "is not being copied any more",
             TransferStep::Reserve(_) if instance.is_set_aside() => {
                 "is an old copy; `mesoform volume use COPY` returns to it"

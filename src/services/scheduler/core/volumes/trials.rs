@@ -5,7 +5,6 @@
 use super::{Switch, Transfer};
 use crate::core::{Core, Now, Output};
 use crate::model::{AppId, Awaited, Claim, Goal, Instance, Reservation, Trial};
-use mesoform_api::volumes::CopyHistory;
 use mesoform_mesos::TaskState;
 use std::sync::Arc;
 
@@ -51,9 +50,11 @@ impl Core {
         if origin.is_some() {
             reservation.is_loading =
                 awaits == Awaited::Dump || awaits == Awaited::Start && old.is_loading();
-            reservation.history = Some(
-                CopyHistory { origin, created_at: Some(now.wall), ..CopyHistory::default() }.into(),
-            );
+            let history = reservation.history.get_or_insert_default();
+            (history.origin, history.created_at) = (origin, Some(now.wall));
+            if awaits == Awaited::Start {
+                history.missing = old.missing_objects().to_vec();
+            }
         }
         let may_have_run_on =
             !is_stop_confirmed && self.state.risk_of_running_twice(old, true).is_some();
@@ -203,7 +204,7 @@ impl Core {
         self.note("failure", [&old.app], &text, None, now);
     }
 
-    fn change_reservation(
+    pub(super) fn change_reservation(
         &mut self,
         instance: &Instance,
         change: impl FnOnce(&mut Reservation),

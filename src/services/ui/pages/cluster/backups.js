@@ -27,7 +27,7 @@ function setup() {
 
 /** @param {Api.BackupStatus} status */
 function notices({ problems, warnings = [], omittedApps }) {
-  const cure = withCommands("Set the label `MESOFORM_BACKUP` or `MESOFORM_BACKUP_COMMAND`");
+  const cure = withCommands("Run `mesoform backup schedule` with `--volumes all`, or set the label `MESOFORM_BACKUP`");
   return [
     problems.map((it) => notice(it.warning ? "warn" : "bad", capitalize(it.cause), withCommands(it.cure))),
     warnings.map((text) => notice("warn", withCommands(text))),
@@ -69,8 +69,9 @@ function backupTable({ backups }) {
 }
 
 /** @param {Api.Backup} backup */
-function state({ hasQuorum, failedApps, unsaved = [], omissions = [] }) {
+function state({ hasQuorum, volumes, failedApps, unsaved = [], omissions = [] }) {
   if (!hasQuorum) return badge("idle", "partly pruned");
+  if (volumes.some((volume) => volume.changedDatabase)) return badge("bad", "inconsistent");
   return failedApps.length + unsaved.length + omissions.length > 0
     ? badge("bad", "incomplete")
     : badge("good", "saved");
@@ -100,6 +101,7 @@ function content({ volumes, failedApps, unsaved = [], omissions = [] }) {
 /** @param {Api.Backup} backup */
 function verified({ verification }) {
   if (!verification) return html`<span class="muted">never</span>`;
-  const passed = verification.onlyRead > 0 ? badge("warn", "in part only read") : badge("good", "passed");
+  const whole = verification.isPartial ? badge("warn", "in part") : badge("good", "passed");
+  const passed = verification.onlyRead > 0 ? badge("warn", "in part only read") : whole;
   return html`${verification.failures > 0 ? badge("bad", "failed") : passed} ${time(verification.time)}`;
 }

@@ -1,21 +1,68 @@
 //! Runs the commands that write and read dumps. The scripts beside this file are those for PostgreSQL and MySQL.
 
+mod feed;
+mod mysql;
+mod postgres;
+mod quoting;
+mod script;
+#[cfg(test)]
+mod tests;
+
 use super::Steps;
 use crate::model::{AppDefinition, DumpTool, Instance};
-use mesoform_streams::exec::{CHUNK_SIZE, Frame, INPUT_WINDOW, Message};
+use mesoform_streams::exec::Message;
 use mesoform_streams::transfer::{Channel, Receiver};
+use postgres::{Postgres, Scope};
+use script::{Dialect, Errors, Script};
 use std::io;
 use std::time::Duration;
-use tokio::sync::Semaphore;
 
+/// A built-in dump begins its last line on standard error like this if it lacks something.
+pub const DUMP_WARNING: &str = "mesoform: ";
 const POSTGRES: &str = include_str!("postgres.sh");
 const MYSQL: &str = include_str!("mysql.sh");
 /// The shells in which a pipe fails if any of its programs does. Debian's `sh` cannot do that before version 13.
 const STRICT_SHELLS: [&[&str]; 2] =
     [&["sh", "-o", "pipefail"], &["bash", "--posix", "-O", "xpg_echo", "-o", "pipefail"]];
-/// The end of a dump that has its last comment.
-const TAIL_BYTES: usize = 1024;
+/// The start of a dump that has its first comment.
+const HEAD_BYTES: usize = 100;
 const MIN_START_SECONDS: u64 = 60;
+
+/// Which passwords a database has after its data was loaded.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Passwords {
+    OfData,
+    /// `POSTGRES_PASSWORD` stays.
+    KeepMain,
+    /// The accounts that the image creates keep their passwords.
+    KeepAll,
+}
+
+pub struct LoadedDump {
+    /// The objects that could not be created. They have no rows.
+    pub missing: Vec<String>,
+    /// The last line of a user's command on standard error.
+    pub remark: Option<String>,
+}
+
+/// For a dump that begins with `start`: the function of the built-in script that loads it, and its dialect.
+fn loader(
+    tool: &DumpTool,
+    start: &[u8],
+    passwords: Passwords,
+) -> Option<(&'static str, Box<dyn Dialect>)> {
+    let head = String::from_utf8_lossy(&start[..start.len().min(HEAD_BYTES)]);
+    let keeps_all = passwords == Passwords::KeepAll;
+    Some(match tool {
+        DumpTool::Postgres if head.contains("-- PostgreSQL database cluster dump") => {
+            let scope = Scope::AllDatabases { keeps_passwords: passwords != Passwords::OfData };
+            (if keeps_all { "load_all keep" } else { "load_all" }, Box::new(Postgres::new(scope)))
+        }
+        DumpTool::Postgres => ("load_one", Box::new(Postgres::new(Scope::OneDatabase))),
+        DumpTool::Mysql => (if keeps_all { "load keep" } else { "load" }, Box::new(mysql::Mysql)),
+        DumpTool::Command(_) => return None,
+    })
+}
 
 /// How long a dump waits for the health of its instance. The built-in scripts wait for their server themselves.
 pub(super) fn start_time(app: &AppDefinition, tool: &DumpTool) -> Duration {
@@ -40,71 +87,57 @@ impl Steps {
         Ok((command, is_lax && matches!(tool, DumpTool::Command(_))))
     }
 
-    /// Sends one stream to the standard input of the tool, which must take all of it, and succeed. Returns its last line on standard error.
+    /// Runs a function of the built-in scripts that takes no input.
+    pub(super) async fn run_action(
+        &self,
+        instance: &Instance,
+        tool: &DumpTool,
+        action: &str,
+    ) -> io::Result<()> {
+        self.run_tool(instance, tool, action).await?.0.receiver.finish().await
+    }
+
+    /// Sends one stream to the standard input of the tool, which must take all of it, and succeed.
     pub(super) async fn load_dump(
         &self,
         instance: &Instance,
         tool: &DumpTool,
+        passwords: Passwords,
         source: &mut Receiver,
-    ) -> io::Result<Option<String>> {
-        let mut next = source.data().await?;
-        let start = next.as_deref().unwrap_or_default();
-        let (action, last_comment) = match tool {
-            DumpTool::Postgres if start.starts_with(b"PGDMP") => ("load_archive", ""),
-            DumpTool::Postgres if start.starts_with(b"--\n-- PostgreSQL database cluster dump") => {
-                (
-                    if self.has_changed_password(instance) { "load_all keep" } else { "load_all" },
-                    "-- PostgreSQL database cluster dump complete",
-                )
-            }
-            DumpTool::Postgres => ("load_one", "-- PostgreSQL database dump complete"),
-            DumpTool::Mysql => ("load", "-- Dump completed"),
-            DumpTool::Command(_) => ("", ""),
+    ) -> io::Result<LoadedDump> {
+        let first = source.data().await?;
+        let start = first.clone().unwrap_or_default();
+        let ((to_next, received), mut errors) = (feed::link(), Errors::default());
+        let receive = feed::receive(first, source, to_next);
+        let Some((action, dialect)) = loader(tool, &start, passwords) else {
+            let (command, _) = self.run_tool(instance, tool, "").await?;
+            let ((), remark) =
+                tokio::try_join!(receive, feed::run(received, command, None, &mut errors))?;
+            return Ok(LoadedDump { missing: Vec::new(), remark });
         };
-        let (Channel { sender, mut receiver }, _) = self.run_tool(instance, tool, action).await?;
-        let (window, mut tail) = (Semaphore::new(INPUT_WINDOW), Vec::new());
-        let send = async {
-            while let Some(mut data) = next.take() {
-                tail.extend_from_slice(&data[data.len().saturating_sub(TAIL_BYTES)..]);
-                tail.drain(..tail.len().saturating_sub(TAIL_BYTES));
-                while !data.is_empty() {
-                    window
-                        .acquire()
-                        .await
-                        .map_err(|_| io::Error::other("the command has not read the whole dump"))?
-                        .forget();
-                    // If this fails, the command's exit has the cause.
-                    let _ =
-                        sender.send(Frame::Stdin(data.split_to(data.len().min(CHUNK_SIZE)))).await;
-                }
-                next = source.data().await?;
-            }
-            // The clients of both databases accept a dump that ends early.
-            if !String::from_utf8_lossy(&tail).contains(last_comment) {
-                return Err(io::Error::other(format!(
-                    "the dump is incomplete, since it does not end with {last_comment:?}"
-                )));
-            }
-            let _ = sender.send(Message::EndOfInput.into()).await;
-            Ok(())
+        let (mut dump, mut unpacking) = (received, None);
+        if *tool == DumpTool::Postgres && start.starts_with(b"PGDMP") {
+            let ((command, _), (output, unpacked)) =
+                (self.run_tool(instance, tool, "convert_to_sql").await?, feed::link());
+            unpacking = Some((std::mem::replace(&mut dump, unpacked), command, output));
+        }
+        let unpack = async {
+            let Some((input, command, output)) = unpacking else { return Ok(None) };
+            feed::run(input, command, Some(output), &mut Errors::default()).await
         };
-        let wait = async {
-            while let Some(frame) = receiver.frame().await? {
-                window.add_permits(usize::from(frame == Message::InputTaken.into()));
-            }
-            window.close();
-            Ok(())
-        };
-        tokio::try_join!(send, wait)?;
-        Ok(receiver.last_remark())
-    }
-
-    /// Clients then use the secret's value. An unchanged secret may be older than the password in a dump.
-    fn has_changed_password(&self, instance: &Instance) -> bool {
-        let state = &self.handle.view().state;
-        let app = state.launched_from(instance);
-        let mut names = app.iter().flat_map(|app| app.database_passwords());
-        names.any(|name| state.secrets.get(name.as_str()).is_some_and(|it| it.previous.is_some()))
+        let ((command, _), (to_command, converted)) =
+            (self.run_tool(instance, tool, action).await?, feed::link());
+        let mut script = Script::new(dialect);
+        let convert = feed::convert(dump, &mut script, to_command);
+        let result = tokio::try_join!(
+            receive,
+            unpack,
+            convert,
+            feed::run(converted, command, None, &mut errors)
+        );
+        // An error of the server explains more than the exit code of its client.
+        let missing = script.judge(&errors)?;
+        result.map(|_| LoadedDump { missing, remark: None })
     }
 
     /// `action` is a function of the built-in scripts. Also returns whether a pipe runs without `pipefail`.

@@ -6,24 +6,51 @@ set -e
 [ -z "$POSTGRES_DB_FILE" ] || POSTGRES_DB=$(cat "$POSTGRES_DB_FILE")
 export PGUSER="${POSTGRES_USER:-postgres}" PGPASSWORD="${POSTGRES_PASSWORD:-$PGPASSWORD}"
 database=${POSTGRES_DB:-$PGUSER}
+# A database may share its variables with its clients. They must not lead to another server.
+unset PGHOSTADDR PGSERVICE PGDATABASE PGSSLMODE
+case $PGHOST in
+/*) ;;
+localhost) ;;
+127.0.0.1) ;;
+*) unset PGHOST ;;
+esac
 
-sql() { psql --no-psqlrc --no-password --quiet --output=/dev/null -v ON_ERROR_STOP=1 "$@"; }
+sql() { psql --no-psqlrc --no-password --quiet --output=/dev/null -v ON_ERROR_STOP=1 --file=- "$@"; }
 
-# While the image creates its files, it runs a server that has no TCP port.
+# While the image creates its files, it runs a server that has no TCP port. A server that answers may recover for long.
 await_server() {
     seconds=0
     while :; do
-        pg_isready -q -h 127.0.0.1 && return
-        [ $? -le 2 ] || exit 1
+        state=0
+        pg_isready -q -h 127.0.0.1 || state=$?
+        [ $state != 0 ] || break
+        [ $state -le 2 ] || exit 1
         seconds=$((seconds + 1))
-        [ $seconds -lt "$1" ] || { echo "PostgreSQL does not answer on port ${PGPORT:-5432}; set PGPORT for another" >&2; exit 1; }
+        limit=$1
+        [ $state != 1 ] || limit=600
+        [ $seconds -lt "$limit" ] || { echo "PostgreSQL does not answer on port ${PGPORT:-5432}; set PGPORT for another" >&2; exit 1; }
         sleep 1
     done
+    pg_isready -q || export PGHOST=127.0.0.1
 }
 
+# Only with --clean does the dump have the settings and the grants of the database `postgres`.
 dump() {
     await_server 60
-    pg_dumpall --no-password
+    pg_dumpall --no-password --clean --if-exists
+}
+
+check() {
+    await_server 60
+}
+
+keep_password() {
+    await_server 60
+    [ -n "$POSTGRES_PASSWORD" ] || return 0
+    sql -d template1 <<'SQL'
+\set password `printf %s "$PGPASSWORD"`
+ALTER ROLE CURRENT_USER PASSWORD :'password';
+SQL
 }
 
 # Removes what the image and its scripts have created in the new volume, since the dump creates it again.
@@ -36,38 +63,29 @@ SELECT DISTINCT format('CREATE DATABASE %I TEMPLATE template0', name) FROM unnes
 SQL
 }
 
-# With an argument, the user keeps the password that the image has just set.
+# The scheduler reads the errors in English. TimescaleDB needs its setting to load a dump.
+load_into() {
+    PGOPTIONS='-c lc_messages=C -c timescaledb.restoring=on' LANGUAGE=C sql -d "$1"
+}
+
+# With an argument, the roles that the image's scripts have created stay, with their passwords.
 load_all() {
     start_empty postgres
-    sql -d postgres <<'SQL'
+    sql -d postgres -v "keeps_roles=$1" <<'SQL'
 SELECT format('ALTER DATABASE %I IS_TEMPLATE false', datname),
        format('DROP DATABASE %I %s', datname, CASE WHEN current_setting('server_version_num')::int >= 130000 THEN '(FORCE)' END)
     FROM pg_database WHERE datname NOT IN ('postgres', 'template0', 'template1') \gexec
-SELECT format('DROP ROLE %I', rolname) FROM pg_roles WHERE rolname <> current_user AND rolname !~ '^pg_' \gexec
+SELECT format('DROP ROLE %I', rolname) FROM pg_roles WHERE rolname <> current_user AND rolname !~ '^pg_' AND :'keeps_roles' = '' \gexec
 SQL
-    # Roles come before the first database. This user exists already, and a dump with --clean would drop it.
-    awk -v keeps_password="$1" 'in_database { print; next }
-        /^\\connect / { in_database = 1 }
-        /^DROP / || $0 == "CREATE ROLE " ENVIRON["PGUSER"] ";" || $0 == "CREATE ROLE \"" ENVIRON["PGUSER"] "\";" { next }
-        keeps_password && /^ALTER ROLE / && ($3 == ENVIRON["PGUSER"] || $3 == "\"" ENVIRON["PGUSER"] "\"") { sub(/ PASSWORD [^ ;]*/, "") }
-        { print }' | sql -d postgres
+    load_into postgres
 }
 
-# The dump of one database lacks the roles that it names. They are created without a login.
 load_one() {
     start_empty "$database"
-    awk 'function create(role) {
-            if (role !~ /^("-?"|PUBLIC|"?pg_.*)$/ && !seen[role]++)
-                print "DO $$ BEGIN CREATE ROLE " role "; EXCEPTION WHEN duplicate_object THEN END $$;"
-        }
-        in_data { in_data = $0 != "\\."; print; next }
-        /^COPY .* FROM stdin;$/ { in_data = 1 }
-        /^-- Name: .*; Owner: / { in_grants = /; Type: (DEFAULT )?ACL;/; role = $0; sub(/.*; Owner: /, "", role); create("\"" role "\"") }
-        in_grants && / TO .*;$/ { role = $0; sub(/( WITH GRANT OPTION)?;$/, "", role); sub(/.* TO /, "", role); create(role) }
-        { print }' | sql -d "$database"
+    load_into "$database"
 }
 
-# The custom format of pg_dump.
-load_archive() {
-    pg_restore --file=- | load_one
+# From the custom format of pg_dump.
+convert_to_sql() {
+    pg_restore --file=-
 }
