@@ -2,7 +2,7 @@
 
 use super::compose::origin;
 use super::release::{Mode, Release};
-use super::unsent;
+use super::{image_volumes, unsent};
 use crate::cli::{ComposeOptions, DeployArgs};
 use crate::commands::definitions::images::LocalImages;
 use crate::commands::definitions::{Files, export, report, variables};
@@ -47,16 +47,26 @@ async fn push_and_apply(
     args: &DeployArgs,
     mut release: Release<'_>,
 ) -> anyhow::Result<Exit> {
-    let output = session.output;
     if let Some(file) = args.files.first().filter(|file| file.is_file()) {
         release.commit = origin::commit(file.parent().unwrap_or(file)).await;
     }
     if args.suspended && args.check {
         session.warn("only a check without --suspended says whether the instances fit");
     }
-    if !args.push {
-        return release.apply().await;
-    }
+    let is_refused = args.push && push(session, args, &mut release).await?;
+    let unread = image_volumes::keep(session, release.apps_mut(), args.check).await?;
+    let exit = release.apply().await?;
+    unread.name_lost_paths(session).await;
+    Ok(if is_refused { Exit::HostFailed } else { exit })
+}
+
+/// Returns whether a check has found a risk that the safeguards would refuse.
+async fn push(
+    session: &Session,
+    args: &DeployArgs,
+    release: &mut Release<'_>,
+) -> anyhow::Result<bool> {
+    let output = session.output;
     // Nothing is sent while any part has a mistake.
     let mut images = LocalImages::find(session, &mut release.definitions).await?;
     let plan = release.validate(|values| images.assume_pushed(values)).await?;
@@ -66,8 +76,7 @@ async fn push_and_apply(
         true => session.consent.preview(open, output),
         false => session.consent.decide(open, output).await.map(|()| false)?,
     };
-    images.push(&mut release.definitions, args.check).await?;
-    release.apply().await.map(|exit| if is_refused { Exit::HostFailed } else { exit })
+    images.push(&mut release.definitions, args.check).await.map(|()| is_refused)
 }
 
 /// Without a file, takes the one that Compose would take.

@@ -15,6 +15,7 @@ mod exec;
 mod goal;
 mod group;
 mod history;
+mod image_volumes;
 mod list;
 mod locked;
 pub mod logs;

@@ -118,6 +118,11 @@ impl<'a> Release<'a> {
         }
     }
 
+    pub fn apps_mut(&mut self) -> &mut [Definition] {
+        let count = self.definitions.len() - self.job_count;
+        &mut self.definitions[..count]
+    }
+
     /// Fails with all mistakes. `adjust` changes the definitions for this check alone.
     pub async fn validate(
         &mut self,

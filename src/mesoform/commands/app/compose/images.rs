@@ -40,8 +40,8 @@ pub struct Engines<'a> {
 }
 
 impl<'a> Engines<'a> {
-    /// Fails with the setting that the cluster lacks.
-    pub async fn find(session: &'a Session) -> anyhow::Result<Self> {
+    /// There may be none.
+    pub async fn list(session: &'a Session) -> anyhow::Result<Self> {
         let mut agents =
             session.client.ask(ListAgents.call().with("limit", MAX_LIMIT)).await?.page.items;
         agents.retain(|agent| {
@@ -49,6 +49,12 @@ impl<'a> Engines<'a> {
                 && agent.attributes.get(CONTAINERIZERS).is_some_and(|it| it.contains("docker"))
         });
         agents.sort_by(|a, b| a.host.cmp(&b.host));
+        Ok(Self { session, agents })
+    }
+
+    /// Fails with the setting that the cluster lacks.
+    pub async fn find(session: &'a Session) -> anyhow::Result<Self> {
+        let Self { agents, .. } = Self::list(session).await?;
         let first = agents.first().context(
             "no agent can run containers; nothing was changed. Set mesoform_docker=yes in the inventory and run `mesoform up`; for a local cluster, start Docker or Podman",
         )?;
@@ -226,7 +232,7 @@ impl<'a> Engines<'a> {
                     })
             }
         };
-        let agent = self.agent_for(image).await?;
+        let agent = self.agent_for(image.apps.first().map(String::as_str)).await?;
         Ok(
             match image
                 .running
@@ -246,12 +252,35 @@ impl<'a> Engines<'a> {
         )
     }
 
-    /// Prefers an agent that runs the image, and so need not pull it.
-    async fn agent_for(&self, image: &Image) -> anyhow::Result<&AgentRow> {
+    /// The `VOLUME`s of an image for `app`. `None` if no agent can read it within about this time.
+    pub async fn volumes_of(
+        &self,
+        app: &str,
+        image: &str,
+        pull: &str,
+        wait: Duration,
+    ) -> Option<BTreeSet<String>> {
+        let (agent, deadline) = (self.agent_for(Some(app)).await.ok()?, Instant::now() + wait);
+        loop {
+            let call = ShowEngine.at(&[&agent.id]).with("image", image).with("pull", pull);
+            let report = self.session.client.ask(call).await.ok()?;
+            if let Some(config) = report.image {
+                let paths = config["Volumes"].as_object().into_iter().flat_map(|all| all.keys());
+                let paths = paths.map(|path| path.trim_end_matches('/').to_owned());
+                return Some(paths.filter(|path| path.starts_with('/')).collect());
+            }
+            if report.error.is_some() || Instant::now() >= deadline {
+                return None;
+            }
+        }
+    }
+
+    /// Prefers an agent that runs the app, and so need not pull its image.
+    async fn agent_for(&self, app: Option<&str>) -> anyhow::Result<&AgentRow> {
         let tasks = self
             .session
             .client
-            .ask(ListTasks.call().with_each("app", image.apps.first()))
+            .ask(ListTasks.call().with_each("app", app))
             .await
             .map(|list| list.page.items)
             .unwrap_or_default();

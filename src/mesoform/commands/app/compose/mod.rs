@@ -2,7 +2,7 @@
 //! tells it what the cluster and the images have, and sends the result.
 
 mod afterwards;
-mod images;
+pub mod images;
 mod jobs;
 pub mod origin;
 mod questions;
