@@ -1,4 +1,5 @@
 //! Measures the backup and the import of a volume with 2 GB beside `restic`, on the same host and with the same server.
+//! Then the same for the backup of a PostgreSQL under load, with its pauses.
 
 #![allow(
     clippy::unwrap_used,
@@ -18,6 +19,14 @@ const KEYS: &str = "AWS_ACCESS_KEY_ID=operator AWS_SECRET_ACCESS_KEY=right";
 const FILL: &str = "head -c 1GB /dev/urandom | split -b 10M - data/picture; \
     awk 'BEGIN { for (n = 0; ; n++) print n, \"customer\" int(rand() * 1e6) \"@example.com\", rand(), \"paid by card, shipped\" }' | \
     head -c 1GB | split -b 100M - data/table";
+
+const POSTGRES: &str = "export PATH=/opt/postgres/bin:$PATH LD_LIBRARY_PATH=/opt/postgres/libraries PGHOST=127.0.0.1 PGUSER=postgres";
+/// Checkpoints run all the time, so each file of the large table changes between the passes.
+const SERVER: &str = "initdb -U postgres -A trust --no-locale data/main; \
+    exec postgres -D data/main -k '' -c checkpoint_timeout=30 -c max_wal_size=128MB";
+/// Each transaction changes four rows. The log has its latency in microseconds, with the time that it has waited for its turn.
+const LOAD: &str = "pgbench --no-vacuum --rate 50 --client 4 --time 150 --log --log-prefix latencies | grep -E 'processed|failed' && \
+    sort -nk 3 latencies* | tail -n 1 | awk '{ print \"slowest transaction:\", $3 / 1000, \"ms\" }'";
 
 fn main() {
     let Some(rig) = Rig::new("bench backups") else { return };
@@ -46,7 +55,7 @@ fn main() {
     let endpoint = format!("http://{}:8333", rig.operator_address());
     let place = format!("s3://safe/ours --endpoint {endpoint} --backup-key key");
     mesoform(&format!("backup schedule {place} --keep 1s --cron @yearly"));
-    deploy("live");
+    deploy("snapshot");
     cluster.run(&["app", "exec", "db", "--", "sh", "-c", FILL]).expect_success();
 
     let mut samples = BTreeMap::<_, [Sample; 2]>::new();
@@ -58,15 +67,13 @@ fn main() {
         time.add(began.elapsed());
         cpu.add(cpu_time() - busy);
     };
+    let restic_at = |folder: &str, line: &str| {
+        host.run(&format!(
+            "{KEYS} RESTIC_PASSWORD=x restic -q -r s3:{endpoint}/safe/{folder} {line}"
+        ))
+    };
     for run in 0..runs(1) {
-        let restic = |line: &str| {
-            drop(
-                host.run(&format!(
-                    "{KEYS} RESTIC_PASSWORD=x restic -q -r s3:{endpoint}/safe/restic{run} {line}"
-                ))
-                .expect_success(),
-            )
-        };
+        let restic = |line: &str| drop(restic_at(&format!("restic{run}"), line).expect_success());
         restic("init");
         measure("restic backup", &|| restic("backup /var/lib/mesoform/agent/volumes"));
         measure("restic restore", &|| {
@@ -81,6 +88,46 @@ fn main() {
             host.run("ls /var/lib/mesoform/agent/volumes/.destroyed").text().is_empty()
         });
     }
+    deploy("stop");
+    mesoform("app exec db -- rm data/ticks");
+    mesoform("backup now");
+    let pause = mesoform(
+        "app exec db -- awk 'NR > 1 && $1 - last > most { most = $1 - last } { last = $1 } END { print most }' data/ticks",
+    );
+    println!("`stop` interrupts the app for {} s", pause.text());
+
+    mesoform("app remove db --yes");
+    mesoform("volume wipe db --yes");
+    host.install_postgres();
+    let app = json!({
+        "id": "pg", "cmd": format!("{POSTGRES}; {SERVER}"), "cpus": 1, "mem": 4000,
+        "container": { "type": "MESOS", "volumes": [{ "containerPath": "data", "persistent": { "size": 2500 } }] },
+    });
+    cluster.create_app("/pg", &app);
+    let in_postgres = |script: &str| {
+        let script = format!("{POSTGRES}; {script}");
+        rig.start_mesoform(&["app", "exec", "pg", "-i", "cluster.ini", "--", "sh", "-c", &script])
+    };
+    let fill = "until pg_isready; do sleep 1; done; pgbench -iq -s 130 && psql -c checkpoint && du -sm data/main";
+    println!(
+        "PostgreSQL, in MiB: {}",
+        in_postgres(fill).wait(TIMEOUT).expect_success().text().lines().last().unwrap()
+    );
+    restic_at("postgres", "init").expect_success();
+    let mut load = in_postgres(LOAD);
+    // Its exit code says that files have vanished meanwhile.
+    measure("restic backup of PostgreSQL", &|| {
+        drop(restic_at("postgres", "backup /var/lib/mesoform/agent/volumes/pg*"))
+    });
+    while load.is_running() {
+        measure("mesoform backup of PostgreSQL", &|| drop(mesoform("backup now")));
+    }
+    println!("{}", load.wait(TIMEOUT).expect_success().text());
+    let pauses = host.run(
+        "journalctl -u mesoform-agent | grep 'paused for a snapshot.*pg#' | grep -o 'millis=.*'",
+    );
+    println!("pauses:\n{}", pauses.text());
+
     let mut table = Table::default();
     for (name, [time, cpu]) in &samples {
         let [peer_time, peer_cpu] = &samples[name.replace("mesoform", "restic").as_str()];
@@ -89,13 +136,6 @@ fn main() {
     }
     table.print();
 
-    deploy("stop");
-    mesoform("app exec db -- rm data/ticks");
-    mesoform("backup now");
-    let pause = mesoform(
-        "app exec db -- awk 'NR > 1 && $1 - last > most { most = $1 - last } { last = $1 } END { print most }' data/ticks",
-    );
-    println!("`stop` interrupts the app for {} s", pause.text());
     println!(
         "scheduler: {}",
         host.run("grep VmHWM /proc/$(systemctl show -P MainPID mesoform-scheduler)/status").text()

@@ -55,20 +55,21 @@ impl Judge<'_> {
     }
 
     pub fn expect_confirmed_rows(&self) -> Result<(), Violation> {
-        let (confirmed, db) = (self.clients.confirmed_rows(), format!("{}/db", self.project));
-        let stored: BTreeSet<usize> =
-            self.retry(Rule::ConfirmedDataStays, SETTLING_TIME, || {
-                let read = self.site.mesoform(&["app", "exec", &db, "--", "cat", "/data/rows"]);
-                if !read.success() {
-                    return Err(format!("the rows cannot be read\n{read}"));
-                }
-                Ok(read.stdout.lines().filter_map(|row| row.parse().ok()).collect())
-            })?;
-        let lost = &confirmed - &stored;
+        self.expect_rows(&self.clients.confirmed_rows(), Rule::ConfirmedDataStays)
+    }
+
+    pub fn expect_rows(&self, confirmed: &BTreeSet<usize>, rule: Rule) -> Result<(), Violation> {
+        let db = format!("{}/db", self.project);
+        let stored: BTreeSet<usize> = self.retry(rule, SETTLING_TIME, || {
+            let read = self.site.mesoform(&["app", "exec", &db, "--", "cat", "/data/rows"]);
+            if !read.success() {
+                return Err(format!("the rows cannot be read\n{read}"));
+            }
+            Ok(read.stdout.lines().filter_map(|row| row.parse().ok()).collect())
+        })?;
+        let lost = confirmed - &stored;
         if !lost.is_empty() {
-            return Err(
-                Rule::ConfirmedDataStays.broken(format!("confirmed rows are lost: {lost:?}"))
-            );
+            return Err(rule.broken(format!("confirmed rows are lost: {lost:?}")));
         }
         Ok(())
     }
@@ -90,7 +91,7 @@ impl Judge<'_> {
     }
 
     /// Gives up when `limit` has passed without an event of a host. The error of `attempt` is the evidence.
-    fn retry<T>(
+    pub fn retry<T>(
         &self,
         rule: Rule,
         limit: Duration,

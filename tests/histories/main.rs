@@ -21,6 +21,7 @@ mod model;
 mod options;
 mod play;
 mod request;
+mod restore;
 mod rule;
 mod runner;
 mod shrink;

@@ -5,6 +5,7 @@ use crate::files::{Files, job_name};
 use crate::history::{History, Release, Step};
 use crate::judge::{Judge, SETTLING_TIME};
 use crate::model::Model;
+use crate::restore::{Kept, Project};
 use crate::rule::{Rule, Violation};
 use crate::site::{COMMAND_TIMEOUT, Site};
 use crate::words::{Feature, Incident, Service};
@@ -29,8 +30,9 @@ pub struct Failure {
     pub violations: Vec<Violation>,
 }
 
-/// Plays the history as the project with this name, until its end or its first failed step. Then removes the project.
-pub fn play(site: &Site<'_>, project: &str, history: &History) -> Outcome {
+/// Plays the history as the project with this name, until its end or its first failed step. Then removes the
+/// project, unless `kept` takes it.
+pub fn play(site: &Site<'_>, project: &str, history: &History, kept: &Kept) -> Outcome {
     let clients = &Clients::new(site, project);
     let mut team = Team {
         site,
@@ -40,8 +42,17 @@ pub fn play(site: &Site<'_>, project: &str, history: &History) -> Outcome {
         last_build: 1,
         outcome: Outcome::default(),
     };
-    let (failure, ()) =
-        with_background(|stopped| clients.run(stopped), || team.play(history).err());
+    let (result, ()) = with_background(|stopped| clients.run(stopped), || team.play(history));
+    let failure = match result {
+        Ok(model) => {
+            let confirmed_rows = clients.confirmed_rows();
+            if kept.offer(Project { name: project.to_owned(), model, confirmed_rows }) {
+                return team.outcome;
+            }
+            None
+        }
+        Err(failure) => Some(failure),
+    };
     site.undisturbed(|| {
         site.mesoform(&["app", "remove", project, "--yes", "--force", "--allow", "kill-migration"]);
         if history.features.contains(&Feature::Job) {
@@ -64,7 +75,7 @@ struct Team<'a> {
 }
 
 impl Team<'_> {
-    fn play(&mut self, history: &History) -> Result<(), Failure> {
+    fn play(&mut self, history: &History) -> Result<Model, Failure> {
         let first = self.deploy_first(&Files::first(&history.features));
         let mut model = self.conclude(first, 0)?;
         for (step, number) in history.steps.iter().zip(1..) {
@@ -72,7 +83,7 @@ impl Team<'_> {
             let result = self.take(step, &model);
             model = self.conclude(result, number)?;
         }
-        Ok(())
+        Ok(model)
     }
 
     /// Checks the rows, and adds what the clients have found during the step.

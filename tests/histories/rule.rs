@@ -9,6 +9,7 @@ pub enum Rule {
     ConfirmedDataStays,
     ServedKeepsServing,
     ClosedStaysClosed,
+    RestoreEqualsOriginal,
 }
 
 #[derive(Debug, Clone)]
@@ -31,6 +32,7 @@ impl fmt::Display for Rule {
             Self::ConfirmedDataStays => "rule 3, what was confirmed stays",
             Self::ServedKeepsServing => "rule 4, what served keeps serving",
             Self::ClosedStaysClosed => "rule 4, what was closed stays closed",
+            Self::RestoreEqualsOriginal => "rule 5, a restored cluster equals its original",
         })
     }
 }

@@ -2,7 +2,9 @@
 
 use crate::history::{History, all_kinds};
 use crate::options::Options;
-use crate::play::{Failure, Outcome, play};
+use crate::play::{Outcome, play};
+use crate::restore::{self, Kept};
+use crate::rule::Violation;
 use crate::shrink::shrink;
 use crate::site::Site;
 use crate::words::Incident;
@@ -13,11 +15,20 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 /// Returns whether all rules have held.
 pub fn run(rig: &Rig, options: &Options) -> bool {
-    let _registry = rig.start_registry();
+    let Some(weed) = mesoform_skip::installed_by("seaweedfs.sh") else { return false };
+    let (_registry, _s3) = (rig.start_registry(), rig.start_s3(&weed));
     let hosts = rig.docker_hosts(["node1", "node2", "node3"]);
     let site = &Site::start(rig, &hosts);
+    restore::schedule_backups(site);
     rig.log("the cluster runs");
-    let runner = Runner { site, options, played: AtomicUsize::new(0), totals: Mutex::default() };
+    let kept = Kept::default();
+    let runner = Runner {
+        site,
+        options,
+        kept: &kept,
+        played: AtomicUsize::new(0),
+        totals: Mutex::default(),
+    };
     let queue = Mutex::new(options.histories.iter());
     let next = || queue.lock().unwrap().next();
     let play_all = || {
@@ -31,12 +42,21 @@ pub fn run(rig: &Rig, options: &Options) -> bool {
         });
     };
     with_background(|stopped| site.watch_containers(stopped), play_all);
-    runner.summarise()
+    let have_held = runner.summarise();
+    match restore::check(site, kept) {
+        Ok(count) => println!("the restored cluster equals its original, with {count} projects"),
+        Err(violation) => {
+            print!("{}", describe(&[violation]));
+            return false;
+        }
+    }
+    have_held
 }
 
 struct Runner<'a> {
     site: &'a Site<'a>,
     options: &'a Options,
+    kept: &'a Kept,
     /// Gives each project its own name.
     played: AtomicUsize,
     totals: Mutex<Totals>,
@@ -68,7 +88,7 @@ impl Runner<'_> {
         self.site.rig.log(&format!(
             "{title} FAILS: {failed}\n{}{}",
             outcome.log,
-            describe(&failure)
+            describe(&failure.violations)
         ));
 
         let rule = failure.violations[0].rule;
@@ -89,7 +109,7 @@ impl Runner<'_> {
 
     fn play(&self, history: &History) -> Outcome {
         let project = format!("p{}", self.played.fetch_add(1, Ordering::Relaxed));
-        play(self.site, &project, history)
+        play(self.site, &project, history, self.kept)
     }
 
     fn summarise(&self) -> bool {
@@ -118,9 +138,9 @@ impl Runner<'_> {
     }
 }
 
-fn describe(failure: &Failure) -> String {
-    let violations = failure.violations.iter();
+fn describe(violations: &[Violation]) -> String {
     violations
+        .iter()
         .map(|violation| {
             format!("== BROKEN: {}\n{}\n", violation.rule, violation.evidence.trim_end())
         })

@@ -1,6 +1,9 @@
 //! A database in a container is saved to a bucket that fails, verified, and imported, while a client counts its rows.
 
+mod dumps;
 mod proxy;
+mod site;
+mod snapshots;
 
 use mesoform_tests::{Cluster, Host, Rig, Run, eventually, pause_after, with_background};
 use proxy::Fault;

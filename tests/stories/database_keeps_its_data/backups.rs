@@ -14,6 +14,11 @@ const OTHERS: &str = "
 
 #[test]
 fn lost_cluster_returns_from_its_bucket() {
+    lose_and_restore("lost_cluster_without_label", json!({}), "tar -tz | grep main/PG_VERSION");
+}
+
+#[test]
+fn lost_cluster_returns_from_a_dump_long() {
     let psql = format!("{ENVIRONMENT} PGHOST=127.0.0.1 PGPORT={PORT} PGUSER=postgres");
     let restore = format!("{psql}; until pg_isready; do sleep 1; done; psql -v ON_ERROR_STOP=1");
     let labels = json!({ "MESOFORM_BACKUP_COMMAND": format!("{psql}; pg_dump"), "MESOFORM_RESTORE_COMMAND": restore });

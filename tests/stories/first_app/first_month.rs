@@ -82,7 +82,7 @@ fn change_the_password(rig: &Rig) {
         .expect_success()
         .expect_output("app run /shop/web --migration");
     rig.mesoform(&["app", "run", "shop/web", "--migration"]).expect_success();
-    eventually("the older dump has left the password alone", TIMEOUT, || get().text() == "tea");
+    eventually("the older backup has left the password alone", TIMEOUT, || get().text() == "tea");
 }
 
 fn return_to_the_first_copy(rig: &Rig) {
@@ -100,11 +100,10 @@ fn return_to_the_first_copy(rig: &Rig) {
 fn suspend_the_database(rig: &Rig) {
     rig.mesoform(&["app", "scale", "shop/db", "2"])
         .expect_refused()
-        .expect_output("MESOFORM_BACKUP");
+        .expect_output("--allow run-twice");
     rig.mesoform(&["app", "scale", "shop/db", "0"]).expect_success();
     rig.mesoform(&["backup", "now"]).expect_success();
-    shell(rig, "mesoform volume import shop/db --backup-key backup.key")
-        .expect_output("takes the last dump");
+    shell(rig, "mesoform volume import shop/db --backup-key backup.key").expect_success();
     eventually("the cause is named", TIMEOUT, || {
         rig.mesoform(&["status"]).has_output("it depends on /shop/db")
     });

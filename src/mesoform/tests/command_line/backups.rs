@@ -67,7 +67,11 @@ fn a_dump_that_hangs_or_fails_in_a_pipe_leaves_the_other_volume_saved() {
 fn an_import_takes_neither_a_shrunken_dump_nor_a_second_volume_unasked() {
     let cluster = &start(&dump("seq 90000 | sed s/.*/start/"));
     cluster.call("backup now").expect_code(0);
-    cluster.call("backup verify --backup-key key").expect_code(0).expect_text("1 only read");
+    cluster
+        .call("backup verify --backup-key key")
+        .expect_code(HOST_FAILED)
+        .expect_text("1 only read");
+    cluster.call("status").expect_text("is not verified");
     let import = || cluster.call("volume import store --backup-key key");
     import().expect_code(REFUSED).expect_text("--allow empty-volumes");
 
@@ -99,4 +103,48 @@ fn an_archive_with_which_the_app_crashes_is_undone() {
         .expect_text("status 3")
         .expect_text("with its old data again");
     cluster.expect_starts(5, 5);
+}
+
+#[test]
+fn a_volume_without_a_label_is_saved_or_named() {
+    let cluster = &start("MESOFORM_BACKUP_VOLUMES: other=none");
+    cluster.call("backup now").expect_code(0).expect_text("with all volumes");
+    let exec = |script: &str| cluster.call(&format!("app exec store -- {script}")).expect_code(0);
+    cluster.expect_starts(1, 1);
+    exec("rm data/starts other/starts");
+    cluster.call("volume import store --backup-key key").expect_code(0);
+    cluster.expect_starts(2, 1);
+
+    schedule(cluster, "--volumes labelled").expect_code(0);
+    schedule(cluster, "").expect_text("with the labelled volumes");
+    cluster.call("status").expect_code(0).expect_text("the volumes of /store are in no backup");
+    set_labels(cluster, "MESOFORM_BACKUP: none");
+    assert!(!cluster.call("status").stdout.contains("in no backup"));
+}
+
+#[test]
+fn a_database_that_changes_during_a_live_copy_is_a_problem() {
+    let cluster = &start("MESOFORM_BACKUP: live");
+    let writer = STORE.replace(
+        "exec sleep 1000",
+        "printf 'SQLite format 3\\0' >data/shop; while :; do touch data/shop; done",
+    );
+    let deploy = |method| {
+        cluster
+            .deploy_text(&format!("{writer}labels: {{MESOFORM_BACKUP: {method}}}"))
+            .expect_code(0)
+    };
+    deploy("live");
+    // A copy may be so quick that no write falls into it.
+    cluster.await_output("backup now", |text| text.contains("/store (inconsistent)"));
+    cluster
+        .call("status")
+        .expect_code(HOST_FAILED)
+        .expect_text("shop in the volume data is a file of a database");
+    cluster.call("backup verify --backup-key key").expect_code(HOST_FAILED);
+    deploy("snapshot");
+    cluster.call("backup now").expect_code(0);
+    cluster.call("status").expect_code(HOST_FAILED).expect_text("has failed when it was loaded");
+    cluster.call("backup verify --backup-key key").expect_code(0);
+    cluster.call("status").expect_code(0);
 }

@@ -191,6 +191,16 @@ fn the_holder_gets_the_safest_backup_that_its_users_ask_for() {
 }
 
 #[test]
+fn a_shared_volume_is_left_out_of_backups_only_if_all_its_users_say_so() {
+    let none = "{image: a, volumes: [data:/d], x-mesoform: {labels: {MESOFORM_BACKUP: none}}}";
+    for (other, expected) in [(none, Some("none")), ("{image: a, volumes: [data:/d]}", None)] {
+        let outcome =
+            project(&format!("one: {none}, other: {other}")).translate(&Surroundings::default());
+        assert_eq!(outcome.app("shared-volumes")["labels"]["MESOFORM_BACKUP"].as_str(), expected);
+    }
+}
+
+#[test]
 fn code_is_sent_and_a_data_folder_within_it_is_shared() {
     let folder = project(
         "a: {image: a, volumes: [./flyway:/x]}, b: {image: a, volumes: [./flyway/uploads:/u]}",
