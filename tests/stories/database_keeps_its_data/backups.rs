@@ -65,6 +65,9 @@ fn lose_and_restore(story: &str, labels: Value, inspection: &str) {
         database.query("create table log as select generate_series(1, 50000) n").success()
     });
 
+    for name in ["pipeline", "leaked"] {
+        cluster.run(&["token", "create", name]).expect_success();
+    }
     with_bucket(rig, "wrong", "backup schedule").expect_refused();
     with_bucket(rig, "right", "backup schedule").expect_success();
     let status = cluster.run(&["backup", "now", "-o", "json"]).expect_success().event("backups");
@@ -79,7 +82,9 @@ fn lose_and_restore(story: &str, labels: Value, inspection: &str) {
     hosts.iter().for_each(Host::kill);
     fs::remove_dir_all(rig.dir().join(".mesoform")).unwrap();
     let (hosts, cluster) = &set_up(["n1", "b1", "b2"]);
-    println!("{}", with_bucket(rig, "right", "restore --overwrite --yes").expect_success());
+    let restore = with_bucket(rig, "right", "restore --overwrite --yes --keep-token pipeline");
+    println!("{}", restore.expect_success());
+    cluster.run(&["token", "list"]).expect_output("pipeline").expect_no_output("leaked");
     let database =
         Database { rig, cluster, hosts, acknowledged: Mutex::default(), client: Mutex::default() };
     eventually("the database answers", TIMEOUT, || database.query("select 1").success());

@@ -134,7 +134,7 @@ fn a_failed_dump_is_a_problem_and_the_last_good_one_stays() {
     };
     cluster
         .deploy_text(&format!("{STORE}labels: {{MESOFORM_BACKUP: daily}}"))
-        .expect_text("mysql, stop or live");
+        .expect_text("mysql, stop, live or none");
     with_dump("seq 300000 | sed s/.*/start/");
     cluster.call("status").expect_code(HOST_FAILED).expect_text("none are scheduled");
     let folder = cluster.folder.path().join("nas");

@@ -22,21 +22,21 @@ pub fn omitted_apps(state: &State, selection: Option<VolumeSelection>) -> BTreeS
 
 pub fn warnings(state: &State, selection: Option<VolumeSelection>) -> Vec<Problem> {
     let omitted = omitted_apps(state, selection);
-    let warning = |subject: &str, apps: &str, command: &str| {
+    let warning = |subject: &str, apps: &str, action: &str| {
         let cause = format!("the volumes of {apps} are in no backup");
         let cure = format!(
-            "run `{command}`, or set the label {BACKUP} to none where the data may be lost"
+            "{action}, or set the label {BACKUP} to none where the data may be lost"
         );
         Problem::new(UNSAVED_VOLUME, subject, cause, cure).into_warning()
     };
     if selection.is_none() {
         let apps = Vec::from_iter(omitted.iter().map(AppId::as_str)).join(", ");
         return Vec::from_iter(
-            (!apps.is_empty()).then(|| warning("", &apps, "mesoform backup schedule")),
+            (!apps.is_empty()).then(|| warning("", &apps, "run `mesoform backup schedule`")),
         );
     }
     let of_app =
-        |app: &AppId| warning(app.as_str(), app.as_str(), "mesoform backup schedule --volumes all");
+        |app: &AppId| warning(app.as_str(), app.as_str(), "repeat `mesoform backup schedule` with `--volumes all`");
     let serving = state.all_versions().filter_map(|versions| versions.serving());
     let further = serving.flat_map(|app| [uncovered_by_dump(&app), outside_of_volumes(&app)]);
     omitted.iter().map(of_app).chain(further.flatten()).collect()

@@ -86,6 +86,19 @@ fn an_unhealthy_instance_is_replaced() {
 }
 
 #[test]
+fn a_check_that_fails_during_the_pause_for_a_snapshot_does_not_count() {
+    let mut simulation = Simulation::with_agents(1);
+    let checks = json!([{ "intervalSeconds": 1, "maxConsecutiveFailures": 1 }]);
+    let app = app_with_health_checks(1, json!({ "healthChecks": checks }));
+    simulation.create(app).send_offers().run_all_tasks().wait(5.0).expect_deployed();
+    simulation.command(Command::NotePause { has_ended: false }).unwrap();
+    simulation.all_unhealthy = true;
+    assert_eq!(alive(simulation.wait(2.0)), [Some(true)]);
+    // The end of this pause is never reported.
+    simulation.wait(3.0).send_offers().expect_launches(2);
+}
+
+#[test]
 fn with_max_consecutive_failures_0_no_task_is_killed() {
     let mut simulation = Simulation::with_agents(1);
     let checks =

@@ -50,6 +50,30 @@ fn with_database() -> (Simulation, Arc<Instance>) {
 }
 
 #[test]
+fn a_copy_takes_the_size_of_the_old_one_if_the_agent_has_it_only_once() {
+    const SIZE: u32 = 600_000_000;
+    let mut simulation = Simulation::with_agents(1);
+    let old = simulation.create(database(1, SIZE)).settle().state().with_reservation().remove(0);
+    let first_volumes = simulation.mounted_volumes();
+    let reserve = TransferStep::Reserve(Destination::Host(old.host.clone()));
+    for step in [TransferStep::Begin, reserve, TransferStep::Pause] {
+        simulation.step(&old, step).settle();
+    }
+    let new = simulation.state().copy_of(&old.id).unwrap().clone();
+    simulation.step(&old, switch(Awaited::Readiness, true)).failover().settle().expect_running("/db", 1);
+    let sizes = |simulation: &Simulation| {
+        [&old, &new].map(|copy| simulation.state().instance_with_volumes(&copy.id).unwrap().volumes()[0].size)
+    };
+    assert_eq!(sizes(&simulation), [1, SIZE.into()]);
+
+    let choose = TransferStep::Choose(old.id.clone());
+    for step in [TransferStep::Begin, choose, TransferStep::Pause, switch(Awaited::Start, true)] {
+        simulation.step(&new, step).settle();
+    }
+    assert_eq!((simulation.mounted_volumes(), sizes(&simulation)), (first_volumes, [SIZE.into(), 1]));
+}
+
+#[test]
 fn a_failover_before_the_switch_leaves_only_the_old_copy() {
     for steps in 1..4 {
         let (mut simulation, old) = with_database();
