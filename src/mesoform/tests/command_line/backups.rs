@@ -6,7 +6,8 @@ use crate::second_day::STORE;
 
 /// The declared sizes of the volumes fit only once.
 fn start(labels: &str) -> Cluster {
-    let cluster = Cluster::start_with("--data-dir data -e mesoform_safeguards=yes -e mesoform_disk=28");
+    let cluster =
+        Cluster::start_with("--data-dir data -e mesoform_safeguards=yes -e mesoform_disk=28");
     set_labels(&cluster, labels);
     cluster.expect_starts(1, 1);
     std::fs::create_dir(cluster.folder.path().join("nas")).unwrap();

@@ -45,7 +45,9 @@ fn take(request: &Request, channel: &mut Channel) -> io::Result<Vec<StagedCopy>>
         if attempt > 0 {
             std::thread::sleep(RECOVERY_TIME);
         }
-        if !snapshot.catch_up()? || snapshot.finish_in_turn(channel)? {
+        let Some(last_pass) = snapshot.catch_up()? else { return Ok(snapshot.copies) };
+        // The app is spared a pause that has no chance.
+        if last_pass < 2 * MAX_PAUSE && snapshot.finish_in_turn(channel)? {
             return Ok(snapshot.copies);
         }
     }
@@ -60,20 +62,23 @@ impl Snapshot<'_> {
         self.copies.iter_mut().try_fold(false, |any, copy| Ok(copy.update(&pass)? || any))
     }
 
-    /// Leaves as little as possible for the pause. Returns false if none is needed, since nothing has changed.
-    fn catch_up(&mut self) -> io::Result<bool> {
+    /// Leaves as little as possible for the pause. Returns how long the last pass took, or `None` if no pause is needed,
+    /// since nothing has changed.
+    fn catch_up(&mut self) -> io::Result<Option<Duration>> {
+        let mut last_pass = Duration::ZERO;
         for number in 0..MAX_PASSES {
             let began = Instant::now();
             if !self.update(None)? {
-                return Ok(false);
+                return Ok(None);
             }
+            last_pass = began.elapsed();
             if number == 0 {
                 self.copies.iter().try_for_each(StagedCopy::sync)?;
-            } else if began.elapsed() < SHORT_PASS {
+            } else if last_pass < SHORT_PASS {
                 break;
             }
         }
-        Ok(true)
+        Ok(Some(last_pass))
     }
 
     /// The scheduler lets one instance pause at a time. Returns whether the copies are complete.

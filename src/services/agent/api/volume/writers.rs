@@ -66,9 +66,8 @@ impl Writers {
                     inodes.extend(String::from_utf8_lossy(&maps).lines().filter_map(written_inode))
                 }
                 Err(error) if error.kind() == io::ErrorKind::PermissionDenied => {
-                    return Err(io::Error::other(format!(
-                        "the agent may not inspect the process {pid}"
-                    )));
+                    let message = format!("the agent may not inspect the process {pid}");
+                    return Err(io::Error::new(io::ErrorKind::Unsupported, message));
                 }
                 // The process has ended.
                 Err(_) => {}

@@ -24,9 +24,8 @@ pub fn warnings(state: &State, selection: Option<VolumeSelection>) -> Vec<Proble
     let omitted = omitted_apps(state, selection);
     let warning = |subject: &str, apps: &str, action: &str| {
         let cause = format!("the volumes of {apps} are in no backup");
-        let cure = format!(
-            "{action}, or set the label {BACKUP} to none where the data may be lost"
-        );
+        let cure =
+            format!("{action}, or set the label {BACKUP} to none where the data may be lost");
         Problem::new(UNSAVED_VOLUME, subject, cause, cure).into_warning()
     };
     if selection.is_none() {
@@ -35,8 +34,13 @@ pub fn warnings(state: &State, selection: Option<VolumeSelection>) -> Vec<Proble
             (!apps.is_empty()).then(|| warning("", &apps, "run `mesoform backup schedule`")),
         );
     }
-    let of_app =
-        |app: &AppId| warning(app.as_str(), app.as_str(), "repeat `mesoform backup schedule` with `--volumes all`");
+    let of_app = |app: &AppId| {
+        warning(
+            app.as_str(),
+            app.as_str(),
+            "repeat `mesoform backup schedule` with `--volumes all`",
+        )
+    };
     let serving = state.all_versions().filter_map(|versions| versions.serving());
     let further = serving.flat_map(|app| [uncovered_by_dump(&app), outside_of_volumes(&app)]);
     omitted.iter().map(of_app).chain(further.flatten()).collect()

@@ -60,9 +60,15 @@ fn a_copy_takes_the_size_of_the_old_one_if_the_agent_has_it_only_once() {
         simulation.step(&old, step).settle();
     }
     let new = simulation.state().copy_of(&old.id).unwrap().clone();
-    simulation.step(&old, switch(Awaited::Readiness, true)).failover().settle().expect_running("/db", 1);
+    simulation
+        .step(&old, switch(Awaited::Readiness, true))
+        .failover()
+        .settle()
+        .expect_running("/db", 1);
     let sizes = |simulation: &Simulation| {
-        [&old, &new].map(|copy| simulation.state().instance_with_volumes(&copy.id).unwrap().volumes()[0].size)
+        [&old, &new].map(|copy| {
+            simulation.state().instance_with_volumes(&copy.id).unwrap().volumes()[0].size
+        })
     };
     assert_eq!(sizes(&simulation), [1, SIZE.into()]);
 
@@ -70,7 +76,10 @@ fn a_copy_takes_the_size_of_the_old_one_if_the_agent_has_it_only_once() {
     for step in [TransferStep::Begin, choose, TransferStep::Pause, switch(Awaited::Start, true)] {
         simulation.step(&new, step).settle();
     }
-    assert_eq!((simulation.mounted_volumes(), sizes(&simulation)), (first_volumes, [SIZE.into(), 1]));
+    assert_eq!(
+        (simulation.mounted_volumes(), sizes(&simulation)),
+        (first_volumes, [SIZE.into(), 1])
+    );
 }
 
 #[test]
