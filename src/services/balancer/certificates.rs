@@ -9,10 +9,12 @@ use rustls::sign::CertifiedKey;
 use std::collections::BTreeMap;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::PathBuf;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::SystemTime;
 
 const EXPIRY_WARNING: SignedDuration = SignedDuration::from_hours(14 * 24);
+/// Browsers show it in their warning.
+const SELF_SIGNED_NAME: &str = "no-certificate-yet.invalid";
 
 type ByName = BTreeMap<String, Arc<ServerCertificate>>;
 
@@ -21,6 +23,8 @@ pub(crate) struct Certificates {
     of_operator: ArcSwap<ByName>,
     /// Those from the ACME server.
     issued: ArcSwap<ByName>,
+    /// For names whose certificate the ACME server has not issued yet.
+    self_signed: OnceLock<Arc<ServerCertificate>>,
 }
 
 impl Certificates {
@@ -39,6 +43,16 @@ impl Certificates {
 
     pub fn issued(&self, host: &str) -> Option<Arc<ServerCertificate>> {
         self.issued.load().get(host).cloned()
+    }
+
+    /// A proxy in front, such as Cloudflare, may redirect the CA to HTTPS. Its challenge then needs a handshake before
+    /// the first certificate exists.
+    pub fn add_self_signed(&self) -> Result<(), Box<dyn std::error::Error>> {
+        let made = rcgen::generate_simple_self_signed([SELF_SIGNED_NAME.to_owned()])?;
+        let certificate =
+            ServerCertificate::parse(&(made.signing_key.serialize_pem() + &made.cert.pem()))?;
+        self.self_signed.get_or_init(|| Arc::new(certificate));
+        Ok(())
     }
 
     /// Only one task may call this.
@@ -73,7 +87,8 @@ impl ResolvesServerCert for Certificates {
             .of_operator(&host)
             .or_else(|| self.issued(&host))
             .or_else(|| self.candidates(&host).next())
-            .or_else(|| self.of_operator.load().values().next().cloned())?;
+            .or_else(|| self.of_operator.load().values().next().cloned())
+            .or_else(|| self.self_signed.get().cloned())?;
         Some(certificate.key.clone())
     }
 }

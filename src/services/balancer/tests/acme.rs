@@ -137,6 +137,11 @@ async fn balancers_share_one_order_and_renew() {
     }
     balancers[0].expect_warning("there is no new certificate for elsewhere.org").await;
     assert_contains(&balancers[0].warnings(), "elsewhere.org:");
+    assert_eq!(
+        balancers[0].curl(&["--insecure", "https://elsewhere.org"]).await,
+        "web",
+        "for a proxy in front"
+    );
     let stored = balancers.each_ref().map(|balancer| {
         let folder =
             balancer.dir.path().join("acme").read_dir().unwrap().next().unwrap().unwrap().path();
