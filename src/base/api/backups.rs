@@ -140,6 +140,9 @@ pub struct Backup {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[cfg_attr(test, schemars(with = "String"))]
     pub schedule: Option<String>,
+    /// Whether the schedule was for all volumes.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_of_all_volumes: bool,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

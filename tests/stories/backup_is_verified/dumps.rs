@@ -29,17 +29,24 @@ fn labelled(mut definition: Value, method: &str) -> Value {
 #[track_caller]
 fn psql(site: &Site<'_>, app: &str, sql: &str) -> String {
     site.ask(app, "pg_isready -h 127.0.0.1");
-    let script =
-        format!("psql -XqAt -v ON_ERROR_STOP=1 -h 127.0.0.1 -U owner shop <<'SQL'\n{sql}\nSQL");
+    let script = format!(
+        "psql -XqAt -v ON_ERROR_STOP=1 -h 127.0.0.1 -U $POSTGRES_USER $POSTGRES_DB <<'SQL'\n{sql}\nSQL"
+    );
     site.exec(app, &script).expect_success().stdout.trim().to_owned()
 }
 
 #[track_caller]
 pub fn expect_own_password(site: &Site<'_>, app: &str) {
     site.ask(app, "sed -i '1i host all all 127.0.0.1/32 scram-sha-256' $PGDATA/pg_hba.conf");
-    let login =
-        |password| format!("PGPASSWORD={password} psql -w -h 127.0.0.1 -U owner shop -c select");
-    site.ask(app, "psql -h /var/run/postgresql -U owner shop -c 'select pg_reload_conf()'");
+    let login = |password| {
+        format!(
+            "PGPASSWORD={password} psql -w -h 127.0.0.1 -U $POSTGRES_USER $POSTGRES_DB -c select"
+        )
+    };
+    site.ask(
+        app,
+        "psql -h /var/run/postgresql -U $POSTGRES_USER $POSTGRES_DB -c 'select pg_reload_conf()'",
+    );
     site.ask(app, &format!("! {}", login("wrong")));
     site.exec(app, &login("$POSTGRES_PASSWORD")).expect_success();
 }
@@ -51,8 +58,9 @@ fn rows_of_postgres_return_from_any_dump_long() {
     let site = &Site::start(rig, host, &["postgres"]);
     let mut production = labelled(Site::postgres("db", "postgres:test"), "postgres");
     production["env"]["PGHOST"] = "db.example.com".into();
-    site.deploy(&[production, Site::postgres("staging", "postgres:test")].into_iter().collect())
-        .expect_success();
+    let mut staging = Site::postgres("staging", "postgres:test");
+    staging["env"]["POSTGRES_DB"] = "shop_staging".into();
+    site.deploy(&[production, staging].into_iter().collect()).expect_success();
     psql(site, "db", SCHEMA);
     site.run("backup now").expect_success();
     site.run("backup verify --backup-key key").expect_success();
@@ -76,12 +84,14 @@ fn rows_of_postgres_return_from_any_dump_long() {
     site.run("backup verify --backup-key key").expect_success();
     site.run("status").expect_success().expect_no_output("/db has the rows");
 
-    site.run(&format!("volume import staging --from db {IMPORT}")).expect_success();
+    site.run(&format!("volume import staging --from db {IMPORT}"))
+        .expect_success()
+        .expect_output("of the original: report");
     assert_eq!(psql(site, "staging", content), "2|3000000|1");
     expect_own_password(site, "staging");
 
     psql(site, "db", "create database other; alter database other set work_mem = 8888");
-    site.ask("db", "psql -h 127.0.0.1 -U owner other -c 'create table notes (n int primary key); insert into notes values (7)'");
+    site.ask("db", "psql -h 127.0.0.1 -U owner other -c 'create table notes (n int primary key); insert into notes values (7); create policy own on notes to report using (true)'");
     for options in ["--clean", "--create", "--clean --create --inserts", "--format=custom"] {
         let dump =
             site.ask("db", &format!("pg_dump -h 127.0.0.1 -U owner {options} other | base64"));
@@ -126,6 +136,13 @@ fn mariadb_is_saved_beside_a_broken_view_and_copied_long() {
         .expect_output("missing: view shop.forgotten");
     assert_eq!(query("staging", "select * from t"), "1");
     site.exec("staging", "mariadb -uroot -p$MARIADB_ROOT_PASSWORD -e 'select 1'").expect_success();
+
+    let mut other = Site::mariadb("other");
+    other["env"]["MARIADB_DATABASE"] = "trial".into();
+    site.deploy(&other).expect_success();
+    site.run(&format!("volume import other --from db {IMPORT}"))
+        .expect_problem()
+        .expect_output("needs the same name");
 
     let dump = "create table u select 5;\n-- Final view structure for view `v`\ncreate view v as select * from absent;\n-- Dump completed\n";
     fs::write(rig.dir().join("view.sql"), dump).unwrap();

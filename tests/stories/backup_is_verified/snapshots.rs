@@ -65,6 +65,14 @@ fn databases() -> Vec<Database> {
             write: "rpush rows $n",
             check: "redis-check-aof /data/appendonlydir/*.manifest >/dev/null && echo ok && redis-cli -e eval \"return #redis.call('lrange', 'rows', 0, $n - 1)\" 0",
         },
+        // With its default settings, it would save once a minute at most.
+        Database {
+            definition: small("redis-plain", "exec redis-server --dir /data --requirepass sesame"),
+            client: "redis-cli -e -a sesame --no-auth-warning",
+            setup: "ping",
+            write: "rpush rows $n",
+            check: "redis-check-rdb /data/dump.rdb >/dev/null && echo ok && redis-cli -e -a sesame --no-auth-warning eval \"return #redis.call('lrange', 'rows', 0, $n - 1)\" 0",
+        },
     ]
 }
 
@@ -119,13 +127,51 @@ fn databases_return_from_each_snapshot_long() {
             });
         }
     });
+}
 
-    // The files of another app have its password.
-    site.deploy(&Site::postgres("staging", "postgres:test")).expect_success();
-    site.run(&format!("volume import staging --from postgres {IMPORT}"))
+#[test]
+fn a_snapshot_gives_a_copy_with_its_own_names_and_shows_damage_long() {
+    let Some(rig) = &Rig::with_binary("snapshot_gives_a_copy") else { return };
+    let [host] = &rig.docker_hosts(["h1"]);
+    let site = &Site::start(rig, host, &["postgres"]);
+    host.run("docker tag postgres:test postgres:15").expect_success();
+    let (mut staging, mut beside) =
+        (Site::postgres("staging", "postgres:15"), Site::postgres("beside", "postgres:15"));
+    (staging["env"]["POSTGRES_USER"], staging["env"]["POSTGRES_DB"]) =
+        ("tester".into(), "trial".into());
+    (staging["container"]["volumes"][0]["containerPath"], staging["env"]["PGDATA"]) =
+        ("/other".into(), "/other/main".into());
+    beside["env"]["PGDATA"] = "/tmp/main".into();
+    site.deploy(&json!([Site::postgres("db", "postgres:15"), staging, beside])).expect_success();
+    let psql = |app, sql: &str| {
+        site.ask(
+            app,
+            &format!("psql -qAt -h 127.0.0.1 -U $POSTGRES_USER $POSTGRES_DB -c \"{sql}\""),
+        )
+    };
+    psql("db", "insert into log select generate_series(1, 5000)");
+    site.run("backup now").expect_success();
+    site.run("backup verify --backup-key key --app beside")
+        .expect_problem()
+        .expect_output("no files of PostgreSQL");
+    site.run(&format!("volume import staging --from db {IMPORT}"))
         .expect_success()
-        .expect_output("keeps its present POSTGRES_PASSWORD");
+        .expect_output("have the passwords of the original: owner");
+    assert_eq!(psql("staging", "select count(*) from log"), "5000");
     super::dumps::expect_own_password(site, "staging");
+
+    psql("db", "checkpoint");
+    let table = psql("db", "select pg_relation_filepath('log')");
+    site.run("backup verify --backup-key key --app db").expect_success();
+    site.run("app restart db").expect_success();
+    site.ask(
+        "db",
+        &format!("yes | dd of=$PGDATA/{table} bs=8k seek=1 count=2 conv=notrunc iflag=fullblock"),
+    );
+    site.run("backup now").expect_success();
+    site.run("backup verify --backup-key key --app db")
+        .expect_problem()
+        .expect_output("invalid page");
 }
 
 #[test]

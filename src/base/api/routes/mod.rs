@@ -195,7 +195,10 @@ const LIVE: Parameters = &[("live", "`true`: do not stop the instance")];
 const DUMP: Parameters = &[("dump", "`true`: the data is a dump for `MESOFORM_RESTORE_COMMAND`")];
 const DATA: Parameters = &[
     ("bytes", "the size of the archives, so that a lack of room shows at once"),
-    ("foreign", "`true`: the data is of another app, so a database keeps its own passwords"),
+    (
+        "from",
+        "the other app whose data this is, so that a database keeps its own names and passwords",
+    ),
 ];
 const ORIGIN: Parameters = &[("origin", "where the data is from, for the list of copies")];
 const REFRESH: Parameters = &[("refresh", "`true`: read the bucket first")];

@@ -52,11 +52,19 @@ pub async fn run(session: &Session, args: ImportArgs) -> anyhow::Result<()> {
                 session.say(&line, "step", serde_json::json!({ "message": line }))?;
             }
             show_choice(session, source, &saved, args.backup.at.is_some()).await?;
+            let renamed = with_own_paths(&saved, &all)?;
+            let saved = Vec::from_iter(renamed.iter().map(|(time, volume)| (*time, volume)));
             let origin = format!("the backup of {time}");
             confirm_switch(session, &first.app, &origin, args.yes).await?;
-            let is_foreign = saved.iter().any(|(_, volume)| volume.app != first.app);
-            let call = call.with("origin", origin).with_each("foreign", is_foreign.then_some(true));
-            send_backup(session, call, source, &saved).await?;
+            let other_app =
+                saved.iter().map(|(_, volume)| &volume.app).find(|app| **app != first.app);
+            send_backup(
+                session,
+                call.with("origin", origin).with_each("from", other_app),
+                source,
+                &saved,
+            )
+            .await?;
             _ = name_later_migrations(session, &first.app, time).await;
             Ok(())
         }
@@ -73,6 +81,37 @@ pub async fn run(session: &Session, args: ImportArgs) -> anyhow::Result<()> {
             send(session, call.with("origin", origin).with("mounted", true), parts).await.map(drop)
         }
     }
+}
+
+/// The only volume of another app may have another name. Compose keeps the data in a folder of its volumes, so both must
+/// be of Compose, or neither.
+fn with_own_paths(
+    saved: &[(Timestamp, &SavedVolume)],
+    own: &[Volume],
+) -> anyhow::Result<Vec<(Timestamp, SavedVolume)>> {
+    let is_of_compose =
+        |path: &str| ["volume.", "folder.", "path."].iter().any(|kind| path.starts_with(kind));
+    let paths = Vec::from_iter(
+        own.iter()
+            .filter(|volume| !volume.is_anchor())
+            .map(|volume| volume.container_path.as_str()),
+    );
+    let mut renamed =
+        Vec::from_iter(saved.iter().map(|(time, volume)| (*time, SavedVolume::clone(volume))));
+    for (_, SavedVolume { app, container_path, .. }) in &mut renamed {
+        let Some(path) = container_path else { continue };
+        match paths[..] {
+            _ if own.iter().any(|volume| volume.container_path == *path) => {}
+            [only] if saved.len() == 1 && is_of_compose(only) == is_of_compose(path) => {
+                only.clone_into(path)
+            }
+            _ => bail!(
+                "the backup of {app} has the volume {path}, and this app has {}; nothing was changed. Give it a volume of that name, or use `mesoform volume export` and import the archive, or save a dump",
+                paths.join(", ")
+            ),
+        }
+    }
+    Ok(renamed)
 }
 
 /// Does not repeat them, since the import may be meant to undo one.

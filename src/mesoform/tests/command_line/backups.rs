@@ -120,6 +120,13 @@ fn a_volume_without_a_label_is_saved_or_named() {
     schedule(cluster, "--volumes labelled").expect_code(0);
     schedule(cluster, "").expect_text("with the labelled volumes");
     cluster.call("status").expect_code(0).expect_text("the volumes of /store are in no backup");
+    cluster.call("backup now").expect_code(0);
+    let count = |text: &str| text.matches("/store\n").count();
+    let before = count(&cluster.call("backup list").stdout);
+    schedule(cluster, "--volumes all").expect_code(0);
+    cluster.await_output("backup list", |text| count(text) > before && text.contains("next:"));
+
+    schedule(cluster, "--volumes labelled").expect_code(0);
     set_labels(cluster, "MESOFORM_BACKUP: none");
     assert!(!cluster.call("status").stdout.contains("in no backup"));
 }

@@ -30,6 +30,36 @@ impl AppDefinition {
         }
     }
 
+    /// The value of the first of these variables that it has. `None` also if that is a secret.
+    pub fn plain_variable(&self, names: &[&str]) -> Option<&str> {
+        match names.iter().find_map(|name| self.env.get(*name))? {
+            EnvValue::Text(value) => Some(value),
+            _ => None,
+        }
+    }
+
+    /// The port and the password in the arguments, if this is a Redis or a Valkey that may have writes only in memory.
+    pub fn redis_login(&self) -> Option<(&str, &str)> {
+        let line = self.cmd.iter().chain(&self.args);
+        let words = Vec::from_iter(
+            line.flat_map(|text| text.split_whitespace())
+                .map(|word| word.trim_matches(['"', '\''])),
+        );
+        let programs =
+            words.iter().filter_map(|word| word.rsplit('/').next()?.strip_suffix("-server"));
+        let images = self
+            .images()
+            .filter_map(|image| image.split('@').next()?.rsplit('/').next()?.split(':').next());
+        let is_redis = programs
+            .chain(images)
+            .any(|name| ["redis", "redis-stack", "redis-stack-server", "valkey"].contains(&name));
+        let after = |option: &str| words.iter().skip_while(|word| **word != option).nth(1).copied();
+        // With its log, the files have each write.
+        (is_redis && after("--appendonly") != Some("yes")).then(|| {
+            (after("--port").unwrap_or("6379"), after("--requirepass").unwrap_or_default())
+        })
+    }
+
     /// The major version of the PostgreSQL that keeps its files in this app's volumes, if the tag of the image has it.
     pub fn postgres_version(&self) -> Option<u32> {
         self.images()

@@ -80,7 +80,7 @@ struct Attempt {
     failures: u32,
     retry_at: Timestamp,
     error: Option<String>,
-    warning: Option<String>,
+    warning: Option<unit::Warning>,
 }
 
 fn times(schedule: &str) -> io::Result<CronTimes> {

@@ -112,6 +112,13 @@ impl Backups {
             problems.extend(coverage::warnings(state, self.selection(state)));
         }
         if !state.is_rehearsal() && state.secrets.contains_key(BACKUP_SECRET) {
+            for attempt in self.progress.borrow().attempts.values() {
+                let Some((cause, cure)) = &attempt.warning else { continue };
+                problems.push(
+                    Problem::new("backup-gap", &attempt.volume.app, cause, cure).into_warning(),
+                );
+            }
+            problems.dedup();
             problems.extend(verification::of_backups(&self.progress.borrow().catalog, state));
             problems.extend(
                 self.problems_of_apps(state)
@@ -222,10 +229,19 @@ impl Backups {
         problems
     }
 
-    fn warnings(&self) -> Vec<String> {
-        let progress = self.progress.borrow();
-        let of_dumps = progress.attempts.values().filter_map(|attempt| attempt.warning.as_ref());
-        progress.warnings.iter().chain(of_dumps).cloned().collect()
+    fn warnings(&self, state: &State) -> Vec<String> {
+        let (mut new, progress) = (self.selected_volumes(state), self.progress.borrow());
+        let saved = BTreeSet::from_iter(progress.catalog.copies().map(|(_, volume)| volume.key()));
+        new.retain(|volume| {
+            !saved.contains(&volume.key()) && !progress.attempts.contains_key(&volume.key())
+        });
+        let apps =
+            Vec::from_iter(BTreeSet::from_iter(new.iter().map(|volume| volume.app.as_str())))
+                .join(", ");
+        let is_waiting =
+            !apps.is_empty() && progress.last().is_some() && progress.running_since.is_none();
+        let of_new = is_waiting.then(|| format!("{apps} will be in the next backup, and in none so far; `mesoform backup now` makes one"));
+        progress.warnings.iter().cloned().chain(of_new).collect()
     }
 
     /// With only the backups that have finished.
@@ -237,7 +253,7 @@ impl Backups {
 
     pub(super) fn status(&self, state: &State) -> BackupStatus {
         let (mut problems, mut warnings, settings) =
-            (self.problems(state), self.warnings(), self.settings(state).and_then(Result::ok));
+            (self.problems(state), self.warnings(state), self.settings(state).and_then(Result::ok));
         let early = problems.extract_if(.., |problem| problem.warning);
         let early = early.filter(|problem| problem.kind != coverage::UNSAVED_VOLUME);
         warnings.extend(early.map(|problem| format!("{}; {}", problem.cause, problem.cure)));

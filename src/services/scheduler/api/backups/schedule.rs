@@ -2,12 +2,12 @@
 //!
 //! The due time and the unsaved volumes follow from the last index, so a new leader continues.
 
-use super::unit::{Kind, Saved, Target, Unit};
+use super::unit::{Kind, Saved, Target, Unit, Warning};
 use super::{Attempt, Backups, DEFAULT_SCHEDULE, Progress, retention, selection, times, writer};
 use crate::api::role::LeaderHandle;
 use crate::api::transfers::Steps;
 use crate::model::Timestamp;
-use mesoform_api::backups::{Backup, BackupSettings, UnsavedVolume};
+use mesoform_api::backups::{Backup, BackupSettings, UnsavedVolume, VolumeSelection};
 use mesoform_api::volumes::lineage;
 use mesoform_backups::{FORMAT, Occasion};
 use std::collections::BTreeSet;
@@ -141,7 +141,7 @@ impl Backups {
         target: &Target,
         Saved { mut volumes, warning }: Saved,
         retried_at: Option<Timestamp>,
-    ) -> io::Result<Option<String>> {
+    ) -> io::Result<Option<Warning>> {
         let all = target.steps.handle.view().state.with_reservation();
         let is_gone = |id: &str| {
             !all.iter().any(|it| it.id.lineage() == lineage(id) && it.has_usable_volumes())
@@ -208,10 +208,12 @@ impl Schedule<'_> {
                 progress.borrow().is_requested(),
                 progress.borrow().running_since,
             );
-            let has_key = |it: &&Backup| {
+            let has_settings = |it: &&Backup| {
                 it.recipient.as_ref().is_none_or(|it| *it == self.settings.recipient)
+                    && (it.is_of_all_volumes || selection(self.settings) != VolumeSelection::All)
             };
-            let due = progress.borrow().last().filter(has_key).map_or(now, |it| after(it.time));
+            let due =
+                progress.borrow().last().filter(has_settings).map_or(now, |it| after(it.time));
             progress.send_modify(|it| {
                 (it.next_at, it.overdue_at) =
                     (Some(due), Some(after(due).max(due.plus_millis(GRACE_MILLIS))))
@@ -298,6 +300,7 @@ impl Schedule<'_> {
             writer: Some(writer(&view.state)),
             retention: Some(retention(self.settings)),
             schedule: self.settings.schedule.clone(),
+            is_of_all_volumes: selection(self.settings) == VolumeSelection::All,
             ..Backup::default()
         };
         backups.save_cluster(&target.repository, &present, &mut backup, &view.state).await?;

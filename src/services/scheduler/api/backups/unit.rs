@@ -49,8 +49,11 @@ pub struct Target {
 #[derive(Default)]
 pub struct Saved {
     pub volumes: Vec<SavedVolume>,
-    pub warning: Option<String>,
+    pub warning: Option<Warning>,
 }
+
+/// Why a saved volume may lack something, and the cure.
+pub type Warning = (String, &'static str);
 
 /// An instance whose volumes an app uses.
 pub struct Owner {
@@ -170,7 +173,7 @@ impl Unit {
         let save = async {
             let volumes = match &self.kind {
                 Kind::Dump(tool) => return self.save_dump(target, tool).await,
-                Kind::Snapshot => self.save_snapshot(target).await?,
+                Kind::Snapshot => return self.save_snapshot(target).await,
                 Kind::Live => vec![self.save_live(target).await?],
                 Kind::Stop => self.save_stopped(target).await?,
             };
@@ -199,16 +202,34 @@ impl Unit {
         }
         let (app, remark) = (&self.instance.app, command.last_remark().await.unwrap_or_default());
         let warning = if has_lax_pipe {
-            Some(format!(
-                "the shell of {app} has no pipefail, so only the last program of a pipe can fail its dump; backups are compressed anyway"
-            ))
+            let cause = format!(
+                "the shell of {app} has no pipefail, so only the last program of a pipe can fail its dump"
+            );
+            Some((cause, "use no pipe; backups are compressed anyway"))
         } else {
-            remark.strip_prefix(DUMP_WARNING).map(|text| format!("the dump of {app}: {text}"))
+            let cause =
+                remark.strip_prefix(DUMP_WARNING).map(|text| format!("the dump of {app}: {text}"));
+            cause.map(|cause| (cause, "repair or drop them"))
         };
         Ok(Saved { volumes: vec![dump], warning })
     }
 
-    async fn save_snapshot(&self, target: &Target) -> io::Result<Vec<SavedVolume>> {
+    /// Returns a warning if the app is Redis, and its file stays older than its data.
+    async fn flush_memory(&self, steps: &Steps) -> Option<Warning> {
+        let app = steps.handle.view().state.launched_from(&self.instance)?;
+        let login = app
+            .redis_login()
+            .filter(|_| self.instance.is_running() && !self.instance.is_stopped())?;
+        let error = steps.save_redis(&self.instance, login).await.err()?;
+        let cause = format!(
+            "the backup of {} has only what Redis has last saved by itself, since it could not be asked to save: {error}",
+            app.id
+        );
+        Some((cause, "give it the variable REDIS_PASSWORD, or the arguments --appendonly yes"))
+    }
+
+    async fn save_snapshot(&self, target: &Target) -> io::Result<Saved> {
+        let warning = self.flush_memory(&target.steps).await;
         let agent = target.steps.open_snapshot(&self.instance, &self.paths, &target.turn_to_pause);
         let (agent, mut saved) = (&Source::from(agent.await?), Vec::new());
         for path in &self.paths {
@@ -217,7 +238,7 @@ impl Unit {
                 ..self.upload_files(target, path, agent).await?
             });
         }
-        Ok(saved)
+        Ok(Saved { volumes: saved, warning })
     }
 
     async fn save_live(&self, target: &Target) -> io::Result<SavedVolume> {

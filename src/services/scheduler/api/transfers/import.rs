@@ -64,6 +64,7 @@ impl Operation {
                 self.instance.app
             )));
         }
+        self.check_names_of_copy()?;
         self.name_what_stays(has_dump).await?;
         let transfer = self.steps.begin(std::slice::from_ref(&self.instance)).await?;
         let (new, mut others) = (self.reserve().await?, Copies::default());

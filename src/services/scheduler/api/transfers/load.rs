@@ -1,9 +1,9 @@
 //! Loads archives and a dump into new volumes. A verification then deletes these, and an import lets the app use them.
 
 use super::Operation;
-use super::dumps::{Passwords, start_time};
+use super::dumps::{LoadedDump, Origin, Passwords, start_time};
 use super::scratch::Scratch;
-use crate::model::{AppDefinition, DumpTool, Instance, InstanceId};
+use crate::model::{AppDefinition, AppId, DumpTool, Instance, InstanceId};
 use mesoform_api::labels::{BACKUP, RESTORE_COMMAND};
 use mesoform_streams::transfer::{Channel, Direction, MYSQL_FILES, OpenVolume, POSTGRES_FILES};
 use std::io;
@@ -15,8 +15,8 @@ pub struct Data {
     pub has_dump: bool,
     /// Of the archives, if that is known.
     pub bytes: u64,
-    /// It is from another app, such as from production for staging.
-    pub is_of_other_app: bool,
+    /// If it is from another app, such as from production for staging.
+    pub other_app: Option<AppId>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -68,6 +68,9 @@ impl Operation {
     ) -> Result<(T, Loaded), LoadError> {
         let work = async {
             let server = self.receive_archives(load.copy).await?;
+            if server.is_none() && load.purpose == Purpose::Verification {
+                self.check_that_no_database_is_expected(load.copy)?;
+            }
             let prepared = before_run.await?;
             let scratch = Scratch { steps: &self.steps, transfer: load.transfer, copy: load.copy };
             let loaded = match server {
@@ -134,12 +137,31 @@ impl Operation {
         Ok(server.filter(|_| has_files))
     }
 
+    /// A server that writes beside its volumes loses its data at each restart.
+    fn check_that_no_database_is_expected(&self, copy: &Instance) -> io::Result<()> {
+        let is_postgres = self
+            .app()
+            .is_some_and(|app| app.postgres_version().is_some() && app.database_server().is_some());
+        if is_postgres
+            && copy.all_volumes().all(|volume| self.paths.contains(&volume.container_path))
+        {
+            return Err(io::Error::other(
+                "the volumes have no files of PostgreSQL; its PGDATA must be in one of them",
+            ));
+        }
+        Ok(())
+    }
+
     async fn read_dump(&self, scratch: &Scratch<'_>) -> io::Result<Loaded> {
         let ((app, tool), (task, hint)) = (self.reader_of_dump()?, scratch.start().await?);
         let _ = timeout(start_time(&app, &tool), scratch.await_health(&app, &task)).await;
         let input = &mut *self.input.lock().await;
         let result = self.steps.load_dump(&task, &tool, self.passwords(), input).await;
-        let missing = result.map_err(|error| io::Error::other(format!("{error}{hint}")))?.missing;
+        let LoadedDump { missing, remark } =
+            result.map_err(|error| io::Error::other(format!("{error}{hint}")))?;
+        if let Some(remark) = remark {
+            self.say(remark).await?;
+        }
         scratch.stop().await.map(|()| Loaded { has_run: true, missing })
     }
 
@@ -154,13 +176,21 @@ impl Operation {
             self.run_in_scratch(scratch, server, "check").await?;
             return Ok(Loaded { has_run: true, ..Loaded::default() });
         }
-        if self.passwords() == Passwords::OfData {
-            return Ok(Loaded::default());
-        }
-        let result = if *server == DumpTool::Postgres {
-            self.run_in_scratch(scratch, server, "keep_password").await
-        } else {
-            Err(io::Error::other("only a dump can keep those of this server"))
+        let result = match (self.passwords(), server) {
+            (Passwords::OfData, _) => return Ok(Loaded::default()),
+            // Without its own login, a copy would be of no use.
+            (Passwords::KeepAll(origin), DumpTool::Postgres) => {
+                let action = format!("adopt_files {}", origin.arguments());
+                let cure = "; another major version needs a dump, for which the original needs the label MESOFORM_BACKUP: postgres";
+                self.run_in_scratch(scratch, server, &action)
+                    .await
+                    .map_err(|cause| io::Error::other(format!("{cause}{cure}")))?;
+                Ok(())
+            }
+            (Passwords::KeepMain, DumpTool::Postgres) => {
+                self.run_in_scratch(scratch, server, "keep_password").await
+            }
+            _ => Err(io::Error::other("only a dump can keep those of this server")),
         };
         scratch.stop().await?;
         let text = match &result {
@@ -178,10 +208,13 @@ impl Operation {
         action: &str,
     ) -> io::Result<()> {
         let (task, hint) = scratch.start().await?;
-        let result = self.steps.run_action(&task, server, action).await;
-        result.map_err(|error| {
-            io::Error::other(format!("the database fails with these files: {error}{hint}"))
-        })
+        match self.steps.run_action(&task, server, action).await {
+            Ok(Some(warning)) => self.say(warning).await,
+            Ok(None) => Ok(()),
+            Err(error) => {
+                Err(io::Error::other(format!("the database fails with these files: {error}{hint}")))
+            }
+        }
     }
 
     pub(super) fn app(&self) -> Option<Arc<AppDefinition>> {
@@ -202,14 +235,54 @@ impl Operation {
         })
     }
 
+    fn other_app(&self) -> Option<Arc<AppDefinition>> {
+        self.steps.handle.view().state.versions_of(self.data.other_app.as_ref()?).serving()
+    }
+
+    /// The database is empty if the cluster does not know it, so that none is renamed.
+    fn origin(&self) -> Origin {
+        let app = self.other_app();
+        let value = |names: &[&str]| {
+            let app = app.as_ref()?;
+            let is_set = |name: &&str| {
+                app.env.contains_key(*name) || app.env.contains_key(&format!("{name}_FILE"))
+            };
+            if names.iter().any(is_set) { app.plain_variable(names) } else { Some("postgres") }
+        };
+        Origin {
+            user: value(&["POSTGRES_USER"]).unwrap_or("postgres").to_owned(),
+            database: value(&["POSTGRES_DB", "POSTGRES_USER"]).unwrap_or_default().to_owned(),
+        }
+    }
+
+    /// MySQL cannot rename a database, so the clients of a copy would find an empty one, or none.
+    pub(super) fn check_names_of_copy(&self) -> io::Result<()> {
+        let (Some(own), Some(other)) = (self.app(), self.other_app()) else { return Ok(()) };
+        for names in [["MARIADB_DATABASE", "MYSQL_DATABASE"], ["MARIADB_USER", "MYSQL_USER"]] {
+            if let (Some(own_name), Some(other_name)) =
+                (own.plain_variable(&names), other.plain_variable(&names))
+                && own_name != other_name
+                && own.database_server() == Some(DumpTool::Mysql)
+            {
+                return Err(io::Error::other(format!(
+                    "{} has {own_name} in {}, and {} has {other_name}; a copy needs the same name. Nothing was changed",
+                    own.id,
+                    names.join(" or "),
+                    other.id
+                )));
+            }
+        }
+        Ok(())
+    }
+
     /// Clients use the value of a secret that was changed. An unchanged one may be older than the password in the data.
     pub(super) fn passwords(&self) -> Passwords {
         let (view, app) = (self.steps.handle.view(), self.app());
         let is_changed = |name: String| {
             view.state.secrets.get(name.as_str()).is_some_and(|secret| secret.previous.is_some())
         };
-        if self.data.is_of_other_app {
-            Passwords::KeepAll
+        if self.data.other_app.is_some() {
+            Passwords::KeepAll(self.origin())
         } else if app.iter().flat_map(|app| app.database_passwords()).any(is_changed) {
             Passwords::KeepMain
         } else {

@@ -18,7 +18,7 @@ pub use stopped::VolumePart;
 use super::reply::{ErrorResponse, HandlerResult};
 use super::request::ApiRequest;
 use crate::core::{Destination, Refusal, State, TransferStep};
-use crate::model::{Claim, Instance, InstanceId};
+use crate::model::{AppId, Claim, Instance, InstanceId};
 use http::StatusCode;
 use load::Data;
 use mesoform_api::monitoring::excerpt;
@@ -79,7 +79,7 @@ pub async fn serve(steps: Steps, route: RouteId, id: &str, request: &ApiRequest)
     let data = Data {
         has_dump: is_dump,
         bytes: request.param("bytes").and_then(|bytes| bytes.parse().ok()).unwrap_or(0),
-        is_of_other_app: request.flag_or("foreign", false),
+        other_app: request.param("from").and_then(|id| AppId::parse(id).ok()),
     };
     Ok(upgrade.serve("the client", move |Channel { sender, receiver }| async move {
         let (client, input) = (sender.clone(), Mutex::new(receiver));

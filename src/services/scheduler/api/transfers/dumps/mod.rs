@@ -10,17 +10,18 @@ mod tests;
 
 use super::Steps;
 use crate::model::{AppDefinition, DumpTool, Instance};
-use mesoform_streams::exec::Message;
+use mesoform_streams::exec::{Frame, Message};
 use mesoform_streams::transfer::{Channel, Receiver};
 use postgres::{Postgres, Scope};
 use script::{Dialect, Errors, Script};
 use std::io;
 use std::time::Duration;
 
-/// A built-in dump begins its last line on standard error like this if it lacks something.
+/// A built-in script begins its last line on standard error like this if the user must know of it.
 pub const DUMP_WARNING: &str = "mesoform: ";
 const POSTGRES: &str = include_str!("postgres.sh");
 const MYSQL: &str = include_str!("mysql.sh");
+const REDIS: &str = include_str!("redis.sh");
 /// The shells in which a pipe fails if any of its programs does. Debian's `sh` cannot do that before version 13.
 const STRICT_SHELLS: [&[&str]; 2] =
     [&["sh", "-o", "pipefail"], &["bash", "--posix", "-O", "xpg_echo", "-o", "pipefail"]];
@@ -29,19 +30,35 @@ const HEAD_BYTES: usize = 100;
 const MIN_START_SECONDS: u64 = 60;
 
 /// Which passwords a database has after its data was loaded.
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq)]
 pub enum Passwords {
     OfData,
     /// `POSTGRES_PASSWORD` stays.
     KeepMain,
-    /// The accounts that the image creates keep their passwords.
-    KeepAll,
+    /// For the data of another app: the accounts that the image creates keep their passwords.
+    KeepAll(Origin),
+}
+
+/// The main user and the main database of the PostgreSQL from which data is copied.
+#[derive(Clone, PartialEq, Eq)]
+pub struct Origin {
+    pub user: String,
+    pub database: String,
+}
+
+impl Origin {
+    /// For a function of `postgres.sh`.
+    pub fn arguments(&self) -> String {
+        [&self.user, &self.database]
+            .map(|word| format!("'{}'", word.replace('\'', r"'\''")))
+            .join(" ")
+    }
 }
 
 pub struct LoadedDump {
     /// The objects that could not be created. They have no rows.
     pub missing: Vec<String>,
-    /// The last line of a user's command on standard error.
+    /// The last line of a user's command on standard error, or the warning of a built-in script.
     pub remark: Option<String>,
 }
 
@@ -49,19 +66,28 @@ pub struct LoadedDump {
 fn loader(
     tool: &DumpTool,
     start: &[u8],
-    passwords: Passwords,
-) -> Option<(&'static str, Box<dyn Dialect>)> {
+    passwords: &Passwords,
+) -> Option<(String, Box<dyn Dialect>)> {
     let head = String::from_utf8_lossy(&start[..start.len().min(HEAD_BYTES)]);
-    let keeps_all = passwords == Passwords::KeepAll;
+    let origin = if let Passwords::KeepAll(origin) = passwords { Some(origin) } else { None };
     Some(match tool {
         DumpTool::Postgres if head.contains("-- PostgreSQL database cluster dump") => {
-            let scope = Scope::AllDatabases { keeps_passwords: passwords != Passwords::OfData };
-            (if keeps_all { "load_all keep" } else { "load_all" }, Box::new(Postgres::new(scope)))
+            let scope = Scope::AllDatabases { keeps_passwords: *passwords != Passwords::OfData };
+            let action = origin.map_or("load_all".to_owned(), |origin| {
+                format!("load_copy {}", origin.arguments())
+            });
+            (action, Box::new(Postgres::new(scope)))
         }
-        DumpTool::Postgres => ("load_one", Box::new(Postgres::new(Scope::OneDatabase))),
-        DumpTool::Mysql => (if keeps_all { "load keep" } else { "load" }, Box::new(mysql::Mysql)),
+        DumpTool::Postgres => ("load_one".to_owned(), Box::new(Postgres::new(Scope::OneDatabase))),
+        DumpTool::Mysql => {
+            (origin.map_or("load", |_| "load keep").to_owned(), Box::new(mysql::Mysql))
+        }
         DumpTool::Command(_) => return None,
     })
+}
+
+fn warning_in(last_line: Option<String>) -> Option<String> {
+    last_line?.strip_prefix(DUMP_WARNING).map(str::to_owned)
 }
 
 /// How long a dump waits for the health of its instance. The built-in scripts wait for their server themselves.
@@ -87,14 +113,29 @@ impl Steps {
         Ok((command, is_lax && matches!(tool, DumpTool::Command(_))))
     }
 
-    /// Runs a function of the built-in scripts that takes no input.
+    /// Lets Redis write what it has only in memory.
+    pub async fn save_redis(
+        &self,
+        instance: &Instance,
+        (port, password): (&str, &str),
+    ) -> io::Result<()> {
+        let mut command = self.run(instance, &["sh", "-c", REDIS]).await?;
+        // If these fail, the command's exit has the cause.
+        let _ = command.sender.send(Frame::Stdin(format!("{port}\n{password}\n").into())).await;
+        let _ = command.sender.send(Message::EndOfInput.into()).await;
+        command.receiver.finish().await
+    }
+
+    /// Runs a function of the built-in scripts that takes no input. Returns its warning.
     pub(super) async fn run_action(
         &self,
         instance: &Instance,
         tool: &DumpTool,
         action: &str,
-    ) -> io::Result<()> {
-        self.run_tool(instance, tool, action).await?.0.receiver.finish().await
+    ) -> io::Result<Option<String>> {
+        let (mut command, _) = self.run_tool(instance, tool, action).await?;
+        command.receiver.finish().await?;
+        Ok(warning_in(command.receiver.last_remark()))
     }
 
     /// Sends one stream to the standard input of the tool, which must take all of it, and succeed.
@@ -109,7 +150,7 @@ impl Steps {
         let start = first.clone().unwrap_or_default();
         let ((to_next, received), mut errors) = (feed::link(), Errors::default());
         let receive = feed::receive(first, source, to_next);
-        let Some((action, dialect)) = loader(tool, &start, passwords) else {
+        let Some((action, dialect)) = loader(tool, &start, &passwords) else {
             let (command, _) = self.run_tool(instance, tool, "").await?;
             let ((), remark) =
                 tokio::try_join!(receive, feed::run(received, command, None, &mut errors))?;
@@ -126,7 +167,7 @@ impl Steps {
             feed::run(input, command, Some(output), &mut Errors::default()).await
         };
         let ((command, _), (to_command, converted)) =
-            (self.run_tool(instance, tool, action).await?, feed::link());
+            (self.run_tool(instance, tool, &action).await?, feed::link());
         let mut script = Script::new(dialect);
         let convert = feed::convert(dump, &mut script, to_command);
         let result = tokio::try_join!(
@@ -137,7 +178,7 @@ impl Steps {
         );
         // An error of the server explains more than the exit code of its client.
         let missing = script.judge(&errors)?;
-        result.map(|_| LoadedDump { missing, remark: None })
+        result.map(|((), _, (), last_line)| LoadedDump { missing, remark: warning_in(last_line) })
     }
 
     /// `action` is a function of the built-in scripts. Also returns whether a pipe runs without `pipefail`.

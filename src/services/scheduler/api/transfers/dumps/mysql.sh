@@ -43,7 +43,7 @@ dump() {
     [ -z "$names" ] || printf '%s\n' "mesoform: it lacks these views, which are broken:$names" >&2
 }
 
-# The files may have other passwords, so a refusal also shows that the server has started.
+# The files may have other passwords, so a refusal also shows that the server has started. Otherwise all tables are read.
 check() {
     seconds=0
     until answer=$("$client" -uroot -NBe 'SELECT 1' 2>&1) || [ "${answer#*ERROR 1045}" != "$answer" ]; do
@@ -51,6 +51,7 @@ check() {
         [ $seconds -lt 600 ] || { echo "the server does not answer: $answer" >&2; exit 1; }
         sleep 1
     done
+    [ "${answer#*ERROR 1045}" != "$answer" ] || dump >/dev/null
 }
 
 # With an argument, all accounts of the new volume keep their passwords. That of MariaDB's health check always does, since
@@ -68,4 +69,5 @@ load() {
         [ -z "$1" ] || echo '/*!50700 REPLACE INTO mysql.user SELECT * FROM mysql.kept */;'
         echo 'FLUSH PRIVILEGES;'
     } | "$client" -uroot --force --max-allowed-packet=1G ${database:+"--database=$database"} >/dev/null
+    [ -z "$1" ] || echo "mesoform: accounts that the image has not created have the passwords of the original" >&2
 }

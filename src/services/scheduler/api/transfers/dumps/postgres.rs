@@ -277,9 +277,7 @@ impl Postgres {
                 return None;
             }
         }
-        let is_grant = line.starts_with("GRANT ") || line.starts_with("ALTER DEFAULT PRIVILEGES ");
-        if let Some((_, role)) = line.rsplit_once(" TO ").filter(|_| is_grant) {
-            let role = role.trim_end().trim_end_matches(';').trim_end_matches(" WITH GRANT OPTION");
+        for role in roles_in(line.trim_end()) {
             self.create_unknown_role(role, output);
         }
         let may_name_database = ["ALTER ", "COMMENT ", "GRANT ", "REVOKE "];
@@ -301,6 +299,22 @@ impl Postgres {
             write(output, &creation_of(role));
         }
     }
+}
+
+/// The roles that a grant, a policy or a change of the owner names.
+fn roles_in(statement: &str) -> Vec<&str> {
+    let statement = statement.trim_end_matches(';');
+    if statement.starts_with("CREATE POLICY ") {
+        let head =
+            statement.split(" USING (").next().and_then(|head| head.split(" WITH CHECK (").next());
+        let roles = head.and_then(|head| head.rsplit_once(" TO "));
+        return roles.map(|(_, roles)| roles.split(", ").collect()).unwrap_or_default();
+    }
+    let names_role = statement.starts_with("GRANT ")
+        || statement.starts_with("ALTER DEFAULT PRIVILEGES ")
+        || statement.starts_with("ALTER ") && statement.contains(" OWNER TO ");
+    let role = names_role.then(|| statement.rsplit_once(" TO ")).flatten();
+    Vec::from_iter(role.map(|(_, role)| role.trim_end_matches(" WITH GRANT OPTION")))
 }
 
 fn creation_of(role: &str) -> String {

@@ -40,8 +40,11 @@ dump() {
     pg_dumpall --no-password --clean --if-exists
 }
 
+# Reads all tables, unless the files have another password.
 check() {
     await_server 60
+    sql -d template1 </dev/null 2>/dev/null || return 0
+    pg_dumpall --no-password >/dev/null
 }
 
 keep_password() {
@@ -78,6 +81,45 @@ SELECT format('ALTER DATABASE %I IS_TEMPLATE false', datname),
 SELECT format('DROP ROLE %I', rolname) FROM pg_roles WHERE rolname <> current_user AND rolname !~ '^pg_' AND :'keeps_roles' = '' \gexec
 SQL
     load_into postgres
+}
+
+# The functions for a copy get the main user and the main database of the other app.
+load_copy() {
+    await_server 600
+    own_accounts=$(accounts '')
+    load_all keep
+    take_over "$2" "$own_accounts"
+}
+
+adopt_files() {
+    await_server 60
+    sql -d template1 </dev/null 2>/dev/null || sql -d template1 -U "$1" -v "user=$PGUSER" <<'SQL'
+CREATE ROLE :"user" SUPERUSER LOGIN;
+SQL
+    keep_password
+    take_over "$2" ''
+}
+
+# The other roles that can log in with a password, apart from those in the argument.
+accounts() {
+    psql --no-psqlrc --no-password -qAt -v ON_ERROR_STOP=1 -v "known=$1" -d template1 <<'SQL'
+SELECT string_agg(rolname, ', ' ORDER BY rolname) FROM pg_authid
+    WHERE rolcanlogin AND rolpassword IS NOT NULL AND rolname <> current_user AND rolname <> ALL (string_to_array(:'known', ', '));
+SQL
+}
+
+# Gives the main database the name that this app's clients use.
+take_over() {
+    sql -d template1 -v "old=$1" -v "new=$database" <<'SQL'
+SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname IN (:'old', :'new') AND :'old' <> :'new';
+SELECT CASE WHEN :'new' = 'postgres' THEN 'DROP DATABASE postgres' END, format('ALTER DATABASE %I RENAME TO %I', datname, :'new'),
+       CASE WHEN datname = 'postgres' THEN 'CREATE DATABASE postgres TEMPLATE template0' END
+    FROM pg_database WHERE datname = :'old' AND datname <> :'new'
+    AND (:'new' = 'postgres' OR :'new' NOT IN (SELECT datname FROM pg_database)) \gexec
+SQL
+    sql -d "$database" </dev/null
+    others=$(accounts "$2")
+    [ -z "$others" ] || echo "mesoform: these accounts have the passwords of the original: $others" >&2
 }
 
 load_one() {
