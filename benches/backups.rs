@@ -25,7 +25,7 @@ const POSTGRES: &str = "export PATH=/opt/postgres/bin:$PATH LD_LIBRARY_PATH=/opt
 const SERVER: &str = "initdb -U postgres -A trust --no-locale data/main; \
     exec postgres -D data/main -k '' -c checkpoint_timeout=30 -c max_wal_size=128MB";
 /// Each transaction changes four rows. The log has its latency in microseconds, with the time that it has waited for its turn.
-const LOAD: &str = "pgbench --no-vacuum --rate 50 --client 4 --time 150 --log --log-prefix latencies | grep -E 'processed|failed' && \
+const LOAD: &str = "pgbench --no-vacuum --rate 50 --client 4 --time 120 --log --log-prefix latencies | grep -E 'processed|failed' && \
     sort -nk 3 latencies* | tail -n 1 | awk '{ print \"slowest transaction:\", $3 / 1000, \"ms\" }'";
 
 fn main() {
@@ -103,7 +103,8 @@ fn main() {
         "id": "pg", "cmd": format!("{POSTGRES}; {SERVER}"), "cpus": 1, "mem": 4000,
         "container": { "type": "MESOS", "volumes": [{ "containerPath": "data", "persistent": { "size": 2500 } }] },
     });
-    cluster.create_app("/pg", &app);
+    std::fs::write(rig.dir().join("pg.json"), app.to_string()).unwrap();
+    mesoform("app deploy pg.json");
     let in_postgres = |script: &str| {
         let script = format!("{POSTGRES}; {script}");
         rig.start_mesoform(&["app", "exec", "pg", "-i", "cluster.ini", "--", "sh", "-c", &script])
