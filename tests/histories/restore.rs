@@ -17,7 +17,7 @@ const MAX_KEPT: [usize; 2] = [3, 1];
 /// Its image has the `VOLUME` `/data/inner`.
 const IMAGE: &str = "rig/with-volume:1";
 /// Each writable mount and each `VOLUME` of the apps in [`deploy_mounts`].
-const MOUNTS: [(&str, &str); 7] = [
+const MOUNTS: [(&str, &str); 8] = [
     ("/files", "/data"),
     ("/files", "/data/inner"),
     ("/files", "/on-host"),
@@ -25,6 +25,7 @@ const MOUNTS: [(&str, &str); 7] = [
     ("/mounts/one", "/data/inner"),
     ("/mounts/other", "/own"),
     ("/mounts/other", "/data/inner"),
+    ("/mounts/renamed", "/moved"),
 ];
 
 /// A project as its history has left it.
@@ -125,17 +126,27 @@ fn deploy_mounts(site: &Site<'_>) -> Result<(), Violation> {
         ] },
     });
     let service = |volumes| json!({ "image": IMAGE, "command": "sleep 100000", "init": true, "restart": "always", "volumes": volumes });
-    let project = json!({
-        "name": "mounts", "volumes": { "shared": {}, "own": {} },
-        "services": { "one": service(vec!["shared:/shared"]), "other": service(vec!["shared:/shared", "own:/own"]) },
-    });
+    // Its volume stays with the app of its first name.
+    let project = |last_service: &str| {
+        json!({
+            "name": "mounts", "volumes": { "shared": {}, "own": {}, "moved": {} },
+            "services": {
+                "one": service(vec!["shared:/shared"]), "other": service(vec!["shared:/shared", "own:/own"]),
+                last_service: { "image": "debian:12", "command": "sleep 100000", "init": true, "restart": "always", "volumes": ["moved:/moved"] },
+            },
+        })
+    };
     let folder = site.rig.dir().join("mounts");
     fs::create_dir(&folder).unwrap();
-    for (name, content) in [("files.json", app), ("compose.yaml", project)] {
+    let deploy = |name: &str, content: serde_json::Value, options: &[&str]| {
         fs::write(folder.join(name), content.to_string()).unwrap();
-        must_succeed(site.mesoform(&["app", "deploy", &format!("mounts/{name}")]))?;
-    }
-    Ok(())
+        must_succeed(
+            site.mesoform(&[&["app", "deploy", &format!("mounts/{name}")], options].concat()),
+        )
+    };
+    deploy("files.json", app, &[])?;
+    deploy("compose.yaml", project("first"), &[])?;
+    deploy("compose.yaml", project("renamed"), &["--remove-orphans", "--yes"])
 }
 
 fn exec(site: &Site<'_>, app: &str, script: &str) -> Run {

@@ -36,7 +36,26 @@ pub fn decrypt(
         }
         error => io::Error::other(format!("{file}: {error}")),
     })?;
+    let plain = Checked { file: file.to_owned(), plain };
     Ok(if file.ends_with(COMPRESSED) { Box::new(GzDecoder::new(plain)) } else { Box::new(plain) })
+}
+
+/// Says what a failed decryption means.
+struct Checked<R> {
+    file: String,
+    plain: R,
+}
+
+impl<R: Read> Read for Checked<R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        self.plain.read(buffer).map_err(|error| match error.kind() {
+            kind @ (io::ErrorKind::InvalidData | io::ErrorKind::UnexpectedEof) => io::Error::new(
+                kind,
+                format!("{} is damaged ({error}); --at takes an earlier backup", self.file),
+            ),
+            _ => error,
+        })
+    }
 }
 
 #[expect(

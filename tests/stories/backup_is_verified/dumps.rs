@@ -137,6 +137,12 @@ fn mariadb_is_saved_beside_a_broken_view_and_copied_long() {
     assert_eq!(query("staging", "select * from t"), "1");
     site.exec("staging", "mariadb -uroot -p$MARIADB_ROOT_PASSWORD -e 'select 1'").expect_success();
 
+    site.deploy(&Site::mariadb("plain")).expect_success();
+    query("plain", "select 1");
+    site.run("backup now").expect_success();
+    site.run(&format!("volume import staging --from plain {IMPORT}"))
+        .expect_refused()
+        .expect_output("--allow shared-credentials");
     let mut other = Site::mariadb("other");
     other["env"]["MARIADB_DATABASE"] = "trial".into();
     site.deploy(&other).expect_success();

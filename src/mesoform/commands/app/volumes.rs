@@ -8,6 +8,7 @@ use crate::commands::api::{ApiClient, ErrorResponse};
 use crate::commands::session::{Session, print_event};
 use crate::exit::Exit;
 use crate::render::{self, Table, one_line};
+use mesoform_api::labels::VOLUMES_OF;
 use mesoform_api::routes::{ListReservations, ListVolumes};
 use mesoform_api::volumes::{Reservations, Volume, VolumeState};
 use mesoform_api::{Route as _, Timestamp};
@@ -81,6 +82,35 @@ pub async fn read(client: &ApiClient, path: &str) -> anyhow::Result<Vec<Volume>>
     let mut volumes = client.ask(ListVolumes.call()).await?.volumes;
     volumes.retain(|volume| is_at(&volume.app, path));
     Ok(volumes)
+}
+
+/// The apps that mount the volumes of a removed app, as after the rename of a Compose service, each with that removed app.
+pub async fn former_owners(client: &ApiClient) -> anyhow::Result<Vec<(String, String)>> {
+    let mut removed = read(client, "/").await?;
+    removed.retain(|volume| !volume.app_exists);
+    if removed.is_empty() {
+        return Ok(Vec::new());
+    }
+    let found: serde_json::Value = client.get(&format!("/v2/apps?label={VOLUMES_OF}")).await?;
+    let mut pairs = Vec::new();
+    for app in found["apps"].as_array().into_iter().flatten() {
+        let (id, owners) =
+            (app["id"].as_str().unwrap_or_default(), app["labels"][VOLUMES_OF.name].as_str());
+        let owners = owners.unwrap_or_default().split_whitespace();
+        let former = owners.filter(|owner| removed.iter().any(|volume| volume.app == *owner));
+        pairs.extend(former.map(|owner| (id.to_owned(), owner.to_owned())));
+    }
+    Ok(pairs)
+}
+
+/// The id under which the volumes and the backups of `app` are kept.
+pub async fn name_of_owner(client: &ApiClient, app: &str) -> anyhow::Result<String> {
+    let mut pairs = former_owners(client).await?;
+    pairs.retain(|(user, _)| user == app);
+    Ok(match &pairs[..] {
+        [(_, owner)] if read(client, app).await?.is_empty() => owner.clone(),
+        _ => app.to_owned(),
+    })
 }
 
 /// Same as [`read`], for commands that also work with schedulers that are too old for volumes.

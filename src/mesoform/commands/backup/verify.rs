@@ -45,9 +45,12 @@ pub async fn run(session: &Session, args: &VerifyArgs) -> anyhow::Result<Exit> {
         backup.time
     );
     let group = absolute(args.app.as_deref().unwrap_or_default());
+    let group = volumes::name_of_owner(&session.client, &group).await?;
     let saved = Vec::from_iter(backup.volumes.iter().filter(|it| is_at(&it.app, &group)));
     ensure!(
-        args.app.is_none() || !saved.is_empty(),
+        args.app.is_none()
+            || !saved.is_empty()
+            || backup.unsaved.iter().any(|it| is_at(&it.app, &group)),
         "the backup of {} has no volume of {group}",
         backup.time
     );

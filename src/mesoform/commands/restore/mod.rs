@@ -65,7 +65,7 @@ pub async fn run(args: RestoreArgs) -> anyhow::Result<Exit> {
         }
     }
     let mut kept = BTreeSet::new();
-    if !restore_volumes(session, &source, backup, args.backup.at.is_some(), &mut kept)
+    if !restore_volumes(session, &source, args.backup.at.is_some(), &mut kept)
         .await
         .context(CONTINUE)?
         || !is_complete
@@ -130,12 +130,12 @@ async fn restore_blob(session: &Session, source: &Source, digest: &str) -> anyho
 async fn restore_volumes(
     session: &Session,
     source: &Source,
-    backup: &Backup,
     has_time: bool,
     kept: &mut BTreeSet<String>,
 ) -> anyhow::Result<bool> {
     let agents = session.client.ask(ListReservations.call()).await?.0.agents;
     let mut all = volumes::read(&session.client, "/").await?;
+    let mounted = volumes::former_owners(&session.client).await?;
     let saved = BTreeSet::from_iter(source.catalog.copies().map(|(_, it)| &it.app));
     for app in saved.into_iter().filter(|app| all.iter().all(|it| it.app != **app)) {
         session.warn(&format!("the volumes of the removed app {app} are not restored; deploy it, and run `mesoform volume import {app} --backup-key FILE`"));
@@ -181,8 +181,7 @@ async fn restore_volumes(
             }
             continue;
         }
-        // A backup has the volumes of a removed app if another app mounts them.
-        if !volume.app_exists && backup.volumes.iter().all(|saved| saved.app != *app) {
+        if !volume.app_exists && mounted.iter().all(|(_, owner)| owner != app) {
             session.warn(&format!("the volumes of the removed app {app} are not restored; `mesoform volume import` can do that"));
             continue;
         }

@@ -2,6 +2,7 @@ use super::{Answer, Remarks, confirm_switch, find_instance, find_path, follow, o
 use crate::cli::ImportArgs;
 use crate::commands::app::lookup::absolute;
 use crate::commands::app::status::{age, short_name};
+use crate::commands::app::volumes::name_of_owner;
 use crate::commands::backup_source::Source;
 use crate::commands::image::upload::size;
 use crate::commands::session::Session;
@@ -32,7 +33,12 @@ pub async fn run(session: &Session, args: ImportArgs) -> anyhow::Result<()> {
     let call = ImportVolumes.at(&[&first.instance]).with_each("to", args.to.as_deref());
     match &backups {
         Some(source) => {
-            let mut saved = choose_backup(source, &first, args.from.as_deref())?;
+            let mut from = args.from.clone();
+            // It may also be the name of an instance.
+            if let Some(name) = from.as_mut().filter(|name| name.contains('/')) {
+                *name = name_of_owner(&session.client, &absolute(name)).await?;
+            }
+            let mut saved = choose_backup(source, &first, from.as_deref())?;
             let paths = Vec::from_iter(
                 saved
                     .iter()

@@ -137,6 +137,7 @@ async fn find_instance(
     name: Option<&str>,
 ) -> anyhow::Result<(Volume, Vec<Volume>)> {
     let app = absolute(&resolve(&session.client, id).await);
+    let app = volumes::name_of_owner(&session.client, &app).await?;
     let mut all = volumes::read(&session.client, &app).await?;
     all.retain(|it| it.app == app && name.map_or(it.is_current(), |name| wipe::has_name(it, name)));
     let mut names =

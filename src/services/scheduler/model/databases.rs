@@ -38,8 +38,8 @@ impl AppDefinition {
         }
     }
 
-    /// The port and the password in the arguments, if this is a Redis or a Valkey that may have writes only in memory.
-    pub fn redis_login(&self) -> Option<(&str, &str)> {
+    /// The port, the password and the configuration file in the arguments, each of which may be empty, if this is a Redis or a Valkey that may have writes only in memory.
+    pub fn redis_login(&self) -> Option<[&str; 3]> {
         let line = self.cmd.iter().chain(&self.args);
         let words = Vec::from_iter(
             line.flat_map(|text| text.split_whitespace())
@@ -54,10 +54,10 @@ impl AppDefinition {
             .chain(images)
             .any(|name| ["redis", "redis-stack", "redis-stack-server", "valkey"].contains(&name));
         let after = |option: &str| words.iter().skip_while(|word| **word != option).nth(1).copied();
+        let file = words.iter().copied().find(|word| word.ends_with(".conf"));
+        let login = [after("--port"), after("--requirepass"), file].map(Option::unwrap_or_default);
         // With its log, the files have each write.
-        (is_redis && after("--appendonly") != Some("yes")).then(|| {
-            (after("--port").unwrap_or("6379"), after("--requirepass").unwrap_or_default())
-        })
+        (is_redis && after("--appendonly") != Some("yes")).then_some(login)
     }
 
     /// The major version of the PostgreSQL that keeps its files in this app's volumes, if the tag of the image has it.

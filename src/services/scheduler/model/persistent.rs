@@ -4,10 +4,10 @@ use super::read::{MISSING_FIELD, Object};
 use super::strategy::Disabled;
 use super::unknown_fields::warn_unknown;
 use super::{
-    AppDefinition, Container, Problems, ScalingPolicy, UnreachableStrategy, UpgradeStrategy,
-    Volume, VolumeMode,
+    AppDefinition, Container, Instance, Problems, ScalingPolicy, UnreachableStrategy,
+    UpgradeStrategy, Volume, VolumeMode,
 };
-use mesoform_api::labels::{EVERY_AGENT, VOLUME_RETENTION_SECONDS};
+use mesoform_api::labels::{EVERY_AGENT, VOLUME_RETENTION_SECONDS, VOLUMES_OF};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -38,6 +38,10 @@ enum DiskKind {
 }
 
 impl Persistent {
+    pub fn of_size(size: u64) -> Self {
+        Self { kind: DiskKind::Root, size, constraints: [] }
+    }
+
     /// Reads the field `persistent` of `volume`.
     pub(super) fn read(volume: &Object<'_>, problems: &mut Problems) -> Option<Self> {
         let object = volume.object("persistent", problems)?;
@@ -61,7 +65,7 @@ impl Persistent {
         if size == 0 {
             problems.add(&object.path("size"), "must be greater than 0");
         }
-        Some(Self { kind: DiskKind::Root, size, constraints: [] })
+        Some(Self::of_size(size))
     }
 }
 
@@ -96,6 +100,21 @@ impl AppDefinition {
     /// Whether both have persistent volumes with the same paths, whatever their sizes.
     pub fn has_same_volumes(&self, other: &Self) -> bool {
         self.volume_sizes().keys().eq(other.volume_sizes().keys())
+    }
+
+    /// This app, which mounts the volumes of `owner`, as if it had the id and the volumes of that instance.
+    pub fn in_place_of(&self, owner: &Instance) -> Self {
+        let mut app = Self { id: owner.app.clone(), ..self.clone() };
+        app.labels.remove(VOLUMES_OF.name);
+        if let Some(container) = &mut app.container {
+            container.volumes.retain(|volume| !matches!(volume, Volume::Persistent { .. }));
+            container.volumes.extend(owner.all_volumes().map(|volume| Volume::Persistent {
+                container_path: volume.container_path.clone(),
+                persistent: Persistent::of_size(volume.size),
+                mode: VolumeMode::Rw,
+            }));
+        }
+        app
     }
 
     /// Sets Marathon's default strategies for resident apps.

@@ -180,6 +180,7 @@ declare namespace Api {
     retention?: Retention;
     verification?: Verification;
     schedule?: string;
+    isOfAllVolumes?: boolean;
   };
   type BackupStatus = {
     url: string | null;

@@ -5,10 +5,10 @@ use super::load::{Load, Purpose};
 use super::relocate::Copies;
 use super::steps::TASK_TIMEOUT;
 use crate::core::{State, Switch, TransferStep, View};
-use crate::model::{AppDefinition, Awaited, BackupMethod, DumpTool, Instance};
+use crate::model::{AppDefinition, AppId, Awaited, BackupMethod, DumpTool, Instance};
 use mesoform_api::agents::AgentState;
 use mesoform_api::backups::MISSING_OBJECT;
-use mesoform_api::labels::BACKUP_VOLUMES;
+use mesoform_api::labels::{BACKUP, BACKUP_VOLUMES};
 use mesoform_api::risks::{Risk, RiskKind};
 use mesoform_api::volumes::ANCHOR;
 use mesoform_streams::transfer::Direction;
@@ -47,6 +47,25 @@ pub(super) fn risk_of_emptying(
             RiskKind::EmptyVolumes,
             format!("the volumes {paths} of {} would start empty, and the dump may not have the data of each", app.id),
             format!("Give the app the label {BACKUP_VOLUMES}, as in `data=dump uploads=snapshot`"),
+        )
+    })
+}
+
+/// The files of MySQL have its accounts, and only their passwords could change them.
+pub(super) fn risk_of_foreign_passwords(
+    state: &State,
+    instance: &Instance,
+    other: &AppId,
+) -> Option<Risk> {
+    let app = state.definition_with_volumes(&instance.app)?;
+    (app.database_server() == Some(DumpTool::Mysql)).then(|| {
+        Risk::new(
+            RiskKind::SharedCredentials,
+            format!(
+                "with these files, {} would have the passwords of {other} in place of its own",
+                app.id
+            ),
+            format!("Give {other} the label {BACKUP} with mysql, and import its dump"),
         )
     })
 }

@@ -218,7 +218,7 @@ impl Operation {
     }
 
     pub(super) fn app(&self) -> Option<Arc<AppDefinition>> {
-        self.steps.handle.view().state.versions_of(&self.instance.app).serving()
+        self.steps.handle.view().state.definition_with_volumes(&self.instance.app)
     }
 
     pub(super) fn can_run_in_scratch(&self) -> bool {
@@ -236,7 +236,7 @@ impl Operation {
     }
 
     fn other_app(&self) -> Option<Arc<AppDefinition>> {
-        self.steps.handle.view().state.versions_of(self.data.other_app.as_ref()?).serving()
+        self.steps.handle.view().state.definition_with_volumes(self.data.other_app.as_ref()?)
     }
 
     /// The database is empty if the cluster does not know it, so that none is renamed.

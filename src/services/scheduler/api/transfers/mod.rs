@@ -62,6 +62,7 @@ pub async fn serve(steps: Steps, route: RouteId, id: &str, request: &ApiRequest)
     {
         return Err(invalid("`path` is missing".to_owned()));
     }
+    let other_app = request.param("from").and_then(|id| AppId::parse(id).ok());
     let view = steps.handle.view();
     let current = if route == RouteId::UseVolumes {
         current_copy(&view.state, &instance)?
@@ -73,13 +74,19 @@ pub async fn serve(steps: Steps, route: RouteId, id: &str, request: &ApiRequest)
         let twice = view.state.risk_of_running_twice(&current, is_silent);
         let emptying = import::risk_of_emptying(&view.state, &current, &paths)
             .filter(|_| is_dump && !is_silent);
-        steps.handle.take_risks(request, twice.into_iter().chain(emptying).collect()).await?;
+        let of_files = other_app.as_ref().filter(|_| !is_dump);
+        let passwords = of_files
+            .and_then(|other| import::risk_of_foreign_passwords(&view.state, &current, other));
+        steps
+            .handle
+            .take_risks(request, [twice, emptying, passwords].into_iter().flatten().collect())
+            .await?;
     }
     let origin = excerpt(request.param("origin").unwrap_or("an import"));
     let data = Data {
         has_dump: is_dump,
         bytes: request.param("bytes").and_then(|bytes| bytes.parse().ok()).unwrap_or(0),
-        other_app: request.param("from").and_then(|id| AppId::parse(id).ok()),
+        other_app,
     };
     Ok(upgrade.serve("the client", move |Channel { sender, receiver }| async move {
         let (client, input) = (sender.clone(), Mutex::new(receiver));

@@ -51,7 +51,7 @@ fn with_database() -> (Simulation, Arc<Instance>) {
 
 #[test]
 fn a_copy_takes_the_size_of_the_old_one_if_the_agent_has_it_only_once() {
-    const SIZE: u32 = 600_000_000;
+    const SIZE: u32 = 600_000;
     let mut simulation = Simulation::with_agents(1);
     let old = simulation.create(database(1, SIZE)).settle().state().with_reservation().remove(0);
     let first_volumes = simulation.mounted_volumes();

@@ -48,7 +48,7 @@ impl Core {
             self.latest_version.millis().unsigned_abs() * 10_000,
         );
         if let Some(run) =
-            self.state.versions_of(&copy.app).serving().and_then(|app| app.scratch_run(id, copy))
+            self.state.definition_with_volumes(&copy.app).and_then(|app| app.scratch_run(id, copy))
         {
             self.start_run(run, now, output);
         }

@@ -110,6 +110,17 @@ impl State {
             .find_map(|app| host_of(&app))
     }
 
+    /// The definition that runs with the volumes of `owner`. After the rename of a Compose service, that is the only app that
+    /// mounts them.
+    pub fn definition_with_volumes(&self, owner: &AppId) -> Option<Arc<AppDefinition>> {
+        self.versions_of(owner).serving().or_else(|| {
+            let mut users = self.apps.values().filter(|app| app.volumes_of().contains(owner));
+            let user = users.next().filter(|_| users.next().is_none())?;
+            let instance = self.with_reservation_of(owner).find(|it| it.has_usable_volumes())?;
+            Some(Arc::new(user.in_place_of(instance)))
+        })
+    }
+
     /// The apps that should run, and mount the volumes of `owner` by their label.
     pub fn users_of_volumes(&self, owner: &AppId) -> impl Iterator<Item = &Arc<AppDefinition>> {
         self.apps.values().filter(move |app| app.instances > 0 && app.volumes_of().contains(owner))

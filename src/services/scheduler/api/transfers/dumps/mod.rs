@@ -114,14 +114,10 @@ impl Steps {
     }
 
     /// Lets Redis write what it has only in memory.
-    pub async fn save_redis(
-        &self,
-        instance: &Instance,
-        (port, password): (&str, &str),
-    ) -> io::Result<()> {
+    pub async fn save_redis(&self, instance: &Instance, login: [&str; 3]) -> io::Result<()> {
         let mut command = self.run(instance, &["sh", "-c", REDIS]).await?;
         // If these fail, the command's exit has the cause.
-        let _ = command.sender.send(Frame::Stdin(format!("{port}\n{password}\n").into())).await;
+        let _ = command.sender.send(Frame::Stdin((login.join("\n") + "\n").into())).await;
         let _ = command.sender.send(Message::EndOfInput.into()).await;
         command.receiver.finish().await
     }

@@ -1,17 +1,21 @@
 # shellcheck shell=sh
 # Runs in an instance of Redis or Valkey before its snapshot. By default, these write their file only every few minutes, or hourly.
-# Standard input has two lines: the port, and the password from the server's arguments, which may be empty or name a variable.
+# Standard input has three lines from the server's arguments, which may be empty: the port, the password or its variable, and the file of settings.
 set -e
 read -r port
 read -r password
+read -r file
+setting() { [ ! -r "$file" ] || sed -n "s/^[[:space:]]*$1[[:space:]]*[\"']\{0,1\}\([^\"']*\).*/\1/p" "$file" | tr -d '\r' | tail -n 1; }
+port=${port:-$(setting 'port ')}
 client=$(command -v redis-cli || command -v valkey-cli) || { echo "the image has no redis-cli" >&2; exit 1; }
 case $password in
 \$*) password=$(printenv "$(printf %s "$password" | tr -d '${}')") || password= ;;
 esac
+password=${password:-$(setting 'requirepass ')}
 export REDISCLI_AUTH="${password:-${REDISCLI_AUTH:-${REDIS_PASSWORD:-$VALKEY_PASSWORD}}}"
 [ -n "$REDISCLI_AUTH" ] || unset REDISCLI_AUTH
 
-ask() { "$client" -p "$port" "$@" 2>&1; }
+ask() { "$client" -p "${port:-6379}" "$@" 2>&1; }
 says() { [ "${state#*"$1"}" != "$state" ]; }
 
 await_save() {
