@@ -237,7 +237,7 @@ CASES = [
     ("gRPC", "OK", lambda: call("Get", bytes(3000000))),
     ("gRPC error", "NOT_FOUND", lambda: call("Fail", b"")),
     ("gRPC in both directions", "ONE", chat),
-    ("gRPC on one channel", "OK", lambda: (lambda own: at_once(16, lambda: call("Get", b"x", own)[0]))(channel())),
+    ("gRPC on one channel", ["OK"], lambda: (lambda own: [at_once(16, lambda: call("Get", b"x", own)[0])])(channel())),
     ("gRPC beside slow readers", "OK", beside_slow_readers),
 ]
 

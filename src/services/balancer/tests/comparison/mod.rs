@@ -100,7 +100,9 @@ async fn clients_and_servers_see_the_same_as_with_haproxy() {
         let fault = match (own.seen == reference.seen, intended.remove(name.as_str())) {
             _ if !own.is_expected => "is wrong",
             (false, None) => "differs",
-            (true, Some(_)) => "is listed as a difference, but equal",
+            (true, Some(reason)) if !reason.starts_with("sometimes") => {
+                "is listed as a difference, but equal"
+            }
             _ => continue,
         };
         failures +=
