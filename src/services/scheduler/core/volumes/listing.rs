@@ -276,7 +276,7 @@ impl Core {
     ) -> Option<Arc<Instance>> {
         let reservation = instance.reservation.as_ref()?;
         let is_obsolete = match reservation.is_created {
-            true => reservation.claim != Claim::Held,
+            true => reservation.claim != Claim::Held && !self.state.is_inherited(&instance),
             false => instance.staged_at.seconds_until(now.wall) >= CREATION_SECONDS,
         };
         if !is_obsolete || !instance.is_stopped() || reserved.volumes().next().is_some() {

@@ -121,6 +121,14 @@ impl State {
         })
     }
 
+    /// Whether other apps depend on the volumes of this instance of a removed app. If they are lost, an import needs its record.
+    pub(super) fn is_inherited(&self, instance: &Instance) -> bool {
+        let usable = self.with_reservation_of(&instance.app).filter(|it| it.has_usable_volumes());
+        !self.apps.contains_key(&instance.app)
+            && usable.map(|it| &it.id).eq([&instance.id])
+            && self.apps.values().any(|app| app.volumes_of().contains(&instance.app))
+    }
+
     /// The apps that should run, and mount the volumes of `owner` by their label.
     pub fn users_of_volumes(&self, owner: &AppId) -> impl Iterator<Item = &Arc<AppDefinition>> {
         self.apps.values().filter(move |app| app.instances > 0 && app.volumes_of().contains(owner))
