@@ -20,6 +20,11 @@ struct Restarts(BTreeMap<&'static str, VecDeque<u32>>);
 /// Never returns. Each problem has the form `cause; cure`.
 pub async fn report(problems: watch::Sender<Vec<String>>, guard: Guard, has_overlay: bool) {
     let (mut earlier, mut restarts) = (Vec::new(), Restarts::default());
+    // Crashes before the first check count, too.
+    let units = show_units().await.unwrap_or_default();
+    for (service, unit) in SERVICES.into_iter().zip(units.split("\n\n")) {
+        restarts.problem(service, unit);
+    }
     loop {
         sleep(INTERVAL).await;
         let (mut found, units) = (Vec::new(), show_units().await.unwrap_or_default());
