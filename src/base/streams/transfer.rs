@@ -23,7 +23,7 @@ pub const CHUNK_SIZE: usize = 120 << 10;
 pub const MAX_PAUSE: Duration = Duration::from_secs(2);
 /// The cure if no snapshot is possible.
 pub const OTHER_METHODS: &str = "the label MESOFORM_BACKUP offers other methods: postgres or mysql for a dump, stop, or live for files of no database";
-/// The remarks for a volume with the data of these servers.
+/// What the agent reports after it has unpacked an archive with the files of PostgreSQL or MySQL.
 pub const POSTGRES_FILES: &str = "postgres";
 pub const MYSQL_FILES: &str = "mysql";
 
