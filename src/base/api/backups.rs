@@ -10,8 +10,6 @@ use std::collections::BTreeMap;
 pub const BACKUP_SECRET: &str = "mesoform/backup";
 /// In a [`Verification`], the quorum, the secrets, and the images and files.
 pub const CLUSTER_PART: &str = "cluster";
-/// The kind of the problem of a backup that could not be loaded.
-pub const VERIFICATION_PROBLEM: &str = "verification";
 /// The scheduler's remark if a verification has run a database on its files.
 pub const STARTED_WITH_FILES: &str = "the database has started with them";
 /// The start of its remark for each object of a dump that an import could not create.

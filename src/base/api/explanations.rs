@@ -3,7 +3,7 @@
 use crate::apps::{AppProblem, ProblemKind};
 use crate::images::ContentUsage;
 use crate::jobs::JobProblem;
-use crate::monitoring::{Problem, excerpt};
+use crate::monitoring::{Kind, Problem, excerpt};
 
 const NEARLY_FULL_PERCENT: u64 = 90;
 
@@ -27,7 +27,8 @@ impl AppProblem {
                 ),
             ),
         };
-        Problem { kind: "app".into(), subject: app.clone(), cause, cure, warning: false }
+        // Their parts are limited already.
+        Problem { cause, cure, ..Problem::new(Kind::App, app, "", "") }
     }
 
     fn usual_remedy(&self, drained: Option<&str>) -> String {
@@ -62,13 +63,7 @@ impl JobProblem {
     pub fn explained(&self) -> Problem {
         let Self { job, kind, cause, remedy, .. } = self;
         let cause = format!("the job {job} is {kind}: {}", excerpt(cause));
-        Problem {
-            kind: "job".into(),
-            subject: job.clone(),
-            cause,
-            cure: remedy.clone(),
-            warning: false,
-        }
+        Problem { cause, cure: remedy.clone(), ..Problem::new(Kind::Job, job, "", "") }
     }
 }
 
@@ -77,7 +72,7 @@ impl ContentUsage {
         let cause = format!("the store lacks content of: {}", self.incomplete.join(", "));
         let cure = "start the other masters, and make room; if it is lost, send it again with `mesoform app deploy FILE --push` or `mesoform image push IMAGE`";
         (!self.incomplete.is_empty())
-            .then(|| Problem::new("store", "", cause, cure))
+            .then(|| Problem::new(Kind::Store, "", cause, cure))
             .or_else(|| self.lack_of_room())
     }
 
@@ -86,6 +81,6 @@ impl ContentUsage {
         let cause = format!("the store of images and files is nearly full: {used} of {limit} MiB");
         let cure = "run `mesoform image prune --unused-tags 7d`, raise mesoform_store_limit_mb, or free space on the masters' disks";
         let is_nearly_full = self.bytes > self.limit_bytes / 100 * NEARLY_FULL_PERCENT;
-        is_nearly_full.then(|| Problem::new("store", "space", cause, cure))
+        is_nearly_full.then(|| Problem::new(Kind::Store, "space", cause, cure))
     }
 }

@@ -25,6 +25,7 @@ pub mod labels;
 mod lists;
 pub mod logs;
 pub mod monitoring;
+mod problem_kind;
 pub mod projects;
 pub mod releases;
 pub mod requests;

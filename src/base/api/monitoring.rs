@@ -1,6 +1,7 @@
 //! The problems of the cluster, its past events, its certificates, and the load of its hosts and apps.
 
 use crate::Timestamp;
+pub use crate::problem_kind::Kind;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -13,8 +14,7 @@ pub const HEARTBEAT_SECRET: &str = "mesoform/heartbeat";
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Problem {
-    /// Such as `app`, `job`, `agent` or `balancer`.
-    pub kind: String,
+    pub kind: Kind,
     /// The app, job or host; empty for the whole cluster.
     pub subject: String,
     pub cause: String,
@@ -22,20 +22,36 @@ pub struct Problem {
     /// An early warning: nothing fails yet.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub warning: bool,
+    /// The host that has the problem.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub host: Option<String>,
+    /// For a fault of the network: the hosts that `host` does not reach.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub peers: Vec<String>,
+    /// The first of the apps that it affects.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub apps: Vec<String>,
+    /// Set for something that is over, such as a repair.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub happened: Option<Timestamp>,
 }
 
 impl Problem {
-    /// The kind for an app that answers with errors. All balancers may find the same one.
-    pub const RESPONSES: &str = "responses";
+    /// Of `peers`, and of `apps`.
+    const MAX_NAMES: usize = 20;
 
     /// Tasks can choose a part of the texts, so these become one line of limited length.
-    pub fn new(kind: &str, subject: &str, cause: impl AsRef<str>, cure: impl AsRef<str>) -> Self {
+    pub fn new(kind: Kind, subject: &str, cause: impl AsRef<str>, cure: impl AsRef<str>) -> Self {
         Self {
-            kind: kind.to_owned(),
+            kind,
             subject: subject.to_owned(),
             cause: excerpt(cause.as_ref()),
             cure: excerpt(cure.as_ref()),
             warning: false,
+            host: None,
+            peers: Vec::new(),
+            apps: Vec::new(),
+            happened: None,
         }
     }
 
@@ -44,22 +60,41 @@ impl Problem {
         Self { warning: true, ..self }
     }
 
+    #[must_use]
+    pub fn with_apps(self, apps: impl IntoIterator<Item = impl AsRef<str>>) -> Self {
+        Self { apps: Self::names(apps), ..self }
+    }
+
+    #[must_use]
+    pub fn with_peers(self, hosts: impl IntoIterator<Item = impl AsRef<str>>) -> Self {
+        Self { peers: Self::names(hosts), ..self }
+    }
+
+    /// Makes this a warning about something that is over. It is sent once for each new `time`.
+    #[must_use]
+    pub fn happened_at(self, time: Timestamp) -> Self {
+        Self { happened: Some(time), warning: true, ..self }
+    }
+
+    fn names(all: impl IntoIterator<Item = impl AsRef<str>>) -> Vec<String> {
+        all.into_iter().take(Self::MAX_NAMES).map(|name| excerpt(name.as_ref())).collect()
+    }
+
     /// Makes the finding of a host a problem of the cluster.
     #[must_use]
     pub fn on_host(&self, host: &str) -> Self {
-        if self.kind == Self::RESPONSES {
-            return Self::new(&self.kind, &excerpt(&self.subject), &self.cause, &self.cure)
+        // All balancers may find the same one.
+        if self.kind == Kind::Responses {
+            return Self::new(self.kind, &excerpt(&self.subject), &self.cause, &self.cure)
                 .into_warning();
         }
         let subject = excerpt(&format!("{host} {}", self.subject));
+        let problem = Self::new(self.kind, &subject, format!("{host}: {}", self.cause), &self.cure);
         Self {
             warning: self.warning,
-            ..Self::new(
-                &excerpt(&self.kind),
-                &subject,
-                format!("{host}: {}", self.cause),
-                &self.cure,
-            )
+            host: Some(host.to_owned()),
+            happened: self.happened,
+            ..problem.with_apps(&self.apps).with_peers(&self.peers)
         }
     }
 }

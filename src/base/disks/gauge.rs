@@ -1,6 +1,6 @@
 //! Decides when a warning about a disk begins and ends. It ends at a lower limit than it begins, so that it does not flap.
 
-use mesoform_api::monitoring::Problem;
+use mesoform_api::monitoring::{Kind, Problem};
 use std::time::{Duration, Instant};
 
 const FULL_PERCENT: f64 = 85.0;
@@ -57,7 +57,7 @@ impl Gauge {
         let bytes = self.bytes.map(|it| {
             let mib = it.free / f64::from(1 << 20);
             Problem::new(
-                "disk-space",
+                Kind::DiskSpace,
                 disk,
                 format!("the disk {disk} is {} % full, with {mib:.0} MiB left", it.percent()),
                 cure("-h"),
@@ -65,7 +65,7 @@ impl Gauge {
         });
         let inodes = self.inodes.map(|it| {
             Problem::new(
-                "disk-inodes",
+                Kind::DiskInodes,
                 disk,
                 format!(
                     "the disk {disk} uses {} % of its inodes, and has room for {} more files",
@@ -79,7 +79,7 @@ impl Gauge {
             self.syncing_since.map(|since| since.elapsed()).filter(|time| *time >= HUNG_SYNC);
         let slow = hung.or(self.slow_sync).map(|time| {
             Problem::new(
-                "disk-speed",
+                Kind::DiskSpeed,
                 disk,
                 format!(
                     "the disk {disk} is slow: an fsync takes up to {:.1} s",
@@ -103,7 +103,7 @@ mod tests {
             let usage = |used| Usage { used, free: 100.0 - used };
             gauge.begin(usage(bytes), usage(inodes));
             gauge.end(Duration::from_millis(millis));
-            Vec::from_iter(gauge.warnings("/").into_iter().map(|it| it.kind)).join(" ")
+            Vec::from_iter(gauge.warnings("/").into_iter().map(|it| it.kind.as_str())).join(" ")
         };
         assert_eq!(
             [84.0, 85.0, 81.0, 79.0, 84.0].map(|it| kinds(it, 0.0, 1)),

@@ -5,7 +5,7 @@ use crate::client::Client;
 use crate::protocol::Report;
 use crate::traffic::Traffic;
 use crate::{Acknowledgement, FeedStatus, Table, copy, status};
-use mesoform_api::monitoring::Problem;
+use mesoform_api::monitoring::{Kind, Problem};
 use mesoform_disks::DiskWatch;
 use mesoform_identity::{Identity, IdentityError, Role};
 use mesoform_settings::FeedSettings;
@@ -141,7 +141,7 @@ impl Feed {
         tokio::spawn(shutdown.clone().run_until_cancelled_owned(async move {
             loop {
                 findings.send_modify(|all| {
-                    all.retain(|it| it.kind == Problem::RESPONSES);
+                    all.retain(|it| it.kind == Kind::Responses);
                     all.extend(disks.warnings());
                 });
                 tokio::time::sleep(crate::protocol::POLL_TIME).await;

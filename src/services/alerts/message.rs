@@ -172,10 +172,11 @@ pub fn sentence(
 mod tests {
     use super::*;
     use mesoform_api::Timestamp;
+    use mesoform_api::monitoring::Kind;
 
     #[test]
     fn the_output_of_tasks_mentions_nobody_and_a_long_list_is_cut() {
-        let problem = Problem::new("app", "/web", "<!channel> @here\n& more", "wait");
+        let problem = Problem::new(Kind::App, "/web", "<!channel> @here\n& more", "wait");
         let alert =
             Alert { problem, began: Timestamp::default(), ended: None, number: 1, relapses: 0 };
         let body: Value = Format::Generic.body("shop", &vec![alert; 100]).parse().unwrap();
@@ -196,7 +197,7 @@ mod tests {
 
     #[test]
     fn the_url_selects_the_body() {
-        let alerts = [begun(Problem::new("app", "/web", "down", "wait"))];
+        let alerts = [begun(Problem::new(Kind::App, "/web", "down", "wait"))];
         let body = |url: &str| Format::of(&url.parse().unwrap()).body("shop", &alerts);
         let parsed = |url: &str| body(url).parse::<Value>().unwrap();
         let text = "[shop] Problem: down. Cure: wait";
@@ -224,13 +225,13 @@ mod tests {
     #[test]
     fn wide_characters_stay_within_the_limit_of_ntfy() {
         let long = "\u{1f525}".repeat(500);
-        let alerts = vec![begun(Problem::new("app", "/web", &long, &long)); 100];
+        let alerts = vec![begun(Problem::new(Kind::App, "/web", &long, &long)); 100];
         assert!(Format::Ntfy.body("shop", &alerts).len() < 4096);
     }
 
     #[test]
     fn only_warnings_have_a_severity() {
-        let problem = Problem::new("disk", "h1", "almost full", "delete files");
+        let problem = Problem::new(Kind::DiskSpace, "h1", "almost full", "delete files");
         let alerts = [problem.clone().into_warning(), problem].map(begun);
         assert_eq!(sentence(&alerts[0]), "Warning: almost full. Cure: delete files");
         let body = for_alertmanager("shop", &alerts);

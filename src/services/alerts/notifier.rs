@@ -1,10 +1,10 @@
 //! Sends the changes of alerts to each receiver until it accepts them, and stores how far it has come.
 
 use crate::message::sentence;
-use crate::receiver::{Failure, Kind, Receiver};
+use crate::receiver::{Failure, Receiver, ReceiverKind};
 use crate::tracker::{Alert, Record, Tracker};
 use mesoform_api::Timestamp;
-use mesoform_api::monitoring::{PastEvent, Problem, ProblemList, ReceiverStatus};
+use mesoform_api::monitoring::{Kind, PastEvent, Problem, ProblemList, ReceiverStatus};
 use mesoform_coordination::{CasResult, Coordination};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -136,7 +136,8 @@ impl Notifier {
 }
 
 fn event(alert: &Alert) -> PastEvent {
-    let apps = Vec::from_iter((alert.problem.kind == "app").then(|| alert.problem.subject.clone()));
+    let apps =
+        Vec::from_iter((alert.problem.kind == Kind::App).then(|| alert.problem.subject.clone()));
     let timestamp = alert.ended.unwrap_or(alert.began);
     PastEvent {
         timestamp,
@@ -149,7 +150,7 @@ fn event(alert: &Alert) -> PastEvent {
 
 fn skip_notice() -> Alert {
     let cure = "read it with `mesoform app events --since 1h`";
-    let problem = Problem::new("receiver", "", "this webhook has refused an alert", cure);
+    let problem = Problem::new(Kind::Receiver, "", "this webhook has refused an alert", cure);
     Alert { problem, began: Timestamp::now(), ended: None, number: 0, relapses: 0 }
 }
 
@@ -173,7 +174,7 @@ impl Channel {
         let (name, error) =
             (self.receiver.name(), self.error.as_ref().filter(|_| self.failures >= MAX_FAILURES)?);
         let cure = "repair it, or correct its URL; `mesoform alerts --test` tries it";
-        Some(Problem::new("receiver", &name, format!("the {name} fails: {error}"), cure))
+        Some(Problem::new(Kind::Receiver, &name, format!("the {name} fails: {error}"), cure))
     }
 
     fn finish_call(&mut self) -> Option<u64> {
@@ -212,13 +213,13 @@ impl Channel {
             self.batch_limit = usize::MAX;
         }
         let is_due = match kind {
-            Kind::Webhook => has_news,
-            Kind::Alertmanager => has_news || self.repeat_at <= now,
-            Kind::Heartbeat => self.repeat_at <= now,
+            ReceiverKind::Webhook => has_news,
+            ReceiverKind::Alertmanager => has_news || self.repeat_at <= now,
+            ReceiverKind::Heartbeat => self.repeat_at <= now,
         };
         if is_due && self.call.is_empty() && self.paused_until <= now {
             let is_sent = |alert: &&Alert| {
-                is_new(alert) || kind == Kind::Alertmanager && alert.ended.is_none()
+                is_new(alert) || kind == ReceiverKind::Alertmanager && alert.ended.is_none()
             };
             let mut alerts = Vec::from_iter(record.alerts.iter().filter(is_sent).cloned());
             let first_postponed = alerts.get(self.batch_limit);
@@ -280,7 +281,7 @@ mod tests {
         tokio::spawn(axum::serve(listener, routes).into_future());
 
         let alert = |number: u64| {
-            let problem = Problem::new("app", &format!("/{number}"), "x".repeat(500), "wait");
+            let problem = Problem::new(Kind::App, &format!("/{number}"), "x".repeat(500), "wait");
             Alert { problem, began: Timestamp::default(), ended: None, number, relapses: 0 }
         };
         let record = Record { alerts: (1..=6).map(alert).collect(), ..Record::default() };

@@ -3,7 +3,7 @@
 use crate::message::{self, Format};
 use crate::tracker::Alert;
 use mesoform_api::Timestamp;
-use mesoform_api::monitoring::{HEARTBEAT_SECRET, Problem, ReceiverStatus, WEBHOOK_SECRET};
+use mesoform_api::monitoring::{HEARTBEAT_SECRET, Kind, Problem, ReceiverStatus, WEBHOOK_SECRET};
 use mesoform_download::{ClientSettings, Proxies, cause};
 use reqwest::header::{CONTENT_TYPE, RETRY_AFTER};
 use reqwest::{Response, Url};
@@ -18,11 +18,11 @@ const MAX_EXPLANATION_CHARS: usize = 200;
 #[derive(Clone)]
 pub struct Receiver {
     url: Url,
-    pub(crate) kind: Kind,
+    pub(crate) kind: ReceiverKind,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Kind {
+pub(crate) enum ReceiverKind {
     Webhook,
     Alertmanager,
     Heartbeat,
@@ -51,9 +51,9 @@ impl Receiver {
                 .filter(|url| ["http", "https"].contains(&url.scheme()) && !line.contains(' '));
             let url = url.ok_or_else(|| format!("line {number} of {secret} is no URL; write one on each line, with http:// or https://"))?;
             let kind = match url.path().trim_end_matches('/') {
-                _ if secret == HEARTBEAT_SECRET => Kind::Heartbeat,
-                path if path.ends_with("/api/v2/alerts") => Kind::Alertmanager,
-                _ => Kind::Webhook,
+                _ if secret == HEARTBEAT_SECRET => ReceiverKind::Heartbeat,
+                path if path.ends_with("/api/v2/alerts") => ReceiverKind::Alertmanager,
+                _ => ReceiverKind::Webhook,
             };
             Ok(Self { url, kind })
         };
@@ -67,7 +67,8 @@ impl Receiver {
 
     /// Sends a made-up problem, or a heartbeat.
     pub async fn test(&self, cluster: &str) -> ReceiverStatus {
-        let problem = Problem::new("test", "", "this is a test of notifications", "nothing to do");
+        let problem =
+            Problem::new(Kind::Test, "", "this is a test of notifications", "nothing to do");
         let alert = Alert { problem, began: Timestamp::now(), ended: None, number: 0, relapses: 0 };
         ReceiverStatus {
             name: self.name(),
@@ -89,13 +90,13 @@ impl Receiver {
         let failed = |cause| Failure { cause, retry_after: Duration::ZERO, is_refusal: false };
         let mut settings = ClientSettings::new(Proxies::of_this_process(), TIMEOUT);
         // A redirect would turn a POST into a GET, which succeeds without the message.
-        settings.follows_redirects = self.kind == Kind::Heartbeat;
+        settings.follows_redirects = self.kind == ReceiverKind::Heartbeat;
         let client = settings
             .build(|builder| builder.timeout(TIMEOUT))
             .map_err(|error| failed(error.to_string()))?;
         let request = match (self.kind, self.url.clone()) {
-            (Kind::Heartbeat, url) => client.get(url),
-            (Kind::Webhook, mut url) => {
+            (ReceiverKind::Heartbeat, url) => client.get(url),
+            (ReceiverKind::Webhook, mut url) => {
                 let format = Format::of(&url);
                 // Without `wait`, Discord reports no error for a message that it does not store.
                 if format == Format::Discord && url.query_pairs().all(|(name, _)| name != "wait") {
@@ -106,7 +107,7 @@ impl Receiver {
                     .header(CONTENT_TYPE, format.content_type())
                     .body(format.body(cluster, alerts))
             }
-            (Kind::Alertmanager, url) => {
+            (ReceiverKind::Alertmanager, url) => {
                 client.post(url).json(&message::for_alertmanager(cluster, alerts))
             }
         };
@@ -134,7 +135,8 @@ impl Receiver {
         Failure {
             cause: format!("status {status}{separator}{explanation}"),
             retry_after: retry_after.unwrap_or_default(),
-            is_refusal: self.kind == Kind::Webhook && matches!(status.as_u16(), 400 | 413 | 422),
+            is_refusal: self.kind == ReceiverKind::Webhook
+                && matches!(status.as_u16(), 400 | 413 | 422),
         }
     }
 }
@@ -207,7 +209,7 @@ mod tests {
         for (path, wait) in [("ok", None), ("moved", Some(0)), ("limited", Some(30))] {
             let receiver = Receiver {
                 url: format!("http://{address}/{path}").parse().unwrap(),
-                kind: Kind::Webhook,
+                kind: ReceiverKind::Webhook,
             };
             assert_eq!(
                 receiver.send("shop", &[]).await.err().map(|it| it.retry_after.as_secs()),

@@ -1,7 +1,7 @@
 //! Decides when a problem begins and ends, so that neither flapping nor a failover causes a flood. No IO.
 
 use mesoform_api::Timestamp;
-use mesoform_api::monitoring::{CurrentProblem, Problem};
+use mesoform_api::monitoring::{CurrentProblem, Kind, Problem};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,7 +16,7 @@ const RELAPSE_SECONDS: f64 = 3600.0;
 const LEARNING_SECONDS: f64 = 120.0;
 const LEARNING_SECONDS_FOR_APPS: f64 = 600.0;
 /// These kinds are found only after some seconds of silence, so a second check is enough.
-const FOUND_LATE: [&str; 2] = ["balancer", "dns"];
+const FOUND_LATE: [Kind; 2] = [Kind::Balancer, Kind::Dns];
 /// Of open alerts, and of ended ones. All must fit into one record.
 const MAX_ALERTS: usize = 100;
 
@@ -53,10 +53,10 @@ pub struct Tracker {
     last_seen: BTreeMap<Key, Timestamp>,
 }
 
-type Key = (String, String);
+type Key = (Kind, String);
 
 fn key(problem: &Problem) -> Key {
-    (problem.kind.clone(), problem.subject.clone())
+    (problem.kind, problem.subject.clone())
 }
 
 impl Record {
@@ -93,8 +93,7 @@ impl Tracker {
         let (before, earlier) = (self.record.last_number(), std::mem::take(&mut self.present));
         for problem in problems.into_iter().take(MAX_ALERTS) {
             let id = key(&problem);
-            let patience =
-                if FOUND_LATE.contains(&problem.kind.as_str()) { 0.5 } else { BEGIN_SECONDS };
+            let patience = if FOUND_LATE.contains(&problem.kind) { 0.5 } else { BEGIN_SECONDS };
             let mut since = earlier.get(&id).map_or(now, |it| it.since);
             if self.end_other_problem(&problem, !earlier.contains_key(&id), now) {
                 since = now;
@@ -129,9 +128,9 @@ impl Tracker {
     /// The same holds for an app that fails anew, unless it flaps.
     fn end_other_problem(&mut self, problem: &Problem, was_absent: bool, now: Timestamp) -> bool {
         let fails_anew =
-            problem.kind == "app" && was_absent && self.last_seen.contains_key(&key(problem));
+            problem.kind == Kind::App && was_absent && self.last_seen.contains_key(&key(problem));
         let is_other = |it: &&Alert| {
-            (problem.kind == "obstacle" || fails_anew && it.relapses < MAX_RELAPSES)
+            (problem.kind == Kind::Obstacle || fails_anew && it.relapses < MAX_RELAPSES)
                 && key(&it.problem) == key(problem)
                 && it.problem.cure != problem.cure
         };
@@ -145,8 +144,8 @@ impl Tracker {
     fn is_unknown(&self, problem: &Problem) -> bool {
         let host = problem.subject.split(' ').next().unwrap_or_default();
         let is_reported_by_host =
-            problem.kind == "obstacle" || problem.cause.starts_with(&format!("{host}: "));
-        is_reported_by_host && self.present.contains_key(&("agent".to_owned(), host.to_owned()))
+            problem.kind == Kind::Obstacle || problem.cause.starts_with(&format!("{host}: "));
+        is_reported_by_host && self.present.contains_key(&(Kind::Agent, host.to_owned()))
     }
 
     fn end_absent(&mut self, now: Timestamp) {
@@ -156,7 +155,7 @@ impl Tracker {
                 self.last_seen.insert(id, now);
                 continue;
             }
-            let learning = if alert.problem.kind == "app" {
+            let learning = if alert.problem.kind == Kind::App {
                 LEARNING_SECONDS_FOR_APPS
             } else {
                 LEARNING_SECONDS
@@ -197,7 +196,8 @@ mod tests {
         is_present: fn(i64) -> bool,
     ) -> Vec<i64> {
         let problems = |second| {
-            is_present(second).then(|| Problem::new("app", "/web", format!("for {second} s"), ""))
+            is_present(second)
+                .then(|| Problem::new(Kind::App, "/web", format!("for {second} s"), ""))
         };
         seconds
             .filter(|it| !tracker.observe(Vec::from_iter(problems(*it)), at(*it)).is_empty())
@@ -210,7 +210,7 @@ mod tests {
         for second in 0..30 {
             let cure = [Some("push the image"), None, Some("see the logs")][second as usize / 10];
             tracker.observe(
-                Vec::from_iter(cure.map(|cure| Problem::new("app", "/db", "", cure))),
+                Vec::from_iter(cure.map(|cure| Problem::new(Kind::App, "/db", "", cure))),
                 at(second),
             );
         }
@@ -221,8 +221,8 @@ mod tests {
     fn the_loss_of_a_host_does_not_resolve_its_problems() {
         let mut tracker = Tracker::new(Record::default(), at(0));
         let (full, away) = (
-            Problem::new("disk", "/var", "full", "").on_host("h1"),
-            Problem::new("agent", "h1", "", ""),
+            Problem::new(Kind::DiskSpace, "/var", "full", "").on_host("h1"),
+            Problem::new(Kind::Agent, "h1", "", ""),
         );
         for second in 0..300 {
             let problem = [Some(&full), Some(&away), None][second as usize / 100];
@@ -240,7 +240,7 @@ mod tests {
         for second in 0..20 {
             let cure = if second < 10 { "free some space" } else { "start the engine" };
             tracker.observe(
-                vec![Problem::new("obstacle", "h1", format!("for {second} s"), cure)],
+                vec![Problem::new(Kind::Obstacle, "h1", format!("for {second} s"), cure)],
                 at(second),
             );
         }
@@ -273,7 +273,7 @@ mod tests {
         let mut tracker = Tracker::new(Record::default(), at(0));
         for step in 0..20 {
             let problems =
-                (0..500).map(|app| Problem::new("app", &format!("{app}-{}", step / 4), "", ""));
+                (0..500).map(|app| Problem::new(Kind::App, &format!("{app}-{}", step / 4), "", ""));
             tracker.observe(problems.collect(), at(step * 60));
         }
         assert_eq!(

@@ -6,7 +6,7 @@ use crate::routing::Routing;
 use crate::state::{State, lock};
 use crate::workers::Workers;
 use crate::{BalancerError, Limits, acme};
-use mesoform_api::monitoring::Problem;
+use mesoform_api::monitoring::Kind;
 use mesoform_endpoints::{Acknowledgement, Feed, Position};
 use mesoform_settings::BalancerSettings;
 use std::collections::BTreeMap;
@@ -134,7 +134,7 @@ impl Balancer {
 
     fn report_failing_apps(&self) {
         self.feed.findings.send_modify(|all| {
-            all.retain(|it| it.kind != Problem::RESPONSES);
+            all.retain(|it| it.kind != Kind::Responses);
             all.extend(self.routing.failing_apps().take(MAX_FAILING_APPS));
         });
     }

@@ -14,9 +14,8 @@ use crate::cli::{BackupAction, BackupArgs, ScheduleArgs, VolumesOption};
 use crate::exit::Exit;
 use crate::render::{self, Table, one_line};
 use anyhow::Context as _;
-use mesoform_api::backups::{
-    BACKUP_SECRET, Backup, BackupSettings, BackupStatus, VERIFICATION_PROBLEM, VolumeSelection,
-};
+use mesoform_api::backups::{BACKUP_SECRET, Backup, BackupSettings, BackupStatus, VolumeSelection};
+use mesoform_api::monitoring::Kind;
 use mesoform_api::risks::OpenRisks;
 use mesoform_api::routes::{
     AcceptShrink, ConfirmRestore, PruneBackups, RemoveSecret, ScheduleBackups, ShowBackups,
@@ -207,7 +206,7 @@ async fn now(session: &Session) -> anyhow::Result<Exit> {
         if status.last_attempt >= Some(requested) {
             status.backups.retain(|backup| backup.time >= requested);
             // It concerns an earlier backup, and this one may be its cure.
-            status.problems.retain(|problem| problem.kind != VERIFICATION_PROBLEM);
+            status.problems.retain(|problem| problem.kind != Kind::Verification);
             return print(session, &status);
         }
         idle_polls += u32::from(status.running_since.is_none());

@@ -7,7 +7,7 @@ use crate::exit::Exit;
 use crate::render::{self, Table, one_line};
 use mesoform_api::Route as _;
 use mesoform_api::cluster::Health;
-use mesoform_api::monitoring::{CurrentProblem, ProblemList};
+use mesoform_api::monitoring::{CurrentProblem, Kind, ProblemList};
 use mesoform_api::routes::{ListProblems, ShowHealth};
 use serde_json::json;
 
@@ -53,7 +53,7 @@ pub async fn run(options: &ApiOptions, only_services: bool) -> anyhow::Result<Ex
         let counted = all
             .iter()
             .map(|it| &it.problem)
-            .filter(|it| !only_services || !["app", "job"].contains(&it.kind.as_str()));
+            .filter(|it| !only_services || ![Kind::App, Kind::Job].contains(&it.kind));
         Vec::from_iter(counted.map(|it| format!("{}; {}", it.cause, it.cure)))
     };
     problems.retain(|text| list.problems.iter().all(|it| it.problem.cause != *text));

@@ -3,7 +3,7 @@
 use super::{Health, HealthProblem, excerpt};
 use crate::ClusterSpec;
 use crate::report::{Reports, View};
-use mesoform_api::monitoring::Problem;
+use mesoform_api::monitoring::Kind;
 use std::collections::BTreeMap;
 
 impl Health {
@@ -22,7 +22,7 @@ impl Health {
             {
                 let list = if found.warning { &mut self.warnings } else { &mut self.problems };
                 let problem = HealthProblem::new(excerpt(&found.cause), &excerpt(&found.cure));
-                if found.kind != Problem::RESPONSES {
+                if found.kind != Kind::Responses {
                     list.push(problem.on_host(host));
                 } else if !list.contains(&problem) {
                     list.push(problem);

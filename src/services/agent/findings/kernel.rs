@@ -1,7 +1,7 @@
 //! Sets the kernel settings that containers need, and finds the files that undo them.
 
 use crate::launcher::write_kernel_setting;
-use mesoform_api::monitoring::Problem;
+use mesoform_api::monitoring::{Kind, Problem};
 use mesoform_hostfiles::{KERNEL_SETTINGS, KernelSetting, SYSCTL_FILES, SYSCTL_FOLDERS};
 use std::fs;
 
@@ -13,7 +13,7 @@ pub async fn restore_settings() -> Vec<Problem> {
             match write_kernel_setting(&setting.path(), value).await {
                 Ok(()) => tracing::info!("set {name}={value}, which containers need"),
                 Err(error) => problems.push(Problem::new(
-                    "kernel",
+                    Kind::Kernel,
                     name,
                     format!("{name} is not {value}, so {effect} ({error})"),
                     format!("run `sysctl {name}={value}` there"),
@@ -25,7 +25,7 @@ pub async fn restore_settings() -> Vec<Problem> {
                 "{file} undoes {name}={value}: whenever it is loaded, {effect} for some seconds"
             );
             Problem::new(
-                "kernel-file",
+                Kind::KernelFile,
                 name,
                 cause,
                 "correct that line, also in the playbook that writes it",

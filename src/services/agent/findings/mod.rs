@@ -8,7 +8,7 @@ use crate::api::Api;
 use crate::engine::EngineInfo;
 use crate::event::Event;
 use crate::live_task::LiveTask;
-use mesoform_api::monitoring::Problem;
+use mesoform_api::monitoring::{Kind, Problem};
 use mesoform_disks::DiskWatch;
 use mesoform_endpoints::Feed;
 use mesoform_settings::{AgentSettings, Launcher};
@@ -84,7 +84,7 @@ fn unchecked(tasks: &[LiveTask]) -> Option<Problem> {
     let (task, cause) = tasks.iter().find_map(|it| Some((&it.key.task, it.unchecked.as_ref()?)))?;
     let cause = format!("health checks cannot be run, such as that of {task}: {cause}");
     Some(Problem::new(
-        "checks",
+        Kind::Checks,
         "",
         cause,
         "repair the host or its container engine; until then, the last results count",
@@ -95,5 +95,5 @@ fn fragile_engine(engine: &EngineInfo) -> Option<Problem> {
     let cause = "Docker lacks `live-restore`, so each of its updates ends all containers";
     let cure = r#"add `"live-restore": true` to /etc/docker/daemon.json, and run `systemctl reload docker`, which ends none"#;
     (engine.lacks_live_restore && !engine.is_podman())
-        .then(|| Problem::new("live-restore", "", cause, cure).into_warning())
+        .then(|| Problem::new(Kind::LiveRestore, "", cause, cure).into_warning())
 }

@@ -2,7 +2,7 @@
 //! and the forwarding and the firewall of the other host. No app notices it.
 
 use futures::future::join_all;
-use mesoform_api::monitoring::Problem;
+use mesoform_api::monitoring::{Kind, Problem};
 use mesoform_endpoints::{Feed, Instance, Table};
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
@@ -54,7 +54,7 @@ pub async fn keep_probing(feed: &Feed, problem: &watch::Sender<Option<Problem>>)
                 hosts.join(", ")
             );
             Problem::new(
-                "overlay",
+                Kind::Overlay,
                 "",
                 cause,
                 "`mesoform doctor` finds the firewall or the setting that drops the packets",

@@ -1,6 +1,6 @@
 //! Names the instances that are down while the scheduler still lists them, since it is away or cannot write.
 
-use mesoform_api::monitoring::Problem;
+use mesoform_api::monitoring::{Kind, Problem};
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
@@ -35,7 +35,7 @@ impl Watch {
         };
         let tasks = Vec::from_iter(overdue.map(|(task, _)| task.as_str())).join(", ");
         let reminder = Problem::new(
-            "unreplaced",
+            Kind::Unreplaced,
             "",
             format!(
                 "instances were down for up to {seconds} s, since no scheduler answered: {tasks}"
@@ -44,7 +44,7 @@ impl Watch {
         );
         self.reminder = Some((reminder.into_warning(), now + REMINDER_TIME));
         Some(Problem::new(
-            "unreplaced",
+            Kind::Unreplaced,
             "",
             format!("instances are down, and no scheduler replaces them: {tasks}"),
             "they start again when the scheduler works and the quorum can write",

@@ -8,7 +8,7 @@ mod rules;
 pub use containers::report_unnamed;
 pub use rules::TABLE;
 
-use mesoform_api::monitoring::Problem;
+use mesoform_api::monitoring::{Kind, Problem};
 use mesoform_endpoints::{Acknowledgement, Feed};
 use mesoform_nftables::{Connection, Table};
 use mesoform_subnets::HostNetwork;
@@ -77,7 +77,7 @@ fn explain(error: io::Error) -> Problem {
         "containers cannot reach services by name, since the kernel refuses the rules for their addresses ({error})"
     );
     Problem::new(
-        "service-addresses",
+        Kind::ServiceAddresses,
         "",
         cause,
         "install the modules nft_nat, nft_numgen and nft_reject_inet, or reboot after an update of the kernel",

@@ -1,7 +1,7 @@
 //! Notices an app that runs, but answers most requests with errors.
 
 use crate::metrics::AppMetrics;
-use mesoform_api::monitoring::Problem;
+use mesoform_api::monitoring::{Kind, Problem};
 use std::time::{Duration, Instant};
 
 const MIN_PERIOD: Duration = Duration::from_secs(20);
@@ -42,7 +42,7 @@ impl ErrorRate {
             let cure = format!(
                 "`mesoform app logs {app}` may show why; if a release is the cause, run `mesoform app rollback {app}`"
             );
-            Problem::new(Problem::RESPONSES, app, cause, cure).into_warning()
+            Problem::new(Kind::Responses, app, cause, cure).into_warning()
         })
     }
 }

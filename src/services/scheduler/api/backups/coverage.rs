@@ -4,11 +4,8 @@ use crate::core::State;
 use crate::model::{AppDefinition, AppId, BackupMethod};
 use mesoform_api::backups::VolumeSelection;
 use mesoform_api::labels::{BACKUP, BACKUP_VOLUMES};
-use mesoform_api::monitoring::Problem;
+use mesoform_api::monitoring::{Kind, Problem};
 use std::collections::BTreeSet;
-
-/// The kind of the warning for the apps of [`omitted_apps`].
-pub const UNSAVED_VOLUME: &str = "unsaved-volume";
 
 /// The apps with volumes that say nothing about backups, and that `selection` leaves out. `None`: there is no schedule.
 pub fn omitted_apps(state: &State, selection: Option<VolumeSelection>) -> BTreeSet<AppId> {
@@ -26,7 +23,7 @@ pub fn warnings(state: &State, selection: Option<VolumeSelection>) -> Vec<Proble
         let cause = format!("the volumes of {apps} are in no backup");
         let cure =
             format!("{action}, or set the label {BACKUP} to none where the data may be lost");
-        Problem::new(UNSAVED_VOLUME, subject, cause, cure).into_warning()
+        Problem::new(Kind::UnsavedVolume, subject, cause, cure).into_warning()
     };
     if selection.is_none() {
         let apps = Vec::from_iter(omitted.iter().map(AppId::as_str)).join(", ");
@@ -50,7 +47,7 @@ fn uncovered_by_dump(app: &AppDefinition) -> Option<Problem> {
     app.backup_methods().values().any(|method| *method == BackupMethod::Unstated).then(|| {
         let cause = format!("{} has several volumes, and its dump may not cover all", app.id);
         let cure = format!("set the label {BACKUP_VOLUMES}");
-        Problem::new("unsaved-by-dump", app.id.as_str(), cause, cure).into_warning()
+        Problem::new(Kind::UnsavedByDump, app.id.as_str(), cause, cure).into_warning()
     })
 }
 
@@ -65,5 +62,5 @@ fn outside_of_volumes(app: &AppDefinition) -> Option<Problem> {
     let cure = format!(
         "keep the data in a persistent volume, or add `{first}=none` to the label {BACKUP_VOLUMES}"
     );
-    Some(Problem::new("unsaved-path", app.id.as_str(), cause, cure).into_warning())
+    Some(Problem::new(Kind::UnsavedPath, app.id.as_str(), cause, cure).into_warning())
 }

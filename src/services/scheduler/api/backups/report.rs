@@ -11,7 +11,7 @@ use crate::model::{AppId, BackupMethod, Claim, Instance, Timestamp};
 use axum::response::Response;
 use mesoform_api::backups::{BACKUP_SECRET, Backup, BackupStatus, SavedVolume, UnsavedVolume};
 use mesoform_api::labels::BACKUP;
-use mesoform_api::monitoring::Problem;
+use mesoform_api::monitoring::{Kind, Problem};
 use mesoform_api::routes::ShowBackups;
 use mesoform_api::volumes::{Volume, lineage};
 use mesoform_exposition::Exposition;
@@ -33,7 +33,7 @@ fn later_writes(copy: &Instance) -> Option<Problem> {
             format!("the old copy of {app} on {host} may have writes that the imported one lacks");
         let cure =
             "save what you need of it, and then wipe it; `mesoform volume list` has the commands";
-        Problem::new("old-copy", app.as_str(), cause, cure).into_warning()
+        Problem::new(Kind::OldCopy, app.as_str(), cause, cure).into_warning()
     })
 }
 
@@ -88,7 +88,7 @@ impl Backups {
     pub fn problems(&self, state: &State) -> Vec<Problem> {
         let mut problems = Vec::from_iter(
             self.problem_of_schedule(state)
-                .map(|(cause, cure)| Problem::new("backup", "", cause, cure)),
+                .map(|(cause, cure)| Problem::new(Kind::Backup, "", cause, cure)),
         );
         for instance in state
             .with_reservation()
@@ -100,7 +100,7 @@ impl Backups {
                 instance.app
             );
             problems.push(Problem::new(
-                "import",
+                Kind::Import,
                 instance.app.as_str(),
                 cause,
                 "run `mesoform volume import` again, or `mesoform volume use COPY`",
@@ -115,7 +115,7 @@ impl Backups {
             for attempt in self.progress.borrow().attempts.values() {
                 let Some((cause, cure)) = &attempt.warning else { continue };
                 problems.push(
-                    Problem::new("backup-gap", &attempt.volume.app, cause, cure).into_warning(),
+                    Problem::new(Kind::BackupGap, &attempt.volume.app, cause, cure).into_warning(),
                 );
             }
             problems.dedup();
@@ -123,7 +123,7 @@ impl Backups {
             problems.extend(
                 self.problems_of_apps(state)
                     .into_iter()
-                    .map(|(app, (cause, cure))| Problem::new("backup", &app, cause, cure)),
+                    .map(|(app, (cause, cure))| Problem::new(Kind::Backup, &app, cause, cure)),
             );
         }
         problems
@@ -255,7 +255,7 @@ impl Backups {
         let (mut problems, mut warnings, settings) =
             (self.problems(state), self.warnings(state), self.settings(state).and_then(Result::ok));
         let early = problems.extract_if(.., |problem| problem.warning);
-        let early = early.filter(|problem| problem.kind != coverage::UNSAVED_VOLUME);
+        let early = early.filter(|problem| problem.kind != Kind::UnsavedVolume);
         warnings.extend(early.map(|problem| format!("{}; {}", problem.cause, problem.cure)));
         let omitted = coverage::omitted_apps(state, self.selection(state));
         let url = settings.as_ref().and_then(|settings| {

@@ -2,8 +2,8 @@
 
 use crate::core::State;
 use crate::model::AppId;
-use mesoform_api::backups::{CLUSTER_PART, PartResult, PartState, VERIFICATION_PROBLEM};
-use mesoform_api::monitoring::Problem;
+use mesoform_api::backups::{CLUSTER_PART, PartResult, PartState};
+use mesoform_api::monitoring::{Kind, Problem};
 use mesoform_backups::Catalog;
 use std::collections::BTreeMap;
 
@@ -27,7 +27,7 @@ pub fn of_backups(catalog: &Catalog, state: &State) -> Vec<Problem> {
         let cause = |what| format!("the backup of {name} from {time} {what}: {}", result.cause);
         match result.state {
             PartState::Failed => Some(Problem::new(
-                VERIFICATION_PROBLEM,
+                Kind::Verification,
                 subject,
                 cause("has failed when it was loaded"),
                 "remove the cause, and run `mesoform backup now` and `mesoform backup verify`",
@@ -37,7 +37,7 @@ pub fn of_backups(catalog: &Catalog, state: &State) -> Vec<Problem> {
                     "remove the cause, and run `mesoform backup verify`; or run `mesoform backup accept {part}`"
                 );
                 Some(
-                    Problem::new(VERIFICATION_PROBLEM, subject, cause("is not verified"), cure)
+                    Problem::new(Kind::Verification, subject, cause("is not verified"), cure)
                         .into_warning(),
                 )
             }
@@ -57,7 +57,7 @@ pub fn of_imports(state: &State) -> Vec<Problem> {
                 format!("{app} has the rows of its dump, but lacks: {}", missing.join("; "));
             let cure = format!("create what you need, and run `mesoform backup accept {app}`");
             warnings
-                .push(Problem::new("missing-objects", app.as_str(), cause, cure).into_warning());
+                .push(Problem::new(Kind::MissingObjects, app.as_str(), cause, cure).into_warning());
         }
     }
     warnings

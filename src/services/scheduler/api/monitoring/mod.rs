@@ -13,7 +13,7 @@ use futures::future::join_all;
 use http::StatusCode;
 use mesoform_alerts::{History, Receiver};
 use mesoform_api::agents::AgentState;
-use mesoform_api::monitoring::{PastEventList, Problem, ProblemList};
+use mesoform_api::monitoring::{Kind, PastEventList, Problem, ProblemList};
 use mesoform_api::routes::{ListPastEvents, ListProblems, TestReceivers};
 use mesoform_gateway::Gateway;
 use std::collections::{BTreeMap, BTreeSet};
@@ -44,7 +44,7 @@ impl Monitoring {
             match value.and_then(|value| Receiver::parse_all(name, &value)) {
                 Ok(found) => receivers.extend(found),
                 Err(cause) if exists => problems.push(Problem::new(
-                    "receiver",
+                    Kind::Receiver,
                     name,
                     cause,
                     format!("run `mesoform secret set {name}`"),

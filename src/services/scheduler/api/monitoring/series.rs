@@ -22,7 +22,7 @@ impl Monitoring {
         out.metric("mesoform_problem", "gauge", "A problem that `mesoform alerts` explains.");
         for current in &self.problems.borrow().problems {
             out.sample(
-                &[("kind", &current.problem.kind), ("subject", &current.problem.subject)],
+                &[("kind", current.problem.kind.as_str()), ("subject", &current.problem.subject)],
                 1,
             );
         }

@@ -9,7 +9,7 @@ use mesoform_api::agents::{AgentRow, AgentState, Blocked};
 use mesoform_api::apps::{AppProblem, ProblemKind};
 use mesoform_api::cluster::{Health, Member};
 use mesoform_api::images::ContentUsage;
-use mesoform_api::monitoring::Problem;
+use mesoform_api::monitoring::{Kind, Problem};
 use mesoform_identity::Role;
 use mesoform_settings::SchedulerSettings;
 use std::collections::BTreeSet;
@@ -93,14 +93,14 @@ impl Facts {
             }),
         };
         let mut problems =
-            Vec::from_iter(cause.map(|cause| Problem::new("cluster", "", cause, RUN_STATUS)));
+            Vec::from_iter(cause.map(|cause| Problem::new(Kind::Cluster, "", cause, RUN_STATUS)));
         let voters = Vec::from_iter(health.quorum.iter().map(|voter| voter.address.clone()));
         let schedulers = settings.store.as_ref().map_or(&[][..], |store| &store.peers);
         // The elections also remember removed hosts, and lack those that were down from the start.
         for (kind, expected, members) in [
-            ("voter", &voters[..], &health.quorum),
-            ("master", &settings.masters, &health.masters),
-            ("scheduler", schedulers, &health.schedulers),
+            (Kind::Voter, &voters[..], &health.quorum),
+            (Kind::Master, &settings.masters, &health.masters),
+            (Kind::Scheduler, schedulers, &health.schedulers),
         ] {
             for address in expected.iter().map(|it| without_port(it)) {
                 let is_there = |member: &&Member| without_port(&member.address) == address;
@@ -143,7 +143,7 @@ impl Facts {
                 let is_missed = *state != AgentState::Recovering && !active.contains(host.as_str());
                 return is_missed.then(|| {
                     Problem::new(
-                        "agent",
+                        Kind::Agent,
                         host,
                         format!("the agent on {host} is not connected"),
                         cure,
@@ -162,7 +162,7 @@ impl Facts {
                 ),
             };
             Some(Problem::new(
-                "obstacle",
+                Kind::Obstacle,
                 host,
                 format!("the agent on {host} cannot start {tasks}: {}", obstacle.reason),
                 cure,
@@ -188,7 +188,7 @@ impl Facts {
         let silent = expected.filter(|(host, role, _)| !followers.has(host, *role)).map(
             |(host, role, name)| {
                 Problem::new(
-                    role.as_str(),
+                    if role == Role::Dns { Kind::Dns } else { Kind::Balancer },
                     host,
                     format!("the {name} on {host} is down, or cannot reach the scheduler"),
                     START_SERVICE,
@@ -199,7 +199,11 @@ impl Facts {
             let text = follower.problem.as_ref()?;
             let (cause, cure) = text.split_once("; ").unwrap_or((text, RUN_STATUS));
             Some(Problem::new(
-                &format!("{role}-report"),
+                match role {
+                    Role::Agent => Kind::AgentReport,
+                    Role::Dns => Kind::DnsReport,
+                    _ => Kind::BalancerReport,
+                },
                 host,
                 format!("the {role} on {host} reports: {cause}"),
                 cure,
