@@ -14,9 +14,14 @@ pub const CREDENTIALS: &str = "c3RhZmY6c2VzYW1l";
 const PASSWORD_LABEL: &str = "Staff:staff:$1$history$qfLfC.igNHWWz9jjrYiZu/";
 const IMAGE: &str = "debian:12";
 
-/// Serves its version and its secret, and passes rows on to the database.
+/// The size of the web service's page `/large`.
+pub const LARGE_BYTES: usize = 50_000;
+
+/// Serves its version and its secret, passes rows on to the database, and calls other servers.
 const WEB: &str = r#"mkdir -p /tmp/www/cgi-bin; cd /tmp/www
 printf '#!/bin/sh\necho; exec timeout 5 wget -qO- "db:8000/cgi-bin/add?$QUERY_STRING"\n' >cgi-bin/add; chmod 755 cgi-bin/add
+printf '#!/bin/sh\necho; exec timeout 5 wget -qO- "$QUERY_STRING"\n' >cgi-bin/call; chmod 755 cgi-bin/call
+head -c 50000 /dev/zero >large
 echo $VERSION $(cat /run/secrets/token) | serve 8000"#;
 const WORKER: &str = "exec sleep 100000";
 const DB: &str = r#"mkdir -p /tmp/www/cgi-bin; cd /tmp/www; touch /data/rows; echo $PROJECT >/tmp/project

@@ -12,6 +12,7 @@
 
 mod clients;
 mod containers;
+mod faults;
 mod files;
 mod generate;
 mod history;
@@ -43,6 +44,11 @@ fn main() -> ExitCode {
             return ExitCode::from(5);
         }
     };
-    let has_held = Rig::with_binary("histories").is_some_and(|rig| runner::run(&rig, &options));
+    let rig = || Rig::with_binary("histories");
+    let mut has_held =
+        options.histories.is_empty() || rig().is_some_and(|rig| runner::run(&rig, &options));
+    for history in &options.fault_histories {
+        has_held &= rig().is_some_and(|rig| faults::run(&rig, history));
+    }
     if has_held { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }

@@ -1,14 +1,18 @@
 //! The options of the program.
 
+use crate::faults::history::FaultHistory;
 use crate::generate;
 use crate::history::History;
 
-pub const USAGE: &str = "histories [--seeds FIRST..END] [--seed N] [--steps TEXT] [--cases] [--parallel N] [--shrink N]";
+pub const USAGE: &str = "histories [--seeds FIRST..END] [--seed N] [--steps TEXT] [--cases] [--parallel N] [--shrink N]\n\
+    histories [--fault-seed N] [--faults TEXT]";
 const CASES: &str = include_str!("cases.txt");
 
 pub struct Options {
     /// Each history with its title.
     pub histories: Vec<(String, History)>,
+    /// Each gets its own cluster.
+    pub fault_histories: Vec<FaultHistory>,
     /// With a range of seeds, each kind of step must happen.
     pub needs_all_kinds: bool,
     pub parallel: usize,
@@ -18,8 +22,13 @@ pub struct Options {
 
 impl Options {
     pub fn parse(mut words: impl Iterator<Item = String>) -> Result<Self, String> {
-        let mut options =
-            Self { histories: Vec::new(), needs_all_kinds: false, parallel: 4, shrink_attempts: 8 };
+        let mut options = Self {
+            histories: Vec::new(),
+            fault_histories: Vec::new(),
+            needs_all_kinds: false,
+            parallel: 4,
+            shrink_attempts: 8,
+        };
         let of_seed = |seed| (format!("seed {seed}"), generate::history(seed));
         while let Some(option) = words.next() {
             let mut value = || words.next().ok_or(format!("{option} needs a value"));
@@ -35,12 +44,16 @@ impl Options {
                     options.histories.push(("the given steps".into(), History::parse(&value()?)?))
                 }
                 "--cases" => options.histories.extend(cases()?),
+                "--fault-seed" => {
+                    options.fault_histories.push(FaultHistory::of_seed(number(&value()?)?))
+                }
+                "--faults" => options.fault_histories.push(FaultHistory::parse(&value()?)?),
                 "--parallel" => options.parallel = number::<usize>(&value()?)?.max(1),
                 "--shrink" => options.shrink_attempts = number(&value()?)?,
                 _ => return Err(format!("{option} is not an option")),
             }
         }
-        if options.histories.is_empty() {
+        if options.histories.is_empty() && options.fault_histories.is_empty() {
             return Err("name the histories to play".into());
         }
         Ok(options)

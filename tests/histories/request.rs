@@ -40,17 +40,28 @@ impl Answer {
 }
 
 pub fn send(rig: &Rig, balancer: &Host, caller: Caller, domain: &str, path: &str) -> Answer {
+    send_within(ANSWER_TIMEOUT, rig, balancer, caller, domain, path)
+}
+
+pub fn send_within(
+    timeout: Duration,
+    rig: &Rig,
+    balancer: &Host,
+    caller: Caller,
+    domain: &str,
+    path: &str,
+) -> Answer {
     let address = SocketAddr::from((balancer.address(), 80));
     let mut request = format!("GET {path} HTTP/1.0\r\nHost: {domain}\r\n");
     if caller == Caller::Staff {
         request += &format!("Authorization: Basic {CREDENTIALS}\r\n");
     }
-    rig.inside(move || exchange(address, &(request + "\r\n"))).unwrap_or(Answer::error(0))
+    rig.inside(move || exchange(address, &(request + "\r\n"), timeout)).unwrap_or(Answer::error(0))
 }
 
-fn exchange(address: SocketAddr, request: &str) -> Option<Answer> {
+fn exchange(address: SocketAddr, request: &str, timeout: Duration) -> Option<Answer> {
     let mut stream = TcpStream::connect_timeout(&address, CONNECT_TIMEOUT).ok()?;
-    stream.set_read_timeout(Some(ANSWER_TIMEOUT)).ok()?;
+    stream.set_read_timeout(Some(timeout)).ok()?;
     stream.write_all(request.as_bytes()).ok()?;
     let mut response = String::new();
     stream.take(1 << 16).read_to_string(&mut response).ok()?;

@@ -10,6 +10,8 @@ pub enum Rule {
     ServedKeepsServing,
     ClosedStaysClosed,
     RestoreEqualsOriginal,
+    Heals,
+    TellsTheTruth,
 }
 
 #[derive(Debug, Clone)]
@@ -33,6 +35,17 @@ impl fmt::Display for Rule {
             Self::ServedKeepsServing => "rule 4, what served keeps serving",
             Self::ClosedStaysClosed => "rule 4, what was closed stays closed",
             Self::RestoreEqualsOriginal => "rule 5, a restored cluster equals its original",
+            Self::Heals => "rule 6, it heals",
+            Self::TellsTheTruth => "rule 7, it tells the truth",
         })
     }
+}
+
+pub fn describe(violations: &[Violation]) -> String {
+    violations
+        .iter()
+        .map(|violation| {
+            format!("== BROKEN: {}\n{}\n", violation.rule, violation.evidence.trim_end())
+        })
+        .collect()
 }

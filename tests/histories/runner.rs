@@ -4,7 +4,7 @@ use crate::history::{History, all_kinds};
 use crate::options::Options;
 use crate::play::{Outcome, play};
 use crate::restore::{self, Kept};
-use crate::rule::Violation;
+use crate::rule::describe;
 use crate::shrink::shrink;
 use crate::site::Site;
 use crate::words::Incident;
@@ -136,13 +136,4 @@ impl Runner<'_> {
         );
         failures.is_empty() && missing.is_empty()
     }
-}
-
-fn describe(violations: &[Violation]) -> String {
-    violations
-        .iter()
-        .map(|violation| {
-            format!("== BROKEN: {}\n{}\n", violation.rule, violation.evidence.trim_end())
-        })
-        .collect()
 }

@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 /// Longer than the time-out of `app deploy`.
 pub const COMMAND_TIMEOUT: Duration = Duration::from_secs(700);
 /// After a fault of a host, the cluster has this long to heal.
-const HEALING_TIME: Duration = Duration::from_secs(90);
+pub const HEALING_TIME: Duration = Duration::from_secs(90);
 /// Long enough for the cluster to replace the instances of the host.
 const FAULT_TIME: Duration = Duration::from_secs(25);
 /// From one event of a host to the next. Without calm times, no client would ever be entitled to an answer.
@@ -24,8 +24,7 @@ const WATCH_INTERVAL: Duration = Duration::from_millis(700);
 pub struct Site<'a> {
     pub rig: &'a Rig,
     pub hosts: &'a [Host; HOST_COUNT],
-    /// Only for asking which scheduler leads.
-    cluster: Cluster<'a>,
+    pub cluster: Cluster<'a>,
     /// Whether each host runs. A command on a host holds its lock, so that the power is not cut meanwhile.
     has_power: [RwLock<bool>; HOST_COUNT],
     containers: Mutex<Vec<Container>>,
@@ -48,6 +47,11 @@ struct Disturbance {
 impl<'a> Site<'a> {
     /// Sets up a cluster with the inventory of `init`.
     pub fn start(rig: &'a Rig, hosts: &'a [Host; HOST_COUNT]) -> Self {
+        Self::start_with_overlay(rig, hosts, "yes")
+    }
+
+    /// `init` chooses `yes` for private addresses, and `encrypted` for public ones.
+    pub fn start_with_overlay(rig: &'a Rig, hosts: &'a [Host; HOST_COUNT], overlay: &str) -> Self {
         let cluster = rig.cluster_named("hosts.ini", "");
         fs::remove_file(cluster.inventory()).unwrap();
         let connection = format!(
@@ -62,6 +66,10 @@ impl<'a> Site<'a> {
             hosts.each_ref().map(|host| format!("root@{}", host.address()));
         rig.mesoform(&["init", &first, &second, &third, "--domain", "apps.example.com"])
             .expect_success();
+        let inventory = fs::read_to_string(cluster.inventory()).unwrap();
+        let setting = format!("mesoform_overlay={overlay}");
+        fs::write(cluster.inventory(), inventory.replace("mesoform_overlay=yes", &setting))
+            .unwrap();
         cluster.up().expect_success();
         cluster.expect_healthy();
         Self {
@@ -159,17 +167,11 @@ impl<'a> Site<'a> {
         let disturbance =
             Disturbance { event, project: project.to_owned(), began: Instant::now(), ends: None };
         self.disturbances.lock().unwrap().push(disturbance);
-        let (host, has_power) = (&self.hosts[number - 1], &self.has_power[number - 1]);
+        let host = &self.hosts[number - 1];
         let mut result = Ok(());
         match event {
             HostEvent::Drain => result = self.drain(number),
-            HostEvent::PowerCut => {
-                *has_power.write().unwrap() = false;
-                host.kill();
-                sleep(FAULT_TIME);
-                host.boot();
-                *has_power.write().unwrap() = true;
-            }
+            HostEvent::PowerCut => self.without_hosts(&[number], Host::kill, || sleep(FAULT_TIME)),
             HostEvent::Partition => {
                 self.rig.isolate(host);
                 sleep(FAULT_TIME);
@@ -179,6 +181,29 @@ impl<'a> Site<'a> {
         let healing = if event == HostEvent::Drain { Duration::ZERO } else { HEALING_TIME };
         self.disturbances.lock().unwrap().last_mut().unwrap().ends = Some(Instant::now() + healing);
         result.map(|()| true)
+    }
+
+    /// Stops these hosts at the same time, and boots them when `meanwhile` has returned.
+    pub fn without_hosts(&self, numbers: &[usize], stop: fn(&Host), meanwhile: impl FnOnce()) {
+        let on_each = |work: fn(&Host)| {
+            std::thread::scope(|scope| {
+                for number in numbers {
+                    scope.spawn(move || work(&self.hosts[number - 1]));
+                }
+            });
+        };
+        let set_power = |has_power| {
+            for number in numbers {
+                *self.has_power[number - 1].write().unwrap() = has_power;
+            }
+        };
+        set_power(false);
+        on_each(stop);
+        meanwhile();
+        on_each(|host| {
+            host.boot();
+        });
+        set_power(true);
     }
 
     fn drain(&self, number: usize) -> Result<(), Run> {

@@ -1,8 +1,9 @@
 //! Tests of the parts that need no cluster.
 
+use crate::faults::history::FaultHistory;
 use crate::history::{History, Step, all_kinds};
 use crate::shrink::shrink;
-use crate::words::Defect;
+use crate::words::{Defect, FaultKind};
 use crate::{generate, options};
 use std::collections::BTreeSet;
 
@@ -10,6 +11,15 @@ use std::collections::BTreeSet;
 fn printed_history_is_read_back() {
     for history in (0..200).map(generate::history) {
         assert_eq!(History::parse(&history.to_string()), Ok(history));
+    }
+}
+
+#[test]
+fn each_fault_seed_has_each_kind_and_is_read_back() {
+    for history in (0..50).map(FaultHistory::of_seed) {
+        let kinds = BTreeSet::from_iter(history.steps.iter().map(|step| step.kind));
+        assert_eq!(Vec::from_iter(kinds), FaultKind::ALL);
+        assert_eq!(FaultHistory::parse(&history.to_string()), Ok(history));
     }
 }
 

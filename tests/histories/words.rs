@@ -100,3 +100,74 @@ words! {
         Partition = "partition",
     }
 }
+
+words! {
+    /// A step in a history of faults. The first three are ordinary work.
+    FaultKind {
+        Release = "release",
+        Restart = "restart",
+        Drain = "drain",
+        Kill = "kill",
+        /// SIGSTOP, which nobody undoes.
+        Hang = "hang",
+        /// The service gets invalid settings.
+        CrashLoop = "crash-loop",
+        KillInstance = "kill-instance",
+        /// A second app never gets healthy.
+        SickApp = "sick-app",
+        /// A service without a limit fills the host's memory.
+        Leak = "leak",
+        DockerHang = "docker-hang",
+        /// The disk of the host's voter.
+        FullDisk = "full-disk",
+        FirewallReload = "firewall-reload",
+        /// Each of the host's rules, routes, addresses and links for containers, one after the other.
+        Delete = "delete",
+        /// A firewall drops the UDP port of the overlay network.
+        BlockedTunnel = "blocked-tunnel",
+        LargePackets = "large-packets",
+        /// From the next host.
+        Disconnect = "disconnect",
+        Partition = "partition",
+        Freeze = "freeze",
+        PowerCut = "power-cut",
+        Reboot = "reboot",
+        /// A power cut of all hosts.
+        Blackout = "blackout",
+        /// The voters of the other hosts are stopped.
+        NoMajority = "no-majority",
+        /// All voters lose their data, and the operator restores a backup.
+        DataLoss = "data-loss",
+        /// An app is sick while the leading scheduler cannot reach the webhook.
+        MuteLeader = "mute-leader",
+        /// The last fault, on the same host.
+        Again = "again",
+    }
+}
+
+words! {
+    /// A service of mesoform.
+    Daemon {
+        Quorum = "quorum",
+        Master = "master",
+        Scheduler = "scheduler",
+        Agent = "agent",
+        Overlay = "overlay",
+        Dns = "dns",
+        Balancer = "balancer",
+    }
+}
+
+words! {
+    /// Selects a host by what runs there, since that differs between runs.
+    Place {
+        /// Has a web instance, and if possible no database.
+        Web = "web",
+        Db = "db",
+        /// Has no instance, or the fewest.
+        Idle = "idle",
+        LeadingScheduler = "leading-scheduler",
+        LeadingMaster = "leading-master",
+        LeadingVoter = "leading-voter",
+    }
+}

@@ -55,6 +55,16 @@ fn write_freezer_state(name: &str, v1_state: &str, v2_state: &str) -> bool {
     fs::write(v2, v2_state).is_ok()
 }
 
+/// Returns false if the machine has no controller for memory.
+pub(crate) fn limit_memory(name: &str, mib: Option<u32>) -> bool {
+    let limit = |unlimited: &str| mib.map_or(unlimited.to_owned(), |mib| format!("{mib}M"));
+    let v1 = Path::new("/sys/fs/cgroup/memory").join(name).join("memory.limit_in_bytes");
+    if v1.exists() {
+        return fs::write(v1, limit("-1")).is_ok();
+    }
+    fs::write(Path::new("/sys/fs/cgroup").join(name).join("memory.max"), limit("max")).is_ok()
+}
+
 /// Processes in the groups and their subgroups.
 pub(crate) fn processes(name: &str) -> Vec<i32> {
     let mut pids = Vec::new();

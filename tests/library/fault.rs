@@ -1,4 +1,5 @@
 use std::fmt;
+use std::thread::sleep;
 use std::time::Duration;
 
 use rand::RngExt;
@@ -58,38 +59,33 @@ impl Fault {
 
     /// Injects the fault, and returns when it is over. The cluster may not have recovered yet.
     pub fn inject(&self, rig: &Rig) {
-        self.inject_while(rig, std::thread::sleep);
-    }
-
-    /// Like [`Self::inject`], but the fault lasts until `wait` returns, which receives its time.
-    pub fn inject_while(&self, rig: &Rig, wait: impl FnOnce(Duration)) {
         match self {
             // Ignore the result: the command fails if systemd has not restarted the service since
             // the last fault.
             Self::Kill { host, service } => drop(host.service(service).systemctl("kill -s KILL")),
             Self::Hang { host, service, time } => {
                 host.service(service).systemctl("kill -s STOP");
-                wait(*time);
+                sleep(*time);
                 host.service(service).systemctl("kill -s CONT");
             }
             Self::Disconnect { hosts: [one, other], time } => {
                 rig.disconnect(one, other);
-                wait(*time);
+                sleep(*time);
                 rig.connect(one, other);
             }
             Self::Isolate { host, time } => {
                 rig.isolate(host);
-                wait(*time);
+                sleep(*time);
                 rig.reconnect(host);
             }
             Self::Freeze { host, time } => {
                 host.pause();
-                wait(*time);
+                sleep(*time);
                 host.resume();
             }
             Self::PowerCut { host, time } => {
                 host.kill();
-                wait(*time);
+                sleep(*time);
                 host.boot();
             }
         }

@@ -198,6 +198,19 @@ impl Host {
         self.wait_for_interface_removal();
     }
 
+    /// Lets systemd stop all services and switch the host off, as at the start of a reboot.
+    pub fn shut_down(&self) {
+        self.run("systemctl reboot --no-block");
+        eventually("the host has shut down", boot::BOOT_TIMEOUT, || !self.has_power());
+        self.wait_for_interface_removal();
+        self.kill();
+    }
+
+    /// The kernel kills processes of the host if they need more together. `None` removes the limit.
+    pub fn limit_memory(&self, mib: Option<u32>) {
+        assert!(cgroup::limit_memory(&self.inner.machine, mib), "the memory cannot be limited");
+    }
+
     /// Like [`Self::kill`], for cleanup: ignores errors, and does not wait for the network interface to disappear.
     pub(crate) fn kill_quietly(&self) {
         cgroup::kill(&self.inner.machine);

@@ -358,6 +358,19 @@ impl Rig {
         self.all().iter().find(named).cloned()
     }
 
+    /// Writes the services' logs of the last `time` to a folder that outlasts the rig.
+    pub fn keep_logs(&self, name: &str, time: Duration) {
+        let folder = std::env::temp_dir().join(format!("mesoform-{name}"));
+        fs::create_dir_all(&folder).unwrap();
+        let seconds = time.as_secs() + 5;
+        let logs =
+            format!("journalctl --no-pager -o short-precise -u 'mesoform-*' --since=-{seconds}s");
+        for host in self.hosts_with_power() {
+            fs::write(folder.join(format!("{}.log", host.name())), host.run(&logs).stdout).unwrap();
+        }
+        self.log(&format!("   logs: {}", folder.display()));
+    }
+
     pub(crate) fn hosts_with_power(&self) -> Vec<Host> {
         self.all().iter().filter(|host| host.has_power()).cloned().collect()
     }

@@ -105,7 +105,7 @@ fn measure(site: &mut Site<'_>, scenario: &Scenario) -> Outcome {
             let first_and_last = failures.iter().min().into_iter().chain(failures.iter().max());
             first_and_last.for_each(|failure| site.rig.log(&format!("   {failure}")));
         }
-        crate::logs::keep(site.rig, &site.hosts, scenario.name, began.elapsed());
+        site.rig.keep_logs(&format!("drill-{}", scenario.name), began.elapsed());
     }
     Outcome { row, has_failed: !failed.is_empty(), is_aborted }
 }

@@ -10,7 +10,11 @@ use serde_json::json;
 
 use super::clients::WEB_CLIENTS;
 use super::site::{INSTANCES, INVENTORY, Site, TIMEOUT, job, web};
-use crate::random::{MAX_LOAD_DELAY, MAX_REPLACEMENT};
+
+/// The longest time until the instances of a failed host are replaced.
+const MAX_REPLACEMENT: Duration = Duration::from_secs(15);
+/// Extra time for a busy test machine, multiplied by the fraction of time in which processes wait.
+const MAX_LOAD_DELAY: Duration = Duration::from_secs(45);
 
 pub struct Scenario {
     pub name: &'static str,

@@ -10,9 +10,10 @@ use mesoform_tests::{App, Cluster, Host, Rig, Run, eventually};
 use serde_json::{Value, json};
 
 use super::clients;
-use crate::symptom::Symptom;
 
 pub const TIMEOUT: Duration = Duration::from_secs(120);
+/// Until `status` names a fault.
+const NAMING_TIME: Duration = Duration::from_secs(60);
 pub const INSTANCES: usize = 4;
 /// The balancer has its own host, so that it reaches the agents when the master does not.
 pub const INVENTORY: &str = "[masters]\nm1\n[balancers]\nb1\n[agents]\na1\na2\n\
@@ -101,7 +102,12 @@ impl<'a> Site<'a> {
     /// Waits until `status` has a problem with all these texts.
     #[track_caller]
     pub fn expect_problem(&self, texts: &'static [&'static str]) {
-        Symptom::Texts(texts).expect_for(&self.cluster, Duration::ZERO).unwrap();
+        let matches = |problem: &Value| {
+            problem["cure"] != "" && texts.iter().all(|text| problem.to_string().contains(text))
+        };
+        eventually(&format!("`status` names {texts:?}"), NAMING_TIME, || {
+            self.cluster.health()["ailments"].as_array().into_iter().flatten().any(matches)
+        });
     }
 
     /// Waits until the job runs, exactly the wanted containers run and are healthy, and `status` agrees.

@@ -1,0 +1,170 @@
+//! Causes the faults.
+
+use super::PROJECT;
+use super::fault::{Fault, LEAKING_PROJECT, SICK_APP};
+use super::reports::Reports;
+use super::webhook::WEBHOOK_PORT;
+use crate::history::HOST_COUNT;
+use crate::site::Site;
+use crate::words::FaultKind;
+use mesoform_tests::{Host, eventually};
+use serde_json::json;
+use std::fs;
+use std::thread::sleep;
+use std::time::Duration;
+
+const TIMEOUT: Duration = Duration::from_secs(180);
+/// Longer than the cluster waits for a silent agent.
+const REBOOT_TIME: Duration = Duration::from_secs(15);
+const BLACKOUT_TIME: Duration = Duration::from_secs(7);
+const NO_MAJORITY_TIME: Duration = Duration::from_secs(60);
+const SMALL_DISK_MIB: u32 = 200;
+const SMALL_MEMORY_MIB: u32 = 700;
+/// Takes 16 MiB each second. It ends at 1 GiB, so that it cannot harm the machine.
+const LEAK: &str = r#"exec awk 'BEGIN {
+    mib = "x"; for (i = 0; i < 20; i++) mib = mib mib
+    for (i = 0; i < 1024; i++) { kept[i] = mib i; if (i % 16 == 0) system("sleep 1") }
+}'"#;
+/// Those of VXLAN and WireGuard.
+const TUNNEL_PORTS: &str = "-p udp -m multiport --dports 4789,5059";
+
+/// Causes the fault. If it lasts until somebody ends it, `meanwhile` runs before that. Releases are made by the caller.
+pub fn inject(site: &Site<'_>, fault: &Fault, meanwhile: impl FnOnce()) {
+    let (rig, host) = (site.rig, &site.hosts[fault.host - 1]);
+    let run = |command: &str| drop(host.run(command).expect_success());
+    let mesoform = |args: &[&str]| drop(site.mesoform(args).expect_success());
+    let service = || host.service(&fault.daemon().to_string());
+    match fault.step.kind {
+        FaultKind::Release | FaultKind::Again => unreachable!("the caller replaces these"),
+        FaultKind::Restart => mesoform(&["restart", &fault.daemon().to_string()]),
+        FaultKind::Drain => {
+            mesoform(&["drain", &fault.host_name(), "--yes", "--timeout", "300"]);
+            mesoform(&["undrain", &fault.host_name()]);
+        }
+        FaultKind::Kill => service().kill(),
+        FaultKind::Hang => service().pause(),
+        FaultKind::CrashLoop => {
+            let file = format!("/etc/mesoform/{}.yml", fault.daemon());
+            run(&format!("cp -p {file} {file}.kept && echo 'mistake: 1' >>{file}"));
+            service().kill();
+            meanwhile();
+            run(&format!("mv {file}.kept {file}"));
+        }
+        FaultKind::KillInstance => {
+            let containers = site.containers_of(PROJECT);
+            let container = containers.iter().find(|container| container.host == fault.host);
+            assert!(site.kill_container(container.expect("the host has an instance")));
+        }
+        FaultKind::SickApp => with_sick_app(site, meanwhile),
+        FaultKind::MuteLeader => {
+            let rule = format!("OUTPUT -p tcp --dport {WEBHOOK_PORT}");
+            while_dropping(host, &[rule], || with_sick_app(site, meanwhile));
+        }
+        FaultKind::Leak => with_leak(site, fault, meanwhile),
+        FaultKind::DockerHang => {
+            run("kill -STOP $(cat /run/docker.pid)");
+            meanwhile();
+            run("kill -CONT $(cat /run/docker.pid)");
+        }
+        FaultKind::FullDisk => {
+            host.move_voter_to_small_disk(SMALL_DISK_MIB);
+            host.fill_small_disk();
+            meanwhile();
+            host.empty_small_disk();
+            host.move_voter_to_own_disk();
+        }
+        FaultKind::FirewallReload => run("nft flush ruleset"),
+        FaultKind::Delete => {
+            // The kernel refuses to delete a table that a running service owns.
+            let deletion = host.run(&fault.step.filter);
+            assert!(deletion.success() || deletion.has_output("not permitted"), "{deletion}");
+        }
+        FaultKind::BlockedTunnel => {
+            while_dropping(host, &[format!("INPUT {TUNNEL_PORTS}")], meanwhile);
+        }
+        FaultKind::LargePackets => {
+            let rule = |chain| format!("{chain} -t raw {TUNNEL_PORTS} -m length --length 1401:");
+            while_dropping(host, &["PREROUTING", "OUTPUT"].map(rule), meanwhile);
+        }
+        FaultKind::Disconnect => {
+            let other = &site.hosts[fault.next_host() - 1];
+            rig.disconnect(host, other);
+            meanwhile();
+            rig.connect(host, other);
+        }
+        FaultKind::Partition => {
+            rig.isolate(host);
+            meanwhile();
+            rig.reconnect(host);
+        }
+        FaultKind::Freeze => {
+            host.pause();
+            meanwhile();
+            host.resume();
+        }
+        FaultKind::PowerCut => site.without_hosts(&[fault.host], Host::kill, meanwhile),
+        FaultKind::Reboot => {
+            site.without_hosts(&[fault.host], Host::shut_down, || sleep(REBOOT_TIME));
+        }
+        FaultKind::Blackout => {
+            let all = Vec::from_iter(1..=HOST_COUNT);
+            site.without_hosts(&all, Host::kill, || sleep(BLACKOUT_TIME));
+        }
+        FaultKind::NoMajority => {
+            let others = || site.hosts.iter().filter(|other| other.name() != host.name());
+            others().for_each(|other| other.service("quorum").stop());
+            sleep(NO_MAJORITY_TIME);
+            for other in others() {
+                other.service("quorum").systemctl("start --no-block").expect_success();
+            }
+        }
+        FaultKind::DataLoss => lose_data(site),
+    }
+}
+
+fn while_dropping(host: &Host, rules: &[String], meanwhile: impl FnOnce()) {
+    rules.iter().for_each(|rule| host.filter(&format!("-I {rule} -j DROP")));
+    meanwhile();
+    rules.iter().for_each(|rule| host.filter(&format!("-D {rule} -j DROP")));
+}
+
+fn with_sick_app(site: &Site<'_>, meanwhile: impl FnOnce()) {
+    site.cluster.create_app(&format!("/{SICK_APP}"), &json!({ "cmd": "exit 3" }));
+    meanwhile();
+    site.mesoform(&["app", "remove", SICK_APP, "--yes", "--force"]).expect_success();
+}
+
+/// Lasts at least until the kernel has killed a process.
+fn with_leak(site: &Site<'_>, fault: &Fault, meanwhile: impl FnOnce()) {
+    let host = &site.hosts[fault.host - 1];
+    let service = json!({
+        "image": "debian:12", "init": true, "restart": "always", "command": ["sh", "-c", LEAK],
+        "x-mesoform": { "constraints": [["hostname", "CLUSTER", fault.host_name()]] },
+    });
+    let compose = json!({ "name": LEAKING_PROJECT, "services": { "cache": service } });
+    fs::write(site.rig.dir().join("compose.yaml"), compose.to_string()).unwrap();
+    host.limit_memory(Some(SMALL_MEMORY_MIB));
+    site.mesoform(&["app", "deploy", "compose.yaml"]).expect_success();
+    let leaking_process = || host.run("pgrep -ox awk").stdout;
+    let first = leaking_process();
+    meanwhile();
+    eventually("the leaking process is killed", TIMEOUT, || leaking_process() != first);
+    site.mesoform(&["app", "remove", LEAKING_PROJECT, "--yes", "--force"]).expect_success();
+    host.limit_memory(None);
+}
+
+fn lose_data(site: &Site<'_>) {
+    let file = site.rig.dir().join("quorum.backup").display().to_string();
+    site.mesoform(&["backup", "-o", &file]).expect_success();
+    for service in ["scheduler", "master", "quorum"] {
+        site.hosts.iter().for_each(|host| host.service(service).stop());
+    }
+    for host in site.hosts {
+        host.run("rm -r /var/lib/mesoform/quorum/*").expect_success();
+    }
+    eventually("`status` names the loss", TIMEOUT, || {
+        Reports::read(site).status_says("the data of the quorum is lost")
+    });
+    site.mesoform(&["restore", &file, "--yes"]).expect_success();
+    fs::remove_file(file).unwrap();
+}
