@@ -63,10 +63,17 @@ impl Service<'_> {
         self.expect_systemctl("kill -s KILL");
     }
 
-    /// Freezes the service: connections remain open without answers.
+    /// Freezes the service: connections remain open without answers, until its watchdog restarts it.
     #[track_caller]
     pub fn pause(&self) {
         self.expect_systemctl("kill -s STOP");
+    }
+
+    /// Like [`Self::pause`], but no watchdog of this host restarts a service until the next boot.
+    #[track_caller]
+    pub fn pause_without_watchdog(&self) {
+        self.host.run("systemctl service-watchdogs no").expect_success();
+        self.pause();
     }
 
     #[track_caller]

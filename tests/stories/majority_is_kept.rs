@@ -60,7 +60,7 @@ fn majority_is_kept_in_other_cases_long() {
     let cluster = cluster_of(&rig, "h[1:3]");
     cluster.up().expect_success();
 
-    h3.service("quorum").pause();
+    h3.service("quorum").pause_without_watchdog();
     expect_consensus(&cluster, h1);
     cluster.restart("quorum").expect_success();
     let ready = h3.service("quorum").ready_at();

@@ -57,7 +57,7 @@ fn suggested_commands_long() {
     let web = cluster.create_web("/web", 2);
     web.expect_responding(2);
 
-    h2.service("agent").pause();
+    h2.service("agent").pause_without_watchdog();
     run_suggested_commands(&cluster, &hosts, is_healthy);
     rig.log("an agent that hung runs again");
 

@@ -10,6 +10,7 @@ use mesoform_settings::{HttpSettings, Scheme};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use tokio::net::TcpListener;
+use tokio::runtime::Handle;
 use tokio_util::sync::CancellationToken;
 
 /// Connections that may wait for `accept`. The kernel drops further ones, and their clients try again only after a second.
@@ -125,6 +126,11 @@ impl HttpServer {
     /// The address with the actual port, also if the settings name port 0.
     pub fn local_addr(&self) -> SocketAddr {
         self.addr
+    }
+
+    /// The runtime on which the server answers requests.
+    pub fn runtime(&self) -> Handle {
+        self.threads.as_ref().and_then(ApiThreads::handle).unwrap_or_else(Handle::current)
     }
 
     /// Serves `router` until `shutdown`. Then the server accepts no more connections, and

@@ -1,5 +1,5 @@
 use std::io;
-use tokio::runtime::{Builder, Runtime};
+use tokio::runtime::{Builder, Handle, Runtime};
 use tokio_util::task::AbortOnDropHandle;
 
 /// With a single thread, one expensive request would delay all others.
@@ -30,6 +30,10 @@ impl ApiThreads {
             .enable_all()
             .build()?;
         Ok(Self(Some(runtime)))
+    }
+
+    pub(crate) fn handle(&self) -> Option<Handle> {
+        self.0.as_ref().map(|runtime| runtime.handle().clone())
     }
 
     /// Runs `work` to its end, or until this future is dropped.

@@ -1,9 +1,13 @@
 //! Reports a service's state to its service manager: systemd, or mesoform's supervisor. Does nothing without the
 //! variable `NOTIFY_SOCKET`.
 
+mod restarts;
 mod sockets;
+mod watchdog;
 
+pub use restarts::recent_restarts;
 pub use sockets::{forget_socket, keep_socket, take_kept_sockets};
+pub use watchdog::feed_watchdog;
 
 use sd_notify::NotifyState;
 use std::sync::{Arc, Mutex, PoisonError};

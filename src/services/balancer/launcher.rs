@@ -4,9 +4,13 @@
 //! launches the server process, and ends at once when told to. `KillMode=process` leaves the server
 //! running: it stops accepting, and finishes its requests. The listening sockets are in systemd's
 //! file descriptor store, so new connections wait there for the next server.
+//!
+//! The watchdog, too, kills only the launcher. So a server that hangs must end by itself.
 
 use crate::BalancerError;
 use mesoform_notify::{SUPERVISOR_FD, take_kept_sockets};
+use nix::sys::prctl::set_pdeathsig;
+use nix::sys::signal::Signal;
 use socket2::SockRef;
 use std::fs::{File, TryLockError};
 use std::io::{self, Read as _};
@@ -14,6 +18,7 @@ use std::net::TcpListener;
 use std::os::fd::{AsRawFd as _, FromRawFd as _};
 use std::path::Path;
 use std::process::Stdio;
+use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::{Duration, Instant};
 use tokio::process::{Child, Command};
 use tokio::time::sleep;
@@ -28,6 +33,13 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 const STOP_TIME: Duration = Duration::from_secs(15);
 /// How long they may go on beside a newer server.
 const OVERLAP_TIME: Duration = Duration::from_secs(600);
+/// How long a server may take to close the port of its API, which has its own, shorter limit for open requests.
+const HANG_TIME: Duration = Duration::from_secs(10);
+
+/// The server drops it when it has closed the port of its API. If that takes too long, the process exits.
+pub(crate) struct HangGuard {
+    _sender: mpsc::Sender<()>,
+}
 
 /// Whether this is the main process of a unit of systemd.
 pub(crate) fn is_launcher() -> bool {
@@ -62,16 +74,24 @@ fn spawn_server() -> io::Result<Child> {
 
 /// In a launched server, returns the inherited sockets, and cancels `shutdown` when the launcher
 /// ends. Must be called only once.
-pub(crate) fn attach(shutdown: &CancellationToken) -> Vec<TcpListener> {
-    let Ok(descriptors) = std::env::var(SOCKETS) else { return Vec::new() };
+pub(crate) fn attach(shutdown: &CancellationToken) -> (Vec<TcpListener>, HangGuard) {
+    let (_sender, guard_dropped) = mpsc::channel();
+    let guard = HangGuard { _sender };
+    let Ok(descriptors) = std::env::var(SOCKETS) else { return (Vec::new(), guard) };
+    // After SIGSTOP, the server would not notice the end of the launcher.
+    let _ = set_pdeathsig(Signal::SIGCONT);
     let shutdown = shutdown.clone();
     std::thread::spawn(move || {
         let _ = io::stdin().read_to_end(&mut Vec::new());
         shutdown.cancel();
+        if guard_dropped.recv_timeout(HANG_TIME) == Err(RecvTimeoutError::Timeout) {
+            // No log message, since the hang may be in the logger.
+            std::process::exit(1);
+        }
     });
     // SAFETY: the launcher has passed these descriptors to this process, and no other code uses them.
     let take = |fd| unsafe { TcpListener::from_raw_fd(fd) };
-    descriptors.split(',').filter_map(|fd| fd.parse().ok()).map(take).collect()
+    (descriptors.split(',').filter_map(|fd| fd.parse().ok()).map(take).collect(), guard)
 }
 
 /// Returns when the connections that are still open after `shutdown` must be aborted.

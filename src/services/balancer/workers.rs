@@ -33,6 +33,10 @@ impl Workers {
         Ok(Self { runtimes, next: AtomicUsize::new(0), _stop: guard })
     }
 
+    pub fn runtimes(&self) -> &[Handle] {
+        &self.runtimes
+    }
+
     /// Gives the threads their connections in turn.
     pub fn spawn(&self, connection: impl Future<Output = ()> + Send + 'static) {
         let index = self.next.fetch_add(1, Ordering::Relaxed) % self.runtimes.len();

@@ -1,7 +1,9 @@
 use crate::consensus::Consensus;
 use crate::leader_lookup::{LeaderLookup, Route};
-use mesoform_notify::Notifier;
+use mesoform_notify::{Notifier, feed_watchdog};
+use std::convert::Infallible;
 use std::time::Duration;
+use tokio::runtime::Handle;
 
 /// Interval between two checks whether the registry can be written.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -26,6 +28,16 @@ pub async fn report<C: Consensus>(consensus: C, mut lookup: LeaderLookup) {
         }
         notifier.set_status(&status_text(&lookup));
     }
+}
+
+/// Feeds the watchdog while the HTTP servers' `runtimes` answer, and the engine of a leader.
+pub async fn watch_for_hangs(runtimes: [Handle; 2], lookup: LeaderLookup) -> Infallible {
+    let ask_engine = || async {
+        if let Route::Local(engine) = lookup.route() {
+            let _ = engine.read(|_| ()).await;
+        }
+    };
+    feed_watchdog(&runtimes, ask_engine).await
 }
 
 fn status_text(lookup: &LeaderLookup) -> String {

@@ -141,6 +141,8 @@ async fn serve<C: Consensus>(
     // The leader loop runs as a task of its own, and must also end if a server panics.
     let service = shutdown.child_token();
     let _guard = service.clone().drop_guard();
+    let runtimes = [http_servers.public.runtime(), http_servers.internal.runtime()];
+    let watching = notify::watch_for_hangs(runtimes, lookup.clone());
     let leader_loop = tokio::spawn(parts.leader_loop.run(service.clone()));
     let tokens = TokenStore::new(coordination.clone());
     let public_routes = api::router(lookup.clone()).merge(token_routes(tokens.clone()));
@@ -160,6 +162,7 @@ async fn serve<C: Consensus>(
         public.serve(public_routes, service.clone()),
         http_servers.internal.serve(internal_routes, service.clone()),
         service.run_until_cancelled(announcing),
+        service.run_until_cancelled(watching),
         async {
             if let Some(server) = http_servers.libmesos {
                 server.serve(libmesos_routes, service.clone()).await;

@@ -69,8 +69,15 @@ pub fn crash_without_majority(site: &Site<'_>) {
     });
 }
 
-/// Through each scheduler in turn. No change is repeated, and none may fail.
+/// Through each scheduler in turn. No change is repeated, none may fail, and no service may be restarted.
 fn make_changes(site: &Site<'_>) {
+    let processes = || {
+        let show = "systemctl show -p Id,MainPID 'mesoform-[qmsadbo]*.service' | sort";
+        let hosts = site.masters().chain(&site.hosts[1..]);
+        Vec::from_iter(hosts.map(|host| host.run(show).expect_success().stdout))
+    };
+    let before = processes();
+    assert!(before[0].contains("mesoform-quorum.service"), "{before:?}");
     let (began, mut times) = (Instant::now(), Vec::new());
     for host in site.masters().cycle().take_while(|_| began.elapsed() < SLOW_TIME) {
         let (asked, app) =
@@ -85,6 +92,7 @@ fn make_changes(site: &Site<'_>) {
         times.push(asked.elapsed());
         sleep(Duration::from_secs(1));
     }
+    assert_eq!(processes(), before, "a service that was only slow has been restarted");
     site.remark.set(Some(format!(
         "{} changes, the slowest in {:.1?}",
         times.len(),

@@ -2,6 +2,7 @@
 
 mod clients;
 mod forward;
+mod probe;
 mod resolvers;
 mod shared;
 mod stream;
@@ -14,8 +15,9 @@ use crate::DnsError;
 use crate::names::{Indexer, Zones};
 use mesoform_endpoints::Table;
 use mesoform_notify::{forget_socket, keep_socket, take_kept_sockets};
+use probe::Probe;
 use shared::Shared;
-use socket2::{Domain, Socket, Type};
+use socket2::{Domain, SockRef, Socket, Type};
 use std::io;
 use std::net::SocketAddr;
 use std::os::fd::AsFd as _;
@@ -78,6 +80,12 @@ impl Server {
 
     pub fn address(&self) -> SocketAddr {
         self.address
+    }
+
+    pub(crate) fn probe(&self) -> Result<Probe, DnsError> {
+        let address = self.address;
+        let server = SockRef::from(&self.udp).try_clone();
+        Ok(Probe { address, server: server.map_err(|cause| DnsError::Listen { address, cause })? })
     }
 
     /// Answers from the newest of `tables` until the future is dropped. `zone` is the zone of containers' host names.

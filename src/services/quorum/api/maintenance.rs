@@ -26,6 +26,7 @@ impl Maintenance for Api {
         let leaderless = !self.has_leader();
         let no_leader = leaderless.then(|| NO_LEADER.to_owned());
         let disk_alarms = self.alarms.active().into_keys().map(nospace_alarm_text);
+        let findings = [self.disk_watch.warnings(), mesoform_notify::recent_restarts()].concat();
         Ok(Response::new(StatusResponse {
             header: Some(self.headers.at(progress.revision)),
             version: API_VERSION.to_owned(),
@@ -36,7 +37,7 @@ impl Maintenance for Api {
             raft_applied_index: progress.applied.map_or(0, |id| id.index),
             errors: no_leader.into_iter().chain(disk_alarms).collect(),
             db_size_in_use: size.in_use.cast_signed(),
-            disk_warnings: serde_json::to_string(&self.disk_watch.warnings()).unwrap_or_default(),
+            disk_warnings: serde_json::to_string(&findings).unwrap_or_default(),
             is_learner: metrics.state.is_learner(),
             level: self.headers.directory.cluster_level().level(),
             newest_level: self.headers.directory.cluster_level().own_levels().newest(),

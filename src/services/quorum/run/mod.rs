@@ -16,7 +16,7 @@ use async_recursion::async_recursion as boxed;
 use futures::future::BoxFuture;
 use mesoform_disks::DiskWatch;
 use mesoform_identity::{Identity, Role};
-use mesoform_notify::Notifier;
+use mesoform_notify::{Notifier, feed_watchdog};
 use mesoform_settings::QuorumSettings;
 pub use raft_node::RaftNode;
 use std::path::Path;
@@ -95,6 +95,7 @@ async fn run_voter(
             transfer_leadership(&leader_transfer).await;
             Ok(())
         }
+        never = feed_watchdog(&[], || peers.raft.with_raft_state(|_| ())) => match never {},
         error = cluster_level.wait_until_outdated() => Err(error.into()),
         cause = raft_stopped => Err(stop_reason(&cluster_level, cause)),
         Some(join_result) = servers.join_next() => flatten(join_result),

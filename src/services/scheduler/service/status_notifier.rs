@@ -1,5 +1,7 @@
 use crate::api::Role;
-use mesoform_notify::Notifier;
+use mesoform_notify::{Notifier, feed_watchdog};
+use std::convert::Infallible;
+use tokio::runtime::Handle;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
@@ -23,6 +25,17 @@ impl StatusNotifier {
     /// Sends a status text.
     pub fn set_status(&self, text: &str) {
         self.notifier.set_status(text);
+    }
+
+    /// Feeds the watchdog while the API's runtime answers, and a leader's state can be read. The engine gets no
+    /// command, since it may wait for a slow quorum.
+    pub async fn watch_for_hangs(self, api: Handle) -> Infallible {
+        let read_state = || async {
+            if let Role::Leading(leader) = &*self.roles.borrow() {
+                drop(leader.view());
+            }
+        };
+        feed_watchdog(&[api], read_state).await
     }
 
     /// Updates the status text when the role changes.

@@ -1,0 +1,62 @@
+//! The query with which the watchdog checks the server.
+
+use socket2::Socket;
+use std::io;
+use std::net::SocketAddr;
+use std::time::Duration;
+use tokio::net::UdpSocket;
+use tokio::time::timeout;
+
+/// Asks for the root's TXT record in the class CHAOS, which the server refuses without asking another one.
+const QUERY: [u8; 17] = [0, 0, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 0, 16, 0, 3];
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
+
+pub struct Probe {
+    pub(super) address: SocketAddr,
+    /// The server's socket for UDP.
+    pub(super) server: Socket,
+}
+
+impl Probe {
+    /// Returns when the server answers, or if the query does not reach it, which no restart would repair.
+    pub async fn ask(&self) -> io::Result<()> {
+        let client = UdpSocket::bind((self.address.ip(), 0)).await?;
+        client.connect(self.address).await?;
+        loop {
+            client.send(&QUERY).await?;
+            if timeout(RETRY_INTERVAL, client.recv(&mut [0; QUERY.len()])).await.is_ok() {
+                return Ok(());
+            }
+            // Fails if no query waits for the server.
+            self.server.peek_sender()?;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::{Resolvers, Server};
+    use super::*;
+    use tokio::sync::watch;
+
+    #[tokio::test]
+    async fn the_probe_waits_until_the_server_answers() {
+        let server = Server::bind(([127, 0, 0, 1], 0).into()).unwrap();
+        let probe = server.probe().unwrap();
+        assert!(timeout(RETRY_INTERVAL * 3 / 2, probe.ask()).await.is_err());
+
+        let (resolvers, tables) = (Resolvers::in_file("/dev/null".into()), watch::channel(None).1);
+        tokio::select! {
+            () = server.serve("test", resolvers, tables) => panic!("the server has ended"),
+            answer = timeout(RETRY_INTERVAL * 30, probe.ask()) => answer.unwrap().unwrap(),
+        }
+    }
+
+    #[tokio::test]
+    async fn a_query_that_does_not_arrive_is_no_hang() {
+        let server = Server::bind(([127, 0, 0, 1], 0).into()).unwrap();
+        let elsewhere = UdpSocket::bind("127.0.0.1:0").await.unwrap();
+        let probe = Probe { address: elsewhere.local_addr().unwrap(), ..server.probe().unwrap() };
+        assert_eq!(probe.ask().await.unwrap_err().kind(), io::ErrorKind::WouldBlock);
+    }
+}
