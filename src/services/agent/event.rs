@@ -1,5 +1,6 @@
 use crate::core::{CallError, ExecutorCall, ExecutorEvent, TaskKey};
 use crate::engine::containers::AgentContainer;
+use crate::findings::Kill;
 use crate::live_task::LiveTask;
 use crate::subscription::Subscription;
 use crate::view::View;
@@ -31,6 +32,8 @@ pub enum Event {
     LiveTasks(oneshot::Sender<Vec<LiveTask>>),
     /// Asks for the instances that have ended, and that no scheduler has taken note of.
     Unreplaced(oneshot::Sender<Vec<TaskKey>>),
+    /// Asks for the tasks that have ended for lack of memory.
+    MemoryKills(oneshot::Sender<Vec<Kill>>),
     /// Asks for a snapshot of the agent's state, for the HTTP API.
     View(oneshot::Sender<View>),
 }

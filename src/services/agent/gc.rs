@@ -41,7 +41,7 @@ pub fn tasks_to_remove(mut ended: Vec<EndedTask>, usage: f64, now_ms: u64) -> Ve
 
 /// The part of an id that the tasks of an app or a job share: `shop_web` or `JOB_backup`. Tasks of
 /// other frameworks count as one series.
-fn series(task_id: &str) -> &str {
+pub fn series(task_id: &str) -> &str {
     let path = task_id.rsplit_once(".instance-").map_or("", |(path, _)| path);
     path.rsplit_once('_').filter(|_| path.starts_with("JOB_")).map_or(path, |(job, _)| job)
 }

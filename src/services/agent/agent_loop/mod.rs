@@ -12,6 +12,7 @@ use crate::event::Event;
 use crate::executor::now_ms;
 use crate::executor::protocol::ExecutorRequest;
 use crate::executor_api::ExecutorApi;
+use crate::findings::Kill;
 use crate::launcher::Launcher;
 use crate::live_task::LiveTask;
 use crate::master_connection::Outgoing;
@@ -224,6 +225,11 @@ impl AgentLoop {
             Event::LiveTasks(reply) => {
                 let live = self.core.tasks().filter(|(_, it)| !it.is_ended() && !it.is_owner());
                 let _ = reply.send(live.map(|(key, task)| LiveTask::of(key, task)).collect());
+                Ok(())
+            }
+            Event::MemoryKills(reply) => {
+                let kills = self.core.tasks().filter_map(|(_, task)| Kill::of(task));
+                let _ = reply.send(kills.collect());
                 Ok(())
             }
             Event::Unreplaced(reply) => {

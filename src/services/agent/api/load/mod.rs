@@ -5,13 +5,14 @@ mod ring;
 use super::process_times::ProcessTimes;
 use super::{Api, statistics};
 use crate::host;
-use crate::view::View;
+use crate::view::{TaskView, View};
 use axum::Json;
 use axum::extract::{Query, State};
 use mesoform_api::Timestamp;
 use mesoform_api::monitoring::Load;
 use mesoform_streams::load::{AgentLoad, LoadQuery};
 use nix::sys::statvfs::statvfs;
+use serde_json::Value;
 use std::cell::LazyCell;
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -86,19 +87,11 @@ fn measure(view: &View, volumes: &Path, before: Option<Counters>) -> (AgentLoad,
         }
     };
     let processes: LazyCell<ProcessTimes> = LazyCell::new(ProcessTimes::read);
-    let without_cgroup = |id: &str| {
-        let task = view
-            .tasks
-            .iter()
-            .find(|task| task.key.task.as_str() == id && !task.state.is_terminal())?;
-        Some(processes.memory_of_tree(task.pid?))
-    };
     for (id, fields) in tasks {
         let [earlier, later] =
             [&before, &after].map(|it| it.tasks.get(id).copied().unwrap_or_default());
         let cpus = (later - earlier).max(0.0) / (after.at - before.at).as_secs_f64();
-        let memory_bytes =
-            fields["mem_rss_bytes"].as_u64().or_else(|| without_cgroup(id)).unwrap_or_default();
+        let memory_bytes = memory_of(view, id, fields, &processes);
         add(id.rsplit_once(".instance-"), Load { cpus, memory_bytes, disk_bytes: 0 });
     }
     for (id, disk_bytes) in view.volume_usage.iter().filter_map(|it| Some((&it.id, it.used_bytes?)))
@@ -107,6 +100,37 @@ fn measure(view: &View, volumes: &Path, before: Option<Counters>) -> (AgentLoad,
         load.volumes.insert(id.clone(), disk_bytes);
     }
     (load, after)
+}
+
+/// The memory of each running task in bytes, without the page cache.
+pub fn memory_of_tasks(view: &View) -> Vec<(&TaskView, u64)> {
+    let statistics = statistics::of(view);
+    let processes: LazyCell<ProcessTimes> = LazyCell::new(ProcessTimes::read);
+    let running = view.executors().filter(|task| !task.state.is_terminal());
+    let entries = running.zip(statistics.as_array().into_iter().flatten());
+    entries
+        .map(|(task, entry)| {
+            (task, memory_of(view, task.executor_id(), &entry["statistics"], &processes))
+        })
+        .collect()
+}
+
+/// `fields` are the statistics of the task `id`. They lack its memory if it has no cgroup.
+fn memory_of(view: &View, id: &str, fields: &Value, processes: &LazyCell<ProcessTimes>) -> u64 {
+    let without_cgroup = || {
+        let task = view
+            .tasks
+            .iter()
+            .find(|task| task.key.task.as_str() == id && !task.state.is_terminal())?;
+        Some(processes.memory_of_tree(task.pid?))
+    };
+    fields["mem_rss_bytes"].as_u64().or_else(without_cgroup).unwrap_or_default()
+}
+
+/// The value of `name`, with its colon, in the text of `/proc/meminfo`.
+pub fn meminfo_bytes(meminfo: &str, name: &str) -> u64 {
+    let kib = meminfo.split_whitespace().skip_while(|word| *word != name).nth(1);
+    kib.and_then(|kib| kib.parse::<u64>().ok()).unwrap_or_default() << 10
 }
 
 /// The first line of `/proc/stat`: user, nice, system, idle, iowait, irq, softirq, steal.
@@ -120,10 +144,8 @@ fn host_ticks() -> (u64, u64) {
 /// The used memory and disk, and the capacity. The disk is that of `volumes`, which may not exist yet.
 fn host_load(volumes: &Path) -> (Load, Load) {
     let meminfo = std::fs::read_to_string("/proc/meminfo").unwrap_or_default();
-    let [memory, available] = ["MemTotal:", "MemAvailable:"].map(|name| {
-        let kib = meminfo.split_whitespace().skip_while(|word| *word != name).nth(1);
-        kib.and_then(|kib| kib.parse::<u64>().ok()).unwrap_or_default() << 10
-    });
+    let [memory, available] =
+        ["MemTotal:", "MemAvailable:"].map(|name| meminfo_bytes(&meminfo, name));
     // As in `df`, the blocks that are reserved for root do not count.
     let [disk, free] =
         volumes.ancestors().find_map(|dir| statvfs(dir).ok()).map_or([0; 2], |stat| {
