@@ -1,10 +1,11 @@
 //! Finds the leading scheduler, and follows its table.
 
-use crate::ContainerFacts;
+use crate::feed::{as_text, kind_of};
 use crate::interfaces::own_addresses;
 use crate::protocol::{NotLeading, POLL_PATH, Poll, REPORT_PATH, Report, Update};
 use crate::traffic::Traffic;
-use crate::{Acknowledgement, Encoded, FeedStatus, Table, replica};
+use crate::{Acknowledgement, Encoded, Feed, FeedStatus, Role, Table, replica};
+use crate::{ContainerFacts, HostFacts};
 use mesoform_api::monitoring::Problem;
 use mesoform_backoff::Backoff;
 use mesoform_errors::cause;
@@ -24,24 +25,26 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(3);
 /// Time for the body of a response, which may be a snapshot of some megabytes.
 const BODY_TIMEOUT: Duration = Duration::from_secs(60);
 const ADDRESS_INTERVAL: Duration = Duration::from_secs(10);
+/// Each poll repeats them.
+const MAX_OWN_PROBLEMS: usize = 16;
 /// After all schedulers have failed.
 const BACKOFF: Backoff = Backoff::from_millis(25, 1000);
 
 pub(crate) struct Client {
     pub tls: Arc<rustls::ClientConfig>,
-    pub is_balancer: bool,
+    pub role: Role,
     pub schedulers: Vec<String>,
     /// Without the next three.
     pub report: watch::Sender<Report>,
     pub acknowledgement: watch::Receiver<Option<Acknowledgement>>,
     pub traffic: watch::Receiver<Traffic>,
-    pub warnings: watch::Receiver<Vec<String>>,
+    /// Has the findings.
+    pub feed: Feed,
     pub pki: mesoform_settings::PkiPaths,
     pub api_port: watch::Receiver<Option<u16>>,
     pub tables: watch::Sender<Option<Arc<Table>>>,
     /// The client sets `scheduler` and `error`.
     pub status: watch::Sender<FeedStatus>,
-    pub findings: watch::Receiver<Vec<Problem>>,
     pub containers: watch::Receiver<Vec<ContainerFacts>>,
 }
 
@@ -69,7 +72,8 @@ impl Client {
     pub async fn run(self) {
         let read_addresses = async {
             loop {
-                self.report.send_modify(|report| report.sources = own_addresses());
+                let (sources, host) = (own_addresses(), HostFacts::read(&self.pki));
+                self.report.send_modify(|report| (report.sources, report.host) = (sources, host));
                 sleep(ADDRESS_INTERVAL).await;
             }
         };
@@ -77,7 +81,7 @@ impl Client {
             loop {
                 let problem = self.expiry();
                 let pause = if problem.is_some() { ADDRESS_INTERVAL } else { CERTIFICATE_INTERVAL };
-                self.report.send_modify(|report| report.problem = problem);
+                self.report.send_modify(|report| report.findings = Vec::from_iter(problem));
                 sleep(pause).await;
             }
         };
@@ -85,24 +89,33 @@ impl Client {
     }
 
     /// The certificates of a host are renewed together, so this one stands for all.
-    fn expiry(&self) -> Option<String> {
+    fn expiry(&self) -> Option<Problem> {
         let end = mesoform_identity::inspect_file(&self.pki.cert, &self.pki.ca).ok()?.not_after;
         let is_near =
             mesoform_api::Timestamp::now().seconds_until(end.into()) < EXPIRY_WARNING.as_secs_f64();
         is_near.then(|| {
-            format!(
-                "its certificate was not renewed, and expires at {end}; `mesoform up` renews it"
-            )
+            let cause = format!("its certificate was not renewed, and expires at {end}");
+            Problem::new(kind_of(self.role), "renewal", cause, "`mesoform up` renews it")
         })
     }
 
     /// Tells all schedulers that the service is being removed. Only the leader cares.
     pub async fn leave(self) {
-        let Ok(http) = mesoform_client::builder(&self.tls, CONNECT_TIMEOUT).build() else { return };
         let report = Report { is_leaving: true, ..self.report.borrow().clone() };
+        self.tell_all(&report).await;
+    }
+
+    pub async fn announce_shutdown(self) {
+        let host = HostFacts::read(&self.pki);
+        let report = Report { is_shutting_down: true, host, ..self.report.borrow().clone() };
+        self.tell_all(&report).await;
+    }
+
+    async fn tell_all(&self, report: &Report) {
+        let Ok(http) = mesoform_client::builder(&self.tls, CONNECT_TIMEOUT).build() else { return };
         let send = |scheduler| {
             let request = http.post(format!("https://{scheduler}{REPORT_PATH}"));
-            request.json(&report).timeout(RESPONSE_TIMEOUT).send()
+            request.json(report).timeout(RESPONSE_TIMEOUT).send()
         };
         self.schedulers.iter().map(send).collect::<JoinSet<_>>().join_all().await;
     }
@@ -215,16 +228,19 @@ impl Client {
             .tables
             .borrow()
             .as_ref()
-            .filter(|_| !self.is_balancer)
+            .filter(|_| self.role != Role::Balancer)
             .map_or(0, |it| it.hosts.len());
+        let mut problems = [report.findings.clone(), self.feed.own_problems()].concat();
+        problems.truncate(MAX_OWN_PROBLEMS);
         Report {
             known_hosts: u32::try_from(hosts).unwrap_or(u32::MAX),
-            problem: report.problem.clone().or_else(|| self.warnings.borrow().first().cloned()),
+            problem: problems.first().map(as_text),
             acknowledgement,
             traffic,
             api_port: *self.api_port.borrow(),
-            findings: self.findings.borrow().clone(),
+            findings: self.feed.all_findings(problems),
             containers: self.containers.borrow().clone(),
+            host: HostFacts { time: Some(mesoform_api::Timestamp::now()), ..report.host },
             ..report
         }
     }

@@ -4,7 +4,8 @@ use crate::ContainerFacts;
 use crate::client::Client;
 use crate::protocol::Report;
 use crate::traffic::Traffic;
-use crate::{Acknowledgement, FeedStatus, Table, copy, status};
+use crate::{Acknowledgement, FeedStatus, OverlayFindings, Repairs, Table, copy, status};
+use mesoform_api::Timestamp;
 use mesoform_api::monitoring::{Kind, Problem};
 use mesoform_disks::DiskWatch;
 use mesoform_identity::{Identity, IdentityError, Role};
@@ -29,8 +30,12 @@ pub struct Feed {
     pub traffic: watch::Sender<Traffic>,
     /// The port of a balancer's API, while it has one.
     pub api_port: watch::Sender<Option<u16>>,
-    /// For `mesoform status` and `mesoform up`. Each warning has a cause and a cure.
-    pub warnings: watch::Sender<Vec<String>>,
+    /// What keeps the service itself from working, with its own kind, such as [`Kind::BalancerReport`].
+    pub problems: watch::Sender<Vec<Problem>>,
+    /// The parts of the network that the service has restored.
+    pub repairs: watch::Sender<Repairs>,
+    /// Whether the service passes on the [`OverlayFindings`]. If the host has an agent, only the agent does.
+    pub reports_overlay: bool,
     /// The name of this host.
     pub host: Arc<str>,
     /// Whether a scheduler sends the table, or why not.
@@ -60,12 +65,12 @@ impl Feed {
     ) -> Result<Self, FeedError> {
         let (feed, client) = Self::new(settings, role, copy::load(&settings.data_dir))?;
         let mut statuses = feed.status.clone();
-        feed.spawn_copying(settings, client.status.clone(), shutdown);
+        feed.spawn_copying(settings, role, client.status.clone(), shutdown);
         // A balancer may have a host without an agent or a voter, which watch their disks themselves.
         if role == Role::Balancer {
             feed.spawn_disk_watch(settings, shutdown);
         }
-        feed.spawn_status_socket(settings, statuses.clone(), shutdown);
+        feed.spawn_status_socket(settings, shutdown);
         tokio::spawn(shutdown.clone().run_until_cancelled_owned(client.run()));
         let has_tried = |status: &FeedStatus| status.scheduler.is_some() || status.error.is_some();
         let _ = tokio::time::timeout(FIRST_TABLE_TIMEOUT, statuses.wait_for(has_tried)).await;
@@ -93,6 +98,43 @@ impl Feed {
         }
     }
 
+    /// Call this when the service has stopped. If its host is shutting down, the schedulers learn that, and wait
+    /// some minutes before they send an alert.
+    pub async fn announce_shutdown(settings: &FeedSettings, role: Role) {
+        if crate::host_facts::is_shutting_down().await
+            && let Ok((_, client)) = Self::new(settings, role, None)
+        {
+            client.announce_shutdown().await;
+        }
+    }
+
+    /// See [`Repairs::record`].
+    pub fn record_repair(&self, part: &str) {
+        self.repairs.send_modify(|repairs| repairs.record(part, Timestamp::now()));
+    }
+
+    /// The findings of the overlay service, and one for all recent repairs of the host's network.
+    pub fn network_findings(&self) -> Vec<Problem> {
+        let OverlayFindings { mut findings, mut repairs } =
+            if self.reports_overlay { OverlayFindings::read() } else { OverlayFindings::default() };
+        repairs.add_all(&self.repairs.borrow());
+        findings.extend(repairs.finding(Timestamp::now()));
+        findings
+    }
+
+    /// [`Self::problems`], and that of the copy on disk.
+    pub(crate) fn own_problems(&self) -> Vec<Problem> {
+        [&self.status.borrow().findings[..], &self.problems.borrow()].concat()
+    }
+
+    /// The problems of the service come last, since a balancer may have one for each of its names.
+    pub(crate) fn all_findings(&self, own_problems: Vec<Problem>) -> Vec<Problem> {
+        let mut findings = self.network_findings();
+        findings.extend(self.findings.borrow().iter().cloned());
+        findings.extend(own_problems.into_iter().map(with_service_name));
+        findings
+    }
+
     fn new(
         settings: &FeedSettings,
         role: Role,
@@ -106,7 +148,10 @@ impl Feed {
             acknowledgement: watch::Sender::default(),
             traffic: watch::Sender::default(),
             api_port: watch::Sender::default(),
-            warnings: watch::Sender::default(),
+            problems: watch::Sender::default(),
+            repairs: watch::Sender::default(),
+            reports_overlay: role == Role::Agent
+                || !settings.services.contains_key(Role::Agent.as_str()),
             findings: watch::Sender::default(),
             containers: watch::Sender::default(),
             host: identity.host().into(),
@@ -114,19 +159,19 @@ impl Feed {
         };
         let client = Client {
             tls: identity.client_config_to(&[Role::Scheduler], &[b"h2"])?,
-            is_balancer: role == Role::Balancer,
+            role,
             schedulers: settings.schedulers.clone(),
             report: watch::Sender::new(Report {
                 process: rand::random(),
                 address: settings.address.clone(),
                 services: settings.services.clone(),
+                has_typed_findings: true,
                 ..Report::default()
             }),
             acknowledgement: feed.acknowledgement.subscribe(),
             traffic: feed.traffic.subscribe(),
             api_port: feed.api_port.subscribe(),
-            warnings: feed.warnings.subscribe(),
-            findings: feed.findings.subscribe(),
+            feed: feed.clone(),
             containers: feed.containers.subscribe(),
             pki: settings.pki.clone(),
             tables: table_sender,
@@ -143,6 +188,7 @@ impl Feed {
                 findings.send_modify(|all| {
                     all.retain(|it| it.kind == Kind::Responses);
                     all.extend(disks.warnings());
+                    all.extend(mesoform_notify::recent_restarts());
                 });
                 tokio::time::sleep(crate::protocol::POLL_TIME).await;
             }
@@ -152,35 +198,33 @@ impl Feed {
     fn spawn_copying(
         &self,
         settings: &FeedSettings,
+        role: Role,
         status: watch::Sender<FeedStatus>,
         shutdown: &CancellationToken,
     ) {
         let on_result = move |error: Option<String>| {
-            let warning = error.map(|error| {
-                format!(
+            let problem = error.map(|error| {
+                let cause = format!(
                     "the copy of its table cannot be written, so a restart without a scheduler \
-                     would serve old endpoints: {error}; repair the disk, or free some space"
-                )
+                     would serve old endpoints: {error}"
+                );
+                Problem::new(kind_of(role), "copy", cause, "repair the disk, or free some space")
             });
-            status.send_modify(|status| status.warnings = warning.into_iter().collect());
+            status.send_modify(|status| status.findings = problem.into_iter().collect());
         };
         let (folder, tables) = (settings.data_dir.clone(), self.tables.clone());
         tokio::spawn(copy::keep_current(folder, tables, on_result, shutdown.clone()));
     }
 
-    fn spawn_status_socket(
-        &self,
-        settings: &FeedSettings,
-        statuses: watch::Receiver<FeedStatus>,
-        shutdown: &CancellationToken,
-    ) {
-        let (tables, warnings) = (self.tables.clone(), self.warnings.subscribe());
-        let findings = self.findings.subscribe();
+    fn spawn_status_socket(&self, settings: &FeedSettings, shutdown: &CancellationToken) {
+        let feed = self.clone();
         let current = move || {
-            let mut status = statuses.borrow().clone();
-            status.findings = findings.borrow().clone();
-            status.warnings.extend(warnings.borrow().iter().cloned());
-            if let Some(table) = &*tables.borrow() {
+            let problems = feed.own_problems();
+            let mut status = feed.status.borrow().clone();
+            status.warnings = problems.iter().map(as_text).collect();
+            status.findings = feed.all_findings(problems);
+            status.has_typed_findings = true;
+            if let Some(table) = &*feed.tables.borrow() {
                 status.has_table = true;
                 status.apps = table.apps.len();
                 status.instances = table.apps.values().map(|app| app.instances.len()).sum();
@@ -198,4 +242,27 @@ impl Feed {
             }
         }
     }
+}
+
+/// The kind of the problems that a follower has itself.
+pub(crate) fn kind_of(role: Role) -> Kind {
+    match role {
+        Role::Balancer => Kind::BalancerReport,
+        Role::Dns => Kind::DnsReport,
+        _ => Kind::AgentReport,
+    }
+}
+
+/// Older schedulers and command lines read this form, and name the service themselves.
+pub(crate) fn as_text(problem: &Problem) -> String {
+    format!("{}; {}", problem.cause, problem.cure)
+}
+
+fn with_service_name(problem: Problem) -> Problem {
+    let service = match problem.kind {
+        Kind::BalancerReport => Role::Balancer,
+        Kind::DnsReport => Role::Dns,
+        _ => return problem,
+    };
+    Problem { cause: format!("{service}: {}", problem.cause), ..problem }
 }

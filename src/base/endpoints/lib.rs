@@ -13,8 +13,10 @@ mod copy;
 pub mod dcos;
 mod feed;
 mod history;
+mod host_facts;
 mod interfaces;
 pub mod names;
+mod network_findings;
 pub mod port_files;
 mod protocol;
 mod replica;
@@ -26,8 +28,10 @@ pub mod traffic;
 pub use app::{App, Canary, Port, Privacy, Protocol, ServiceAddress};
 pub use feed::{Feed, FeedError};
 pub use history::{Encoded, History};
+pub use host_facts::HostFacts;
 pub use interfaces::{container_interfaces, own_addresses};
 pub use mesoform_identity::Role;
+pub use network_findings::{OverlayFindings, Repairs};
 pub use protocol::{
     Acknowledgement, ContainerFacts, NotLeading, POLL_PATH, POLL_TIME, Poll, REPORT_PATH, Report,
 };

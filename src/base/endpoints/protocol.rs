@@ -54,8 +54,16 @@ pub struct Report {
     /// See [`crate::Host::is_leaving`].
     #[serde(default)]
     pub is_leaving: bool,
-    /// The first thing for which the follower needs the operator, as `cause; cure`.
+    /// The host is shutting down in an orderly way. All schedulers get this report, since the leader may be there.
+    #[serde(default)]
+    pub is_shutting_down: bool,
+    #[serde(default)]
+    pub host: crate::HostFacts,
+    /// For older schedulers: the follower's first own problem, as `cause; cure`.
     pub problem: Option<String>,
+    /// Whether `findings` contains `problem`. False for older followers.
+    #[serde(default)]
+    pub has_typed_findings: bool,
     /// The number of hosts in the follower's table; 0 from balancers, whose silence must be noticed soon.
     #[serde(default)]
     pub known_hosts: u32,

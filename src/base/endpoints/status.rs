@@ -26,10 +26,12 @@ pub struct FeedStatus {
     pub has_table: bool,
     pub apps: usize,
     pub instances: usize,
-    /// Each has a cause and a cure.
+    /// For older command lines: the service's own problems, as `cause; cure`.
     pub warnings: Vec<String>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub findings: Vec<Problem>,
+    /// Whether `findings` contains the `warnings`. False for older services.
+    pub has_typed_findings: bool,
 }
 
 impl FeedStatus {

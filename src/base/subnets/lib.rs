@@ -12,7 +12,7 @@ mod tunnel;
 pub use ipnet::Ipv4Net;
 pub use leases::{Claim, Lease, Leases, RangeFull};
 pub use range::{OverlayRange, RangeError, Subnet, is_private};
-pub use tunnel::{AppPorts, PublicKey, Tunnel, TunnelStatus};
+pub use tunnel::{AppPorts, PublicKey, Tunnel};
 
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
@@ -38,6 +38,10 @@ pub const BRIDGE_INTERFACE: &str = "mesoform0";
 pub const ENGINE_NETWORK: &str = "mesoform";
 /// The label of [`ENGINE_NETWORK`] with its subnet. It also shows that mesoform has created the network.
 pub const SUBNET_LABEL: &str = "mesoform.subnet";
+
+/// An agent has this attribute while its obstacle for containers spares those that are in the overlay network, and
+/// publish no port.
+pub const WORKS_ATTRIBUTE: &str = "mesoform_overlay_works";
 
 /// A host's part of the overlay network.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]

@@ -1,8 +1,7 @@
-//! What the hosts of an encrypted network tell each other, and the operator.
+//! What the hosts of an encrypted network tell each other.
 
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
-use std::fmt;
 use std::net::IpAddr;
 
 /// A host's end of its WireGuard tunnels.
@@ -81,56 +80,4 @@ fn merge(mut ranges: Vec<(u16, u16)>) -> Vec<(u16, u16)> {
         touches
     });
     ranges
-}
-
-/// The peers of a host that lack a working tunnel. The service appends them to its status text.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct TunnelStatus {
-    /// They are down, or their tunnel is.
-    pub silent: Vec<String>,
-    /// They still use VXLAN, since the switch has not finished.
-    pub plain: Vec<String>,
-    /// `host:port` of the connections from before the switch that are still open.
-    pub old_connections: Vec<String>,
-    /// A firewall drops what comes out of their tunnel.
-    pub filtered: Vec<String>,
-    /// Only small packets reach them.
-    pub lossy: Vec<String>,
-}
-
-impl TunnelStatus {
-    const TITLES: [&str; 5] = [
-        "no answer from ",
-        "not yet encrypted to ",
-        "plain connections to ",
-        "filtered at ",
-        "no large packets to ",
-    ];
-    /// systemd ignores messages above 4 KiB.
-    const MAX_NAMES: usize = 20;
-
-    pub fn parse(status: &str) -> Self {
-        let [silent, plain, old_connections, filtered, lossy] = Self::TITLES.map(|title| {
-            let lists = status.split("; ").filter_map(|part| part.strip_prefix(title));
-            lists.flat_map(|list| list.split(", ")).map(str::to_owned).collect()
-        });
-        Self { silent, plain, old_connections, filtered, lossy }
-    }
-}
-
-impl fmt::Display for TunnelStatus {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (title, names) in Self::TITLES.into_iter().zip([
-            &self.silent,
-            &self.plain,
-            &self.old_connections,
-            &self.filtered,
-            &self.lossy,
-        ]) {
-            if let Some(first) = names.chunks(Self::MAX_NAMES).next() {
-                write!(f, "; {title}{}", first.join(", "))?;
-            }
-        }
-        Ok(())
-    }
 }

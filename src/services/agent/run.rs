@@ -2,6 +2,7 @@ use crate::agent_loop::{AgentLoop, AgentLoopParts};
 use crate::condition::{HostCondition, Monitor};
 use crate::content::Provider;
 use crate::core::{Core, Host};
+use crate::event::Event;
 use crate::executor_api::ExecutorApi;
 use crate::launcher::{self, ExecutorCommand};
 use crate::master_connection::{ConnectionState, MasterConnection};
@@ -14,14 +15,16 @@ use mesoform_access::{RemoteVerifier, protect};
 use mesoform_http::{HttpServer, SharedResponses, Tracked};
 use mesoform_identity::{Identity, Role};
 use mesoform_mesos::Binary;
-use mesoform_notify::Notifier;
+use mesoform_notify::{Notifier, feed_watchdog};
 use mesoform_settings::AgentSettings;
 use nix::errno::Errno;
 use nix::fcntl::{Flock, FlockArg};
+use std::convert::Infallible;
 use std::fs::File;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::runtime::Handle;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio_util::sync::CancellationToken;
 
@@ -107,6 +110,7 @@ pub async fn run_with(
         lookups: Default::default(),
         content: content.clone(),
         loads: Default::default(),
+        feed: privacy.feed.clone(),
         findings: privacy.feed.as_ref().map(|feed| feed.findings.clone()).unwrap_or_default(),
     };
     let measuring =
@@ -117,13 +121,14 @@ pub async fn run_with(
     );
     if let Some(feed) = &privacy.feed {
         let reporting = crate::host_problems::report(
-            feed.warnings.clone(),
+            feed.problems.clone(),
             guard.clone(),
             settings.containers.overlay.is_some(),
         );
         tokio::spawn(shutdown.clone().run_until_cancelled_owned(reporting));
     }
     let router = api::router(api.clone());
+    let watching = watch_for_hangs(server.runtime(), events.clone());
 
     let parts = AgentLoopParts {
         core,
@@ -144,6 +149,7 @@ pub async fn run_with(
     let mut agent_loop = AgentLoop::new(parts);
     let checks = agent_loop.recover().await?;
     let agent_loop = tokio::spawn(agent_loop.run(incoming));
+    tokio::spawn(shutdown.clone().run_until_cancelled_owned(watching));
     let (server, router) = protect(server, router, tokens);
     let api = tokio::spawn(server.serve(router, shutdown.clone()));
     let notifier = Notifier::default();
@@ -166,6 +172,16 @@ pub async fn run_with(
     };
     notifier.stopping();
     result
+}
+
+/// Feeds the watchdog while the API's runtime and the main loop answer.
+async fn watch_for_hangs(api: Handle, events: mpsc::Sender<Event>) -> Infallible {
+    let ask_main_loop = || async {
+        let (reply, answer) = oneshot::channel();
+        let _ = events.send(Event::LatestRuns(Vec::new(), reply)).await;
+        answer.await
+    };
+    feed_watchdog(&[api], ask_main_loop).await
 }
 
 fn content_provider(

@@ -14,6 +14,7 @@ use std::net::TcpListener;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
+use tokio::runtime::Handle;
 use tokio::time::{MissedTickBehavior, interval, sleep};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
@@ -28,6 +29,8 @@ pub struct Balancer {
     pub(crate) state: Arc<State>,
     settings: BalancerSettings,
     pub(crate) feed: Feed,
+    /// Of the threads that serve connections.
+    pub(crate) runtimes: Vec<Handle>,
     routing: Routing,
     position: Option<Position>,
     is_new_cluster: bool,
@@ -59,10 +62,12 @@ impl Balancer {
         if let Some(store) = acme::Store::of(&settings) {
             state.certificates.add_issued(store.load());
         }
+        let runtimes = workers.runtimes().to_vec();
         let acceptor = Acceptor::new(state.clone(), HttpProtocols::new(&state)?, workers);
         let mut balancer = Self {
             state,
             feed,
+            runtimes,
             routing: Routing::new(settings.routes.clone()),
             position: None,
             is_new_cluster: false,
@@ -144,20 +149,19 @@ impl Balancer {
         self.feed.traffic.send_if_modified(|sent| std::mem::replace(sent, new) != *sent);
     }
 
-    /// Reloads the certificates, opens and closes ports, and publishes the warnings.
+    /// Reloads the certificates, opens and closes ports, and publishes the problems.
     fn maintain(&mut self) {
         let file = self.certificates.as_mut();
-        let mut warnings =
+        let mut problems =
             file.map(|file| file.refresh(&self.state.certificates)).unwrap_or_default();
-        warnings.extend(self.ports.update(&self.wanted_ports(), self.ipv6()));
+        problems.extend(self.ports.update(&self.wanted_ports(), self.ipv6()));
         self.state.health.set_has_http_port(self.ports.is_open(self.settings.routes.http_port));
-        warnings.extend(lock(&self.state.warnings).values().cloned());
-        self.feed.warnings.send_if_modified(|known| {
-            warnings
-                .iter()
-                .filter(|new| !known.contains(new))
-                .for_each(|new| tracing::warn!("{new}"));
-            std::mem::replace(known, warnings) != *known
+        problems.extend(lock(&self.state.problems).values().cloned());
+        self.feed.problems.send_if_modified(|known| {
+            for new in problems.iter().filter(|new| !known.contains(new)) {
+                tracing::warn!("{}; {}", new.cause, new.cure);
+            }
+            std::mem::replace(known, problems) != *known
         });
     }
 

@@ -1,8 +1,10 @@
 //! Selects the certificate for a TLS handshake. A change applies to the next handshake, and leaves
 //! open connections alone.
 
+use crate::state::problem;
 use arc_swap::ArcSwap;
 use jiff::{SignedDuration, Timestamp};
+use mesoform_api::monitoring::Problem;
 use mesoform_tlscert::{ServerCertificate, parse_bundle};
 use rustls::server::{ClientHello, ResolvesServerCert};
 use rustls::sign::CertifiedKey;
@@ -125,20 +127,20 @@ impl OperatorFile {
         Self { path, loaded: None }
     }
 
-    /// Loads the file if it has changed, and returns warnings. A bad file changes nothing.
-    pub fn refresh(&mut self, certificates: &Certificates) -> Vec<String> {
+    /// Loads the file if it has changed, and returns its problems. A bad file changes nothing.
+    pub fn refresh(&mut self, certificates: &Certificates) -> Vec<Problem> {
         let remedy = "in mesoform_balancer_certificates, and run `mesoform up`";
         let failure = self.load(certificates).err().map(|cause| {
-            format!("{} cannot be used: {cause}; check the files {remedy}", self.path.display())
+            let cause = format!("{} cannot be used: {cause}", self.path.display());
+            problem("certificates", cause, format!("check the files {remedy}"))
         });
         let soon = Timestamp::now() + EXPIRY_WARNING;
         let in_use = certificates.of_operator.load();
         let expiring = in_use.iter().filter(|(_, certificate)| certificate.not_after < soon);
         let expiring = expiring.map(|(name, certificate)| {
-            format!(
-                "the certificate for {name} is valid only until {}; replace it {remedy}",
-                certificate.not_after
-            )
+            let end = certificate.not_after;
+            let cause = format!("the certificate for {name} is valid only until {end}");
+            problem(&format!("expiry {name}"), cause, format!("replace it {remedy}"))
         });
         failure.into_iter().chain(expiring).collect()
     }

@@ -1,9 +1,10 @@
 use crate::acme::{Issuer, Store};
-use crate::{Balancer, BalancerError, Limits, api, launcher};
+use crate::health::Peers;
+use crate::{Balancer, BalancerError, Limits, api, health, launcher};
 use async_recursion::async_recursion as boxed;
 use mesoform_endpoints::{Feed, Role};
 use mesoform_identity::Identity;
-use mesoform_notify::Notifier;
+use mesoform_notify::{Notifier, feed_watchdog};
 use mesoform_settings::BalancerSettings;
 use tokio_util::sync::CancellationToken;
 
@@ -19,7 +20,7 @@ pub async fn run(
     if launcher::is_launcher() {
         return launcher::launch(shutdown).await;
     }
-    let inherited = launcher::attach(&shutdown);
+    let (inherited, hang_guard) = launcher::attach(&shutdown);
     let identity = Identity::load(&settings.feed.pki)?;
     // The scheduler must hear of the requests that are in flight after `shutdown`, too.
     let feed_end = CancellationToken::new();
@@ -30,8 +31,17 @@ pub async fn run(
     let notifier = Notifier::default();
     notifier.set_status("serving");
     notifier.ready();
+    let (runtimes, mut api_port) = (balancer.runtimes.clone(), balancer.feed.api_port.subscribe());
+    // It shares its task with the main loop, so it stops if that blocks.
+    let watch_for_hangs = async {
+        shutdown.run_until_cancelled(feed_watchdog(&runtimes, || async {})).await;
+        let _ = api_port.wait_for(Option::is_none).await;
+        drop(hang_guard);
+        std::future::pending().await
+    };
     tokio::select! {
         () = balancer.serve(shutdown.clone()) => {}
+        () = watch_for_hangs => {}
         () = launcher::abort_time(&settings.feed.data_dir, &shutdown) => {
             tracing::warn!("closing the connections that are still open");
         }
@@ -52,6 +62,8 @@ pub(crate) fn spawn_api_and_acme(
         }
         tokio::spawn(shutdown.clone().run_until_cancelled_owned(issuer.run()));
     }
+    let comparing = health::compare_with_peers(state.clone(), Peers::new(settings, &identity)?);
+    tokio::spawn(shutdown.clone().run_until_cancelled_owned(comparing));
     tokio::spawn(api::serve(
         settings.api.clone(),
         identity,

@@ -7,6 +7,7 @@ use crate::routing::Router;
 use arc_swap::ArcSwapOption;
 use http::StatusCode;
 use ipnet::IpNet;
+use mesoform_api::monitoring::{Kind, Problem};
 use std::collections::{BTreeMap, HashMap};
 use std::net::IpAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -31,8 +32,8 @@ pub(crate) struct State {
     pub totals: Totals,
     pub access_log: AccessLog,
     pub health: Health,
-    /// The warnings of tasks that run beside the proxy, by their subject.
-    pub warnings: Mutex<BTreeMap<String, String>>,
+    /// The problems of tasks that run beside the proxy, by their subject.
+    pub problems: Mutex<BTreeMap<String, Problem>>,
     pub stopping: AtomicBool,
     /// The scheduler must hear of such a request at once.
     pub request_is_held: Notify,
@@ -43,11 +44,12 @@ impl State {
         self.stopping.load(Ordering::Relaxed)
     }
 
-    pub fn set_warning(&self, subject: &str, warning: Option<String>) {
-        match warning {
-            Some(warning) => lock(&self.warnings).insert(subject.into(), warning),
-            None => lock(&self.warnings).remove(subject),
-        };
+    pub fn set_problem(&self, problem: Problem) {
+        lock(&self.problems).insert(problem.subject.clone(), problem);
+    }
+
+    pub fn end_problem(&self, subject: &str) {
+        lock(&self.problems).remove(subject);
     }
 
     /// The answer of the health route.
@@ -77,6 +79,11 @@ impl Challenges {
     pub fn answer(&self, token: &str) -> Option<String> {
         lock(&self.0).get(token).map(|(answer, _)| answer.clone())
     }
+}
+
+/// A problem of this balancer.
+pub(crate) fn problem(subject: &str, cause: impl AsRef<str>, cure: impl AsRef<str>) -> Problem {
+    Problem::new(Kind::BalancerReport, subject, cause, cure)
 }
 
 pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {

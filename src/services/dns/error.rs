@@ -1,3 +1,4 @@
+use mesoform_api::monitoring::{Kind, Problem};
 use std::io;
 use std::net::SocketAddr;
 use thiserror::Error;
@@ -7,7 +8,7 @@ use thiserror::Error;
 pub enum DnsError {
     #[error(transparent)]
     Feed(#[from] mesoform_endpoints::FeedError),
-    #[error("port {} of {} cannot be used for DNS: {cause}; {}", .address.port(), .address.ip(), cure(.address, .cause))]
+    #[error("{}; {}", no_port(.address, .cause), cure(.address, .cause))]
     Listen { address: SocketAddr, cause: io::Error },
     #[error("the network interface {name} cannot be {action}: {cause}")]
     Interface { name: &'static str, action: &'static str, cause: String },
@@ -15,6 +16,20 @@ pub enum DnsError {
         "systemd-resolved does not know the cluster's names, since `resolvectl {command}` failed: {cause}"
     )]
     Resolved { command: String, cause: String },
+}
+
+impl DnsError {
+    pub(crate) fn finding(&self) -> Problem {
+        let (cause, cure) = match self {
+            Self::Listen { address, cause } => (no_port(address, cause), cure(address, cause)),
+            other => (other.to_string(), "`mesoform logs dns` has the details"),
+        };
+        Problem::new(Kind::DnsReport, "port", cause, cure)
+    }
+}
+
+fn no_port(address: &SocketAddr, cause: &io::Error) -> String {
+    format!("port {} of {} cannot be used for DNS: {cause}", address.port(), address.ip())
 }
 
 fn cure(address: &SocketAddr, cause: &io::Error) -> &'static str {

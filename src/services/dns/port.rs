@@ -4,7 +4,11 @@ use crate::DnsError;
 use crate::server::Server;
 use mesoform_settings::DnsSettings;
 use std::io;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
+
+/// Reserved for documentation.
+const FOREIGN_ADDRESS: Ipv4Addr = Ipv4Addr::new(192, 0, 2, 53);
 
 /// Checks that the service may use its port, even if the host does not have the address yet.
 ///
@@ -18,6 +22,14 @@ pub fn check(settings: &DnsSettings) -> Result<(), DnsError> {
         return Err(DnsError::Listen { address: settings.listen, cause });
     }
     Server::check_port(settings.listen)
+}
+
+/// Whether no program has the port on all addresses. The service may still have it at its own, deleted address.
+pub fn is_left_to_service(settings: &DnsSettings) -> bool {
+    let elsewhere = SocketAddr::from((FOREIGN_ADDRESS, settings.listen.port()));
+    settings.listen.is_ipv4()
+        && !conflict_file(settings).exists()
+        && Server::check_port(elsewhere).is_ok()
 }
 
 /// Binds the port if [`check`] allows it, and records a conflict. A restart within the same boot tries again.

@@ -2,13 +2,13 @@ use crate::server::{Resolvers, Server};
 use crate::{DnsError, port};
 use async_recursion::async_recursion as boxed;
 use mesoform_endpoints::{Feed, Role};
-use mesoform_notify::Notifier;
+use mesoform_notify::{Notifier, feed_watchdog};
 use mesoform_settings::DnsSettings;
 use tokio_util::sync::CancellationToken;
 
 /// Runs the service until `shutdown`. Reports READY without waiting for the control plane.
 ///
-/// If the port is in use, the service only reports a warning. It does not try again: it would take the port during
+/// If the port is in use, the service only reports a problem. It does not try again: it would take the port during
 /// a restart of the other program.
 ///
 /// # Errors
@@ -25,14 +25,18 @@ pub async fn run(settings: DnsSettings, shutdown: CancellationToken) -> Result<(
             notifier.set_status(&format!("answering on {listen}"));
             notifier.ready();
             let resolvers = Resolvers::in_file(settings.resolv_conf);
-            let serve = server.serve(&settings.zone, resolvers, feed.tables.clone());
-            shutdown.run_until_cancelled(serve).await;
+            let probe = server.probe()?;
+            tokio::select! {
+                () = shutdown.cancelled() => {}
+                () = server.serve(&settings.zone, resolvers, feed.tables.clone()) => {}
+                never = feed_watchdog(&[], || probe.ask()) => match never {},
+            }
         }
         Err(error) => {
             notifier.set_status(&error.to_string());
-            feed.warnings.send_replace(vec![error.to_string()]);
+            feed.problems.send_replace(vec![error.finding()]);
             notifier.ready();
-            shutdown.cancelled().await;
+            shutdown.run_until_cancelled(feed_watchdog(&[], || async {})).await;
         }
     }
     notifier.stopping();

@@ -1,18 +1,21 @@
-use crate::Table;
-use crate::encode::{self, HEADER_BYTES, NEW_RULE};
+use crate::encode::{self, HEADER_BYTES, NEW_GENERATION, NEW_RULE, NEW_SET_ELEMENTS};
 use crate::flows::{self, Flow};
 use crate::matches::UDP;
+use crate::{Set, Table};
 use nix::errno::Errno;
 use nix::sys::socket::{
     AddressFamily, MsgFlags, SockFlag, SockProtocol, SockType, recv, send, setsockopt, socket,
     sockopt,
 };
+use std::collections::BTreeSet;
 use std::io;
 use std::os::fd::{AsRawFd, OwnedFd};
 
 const ERROR: u16 = 2;
 /// Only the socket that has written the table can change it, and the table outlasts this socket.
 const OWNED_AND_PERSISTENT: u32 = 0x2 | 0x4;
+const LEGACY_TABLES: [&str; 2] =
+    ["/proc/self/net/ip_tables_names", "/proc/self/net/ip6_tables_names"];
 
 /// A socket to nftables, in the network namespace of the thread that has opened it.
 #[derive(Debug)]
@@ -36,9 +39,44 @@ impl Connection {
         protected.or_else(|_| self.write(table))
     }
 
-    /// Whether the kernel's table has as many rules as this one. The reload of a firewall may have removed them.
+    /// Whether the kernel's table has as many rules and elements as this one. The reload of a firewall may have removed
+    /// them.
     pub fn is_complete(&self, table: &Table) -> bool {
+        let has_elements = |set: &Set| {
+            let wanted = BTreeSet::from_iter(&set.elements).len();
+            // While the kernel resizes a set, it may list elements twice.
+            wanted == 0
+                || self.count_elements(table.name, set.name).is_ok_and(|found| found >= wanted)
+        };
         self.count_rules(table.name).ok() == Some(table.rule_count())
+            && table.sets.iter().all(has_elements)
+    }
+
+    fn count_elements(&self, table: &str, set: &str) -> io::Result<usize> {
+        let mut count = 0;
+        self.exchange(&encode::element_query(table, set), |kind, body| {
+            if kind == NEW_SET_ELEMENTS {
+                count += attribute_of(body, 3).map_or(0, |list| flows::split(list).count());
+            }
+        })?;
+        Ok(count)
+    }
+
+    /// A number that changes with each change of the packet filter, also by `iptables`. Reading it costs much less than
+    /// running that program. `None`: unknown, since the host uses the legacy iptables.
+    pub fn generation() -> Option<u32> {
+        let has_tables = |file| std::fs::read(file).is_ok_and(|names| !names.is_empty());
+        if LEGACY_TABLES.into_iter().any(has_tables) {
+            return None;
+        }
+        let mut generation = None;
+        let receive = |kind, body: &[u8]| {
+            if kind == NEW_GENERATION {
+                generation = attribute_of(body, 1).and_then(<[u8]>::first_chunk).copied();
+            }
+        };
+        Self::open().ok()?.exchange(&encode::generation_query(), receive).ok()?;
+        generation.map(u32::from_be_bytes)
     }
 
     pub fn count_rules(&self, table: &str) -> io::Result<usize> {
@@ -109,4 +147,9 @@ impl Connection {
             }
         }
     }
+}
+
+/// `body` begins with a `struct nfgenmsg`.
+fn attribute_of(body: &[u8], kind: u16) -> Option<&[u8]> {
+    flows::find(body.get(4..)?, kind)
 }

@@ -8,7 +8,10 @@ const NEW_CHAIN: u16 = 0xa03;
 pub const NEW_RULE: u16 = 0xa06;
 const GET_RULE: u16 = 0xa07;
 const NEW_SET: u16 = 0xa09;
-const NEW_SET_ELEMENTS: u16 = 0xa0c;
+pub const NEW_SET_ELEMENTS: u16 = 0xa0c;
+const GET_SET_ELEMENTS: u16 = 0xa0d;
+pub const NEW_GENERATION: u16 = 0xa0f;
+const GET_GENERATION: u16 = 0xa10;
 const BATCH_BEGIN: u16 = 0x10;
 const BATCH_END: u16 = 0x11;
 
@@ -63,6 +66,14 @@ pub fn rule_query(table: &str) -> Vec<u8> {
     message(GET_RULE, DUMP, [1, 0, 0, 0], &[text(1, table)])
 }
 
+pub fn element_query(table: &str, set: &str) -> Vec<u8> {
+    message(GET_SET_ELEMENTS, DUMP, [1, 0, 0, 0], &[text(1, table), text(2, set)])
+}
+
+pub fn generation_query() -> Vec<u8> {
+    message(GET_GENERATION, 0, [0; 4], &[])
+}
+
 /// Creates the table first, since the removal of a missing table fails.
 fn removal_messages(name: &str) -> Vec<Vec<u8>> {
     [NEW_TABLE, DELETE_TABLE].map(|kind| change(kind, &[text(1, name)])).to_vec()
@@ -108,6 +119,7 @@ fn expression(expression: &Expression) -> Vec<u8> {
         Expression::DestinationNat => ("nat", vec![number(1, 1), number(2, 2), register(3)]),
         Expression::SourceNat6 => ("nat", vec![number(1, 0), number(2, 10), register(3)]),
         Expression::DestinationNat6 => ("nat", vec![number(1, 1), number(2, 10), register(3)]),
+        Expression::Masquerade => ("masq", Vec::new()),
         Expression::TcpFlags => load(2, 13, 1),
         Expression::LimitSegmentSize => (
             "exthdr",

@@ -68,14 +68,17 @@ impl<'a> Flow<'a> {
     }
 }
 
-fn find(mut attributes: &[u8], kind: u16) -> Option<&[u8]> {
-    loop {
+pub(crate) fn find(attributes: &[u8], kind: u16) -> Option<&[u8]> {
+    split(attributes).find(|(found, _)| *found == kind).map(|(_, value)| value)
+}
+
+/// The kind and the value of each attribute.
+pub(crate) fn split(mut attributes: &[u8]) -> impl Iterator<Item = (u16, &[u8])> {
+    std::iter::from_fn(move || {
         let &[l0, l1, k0, k1] = attributes.first_chunk()?;
         let length = usize::from(u16::from_ne_bytes([l0, l1]));
         let value = attributes.get(4..length)?;
-        if u16::from_ne_bytes([k0, k1]) & !NESTED == kind {
-            return Some(value);
-        }
-        attributes = attributes.get(length.next_multiple_of(4)..)?;
-    }
+        attributes = attributes.get(length.next_multiple_of(4)..).unwrap_or_default();
+        Some((u16::from_ne_bytes([k0, k1]) & !NESTED, value))
+    })
 }

@@ -79,6 +79,8 @@ pub enum Expression {
     /// The same two for IPv6.
     SourceNat6,
     DestinationNat6,
+    /// Changes the source to the address of the output interface.
+    Masquerade,
     /// Loads the flags of the TCP header.
     TcpFlags,
     /// Lowers the segment size that a packet announces to the loaded one.

@@ -3,12 +3,12 @@
 use crate::host_ports;
 use crate::topology::{IPV6_GATEWAYS_PREFIX, Topology};
 use Expression::{
-    Accept, DestinationPort, Differs, Drop, Equals, InSet, LimitSegmentSize, Mask, NotInSet,
-    SourceNat, TcpFlags, Value,
+    Accept, DestinationPort, Differs, Drop, Equals, InSet, LimitSegmentSize, Mask, Masquerade,
+    NotInSet, SourceNat, TcpFlags, Value,
 };
 use mesoform_nftables::matches::{
     DESTINATION_V4 as DESTINATION, SOURCE_V4 as SOURCE, SOURCE_V6, TCP, UDP, has_protocol,
-    interface, is_ipv4, is_ipv6, not, octets,
+    interface, is_from, is_ipv4, is_ipv6, not, octets,
 };
 use mesoform_nftables::{Chain, Expression, Hook, Key, Meta, Set, Table};
 use mesoform_subnets::{BRIDGE_INTERFACE, VXLAN_INTERFACE, WIREGUARD_INTERFACE};
@@ -26,8 +26,10 @@ const PEERS: &str = "peers";
 const BEFORE_NAT: i32 = -310;
 /// Before the source NAT of container engines, at 100. Only the first NAT of a connection takes effect.
 const BEFORE_ENGINES: i32 = 90;
+const AFTER_ENGINES: i32 = 110;
 
-pub fn table(topology: &Topology) -> Table {
+/// `masquerades` is false for a kernel without the module `nft_masq`.
+pub fn table(topology: &Topology, masquerades: bool) -> Table {
     let chain = |name, kind, hook, priority, rules| Chain { name, kind, hook, priority, rules };
     let input = Vec::from_iter(topology.has_vxlan().then(|| only_peers_send_vxlan(topology)));
     let sources = [VXLAN_INTERFACE, WIREGUARD_INTERFACE].map(|it| nat_rules(it, topology)).concat();
@@ -44,12 +46,26 @@ pub fn table(topology: &Topology) -> Table {
             chain("postrouting", "nat", Hook::Postrouting, BEFORE_ENGINES, sources),
         ],
     };
+    if masquerades {
+        let rules = vec![masquerade(topology)];
+        table.chains.push(chain("outside", "nat", Hook::Postrouting, AFTER_ENGINES, rules));
+    }
     if let Some(encryption) = &topology.encryption {
         let rules = [vec![limit_segments(topology)], leak_rules(topology)].concat();
         table.chains.push(chain("outgoing", "filter", Hook::Postrouting, 0, rules));
         host_ports::add_rules(&mut table, topology, encryption);
     }
     table
+}
+
+/// Takes effect only while the engine's own rule is missing, as after the reload of a firewall. Without NAT, no reply
+/// could reach a container: see [`access_rules`].
+fn masquerade(topology: &Topology) -> Vec<Expression> {
+    [is_from(topology.subnet.net().into()), leaves_overlay(), vec![Masquerade]].concat()
+}
+
+fn leaves_overlay() -> Vec<Expression> {
+    TRUSTED_INTERFACES.map(|name| not(interface(Meta::OutputInterface, name))).concat()
 }
 
 /// Older containers and the clients of host ports expect a larger MTU than the tunnel has.
@@ -76,9 +92,8 @@ fn leak_rules(topology: &Topology) -> Vec<Vec<Expression>> {
         destinations
             .push([is_ipv6(), vec![start_of_destination, Equals(prefix.to_vec())]].concat());
     }
-    let leaves =
-        TRUSTED_INTERFACES.map(|name| not(interface(Meta::OutputInterface, name))).concat();
-    destinations.into_iter().map(|it| [it, leaves.clone(), vec![Drop]].concat()).collect()
+    let drop = |destination| [destination, leaves_overlay(), vec![Drop]].concat();
+    destinations.into_iter().map(drop).collect()
 }
 
 fn only_peers_send_vxlan(topology: &Topology) -> Vec<Expression> {

@@ -3,6 +3,7 @@
 
 use crate::error::{OverlayError, Result};
 use crate::topology::Topology;
+use mesoform_nftables::Connection;
 use mesoform_subnets::PROBE_PORT;
 use mesoform_subnets::{
     AppPorts, BRIDGE_INTERFACE as BRIDGE, Subnet, VXLAN_INTERFACE as VXLAN,
@@ -22,40 +23,121 @@ const IPTABLES: &str = "iptables";
 const IP6TABLES: &str = "ip6tables";
 /// Tells the rules for WireGuard, which change with the host's ports, from those of the operator.
 const TUNNEL_RULE_END: &str = "-m comment --comment mesoform-overlay -j ACCEPT";
+const EGRESS_COMMENT: &str = "-m comment --comment mesoform-egress";
 const TABLES: [&str; 2] = ["filter", "raw"];
 /// The input and output interfaces between which packets are forwarded. `docker0` has the containers that were
 /// started before the overlay network.
 const FORWARDED: [(&str, &str); 4] =
     [(VXLAN, BRIDGE), (BRIDGE, VXLAN), ("docker0", BRIDGE), (BRIDGE, "docker0")];
 
-/// Adds the rules of iptables that are missing.
-pub async fn open_iptables(topology: &Topology) -> Result<()> {
-    let ports = topology.encryption.as_ref().map(|it| &it.own.app_ports);
-    if ports.is_some() && topology.underlay.address.is_ipv6() {
-        update_tunnel_rules(IP6TABLES, "filter", &list(IP6TABLES, "filter").await?, ports).await?;
-    }
-    for table in TABLES {
-        let listing = list(IPTABLES, table).await?;
-        for rule in missing_rules(table, &listing) {
-            change(IPTABLES, table, "-I", &rule).await?;
-        }
-        update_tunnel_rules(IPTABLES, table, &listing, ports).await?;
-        // Only Docker's rules in the table `raw` matter.
-        if !has_docker_chain(&listing) {
-            break;
-        }
-    }
-    Ok(())
+/// Keeps the rules of iptables.
+#[derive(Default)]
+pub struct Iptables {
+    /// The generation of the packet filter at the last check, with the tunnel's ports and whether there was a bridge.
+    checked: Option<(u32, Option<AppPorts>, bool)>,
+    /// The output of the last check, by program and table.
+    listings: BTreeMap<(&'static str, &'static str), String>,
+    /// Whether Docker has ever let packets leave the bridge.
+    was_bridge_open: bool,
 }
 
-/// Without `ports`, removes all rules for WireGuard.
+impl Iptables {
+    /// Adds the rules that are missing. Returns whether one of them existed at the last check.
+    pub async fn update(&mut self, topology: &Topology, has_bridge: bool) -> Result<bool> {
+        let ports = topology.encryption.as_ref().map(|encryption| &encryption.own.app_ports);
+        let state = Connection::generation().map(|number| (number, ports.cloned(), has_bridge));
+        if state.is_some() && state == self.checked {
+            return Ok(false);
+        }
+        let mut is_repair = false;
+        let has_ipv6 = ports.is_some() && topology.underlay.address.is_ipv6();
+        let of_ipv6 = has_ipv6.then_some((IP6TABLES, "filter"));
+        for (program, table) in of_ipv6.into_iter().chain(TABLES.map(|table| (IPTABLES, table))) {
+            let listing = list(program, table).await?;
+            let mut added =
+                if program == IPTABLES { missing_rules(table, &listing) } else { Vec::new() };
+            for rule in &added {
+                change(program, table, "-I", rule).await?;
+            }
+            added.extend(update_tunnel_rules(program, table, &listing, ports).await?);
+            let is_main_table = (program, table) == (IPTABLES, "filter");
+            if is_main_table {
+                self.was_bridge_open |=
+                    docker_opens_bridge(&listing) || !egress_rules_in(&listing).is_empty();
+                let is_needed = has_bridge && self.was_bridge_open;
+                let wanted = if is_needed { egress_rules(&listing) } else { Vec::new() };
+                added.extend(update_egress_rules(&listing, wanted).await?);
+            }
+            // Only Docker's rules in the table `raw` matter.
+            let is_last = is_main_table && !has_docker_chain(&listing);
+            let before = self.listings.insert((program, table), listing).unwrap_or_default();
+            is_repair |= rules_in(&before).any(|rule| added.iter().any(|new| new == rule));
+            if is_last {
+                break;
+            }
+        }
+        self.checked = state;
+        Ok(is_repair)
+    }
+
+    /// Whether Docker has a network with the bridge.
+    pub fn has_docker_network(&self) -> bool {
+        self.listings.get(&(IPTABLES, "filter")).is_some_and(|listing| docker_opens_bridge(listing))
+    }
+}
+
+/// Docker 28 has moved this rule to a chain of its own.
+fn docker_opens_bridge(listing: &str) -> bool {
+    let has = |rule: &str| rules_in(listing).any(|found| found == rule);
+    has(&format!("FORWARD -i {BRIDGE} ! -o {BRIDGE} -j ACCEPT"))
+        || has("FORWARD -j DOCKER-FORWARD") && has(&format!("DOCKER-FORWARD -i {BRIDGE} -j ACCEPT"))
+}
+
+/// `iptables -F` removes Docker's rules, but not its policy. These rules then let containers open connections, except to
+/// Docker's other networks. They come after all rules of the operator.
+fn egress_rules(listing: &str) -> Vec<String> {
+    if docker_opens_bridge(listing) || !listing.contains("-P FORWARD DROP") {
+        return Vec::new();
+    }
+    let mut rules = Vec::new();
+    if has_docker_chain(listing) {
+        rules.push(format!("FORWARD -i {BRIDGE} {EGRESS_COMMENT} -j {DOCKER_CHAIN}"));
+    }
+    rules.push(format!("FORWARD -i {BRIDGE} ! -o br-+ {EGRESS_COMMENT} -j ACCEPT"));
+    rules.push(format!(
+        "FORWARD -o {BRIDGE} -m conntrack --ctstate RELATED,ESTABLISHED {EGRESS_COMMENT} -j ACCEPT"
+    ));
+    rules
+}
+
+fn egress_rules_in(listing: &str) -> Vec<&str> {
+    rules_in(listing).filter(|rule| rule.contains(EGRESS_COMMENT)).collect()
+}
+
+/// Their order matters, so all are replaced if one differs. Returns the rules that were missing.
+async fn update_egress_rules(listing: &str, mut wanted: Vec<String>) -> Result<Vec<String>> {
+    let found = egress_rules_in(listing);
+    if found != wanted {
+        for rule in &wanted {
+            change(IPTABLES, "filter", "-A", rule).await?;
+        }
+        // This removes the first of two equal rules.
+        for rule in &found {
+            change(IPTABLES, "filter", "-D", rule).await?;
+        }
+    }
+    wanted.retain(|rule| !found.contains(&rule.as_str()));
+    Ok(wanted)
+}
+
+/// Returns the rules that were missing. Without `ports`, removes all rules for WireGuard.
 async fn update_tunnel_rules(
     program: &str,
     table: &str,
     listing: &str,
     ports: Option<&AppPorts>,
-) -> Result<()> {
-    let wanted = ports.map(|ports| tunnel_rules(table, listing, ports)).unwrap_or_default();
+) -> Result<Vec<String>> {
+    let mut wanted = ports.map(|ports| tunnel_rules(table, listing, ports)).unwrap_or_default();
     let found = Vec::from_iter(
         rules_in(listing).filter(|rule| rule.ends_with(TUNNEL_RULE_END)).map(str::to_owned),
     );
@@ -64,7 +146,8 @@ async fn update_tunnel_rules(
             change(program, table, action, rule).await?;
         }
     }
-    Ok(())
+    wanted.retain(|rule| !found.contains(rule));
+    Ok(wanted)
 }
 
 /// The firewall's own rules for host ports name the addresses of hosts, which the packets in the tunnel lack.
@@ -103,13 +186,17 @@ fn protects_containers(listing: &str) -> bool {
 ///
 /// Docker puts its bridge into a zone only if firewalld answers when Docker starts. Otherwise this trusts the bridge's
 /// subnet: with the bridge itself in a zone of ours, Docker's next start would fail.
-pub async fn open_firewalld(topology: &Topology) -> Result<()> {
-    let Some(zones) = active_zones().await? else { return Ok(()) };
+///
+/// Returns whether an interface was missing in the zone.
+pub async fn open_firewalld(topology: &Topology) -> Result<bool> {
+    let Some(zones) = active_zones().await? else { return Ok(false) };
+    let mut has_changed = false;
     for (name, is_used) in
         [(VXLAN, topology.has_vxlan()), (WIREGUARD, topology.encryption.is_some())]
     {
         if is_used && !zones.is_trusted(name) {
             firewall_cmd(&format!("--change-interface={name}")).await?;
+            has_changed = true;
         }
     }
     let subnet = topology.subnet.to_string();
@@ -119,7 +206,7 @@ pub async fn open_firewalld(topology: &Topology) -> Result<()> {
     {
         firewall_cmd(&format!("--add-source={subnet}")).await?;
     }
-    Ok(())
+    Ok(has_changed)
 }
 
 /// Removes all that the other functions have added.
@@ -128,6 +215,7 @@ pub async fn close(subnet: Option<Subnet>) -> Result<()> {
     for table in TABLES {
         let listing = list(IPTABLES, table).await?;
         update_tunnel_rules(IPTABLES, table, &listing, None).await?;
+        update_egress_rules(&listing, Vec::new()).await?;
         let own = own_rules(table);
         for rule in rules_in(&listing).filter(|rule| own.iter().any(|own| own == rule)) {
             change(IPTABLES, table, "-D", rule).await?;
@@ -264,6 +352,19 @@ mod tests {
         let zones = Zones::parse(text);
         assert!(zones.has(BRIDGE) && !zones.is_trusted(BRIDGE) && !zones.has("podman0"));
         assert!(zones.is_trusted(VXLAN) && zones.is_trusted("10.32.7.0/24"));
+    }
+
+    #[test]
+    fn egress_rules_replace_only_the_lost_rules_of_docker() {
+        assert!(egress_rules("-P FORWARD ACCEPT\n").is_empty());
+        let old = "-A FORWARD -i mesoform0 ! -o mesoform0 -j ACCEPT\n";
+        let new = "-A FORWARD -j DOCKER-FORWARD\n-A DOCKER-FORWARD -i mesoform0 -j ACCEPT\n";
+        for of_docker in [old, new] {
+            assert!(egress_rules(&format!("-P FORWARD DROP\n{of_docker}")).is_empty());
+        }
+        assert_eq!(egress_rules("-P FORWARD DROP\n").len(), 2);
+        let rules = egress_rules("-P FORWARD DROP\n-N DOCKER-USER\n");
+        assert!(rules[0].ends_with("-j DOCKER-USER"), "the operator's rules come first: {rules:?}");
     }
 
     #[test]

@@ -4,8 +4,10 @@
 //! packet passes this service, and it removes nothing when it stops, so the network works without it.
 
 mod app_ports;
+mod bridge;
 mod error;
 mod filter;
+mod findings;
 mod firewall;
 mod host_ports;
 mod key;
@@ -14,6 +16,7 @@ mod masters;
 mod netlink;
 mod network;
 mod offload;
+mod paths;
 mod published;
 mod routes;
 mod run;

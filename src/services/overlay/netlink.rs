@@ -50,6 +50,10 @@ pub async fn link_by_index(kernel: &Handle, index: u32) -> Result<Option<LinkMes
     link(kernel.link().get().match_index(index)).await
 }
 
+pub async fn links(kernel: &Handle) -> Result<Vec<LinkMessage>> {
+    request("read the interfaces", kernel.link().get().execute().try_collect()).await
+}
+
 async fn link(get: rtnetlink::LinkGetRequest) -> Result<Option<LinkMessage>> {
     match request("read an interface", get.execute().try_collect::<Vec<_>>()).await {
         Ok(links) => Ok(links.into_iter().next()),
@@ -62,13 +66,14 @@ pub fn is_up(link: &LinkMessage) -> bool {
     link.header.flags.contains(LinkFlags::Up)
 }
 
-/// Changes nothing if the interface runs with this MTU.
-pub async fn start(kernel: &Handle, link: &LinkMessage, mtu: u32) -> Result<()> {
+/// Returns false if the interface already runs with this MTU.
+pub async fn start(kernel: &Handle, link: &LinkMessage, mtu: u32) -> Result<bool> {
     if is_up(link) && mtu_of(link) == Some(mtu) {
-        return Ok(());
+        return Ok(false);
     }
     let change = LinkUnspec::new_with_index(link.header.index).mtu(mtu).up().build();
-    request("start an interface", kernel.link().set(change).execute()).await
+    request("start an interface", kernel.link().set(change).execute()).await?;
+    Ok(true)
 }
 
 pub fn mtu_of(link: &LinkMessage) -> Option<u32> {

@@ -1,18 +1,19 @@
 //! The parts of the network that are in the kernel.
 
+use crate::bridge::Bridge;
 use crate::error::{OverlayError, Result};
 use crate::routes::{self, Interfaces};
 use crate::topology::Topology;
 use crate::wireguard::{self, WireGuard};
 use crate::{filter, netlink, offload, vxlan};
 use mesoform_nftables::{Connection, Table};
-use mesoform_subnets::BRIDGE_INTERFACE;
 use nix::errno::Errno;
+use rtnetlink::Handle;
 use rtnetlink::sys::protocols::NETLINK_NETFILTER;
 use rtnetlink::sys::{AsyncSocket as _, AsyncSocketExt as _, TokioSocket};
-use rtnetlink::{Handle, LinkUnspec};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 /// `NFNLGRP_NFTABLES`: the group that gets all changes of the packet filter.
 const FILTER_CHANGES: u32 = 7;
@@ -20,6 +21,14 @@ const FILTER_CHANGES: u32 = 7;
 pub struct Network {
     pub kernel: Handle,
     pub wireguard: WireGuard,
+    pub bridge: Bridge,
+    /// The parts that were restored, for users. The caller empties the set.
+    pub repaired: BTreeSet<&'static str>,
+    /// What this process has set up completely. While it stays the same, each change is a repair.
+    applied: Option<Topology>,
+    /// Whether [`Self::guard_filter`] has restored the filter.
+    has_guarded: AtomicBool,
+    masquerades: bool,
     /// The packet filter that this process has written last.
     filter: Option<Table>,
     /// Stays open, since it protects the table.
@@ -37,6 +46,11 @@ impl Network {
         Ok(Self {
             kernel,
             wireguard,
+            bridge: Bridge::default(),
+            repaired: BTreeSet::new(),
+            applied: None,
+            has_guarded: AtomicBool::new(false),
+            masquerades: true,
             filter: None,
             nftables: None,
             link: None,
@@ -47,6 +61,7 @@ impl Network {
 
     /// Sets up the network, or repairs it. Packets continue to flow meanwhile.
     pub async fn apply(&mut self, topology: &Topology) -> Result<()> {
+        self.applied.take_if(|applied| applied != topology);
         if !self.is_range_free {
             routes::refuse_overlap(&self.kernel, topology).await?;
         }
@@ -55,10 +70,11 @@ impl Network {
             false => None,
         };
         // The filter is in place before an interface opens its port, and also if WireGuard fails.
-        self.write_filter(topology).map_err(OverlayError::Filter)?;
+        let has_changed = self.write_filter(topology).map_err(OverlayError::Filter)?;
+        self.note(has_changed | self.has_guarded.swap(false, Relaxed), "its table of nftables");
         self.is_range_free = true;
-        let mut interfaces =
-            Interfaces { vxlan: link.as_ref().map(|it| it.header.index), wireguard: None };
+        let vxlan = link.as_ref().map(|link| link.header.index);
+        let mut interfaces = Interfaces { vxlan, wireguard: None, bridge: None };
         if let Some(link) = &link {
             if self.link.replace(link.header.index) != Some(link.header.index)
                 && offload::has_faulty_card()
@@ -66,25 +82,56 @@ impl Network {
             {
                 tracing::warn!(%error, "the checksum offload of the VXLAN interface cannot be switched off");
             }
-            vxlan::update(&self.kernel, link, topology).await?;
+            let has_changed = vxlan::update(&self.kernel, link, topology).await?;
+            self.note(has_changed, "the VXLAN interface");
         }
         if let Some(encryption) = &topology.encryption {
-            interfaces.wireguard =
-                Some(self.wireguard.update(&self.kernel, topology, encryption).await?);
+            let (index, has_changed) =
+                self.wireguard.update(&self.kernel, topology, encryption).await?;
+            interfaces.wireguard = Some(index);
+            self.note(has_changed, "the WireGuard interface");
         }
-        self.start_bridge().await?;
-        routes::update(&self.kernel, interfaces, topology).await?;
+        let old_bridge = self.bridge.index;
+        let has_changed = self.bridge.update(&self.kernel, topology.subnet).await?;
+        self.note(has_changed, "the bridge");
+        interfaces.bridge = self.bridge.index;
+        let has_changed = routes::update(&self.kernel, interfaces, topology).await?;
+        // The kernel may remove routes together with the engine's bridge.
+        self.note(has_changed && interfaces.bridge == old_bridge, "routes");
         match interfaces {
-            Interfaces { vxlan: None, .. } => vxlan::remove(&self.kernel).await,
-            Interfaces { wireguard: None, .. } => wireguard::remove(&self.kernel).await,
-            _ => Ok(()),
+            Interfaces { vxlan: None, .. } => vxlan::remove(&self.kernel).await?,
+            Interfaces { wireguard: None, .. } => wireguard::remove(&self.kernel).await?,
+            _ => {}
+        }
+        self.applied.get_or_insert_with(|| topology.clone());
+        Ok(())
+    }
+
+    fn note(&mut self, has_changed: bool, part: &'static str) {
+        if has_changed && self.applied.is_some() {
+            self.repaired.insert(part);
         }
     }
 
-    fn write_filter(&mut self, topology: &Topology) -> io::Result<()> {
-        let table = filter::table(topology);
+    /// Returns whether the kernel's table was different.
+    fn write_filter(&mut self, topology: &Topology) -> io::Result<bool> {
+        let result = self.write_table(filter::table(topology, self.masquerades), topology);
+        let lacks_module = |error: &io::Error| error.raw_os_error() == Some(Errno::ENOENT as i32);
+        if !self.masquerades || !result.as_ref().is_err_and(lacks_module) {
+            return result;
+        }
+        let has_changed = self.write_table(filter::table(topology, false), topology)?;
+        tracing::warn!(
+            "the kernel lacks nft_masq, so only the engine's rules lead containers to the outside"
+        );
+        self.masquerades = false;
+        Ok(has_changed)
+    }
+
+    fn write_table(&mut self, table: Table, topology: &Topology) -> io::Result<bool> {
         let kernel = self.nftables.take().map_or_else(Connection::open, Ok)?;
-        if self.filter.as_ref() != Some(&table) || !kernel.is_complete(&table) {
+        let has_changed = self.filter.as_ref() != Some(&table) || !kernel.is_complete(&table);
+        if has_changed {
             if topology.is_encrypted() {
                 kernel.write_protected(&table)?;
                 // A flow of UDP may never end, and would keep its plain path. Not all kernels can list them.
@@ -98,11 +145,11 @@ impl Network {
             self.filter = Some(table);
         }
         self.nftables = Some(kernel);
-        Ok(())
+        Ok(has_changed)
     }
 
-    /// `host:port` of the connections to apps that were opened before their rules existed.
-    pub fn plain_connections(&mut self, topology: &Topology) -> Vec<String> {
+    /// The peers and ports of the connections to apps that were opened before their rules existed.
+    pub fn plain_connections(&mut self, topology: &Topology) -> Vec<(String, u16)> {
         let Some(kernel) = self.nftables.as_ref().filter(|_| self.may_have_plain_connections)
         else {
             return Vec::new();
@@ -118,7 +165,7 @@ impl Network {
                 .flat_map(|it| &it.app_ports.tcp)
                 .any(|&(first, last)| (first..=last).contains(&flow.port))
             {
-                found.insert(format!("{}:{}", peer.name, flow.port));
+                found.insert((peer.name.clone(), flow.port));
             }
         });
         self.may_have_plain_connections = !found.is_empty();
@@ -135,21 +182,9 @@ impl Network {
         loop {
             if !kernel.is_complete(table) {
                 kernel.write_protected(table)?;
+                self.has_guarded.store(true, Relaxed);
             }
             changes.recv_from_full().await?;
-        }
-    }
-
-    /// The engine creates the bridge, but never starts it again.
-    async fn start_bridge(&self) -> Result<()> {
-        let bridge = netlink::link_by_name(&self.kernel, BRIDGE_INTERFACE).await?;
-        let Some(bridge) = bridge.filter(|it| !netlink::is_up(it)) else { return Ok(()) };
-        let change =
-            self.kernel.link().set(LinkUnspec::new_with_index(bridge.header.index).up().build());
-        match netlink::request("start the bridge", change.execute()).await {
-            // Podman removes it with the last container.
-            Err(error) if netlink::has_errno(&error, Errno::ENODEV) => Ok(()),
-            started => started,
         }
     }
 

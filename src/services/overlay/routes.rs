@@ -18,6 +18,7 @@ const LOCAL_TABLE: u8 = 255;
 pub struct Interfaces {
     pub vxlan: Option<u32>,
     pub wireguard: Option<u32>,
+    pub bridge: Option<u32>,
 }
 
 /// `up` checks this too, but not on hosts that join by themselves. A running network is never refused.
@@ -52,8 +53,8 @@ pub async fn plain_subnets(kernel: &Handle) -> Result<BTreeSet<Subnet>> {
     Ok(own.filter_map(|route| destination_of(route).try_into().ok()).collect())
 }
 
-/// Changes only what differs. A route moves to the other interface in one step.
-pub async fn update(kernel: &Handle, interfaces: Interfaces, topology: &Topology) -> Result<()> {
+/// Changes only what differs, and returns whether a route was missing. A route moves to the other interface in one step.
+pub async fn update(kernel: &Handle, interfaces: Interfaces, topology: &Topology) -> Result<bool> {
     let key = |route: &RouteMessage| (route.header.table, destination_of(route));
     let wanted = wanted(interfaces, topology);
     let (keys, mut present) = (BTreeSet::from_iter(wanted.iter().map(key)), BTreeSet::new());
@@ -69,10 +70,20 @@ pub async fn update(kernel: &Handle, interfaces: Interfaces, topology: &Topology
             request("remove a route", kernel.route().del(found).execute()).await?;
         }
     }
-    for route in wanted.into_iter().filter(|it| !present.contains(&(key(it), interface_of(it)))) {
-        request("add a route", kernel.route().add(route).replace().execute()).await?;
+    let mut has_changed = false;
+    for route in wanted {
+        let index = interface_of(&route);
+        if present.contains(&(key(&route), index)) {
+            continue;
+        }
+        match request("add a route", kernel.route().add(route).replace().execute()).await {
+            Ok(()) => has_changed = true,
+            // The engine has just removed its bridge.
+            Err(_) if index == interfaces.bridge => {}
+            Err(error) => return Err(error),
+        }
     }
-    Ok(())
+    Ok(has_changed)
 }
 
 /// A local route would stay when its interface stops.
@@ -85,7 +96,8 @@ pub async fn remove_all(kernel: &Handle, index: u32) -> Result<()> {
 }
 
 /// The routes, in the order in which they can be added.
-fn wanted(Interfaces { vxlan, wireguard }: Interfaces, topology: &Topology) -> Vec<RouteMessage> {
+fn wanted(interfaces: Interfaces, topology: &Topology) -> Vec<RouteMessage> {
+    let Interfaces { vxlan, wireguard, bridge } = interfaces;
     let (own, mut routes) = (topology.subnet.gateway(), Vec::new());
     let route = |to: Ipv4Net, index| {
         RouteMessageBuilder::<Ipv4Addr>::new()
@@ -108,6 +120,7 @@ fn wanted(Interfaces { vxlan, wireguard }: Interfaces, topology: &Topology) -> V
         .filter_map(|peer| Some(route(peer.net(), vxlan?).gateway(peer.gateway()).onlink()));
     let encrypted =
         topology.encrypted_peers().filter_map(|(peer, _)| Some(route(peer.net(), wireguard?)));
-    routes.extend(plain.chain(encrypted).map(|route| route.pref_source(own).build()));
+    let local = bridge.map(|index| route(topology.subnet.net(), index).scope(RouteScope::Link));
+    routes.extend(plain.chain(encrypted).chain(local).map(|route| route.pref_source(own).build()));
     routes
 }

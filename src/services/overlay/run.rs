@@ -1,23 +1,25 @@
 use crate::app_ports::PortSelection;
-use crate::error::Result;
+use crate::error::{OverlayError, Result};
+use crate::findings::{self, PeerFaults, Status};
+use crate::firewall::Iptables;
 use crate::leasing::{LeaseState, Leasing, leases_file};
 use crate::masters::{ClaimError, Masters};
 use crate::network::Network;
+use crate::paths::{Fault, Paths};
 use crate::published::{publish, withdraw};
 use crate::switch::Switch;
 use crate::topology::Topology;
 use crate::underlay::{Underlay, own_address};
-use crate::wireguard::paths::{Fault, Paths};
 use crate::{firewall, wireguard};
 use async_recursion::async_recursion as boxed;
 use futures::future::OptionFuture;
-use mesoform_endpoints::port_files;
+use mesoform_api::Timestamp;
+use mesoform_api::monitoring::Problem;
+use mesoform_endpoints::{OverlayFindings, Repairs, port_files};
 use mesoform_identity::{Identity, Role};
 use mesoform_notify::Notifier;
 use mesoform_settings::OverlaySettings;
-use mesoform_subnets::{
-    BRIDGE_INTERFACE, Claim, HostNetwork, Leases, OverlayRange, TUNNELS_FILE, TunnelStatus,
-};
+use mesoform_subnets::{BRIDGE_INTERFACE, Claim, HostNetwork, Leases, OverlayRange, TUNNELS_FILE};
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::net::IpAddr;
@@ -35,20 +37,28 @@ const FIREWALLD_INTERVAL: Duration = Duration::from_secs(30);
 const HANDSHAKE_INTERVAL: Duration = Duration::from_millis(50);
 /// READY waits this long for a switch to WireGuard, so that the balancers restart after it.
 const SWITCH_TIMEOUT: Duration = Duration::from_secs(15);
+/// With VXLAN, each host probes only the peers with the next subnets, so its cost does not grow with the cluster.
+const MAX_PROBED_PEERS: usize = 8;
 /// How long a host that leaves the network tries to tell the masters.
 const RELEASE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Runs the service until `shutdown`, and leaves the network in place. Reports READY when the host has its subnet and
-/// routes. STATUS starts with `problem: ` while the operator has to act.
+/// routes.
 ///
 /// # Errors
 /// The settings or the certificate are unusable.
 #[boxed]
 pub async fn run(settings: OverlaySettings, shutdown: CancellationToken) -> Result<()> {
     let notifier = Notifier::default();
-    let result = shutdown.run_until_cancelled(serve(&settings, notifier.clone())).await;
+    let result = tokio::select! {
+        () = shutdown.cancelled() => Ok(()),
+        result = serve(&settings, notifier.clone()) => result.map(drop),
+        // The service answers no requests. The watchdog shares its task, and so stops if that blocks.
+        never = mesoform_notify::feed_watchdog(&[], || async {}) => match never {},
+    };
     notifier.stopping();
-    result.transpose().map(drop)
+    withdraw(OverlayFindings::FILE.as_ref())?;
+    result
 }
 
 /// Removes the network from this host, whose service must have stopped, and tells the masters if they answer.
@@ -60,6 +70,7 @@ pub async fn tear_down(settings: OverlaySettings) -> Result<()> {
     let published = std::fs::read(&settings.network_file).unwrap_or_default();
     let subnet = serde_json::from_slice(&published).ok().map(|it: HostNetwork| it.subnet);
     withdraw(&settings.network_file)?;
+    withdraw(OverlayFindings::FILE.as_ref())?;
     Network::connect()?.remove().await?;
     firewall::close(subnet).await?;
     if let Ok(identity) = identity(&settings) {
@@ -84,7 +95,7 @@ async fn serve(settings: &OverlaySettings, notifier: Notifier) -> Result<Infalli
     let address = loop {
         match own_address(&network.kernel, &settings.address, &settings.masters).await {
             Ok(address) => break address,
-            Err(error) => notifier.set_status(&format!("problem: {error}")),
+            Err(error) => findings::report(&notifier, Err(error), &Repairs::default()),
         }
         sleep(CHECK_INTERVAL).await;
     };
@@ -110,10 +121,12 @@ async fn serve(settings: &OverlaySettings, notifier: Notifier) -> Result<Infalli
         notifier,
         switch,
         paths: Paths::default(),
+        iptables: Iptables::default(),
+        repairs: Repairs::default(),
         started_at: Instant::now(),
         is_ready: false,
         next_firewalld_check: Instant::now(),
-        checked_interfaces: [false; 2],
+        checked_interfaces: [false; 3],
     };
     tokio::select! {
         never = leasing.run(sender) => Ok(never),
@@ -131,11 +144,13 @@ struct Service<'a> {
     notifier: Notifier,
     switch: Switch,
     paths: Paths,
+    iptables: Iptables,
+    repairs: Repairs,
     started_at: Instant,
     is_ready: bool,
     next_firewalld_check: Instant,
-    /// Whether the bridge and WireGuard existed at that check.
-    checked_interfaces: [bool; 2],
+    /// Whether the bridge, VXLAN and WireGuard existed at that check.
+    checked_interfaces: [bool; 3],
 }
 
 impl Service<'_> {
@@ -144,7 +159,10 @@ impl Service<'_> {
             let state = states.borrow_and_update().clone();
             self.switch.update_ports();
             let status = self.apply(&state).await;
-            self.notifier.set_status(&status.unwrap_or_else(|error| format!("problem: {error}")));
+            for part in std::mem::take(&mut self.network.repaired) {
+                self.repairs.record(part, Timestamp::now());
+            }
+            findings::report(&self.notifier, status, &self.repairs);
             let new_ports =
                 OptionFuture::from(self.switch.ports.as_ref().map(PortSelection::changed));
             tokio::select! {
@@ -174,19 +192,19 @@ impl Service<'_> {
         std::future::pending().await
     }
 
-    /// Returns the status of the service.
-    async fn apply(&mut self, state: &LeaseState) -> Result<String> {
+    async fn apply(&mut self, state: &LeaseState) -> Result<Status> {
+        let waiting = |summary| Ok(Status { summary, findings: Vec::new() });
         let subnet = state.leases.get(self.host).map(|lease| lease.subnet);
         let subnet = match (subnet.filter(|subnet| self.range.contains(*subnet)), &state.error) {
             (_, Some(ClaimError::Refused(message))) => {
                 withdraw(&self.settings.network_file)?;
-                return Ok(format!("problem: {message}"));
+                return Err(OverlayError::Refused(message.clone()));
             }
             (Some(subnet), _) => subnet,
             (None, Some(ClaimError::NoLeader(cause))) => {
-                return Ok(format!("waiting for a subnet: {cause}"));
+                return waiting(format!("waiting for a subnet: {cause}"));
             }
-            (None, None) => return Ok("waiting for a subnet".into()),
+            (None, None) => return waiting("waiting for a subnet".into()),
         };
         let (peers, unreachable) = (state.leases.peers_of(self.host, self.range).into_iter())
             .partition(|(_, peer)| peer.is_ipv4() == self.address.is_ipv4());
@@ -209,52 +227,66 @@ impl Service<'_> {
         if !is_switching && !std::mem::replace(&mut self.is_ready, true) {
             self.notifier.ready();
         }
-        Ok(match unreachable.values().next() {
-            Some(peer) => format!(
-                "problem: the host {peer} cannot be reached from {}; give all hosts a \
-                 mesoform_address of the same IP version",
-                self.address
-            ),
-            None => format!(
-                "{}{}",
-                describe(&topology, state.error.is_none()),
-                self.tunnel_status(&topology)
-            ),
-        })
+        if let Some(peer) = unreachable.into_values().next() {
+            return Err(OverlayError::OtherFamily { peer, own: self.address });
+        }
+        let findings = match &topology.encryption {
+            Some(encryption) => self.check_tunnels(&topology).findings(Some(encryption.own.port)),
+            None => self.check_vxlan(&topology, &state.leases),
+        };
+        Ok(Status { summary: describe(&topology, state.error.is_none()), findings })
     }
 
-    fn tunnel_status(&mut self, topology: &Topology) -> TunnelStatus {
-        let mut status = TunnelStatus {
+    /// Finds only the loss of large packets. The agents find the peers that cannot be reached at all.
+    fn check_vxlan(&mut self, topology: &Topology, leases: &Leases) -> Vec<Problem> {
+        let peers =
+            topology.peers.range(topology.subnet..).chain(topology.peers.range(..topology.subnet));
+        let probed = peers.map(|(subnet, _)| *subnet).take(MAX_PROBED_PEERS);
+        self.paths.check(probed.collect(), topology.vxlan_mtu());
+        let lossy = (leases.others(self.host))
+            .filter(|(_, lease)| self.paths.has(lease.subnet, Fault::LosesLargePackets))
+            .map(|(name, _)| name.clone());
+        PeerFaults { lossy: lossy.collect(), ..PeerFaults::default() }.findings(None)
+    }
+
+    fn check_tunnels(&mut self, topology: &Topology) -> PeerFaults {
+        let mut faults = PeerFaults {
             old_connections: self.network.plain_connections(topology),
-            ..TunnelStatus::default()
+            ..PeerFaults::default()
         };
         for (subnet, peer) in topology.encryption.iter().flat_map(|it| &it.peers) {
             if topology.peers.contains_key(subnet) {
-                status.plain.push(peer.name.clone());
+                faults.plain.push(peer.name.clone());
             } else if !self.network.wireguard.answers(peer) {
-                status.silent.push(peer.name.clone());
+                faults.silent.push(peer.name.clone());
             } else if self.paths.has(*subnet, Fault::Filtered) {
-                status.filtered.push(peer.name.clone());
+                faults.filtered.push(peer.name.clone());
             } else if self.paths.has(*subnet, Fault::LosesLargePackets) {
-                status.lossy.push(peer.name.clone());
+                faults.lossy.push(peer.name.clone());
             }
         }
         let answering =
             topology.encrypted_peers().filter(|(_, it)| self.network.wireguard.answers(it));
         self.paths.check(answering.map(|(subnet, _)| *subnet).collect(), topology.wireguard_mtu());
-        status
+        faults
     }
 
     async fn open_firewalls(&mut self, topology: &Topology) -> Result<()> {
         // The engine creates the bridge for the first container.
         let has_bridge = Path::new("/sys/class/net").join(BRIDGE_INTERFACE).exists();
-        let interfaces = [has_bridge, topology.encryption.is_some()];
+        let interfaces = [has_bridge, topology.has_vxlan(), topology.encryption.is_some()];
         if Instant::now() >= self.next_firewalld_check || interfaces != self.checked_interfaces {
-            firewall::open_firewalld(topology).await?;
+            if firewall::open_firewalld(topology).await? && interfaces == self.checked_interfaces {
+                self.network.repaired.insert("its zone of firewalld");
+            }
             self.next_firewalld_check = Instant::now() + FIREWALLD_INTERVAL;
             self.checked_interfaces = interfaces;
         }
-        firewall::open_iptables(topology).await
+        if self.iptables.update(topology, has_bridge).await? {
+            self.network.repaired.insert("its rules of iptables");
+        }
+        self.network.bridge.is_expected = self.iptables.has_docker_network();
+        Ok(())
     }
 }
 

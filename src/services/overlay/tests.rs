@@ -182,6 +182,94 @@ fn network_is_repaired_and_follows_the_address_of_a_peer() {
     assert_eq!(a.ip("link show mesoform-vxlan"), link, "the interface is the same");
 }
 
+/// A container at 10.32.1.2, on the bridge of `host`.
+fn container_on(host: &Host) -> Host {
+    let container = Host::new().unwrap();
+    host.run(async |_| std::fs::write("/proc/sys/net/ipv4/ip_forward", "1").unwrap());
+    host.connect("veth0", &container, ["198.51.100.1", "10.32.1.2"], 1450);
+    for line in [
+        "address flush dev veth0",
+        "link add mesoform0 type bridge",
+        "address add 10.32.1.1/24 dev mesoform0",
+        "link set veth0 master mesoform0",
+        "link set mesoform0 up",
+    ] {
+        host.ip(line);
+    }
+    container.ip("route add default via 10.32.1.1");
+    container
+}
+
+#[test]
+#[ignore = "needs root"]
+fn each_deleted_part_is_restored_and_reported() {
+    let Some([a, b]) = two_peers(IPV4, 1500) else { return };
+    let container = container_on(&a);
+    let repairs = |peers| {
+        a.apply(1, IPV4[0], peers).unwrap();
+        a.run(async |network| std::mem::take(&mut network.repaired))
+    };
+    let peers = &[(2, IPV4[1]), (3, "192.0.2.3")];
+    assert!(repairs(peers).is_empty(), "a new peer and a new bridge are no repairs");
+    for (fault, part) in [
+        ("route del 10.32.2.0/24", "routes"),
+        ("route del 10.32.1.0/24", "routes"),
+        ("neighbour del 10.32.2.1 dev mesoform-vxlan", "the VXLAN interface"),
+        ("link del mesoform-vxlan", "the VXLAN interface"),
+        ("address del 10.32.1.1/24 dev mesoform0", "the bridge"),
+        ("link set mesoform0 down", "the bridge"),
+        ("link set veth0 nomaster", "the bridge"),
+        ("link set veth0 down", "the bridge"),
+        ("link del mesoform0", "the bridge"),
+    ] {
+        a.ip(fault);
+        assert!(repairs(peers).contains(part), "{fault}");
+        assert!(repairs(peers).is_empty(), "{fault}");
+        assert_eq!(b.send(&container, "10.32.1.2").as_deref(), Some("10.32.2.1"), "{fault}");
+    }
+
+    a.ip("link del veth0");
+    a.ip("link del mesoform0");
+    assert!(repairs(peers).is_empty(), "the engine has removed its network");
+    assert!(!a.ip("link").contains("mesoform0"));
+}
+
+#[test]
+#[ignore = "needs root"]
+fn containers_reach_the_outside_without_the_rules_of_their_engine() {
+    let Some([a, b]) = two_peers(IPV4, 1500) else { return };
+    let container = container_on(&a);
+    a.apply(1, IPV4[0], &[(2, IPV4[1])]).unwrap();
+    assert_eq!(container.send(&b, IPV4[1]).as_deref(), Some(IPV4[0]));
+    assert_eq!(container.send(&b, "10.32.2.1").as_deref(), Some("10.32.1.2"));
+}
+
+#[test]
+#[ignore = "needs root"]
+fn lost_elements_of_a_set_are_noticed() {
+    let Some(host) = Host::new() else { return };
+    host.run(async |_| {
+        let underlay = Underlay { address: [192, 0, 2, 1].into(), is_local: false, mtu: 1500 };
+        let (range, peers) =
+            ("10.32.0.0/12".parse().unwrap(), [(subnet(2), [192, 0, 2, 2].into())]);
+        let topology = Topology {
+            range,
+            port: PORT,
+            subnet: subnet(1),
+            underlay,
+            peers: peers.into(),
+            encryption: None,
+        };
+        let (kernel, table) = (Connection::open().unwrap(), filter::table(&topology, true));
+        let mut emptied = table.clone();
+        emptied.sets[0].elements.clear();
+        kernel.write(&emptied).unwrap();
+        assert!(!kernel.is_complete(&table));
+        kernel.write(&table).unwrap();
+        assert!(kernel.is_complete(&table));
+    });
+}
+
 #[test]
 #[ignore = "needs root"]
 fn many_peers_are_added_and_removal_leaves_nothing() {
@@ -198,7 +286,7 @@ fn many_peers_are_added_and_removal_leaves_nothing() {
             Topology { range, port: PORT, subnet: subnet(0), underlay, peers, encryption: None };
         network.apply(&topology).await.unwrap();
         network.apply(&topology).await.unwrap();
-        assert!(Connection::open().unwrap().is_complete(&filter::table(&topology)));
+        assert!(Connection::open().unwrap().is_complete(&filter::table(&topology, true)));
     });
     assert_eq!(host.ip("route").lines().count(), 1500);
     for _ in 0..2 {

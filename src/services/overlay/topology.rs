@@ -15,6 +15,7 @@ const IPV6_GATEWAYS: u128 = 0xfd6d_6573_6f66 << 80;
 pub const IPV6_GATEWAYS_PREFIX: u8 = 96;
 
 /// The network as it should be on this host.
+#[derive(Clone, PartialEq)]
 pub struct Topology {
     pub range: OverlayRange,
     /// The UDP port of VXLAN on all hosts.
@@ -26,6 +27,7 @@ pub struct Topology {
     pub encryption: Option<Encryption>,
 }
 
+#[derive(Clone, PartialEq)]
 pub struct Encryption {
     pub key: PrivateKey,
     pub own: Tunnel,
@@ -36,6 +38,7 @@ pub struct Encryption {
     pub refuses_plain: bool,
 }
 
+#[derive(Clone, PartialEq)]
 pub struct Peer {
     pub name: String,
     pub address: IpAddr,

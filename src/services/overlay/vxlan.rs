@@ -42,13 +42,14 @@ pub async fn find_or_create(kernel: &Handle, topology: &Topology) -> Result<Link
     create(kernel, topology).await
 }
 
-/// Starts the interface, and makes its MTU and its entries match `topology`. Changes only what differs.
-pub async fn update(kernel: &Handle, link: &LinkMessage, topology: &Topology) -> Result<()> {
-    netlink::start(kernel, link, topology.vxlan_mtu()).await?;
+/// Starts the interface, and makes its MTU and its entries match `topology`. Returns whether something was missing.
+pub async fn update(kernel: &Handle, link: &LinkMessage, topology: &Topology) -> Result<bool> {
+    let mut has_changed = netlink::start(kernel, link, topology.vxlan_mtu()).await?;
     for family in [AddressFamily::Bridge, AddressFamily::Inet] {
-        update_neighbours(kernel, link.header.index, family, &topology.peers).await?;
+        has_changed |=
+            update_neighbours(kernel, link.header.index, family, &topology.peers).await?;
     }
-    Ok(())
+    Ok(has_changed)
 }
 
 pub async fn remove(kernel: &Handle) -> Result<()> {
@@ -106,7 +107,7 @@ async fn update_neighbours(
     index: u32,
     family: AddressFamily,
     peers: &BTreeMap<Subnet, IpAddr>,
-) -> Result<()> {
+) -> Result<bool> {
     let is_forwarding = family == AddressFamily::Bridge;
     let entry = |(subnet, host): (&Subnet, &IpAddr)| {
         let address = if is_forwarding { *host } else { subnet.gateway().into() };
@@ -121,6 +122,7 @@ async fn update_neighbours(
             request("remove a neighbour", kernel.neighbours().del(found).execute()).await?;
         }
     }
+    let has_changed = !missing.is_empty();
     for ((mac, _), address) in missing {
         let add = match is_forwarding {
             true => kernel.neighbours().add_bridge(index, &mac).flags(NeighbourFlags::Own),
@@ -128,7 +130,7 @@ async fn update_neighbours(
         };
         request("add a neighbour", add.destination(address).replace().execute()).await?;
     }
-    Ok(())
+    Ok(has_changed)
 }
 
 /// The MAC address and the IP address of an entry.

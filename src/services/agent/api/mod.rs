@@ -70,6 +70,7 @@ pub struct Api {
     pub lookups: engine::Lookups,
     pub content: Arc<crate::content::Provider>,
     pub loads: watch::Sender<load::Loads>,
+    pub feed: Option<mesoform_endpoints::Feed>,
     pub findings: watch::Sender<Vec<mesoform_api::monitoring::Problem>>,
 }
 
@@ -160,7 +161,7 @@ impl Api {
     }
 
     /// Asks the main loop for the agent's state.
-    async fn view(&self) -> Result<View, Response> {
+    pub async fn view(&self) -> Result<View, Response> {
         self.ask(Event::View).await
     }
 

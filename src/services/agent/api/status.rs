@@ -2,6 +2,7 @@ use super::Api;
 use crate::master_connection::ConnectionState;
 use crate::view::View;
 use mesoform_api::status::{AgentStatus, ContainerEngine};
+use mesoform_endpoints::Feed;
 use std::collections::BTreeMap;
 
 pub fn of(view: &View, api: &Api) -> AgentStatus {
@@ -15,6 +16,9 @@ pub fn of(view: &View, api: &Api) -> AgentStatus {
         *tasks.entry(task.state.to_string()).or_default() += 1;
     }
     let privacy = api.guard.status();
+    let mut findings = api.findings.borrow().clone();
+    findings
+        .extend(api.feed.iter().flat_map(Feed::network_findings).chain(privacy.problem.clone()));
     AgentStatus {
         hostname: api.info.hostname.clone(),
         agent_id: view.agent_id.as_ref().map(|id| id.as_str().to_owned()),
@@ -30,9 +34,11 @@ pub fn of(view: &View, api: &Api) -> AgentStatus {
             socket: engine.socket.display().to_string(),
         }),
         tasks,
-        privacy_problem: privacy.problem,
+        privacy_problem: privacy
+            .problem
+            .map(|problem| format!("{}; {}", problem.cause, problem.cure)),
         private_ports: privacy.ports,
-        findings: api.findings.borrow().clone(),
+        findings,
         pending_updates: view.tasks.iter().map(|task| task.pending_updates).sum(),
     }
 }

@@ -52,6 +52,7 @@ impl TestApi {
             responses: SharedResponses::default(),
             containers: crate::prepare::tests::unprivileged().containers,
             loads: Default::default(),
+            feed: None,
             findings: Default::default(),
             lookups: Default::default(),
             content: crate::content::Provider::new(Vec::new(), &tls).unwrap().into(),

@@ -2,14 +2,43 @@
 //! Whatever is unknown counts as intact, since a false alarm would keep containers from starting.
 
 use crate::engine::{EngineInfo, REQUEST_TIMEOUT};
+use mesoform_subnets::BRIDGE_INTERFACE;
 use serde_json::Value;
 use std::fs;
 use std::path::Path;
 use std::process::Stdio;
 use tokio::process::Command;
 
-/// `doctor` looks for the start of this text in the status of the agent's unit.
-pub const RULES_LOST: &str = "Docker's firewall rules are gone, which also cuts off running containers outside the host's network";
+/// What fails without the rules.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Loss {
+    Networks,
+    /// The overlay service has rules of its own for the other traffic of its containers.
+    PublishedPorts,
+}
+
+impl Loss {
+    /// Docker cannot create the bridge of the overlay network without its rules.
+    pub(super) fn of_host() -> Self {
+        if Path::new("/sys/class/net").join(BRIDGE_INTERFACE).exists() {
+            Self::PublishedPorts
+        } else {
+            Self::Networks
+        }
+    }
+
+    /// `doctor` looks for the start of these texts in the status of the agent's unit.
+    pub(super) fn reason(self) -> &'static str {
+        match self {
+            Self::Networks => {
+                "Docker's firewall rules are gone, which also cuts off running containers outside the host's network"
+            }
+            Self::PublishedPorts => {
+                "Docker's firewall rules are gone, so it cannot publish ports, although the overlay network works"
+            }
+        }
+    }
+}
 
 /// The files of the host's own Docker. A rootless one, or one in a virtual machine, has its rules elsewhere.
 const SOCKETS: [&str; 2] = ["/run/docker.sock", "/var/run/docker.sock"];

@@ -12,8 +12,10 @@ mod monitor;
 pub use monitor::Monitor;
 
 use crate::engine::EngineInfo;
+use firewall::Loss;
 use mesoform_mesos::CONTAINERIZERS;
 use mesoform_mesos::{AgentInfo, Attribute, obstacle};
+use mesoform_subnets::WORKS_ATTRIBUTE;
 use serde::Serialize;
 
 /// The errors are messages for users. They contain no changing values such as the free space, since
@@ -26,8 +28,8 @@ pub struct HostCondition {
     pub engine_error: Option<String>,
     /// A disk of the engine is full or read-only.
     pub engine_disk_error: Option<String>,
-    /// The engine's networks do not work.
-    pub network_error: Option<String>,
+    /// Docker's firewall rules are gone.
+    pub lost_rules: Option<Loss>,
     /// The agent's disk is full or read-only.
     pub disk_error: Option<String>,
     /// The agent cannot store its state.
@@ -57,6 +59,18 @@ enum Kind {
     Network,
 }
 
+impl Obstacle {
+    pub fn finding(&self) -> mesoform_api::monitoring::Problem {
+        let tasks = if self.tasks == Tasks::All { "all" } else { "containers" };
+        let kind = match self.kind {
+            Kind::Disk => "disk",
+            Kind::Engine => "engine",
+            Kind::Network => "network",
+        };
+        mesoform_problems::rules::of_obstacle(tasks, kind, &self.reason)
+    }
+}
+
 impl HostCondition {
     /// The engine, if it answers.
     pub fn engine(&self) -> Option<&EngineInfo> {
@@ -65,11 +79,12 @@ impl HostCondition {
 
     /// All obstacles, beginning with those for all tasks.
     pub fn obstacles(&self) -> Vec<Obstacle> {
+        let network_error = self.lost_rules.map(|loss| loss.reason().to_owned());
         let candidates = [
             (Tasks::All, Kind::Disk, self.disk_error.as_ref().or(self.write_error.as_ref())),
             (Tasks::Containers, Kind::Disk, self.engine_disk_error.as_ref()),
             (Tasks::Containers, Kind::Engine, self.engine_error.as_ref()),
-            (Tasks::Containers, Kind::Network, self.network_error.as_ref()),
+            (Tasks::Containers, Kind::Network, network_error.as_ref()),
         ];
         let obstacle = |(tasks, kind, reason): (_, _, Option<&String>)| {
             Some(Obstacle { tasks, kind, reason: reason?.clone() })
@@ -92,12 +107,15 @@ impl HostCondition {
 
     pub fn attributes(&self) -> Vec<Attribute> {
         let mut attributes = vec![Attribute::text(CONTAINERIZERS, self.containerizers())];
-        if let Some(Obstacle { tasks, reason, .. }) = self.obstacles().first() {
+        if let Some(Obstacle { tasks, kind, reason }) = self.obstacles().first() {
             let name = match tasks {
                 Tasks::All => obstacle::ALL_TASKS,
                 Tasks::Containers => obstacle::CONTAINERS,
             };
             attributes.push(Attribute::text(name, reason));
+            if *kind == Kind::Network && self.lost_rules == Some(Loss::PublishedPorts) {
+                attributes.push(Attribute::text(WORKS_ATTRIBUTE, "yes"));
+            }
         }
         attributes
     }
@@ -124,11 +142,13 @@ mod tests {
         let attributes = |c: &HostCondition| json!(attributes_json(&c.attributes()));
         assert_eq!(attributes(&condition), json!({"containerizers": "docker,mesos"}));
 
-        let flushed = HostCondition { network_error: Some("no rules".into()), ..condition.clone() };
-        assert_eq!(
-            attributes(&flushed),
-            json!({"containerizers": "docker,mesos", "mesoform_obstacle_containers": "no rules"})
-        );
+        for (loss, works) in [(Loss::Networks, None), (Loss::PublishedPorts, Some("yes"))] {
+            let flushed =
+                attributes(&HostCondition { lost_rules: Some(loss), ..condition.clone() });
+            assert_eq!(flushed["containerizers"], "docker,mesos");
+            assert_eq!(flushed[obstacle::CONTAINERS], loss.reason());
+            assert_eq!(flushed[WORKS_ATTRIBUTE].as_str(), works);
+        }
 
         condition.engine_disk_error = Some("full".into());
         assert_eq!(condition.obstacle_for(false), None);

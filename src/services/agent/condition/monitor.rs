@@ -1,7 +1,9 @@
 //! Keeps the [`HostCondition`] up to date.
 
+use super::firewall::Loss;
 use super::{HostCondition, disk_space, firewall};
 use crate::engine::{self, EngineInfo, SearchResult, SocketState};
+use mesoform_nftables::Connection;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -81,14 +83,21 @@ impl Monitor {
     }
 
     async fn watch_firewall(&self) {
+        let mut checked = None;
         loop {
-            let mut is_lost = self.has_lost_rules().await;
-            if is_lost && self.condition.borrow().network_error.is_none() {
-                // The rules are also missing for a moment while Docker restarts or firewalld reloads.
-                tokio::time::sleep(SEARCH_INTERVAL).await;
-                is_lost = self.has_lost_rules().await;
+            let engine = self.condition.borrow().engine().cloned();
+            let state = Connection::generation().map(|generation| (generation, engine));
+            let was_lost = self.condition.borrow().lost_rules.is_some();
+            if was_lost || state.is_none() || state != checked {
+                let mut is_lost = self.has_lost_rules().await;
+                if is_lost && !was_lost {
+                    // The rules are also missing for a moment while Docker restarts or firewalld reloads.
+                    tokio::time::sleep(SEARCH_INTERVAL).await;
+                    is_lost = self.has_lost_rules().await;
+                }
+                self.update(|condition| condition.lost_rules = is_lost.then(Loss::of_host));
+                checked = state;
             }
-            self.update(|it| it.network_error = is_lost.then(|| firewall::RULES_LOST.to_owned()));
             tokio::time::sleep(FIREWALL_INTERVAL).await;
         }
     }

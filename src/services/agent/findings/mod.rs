@@ -1,13 +1,17 @@
-//! Measures what apps would notice on this host: its disks, kernel settings, instances, and the overlay network.
+//! Measures what apps would notice on this host: its disks, memory, kernel settings, instances, and the overlay network.
 
 mod kernel;
+mod memory;
 mod overlay;
 mod unreplaced;
+
+pub use memory::Kill;
 
 use crate::api::Api;
 use crate::engine::EngineInfo;
 use crate::event::Event;
 use crate::live_task::LiveTask;
+use futures::future::OptionFuture;
 use mesoform_api::monitoring::{Kind, Problem};
 use mesoform_disks::DiskWatch;
 use mesoform_endpoints::Feed;
@@ -47,7 +51,10 @@ pub async fn keep_current(api: Api, settings: AgentSettings, feed: Option<Feed>)
         let mut ended = unreplaced::Watch::default();
         loop {
             let tasks = api.ask(Event::LiveTasks).await.unwrap_or_default();
-            let mut found = disks.warnings();
+            let obstacles = api.condition.borrow().obstacles();
+            let mut found = Vec::from_iter(obstacles.iter().map(|obstacle| obstacle.finding()));
+            found.extend(disks.warnings());
+            found.extend(mesoform_notify::recent_restarts());
             // Docker closes the host to other forwarded packets only if it switches forwarding on itself, at its start.
             let forwards = has_overlay && api.condition.borrow().engine().is_some()
                 || tasks.iter().any(|it| !it.addresses.is_empty());
@@ -69,7 +76,10 @@ pub async fn keep_current(api: Api, settings: AgentSettings, feed: Option<Feed>)
                 ),
             );
             found.extend(of_services.borrow().clone());
-            api.findings.send_replace(found);
+            api.findings.send_modify(|all| {
+                all.retain(memory::is_about_memory);
+                all.extend(found);
+            });
             let socket = api.condition.borrow().engine().map(|engine| engine.socket.clone());
             if let Some((feed, socket)) = feed.as_ref().zip(socket) {
                 crate::services::report_unnamed(feed, &tasks, &socket).await;
@@ -77,7 +87,16 @@ pub async fn keep_current(api: Api, settings: AgentSettings, feed: Option<Feed>)
             sleep(INTERVAL).await;
         }
     };
-    tokio::join!(probe, collect);
+    // A cluster on one machine shares it with the user's programs.
+    let owns_host = settings.launcher == Launcher::Systemd;
+    let of_host = OptionFuture::from(owns_host.then(|| memory::watch_host(&api)));
+    tokio::join!(
+        probe,
+        crate::services::links::keep_restoring(&api, &settings, feed.as_ref()),
+        collect,
+        of_host,
+        memory::watch_kills(&api, owns_host)
+    );
 }
 
 fn unchecked(tasks: &[LiveTask]) -> Option<Problem> {

@@ -59,6 +59,7 @@ pub async fn keep_probing(feed: &Feed, problem: &watch::Sender<Option<Problem>>)
                 cause,
                 "`mesoform doctor` finds the firewall or the setting that drops the packets",
             )
+            .with_peers(&hosts)
         }));
     }
 }

@@ -8,6 +8,7 @@ use super::tasks::Tasks;
 use crate::core::TaskKey;
 use crate::disk::{self, Stored};
 use crate::live_task::LiveTask;
+use mesoform_api::monitoring::{Kind, Problem};
 use mesoform_endpoints::Table;
 use mesoform_nftables::Connection;
 use mesoform_settings::{AgentSettings, Launcher, PrivacySettings};
@@ -22,8 +23,6 @@ use tokio::sync::watch;
 
 /// A failover or an upgrade of the schedulers takes less.
 const MAX_FEED_OUTAGE: Duration = Duration::from_secs(60);
-const NO_SETTINGS: &str = "the ports of private apps are open, since agent.yml lacks `privacy`; copy this key \
-    from the built-in template to your own, and run `mesoform up`";
 
 #[derive(Clone, Default)]
 pub struct Guard {
@@ -36,7 +35,7 @@ pub struct Guard {
 #[derive(Debug, Clone, Default)]
 pub struct Status {
     /// Why the ports of private tasks do not answer exactly the cluster.
-    pub problem: Option<String>,
+    pub problem: Option<Problem>,
     /// See [`Tasks::ports_to_close`].
     pub ports: Vec<(u16, String)>,
 }
@@ -79,6 +78,8 @@ struct State {
     kernel: Option<Connection>,
     /// What this process has written last. `None`: nothing yet.
     written: Option<Option<mesoform_nftables::Table>>,
+    /// Another program had changed these rules.
+    has_repaired: bool,
 }
 
 impl Guard {
@@ -98,6 +99,7 @@ impl Guard {
                 feed_outage: None,
                 kernel: None,
                 written: None,
+                has_repaired: false,
             }))
         });
         let lacks_settings = state.is_none() && settings.launcher == Launcher::Systemd;
@@ -126,7 +128,10 @@ impl Guard {
             return;
         }
         if self.lacks_settings {
-            self.report(Some(NO_SETTINGS.to_owned()));
+            self.report(Some(problem(
+                "the ports of private apps are open, since agent.yml lacks `privacy`",
+                "copy this key from the built-in template to your own, and run `mesoform up`",
+            )));
         }
         let Some(mut state) = self.lock() else { return };
         state.tasks.add(task);
@@ -143,8 +148,9 @@ impl Guard {
         }
     }
 
-    pub(super) fn update(&self, update: Update) {
-        let Some(mut state) = self.lock() else { return };
+    /// Returns whether the rules were restored since the last update.
+    pub(super) fn update(&self, update: Update) -> bool {
+        let Some(mut state) = self.lock() else { return false };
         let State { tasks, hosts, listeners, feed_outage, .. } = &mut *state;
         encryption::announce(&update.live);
         tasks.replace(&update.known, update.live);
@@ -160,23 +166,28 @@ impl Guard {
         self.report(state.enforce());
         self.status.send_modify(|status| status.ports = state.tasks.ports_to_close());
         state.save();
+        std::mem::take(&mut state.has_repaired)
     }
 
     fn lock(&self) -> Option<MutexGuard<'_, State>> {
         Some(self.state.as_ref()?.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
-    fn report(&self, problem: Option<String>) {
+    fn report(&self, problem: Option<Problem>) {
         if let Some(problem) = problem.as_ref().filter(|_| self.status.borrow().problem.is_none()) {
-            tracing::warn!("{problem}");
+            tracing::warn!("{}; {}", problem.cause, problem.cure);
         }
         self.status.send_modify(|status| status.problem = problem);
     }
 }
 
+fn problem(cause: impl AsRef<str>, cure: &str) -> Problem {
+    Problem::new(Kind::AgentReport, "privacy", cause, cure)
+}
+
 impl State {
     /// Returns the problem for the operator, if there is one.
-    fn enforce(&mut self) -> Option<String> {
+    fn enforce(&mut self) -> Option<Problem> {
         let (ports, containers) = self.tasks.private_endpoints();
         let table = (!ports.is_empty() || !containers.is_empty()).then(|| {
             let mut spared = mesoform_nftables::ssh::ssh_ports();
@@ -190,14 +201,18 @@ impl State {
         let is_needed = table.is_some();
         match (self.write(table), &self.feed_outage) {
             _ if !is_needed => None,
-            (Err(error), _) => Some(format!(
-                "the ports of private apps are open, since the kernel refuses the rules for them ({error}); \
-                 the host needs nftables with the family inet, and connection tracking"
+            (Err(error), _) => Some(problem(
+                format!(
+                    "the ports of private apps are open, since the kernel refuses the rules for them ({error})"
+                ),
+                "the host needs nftables with the family inet, and connection tracking",
             )),
-            (Ok(()), Some((time, error))) if *time > MAX_FEED_OUTAGE => Some(format!(
-                "it does not learn which apps are private, and which hosts may reach them ({}); check \
-                 that this host reaches the port of the schedulers",
-                error.replace("; ", ", ")
+            (Ok(()), Some((time, error))) if *time > MAX_FEED_OUTAGE => Some(problem(
+                format!(
+                    "it does not learn which apps are private, and which hosts may reach them ({})",
+                    error.replace("; ", ", ")
+                ),
+                "check that this host reaches the port of the schedulers",
             )),
             (Ok(()), _) => None,
         }
@@ -215,6 +230,7 @@ impl State {
                 None if kernel.count_rules(rules::TABLE)? == 0 => {}
                 None => kernel.remove(rules::TABLE)?,
             }
+            self.has_repaired |= self.written.as_ref() == Some(&table);
             self.written = Some(table);
         }
         Ok(())

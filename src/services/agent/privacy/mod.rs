@@ -97,7 +97,9 @@ impl Updater {
             elapsed: std::mem::replace(&mut self.updated_at, Instant::now()).elapsed(),
         };
         let guard = self.guard.clone();
-        let _ = spawn_blocking(move || guard.update(update)).await;
+        if spawn_blocking(move || guard.update(update)).await.unwrap_or(false) {
+            feed.record_repair("the rules for private apps");
+        }
     }
 }
 

@@ -3,6 +3,7 @@
 //! The kernel does the work, and keeps the rules while the agent or the schedulers are away.
 
 mod containers;
+pub mod links;
 mod rules;
 
 pub use containers::report_unnamed;
@@ -56,6 +57,9 @@ pub async fn keep_translating(
                 return;
             };
             translator = returned;
+            if matches!(result, Ok(true)) {
+                feed.record_repair("the rules for the addresses of services");
+            }
             // The scheduler stops an instance only after this.
             let done = (has_services && result.is_ok()).then(|| Acknowledgement {
                 position: table.position,
@@ -85,7 +89,8 @@ fn explain(error: io::Error) -> Problem {
 }
 
 impl Translator {
-    fn apply(&mut self, targets: Targets) -> io::Result<()> {
+    /// Returns whether another program had changed the rules.
+    fn apply(&mut self, targets: Targets) -> io::Result<bool> {
         let kernel = match &self.kernel {
             Some(kernel) => kernel,
             None => self.kernel.insert(Connection::open()?),
@@ -95,10 +100,9 @@ impl Translator {
             serde_json::from_slice(&std::fs::read(&self.network_file).unwrap_or_default()).ok();
         let table =
             rules::table(&targets, network.filter(|_| !sees_replies).map(|it| it.subnet.gateway()));
-        if self.written.as_ref().is_some_and(|(_, old)| *old == table)
-            && (targets.is_empty() || kernel.is_complete(&table))
-        {
-            return Ok(());
+        let is_unchanged = self.written.as_ref().is_some_and(|(_, old)| *old == table);
+        if is_unchanged && (targets.is_empty() || kernel.is_complete(&table)) {
+            return Ok(false);
         }
         match targets.is_empty() {
             true => kernel.remove(TABLE)?,
@@ -117,6 +121,6 @@ impl Translator {
             tracing::warn!(%error, "clients of UDP may keep sending to instances that have ended");
         }
         self.written = Some((targets, table));
-        Ok(())
+        Ok(is_unchanged)
     }
 }

@@ -82,7 +82,7 @@ impl Issuer {
         let mut old = std::mem::take(&mut self.needs);
         let need = |host: &String| (host.clone(), old.remove(host).unwrap_or(Need::new(now)));
         self.needs = hosts.iter().filter(is_due).map(need).collect();
-        old.keys().for_each(|host| state.set_warning(&subject(host), None));
+        old.keys().for_each(|host| state.end_problem(&subject(host)));
         let unproven = self.needs.iter_mut().filter(|(_, need)| need.since.is_none());
         join_all(
             unproven
@@ -191,9 +191,8 @@ impl Issuer {
         };
         let (directory, cause) =
             (&self.settings.directory, error.to_string().replace(char::is_control, " "));
-        let warning =
-            format!("there is no new certificate for {host} from {directory}: {cause}; {remedy}");
-        self.state.set_warning(&subject(host), Some(warning));
+        let cause = format!("there is no new certificate for {host} from {directory}: {cause}");
+        self.state.set_problem(crate::state::problem(&subject(host), cause, remedy));
     }
 
     fn install(&self, hosts: &[String], certificate: ServerCertificate) {
@@ -224,7 +223,8 @@ pub(crate) fn hosts(state: &State) -> Vec<String> {
 
 /// Why the last order for `host` has failed.
 pub(crate) fn order_error(state: &State, host: &str) -> Option<String> {
-    lock(&state.warnings).get(&subject(host)).cloned()
+    let problems = lock(&state.problems);
+    problems.get(&subject(host)).map(|problem| format!("{}; {}", problem.cause, problem.cure))
 }
 
 fn subject(host: &str) -> String {

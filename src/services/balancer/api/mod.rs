@@ -1,10 +1,11 @@
 //! The balancer's own port: metrics, health, the access log and the list of certificates for the schedulers, and the
-//! exchange between balancers for ACME.
+//! exchange between balancers.
 
 mod prometheus;
 
 use crate::acme::{self, Store};
-use crate::state::State;
+use crate::health;
+use crate::state::{State, problem};
 use axum::extract::State as Shared;
 use axum::response::IntoResponse;
 use axum::routing::{get, post};
@@ -37,7 +38,7 @@ pub(crate) async fn serve(
     while !shutdown.is_cancelled() {
         match HttpServer::bind(&settings, Some(&identity)).await {
             Ok(server) => {
-                state.set_warning(SUBJECT, None);
+                state.end_problem(SUBJECT);
                 feed.api_port.send_replace(Some(server.local_addr().port()));
                 server.serve(router(state, store, feed.host), shutdown).await;
                 feed.api_port.send_replace(None);
@@ -45,7 +46,8 @@ pub(crate) async fn serve(
             }
             Err(_) if is_first_attempt => is_first_attempt = false,
             Err(error) => {
-                state.set_warning(SUBJECT, Some(format!("it serves no metrics: {error}")))
+                let cure = "free the port, or select another one with mesoform_balancer_api_port";
+                state.set_problem(problem(SUBJECT, format!("it serves no metrics: {error}"), cure));
             }
         }
         sleep(state.limits.tick).await;
@@ -72,6 +74,7 @@ fn router(state: Arc<State>, store: Option<Store>, host: Arc<str>) -> Router {
         .route("/health", get(health))
         .route("/metrics", get(metrics))
         .with_state(state.clone())
+        .merge(health::peer_route(state.clone()))
         .merge(require_roles(&[Role::Scheduler], for_schedulers.with_state(state)))
         .merge(between_balancers.unwrap_or_default())
 }

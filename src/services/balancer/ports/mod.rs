@@ -5,6 +5,8 @@ mod accept;
 pub(crate) use accept::Acceptor;
 
 use crate::proxy::PortKind;
+use crate::state::problem;
+use mesoform_api::monitoring::Problem;
 use mesoform_endpoints::port_files;
 use mesoform_notify::{forget_socket, keep_socket};
 use socket2::{Domain, Socket, TcpKeepalive, Type};
@@ -77,8 +79,8 @@ impl Ports {
         }
     }
 
-    /// Listens on exactly the `wanted` ports. Returns a warning for each one that stays closed.
-    pub fn update(&mut self, wanted: &BTreeMap<u16, WantedPort>, ipv6: Ipv6) -> Vec<String> {
+    /// Listens on exactly the `wanted` ports. Returns a problem for each one that stays closed.
+    pub fn update(&mut self, wanted: &BTreeMap<u16, WantedPort>, ipv6: Ipv6) -> Vec<Problem> {
         let own = self.address;
         let second = if own.is_loopback() { Ipv6Addr::LOCALHOST } else { Ipv6Addr::UNSPECIFIED };
         let second = (own.is_ipv4() && ipv6 != Ipv6::Off).then_some(IpAddr::from(second));
@@ -103,40 +105,46 @@ impl Ports {
                 forget_socket(&socket_name(address, own));
             }
         }
-        let mut warnings = Vec::new();
+        let mut problems = Vec::new();
         for (&number, WantedPort { kind, purpose, setting }) in wanted {
             let mut addresses =
                 [own].into_iter().chain(second).map(|ip| SocketAddr::new(ip, number));
             let failure =
                 addresses.find_map(|it| Some((it.ip() == own, self.open_port(it, *kind).err()?)));
             let Some((is_first, error)) = failure else { continue };
-            let cause = match error.kind() {
+            let (cause, other_cure) = match error.kind() {
                 _ if self.reserved.contains(&number) => {
-                    "belongs to a service of the cluster; ".into()
+                    ("belongs to a service of the cluster".into(), "")
                 }
-                ErrorKind::AddrInUse => "is in use; stop the program that uses it, or ".into(),
+                ErrorKind::AddrInUse => ("is in use".into(), "stop the program that uses it, or "),
                 _ if !is_first && ipv6 == Ipv6::IfAvailable => continue,
-                _ => format!("cannot be opened: {error}; "),
+                _ => (format!("cannot be opened: {error}"), ""),
             };
-            warnings.push(match is_first {
-                true => {
-                    format!("port {number} for {purpose} {cause}select another port with {setting}")
-                }
-                false => format!(
-                    "port {number} for {purpose} over IPv6 {cause}set mesoform_balancer_ipv6=no"
-                ),
-            });
+            let (family, cure) = if is_first {
+                ("", format!("select another port with {setting}"))
+            } else {
+                (" over IPv6", "set mesoform_balancer_ipv6=no".to_owned())
+            };
+            problems.push(problem(
+                &format!("port {number}"),
+                format!("port {number} for {purpose}{family} {cause}"),
+                format!("{other_cure}{cure}"),
+            ));
         }
         if !own.is_loopback() {
             self.announce(wanted);
         }
         let overdue =
             self.unencrypted.iter().filter(|(_, since)| since.elapsed() > port_files::MAX_WAIT);
-        warnings.extend(overdue.map(|(number, _)| format!(
-            "port {number} stays closed until it is encrypted; check that the overlay service runs, and \
-             that the balancer's unit has the RuntimeDirectory of the built-in template"
-        )));
-        warnings
+        problems.extend(overdue.map(|(number, _)| {
+            problem(
+                &format!("encryption {number}"),
+                format!("port {number} stays closed until it is encrypted"),
+                "check that the overlay service runs, and that the balancer's unit has the \
+                 RuntimeDirectory of the built-in template",
+            )
+        }));
+        problems
     }
 
     fn announce(&self, wanted: &BTreeMap<u16, WantedPort>) {

@@ -147,6 +147,11 @@ impl Router {
         self.hosts.get(host).into_iter().flatten().flat_map(|route| &route.target.backends)
     }
 
+    /// The backends of all routes for HTTP. One with several routes comes several times.
+    pub fn http_backends(&self) -> impl Iterator<Item = &Arc<Backend>> {
+        self.hosts.values().flatten().flat_map(|route| &route.target.backends)
+    }
+
     /// In the order of the apps' ids.
     pub fn backends(&self) -> &[Arc<Backend>] {
         &self.backends

@@ -3,6 +3,7 @@
 use super::instance::TestInstance;
 use super::test_balancer::{TestBalancer, app, assert_contains};
 use super::{eventually, exchange, read_to_end};
+use mesoform_identity::Authority;
 use mesoform_skip::Port;
 use std::net::{Ipv6Addr, TcpListener};
 use tokio::net::TcpStream;
@@ -68,6 +69,39 @@ async fn balancer_that_reaches_nothing_is_unhealthy() {
     web.kill();
     eventually("the balancer is cut off", async || {
         health().await.ends_with("nor an instance.\n503")
+    })
+    .await;
+}
+
+#[tokio::test]
+#[ignore = "needs curl"]
+async fn balancer_is_unhealthy_only_while_another_one_reaches_an_instance() {
+    let authority = Authority::create("test").unwrap();
+    let mut balancers = [(); 2].map(|()| TestBalancer::of_cluster(&authority));
+    let peers =
+        Vec::from_iter(balancers.iter().map(|balancer| balancer.settings.api.advertise.clone()));
+    let mut instances = [TestInstance::web("a").await, TestInstance::web("b").await];
+    for (balancer, instance) in balancers.iter_mut().zip(&instances) {
+        balancer.settings.peers = peers.clone();
+        balancer.follow_a_scheduler();
+        balancer.start(Vec::new());
+        balancer.set_apps([app("/www", &[], &[instance])]).await;
+    }
+    let health =
+        async |number: usize| balancers[number].curl(&["any/.well-known/mesoform-health"]).await;
+    assert_eq!(health(0).await, "ok\n");
+
+    instances[0].kill();
+    eventually("the first balancer is cut off", async || {
+        health(0).await.contains("unlike the other")
+    })
+    .await;
+    assert_eq!(health(1).await, "ok\n");
+
+    instances[1].kill();
+    eventually("the app is broken for all", async || {
+        assert_eq!(health(1).await, "ok\n");
+        health(0).await == "ok\n"
     })
     .await;
 }

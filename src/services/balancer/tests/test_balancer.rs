@@ -4,7 +4,7 @@ use crate::run::spawn_api_and_acme;
 use crate::state::State;
 use crate::{Balancer, Limits};
 use mesoform_endpoints::traffic::Traffic;
-use mesoform_endpoints::{Acknowledgement, App, AppEntry, Feed, Position, Table};
+use mesoform_endpoints::{Acknowledgement, App, AppEntry, Feed, FeedStatus, Position, Table};
 use mesoform_identity::{Authority, CertificateSpec, Identity, Role};
 use mesoform_settings::{
     BalancerSettings, FORMAT, FeedSettings, HttpSettings, RouteSettings, Scheme,
@@ -90,7 +90,7 @@ impl TestBalancer {
         };
         let limits = Limits { threads: 2, tick: Duration::from_millis(20), ..Limits::default() };
         let (tables, receiver) = watch::channel(None);
-        let (acknowledgement, traffic, warnings, api_port) = Default::default();
+        let (acknowledgement, traffic, problems, api_port) = Default::default();
         let status = tokio::sync::watch::Sender::default().subscribe();
         let feed = Feed {
             containers: Default::default(),
@@ -98,7 +98,9 @@ impl TestBalancer {
             tables: receiver,
             acknowledgement,
             traffic,
-            warnings,
+            problems,
+            repairs: Default::default(),
+            reports_overlay: false,
             api_port,
             status,
             host: "h1".into(),
@@ -113,6 +115,11 @@ impl TestBalancer {
         balancer.start(Vec::new());
         balancer.set_apps(apps).await;
         balancer
+    }
+
+    pub fn follow_a_scheduler(&mut self) {
+        let status = FeedStatus { scheduler: Some("h1:8080".into()), ..FeedStatus::default() };
+        self.feed.status = watch::Sender::new(status).subscribe();
     }
 
     pub fn start(&mut self, inherited: Vec<TcpListener>) {
@@ -158,7 +165,9 @@ impl TestBalancer {
     }
 
     pub fn warnings(&self) -> String {
-        self.feed.warnings.borrow().join("\n")
+        let problems = self.feed.problems.borrow();
+        let lines = problems.iter().map(|problem| format!("{}; {}", problem.cause, problem.cure));
+        Vec::from_iter(lines).join("\n")
     }
 
     pub async fn expect_warning(&self, text: &str) {

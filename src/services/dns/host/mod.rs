@@ -15,8 +15,8 @@ use mesoform_settings::DnsSettings;
 /// # Errors
 /// Another program has the port on all addresses, in which case nothing is changed. Or a step fails.
 pub async fn set_up_host(settings: &DnsSettings) -> Result<(), DnsError> {
-    // With the interface, systemd may hold the port for the restarting service.
-    if !interface::exists() {
+    // systemd may hold the port for the restarting service.
+    if !interface::exists() && !port::is_left_to_service(settings) {
         port::check(settings)?;
     }
     interface::create(settings.listen.ip()).await?;

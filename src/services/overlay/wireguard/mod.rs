@@ -2,7 +2,6 @@
 
 mod control;
 mod kernel;
-pub mod paths;
 mod userspace;
 
 use crate::error::{OverlayError, Result};
@@ -34,13 +33,13 @@ struct Known {
 }
 
 impl WireGuard {
-    /// Creates or repairs the interface, and returns its index.
+    /// Creates or repairs the interface, and returns its index, and whether something was missing.
     pub async fn update(
         &mut self,
         kernel: &Handle,
         topology: &Topology,
         encryption: &Encryption,
-    ) -> Result<u32> {
+    ) -> Result<(u32, bool)> {
         let link = find_or_create(kernel).await?;
         let (state, key, port) = (read()?, encryption.key, encryption.own.port);
         let name_port = |error| {
@@ -51,14 +50,16 @@ impl WireGuard {
             }
         };
         let mut present = state.peers;
-        if state.key != Some(key) || state.port != port {
+        let mut has_changed = state.key != Some(key) || state.port != port;
+        if has_changed {
             // Peers that are added again start a handshake at once.
             std::mem::take(&mut present)
                 .into_keys()
                 .try_for_each(|it| write(&Change::RemovePeer(it)))?;
             write(&Change::Device { key, port }).map_err(name_port)?;
         }
-        netlink::start(kernel, &link, topology.wireguard_mtu()).await.map_err(name_port)?;
+        has_changed |=
+            netlink::start(kernel, &link, topology.wireguard_mtu()).await.map_err(name_port)?;
         let (index, own) = (link.header.index, topology.gateway_of(topology.subnet));
         if own.is_ipv6() && !netlink::addresses(kernel).await?.contains(&(own, index)) {
             request(
@@ -66,9 +67,11 @@ impl WireGuard {
                 kernel.address().add(index, own, IPV6_GATEWAYS_PREFIX).execute(),
             )
             .await?;
+            has_changed = true;
         }
+        has_changed |= self.0.keys().any(|peer| !present.contains_key(peer));
         self.update_peers(present, topology, encryption)?;
-        Ok(index)
+        Ok((index, has_changed))
     }
 
     fn update_peers(

@@ -13,6 +13,8 @@ use tokio::time::{sleep, timeout};
 use tokio_util::task::AbortOnDropHandle;
 
 const PAUSE: Duration = Duration::from_secs(10);
+/// Small packets show that the peer is alive, so the loss of large ones can be confirmed sooner.
+const PAUSE_AFTER_LOSS: Duration = Duration::from_secs(2);
 const TIMEOUT: Duration = Duration::from_secs(2);
 /// That takes longer than a peer needs to count as silent.
 const ROUNDS: u32 = 3;
@@ -42,8 +44,13 @@ impl Paths {
                 |it| (it, self.faults.get(&it).map_or(1, |rounds| rounds.saturating_add(1)));
             self.faults = found.unwrap_or_default().into_iter().map(count).collect();
         }
+        let is_unconfirmed_loss = |((_, fault), rounds): (&(Subnet, Fault), &u32)| {
+            *fault == Fault::LosesLargePackets && *rounds < ROUNDS
+        };
+        let has_filter = self.faults.keys().any(|(_, fault)| *fault == Fault::Filtered);
+        let is_urgent = !has_filter && self.faults.iter().any(is_unconfirmed_loss);
         self.round = Some(AbortOnDropHandle::new(tokio::spawn(async move {
-            sleep(PAUSE).await;
+            sleep(if is_urgent { PAUSE_AFTER_LOSS } else { PAUSE }).await;
             let probes =
                 stream::iter(peers).map(|it| async move { Some((it, probe(it, mtu).await?)) });
             probes
