@@ -20,6 +20,7 @@ use std::time::Duration;
 use tokio::time::timeout;
 
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
+const PING_TIMEOUT: Duration = Duration::from_secs(2);
 const PULL_TIMEOUT: Duration = Duration::from_secs(3600);
 const MAX_PULLS: usize = 16;
 const MAX_USAGE_FOR_SPARES: f64 = 0.8;
@@ -35,6 +36,9 @@ pub struct Question {
     image: Option<String>,
     #[serde(default)]
     pull: Pull,
+    /// Asks whether the engine answers right now. If not, the report has an `error`.
+    #[serde(default)]
+    ping: bool,
 }
 
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
@@ -58,6 +62,15 @@ pub async fn report(
         .then(|| "it has no container engine that answers".to_owned())
         .or_else(|| api.containers.names_obstacle());
     let mut report = EngineReport { obstacle, ..EngineReport::default() };
+    if question.ping {
+        // The condition lags behind in both directions.
+        let last = api.condition.borrow().last_engine.as_ref().map(|engine| engine.socket.clone());
+        if let Some(socket) = last
+            && !matches!(timeout(PING_TIMEOUT, Engine::connect(&socket)).await, Ok(Ok(_)))
+        {
+            report.error = Some("its container engine does not answer".to_owned());
+        }
+    }
     let Some(name) = question.image else { return Json(report) };
     let Some(socket) = socket else {
         return Json(EngineReport { error: report.obstacle.clone(), ..report });

@@ -1,5 +1,6 @@
-use crate::model::AppDefinition;
+use crate::model::{AppDefinition, Network};
 use mesoform_mesos::{RangeSet, Resources, obstacle};
+use mesoform_subnets::{ENGINE_NETWORK, WORKS_ATTRIBUTE};
 use std::collections::BTreeMap;
 
 /// The free resources of an agent.
@@ -23,6 +24,8 @@ pub struct Offer {
     pub total: Option<Resources>,
     /// False for agents of earlier versions.
     pub can_reserve: bool,
+    /// Only in surveys: the agent was asked for [`super::View::engines_to_ask`], and its engine has not answered.
+    pub is_engine_silent: bool,
 }
 
 impl Offer {
@@ -74,7 +77,11 @@ impl Offer {
             return Some("this agent is too old for pods and external volumes; run `mesoform up`");
         }
         // An agent that runs images despite an obstacle has only lost the engine's networks.
-        let is_affected = || app.needs_image() && !(self.runs_images() && app.has_host_network());
+        let is_spared = || {
+            app.has_host_network()
+                || self.field(WORKS_ATTRIBUTE).is_some() && needs_only_overlay(app)
+        };
+        let is_affected = || app.needs_image() && !(self.runs_images() && is_spared());
         let for_containers = || self.field(obstacle::CONTAINERS).filter(|_| is_affected());
         self.field(obstacle::ALL_TASKS).or_else(for_containers)
     }
@@ -84,6 +91,14 @@ impl Offer {
         let listed = self.attributes.get("containerizers").map(String::as_str).unwrap_or_default();
         listed.split(',').any(|name| name.trim() == "docker")
     }
+}
+
+fn needs_only_overlay(app: &AppDefinition) -> bool {
+    let is_overlay =
+        |network: &Network| network.name.as_deref().is_none_or(|name| name == ENGINE_NETWORK);
+    app.pod().is_none()
+        && app.networks.iter().all(is_overlay)
+        && app.port_mappings().iter().all(|mapping| mapping.host_port.is_none())
 }
 
 /// Formats a number for constraints, with at most three decimals and no trailing zeros.

@@ -5,6 +5,7 @@ use super::launch_queue::PendingLaunches;
 use super::{Core, Now, OfferStats, ReadinessResult, Results, State, Totals};
 use crate::model::{AppDefinition, AppId, InstanceId, Timestamp};
 use mesoform_sharedmap::{SharedMap, SharedSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// An app in the launch queue.
@@ -47,6 +48,8 @@ pub struct View {
     pub scaled: SharedMap<AppId, ScaledApp>,
     /// The number of the survey for which the core needs `Input::UnusedResources`.
     pub survey: Option<u64>,
+    /// The ids of the agents for which the survey must set `Offer::is_engine_silent`.
+    pub engines_to_ask: Arc<BTreeSet<String>>,
     /// The number of the request for which the core needs `Input::Tasks`.
     pub task_request: Option<u64>,
     /// The records come from a backup, and may lack running instances.
@@ -87,6 +90,7 @@ impl View {
             master: core.subscription.master().map(str::to_owned),
             scaled: core.autoscaler.apps.clone(),
             survey: core.preemption.open_survey(),
+            engines_to_ask: core.handovers.engines_to_ask.clone(),
             task_request: core.takeover.open_request(),
             is_restoring: core.takeover.is_restoring,
             are_most_agents_silent: core.silence.is_of_most_agents(),

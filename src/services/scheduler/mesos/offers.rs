@@ -31,6 +31,7 @@ pub fn offer(offer: mesoform_mesos::Offer) -> Offer {
             .extra
             .get("mesoform_total")
             .and_then(|it| serde_json::from_value(it.clone()).ok()),
+        is_engine_silent: false,
         can_reserve: offer.agent_capabilities.iter().any(|it| it == agent_capability::RESERVATIONS),
     }
 }

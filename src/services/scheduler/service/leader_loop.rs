@@ -276,7 +276,7 @@ impl LeaderLoop {
     ) -> Result<(), SchedulerError> {
         let read = master_views::free_resources(&self.identity)?;
         let surveys = super::surveys::run(
-            read,
+            super::surveys::with_engines(read, self.agents.clone(), view.clone()),
             |it| it.survey,
             Input::UnusedResources,
             view.clone(),

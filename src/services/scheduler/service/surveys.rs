@@ -1,7 +1,10 @@
 //! Answers the core's questions to the master: surveys of unused resources, and lists of tasks.
 
 use super::master_views::Reader;
-use crate::core::{Input, View};
+use crate::api::Agents;
+use crate::core::{Input, Offer, View};
+use futures::{StreamExt as _, stream};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{mpsc, watch};
@@ -11,6 +14,32 @@ use tokio::time::{Instant, sleep};
 /// master of a large cluster.
 const PAUSE_FACTOR: u32 = 4;
 const MAX_PAUSE: Duration = Duration::from_secs(2);
+const MAX_CONCURRENT_PINGS: usize = 64;
+
+/// Adds to each result of `read` which of [`View::engines_to_ask`] do not answer.
+pub fn with_engines(
+    read: Reader<Vec<Offer>>,
+    agents: Agents,
+    view: watch::Receiver<Arc<View>>,
+) -> Reader<Vec<Offer>> {
+    Arc::new(move |master| {
+        let (read, agents) = (read.clone(), agents.clone());
+        let asked = Vec::from_iter(view.borrow().engines_to_ask.iter().cloned());
+        Box::pin(async move {
+            let pings = stream::iter(asked).map(|id| {
+                let agents = agents.clone();
+                async move { agents.is_engine_silent(&id).await.then_some(id) }
+            });
+            let silent: Vec<_> = pings.buffer_unordered(MAX_CONCURRENT_PINGS).collect().await;
+            let silent = BTreeSet::from_iter(silent.into_iter().flatten());
+            let mut offers = read(master).await?;
+            for offer in &mut offers {
+                offer.is_engine_silent = silent.contains(&offer.agent_id);
+            }
+            Ok(offers)
+        })
+    })
+}
 
 /// `open` gives the number of the question that waits for an `answer`. Returns when the engine has stopped.
 pub async fn run<T>(

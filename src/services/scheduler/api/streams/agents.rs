@@ -19,6 +19,8 @@ use std::time::Duration;
 use tokio::time::{Instant, timeout, timeout_at};
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(6);
+/// The agent waits 2 s for its engine.
+const PING_TIMEOUT: Duration = Duration::from_secs(4);
 /// Time limit for a search on all agents together.
 const SEARCH_TIMEOUT: Duration = Duration::from_secs(4);
 const MAX_CONCURRENT_SEARCHES: usize = 64;
@@ -93,13 +95,26 @@ impl Agents {
         self.ask_engine(agent_id, &[("image", image), ("pull", "spare")]).await
     }
 
-    async fn ask_engine(&self, agent_id: &str, query: &[(&str, &str)]) -> Result<bool, String> {
+    /// Only the agent's own statement counts. An agent that is older, or cannot be asked, must not block all updates.
+    pub async fn is_engine_silent(&self, agent_id: &str) -> bool {
+        let report = timeout(PING_TIMEOUT, self.engine_report(agent_id, &[("ping", "true")])).await;
+        matches!(report, Ok(Ok(EngineReport { error: Some(_), .. })))
+    }
+
+    async fn engine_report(
+        &self,
+        agent_id: &str,
+        query: &[(&str, &str)],
+    ) -> Result<EngineReport, String> {
         let address =
             self.find(agent_id).await?.address.ok_or("it is not registered with the master")?;
         let mut url = client::url(&address, "/engine").map_err(|error| error.message)?;
         url.query_pairs_mut().extend_pairs(query);
-        let request = self.client.get(url).timeout(REQUEST_TIMEOUT);
-        match read_json(send(request, StatusCode::OK).await?).await? {
+        read_json(send(self.client.get(url).timeout(REQUEST_TIMEOUT), StatusCode::OK).await?).await
+    }
+
+    async fn ask_engine(&self, agent_id: &str, query: &[(&str, &str)]) -> Result<bool, String> {
+        match self.engine_report(agent_id, query).await? {
             EngineReport { image: Some(_), .. } => Ok(true),
             EngineReport { error: Some(cause), .. } => Err(cause),
             _ => Ok(false),

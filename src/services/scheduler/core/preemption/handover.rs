@@ -1,11 +1,12 @@
 //! Stops a running instance before its replacement has started: for volumes, slots, and strategies
-//! that ask for it. All these stops wait here until a survey shows that the replacement can start.
+//! that ask for it. All these stops wait here until a survey shows that the replacement can start, and
+//! that the old container's engine answers. Otherwise the instance would lose its names, but not stop.
 
 use super::plan::{Claimant, Plan, Takes};
-use crate::core::{Core, Now, Output};
+use crate::core::{Core, Now, Offer, Output};
 use crate::model::{AppDefinition, AppId, Instance, InstanceId, Timestamp};
 use mesoform_sharedmap::SharedMap;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 #[derive(Debug, Default)]
@@ -13,6 +14,8 @@ pub struct Handovers {
     /// The instances that their app's strategy would stop now.
     waiting: BTreeMap<AppId, Vec<InstanceId>>,
     pub blocked: SharedMap<AppId, BlockedHandover>,
+    /// The agents whose engines the open survey asks.
+    pub engines_to_ask: Arc<BTreeSet<String>>,
 }
 
 /// Instances that run on, since their replacements could not start.
@@ -33,7 +36,7 @@ impl Handovers {
 impl Core {
     pub(in crate::core) fn request_handover(&mut self, app: &AppId, instances: Vec<InstanceId>) {
         let config = self.state.versions_of(app).serving().map(|it| it.config_version());
-        let Handovers { waiting, blocked } = &mut self.handovers;
+        let Handovers { waiting, blocked, .. } = &mut self.handovers;
         if blocked
             .get(app)
             .is_some_and(|it| instances.is_empty() || Some(it.config_version) != config)
@@ -49,16 +52,52 @@ impl Core {
         }
     }
 
-    /// Stops the waiting instances for whose replacements `plan` has room.
-    pub(super) fn hand_over(&mut self, plan: &mut Plan<'_>, now: Now, output: &mut Output) {
+    pub(super) fn select_engines_to_ask(&mut self) {
+        let waiting = (self.handovers.waiting.iter())
+            .flat_map(|(app, ids)| ids.iter().filter_map(|id| self.state.instance(app, id)));
+        let containers =
+            waiting.filter(|instance| self.is_container(instance) && !self.is_silent(instance));
+        let agents = containers.map(|instance| instance.agent_id.clone()).collect();
+        self.handovers.engines_to_ask = Arc::new(agents);
+    }
+
+    fn is_container(&self, instance: &Instance) -> bool {
+        self.state.launched_from(instance).is_some_and(|app| app.needs_image())
+    }
+
+    /// Stops the waiting instances for whose replacements `plan` has room. `agents` is the result of the survey.
+    pub(super) fn hand_over(
+        &mut self,
+        plan: &mut Plan<'_>,
+        agents: &[Offer],
+        now: Now,
+        output: &mut Output,
+    ) {
+        let silent_engines = agents.iter().filter(|agent| agent.is_engine_silent);
+        let silent_engines = BTreeSet::from_iter(silent_engines.map(|agent| &agent.agent_id));
         for (id, waiting) in self.handovers.waiting.clone() {
             let Some(app) = self.state.versions_of(&id).serving() else { continue };
             let instances = waiting.iter().filter_map(|it| self.state.instance(&id, it));
             let instances: Vec<_> = instances.filter(|it| !self.is_silent(it)).cloned().collect();
+            let is_unasked = |instance: &Arc<Instance>| {
+                self.is_container(instance)
+                    && !self.handovers.engines_to_ask.contains(&instance.agent_id)
+            };
+            if instances.iter().any(is_unasked) {
+                self.preemption.survey_soon();
+                continue;
+            }
+            let (stuck, instances): (Vec<_>, Vec<_>) =
+                instances.into_iter().partition(|instance| {
+                    self.is_container(instance) && silent_engines.contains(&instance.agent_id)
+                });
             // Without a fixed agent, a replacement may need the room of several predecessors.
             let is_bound = app.is_resident() || app.runs_on_every_agent();
             let together = if is_bound { 1 } else { instances.len().max(1) };
-            let (mut blocked, mut reason) = (0, String::new());
+            let mut blocked = stuck.len();
+            let mut reason = stuck.first().map_or_else(String::new, |instance| {
+                format!("the container engine on {} does not answer", instance.host)
+            });
             for group in instances.chunks(together).take(super::MAX_PLACEMENTS) {
                 match plan.replace(group, &mut self.successor_of(&app, group)) {
                     Ok(agent_id) => {

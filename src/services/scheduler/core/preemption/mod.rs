@@ -121,6 +121,7 @@ impl Core {
             self.preemption.without_room.clear();
             return self.set_claims(BTreeMap::new());
         }
+        self.select_engines_to_ask();
         self.preemption.surveys += 1;
         self.preemption.surveyed = Some(self.state.clone());
     }
@@ -135,7 +136,7 @@ impl Core {
         if self.handovers.needs_survey() {
             let state = self.state.clone();
             let mut plan = self.start_plan(&state, &surveyed, unused.clone(), &[]);
-            self.hand_over(&mut plan, now, output);
+            self.hand_over(&mut plan, &unused, now, output);
         }
         let (state, claimants) = (self.state.clone(), self.claimants());
         let mut plan = self.start_plan(&state, &surveyed, unused, &claimants);

@@ -1,6 +1,7 @@
 //! Agents that cannot start tasks.
 
 use super::simulation::Simulation;
+use crate::model::Goal;
 use mesoform_mesos::{TaskState, obstacle};
 use serde_json::json;
 
@@ -52,6 +53,55 @@ fn lost_firewall_rules_affect_only_new_containers_outside_the_hosts_network() {
     simulation.send_offers().run_all_tasks().expect_running("/host", 1);
     simulation.expect_running("/old", 1);
     assert_eq!(reason(&simulation), "1 agent cannot start the app (h1: no rules)");
+}
+
+#[test]
+fn lost_firewall_rules_spare_the_overlay_network_without_published_ports() {
+    let mut simulation = Simulation::with_agents(1);
+    set_attribute(&mut simulation, 0, "containerizers", "docker,mesos");
+    set_attribute(&mut simulation, 0, obstacle::CONTAINERS, "no rules");
+    set_attribute(&mut simulation, 0, mesoform_subnets::WORKS_ATTRIBUTE, "yes");
+    for (id, mapping) in [
+        ("/private", json!({ "containerPort": 80 })),
+        ("/published", json!({ "containerPort": 80, "hostPort": 0 })),
+    ] {
+        let container = json!({ "docker": { "image": "nginx" }, "portMappings": [mapping] });
+        simulation.create(json!({ "id": id, "container": container, "networks": [{}] }));
+    }
+    simulation.send_offers().run_all_tasks().expect_running("/private", 1);
+    assert_eq!(reason(&simulation), "1 agent cannot start the app (h1: no rules)");
+}
+
+#[test]
+fn an_instance_is_hidden_only_after_its_engine_has_answered() {
+    let mut simulation = Simulation::with_agents(2);
+    for agent in 0..2 {
+        set_attribute(&mut simulation, agent, "containerizers", "docker,mesos");
+    }
+    let app = |image: &str| {
+        json!({
+            "id": "/db",
+            "container": { "docker": { "image": image } },
+            "upgradeStrategy": { "minimumHealthCapacity": 0, "maximumOverCapacity": 0 },
+        })
+    };
+    simulation.create(app("postgres:16")).send_offers().run_all_tasks().expect_running("/db", 1);
+    let is_hidden = |simulation: &Simulation| {
+        simulation.state().app_instances().any(|instance| instance.goal != Goal::Running)
+    };
+    simulation.agents.iter_mut().for_each(|agent| agent.engine_hangs = true);
+    simulation.put("/db", app("postgres:17")).unwrap();
+    simulation.wait(30.0);
+    assert!(!is_hidden(&simulation));
+    assert!(
+        reason(&simulation).starts_with("the container engine on h"),
+        "{}",
+        reason(&simulation)
+    );
+
+    simulation.agents.iter_mut().for_each(|agent| agent.engine_hangs = false);
+    assert!(is_hidden(simulation.wait(3.0)));
+    simulation.end_killed_tasks().send_offers().run_all_tasks().expect_deployed();
 }
 
 #[test]

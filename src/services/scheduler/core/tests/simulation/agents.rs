@@ -50,6 +50,8 @@ impl Simulation {
             reserved: free.reserved(),
             total: Some(total),
             can_reserve: true,
+            is_engine_silent: self.agents[agent].engine_hangs
+                && self.core.handovers.engines_to_ask.contains(agent_id),
             ..Offer::default()
         }
     }
