@@ -62,7 +62,7 @@ fn one_host_is_removed(
     let fewer = format!("[quorum]\n{voter}\n\n[masters]\n{names}\n[agents]\n{names}");
     let fewer = rig.cluster(&fewer);
     // The command that `status` suggests for a host that has left the inventory.
-    let remove = format!("remove it with `mesoform down -l {name}`");
+    let remove = format!("remove it with `mesoform down -l {name} -i ");
     eventually("the status suggests `mesoform down -l`", TIMEOUT, || {
         fewer.status().has_output(&remove)
     });

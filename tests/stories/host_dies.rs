@@ -49,7 +49,7 @@ fn host_dies() {
     failed.boot();
     // The host's services may not run yet, but they start by themselves, so `status` must not
     // suggest `up`.
-    cluster.status().expect_no_output("`mesoform up` starts");
+    cluster.status().expect_no_output("` starts it").expect_no_output("` starts them");
     cluster.expect_healthy();
     rig.log("the cluster is healthy");
     // Instances from before the power failure do not start again.

@@ -273,7 +273,7 @@ fn two_quorums(rig: &Rig, cluster: &Cluster<'_>, hosts: &[Host; 3]) {
         others.iter().all(|h| h.ssh("root", "true").success())
     });
     let two_leaders = "2 quorums have leaders at the same time";
-    let advice = "`mesoform restart quorum --force-new-cluster h1` keeps the data of h1";
+    let advice = "`mesoform restart quorum --force-new-cluster h1 -i ";
     eventually("the status reports both quorums, and a remedy", TIMEOUT, || {
         let status = cluster.status();
         status.code == 2 && status.has_output(two_leaders) && status.has_output(advice)
@@ -330,7 +330,7 @@ fn forced_quorum_refuses_older_voter_long() {
     expect_short_logs(h2, h3);
 
     h2.kill();
-    let advice = "`mesoform restart quorum --force-new-cluster h3` starts a new quorum";
+    let advice = "`mesoform restart quorum --force-new-cluster h3 -i ";
     eventually("the status names the remedy", TIMEOUT, || cluster.status().has_output(advice));
     cluster.run(&[&force_args[..], &["--yes"]].concat()).expect_unreachable();
     assert_eq!(cluster.etcdctl(&[h3], &get).expect_success().text(), "again");

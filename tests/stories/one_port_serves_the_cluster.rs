@@ -51,8 +51,8 @@ fn one_port_serves_the_cluster_long() {
     leaders[0].service("master").stop();
     leaders[1].service("scheduler").stop();
     let problems = json!([
-        format!("the master on {}: connection refused", leaders[0].name()),
-        format!("the scheduler on {}: connection refused", leaders[1].name()),
+        format!("the master on {} fails: connection refused", leaders[0].name()),
+        format!("the scheduler on {} fails: connection refused", leaders[1].name()),
     ]);
     for port in [&master, &scheduler] {
         port.expect("/mesoform/health", |health| health["problems"] == problems);

@@ -45,7 +45,7 @@ fn quorum_grows_and_shrinks_long() {
         three.up().expect_success().expect_output("`mesoform up --prune` removes them");
         expect_voters(&three, &hosts[0], "h1 h2 h3 h4 h5");
         let advice = "h3 is a member of the quorum, but not a voter in the inventory; \
-            `mesoform up --prune` removes it";
+            `mesoform up --prune -i ";
         eventually("the status suggests `up --prune`", TIMEOUT, || {
             three.status().has_output(advice)
         });

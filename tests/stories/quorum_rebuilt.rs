@@ -30,9 +30,9 @@ pub fn quorum_rebuilt(rig: &Rig, cluster: &Cluster<'_>, hosts: &[Host; 3], web: 
     for args in [&["status"][..], &["up"], &["restart", "quorum"]] {
         let output = cluster.run(args).expect_output(LOST_QUORUM);
         assert_eq!(output.code, if args == ["status"] { 2 } else { 1 }, "{output}");
-        output.expect_output(
-            "restore a backup with `mesoform restore FILE`; without a backup, `mesoform restart quorum`",
-        );
+        output
+            .expect_output("restore a backup with `mesoform restore FILE")
+            .expect_output("without a backup, `mesoform restart quorum");
     }
     hosts.iter().for_each(|host| assert_eq!(host.service("quorum").state(), "inactive"));
     cluster.run(&["restart", "quorum", "--yes"]).expect_success();

@@ -44,6 +44,9 @@ pub struct AgentRow {
     pub state: AgentState,
     /// Null if no scheduler has answered.
     pub drained: Option<bool>,
+    /// An operator has stopped its offers.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_deactivated: bool,
     pub obstacles: Vec<Obstacle>,
     pub attributes: BTreeMap<String, String>,
     pub total: Amounts,

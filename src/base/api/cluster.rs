@@ -36,7 +36,7 @@ pub struct ServedBy {
     pub version: String,
 }
 
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Member {
     pub host: String,
@@ -46,7 +46,10 @@ pub struct Member {
     /// Null for the cluster's own voters, which tell only the version of etcd's API.
     pub version: Option<String>,
     pub problem: Option<String>,
-    /// Warnings about the disk of a voter.
+    /// Whether `problem` is the alarm NOSPACE of a voter.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_out_of_space: bool,
+    /// What a voter has measured on its host.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub findings: Vec<crate::monitoring::Problem>,
 }

@@ -126,6 +126,9 @@ pub struct SchedulerStatus {
     pub job_problems: Vec<JobProblem>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub backup_problems: Vec<crate::monitoring::Problem>,
+    /// The problems that only the leader knows, such as past outages.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub problems: Vec<crate::monitoring::Problem>,
     /// Whether DNS and balancers can read the table of endpoints.
     pub serves_endpoints: bool,
     pub unused_volume_count: usize,

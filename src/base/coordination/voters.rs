@@ -21,6 +21,14 @@ pub struct VoterStatus {
     pub disk_warnings: String,
 }
 
+impl VoterStatus {
+    /// etcd reports this alarm as `memberID:ID alarm:NOSPACE`.
+    pub fn is_out_of_space(&self) -> bool {
+        let mut words = self.errors.iter().flat_map(|error| error.split_whitespace());
+        words.any(|word| word == "alarm:NOSPACE")
+    }
+}
+
 /// The error is the cause.
 pub(crate) async fn status(
     pool: &Pool,

@@ -53,6 +53,13 @@ impl SchedulerSettings {
     /// inventory omits the variable, and changes without a restart.
     pub const SAFEGUARDS_FILE: &str = "safeguards";
 
+    /// Has the name of the operator's inventory, for the commands in the cures of alerts.
+    pub const INVENTORY_FILE: &str = "inventory-name";
+
+    pub fn inventory_file(&self) -> Option<PathBuf> {
+        Some(self.safeguards_file()?.with_file_name(Self::INVENTORY_FILE))
+    }
+
     /// It is beside the folder of the certificates.
     pub fn safeguards_file(&self) -> Option<PathBuf> {
         Some(self.pki.ca.parent()?.with_file_name(Self::SAFEGUARDS_FILE))

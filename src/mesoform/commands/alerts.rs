@@ -5,11 +5,16 @@ use super::session::Session;
 use crate::cli::AlertsArgs;
 use crate::exit::Exit;
 use anyhow::bail;
-use mesoform_api::monitoring::{Problem, ReceiverStatus};
-use mesoform_api::routes::{ForgetHost, ListProblems, TestReceivers};
+use mesoform_api::cluster::Health;
+use mesoform_api::monitoring::{Problem, ProblemList, ReceiverStatus};
+use mesoform_api::routes::{ForgetHost, ListProblems, ShowHealth, TestReceivers};
 use mesoform_api::{Route as _, Timestamp};
 use serde_json::json;
+use std::convert::Infallible;
+use std::time::Duration;
 
+/// A leader answers sooner.
+const PATIENCE: Duration = Duration::from_millis(500);
 const NO_RECEIVERS: &str = "nobody is notified of problems; `mesoform secret set mesoform/webhook` takes the URL of a receiver";
 
 pub async fn run(args: AlertsArgs) -> anyhow::Result<Exit> {
@@ -36,8 +41,32 @@ async fn test(session: &Session) -> anyhow::Result<bool> {
     Ok(receivers.iter().all(|receiver| receiver.error.is_none()))
 }
 
+/// Fails at once if `health` shows no leader. The request would wait for one.
+pub async fn current_list(session: &Session, health: &Health) -> anyhow::Result<ProblemList> {
+    if !has_leader(health) {
+        bail!("no scheduler leads");
+    }
+    session.client.ask(ListProblems.call()).await
+}
+
+fn has_leader(health: &Health) -> bool {
+    health.schedulers.iter().any(|scheduler| scheduler.leader && scheduler.reachable)
+}
+
 async fn list(session: &Session) -> anyhow::Result<bool> {
-    let list = session.client.ask(ListProblems.call()).await?;
+    // The list waits for the next leader. Until then, the operator learns what is known without one.
+    let explain_wait = async {
+        tokio::time::sleep(PATIENCE).await;
+        let health = session.client.ask(ShowHealth.call()).await.ok();
+        if let Some(health) = health.filter(|health| !has_leader(health)) {
+            session.warn(&format!("{}; waiting for a leader", health.problems.join("; ")));
+        }
+        std::future::pending::<Infallible>().await
+    };
+    let list = tokio::select! {
+        list = session.client.ask(ListProblems.call()) => list?,
+        never = explain_wait => match never {},
+    };
     for current in &list.problems {
         let (Problem { cause, cure, .. }, seconds) =
             (&current.problem, current.since.seconds_until(Timestamp::now()));
@@ -48,8 +77,9 @@ async fn list(session: &Session) -> anyhow::Result<bool> {
         )?;
     }
     for current in &list.warnings {
-        let Problem { cause, cure, .. } = &current.problem;
-        session.say(&format!("warning: {cause}; {cure}"), "early-warning", current)?;
+        let Problem { cause, cure, happened, .. } = &current.problem;
+        let label = if happened.is_some() { "earlier" } else { "warning" };
+        session.say(&format!("{label}: {cause}; {cure}"), "early-warning", current)?;
     }
     if list.problems.is_empty() {
         session.say("the cluster knows of no problem", "well", json!({}))?;

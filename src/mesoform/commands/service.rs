@@ -31,10 +31,15 @@ pub async fn scheduler(args: ServiceArgs) -> anyhow::Result<Exit> {
 }
 
 pub async fn agent(args: RemovableArgs) -> anyhow::Result<Exit> {
-    let (settings, shutdown) = init(&args.service.config)?;
-    match args.tear_down {
-        true => mesoform_agent::tear_down(settings).await?,
-        false => mesoform_agent::run(settings, shutdown).await?,
+    let (settings, shutdown): (mesoform_settings::AgentSettings, _) = init(&args.service.config)?;
+    if args.tear_down {
+        mesoform_agent::tear_down(settings).await?;
+    } else {
+        let feed = settings.privacy.as_ref().map(|privacy| privacy.feed.clone());
+        mesoform_agent::run(settings, shutdown).await?;
+        if let Some(feed) = feed {
+            Feed::announce_shutdown(&feed, Role::Agent).await;
+        }
     }
     Ok(Exit::Success)
 }
@@ -54,8 +59,10 @@ pub async fn dns(args: DnsArgs) -> anyhow::Result<Exit> {
     } else if args.set_up {
         mesoform_dns::set_up_host(&load(&args.service.config)?).await?;
     } else {
-        let (settings, shutdown) = init(&args.service.config)?;
+        let (settings, shutdown): (mesoform_settings::DnsSettings, _) = init(&args.service.config)?;
+        let feed = settings.feed.clone();
         mesoform_dns::run(settings, shutdown).await?;
+        Feed::announce_shutdown(&feed, Role::Dns).await;
     }
     Ok(Exit::Success)
 }

@@ -54,6 +54,7 @@ pub async fn run(mut args: StatusArgs) -> anyhow::Result<Exit> {
             .problems
             .extend(super::rotate::open_problem(&spec, &args.hosts.api(args.output)).await);
     }
+    health.name_cluster(&args.hosts.inventory);
     match args.output.output {
         OutputFormat::Json => render::json_line(&json!({
             "event": "status", "cluster": spec.name, "health": health, "hosts": reports_json(&reports),
@@ -130,7 +131,8 @@ fn summary(
         lines.push(style.good(all_is_well(only_services)));
     }
     let warning = |problem: &HealthProblem| {
-        style.bad(&format!("warning: {}", printable(&problem.to_string())))
+        let label = if problem.is_past { "earlier" } else { "warning" };
+        style.bad(&format!("{label}: {}", printable(&problem.to_string())))
     };
     lines.extend(health.warnings.iter().map(warning));
     let line = |problem: String| format!("{} {}", style.bad("wrong:"), printable(&problem));

@@ -10,14 +10,13 @@ mod competing_quorums;
 mod crash_loops;
 mod discovery;
 mod disks;
+mod engines;
 mod etcd;
 mod findings;
-mod jobs;
 mod leaders;
 mod lost;
 mod masters;
 mod members;
-mod obstacles;
 mod partitions;
 mod privacy;
 mod unfinished;
@@ -33,7 +32,8 @@ use crate::report::{
     ServiceReport, View, invalid_app_notes, store_notes,
 };
 use crate::{ClusterSpec, HostSpec, RunError, Service};
-use mesoform_api::monitoring::{Problem, excerpt};
+use mesoform_api::monitoring::{Kind, Problem, excerpt};
+use mesoform_problems::name_cluster;
 use serde::Serialize;
 use std::collections::BTreeSet;
 use std::fmt;
@@ -41,6 +41,8 @@ use std::fmt;
 /// A problem and its suggested fix. The `serde` names are the keys in the JSON output.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct HealthProblem {
+    /// The same as in the alerts.
+    pub kind: Kind,
     /// Set if the problem affects one host.
     pub host: Option<String>,
     /// Set if the problem affects one service.
@@ -56,6 +58,9 @@ pub struct HealthProblem {
     /// The only problem is that the service was stopped.
     #[serde(skip)]
     pub stopped: bool,
+    /// It is over, and only reported.
+    #[serde(skip)]
+    pub is_past: bool,
 }
 
 impl HealthProblem {
@@ -63,25 +68,43 @@ impl HealthProblem {
     /// service, or make it permanent.
     pub fn new(message: impl Into<String>, remedy: &str) -> Self {
         let (message, remedy) = (message.into(), remedy.into());
-        Self { host: None, service: None, message, remedy, permanent: false, stopped: false }
+        Self {
+            kind: Kind::Cluster,
+            host: None,
+            service: None,
+            message,
+            remedy,
+            permanent: false,
+            stopped: false,
+            is_past: false,
+        }
     }
 
     fn on_host(self, name: &str) -> Self {
-        Self { host: Some(name.to_owned()), ..self }
+        let kind = if self.kind == Kind::Cluster { Kind::Host } else { self.kind };
+        Self { kind, host: Some(name.to_owned()), ..self }
     }
 
     fn with_service(self, service: Service) -> Self {
-        Self { service: Some(service), ..self }
+        let kind = match service {
+            _ if self.host.is_none() => self.kind,
+            Service::Quorum => Kind::Voter,
+            Service::Master => Kind::Master,
+            Service::Scheduler => Kind::Scheduler,
+            Service::Agent => Kind::Agent,
+            Service::Balancer => Kind::Balancer,
+            Service::Dns => Kind::Dns,
+            Service::Overlay => Kind::OverlayService,
+        };
+        Self { kind, service: Some(service), ..self }
+    }
+
+    fn of_kind(self, kind: Kind) -> Self {
+        Self { kind, ..self }
     }
 
     fn made_permanent(self) -> Self {
         Self { permanent: true, ..self }
-    }
-}
-
-impl From<Problem> for HealthProblem {
-    fn from(problem: Problem) -> Self {
-        Self::new(problem.cause, &problem.cure).made_permanent()
     }
 }
 
@@ -96,14 +119,15 @@ fn is_not_installed(report: &Result<HostReport, RunError>) -> bool {
 }
 
 /// Combines the messages for several stopped services of a host.
-fn stopped_services_message(stopped: &[&HealthProblem]) -> String {
+fn stopped_services_message(stopped: &[&HealthProblem], inventories: &[String]) -> String {
     let services: Vec<String> =
         stopped.iter().filter_map(|problem| problem.service).map(|s| s.to_string()).collect();
     let host = stopped.first().and_then(|problem| problem.host.as_deref()).unwrap_or_default();
     format!(
-        "{host}: these services are not running: {}; `mesoform up` starts them; `journalctl -u \
-         'mesoform-*'` there shows why they stopped",
-        services.join(", ")
+        "{host}: these services are not running: {}; {}; `journalctl -u 'mesoform-*'` there shows why \
+         they stopped",
+        services.join(", "),
+        name_cluster("`mesoform up` starts them", inventories)
     )
 }
 
@@ -143,11 +167,27 @@ pub struct Health {
     pub public_apps: Option<String>,
     #[serde(skip)]
     pub lacks_safeguards: bool,
+    /// See [`Self::name_cluster`].
+    #[serde(skip)]
+    pub inventories: Vec<String>,
 }
 
 impl Health {
     pub fn is_healthy(&self) -> bool {
         self.problems.is_empty()
+    }
+
+    /// Adds the operator's options `-i` to the commands in all remedies.
+    pub fn name_cluster(&mut self, inventories: &[String]) {
+        for problem in self.problems.iter_mut().chain(&mut self.warnings) {
+            problem.remedy = name_cluster(&problem.remedy, inventories);
+        }
+        self.inventories = inventories.to_vec();
+    }
+
+    fn add(&mut self, found: Problem) {
+        let list = if found.warning { &mut self.warnings } else { &mut self.problems };
+        list.push(found.into());
     }
 
     /// Messages for the operator. Several stopped services of a host are combined.
@@ -161,7 +201,9 @@ impl Health {
         let mut lines: Vec<String> = Vec::new();
         for problem in &self.problems {
             let line = match &stopped(&problem.host)[..] {
-                several @ [_, _, ..] if problem.stopped => stopped_services_message(several),
+                several @ [_, _, ..] if problem.stopped => {
+                    stopped_services_message(several, &self.inventories)
+                }
                 _ => problem.to_string(),
             };
             if !lines.contains(&line) {
@@ -219,9 +261,9 @@ impl Health {
         self.check_crash_loops(reports);
         self.check_connections(spec, reports);
         self.check_standbys(spec, &views);
-        self.check_obstacles(spec, &views);
-        self.check_privacy(spec, &views);
-        self.check_findings(reports);
+        self.check_engines(spec, &views);
+        self.check_privacy(&views);
+        self.check_findings(spec, reports, &views);
         self.check_addresses(spec, reports);
         self
     }
@@ -377,6 +419,10 @@ struct Views<'a> {
 }
 
 impl<'a> Views<'a> {
+    fn leading_scheduler(&self) -> Option<&'a SchedulerStatus> {
+        self.schedulers.iter().map(|(_, view)| *view).find(|view| view.leading)
+    }
+
     /// The host of the quorum's leader. Falls back to the leader that the other voters report, if the
     /// leader itself has not answered.
     fn quorum_leader(&self) -> Option<&'a str> {

@@ -16,7 +16,7 @@ const SYSTEMD_MIN: u32 = 239;
 /// Largest accepted difference between clocks, in milliseconds. It is far below five minutes:
 /// certificates are valid from five minutes before their creation, and a host whose clock is further
 /// behind refuses them.
-const SKEW_MAX_MS: u64 = 60_000;
+const SKEW_MAX_MS: u64 = mesoform_problems::rules::MAX_CLOCK_SKEW_MS;
 /// The suggested fix for clock skew.
 pub(crate) const CLOCK_REMEDY: &str = "start an NTP client there (`timedatectl set-ntp true`; if \
     the host has none, install chrony first), or correct this machine's clock if all hosts differ";

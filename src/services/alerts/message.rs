@@ -156,16 +156,15 @@ fn adaptive_card(text: &str) -> Value {
     })
 }
 
-pub fn sentence(
-    Alert { problem: Problem { cause, cure, warning, .. }, began, ended, .. }: &Alert,
-) -> String {
-    match ended {
-        Some(ended) => {
-            format!("Resolved after {} min: {cause}", (began.seconds_until(*ended) / 60.0).ceil())
-        }
-        None if *warning => format!("Warning: {cause}. Cure: {cure}"),
-        None => format!("Problem: {cause}. Cure: {cure}"),
+pub fn sentence(alert: &Alert) -> String {
+    let Problem { cause, cure, warning, .. } = &alert.problem;
+    if let Some(ended) = alert.ended {
+        let minutes = (alert.began.seconds_until(ended) / 60.0).ceil();
+        return format!("Resolved after {minutes} min: {cause}");
     }
+    let title = if *warning { "Warning" } else { "Problem" };
+    let again = if alert.relapses > 0 { " again" } else { "" };
+    format!("{title}{again}: {cause}. Cure: {cure}")
 }
 
 #[cfg(test)]

@@ -2,17 +2,19 @@
 
 use crate::message::sentence;
 use crate::receiver::{Failure, Receiver, ReceiverKind};
+use crate::relay::Sender;
+use crate::stored::Stored;
 use crate::tracker::{Alert, Record, Tracker};
 use mesoform_api::Timestamp;
 use mesoform_api::monitoring::{Kind, PastEvent, Problem, ProblemList, ReceiverStatus};
-use mesoform_coordination::{CasResult, Coordination};
+use mesoform_coordination::Coordination;
+use mesoform_problems::Verdict;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tokio::task::JoinSet;
-use tokio::time::{Instant, timeout};
+use tokio::time::Instant;
 
 const KEY: &str = "/mesoform/alerts";
-const STORE_TIMEOUT: Duration = Duration::from_secs(2);
 /// Between two calls of a receiver. It doubles with each failure, up to [`REPEAT_INTERVAL`].
 const MIN_PAUSE: Duration = Duration::from_secs(2);
 const MAX_RETRY_AFTER: Duration = Duration::from_secs(600);
@@ -24,17 +26,17 @@ const MAX_FAILURES: u32 = 3;
 const MAX_REPEATS: u32 = 2;
 
 pub struct Observation {
-    /// Most important first.
-    pub problems: Vec<Problem>,
+    pub verdict: Verdict,
+    /// The hosts whose orderly reboot needs no message.
+    pub rebooting: BTreeSet<String>,
     pub receivers: Vec<Receiver>,
 }
 
 /// Lives as long as one leadership.
 pub struct Notifier {
-    cluster: String,
-    coordination: Coordination,
+    sender: Sender,
     tracker: Tracker,
-    stored: Record,
+    stored: Stored<Record>,
     /// By the id of the receiver.
     channels: BTreeMap<String, Channel>,
 }
@@ -59,20 +61,22 @@ impl Notifier {
     /// # Errors
     /// The quorum does not answer.
     pub async fn load(
-        cluster: &str,
+        sender: Sender,
         coordination: &Coordination,
     ) -> mesoform_coordination::Result<Self> {
-        let entry = coordination.get(KEY).await?;
-        let stored: Record =
-            entry.and_then(|entry| serde_json::from_slice(&entry.value).ok()).unwrap_or_default();
-        let tracker = Tracker::new(stored.clone(), Timestamp::now());
-        Ok(Self {
-            cluster: cluster.to_owned(),
-            coordination: coordination.clone(),
-            tracker,
-            stored,
-            channels: BTreeMap::new(),
-        })
+        let stored = Stored::<Record>::load(coordination, KEY).await?;
+        let tracker = Tracker::new(stored.value.clone(), Timestamp::now());
+        Ok(Self { sender, tracker, stored, channels: BTreeMap::new() })
+    }
+
+    /// The problems that the receivers have been told about, and that have not ended.
+    pub fn open(&self) -> impl Iterator<Item = &Problem> {
+        self.tracker.record.open().map(|alert| &alert.problem)
+    }
+
+    /// One for each receiver that keeps failing.
+    pub fn findings(&self) -> Vec<Problem> {
+        self.channels.values().filter_map(Channel::problem).collect()
     }
 
     /// The hosts that were removed on purpose.
@@ -81,15 +85,17 @@ impl Notifier {
     }
 
     /// Call this about each second. It waits for no receiver. Returns the beginnings and ends of problems.
-    pub fn update(&mut self, Observation { problems, receivers }: Observation) -> Vec<PastEvent> {
+    pub fn update(
+        &mut self,
+        Observation { verdict, rebooting, receivers }: Observation,
+    ) -> Vec<PastEvent> {
         let mut earlier = std::mem::take(&mut self.channels);
         for (id, receiver) in receivers.into_iter().map(|it| (it.id(), it)) {
             self.channels.entry(id).or_insert_with_key(|id| {
                 earlier.remove(id).unwrap_or_else(|| Channel::new(receiver))
             });
         }
-        let problems = self.channels.values().filter_map(Channel::problem).chain(problems);
-        let changes = self.tracker.observe(problems.collect(), Timestamp::now());
+        let changes = self.tracker.observe(verdict, &rebooting, Timestamp::now());
         let record = &mut self.tracker.record;
         record.delivered.retain(|id, _| self.channels.contains_key(id));
         for (id, channel) in &mut self.channels {
@@ -100,18 +106,14 @@ impl Notifier {
             if !record.delivered.contains_key(id) && record.open().next().is_none() {
                 record.delivered.insert(id.clone(), record.last_number());
             }
-            channel.call_if_due(&self.cluster, record, record.delivered.get(id).copied());
+            channel.call_if_due(&self.sender, record, record.delivered.get(id).copied());
         }
-        changes.iter().map(event).collect()
+        changes.iter().filter(|alert| !alert.is_expired_notice()).map(event).collect()
     }
 
-    /// Call this after [`Self::update`]. It gives up early, since notifications must also work while the quorum refuses writes.
+    /// Call this after [`Self::update`].
     pub async fn save(&mut self) {
-        if self.stored != self.tracker.record
-            && timeout(STORE_TIMEOUT, self.store()).await == Ok(Some(CasResult::Done))
-        {
-            self.stored = self.tracker.record.clone();
-        }
+        self.stored.update(&self.tracker.record).await;
     }
 
     pub fn list(&self) -> ProblemList {
@@ -121,23 +123,11 @@ impl Notifier {
             self.tracker.current().into_iter().partition(|it| it.problem.warning);
         ProblemList { problems, warnings, receivers: self.channels.values().map(status).collect() }
     }
-
-    async fn store(&self) -> Option<CasResult> {
-        let (value, entry) = (
-            serde_json::to_string(&self.tracker.record).ok()?,
-            self.coordination.get(KEY).await.ok()?,
-        );
-        // On a slow disk, the last write succeeds after its time limit.
-        if entry.as_ref().is_some_and(|it| it.value == value.as_bytes()) {
-            return Some(CasResult::Done);
-        }
-        self.coordination.compare_and_swap(KEY, value, entry.as_ref(), Vec::new()).await.ok()
-    }
 }
 
 fn event(alert: &Alert) -> PastEvent {
-    let apps =
-        Vec::from_iter((alert.problem.kind == Kind::App).then(|| alert.problem.subject.clone()));
+    let Problem { kind, subject, apps, .. } = &alert.problem;
+    let apps = if *kind == Kind::App { vec![subject.clone()] } else { apps.clone() };
     let timestamp = alert.ended.unwrap_or(alert.began);
     PastEvent {
         timestamp,
@@ -189,7 +179,7 @@ impl Channel {
                 self.batch_limit = self.batch_size / 2;
                 None
             }
-            Err(Failure { cause, retry_after, is_refusal }) => {
+            Err(Failure { cause, retry_after, is_refusal, .. }) => {
                 self.refusals = self.refusals.saturating_add(u32::from(is_refusal));
                 tracing::warn!(
                     receiver = self.receiver.name(),
@@ -204,11 +194,13 @@ impl Channel {
         }
     }
 
-    fn call_if_due(&mut self, cluster: &str, record: &Record, delivered: Option<u64>) {
-        let is_new =
-            |alert: &Alert| delivered.map_or(alert.ended.is_none(), |number| alert.number > number);
-        let (now, kind, has_news) =
-            (Instant::now(), self.receiver.kind, record.alerts.iter().any(is_new));
+    fn call_if_due(&mut self, sender: &Sender, record: &Record, delivered: Option<u64>) {
+        let (now, kind) = (Instant::now(), self.receiver.kind);
+        let is_new = |alert: &Alert| {
+            delivered.map_or(alert.ended.is_none(), |number| alert.number > number)
+                && !(kind == ReceiverKind::Webhook && alert.is_expired_notice())
+        };
+        let has_news = record.alerts.iter().any(is_new);
         if !has_news {
             self.batch_limit = usize::MAX;
         }
@@ -228,13 +220,13 @@ impl Channel {
             alerts.truncate(self.batch_limit);
             self.batch_size = alerts.len();
             let may_skip = alerts.len() == 1 && self.refusals >= MAX_REPEATS;
-            let (receiver, cluster) = (self.receiver.clone(), cluster.to_owned());
+            let (receiver, sender) = (self.receiver.clone(), sender.clone());
             self.call.spawn(async move {
-                match receiver.send(&cluster, &alerts).await {
+                match sender.send(&receiver, &alerts).await {
                     Err(failure) if failure.is_refusal && may_skip => {
                         // Some services also answer wrong credentials with 400. They refuse the
                         // notice too, and the alert is kept.
-                        receiver.send(&cluster, &[skip_notice()]).await?;
+                        sender.send(&receiver, &[skip_notice()]).await?;
                         tracing::warn!(
                             receiver = receiver.name(),
                             cause = failure.cause,
@@ -254,6 +246,7 @@ impl Channel {
 mod tests {
     use super::*;
     use mesoform_api::monitoring::WEBHOOK_SECRET;
+    use mesoform_download::{ClientSettings, Proxies};
     use reqwest::StatusCode;
     use serde_json::Value;
     use std::sync::{Arc, Mutex};
@@ -287,9 +280,12 @@ mod tests {
         let record = Record { alerts: (1..=6).map(alert).collect(), ..Record::default() };
         let receiver = Receiver::parse_all(WEBHOOK_SECRET, url.as_bytes()).unwrap().remove(0);
         let (mut channel, mut delivered) = (Channel::new(receiver), None);
+        let settings = ClientSettings::new(Proxies::of_this_process(), Duration::from_secs(1));
+        let client = settings.build(|builder| builder).unwrap();
+        let sender = Sender { cluster: "shop".into(), client, peers: Vec::new() };
         for _ in 0..30 {
             channel.paused_until = Instant::now();
-            channel.call_if_due("shop", &record, delivered);
+            channel.call_if_due(&sender, &record, delivered);
             while !channel.call.is_empty() {
                 tokio::time::sleep(Duration::from_millis(1)).await;
                 delivered = channel.finish_call().or(delivered);

@@ -1,6 +1,7 @@
 //! A URL for notifications or heartbeats. Most such URLs contain a password, so no message has more than its host.
 
 use crate::message::{self, Format};
+use crate::relay::Sender;
 use crate::tracker::Alert;
 use mesoform_api::Timestamp;
 use mesoform_api::monitoring::{HEARTBEAT_SECRET, Kind, Problem, ReceiverStatus, WEBHOOK_SECRET};
@@ -34,6 +35,8 @@ pub(crate) struct Failure {
     pub retry_after: Duration,
     /// A webhook has refused the content, and may accept another message.
     pub is_refusal: bool,
+    /// No answer has arrived, so another host may have more success.
+    pub is_unreachable: bool,
 }
 
 impl Receiver {
@@ -66,13 +69,13 @@ impl Receiver {
     }
 
     /// Sends a made-up problem, or a heartbeat.
-    pub async fn test(&self, cluster: &str) -> ReceiverStatus {
+    pub async fn test(&self, sender: &Sender) -> ReceiverStatus {
         let problem =
             Problem::new(Kind::Test, "", "this is a test of notifications", "nothing to do");
         let alert = Alert { problem, began: Timestamp::now(), ended: None, number: 0, relapses: 0 };
         ReceiverStatus {
             name: self.name(),
-            error: self.send(cluster, &[alert]).await.err().map(|it| it.cause),
+            error: sender.send(self, &[alert]).await.err().map(|it| it.cause),
         }
     }
 
@@ -87,7 +90,12 @@ impl Receiver {
     }
 
     pub(crate) async fn send(&self, cluster: &str, alerts: &[Alert]) -> Result<(), Failure> {
-        let failed = |cause| Failure { cause, retry_after: Duration::ZERO, is_refusal: false };
+        let failed = |cause| Failure {
+            cause,
+            retry_after: Duration::ZERO,
+            is_refusal: false,
+            is_unreachable: true,
+        };
         let mut settings = ClientSettings::new(Proxies::of_this_process(), TIMEOUT);
         // A redirect would turn a POST into a GET, which succeeds without the message.
         settings.follows_redirects = self.kind == ReceiverKind::Heartbeat;
@@ -137,6 +145,7 @@ impl Receiver {
             retry_after: retry_after.unwrap_or_default(),
             is_refusal: self.kind == ReceiverKind::Webhook
                 && matches!(status.as_u16(), 400 | 413 | 422),
+            is_unreachable: false,
         }
     }
 }

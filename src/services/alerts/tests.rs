@@ -2,7 +2,7 @@
 //! parse. A fixture has a key of the quorum and its value on each line. Never change these files.
 
 use crate::tracker::Record;
-use mesoform_api::monitoring::PastEvent;
+use mesoform_api::monitoring::{Kind, PastEvent};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::collections::BTreeMap;
@@ -18,7 +18,7 @@ fn alerts_and_events_of_release_b3d44e54_are_read_whole() {
 fn alerts_and_events_of_release_456984a7_are_read_whole() {
     let record = read_fixture(include_str!("fixtures/456984a7.txt"));
     assert!(record.open().any(|alert| alert.problem.subject == "/shop/web"), "{record:?}");
-    assert!(record.open().any(|alert| alert.problem.kind == "live-restore"), "{record:?}");
+    assert!(record.open().any(|alert| alert.problem.kind == Kind::LiveRestore), "{record:?}");
 }
 
 /// Checks the events, and returns the alerts.

@@ -2,23 +2,53 @@
 
 use mesoform_api::Timestamp;
 use mesoform_api::monitoring::{CurrentProblem, Kind, Problem};
+use mesoform_problems::{Verdict, is_of_a_service};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// A problem begins when it has lasted this long. The restart of a service takes less.
+/// A problem is listed when it has lasted this long. The restart of a service takes less.
 const BEGIN_SECONDS: f64 = 3.0;
-/// It ends when it has been absent this long; four times as long after each relapse, up to 32 minutes.
-const END_SECONDS: f64 = 30.0;
-const MAX_RELAPSES: u8 = 3;
-/// A problem that returns within this time is a relapse.
+/// The effects of a cause get this long to follow its end, such as the services of a host that has returned.
+const RECOVERY_SECONDS: f64 = 45.0;
+/// A problem ends when it has been absent this long. One that keeps returning needs longer.
+const END_SECONDS: [f64; 4] = [30.0, 30.0, 120.0, 480.0];
+/// A problem that was absent this long has returned, even if its alert is still open.
+const RETURN_SECONDS: f64 = 5.0;
+/// The least time between two messages about one open problem, by the number of its returns.
+const PAUSE_SECONDS: [f64; 7] = [0.0, 0.0, 0.0, 300.0, 600.0, 1800.0, 3600.0];
+/// After this long without the problem, its returns are forgotten.
 const RELAPSE_SECONDS: f64 = 3600.0;
-/// A new leader needs this long to find a problem again; for an app, it must see several crashes.
-const LEARNING_SECONDS: f64 = 120.0;
-const LEARNING_SECONDS_FOR_APPS: f64 = 600.0;
-/// These kinds are found only after some seconds of silence, so a second check is enough.
-const FOUND_LATE: [Kind; 2] = [Kind::Balancer, Kind::Dns];
+/// A warning that becomes a problem within this time is the same event.
+const ESCALATION_SECONDS: f64 = 600.0;
 /// Of open alerts, and of ended ones. All must fit into one record.
 const MAX_ALERTS: usize = 100;
+
+/// How long a problem must last before it is sent. An effect waits until its cause can have been found.
+fn patience(problem: &Problem) -> f64 {
+    match problem.kind {
+        _ if problem.happened.is_some() => 0.0,
+        Kind::Cluster | Kind::Voter | Kind::Master | Kind::Scheduler | Kind::Agent => 6.0,
+        // The agent names its kind a little after the master has listed it.
+        Kind::Obstacle => 6.0,
+        // The other end of the path may report later.
+        Kind::Tunnel | Kind::TunnelFilter | Kind::TunnelMtu => 8.0,
+        Kind::Overlay => 15.0,
+        // A report that was delayed looks like a slow clock.
+        Kind::Clock => 30.0,
+        // It follows most reboots, and the next deployment ends it.
+        Kind::Spread => 86_400.0,
+        _ => BEGIN_SECONDS,
+    }
+}
+
+/// How long a new leader needs to find a problem again. For an app, it must see several crashes.
+fn learning_seconds(kind: Kind) -> f64 {
+    match kind {
+        Kind::App => 600.0,
+        _ if kind == Kind::Host || is_of_a_service(kind) => 30.0,
+        _ => 120.0,
+    }
+}
 
 /// What a leader leaves to the next one. Its JSON is a stored format.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -47,16 +77,33 @@ pub struct Alert {
 pub struct Tracker {
     pub record: Record,
     started: Timestamp,
+    checked_at: Timestamp,
     /// The problems of the last check.
     present: BTreeMap<Key, CurrentProblem>,
     /// Of the open alerts that this leader has seen.
     last_seen: BTreeMap<Key, Timestamp>,
+    /// When another problem has last explained each finding that is still there.
+    explained_at: BTreeMap<Key, Timestamp>,
+    /// The open alerts whose problem was absent, and whose return is not sent yet.
+    returned: BTreeSet<Key>,
 }
 
 type Key = (Kind, String);
 
 fn key(problem: &Problem) -> Key {
     (problem.kind, problem.subject.clone())
+}
+
+/// The last value holds for all larger counts.
+fn by_relapses(table: &[f64], relapses: u8) -> f64 {
+    table.get(usize::from(relapses)).or(table.last()).copied().unwrap_or_default()
+}
+
+impl Alert {
+    /// Whether this is the end of the report of a past event. That is no news.
+    pub fn is_expired_notice(&self) -> bool {
+        self.ended.is_some() && self.problem.happened.is_some()
+    }
 }
 
 impl Record {
@@ -68,102 +115,120 @@ impl Record {
         self.alerts.iter().filter(|alert| alert.ended.is_none())
     }
 
+    /// Replaces the alert that has the number of `alert`.
     fn push(&mut self, alert: Alert) {
         let number = self.last_number() + 1;
         self.alerts.retain(|other| other.number != alert.number);
         self.alerts.push(Alert { number, ..alert });
-        let oldest = self
-            .alerts
-            .iter()
-            .rev()
-            .filter(|it| it.ended.is_some())
-            .nth(MAX_ALERTS)
-            .map(|it| it.number);
+        let mut ended = self.alerts.iter().rev().filter(|other| other.ended.is_some());
+        let oldest = ended.nth(MAX_ALERTS).map(|other| other.number);
         self.alerts.retain(|other| Some(other.number) != oldest);
+    }
+
+    fn last_alert(&self, id: &Key) -> Option<&Alert> {
+        self.alerts
+            .iter()
+            .rfind(|alert| (alert.problem.kind, &alert.problem.subject) == (id.0, &id.1))
     }
 }
 
 impl Tracker {
     pub fn new(record: Record, now: Timestamp) -> Self {
-        Self { record, started: now, present: BTreeMap::new(), last_seen: BTreeMap::new() }
+        Self {
+            record,
+            started: now,
+            checked_at: now,
+            present: BTreeMap::new(),
+            last_seen: BTreeMap::new(),
+            explained_at: BTreeMap::new(),
+            returned: BTreeSet::new(),
+        }
     }
 
-    /// Takes the result of a check, most important first. Returns the alerts that have begun or ended.
-    pub fn observe(&mut self, problems: Vec<Problem>, now: Timestamp) -> Vec<Alert> {
+    /// Takes the result of a check. That one of the hosts `rebooting` is down is listed, but not sent. Returns the
+    /// alerts that have begun or ended.
+    pub fn observe(
+        &mut self,
+        verdict: Verdict,
+        rebooting: &BTreeSet<String>,
+        now: Timestamp,
+    ) -> Vec<Alert> {
         let (before, earlier) = (self.record.last_number(), std::mem::take(&mut self.present));
-        for problem in problems.into_iter().take(MAX_ALERTS) {
+        for problem in verdict.problems.into_iter().take(MAX_ALERTS) {
             let id = key(&problem);
-            let patience = if FOUND_LATE.contains(&problem.kind) { 0.5 } else { BEGIN_SECONDS };
-            let mut since = earlier.get(&id).map_or(now, |it| it.since);
-            if self.end_other_problem(&problem, !earlier.contains_key(&id), now) {
-                since = now;
+            let since = earlier.get(&id).map_or(now, |current| current.since);
+            let last_seen = self.last_seen.get(&id).filter(|_| !earlier.contains_key(&id));
+            if last_seen.is_some_and(|at| at.seconds_until(self.checked_at) >= RETURN_SECONDS) {
+                self.returned.insert(id.clone());
             }
-            match self.record.alerts.iter().rfind(|alert| key(&alert.problem) == id) {
-                Some(Alert { ended: None, began, .. }) => since = *began,
-                last if since.seconds_until(now) >= patience
-                    && self.record.open().count() < MAX_ALERTS =>
-                {
-                    let recent = last.filter(|it| {
-                        it.ended.is_some_and(|at| at.seconds_until(now) < RELAPSE_SECONDS)
-                    });
-                    let relapses =
-                        recent.map_or(0, |it| it.relapses.saturating_add(1).min(MAX_RELAPSES));
-                    self.record.push(Alert {
-                        problem: problem.clone(),
-                        began: since,
-                        ended: None,
-                        number: 0,
-                        relapses,
-                    });
-                }
-                _ => {}
+            let explained_at = self.explained_at.get(&id);
+            let is_due = since.seconds_until(now) >= patience(&problem)
+                && explained_at.is_none_or(|at| at.seconds_until(now) >= RECOVERY_SECONDS)
+                && !(problem.kind == Kind::Host && rebooting.contains(&problem.subject));
+            if is_due && let Some(alert) = self.new_alert(&problem, since, now) {
+                self.returned.remove(&id);
+                self.record.push(alert);
             }
-            self.present.entry(id).or_insert(CurrentProblem { problem, since });
+            self.present.insert(id, CurrentProblem { problem, since });
         }
+        self.explained_at.retain(|id, _| self.present.contains_key(id));
+        self.explained_at.extend(verdict.replaced.iter().map(|finding| (key(finding), now)));
+        self.returned.retain(|id| self.present.contains_key(id));
         self.end_absent(now);
+        self.checked_at = now;
         self.record.alerts.iter().filter(|alert| alert.number > before).cloned().collect()
     }
 
-    /// All obstacles of an agent have one key. One that needs another cure must not hide behind the open alert.
-    /// The same holds for an app that fails anew, unless it flaps.
-    fn end_other_problem(&mut self, problem: &Problem, was_absent: bool, now: Timestamp) -> bool {
-        let fails_anew =
-            problem.kind == Kind::App && was_absent && self.last_seen.contains_key(&key(problem));
-        let is_other = |it: &&Alert| {
-            (problem.kind == Kind::Obstacle || fails_anew && it.relapses < MAX_RELAPSES)
-                && key(&it.problem) == key(problem)
-                && it.problem.cure != problem.cure
+    /// `None` if the receivers know the problem already, or have heard of it too often.
+    fn new_alert(&self, problem: &Problem, since: Timestamp, now: Timestamp) -> Option<Alert> {
+        let id = key(problem);
+        let began = if problem.happened.is_some() { now } else { since };
+        let first = Alert { problem: problem.clone(), began, ended: None, number: 0, relapses: 0 };
+        let has_room = self.record.open().count() < MAX_ALERTS;
+        let is_recent = |alert: &&Alert| {
+            alert.ended.is_none_or(|ended| ended.seconds_until(now) < RELAPSE_SECONDS)
         };
-        let Some(alert) = self.record.open().find(is_other).cloned() else { return false };
-        let seen = self.last_seen.remove(&key(problem)).unwrap_or(now);
-        self.record.push(Alert { ended: Some(seen), ..alert });
-        true
+        let Some(last) = self.record.last_alert(&id).filter(is_recent) else {
+            return has_room.then_some(first);
+        };
+        let relapses = last.relapses.saturating_add(1).min(PAUSE_SECONDS.len() as u8);
+        let age = last.began.seconds_until(now);
+        let has_paused = age >= by_relapses(&PAUSE_SECONDS, last.relapses);
+        let has_happened_again = problem.happened > last.problem.happened;
+        if last.ended.is_some() {
+            let is_news = problem.happened.is_none() || has_happened_again && has_paused;
+            return (is_news && has_room).then_some(Alert { relapses, ..first });
+        }
+        let successor = Alert { began: now, number: last.number, ..first };
+        if has_paused && (has_happened_again || self.returned.contains(&id)) {
+            return Some(Alert { relapses, ..successor });
+        }
+        let has_escalated = last.problem.warning && !problem.warning && age >= ESCALATION_SECONDS;
+        has_escalated.then_some(successor)
     }
 
-    /// A host that is away reports nothing, but its disk may still be full.
+    /// A host whose agent is away reports nothing, but its disk may still be full.
     fn is_unknown(&self, problem: &Problem) -> bool {
-        let host = problem.subject.split(' ').next().unwrap_or_default();
-        let is_reported_by_host =
-            problem.kind == Kind::Obstacle || problem.cause.starts_with(&format!("{host}: "));
-        is_reported_by_host && self.present.contains_key(&(Kind::Agent, host.to_owned()))
+        let Some(host) = &problem.host else { return false };
+        let agent = (Kind::Agent, host.clone());
+        let is_away = self.present.contains_key(&agent)
+            || self.present.contains_key(&(Kind::Host, host.clone()));
+        is_away && problem.kind != Kind::Host && !is_of_a_service(problem.kind)
     }
 
     fn end_absent(&mut self, now: Timestamp) {
         for alert in Vec::from_iter(self.record.open().cloned()) {
-            let (id, quiet) = (key(&alert.problem), END_SECONDS * 4f64.powi(alert.relapses.into()));
-            if self.present.contains_key(&id) || self.is_unknown(&alert.problem) {
+            let id = key(&alert.problem);
+            let is_there = self.present.contains_key(&id) || self.explained_at.contains_key(&id);
+            if is_there || self.is_unknown(&alert.problem) {
                 self.last_seen.insert(id, now);
                 continue;
             }
-            let learning = if alert.problem.kind == Kind::App {
-                LEARNING_SECONDS_FOR_APPS
-            } else {
-                LEARNING_SECONDS
+            let quiet = by_relapses(&END_SECONDS, alert.relapses);
+            let (seen, quiet) = match self.last_seen.get(&id) {
+                Some(seen) => (*seen, quiet),
+                None => (self.started, quiet.max(learning_seconds(alert.problem.kind))),
             };
-            let (seen, quiet) = self
-                .last_seen
-                .get(&id)
-                .map_or((self.started, quiet.max(learning)), |at| (*at, quiet));
             if seen.seconds_until(now) >= quiet {
                 self.last_seen.remove(&id);
                 self.record.push(Alert { ended: Some(seen.max(alert.began)), ..alert });
@@ -171,97 +236,166 @@ impl Tracker {
         }
     }
 
-    /// The problems that have begun, and that the last check has found. Oldest first.
+    /// The problems of the last check that have begun. Oldest first.
     pub fn current(&self) -> Vec<CurrentProblem> {
-        self.record
-            .open()
-            .filter_map(|alert| self.present.get(&key(&alert.problem)).cloned())
-            .collect()
+        let with_beginning = |(id, current): (&Key, &CurrentProblem)| {
+            let open = self.record.last_alert(id).filter(|alert| alert.ended.is_none());
+            let began = open.filter(|_| !self.returned.contains(id)).map(|alert| alert.began);
+            let since = began.map_or(current.since, |began| began.min(current.since));
+            (open.is_some() || since.seconds_until(self.checked_at) >= BEGIN_SECONDS)
+                .then(|| CurrentProblem { since, ..current.clone() })
+        };
+        let mut all = Vec::from_iter(self.present.iter().filter_map(with_beginning));
+        all.sort_by_key(|current| current.since);
+        all
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::message::sentence;
+    use mesoform_problems::judge;
     use std::ops::Range;
 
     fn at(second: i64) -> Timestamp {
         Timestamp::from_millis(second * 1000)
     }
 
-    /// The seconds at which the problem begins or ends.
+    fn tracker() -> Tracker {
+        Tracker::new(Record::default(), at(0))
+    }
+
+    fn on(host: &str, kind: Kind) -> Problem {
+        Problem { host: Some(host.into()), ..Problem::new(kind, host, kind.as_str(), "cure") }
+    }
+
+    /// What a chat gets, with the second of each message. The host `planned` has announced a reboot.
+    fn messages(
+        tracker: &mut Tracker,
+        seconds: Range<i64>,
+        findings: impl Fn(i64) -> Vec<Problem>,
+    ) -> Vec<(i64, String)> {
+        let mut messages = Vec::new();
+        for second in seconds {
+            let rebooting = ["planned".to_owned()].into();
+            let alerts = tracker.observe(judge(findings(second)), &rebooting, at(second));
+            let news = alerts.iter().filter(|alert| !alert.is_expired_notice());
+            messages
+                .extend(news.map(|alert| (second, sentence(alert).replace(". Cure: cure", ""))));
+        }
+        messages
+    }
+
+    /// The seconds at which the problem of an app is sent, or its end.
     fn changes(
         tracker: &mut Tracker,
         seconds: Range<i64>,
         is_present: fn(i64) -> bool,
     ) -> Vec<i64> {
-        let problems = |second| {
-            is_present(second)
-                .then(|| Problem::new(Kind::App, "/web", format!("for {second} s"), ""))
+        let findings = |second| {
+            let problem = Problem::new(Kind::App, "/web", format!("for {second} s"), "");
+            Vec::from_iter(is_present(second).then_some(problem))
         };
-        seconds
-            .filter(|it| !tracker.observe(Vec::from_iter(problems(*it)), at(*it)).is_empty())
-            .collect()
+        messages(tracker, seconds, findings).into_iter().map(|(second, _)| second).collect()
+    }
+
+    /// The services fall silent a little before the host counts as down, and answer again long after its return.
+    fn reboot(host: &str, second: i64) -> Vec<Problem> {
+        let services = [Kind::Voter, Kind::Agent].into_iter().filter(|_| second < 70);
+        let down = (4..40).contains(&second).then_some(Kind::Host);
+        services.chain(down).map(|kind| on(host, kind)).collect()
     }
 
     #[test]
-    fn a_new_outage_of_an_app_is_reported_while_its_last_alert_is_open() {
-        let mut tracker = Tracker::new(Record::default(), at(0));
-        for second in 0..30 {
-            let cure = [Some("push the image"), None, Some("see the logs")][second as usize / 10];
-            tracker.observe(
-                Vec::from_iter(cure.map(|cure| Problem::new(Kind::App, "/db", "", cure))),
-                at(second),
-            );
-        }
-        assert_eq!(Vec::from_iter(tracker.record.open().map(|it| it.began)), [at(20)]);
+    fn a_lost_host_is_one_alert_and_an_orderly_reboot_none() {
+        assert_eq!(
+            messages(&mut tracker(), 0..200, |second| reboot("h1", second)),
+            [(7, "Problem: host".into()), (69, "Resolved after 1 min: host".into())]
+        );
+        let mut tracker = tracker();
+        assert_eq!(messages(&mut tracker, 0..20, |second| reboot("planned", second)), []);
+        assert_eq!(
+            Vec::from_iter(tracker.current().iter().map(|it| it.problem.kind)),
+            [Kind::Host]
+        );
+        assert_eq!(messages(&mut tracker, 20..200, |second| reboot("planned", second)), []);
+    }
+
+    #[test]
+    fn a_service_that_does_not_return_with_its_host_is_reported() {
+        let findings = |second: i64| reboot("planned", second.min(50));
+        let sent = messages(&mut tracker(), 0..200, findings);
+        assert_eq!(sent, [(84, "Problem: voter".into()), (84, "Problem: agent".into())]);
+    }
+
+    #[test]
+    fn a_fault_that_returns_is_reported_while_its_alert_is_open() {
+        let findings = |second| Vec::from_iter((second / 10 != 1).then(|| on("h1", Kind::Dns)));
+        let mut tracker = tracker();
+        assert_eq!(
+            messages(&mut tracker, 0..60, findings),
+            [(3, "Problem: dns".into()), (23, "Problem again: dns".into())]
+        );
+        assert_eq!(tracker.current()[0].since, at(20));
+    }
+
+    #[test]
+    fn a_past_event_is_sent_once_for_each_time_even_by_a_new_leader() {
+        let findings = |second: i64| {
+            let time = if second < 100 { at(0) } else { at(100) };
+            Vec::from_iter((second < 700).then(|| on("h1", Kind::Repaired).happened_at(time)))
+        };
+        let mut first = tracker();
+        assert_eq!(
+            messages(&mut first, 0..200, findings),
+            [(0, "Warning: repaired".into()), (100, "Warning again: repaired".into())]
+        );
+        assert_eq!(messages(&mut Tracker::new(first.record, at(200)), 200..2000, findings), []);
+    }
+
+    #[test]
+    fn an_old_warning_that_becomes_a_problem_is_sent_again() {
+        let count = |worsens_at| {
+            let memory =
+                |second| vec![Problem { warning: second < worsens_at, ..on("h1", Kind::Memory) }];
+            messages(&mut tracker(), 0..worsens_at + 60, memory).len()
+        };
+        assert_eq!([count(20), count(1000)], [1, 2]);
     }
 
     #[test]
     fn the_loss_of_a_host_does_not_resolve_its_problems() {
-        let mut tracker = Tracker::new(Record::default(), at(0));
-        let (full, away) = (
-            Problem::new(Kind::DiskSpace, "/var", "full", "").on_host("h1"),
-            Problem::new(Kind::Agent, "h1", "", ""),
-        );
-        for second in 0..300 {
-            let problem = [Some(&full), Some(&away), None][second as usize / 100];
-            tracker.observe(Vec::from_iter(problem.cloned()), at(second));
-        }
-        assert_eq!(
-            Vec::from_iter(tracker.record.alerts.iter().map(|it| it.ended)),
-            [Some(at(199)); 2]
-        );
-    }
-
-    #[test]
-    fn another_obstacle_is_another_alert() {
-        let mut tracker = Tracker::new(Record::default(), at(0));
-        for second in 0..20 {
-            let cure = if second < 10 { "free some space" } else { "start the engine" };
-            tracker.observe(
-                vec![Problem::new(Kind::Obstacle, "h1", format!("for {second} s"), cure)],
-                at(second),
-            );
-        }
-        let times = Vec::from_iter(tracker.record.alerts.iter().map(|it| (it.began, it.ended)));
-        assert_eq!(times, [(at(0), Some(at(9))), (at(10), None)]);
-    }
-
-    #[test]
-    fn a_restart_is_no_problem_and_flapping_soon_becomes_one_problem() {
-        let of_a_day = |is_present| {
-            changes(&mut Tracker::new(Record::default(), at(0)), 0..86_400, is_present)
+        let full = Problem::new(Kind::DiskSpace, "/var", "full", "").on_host("h1");
+        let findings = |second| match second / 100 {
+            0 => vec![full.clone()],
+            1 => vec![on("h1", Kind::Host)],
+            _ => Vec::new(),
         };
-        assert_eq!(of_a_day(|second| second % 60 < 2), [0; 0]);
-        assert_eq!(of_a_day(|second| second <= 100), [3, 130]);
-        assert_eq!(of_a_day(|second| second % 20 < 10), [3]);
-        assert_eq!(of_a_day(|second| second % 300 <= 10), [3, 40, 303, 430, 603]);
+        let mut tracker = tracker();
+        messages(&mut tracker, 0..300, findings);
+        let ends = Vec::from_iter(tracker.record.alerts.iter().map(|alert| alert.ended));
+        assert_eq!(ends, [Some(at(199)); 2]);
+    }
+
+    #[test]
+    fn a_restart_is_no_problem_and_flapping_soon_sends_one_message_an_hour() {
+        let of_hours = |is_present| changes(&mut tracker(), 0..4 * 3600, is_present);
+        assert_eq!(of_hours(|second| second % 60 < 2), [0; 0]);
+        assert_eq!(of_hours(|second| second <= 100), [3, 130]);
+        assert_eq!(
+            of_hours(|second| second % 20 < 10),
+            [3, 23, 43, 63, 363, 963, 2763, 6363, 9963, 13563]
+        );
+        assert_eq!(
+            of_hours(|second| second % 300 <= 10),
+            [3, 40, 303, 340, 603, 730, 903, 1203, 1803, 3603, 7203, 10803]
+        );
     }
 
     #[test]
     fn a_new_leader_neither_repeats_a_problem_nor_ends_it_early() {
-        let mut first = Tracker::new(Record::default(), at(0));
+        let mut first = tracker();
         changes(&mut first, 0..10, |_| true);
         let next = || Tracker::new(first.record.clone(), at(10));
         assert_eq!(changes(&mut next(), 10..900, |second| second > 400), [0; 0]);
@@ -270,11 +404,11 @@ mod tests {
 
     #[test]
     fn the_record_is_bounded() {
-        let mut tracker = Tracker::new(Record::default(), at(0));
+        let mut tracker = tracker();
         for step in 0..20 {
             let problems =
                 (0..500).map(|app| Problem::new(Kind::App, &format!("{app}-{}", step / 4), "", ""));
-            tracker.observe(problems.collect(), at(step * 60));
+            tracker.observe(judge(problems), &BTreeSet::new(), at(step * 60));
         }
         assert_eq!(
             (tracker.current().len(), tracker.record.alerts.len()),

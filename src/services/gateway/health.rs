@@ -9,6 +9,7 @@ use mesoform_api::cluster::{Health, Member, ServedBy};
 use mesoform_api::routes::ShowStatus;
 use mesoform_api::status::SchedulerStatus;
 use mesoform_coordination::VoterStatus;
+use mesoform_problems::rules;
 use serde::Deserialize;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -64,13 +65,8 @@ async fn check_services(gateway: &Gateway) -> Health {
             problems.push(format!("no {service} leads"));
         }
     }
-    for (service, members) in [("voter", &quorum), ("master", &masters), ("scheduler", &schedulers)]
-    {
-        let describe = |member: &Member| {
-            Some(format!("the {service} on {}: {}", member.host, member.problem.as_ref()?))
-        };
-        problems.extend(members.iter().filter_map(describe));
-    }
+    let of_members = rules::of_members(&quorum, &masters, &schedulers);
+    problems.extend(of_members.into_iter().map(|problem| problem.cause));
     let own = &gateway.own;
     Health {
         cluster: own.cluster.clone(),
@@ -106,13 +102,13 @@ async fn check_candidates(leaders: &LeaderClient, path: &str) -> Vec<Member> {
             checks.push(async move {
                 let answer = get_json(leaders.proxy.client(), &address, path, TIMEOUT).await;
                 Member {
-                    findings: Vec::new(),
                     host: candidate.host,
                     address,
                     leader: is_elected && answer.is_ok(),
                     reachable: answer.is_ok(),
                     problem: answer.as_ref().err().cloned(),
                     version: answer.ok().map(Version::of_mesoform),
+                    ..Member::default()
                 }
             });
         }
@@ -126,6 +122,7 @@ fn voter(address: String, status: Result<VoterStatus, String>, external_etcd: bo
     let host = address.rsplit_once(':').map_or(address.as_str(), |(host, _)| host).to_owned();
     match status {
         Ok(status) => Member {
+            is_out_of_space: status.is_out_of_space(),
             findings: serde_json::from_str(&status.disk_warnings).unwrap_or_default(),
             host: status.name.unwrap_or(host),
             address,
@@ -134,15 +131,7 @@ fn voter(address: String, status: Result<VoterStatus, String>, external_etcd: bo
             version: external_etcd.then_some(status.version),
             problem: (!status.errors.is_empty()).then(|| status.errors.join("; ")),
         },
-        Err(cause) => Member {
-            findings: Vec::new(),
-            host,
-            address,
-            leader: false,
-            reachable: false,
-            version: None,
-            problem: Some(cause),
-        },
+        Err(cause) => Member { host, address, problem: Some(cause), ..Member::default() },
     }
 }
 

@@ -1,14 +1,16 @@
 //! `mesoform status` with a token, and without SSH.
 
 use crate::cli::{ApiOptions, StatusArgs};
+use crate::commands::alerts;
 use crate::commands::api::is_cluster_of_folder;
 use crate::commands::session::Session;
 use crate::exit::Exit;
 use crate::render::{self, Table, one_line};
 use mesoform_api::Route as _;
 use mesoform_api::cluster::Health;
-use mesoform_api::monitoring::{CurrentProblem, Kind, ProblemList};
-use mesoform_api::routes::{ListProblems, ShowHealth};
+use mesoform_api::monitoring::{Kind, Problem};
+use mesoform_api::routes::ShowHealth;
+use mesoform_problems::{judge, name_cluster, rules};
 use serde_json::json;
 
 const UNSEEN: [&str; 5] = [
@@ -40,28 +42,19 @@ pub async fn options(args: &StatusArgs) -> Option<ApiOptions> {
 pub async fn run(options: &ApiOptions, only_services: bool) -> anyhow::Result<Exit> {
     let session = Session::new(options).await?;
     let health = session.client.ask(ShowHealth.call()).await?;
-    let mut problems = health.problems.clone();
-    let list = match health.schedulers.iter().any(|it| it.leader && it.reachable) {
-        true => session.client.ask(ListProblems.call()).await,
-        false => Err(anyhow::anyhow!("no scheduler leads")),
-    };
-    let list = list.unwrap_or_else(|error| {
-        problems.push(format!("the state of agents and apps is unknown: {error:#}"));
-        ProblemList::default()
-    });
-    let describe = |all: &[CurrentProblem]| {
-        let counted = all
-            .iter()
-            .map(|it| &it.problem)
-            .filter(|it| !only_services || ![Kind::App, Kind::Job].contains(&it.kind));
-        Vec::from_iter(counted.map(|it| format!("{}; {}", it.cause, it.cure)))
-    };
-    problems.retain(|text| list.problems.iter().all(|it| it.problem.cause != *text));
-    problems.extend(describe(&list.problems));
-    let warnings = describe(&list.warnings);
+    let verdict = verdict(&session, &health).await;
+    let is_of_app = |problem: &Problem| [Kind::App, Kind::Job].contains(&problem.kind);
+    let (warnings, problems): (Vec<_>, Vec<_>) = verdict
+        .into_iter()
+        .filter(|problem| !(only_services && is_of_app(problem)))
+        .partition(|problem| problem.warning);
+    let describe = |problem: &Problem| format!("{}; {}", problem.cause, problem.cure);
     if session.is_json() {
-        let messages =
-            |all: &[String]| Vec::from_iter(all.iter().map(|it| json!({ "message": it })));
+        let messages = |all: &[Problem]| {
+            Vec::from_iter(
+                all.iter().map(|one| json!({ "message": describe(one), "kind": one.kind })),
+            )
+        };
         render::json_line(&json!({
             "event": "status", "cluster": health.cluster, "services": health, "unseen": UNSEEN,
             "health": { "problems": messages(&problems), "warnings": messages(&warnings) },
@@ -73,14 +66,40 @@ pub async fn run(options: &ApiOptions, only_services: bool) -> anyhow::Result<Ex
         lines.extend(
             problems.is_empty().then(|| session.style.good("all is well, as far as the API shows")),
         );
-        for (label, all) in [("warning:", &warnings), ("wrong:", &problems)] {
-            lines.extend(
-                all.iter().map(|it| format!("{} {}", session.style.bad(label), one_line(it))),
-            );
+        for problem in warnings.iter().chain(&problems) {
+            let label = match problem.happened {
+                Some(_) => "earlier:",
+                None if problem.warning => "warning:",
+                None => "wrong:",
+            };
+            lines.push(format!("{} {}", session.style.bad(label), one_line(&describe(problem))));
         }
         render::print_result(&(lines.join("\n") + "\n"))?;
     }
     Ok(if problems.is_empty() { Exit::Success } else { Exit::HostFailed })
+}
+
+/// The leader's list, and the members that have stopped answering since.
+async fn verdict(session: &Session, health: &Health) -> Vec<Problem> {
+    let mut problems = match alerts::current_list(session, health).await {
+        Ok(list) => {
+            let listed =
+                list.problems.into_iter().chain(list.warnings).map(|current| current.problem);
+            let of_members = rules::of_members(&health.quorum, &health.masters, &health.schedulers);
+            judge(listed.chain(of_members)).problems
+        }
+        Err(error) => {
+            let unknown = format!("the state of agents and apps is unknown: {error:#}");
+            let causes = health.problems.iter().chain([&unknown]);
+            causes
+                .map(|cause| Problem::new(Kind::Cluster, "", cause, rules::START_SERVICE))
+                .collect()
+        }
+    };
+    for problem in &mut problems {
+        problem.cure = name_cluster(&problem.cure, &session.options.inventory);
+    }
+    problems
 }
 
 fn table(health: &Health) -> Table {

@@ -55,14 +55,7 @@ mod tests {
     fn problem(host: &str, service: Option<Service>) -> HealthProblem {
         let host = (!host.is_empty()).then(|| host.to_owned());
         let message = format!("{} has a problem", service.map_or("it".into(), |s| s.to_string()));
-        HealthProblem {
-            host,
-            service,
-            message,
-            remedy: String::new(),
-            permanent: false,
-            stopped: false,
-        }
+        HealthProblem { host, service, ..HealthProblem::new(message, "") }
     }
 
     fn health(problems: &[HealthProblem]) -> Health {

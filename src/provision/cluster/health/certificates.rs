@@ -1,32 +1,20 @@
 //! Checks the expiry of certificates.
 
-use super::{Health, HealthProblem, RESTART_QUORUM, Reports};
+use super::{Health, HealthProblem, Kind, RESTART_QUORUM, Reports};
 use crate::report::{CA, CertificateView, RenewalView};
 use jiff::{SignedDuration, Timestamp};
-use mesoform_identity::{LIFETIME, Role};
+use mesoform_identity::Role;
+use mesoform_problems::rules;
 use std::time::Duration;
-
-/// The root CA is not renewed automatically, so its warning comes earlier than for other
-/// certificates.
-const CA_WARNING_PERIOD: Duration = Duration::from_secs(365 * 24 * 3600);
 
 /// Hosts renew certificates a month before they expire. A shorter remaining time means that the
 /// renewal failed.
 const WARNING_PERIOD: Duration = Duration::from_secs(20 * 24 * 3600);
 
-/// When a master's CA has less time left than this, the certificates that it signs expire together
-/// with the CA, before the end of their usual lifetime.
-const ISSUER_WARNING_PERIOD: Duration = LIFETIME;
-
 const SEE_RENEWAL_LOGS: &str = "see `journalctl -u mesoform-certificates` there; `mesoform up` renews expiring certificates \
      in the meantime";
 
 const RUN_UP: &str = "`mesoform up` renews it without downtime";
-const RUN_UP_WITH_KEY: &str = "run `mesoform up` on the machine that has the key of the cluster's CA \
-    (ca.key); if the key is lost, replace the CA: `mesoform down --keep-data --delete-certs`, \
-    move the cluster's folder away, `mesoform up`";
-const REPLACE_CA: &str = "plan to replace it: `mesoform down --keep-data --delete-certs`, move the \
-    cluster's folder away, `mesoform up`";
 
 /// Replaces [`RESTART_QUORUM`], since voters without valid certificates do not start.
 const RENEW_CERTIFICATES_FIRST: &str = "`mesoform up` renews the certificates that have expired";
@@ -48,6 +36,7 @@ impl Health {
         now: Timestamp,
     ) -> Self {
         let mut other_problems = std::mem::take(&mut self.problems);
+        let other_warnings = self.warnings.len();
         let hosts = reports.iter().filter_map(|(host, report)| Some((host, report.as_ref().ok()?)));
         let mut root = operator_certs.iter().find(|view| view.role == CA);
         for (host, report) in hosts {
@@ -60,8 +49,14 @@ impl Health {
         }
         self.check_certificates(None, operator_certs, now);
         self.check_etcd_certificate(reports, now);
-        if let Some(root) = root {
-            self.check_root_ca(root, now);
+        if let Some(found) =
+            root.and_then(|root| rules::of_root_ca(root.not_after?.into(), now.into()))
+        {
+            self.add(found);
+        }
+        for problem in self.problems.iter_mut().chain(self.warnings.iter_mut().skip(other_warnings))
+        {
+            problem.kind = Kind::Certificate;
         }
         self.problems.append(&mut other_problems);
         self
@@ -75,7 +70,7 @@ impl Health {
         for problem in all.filter(|problem| {
             problem.remedy == RUN_UP && problem.message.contains(Role::Issuer.as_str())
         }) {
-            RUN_UP_WITH_KEY.clone_into(&mut problem.remedy);
+            rules::RENEW_ISSUER.clone_into(&mut problem.remedy);
         }
         self
     }
@@ -127,24 +122,6 @@ impl Health {
         self.warnings.push(HealthProblem::new(message, SEE_RENEWAL_LOGS).on_host(host));
     }
 
-    fn check_root_ca(&mut self, root: &CertificateView, now: Timestamp) {
-        match expiry_of(root, CA_WARNING_PERIOD, now) {
-            Some(Expiry::Expired(expires_at)) => {
-                let message =
-                    format!("the cluster's CA expired on {}", expires_at.strftime("%Y-%m-%d"));
-                self.problems.push(HealthProblem::new(message, REPLACE_CA).made_permanent());
-            }
-            Some(Expiry::ExpiresSoon(expires_at)) => {
-                let message = format!(
-                    "the cluster's CA expires on {}, and all certificates with it",
-                    expires_at.strftime("%Y-%m-%d")
-                );
-                self.warnings.push(HealthProblem::new(message, REPLACE_CA));
-            }
-            None => {}
-        }
-    }
-
     /// Adds a permanent problem, since waiting never fixes a certificate.
     fn push_problem(&mut self, host: Option<&String>, message: String, remedy: &str) {
         let problem = HealthProblem::new(message, remedy).made_permanent();
@@ -165,7 +142,10 @@ fn suggest_renewal_instead_of_restart(problems: &mut [HealthProblem]) {
 }
 
 fn warning_period(view: &CertificateView) -> Duration {
-    if view.role == Role::Issuer.as_str() { ISSUER_WARNING_PERIOD } else { WARNING_PERIOD }
+    if view.role == Role::Issuer.as_str() {
+        return Duration::from_secs(u64::from(rules::ISSUER_WARNING_DAYS) * 24 * 3600);
+    }
+    WARNING_PERIOD
 }
 
 fn expiry_of(view: &CertificateView, warning_period: Duration, now: Timestamp) -> Option<Expiry> {

@@ -11,6 +11,7 @@ impl Health {
     pub(crate) fn with_clocks(mut self, skews: &BTreeMap<String, i64>) -> Self {
         let problem = |(host, seconds): (&String, &i64)| {
             HealthProblem::new(clock_difference(*seconds), CLOCK_REMEDY)
+                .of_kind(super::Kind::Clock)
                 .on_host(host)
                 .made_permanent()
         };

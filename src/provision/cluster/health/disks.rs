@@ -21,7 +21,7 @@ impl Health {
             format!("free some space in {}; the agent then continues automatically", dir.display());
         let problem =
             HealthProblem::new(message, &remedy).on_host(&host.name).with_service(Service::Agent);
-        self.problems.push(problem.made_permanent());
+        self.problems.push(problem.of_kind(super::Kind::Obstacle).made_permanent());
     }
 
     pub(super) fn check_full_voter_disks(&mut self, views: &Views) {
@@ -72,6 +72,7 @@ impl Health {
             ),
         };
         let problem = HealthProblem::new(message, &remedy).with_service(Service::Quorum);
-        self.problems.push(HealthProblem { host, ..problem.made_permanent() });
+        self.problems
+            .push(HealthProblem { host, ..problem.of_kind(super::Kind::Voter).made_permanent() });
     }
 }

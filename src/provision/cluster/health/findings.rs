@@ -1,33 +1,48 @@
-//! Reports what the hosts have measured.
+//! Adds what the hosts and the leading scheduler have found, judged by the same rules as the alerts.
 
-use super::{Health, HealthProblem, excerpt};
-use crate::ClusterSpec;
-use crate::report::{Reports, View};
-use mesoform_api::monitoring::Kind;
-use std::collections::BTreeMap;
+use super::discovery::own_problems;
+use super::{Health, HealthProblem, Views};
+use crate::report::{HostReport, Reports, View};
+use crate::{ClusterSpec, Service};
+use mesoform_api::monitoring::{Kind, Problem};
+use mesoform_problems::{explains, judge, rules};
 
 impl Health {
-    pub(super) fn check_findings(&mut self, reports: &Reports) {
+    pub(super) fn check_findings(&mut self, spec: &ClusterSpec, reports: &Reports, views: &Views) {
+        // `up` only warns about these.
+        self.warnings
+            .retain(|warning| ![Kind::BalancerReport, Kind::DnsReport].contains(&warning.kind));
+        let mut findings = of_leader(spec, views);
         for (host, report) in reports {
-            let views = report.iter().flat_map(|it| it.services.values()).flat_map(|it| &it.view);
-            let findings = views.flat_map(|view| match view {
-                View::Quorum(view) => &view.findings[..],
-                View::Agent(view) => &view.status.findings,
-                View::Follower(view) => &view.findings,
-                _ => &[],
-            });
-            // Services that share a disk report the same.
-            for found in
-                BTreeMap::from_iter(findings.map(|it| ((&it.kind, &it.subject), it))).into_values()
-            {
-                let list = if found.warning { &mut self.warnings } else { &mut self.problems };
-                let problem = HealthProblem::new(excerpt(&found.cause), &excerpt(&found.cure));
-                if found.kind != Kind::Responses {
-                    list.push(problem.on_host(host));
-                } else if !list.contains(&problem) {
-                    list.push(problem);
+            let Ok(report) = report else {
+                // It explains why other hosts do not reach it.
+                findings.push(Problem::new(Kind::Host, "", "", "").on_host(host));
+                continue;
+            };
+            let has_full_disk = views.with_full_agent_disk.contains(&host.as_str());
+            let own = of_host(host, report, has_full_disk).into_iter();
+            findings.extend(own.map(|finding| with_inventory_names(spec, finding)));
+        }
+        for found in judge(findings).problems {
+            if found.kind == Kind::Host {
+                self.add_apps_of_lost_host(&found);
+                continue;
+            }
+            // Causes come first. The released entries stay, since they say what the host's services answer.
+            for effect in self.problems.iter_mut().filter(|effect| effect.host == found.host) {
+                if explains(&found, effect.kind) {
+                    effect.kind = found.kind;
                 }
             }
+            self.add(found);
+        }
+    }
+
+    /// Only the leader knows them.
+    fn add_apps_of_lost_host(&mut self, lost: &Problem) {
+        let own = self.problems.iter_mut().find(|problem| problem.host == lost.host);
+        if let Some(problem) = own.filter(|_| !lost.apps.is_empty()) {
+            problem.message += &format!(" (this affects {})", lost.apps.join(", "));
         }
     }
 
@@ -49,6 +64,92 @@ impl Health {
                 0,
                 HealthProblem::new(message, &remedy).on_host(&host.name).made_permanent(),
             );
+        }
+    }
+}
+
+/// What no host reports, or no longer reports because it is down.
+fn of_leader(spec: &ClusterSpec, views: &Views) -> Vec<Problem> {
+    let all = views.leading_scheduler().into_iter().flat_map(|leader| &leader.problems);
+    let counted = |problem: Problem| match problem.kind {
+        Kind::Outage => Some(problem),
+        // It has never changed the exit code of `status`.
+        Kind::Receiver => Some(problem.into_warning()),
+        Kind::Host | Kind::Memory => {
+            views.unreachable.contains(&problem.host.as_deref()?).then_some(problem)
+        }
+        _ => None,
+    };
+    all.map(|problem| with_inventory_names(spec, problem.clone())).filter_map(counted).collect()
+}
+
+/// `check_service` has reported a full disk of the agent, with its folder.
+fn of_host(host: &str, report: &HostReport, has_full_disk: bool) -> Vec<Problem> {
+    let mut findings = Vec::new();
+    for (service, view) in
+        report.services.iter().filter_map(|(name, found)| Some((name, found.view.as_ref()?)))
+    {
+        match view {
+            View::Quorum(view) => findings.extend(view.findings.iter().cloned()),
+            View::Follower(view) => {
+                findings.extend(own_problems(*service, view));
+                findings.extend(view.findings.iter().cloned());
+            }
+            View::Agent(view) => {
+                // The obstacles are read at this moment. The agent's findings repeat them a little later.
+                let obstacles =
+                    view.obstacles.iter().filter(|one| !(has_full_disk && one.kind == "disk"));
+                findings.extend(
+                    obstacles.map(|one| rules::of_obstacle(&one.tasks, &one.kind, &one.reason)),
+                );
+                let reported = view.status.findings.iter();
+                findings.extend(reported.filter(|finding| finding.kind != Kind::Obstacle).cloned());
+                if findings.iter().all(|finding| finding.kind != Kind::AgentReport) {
+                    let text = view.status.privacy_problem.as_ref();
+                    findings.extend(
+                        text.map(|text| rules::of_older_service(Kind::AgentReport, "agent", text)),
+                    );
+                }
+            }
+            _ => {}
+        }
+    }
+    findings.iter().map(|finding| finding.on_host(host)).collect()
+}
+
+/// Services know other hosts by their host names, which may differ from the names in the inventory.
+fn with_inventory_names(spec: &ClusterSpec, mut problem: Problem) -> Problem {
+    for name in problem.host.iter_mut().chain(&mut problem.peers) {
+        if let Some(host) = spec.hosts.iter().find(|host| host.hostname == *name) {
+            name.clone_from(&host.name);
+        }
+    }
+    problem
+}
+
+impl From<Problem> for HealthProblem {
+    fn from(problem: Problem) -> Self {
+        // `Problem::on_host` has put the host in front of the cause. Here it is a field.
+        let prefix = problem.host.as_ref().map(|host| format!("{host}: ")).unwrap_or_default();
+        let message = problem.cause.strip_prefix(&prefix).unwrap_or(&problem.cause);
+        let service = match problem.kind {
+            Kind::Obstacle | Kind::AgentReport => Some(Service::Agent),
+            Kind::BalancerReport => Some(Service::Balancer),
+            Kind::DnsReport => Some(Service::Dns),
+            Kind::OverlayService
+            | Kind::Tunnel
+            | Kind::TunnelFilter
+            | Kind::TunnelMtu
+            | Kind::TunnelPlain => Some(Service::Overlay),
+            _ => None,
+        };
+        Self {
+            kind: problem.kind,
+            service,
+            is_past: problem.happened.is_some(),
+            permanent: !problem.warning,
+            host: problem.host.clone(),
+            ..Self::new(message, &problem.cure)
         }
     }
 }

@@ -43,12 +43,7 @@ impl Health {
             }
         }
         for agent in view.agents.iter().filter(|agent| agent.deactivated) {
-            let message =
-                format!("the agent on {} is deactivated, and gets no tasks", agent.hostname);
-            self.warnings.push(HealthProblem::new(
-                message,
-                "the call REACTIVATE_AGENT of the master's /api/v1 ends this",
-            ));
+            self.add(mesoform_problems::rules::of_deactivated_agent(&agent.hostname));
         }
     }
 

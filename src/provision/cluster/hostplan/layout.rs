@@ -134,6 +134,16 @@ pub(super) fn identity(
             content: if is_on { "yes\n" } else { "no\n" }.to_owned(),
         });
     }
+    let inventory = &host_context.spec.shared.source;
+    let has_inventory =
+        host_context.launcher == mesoform_settings::Launcher::Systemd && !inventory.is_empty();
+    if has_inventory && host_context.host.runs(Service::Scheduler) {
+        steps.push(Step::File {
+            path: host_context.host_paths.etc.join(SchedulerSettings::INVENTORY_FILE),
+            ownership: accounts.root_ownership(0o644),
+            content: format!("{inventory}\n"),
+        });
+    }
     if let Some(credentials) = builder.credentials {
         let sha256 = hex::encode(Sha256::digest(credentials));
         for service in host_context.host.services.iter().filter(|service| service.has_api()) {

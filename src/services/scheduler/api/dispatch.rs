@@ -35,6 +35,10 @@ impl ApiServer {
             let served = endpoints::serve(self, caller, &api_request).await;
             return served.unwrap_or_else(ErrorResponse::into_response);
         }
+        if api_request.uri.path() == mesoform_alerts::RELAY_PATH {
+            let relayed = self.relay(caller, &api_request).await;
+            return relayed.unwrap_or_else(ErrorResponse::into_response);
+        }
         if let Some(response) = self.answer_locally(&api_request).await {
             return response;
         }
@@ -55,6 +59,15 @@ impl ApiServer {
             response = self.dispatch_to_leader(api_request) => response,
             handle = self.standby.wait_until_leaderless() => respond(self, &handle, standby_request).await,
         }
+    }
+
+    /// Never forwarded, so only another scheduler itself can ask for this.
+    async fn relay(&self, caller: Option<Caller>, request: &ApiRequest) -> reply::HandlerResult {
+        if !matches!(caller, Some(Caller::Peer(peer)) if peer.role == CertRole::Scheduler) {
+            let message = "this path requires the certificate of a scheduler";
+            return Err(ErrorResponse::new(StatusCode::FORBIDDEN, message));
+        }
+        self.monitoring()?.relay(self.standby.records.view(), request).await
     }
 
     /// Makes a forwarded change if this scheduler leads in `term`, and never forwards it again.

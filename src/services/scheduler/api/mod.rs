@@ -69,6 +69,7 @@ pub use role::{Candidate, ElectedLeader, LeaderHandle, Role};
 pub use secrets::{app_problems, follow_secrets};
 pub use server::{ApiServer, ConsensusCheck};
 pub use standby::Standby;
+pub use status::apps_on_one_host;
 pub use streams::{Agents, Streams};
 
 /// The limits of the HTTP server for this API. A request may contain a list of thousands of apps.

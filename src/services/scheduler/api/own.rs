@@ -88,9 +88,7 @@ pub async fn serve(api: &ApiServer, handle: &LeaderHandle, request: ApiRequest) 
         RouteId::StartRun => jobs::own::start(handle, &request).await,
         RouteId::KillRuns => jobs::own::kill(handle, &request).await,
         RouteId::ListProblems => Ok(api.monitoring()?.list_problems()),
-        RouteId::TestReceivers => {
-            Ok(api.monitoring()?.test_receivers(&handle.view(), &api.cluster).await)
-        }
+        RouteId::TestReceivers => Ok(api.monitoring()?.test_receivers(&handle.view()).await),
         RouteId::ForgetHost => api.monitoring()?.forget_host(name).await,
         RouteId::ListPastEvents => api.monitoring()?.list_events(&request).await,
         RouteId::ShowLoad => api.monitoring()?.show_load(&request).await,

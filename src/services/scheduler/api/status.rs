@@ -3,7 +3,7 @@ use super::role::{Candidate, LeaderHandle, Role};
 use super::server::ApiServer;
 use super::task_counts::{is_running, is_staged};
 use crate::core::View;
-use crate::model::{AppDefinition, Operator, Timestamp};
+use crate::model::{AppDefinition, AppId, Operator, Timestamp};
 use axum::response::Response;
 use mesoform_api::routes::ShowStatus;
 use mesoform_api::status::{
@@ -81,14 +81,12 @@ fn of_leader(api: &ApiServer, handle: &LeaderHandle) -> SchedulerStatus {
             ids: stale.iter().take(MAX_APPS).map(|it| it.to_string()).collect(),
         },
         leading: true,
-        apps_on_one_host: view
-            .state
-            .apps
-            .values()
-            .filter(|app| is_on_one_host(&view, app))
-            .take(MAX_APPS)
-            .map(|app| app.id.to_string())
-            .collect(),
+        apps_on_one_host: apps_on_one_host(&view).take(MAX_APPS).map(AppId::to_string).collect(),
+        problems: api
+            .monitoring
+            .as_ref()
+            .map(|shared| shared.unknown_to_hosts())
+            .unwrap_or_default(),
         safeguards: api.safeguards.read().unwrap_or(view.state.safeguards),
         framework_id: view.state.framework_id.clone(),
         connected_master: view.master.clone(),
@@ -108,6 +106,11 @@ fn of_leader(api: &ApiServer, handle: &LeaderHandle) -> SchedulerStatus {
         invalid_apps: invalid.take(MAX_APPS).collect(),
         ..SchedulerStatus::default()
     }
+}
+
+/// The apps whose instances share one host, although nothing binds them to it.
+pub fn apps_on_one_host(view: &View) -> impl Iterator<Item = &AppId> {
+    view.state.apps.values().filter(|app| is_on_one_host(view, app)).map(|app| &app.id)
 }
 
 fn is_on_one_host(view: &View, app: &AppDefinition) -> bool {

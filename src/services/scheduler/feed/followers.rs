@@ -1,12 +1,15 @@
-//! Which services of each host report to the leader, and the problems that they name. Does no IO.
+//! Which services of each host report to the leader, and what they report.
 
-use mesoform_api::monitoring::Problem;
-use mesoform_endpoints::{ContainerFacts, Report};
+use mesoform_alerts::Boot;
+use mesoform_api::Timestamp;
+use mesoform_api::monitoring::{Kind, Problem, excerpt};
+use mesoform_endpoints::{ContainerFacts, HostFacts, Report};
 use mesoform_identity::{Peer, Role};
+use mesoform_problems::rules;
 use std::collections::BTreeMap;
 use tokio::time::Instant;
 
-const MAX_FINDINGS: usize = 16;
+const MAX_FINDINGS: usize = 32;
 
 /// By the name of the host.
 #[derive(Debug, Clone, Default)]
@@ -16,15 +19,25 @@ pub struct Followers(BTreeMap<(String, Role), Follower>);
 pub struct Follower {
     expires_at: Instant,
     pub is_leaving: bool,
-    /// See [`Report::problem`].
-    pub problem: Option<String>,
+    address: String,
+    pub host: HostFacts,
+    /// By how much the host's clock is ahead of the leader's.
+    pub clock_ms: Option<i64>,
     pub findings: Vec<Problem>,
     pub containers: Vec<ContainerFacts>,
 }
 
 impl Followers {
     pub fn record(&mut self, peer: &Peer, report: &Report, now: Instant) {
-        let problem = report.problem.as_deref().map(mesoform_api::monitoring::excerpt);
+        let kind = match peer.role {
+            Role::Agent => Kind::AgentReport,
+            Role::Dns => Kind::DnsReport,
+            _ => Kind::BalancerReport,
+        };
+        let text = report.problem.as_ref().filter(|_| !report.has_typed_findings);
+        let of_text = text.map(|text| rules::of_older_service(kind, peer.role.as_str(), text));
+        let findings = of_text.iter().chain(&report.findings).take(MAX_FINDINGS);
+        let own_time = Timestamp::now().millis();
         self.0.insert(
             (peer.host.clone(), peer.role),
             Follower {
@@ -36,13 +49,10 @@ impl Followers {
                     .take(ContainerFacts::MAX_PER_REPORT)
                     .cloned()
                     .collect(),
-                findings: report
-                    .findings
-                    .iter()
-                    .take(MAX_FINDINGS)
-                    .map(|it| it.on_host(&peer.host))
-                    .collect(),
-                problem,
+                findings: findings.map(|finding| finding.on_host(&peer.host)).collect(),
+                address: report.address.clone(),
+                host: report.host.clone(),
+                clock_ms: report.host.time.map(|time| time.millis().saturating_sub(own_time)),
             },
         );
     }
@@ -50,6 +60,21 @@ impl Followers {
     /// Forgets those that are silent without having announced it.
     pub fn expire(&mut self, now: Instant) {
         self.0.retain(|_, follower| follower.is_leaving || now < follower.expires_at);
+    }
+
+    /// Without those of balancers, whose unit does not tell them the id. Until the followers of the last boot have
+    /// expired, a host has two boots; then the later report counts.
+    pub fn boots(&self) -> BTreeMap<&str, Boot> {
+        let mut followers =
+            Vec::from_iter(self.iter().filter(|(_, role, _)| *role != Role::Balancer));
+        followers.sort_by_key(|(.., follower)| follower.expires_at);
+        let boot_of = |follower: &Follower| {
+            Some(Boot {
+                id: excerpt(follower.host.boot.as_ref()?),
+                address: follower.address.clone(),
+            })
+        };
+        followers.into_iter().filter_map(|(host, _, one)| Some((host, boot_of(one)?))).collect()
     }
 
     pub fn has(&self, host: &str, role: Role) -> bool {

@@ -8,7 +8,7 @@ use super::publisher::Publisher;
 use crate::core::{Effect, View};
 use mesoform_coordination::Leader;
 use mesoform_endpoints::routes::PrivacyRules;
-use mesoform_endpoints::{App, Encoded, History, POLL_TIME, Poll, Report};
+use mesoform_endpoints::{App, Encoded, History, POLL_TIME, Poll, Report, Table};
 use mesoform_identity::{Peer, Role};
 use mesoform_settings::DiscoverySettings;
 use std::collections::BTreeMap;
@@ -21,11 +21,16 @@ use tokio_util::sync::CancellationToken;
 /// After a failover, a balancer may wait this long for the former leader before it reports to the new one.
 const FIRST_REPORT_TIMEOUT: Duration = Duration::from_secs(5);
 
+/// A host that has announced its shutdown should be back after this time.
+const REBOOT_TIME: Duration = Duration::from_secs(300);
+
 /// The feed of this scheduler. It answers only while the scheduler leads.
 #[derive(Debug, Clone, Default)]
 pub struct EndpointFeed {
     pub settings: Arc<DiscoverySettings>,
     term: watch::Sender<Option<Term>>,
+    /// The boot whose end each host has announced, and when. A standby keeps them too, since it may take over.
+    shutdowns: watch::Sender<BTreeMap<String, (String, Instant)>>,
 }
 
 #[derive(Debug, Clone)]
@@ -54,7 +59,7 @@ pub struct TermInputs {
 
 impl EndpointFeed {
     pub fn new(settings: DiscoverySettings) -> Self {
-        Self { settings: Arc::new(settings), term: watch::Sender::default() }
+        Self { settings: Arc::new(settings), ..Self::default() }
     }
 
     /// Publishes tables and passes calls on, until `end_of_term`.
@@ -115,6 +120,23 @@ impl EndpointFeed {
         Some(followers.borrow().clone())
     }
 
+    /// The boot whose end each host has announced in the last minutes.
+    pub fn shutdowns(&self) -> BTreeMap<String, String> {
+        self.shutdowns.send_modify(|all| all.retain(|_, (_, at)| at.elapsed() < REBOOT_TIME));
+        self.shutdowns
+            .borrow()
+            .iter()
+            .map(|(host, (boot, _))| (host.clone(), boot.clone()))
+            .collect()
+    }
+
+    /// Empty until the leader has a table.
+    pub fn table(&self) -> Table {
+        let Some(term) = self.term.borrow().clone() else { return Table::default() };
+        let history = term.history.borrow();
+        history.as_ref().map(|history| Table::clone(history.table())).unwrap_or_default()
+    }
+
     /// The apps in the current table.
     pub fn apps(&self) -> Vec<Arc<App>> {
         let Some(term) = self.term.borrow().clone() else { return Vec::new() };
@@ -124,6 +146,13 @@ impl EndpointFeed {
 
     /// Records what a follower has sent. Returns false if this scheduler does not lead.
     pub fn record(&self, follower: &Peer, report: &Report) -> bool {
+        if report.is_shutting_down {
+            let boot =
+                mesoform_api::monitoring::excerpt(report.host.boot.as_deref().unwrap_or_default());
+            self.shutdowns
+                .send_modify(|all| _ = all.insert(follower.host.clone(), (boot, Instant::now())));
+            return true;
+        }
         let Some(term) = self.term.borrow().clone() else { return false };
         let now = Instant::now();
         term.hosts.send_if_modified(|hosts| hosts.record(&follower.host, report, now));

@@ -79,7 +79,9 @@ pub async fn run(
         agent_client: client.clone(),
         secrets: api_server.secrets.clone(),
         history: mesoform_alerts::History(coordination.clone()),
+        sender: alert_sender(&settings, &identity)?,
         problems: Default::default(),
+        replaced: Default::default(),
         failures: Default::default(),
         forgotten_hosts: Default::default(),
     });
@@ -126,8 +128,10 @@ pub async fn run(
     }
     let (server, routes) = protect(server, routes, tokens.clone());
     let routes = routes.merge(mesoform_kv::routes(coordination.clone(), tokens, stop.clone()));
-    let serving = tokio::spawn(server.serve(routes, stop.clone()));
     let notifier = StatusNotifier::new(roles);
+    let watching = notifier.clone().watch_for_hangs(server.runtime());
+    tokio::spawn(stop.clone().run_until_cancelled_owned(watching));
+    let serving = tokio::spawn(server.serve(routes, stop.clone()));
     let notifying = tokio::spawn(notifier.clone().follow(stop.clone()));
     let leader_loop = LeaderLoop {
         settings,
@@ -155,6 +159,17 @@ pub async fn run(
     let _ = notifying.await;
     outcome?;
     served
+}
+
+fn alert_sender(
+    settings: &SchedulerSettings,
+    identity: &Identity,
+) -> Result<mesoform_alerts::Sender, SchedulerError> {
+    let tls = identity.client_config_to(&[CertRole::Scheduler], &[b"http/1.1"])?;
+    let client =
+        mesoform_client::builder(&tls, mesoform_gateway::client::CONNECT_TIMEOUT).build()?;
+    let peers = settings.store.as_ref().map(|store| store.peers.clone()).unwrap_or_default();
+    Ok(mesoform_alerts::Sender { cluster: settings.cluster.clone(), client, peers })
 }
 
 fn open_store(

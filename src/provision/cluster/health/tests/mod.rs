@@ -5,6 +5,7 @@ mod certificates;
 mod diagnosis;
 mod discovery;
 mod disks;
+mod findings;
 mod leaders;
 mod quorum;
 mod services;

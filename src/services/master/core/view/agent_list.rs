@@ -47,7 +47,10 @@ impl Core {
 
     fn agent_row(&self, id: &AgentId) -> Option<AgentRow> {
         if let Some(agent) = self.agents.get(id) {
-            return Some(registered_row(id, agent));
+            return Some(AgentRow {
+                is_deactivated: self.policy.is_deactivated(id),
+                ..registered_row(id, agent)
+            });
         }
         if let Some(record) = self.recovering.get(id) {
             return Some(record_row(record, AgentState::Recovering, 0));

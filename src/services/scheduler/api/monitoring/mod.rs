@@ -11,7 +11,7 @@ use crate::secrets::Secrets;
 use axum::response::{IntoResponse as _, Response};
 use futures::future::join_all;
 use http::StatusCode;
-use mesoform_alerts::{History, Receiver};
+use mesoform_alerts::{History, Receiver, RelayRequest, Sender};
 use mesoform_api::agents::AgentState;
 use mesoform_api::monitoring::{Kind, PastEventList, Problem, ProblemList};
 use mesoform_api::routes::{ListPastEvents, ListProblems, TestReceivers};
@@ -25,7 +25,10 @@ pub struct Monitoring {
     pub agent_client: reqwest::Client,
     pub secrets: Secrets,
     pub history: History,
+    pub sender: Sender,
     pub problems: watch::Sender<ProblemList>,
+    /// The findings that one of `problems` explains. The metrics keep them, for the rules that select their kinds.
+    pub replaced: watch::Sender<Vec<Problem>>,
     /// The failed tasks that this process has seen as a leader.
     pub failures: watch::Sender<BTreeMap<AppId, u64>>,
     /// Until the monitor takes them.
@@ -59,10 +62,32 @@ impl Monitoring {
         reply::answer(ListProblems, self.problems.borrow().clone())
     }
 
-    pub(super) async fn test_receivers(&self, view: &View, cluster: &str) -> Response {
+    pub(super) async fn test_receivers(&self, view: &View) -> Response {
         let (receivers, _) = self.receivers(view);
-        let receivers = join_all(receivers.iter().map(|receiver| receiver.test(cluster))).await;
+        let receivers =
+            join_all(receivers.iter().map(|receiver| receiver.test(&self.sender))).await;
         reply::answer(TestReceivers, ProblemList { receivers, ..self.problems.borrow().clone() })
+    }
+
+    /// The problems that `status` cannot learn from the hosts.
+    pub(super) fn unknown_to_hosts(&self) -> Vec<Problem> {
+        let list = self.problems.borrow();
+        let all = list.problems.iter().chain(&list.warnings).map(|current| &current.problem);
+        let kinds = [Kind::Outage, Kind::Host, Kind::Memory, Kind::Receiver];
+        all.filter(|problem| kinds.contains(&problem.kind)).cloned().collect()
+    }
+
+    /// Calls a receiver for the leader, which cannot reach it. `view` is this scheduler's copy of the records.
+    pub(super) async fn relay(
+        &self,
+        view: Option<Arc<View>>,
+        request: &ApiRequest,
+    ) -> HandlerResult {
+        let relayed: RelayRequest = serde_json::from_slice(&request.body)
+            .map_err(|error| ErrorResponse::bad_json(&error))?;
+        let receivers = view.map(|view| self.receivers(&view).0).unwrap_or_default();
+        relayed.send(&self.sender.cluster, &receivers).await.map_err(ErrorResponse::unavailable)?;
+        Ok(StatusCode::NO_CONTENT.into_response())
     }
 
     pub(super) async fn forget_host(&self, host: &str) -> HandlerResult {

@@ -6,7 +6,7 @@ use crate::core::View;
 use mesoform_api::monitoring::Load;
 use mesoform_exposition::Exposition;
 use mesoform_streams::load::AgentLoad;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tokio::time::timeout;
 
@@ -20,11 +20,13 @@ impl Monitoring {
         let agents = timeout(MASTER_TIMEOUT, self.gateway.agents().all()).await;
         let loads = self.read_loads(agents.ok().and_then(Result::ok).unwrap_or_default(), "").await;
         out.metric("mesoform_problem", "gauge", "A problem that `mesoform alerts` explains.");
-        for current in &self.problems.borrow().problems {
-            out.sample(
-                &[("kind", current.problem.kind.as_str()), ("subject", &current.problem.subject)],
-                1,
-            );
+        let (listed, replaced) = (self.problems.borrow().clone(), self.replaced.borrow().clone());
+        let all = listed.problems.iter().map(|current| &current.problem).chain(&replaced);
+        let all = all.filter(|problem| !problem.warning);
+        for (kind, subject) in
+            BTreeSet::from_iter(all.map(|problem| (problem.kind, &problem.subject)))
+        {
+            out.sample(&[("kind", kind.as_str()), ("subject", subject)], 1);
         }
         out.metric("mesoform_app_failures_total", "counter", "Tasks that have failed.");
         for app in view.state.apps.keys() {

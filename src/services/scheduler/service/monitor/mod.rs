@@ -1,17 +1,22 @@
 //! While this scheduler leads, looks for problems each second, stores past events, makes backups, and spreads images.
 
-mod problems;
+mod checker;
+mod down_apps;
+mod facts;
+mod lost_hosts;
 mod spare_images;
 
 use crate::api::{Backups, LeaderHandle, Monitoring, Role, SafeguardsFile, keep_output};
 use crate::core::Command;
 use crate::feed::EndpointFeed;
 use crate::model::{AppId, Timestamp};
-use mesoform_alerts::{Notifier, Observation};
+use checker::{Checker, Known};
+use facts::Facts;
+use mesoform_alerts::{Notifier, Observation, Outages};
 use mesoform_api::images::ContentUsage;
 use mesoform_api::monitoring::PastEvent;
+use mesoform_problems::name_cluster;
 use mesoform_settings::SchedulerSettings;
-use problems::Facts;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{mpsc, watch};
@@ -61,58 +66,57 @@ impl Monitor {
 
     async fn watch(&self, handle: &LeaderHandle, events: mpsc::Sender<PastEvent>) {
         let (shared, leading_since) = (&self.shared, Instant::now());
-        let mut notifier = loop {
-            match Notifier::load(&self.settings.cluster, &shared.history.0).await {
-                Ok(notifier) => break notifier,
+        let is_new_cluster = handle.view().is_restoring || self.settings.discovery.is_local;
+        let (mut notifier, mut outages) = loop {
+            let notifier = Notifier::load(shared.sender.clone(), &shared.history.0);
+            match tokio::try_join!(notifier, Outages::load(&shared.history.0, is_new_cluster)) {
+                Ok(loaded) => break loaded,
                 Err(_) => sleep(INTERVAL).await,
             }
         };
+        let root = mesoform_identity::inspect_ca_file(&self.settings.pki.ca).ok();
+        let (root_ends, mut checker) = (root.map(|ca| ca.not_after.into()), Checker::default());
         loop {
             let began = Instant::now();
             SafeguardsFile(self.settings.safeguards_file()).store(handle).await;
-            let facts = self.facts(handle, leading_since.elapsed() > SEARCH_TIME).await;
-            let containers = Vec::from_iter(
-                facts
-                    .followers
-                    .iter()
-                    .flat_map(|all| all.iter())
-                    .flat_map(|(.., it)| it.containers.clone()),
-            );
-            if !containers.is_empty() {
-                // Agents repeat them until the table has their names.
-                let _ = handle
-                    .execute_from(Default::default(), Command::AdoptContainers(containers))
-                    .await;
-            }
-            let objects = facts.agents.len()
-                + facts.view.state.apps.len()
-                + facts.view.state.jobs.all().count();
+            let facts = self.facts(handle, leading_since.elapsed() > SEARCH_TIME, root_ends).await;
+            adopt_containers(handle, &facts).await;
+            let state = &facts.view.state;
+            let objects = facts.agents.len() + state.apps.len() + state.jobs.all().count();
             let retired = notifier.retired_hosts();
             retired.extend(shared.forgotten_hosts.send_replace(Default::default()));
             facts.update_retired(retired);
-            let (retired, monitoring, backups) =
-                (retired.clone(), shared.clone(), self.backups.clone());
-            let observe = move || {
-                let (mut receivers, mut problems) = monitoring.receivers(&facts.view);
-                // The heartbeats of a copy would hide the failure of the original.
-                receivers.retain(|_| !facts.view.state.is_rehearsal());
-                // The notice of a rehearsal would reach the receivers when it ends.
-                if !facts.view.state.is_rehearsal() {
-                    problems.extend(backups.problems(&facts.view.state));
-                }
-                problems.extend(facts.problems(&retired, &monitoring.secrets, Timestamp::now()));
-                Observation { problems, receivers }
+
+            let (monitoring, backups) = (shared.clone(), self.backups.clone());
+            let check = move || {
+                let observation = observe(
+                    &facts,
+                    &monitoring,
+                    &backups,
+                    &mut notifier,
+                    &mut outages,
+                    &mut checker,
+                );
+                (observation, notifier, outages, checker)
             };
-            let Ok(observation) = spawn_blocking(observe).await else { return };
+            let Ok(checked) = spawn_blocking(check).await else { return };
+            let observation;
+            (observation, notifier, outages, checker) = checked;
+            shared.replaced.send_replace(observation.verdict.replaced.clone());
             notifier.update(observation).into_iter().for_each(|event| drop(events.try_send(event)));
             // Before the write, so that the list has each problem that a receiver has heard of.
             shared.problems.send_replace(notifier.list());
-            notifier.save().await;
+            tokio::join!(notifier.save(), outages.save());
             sleep_until(began + INTERVAL.max(PAUSE_PER_OBJECT * objects as u32)).await;
         }
     }
 
-    async fn facts(&self, handle: &LeaderHandle, has_waited: bool) -> Facts {
+    async fn facts(
+        &self,
+        handle: &LeaderHandle,
+        has_waited: bool,
+        root_ends: Option<Timestamp>,
+    ) -> Facts {
         let gateway = &self.shared.gateway;
         let (health, agents) = tokio::join!(
             gateway.health_of_services(),
@@ -124,9 +128,13 @@ impl Monitor {
             refusal: handle.read_only_reason.clone(),
             health,
             agents: agents.ok().and_then(Result::ok).unwrap_or_default(),
-            followers: self.feed.followers(),
+            followers: self.feed.followers().unwrap_or_default(),
+            table: self.feed.table(),
+            shutdowns: self.feed.shutdowns(),
             has_waited,
             content: self.content.borrow().clone(),
+            root_ends,
+            now: Timestamp::now(),
         }
     }
 
@@ -160,4 +168,45 @@ impl Monitor {
             }
         }
     }
+}
+
+/// Agents repeat their containers until the table has their names.
+async fn adopt_containers(handle: &LeaderHandle, facts: &Facts) {
+    let reported = facts.followers.iter().flat_map(|(.., follower)| follower.containers.clone());
+    let containers = Vec::from_iter(reported);
+    if !containers.is_empty() {
+        let _ = handle.execute_from(Default::default(), Command::AdoptContainers(containers)).await;
+    }
+}
+
+/// Reads files, and takes a while in a large cluster.
+fn observe(
+    facts: &Facts,
+    shared: &Monitoring,
+    backups: &Backups,
+    notifier: &mut Notifier,
+    outages: &mut Outages,
+    checker: &mut Checker,
+) -> Observation {
+    let (mut receivers, mut findings) = shared.receivers(&facts.view);
+    findings.extend(notifier.findings());
+    if facts.view.state.is_rehearsal() {
+        // The heartbeats of a copy would hide the failure of the original.
+        receivers.clear();
+    } else {
+        // The notice of a rehearsal would reach the receivers when it ends.
+        findings.extend(backups.problems(&facts.view.state));
+    }
+    let named = checker::named_by(notifier.open());
+    let known =
+        Known { retired: notifier.retired_hosts(), named: &named, outages: &mut outages.watch };
+    let (mut verdict, rebooting) = checker.check(facts, findings, &shared.secrets, known);
+    let inventory =
+        facts.settings.inventory_file().and_then(|file| std::fs::read_to_string(file).ok());
+    let inventories =
+        Vec::from_iter(inventory.iter().flat_map(|text| text.lines()).map(str::to_owned));
+    for problem in &mut verdict.problems {
+        problem.cure = name_cluster(&problem.cure, &inventories);
+    }
+    Observation { verdict, rebooting, receivers }
 }

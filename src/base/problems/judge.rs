@@ -1,0 +1,139 @@
+//! Keeps one problem for each cause.
+
+use crate::paths;
+use mesoform_api::monitoring::{Kind, Problem};
+use std::collections::{BTreeMap, BTreeSet};
+
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Verdict {
+    /// Causes come before their effects, and problems before warnings.
+    pub problems: Vec<Problem>,
+    /// The findings that one of `problems` explains.
+    pub replaced: Vec<Problem>,
+}
+
+/// Of several findings with the same kind and subject, the first counts.
+pub fn judge(findings: impl IntoIterator<Item = Problem>) -> Verdict {
+    let mut known = BTreeSet::new();
+    let is_new = |finding: &Problem| known.insert((finding.kind, finding.subject.clone()));
+    let findings = paths::without_lost_peers(findings.into_iter().filter(is_new).collect());
+    let causes = Causes::of(&findings);
+    let (replaced, rest) = findings.iter().cloned().partition(|finding| causes.explain(finding));
+    let mut problems = paths::merge(rest);
+    problems.sort_by_key(|problem| (problem.warning, problem.kind));
+    Verdict { problems, replaced }
+}
+
+/// Whether a problem of this kind says that one service of a host does not answer.
+pub fn is_of_a_service(kind: Kind) -> bool {
+    use Kind::{Agent, Balancer, Dns, Master, Scheduler, Voter};
+    matches!(kind, Voter | Master | Scheduler | Agent | Balancer | Dns)
+}
+
+/// Whether `cause` explains a problem of the kind `effect` on the same host.
+pub fn explains(cause: &Problem, effect: Kind) -> bool {
+    let is_of_network = paths::KINDS.contains(&effect);
+    let is_lack_of_answer = is_of_a_service(effect)
+        || is_of_network
+        || matches!(effect, Kind::Obstacle | Kind::Checks | Kind::DiskSpeed | Kind::App);
+    match cause.kind {
+        _ if cause.warning => false,
+        Kind::Memory => is_lack_of_answer || effect == Kind::Host,
+        Kind::Host => is_lack_of_answer,
+        Kind::Obstacle => effect == Kind::Checks,
+        Kind::OverlayService => is_of_network,
+        _ => false,
+    }
+}
+
+/// The findings that may explain others, indexed so that a large cluster is judged quickly.
+struct Causes<'a> {
+    by_host: BTreeMap<&'a str, Vec<&'a Problem>>,
+    /// The apps that a lost host affects.
+    affected_apps: BTreeSet<&'a str>,
+}
+
+impl<'a> Causes<'a> {
+    fn of(findings: &'a [Problem]) -> Self {
+        let mut causes = Self { by_host: BTreeMap::new(), affected_apps: BTreeSet::new() };
+        for finding in findings {
+            if let Some(host) = &finding.host {
+                causes.by_host.entry(host).or_default().push(finding);
+            }
+            if explains(finding, Kind::App) {
+                causes.affected_apps.extend(finding.apps.iter().map(String::as_str));
+            }
+        }
+        causes
+    }
+
+    fn explain(&self, finding: &Problem) -> bool {
+        if finding.kind == Kind::Responses {
+            return self.affected_apps.contains(finding.subject.as_str());
+        }
+        let on_host = finding.host.as_deref().and_then(|host| self.by_host.get(host));
+        on_host.into_iter().flatten().any(|cause| explains(cause, finding.kind))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn on(host: &str, kind: Kind) -> Problem {
+        Problem::new(kind, "", kind.as_str(), "cure").on_host(host)
+    }
+
+    fn causes(findings: impl IntoIterator<Item = Problem>) -> Vec<String> {
+        judge(findings).problems.into_iter().map(|problem| problem.cause).collect()
+    }
+
+    #[test]
+    fn a_lost_host_replaces_its_services_and_the_errors_of_its_apps() {
+        let errors = |app| Problem::new(Kind::Responses, app, app, "").into_warning();
+        let services = [Kind::Voter, Kind::Master, Kind::Scheduler, Kind::Agent, Kind::Balancer];
+        let others = [
+            on("h1", Kind::Overlay).with_peers(["h2"]),
+            on("h2", Kind::Host).with_apps(["/shop/web"]),
+            on("h3", Kind::Dns),
+            errors("/shop/web"),
+            errors("/blog"),
+        ];
+        let findings = services.map(|kind| on("h2", kind)).into_iter().chain(others);
+        assert_eq!(causes(findings), ["h2: host", "h3: dns", "/blog"]);
+    }
+
+    #[test]
+    fn only_a_host_without_memory_explains_its_silence() {
+        let silence = [on("h1", Kind::Host), on("h1", Kind::Agent)];
+        let with = |memory| causes(silence.iter().cloned().chain([memory]));
+        assert_eq!(with(on("h1", Kind::Memory)), ["h1: memory"]);
+        assert_eq!(with(on("h1", Kind::Memory).into_warning()), ["h1: host", "h1: memory"]);
+    }
+
+    #[test]
+    fn two_faults_of_one_host_are_two_problems() {
+        let findings = [Kind::DiskSpace, Kind::Obstacle, Kind::Checks, Kind::DiskSpace];
+        assert_eq!(causes(findings.map(|kind| on("h1", kind))), ["h1: obstacle", "h1: disk-space"]);
+    }
+
+    #[test]
+    fn a_blocked_host_is_one_problem_in_any_order_of_the_reports() {
+        let mut findings = vec![
+            on("h1", Kind::Tunnel).with_peers(["h3"]),
+            on("h1", Kind::Overlay).with_peers(["h3"]),
+            on("h2", Kind::Tunnel).with_peers(["h3"]),
+            on("h3", Kind::Tunnel).with_peers(["h1", "h2"]),
+            on("h4", Kind::Overlay).with_peers(["h5"]),
+        ];
+        for _ in 0..findings.len() {
+            findings.rotate_left(1);
+            let problems = judge(findings.clone()).problems;
+            let found = problems.iter().map(|problem| (&*problem.subject, &*problem.cause));
+            assert_eq!(
+                Vec::from_iter(found),
+                [("h3 ", "h3: tunnel; h1: tunnel; h2: tunnel"), ("h4 ", "h4: overlay")]
+            );
+        }
+    }
+}

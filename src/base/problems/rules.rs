@@ -1,0 +1,118 @@
+//! The findings that both the leading scheduler and `status` derive, each from the facts that it can get.
+
+use mesoform_api::Timestamp;
+use mesoform_api::cluster::Member;
+use mesoform_api::monitoring::{Kind, Problem, excerpt};
+
+const DAY_SECONDS: f64 = 86_400.0;
+/// A host whose clock differs by more breaks certificates and logs.
+pub const MAX_CLOCK_SKEW_MS: u64 = 60_000;
+/// When the CA of a master has less time left, the certificates that it signs end early, together with it.
+pub const ISSUER_WARNING_DAYS: u32 = 90;
+/// The root CA is not renewed automatically.
+const ROOT_WARNING_DAYS: u32 = 365;
+
+pub const START_SERVICE: &str =
+    "`mesoform status` names the cause, and `mesoform up` starts stopped services";
+pub const SET_CLOCK: &str = "start an NTP client there (`timedatectl set-ntp true`; if the host has none, install chrony first)";
+pub const RENEW_ISSUER: &str = "run `mesoform up` on the machine that has the key of the cluster's CA \
+    (ca.key); if the key is lost, replace the CA: `mesoform down --keep-data --delete-certs`, \
+    move the cluster's folder away, `mesoform up`";
+
+pub fn of_members(voters: &[Member], masters: &[Member], schedulers: &[Member]) -> Vec<Problem> {
+    let mut findings = Vec::new();
+    for (kind, all) in
+        [(Kind::Voter, voters), (Kind::Master, masters), (Kind::Scheduler, schedulers)]
+    {
+        findings.extend(all.iter().filter_map(|member| of_member(kind, member)));
+    }
+    findings
+}
+
+/// A voter, master or scheduler that does not answer, or reports an error.
+pub fn of_member(kind: Kind, member: &Member) -> Option<Problem> {
+    let (host, error) = (&member.host, member.problem.as_ref()?);
+    let address = member.address.rsplit_once(':').map_or(&*member.address, |(ip, _)| ip);
+    let problem = if member.is_out_of_space {
+        let cure = "free some on its disk; `mesoform status` tells whether the quorum's own limit is reached";
+        Problem::new(kind, address, format!("the {kind} on {host} is out of space"), cure)
+    } else {
+        Problem::new(kind, address, format!("the {kind} on {host} fails: {error}"), START_SERVICE)
+    };
+    Some(Problem { host: Some(host.clone()), ..problem })
+}
+
+/// `tasks` and `kind` are those of an item of `mesoform_obstacles` in the agent's `/state`.
+pub fn of_obstacle(tasks: &str, kind: &str, reason: &str) -> Problem {
+    let tasks = if tasks == "containers" { tasks } else { "tasks" };
+    let cure = match kind {
+        "engine" => {
+            "run `systemctl restart docker` there (or `podman.socket`); the agent then continues automatically"
+        }
+        "network" => {
+            "`systemctl restart docker` there writes them again; without Docker's `live-restore`, that restarts the host's containers"
+        }
+        "disk" => "free some space there; the agent then continues automatically",
+        _ => "`mesoform status` names the cure",
+    };
+    let cause = format!("its agent cannot start {tasks}: {reason}");
+    Problem::new(Kind::Obstacle, &excerpt(kind), cause, cure)
+}
+
+/// Services before 0.6.0 report their own problems as `cause; cure`.
+pub fn of_older_service(kind: Kind, service: &str, text: &str) -> Problem {
+    let logs = format!("see `mesoform logs {service}`");
+    let (cause, cure) = text.split_once("; ").unwrap_or((text, &logs));
+    Problem::new(kind, "", format!("{service}: {cause}"), cure)
+}
+
+pub fn of_deactivated_agent(host: &str) -> Problem {
+    let cause = format!("the agent on {host} is deactivated, and gets no tasks");
+    let cure = "the call REACTIVATE_AGENT of the master's /api/v1 ends this";
+    Problem::new(Kind::Agent, &format!("{host} deactivated"), cause, cure).into_warning()
+}
+
+/// All instances of `app` share one host, although there are others.
+pub fn of_app_on_one_host(app: &str) -> Problem {
+    let cause = format!("all instances of {app} run on one host");
+    let cure = format!("`mesoform app restart {app}` spreads them, if the other agents have room");
+    Problem::new(Kind::Spread, app, cause, cure).into_warning()
+}
+
+/// `apps` lists the apps whose labels ask for a privacy that the cluster does not enforce.
+pub fn of_unprotected_apps(apps: &str) -> Problem {
+    let cause = format!(
+        "the labels of these apps restrict access, but their host ports answer everyone: {apps}"
+    );
+    let cure = "set mesoform_expose to all or labelled, and run `mesoform up`; clients outside \
+        the cluster then need mesoform_trusted_networks";
+    Problem::new(Kind::Exposure, "", cause, cure).into_warning()
+}
+
+/// The cluster's own CA, which expires at `end`.
+pub fn of_root_ca(end: Timestamp, now: Timestamp) -> Option<Problem> {
+    let cure = "plan to replace it: `mesoform down --keep-data --delete-certs`, move the \
+        cluster's folder away, `mesoform up`";
+    if end <= now {
+        let cause = format!("the cluster's CA expired on {}", day(end));
+        return Some(Problem::new(Kind::Certificate, "", cause, cure));
+    }
+    let cause = format!("the cluster's CA expires on {}, and all certificates with it", day(end));
+    is_within(ROOT_WARNING_DAYS, end, now)
+        .then(|| Problem::new(Kind::Certificate, "", cause, cure).into_warning())
+}
+
+/// The CA with which a master renews the certificates of the hosts.
+pub fn of_issuer(end: Timestamp, now: Timestamp) -> Option<Problem> {
+    let cause = format!("the certificate of the issuer is valid only until {}", day(end));
+    is_within(ISSUER_WARNING_DAYS, end, now)
+        .then(|| Problem::new(Kind::Certificate, "issuer", cause, RENEW_ISSUER).into_warning())
+}
+
+fn is_within(days: u32, end: Timestamp, now: Timestamp) -> bool {
+    now.seconds_until(end) <= f64::from(days) * DAY_SECONDS
+}
+
+fn day(time: Timestamp) -> String {
+    time.to_string().chars().take("2000-01-01".len()).collect()
+}

@@ -1,0 +1,55 @@
+//! `status` shows what the leading scheduler would send.
+
+use super::*;
+use crate::report::View;
+
+const AGENT: &str = "a1.example.org";
+
+fn view_of<'a>(reports: &'a mut Reports, host: &str, service: Service) -> &'a mut View {
+    let report = reports.get_mut(host).unwrap().as_mut().unwrap();
+    report.services.get_mut(&service).unwrap().view.as_mut().unwrap()
+}
+
+fn status(reports: &Reports) -> Health {
+    let mut health =
+        Health::of(&spec(), reports).with_diagnosis(&spec(), reports).with_apps(reports);
+    health.name_cluster(&["prod.ini".to_owned()]);
+    health
+}
+
+#[test]
+fn each_kind_of_finding_has_the_kind_cause_and_cure_of_its_alert() {
+    // No host reports the first, and `status` reads the second at the source.
+    let kinds = Kind::ALL.iter().filter(|kind| ![Kind::Host, Kind::Obstacle].contains(kind));
+    for (&kind, warning) in kinds.flat_map(|kind| [(kind, false), (kind, true)]) {
+        let finding =
+            Problem { warning, ..Problem::new(kind, "it", "a cause", "run `mesoform up`") };
+        let mut reports = healthy_reports();
+        let View::Agent(agent) = view_of(&mut reports, AGENT, Service::Agent) else { panic!() };
+        agent.status.findings.push(finding.clone());
+
+        let alert = mesoform_problems::judge([finding.on_host(AGENT)]).problems.remove(0);
+        let health = status(&reports);
+        let list = if alert.warning { &health.warnings } else { &health.problems };
+        let shown = list.iter().filter(|shown| shown.kind == kind && shown.message == "a cause");
+        let expected = format!("{}; run `mesoform up -i prod.ini`", alert.cause);
+        assert_eq!(Vec::from_iter(shown.map(ToString::to_string)), [expected], "{kind}");
+    }
+}
+
+#[test]
+fn a_lost_host_names_its_apps_and_explains_the_paths_to_it() {
+    let mut reports = healthy_reports();
+    reports.insert(AGENT.into(), Err(RunError::Unreachable("timed out".into())));
+    let View::Agent(agent) = view_of(&mut reports, "m1", Service::Agent) else { panic!() };
+    agent.status.findings.push(Problem::new(Kind::Tunnel, "", "no answer", "").with_peers([AGENT]));
+    let View::Scheduler(leader) = view_of(&mut reports, "m1", Service::Scheduler) else { panic!() };
+    let lost = Problem::new(Kind::Host, AGENT, "down", "").with_apps(["/db"]);
+    leader.problems.push(Problem { host: Some(AGENT.into()), ..lost });
+    assert_eq!(
+        status(&reports).messages(),
+        [
+            "a1.example.org: timed out (this affects /db); repair the host, then run `mesoform up -i prod.ini`"
+        ]
+    );
+}
