@@ -7,7 +7,7 @@ use nix::errno::Errno;
 use rtnetlink::packet_route::AddressFamily;
 use rtnetlink::packet_route::address::{AddressAttribute, AddressScope};
 use rtnetlink::packet_route::link::{LinkAttribute, LinkFlags, LinkMessage};
-use rtnetlink::packet_route::route::{RouteAddress, RouteAttribute, RouteMessage};
+use rtnetlink::packet_route::route::{RouteAddress, RouteAttribute, RouteFlags, RouteMessage};
 use rtnetlink::{Handle, LinkUnspec};
 use std::io;
 use std::net::{IpAddr, Ipv4Addr};
@@ -100,11 +100,14 @@ pub async fn addresses(kernel: &Handle) -> Result<Vec<(IpAddr, u32)>> {
     Ok(addresses.collect())
 }
 
-/// The routes of all tables.
+/// The routes of all tables, without the entries in which the kernel remembers the MTU of a path.
 pub async fn routes(kernel: &Handle, family: AddressFamily) -> Result<Vec<RouteMessage>> {
     let mut query = RouteMessage::default();
     query.header.address_family = family;
-    request("read the routes", kernel.route().get(query).execute().try_collect()).await
+    let list = kernel.route().get(query).execute().try_collect::<Vec<_>>();
+    let mut routes = request("read the routes", list).await?;
+    routes.retain(|route| !route.header.flags.contains(RouteFlags::Cloned));
+    Ok(routes)
 }
 
 pub fn interface_of(route: &RouteMessage) -> Option<u32> {

@@ -246,6 +246,19 @@ fn containers_reach_the_outside_without_the_rules_of_their_engine() {
 
 #[test]
 #[ignore = "needs root"]
+fn remembered_mtu_of_a_path_is_no_route() {
+    let Some([a, b]) = two_peers(IPV4, 1500) else { return };
+    let container = container_on(&a);
+    a.ip("link set mesoform0 mtu 1300");
+    assert!(b.send(&container, "10.32.1.2").is_some());
+    b.bind(0).send_to(&[0; 1400], "10.32.1.2:9").unwrap();
+    assert!(b.send(&container, "10.32.1.2").is_some());
+    assert!(b.ip("route show cache").contains("mtu 1300"));
+    b.apply(2, IPV4[1], &[(1, IPV4[0])]).unwrap();
+}
+
+#[test]
+#[ignore = "needs root"]
 fn lost_elements_of_a_set_are_noticed() {
     let Some(host) = Host::new() else { return };
     host.run(async |_| {
