@@ -139,7 +139,7 @@ fn with_leak(site: &Site<'_>, fault: &Fault, meanwhile: impl FnOnce()) {
     let host = &site.hosts[fault.host - 1];
     let service = json!({
         "image": "debian:12", "init": true, "restart": "always", "command": ["sh", "-c", LEAK],
-        "x-mesoform": { "constraints": [["hostname", "CLUSTER", fault.host_name()]] },
+        "deploy": { "placement": { "constraints": [format!("node.hostname == {}", fault.host_name())] } },
     });
     let compose = json!({ "name": LEAKING_PROJECT, "services": { "cache": service } });
     fs::write(site.rig.dir().join("compose.yaml"), compose.to_string()).unwrap();

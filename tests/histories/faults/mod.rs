@@ -140,6 +140,9 @@ impl Player<'_> {
             let seconds = (alert.arrived - outcome.began).as_secs();
             println!("{seconds:12} s: [{}] {}; {}", alert.kind, alert.cause, alert.cure);
         }
+        if fault.step.kind == FaultKind::Delete && is_gone() {
+            rig.log("   it has not come back");
+        }
         if !outcome.violations.is_empty() {
             print!("{}", describe(&outcome.violations));
             let name = format!("faults-{}-{}", std::process::id(), self.rounds.len() + 1);
