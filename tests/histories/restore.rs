@@ -7,26 +7,38 @@ use crate::rule::{Rule, Violation};
 use crate::site::{COMMAND_TIMEOUT, Site};
 use crate::words::Feature;
 use mesoform_tests::{Host, Run, with_background};
-use serde_json::json;
+use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::fs;
 use std::sync::Mutex;
 
-/// With a database, and without one. More would fill the hosts.
+/// The numbers of kept projects with a database, and without one. More would fill the hosts.
 const MAX_KEPT: [usize; 2] = [3, 1];
 /// Its image has the `VOLUME` `/data/inner`.
 const IMAGE: &str = "rig/with-volume:1";
-/// Each writable mount and each `VOLUME` of the apps in [`deploy_mounts`].
-const MOUNTS: [(&str, &str); 8] = [
+/// Each writable mount and each `VOLUME` of the apps in [`deploy_mounts`], and the memory of its Redis.
+const MOUNTS: [(&str, &str); 11] = [
     ("/files", "/data"),
     ("/files", "/data/inner"),
     ("/files", "/on-host"),
+    ("/mounts/hosted", "/on-host"),
     ("/mounts/one", "/shared"),
     ("/mounts/one", "/data/inner"),
     ("/mounts/other", "/own"),
     ("/mounts/other", "/data/inner"),
+    ("/mounts/other", "/on-host"),
     ("/mounts/renamed", "/moved"),
+    ("/mounts/renamed", "/memory"),
 ];
+/// Stands in for a Redis without AOF: `/memory` reaches the volume only when a client asks for that.
+const REDIS_SERVER: &str = r#"
+mkdir -p /memory /moved/dump && cp -r /moved/dump/. /memory
+echo 'case "$$*" in
+*bgsave) cp -r /memory/. /moved/dump && echo Background saving started ;;
+*) echo rdb_bgsave_in_progress:0 rdb_last_bgsave_status:ok ;;
+esac' >/usr/bin/redis-cli
+echo 'exec sleep 100000' >/usr/bin/redis-server
+chmod +x /usr/bin/redis-* && exec /usr/bin/redis-server"#;
 
 /// A project as its history has left it.
 pub struct Project {
@@ -51,7 +63,7 @@ impl Kept {
     }
 }
 
-/// So all steps meet the pauses of snapshots.
+/// A backup runs each minute, so that all kinds of steps meet the pauses of snapshots.
 pub fn schedule_backups(site: &Site<'_>) {
     with_bucket(site, &["backup", "schedule", "--cron", "* * * * *", "--keep", "300s"])
         .expect_success();
@@ -66,16 +78,26 @@ pub fn check(original: &Site<'_>, kept: Kept) -> Result<usize, Violation> {
             must_succeed(exec(original, app, &format!("echo {app}{path} >{path}/marker")))?;
         }
         must_succeed(original.mesoform(&["backup", "now"]))?;
+        original.rig.log("the last backup is complete");
+        std::thread::scope(|scope| {
+            let copy = scope.spawn(|| expect_copy(original));
+            expect_data_in_saved_volumes(original).and(copy.join().unwrap())
+        })?;
         Ok(original.mesoform(&["status"]))
     })?;
     let rig = original.rig;
+    rig.log("all hosts are lost");
     original.hosts.iter().for_each(Host::kill);
     for folder in [".mesoform", "group_vars"] {
         fs::remove_dir_all(rig.dir().join(folder)).unwrap();
     }
     let hosts = rig.docker_hosts(["new1", "new2", "new3"]);
     let site = &Site::start(rig, &hosts);
-    must_succeed(with_bucket(site, &["restore", "--overwrite", "--yes"]))?;
+    let restore = must_succeed(with_bucket(site, &["restore", "--overwrite", "--yes"]))?;
+    if restore.has_output("/mounts/hosted gets its data") || !restore.has_output("/srv/hosted") {
+        let evidence = format!("the path of a host seems to be restored\n{restore}");
+        return Err(Rule::RestoreEqualsOriginal.broken(evidence));
+    }
     must_succeed(site.mesoform(&["backup", "confirm"]))?;
     let judge_all = || {
         projects.iter().try_for_each(|project| expect_project(site, project))?;
@@ -105,14 +127,64 @@ fn expect_marker(site: &Site<'_>, app: &str, path: &str, status: &Run) -> Result
     if status.has_output(&format!("no backup has {path} of {app}")) {
         return Ok(());
     }
+    expect_content(site, app, path, &format!("{app}{path}"))
+}
+
+fn expect_content(site: &Site<'_>, app: &str, path: &str, marker: &str) -> Result<(), Violation> {
     let judge = Judge { site, project: app, clients: &Clients::new(site, app) };
     judge.retry(Rule::RestoreEqualsOriginal, SETTLING_TIME, || {
         let read = exec(site, app, &format!("cat {path}/marker"));
-        if read.text() == format!("{app}{path}") {
-            Ok(())
-        } else {
-            Err(format!("a marker is lost\n{read}"))
+        if read.text() == marker { Ok(()) } else { Err(format!("a marker is lost\n{read}")) }
+    })
+}
+
+/// A volume that `volume list` or `backup verify` shows as saved holds a marker. Otherwise the data is somewhere else.
+fn expect_data_in_saved_volumes(site: &Site<'_>) -> Result<(), Violation> {
+    // Later, the list would have the scratch volumes.
+    let listed = site.mesoform(&["volume", "list", "mounts", "-o", "json"]).expect_success();
+    let verified = must_succeed(site.mesoform(&[
+        "backup",
+        "verify",
+        "--app",
+        "mounts",
+        "--backup-key",
+        "backup.key",
+    ]))?;
+    for line in listed.stdout.lines() {
+        let volume: Value = serde_json::from_str(line).unwrap();
+        let [app, name, folder] =
+            ["app", "containerPath", "path"].map(|key| volume[key].as_str().unwrap());
+        let looks_saved = volume["backedUpAt"].is_string()
+            || verified.has_output(&format!("{name} of {app}: ok"));
+        let has_marker =
+            |host: &Host| host.run(&format!("find '{folder}' -name marker | grep -q .")).success();
+        if looks_saved != site.hosts.iter().any(has_marker) {
+            let evidence = format!(
+                "{name} of {app} must look saved if it has data, and only then\n{listed}\n{verified}"
+            );
+            return Err(Rule::RestoreEqualsOriginal.broken(evidence));
         }
+    }
+    Ok(())
+}
+
+/// A project with other names for its service and its volume gets the data of the original.
+fn expect_copy(site: &Site<'_>) -> Result<(), Violation> {
+    let project = json!({
+        "name": "staging", "volumes": { "keys": {} }, "services": { "copy": redis("keys") },
+    });
+    deploy(site, "staging/compose.yaml", &project, &[])?;
+    let from = ["--from", "mounts/renamed", "--backup-key", "backup.key", "--yes"];
+    must_succeed(site.mesoform(&[&["volume", "import", "staging/copy"], &from[..]].concat()))?;
+    expect_content(site, "/staging/copy", "/memory", "/mounts/renamed/memory")?;
+    // The restore must not need its time.
+    must_succeed(site.mesoform(&["app", "remove", "staging/copy", "--yes"])).map(drop)
+}
+
+fn redis(volume: &str) -> Value {
+    json!({
+        "image": "debian:12", "command": ["sh", "-c", REDIS_SERVER], "init": true, "restart": "always",
+        "volumes": [format!("{volume}:/moved")],
     })
 }
 
@@ -131,22 +203,22 @@ fn deploy_mounts(site: &Site<'_>) -> Result<(), Violation> {
         json!({
             "name": "mounts", "volumes": { "shared": {}, "own": {}, "moved": {} },
             "services": {
-                "one": service(vec!["shared:/shared"]), "other": service(vec!["shared:/shared", "own:/own"]),
-                last_service: { "image": "debian:12", "command": "sleep 100000", "init": true, "restart": "always", "volumes": ["moved:/moved"] },
+                "one": service(vec!["shared:/shared"]), "other": service(vec!["shared:/shared", "own:/own", "/srv/other:/on-host"]),
+                "hosted": { "image": "debian:12", "command": "sleep 100000", "init": true, "restart": "always", "volumes": ["/srv/hosted:/on-host"] },
+                last_service: redis("moved"),
             },
         })
     };
-    let folder = site.rig.dir().join("mounts");
-    fs::create_dir(&folder).unwrap();
-    let deploy = |name: &str, content: serde_json::Value, options: &[&str]| {
-        fs::write(folder.join(name), content.to_string()).unwrap();
-        must_succeed(
-            site.mesoform(&[&["app", "deploy", &format!("mounts/{name}")], options].concat()),
-        )
-    };
-    deploy("files.json", app, &[])?;
-    deploy("compose.yaml", project("first"), &[])?;
-    deploy("compose.yaml", project("renamed"), &["--remove-orphans", "--yes"])
+    deploy(site, "mounts/files.json", &app, &[])?;
+    deploy(site, "mounts/compose.yaml", &project("first"), &[])?;
+    deploy(site, "mounts/compose.yaml", &project("renamed"), &["--remove-orphans", "--yes"])
+}
+
+fn deploy(site: &Site<'_>, file: &str, content: &Value, options: &[&str]) -> Result<(), Violation> {
+    let path = site.rig.dir().join(file);
+    fs::create_dir_all(path.parent().unwrap()).unwrap();
+    fs::write(path, content.to_string()).unwrap();
+    must_succeed(site.mesoform(&[&["app", "deploy", file], options].concat())).map(drop)
 }
 
 fn exec(site: &Site<'_>, app: &str, script: &str) -> Run {
@@ -171,9 +243,9 @@ fn with_bucket(site: &Site<'_>, command: &[&str]) -> Run {
     site.rig.start("env", &[&start, command, &place].concat()).wait(COMMAND_TIMEOUT)
 }
 
-fn must_succeed(run: Run) -> Result<(), Violation> {
+fn must_succeed(run: Run) -> Result<Run, Violation> {
     if run.success() {
-        Ok(())
+        Ok(run)
     } else {
         Err(Rule::RestoreEqualsOriginal.broken(format!("a command fails\n{run}")))
     }

@@ -58,6 +58,8 @@ pub struct CopyHistory {
 /// A volume without data. It keeps a service of Compose on the host whose address its clients know.
 pub const ANCHOR: &str = "open-ports";
 pub const ANCHOR_MIB: u64 = 1;
+/// The start of the name of a volume without data that keeps a service of Compose on the host at whose path it writes.
+const FOR_HOST_PATH: &str = "host.";
 /// The shared volumes of a Compose project belong to an app with this name.
 pub const HOLDER: &str = "shared-volumes";
 /// The start of the name of a volume that `app deploy` adds for a `VOLUME` of the image.
@@ -68,10 +70,21 @@ impl Volume {
         self.container_path == ANCHOR && self.size_mib == ANCHOR_MIB
     }
 
+    /// See [`host_path_of`].
+    pub fn host_path(&self) -> Option<String> {
+        host_path_of(&self.container_path, self.size_mib)
+    }
+
     /// False for copies that no instance will ever use.
     pub fn is_current(&self) -> bool {
         !matches!(self.state, VolumeState::Copying | VolumeState::Replaced | VolumeState::Deleting)
     }
+}
+
+/// The path of the host that a volume stands for. Such a volume is empty, so a copy of it saves nothing.
+pub fn host_path_of(volume: &str, size_mib: u64) -> Option<String> {
+    let name = volume.strip_prefix(FOR_HOST_PATH).filter(|_| size_mib == ANCHOR_MIB)?;
+    Some(format!("/{}", name.replace('+', "/")))
 }
 
 /// The end of the id of an instance, which stays the same when its volumes are moved or imported.

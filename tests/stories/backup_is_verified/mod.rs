@@ -1,5 +1,6 @@
 //! A database in a container is saved to a bucket that fails, verified, and imported, while a client counts its rows.
 
+mod copies;
 mod dumps;
 mod proxy;
 mod site;

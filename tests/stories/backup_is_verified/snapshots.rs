@@ -178,50 +178,6 @@ fn a_snapshot_gives_a_copy_with_its_own_names_and_shows_damage_long() {
 }
 
 #[test]
-fn a_renamed_database_is_verified_and_copied_by_its_new_name_long() {
-    let Some(rig) = &Rig::with_binary("renamed_database") else { return };
-    let [host] = &rig.docker_hosts(["h1"]);
-    let site = &Site::start(rig, host, &["postgres", "sqlite-redis"]);
-    let inventory = rig.dir().join("cluster.ini");
-    let text = std::fs::read_to_string(&inventory).unwrap();
-    std::fs::write(&inventory, text.replace("[all:vars]", "[all:vars]\nmesoform_overlay=yes"))
-        .unwrap();
-    site.run("up --yes").expect_success();
-    let deploy = |project: &str, service: &str, user: &str| {
-        let variables = json!({ "PGDATA": "/data/main", "POSTGRES_USER": user, "POSTGRES_DB": "shop", "POSTGRES_PASSWORD": project });
-        let server = "echo 'requirepass \"sesame\"' >/tmp/redis.conf; exec redis-server /tmp/redis.conf --dir /data";
-        let services = json!({
-            service: { "image": "postgres:test", "restart": "always", "volumes": ["rows:/data"], "environment": variables },
-            "redis": { "image": "sqlite-redis:test", "restart": "always", "volumes": ["keys:/data"], "command": ["sh", "-c", server] },
-        });
-        let file =
-            json!({ "name": project, "services": services, "volumes": { "rows": {}, "keys": {} } });
-        std::fs::create_dir_all(rig.dir().join(project)).unwrap();
-        std::fs::write(rig.dir().join(project).join("compose.yaml"), file.to_string()).unwrap();
-        site.run(&format!("app deploy {project}/compose.yaml --remove-orphans --yes"))
-            .expect_success();
-    };
-    let psql = |app, sql: &str| {
-        site.ask(app, &format!("psql -qAt -h 127.0.0.1 -U $POSTGRES_USER shop -c '{sql}'"))
-    };
-    deploy("shop", "db", "owner");
-    psql("shop/db", "insert into log values (7)");
-    deploy("shop", "postgres", "owner");
-    deploy("staging", "postgres", "tester");
-    site.ask("shop/redis", "redis-cli -e -a sesame set key 7");
-    site.run("backup now").expect_success().expect_no_output("Redis");
-    site.ask("shop/redis", "test -s /data/dump.rdb");
-    site.run("backup verify --backup-key key --app shop/postgres")
-        .expect_success()
-        .expect_output("has started with them");
-    psql("shop/postgres", "delete from log");
-    for (app, option) in [("staging/postgres", " --from shop/postgres"), ("shop/postgres", "")] {
-        site.run(&format!("volume import {app} {IMPORT}{option}")).expect_success();
-        assert_eq!(psql(app, "table log"), "7");
-    }
-}
-
-#[test]
 fn a_pause_is_short_and_ends_with_its_agent_long() {
     let Some(rig) = &Rig::with_binary("pause_is_short") else { return };
     let [host] = &rig.docker_hosts(["h1"]);

@@ -165,6 +165,14 @@ async fn restore_volumes(
     };
     kept.extend(all.iter().filter(is_kept).map(|it| it.app.clone()));
     all.retain(|it| it.is_current() && !present.contains(lineage(&it.instance)));
+    for volume in &all {
+        if let Some(path) = volume.host_path() {
+            session.warn(&format!(
+                "no backup has the host's path {path}, at which {} has data; copy it to the new hosts yourself",
+                volume.app
+            ));
+        }
+    }
     let with_data =
         BTreeSet::from_iter(all.iter().filter(|it| !it.is_anchor()).map(|it| it.instance.clone()));
     all.dedup_by(|one, other| one.instance == other.instance);

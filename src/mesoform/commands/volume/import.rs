@@ -95,11 +95,12 @@ fn with_own_paths(
     saved: &[(Timestamp, &SavedVolume)],
     own: &[Volume],
 ) -> anyhow::Result<Vec<(Timestamp, SavedVolume)>> {
-    let is_of_compose =
-        |path: &str| ["volume.", "folder.", "path."].iter().any(|kind| path.starts_with(kind));
+    let is_of_compose = |path: &str| {
+        ["volume.", "folder.", "file.", "path."].iter().any(|kind| path.starts_with(kind))
+    };
     let paths = Vec::from_iter(
         own.iter()
-            .filter(|volume| !volume.is_anchor())
+            .filter(|volume| !volume.is_anchor() && volume.host_path().is_none())
             .map(|volume| volume.container_path.as_str()),
     );
     let mut renamed =

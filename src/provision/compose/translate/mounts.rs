@@ -5,6 +5,7 @@ use super::draft::{DataMount, Draft, FirstContent, SINGLE_FILE, source_at};
 use super::paths::{CLOCK, Folders, sandbox_name};
 use crate::node::{Fields, Node};
 use crate::remarks::Place;
+use mesoform_api::volumes::ANCHOR_MIB;
 use serde_json::json;
 use std::path::Path;
 
@@ -326,7 +327,7 @@ impl<'a> Mount<'a, '_> {
                 "",
                 FirstContent::Nothing,
             );
-            self.draft.data.push(DataMount { mount: None, mib: 1, ..data });
+            self.draft.data.push(DataMount { mount: None, mib: ANCHOR_MIB, ..data });
         }
     }
 }

@@ -22,7 +22,9 @@ pub fn list(view: &View, backups: Option<&Backups>, request: &ApiRequest) -> Han
     let unused = view.state.unused_volumes().into_iter();
     let unused = unused.map(|(_, volume)| volume.persistence_id.as_str()).collect();
     let mut volumes = Vec::from_iter(instances.iter().flat_map(|it| rows(view, it, &unused)));
-    for volume in volumes.iter_mut().filter(|it| it.is_current()) {
+    for volume in
+        volumes.iter_mut().filter(|volume| volume.is_current() && volume.host_path().is_none())
+    {
         volume.backed_up_at = backups.and_then(|backups| backups.time_of(volume, &view.state));
     }
     Ok(reply::answer(ListVolumes, VolumeList { volumes }))

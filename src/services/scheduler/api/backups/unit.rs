@@ -2,11 +2,13 @@
 
 use crate::api::transfers::{DUMP_WARNING, Steps, VolumePart, request_for};
 use crate::core::State;
-use crate::model::{AppDefinition, BackupMethod, Claim, DumpTool, Instance, Timestamp};
+use crate::model::{
+    AppDefinition, BackupMethod, Claim, DumpTool, Instance, LocalVolume, Timestamp,
+};
 use mesoform_api::backups::{SavedVolume, UnsavedVolume, VolumeSelection};
 use mesoform_api::labels::BACKUP_TIMEOUT_SECONDS;
 use mesoform_api::monitoring::excerpt;
-use mesoform_api::volumes::ANCHOR;
+use mesoform_api::volumes::{ANCHOR, host_path_of};
 use mesoform_backups::{Repository, file_of};
 use mesoform_streams::transfer::{CHUNK_SIZE, Channel, Direction, OpenVolume, Receiver, Sender};
 use std::collections::BTreeMap;
@@ -90,16 +92,21 @@ pub fn owners(state: &State) -> Vec<Owner> {
             None => BackupMethod::Default,
         };
         let stated = app.as_ref().map(|app| app.backup_methods()).unwrap_or_default();
-        let method = |path: &str| match stated.get(path).copied().unwrap_or(default) {
-            BackupMethod::Default if path == ANCHOR => BackupMethod::None,
-            // The files of a suspended instance are consistent.
-            BackupMethod::Dump | BackupMethod::Unstated if !instance.is_active() => {
-                BackupMethod::Stop
+        let method = |LocalVolume { container_path: path, size, .. }: &LocalVolume| {
+            match stated.get(path.as_str()).copied().unwrap_or(default) {
+                dump @ (BackupMethod::Dump | BackupMethod::Unstated) if instance.is_active() => {
+                    dump
+                }
+                _ if host_path_of(path, *size).is_some() => BackupMethod::None,
+                BackupMethod::Default if path == ANCHOR => BackupMethod::None,
+                // The files of a suspended instance are consistent.
+                BackupMethod::Dump | BackupMethod::Unstated => BackupMethod::Stop,
+                method => method,
             }
-            method => method,
         };
-        let paths = instance.all_volumes().map(|volume| &volume.container_path);
-        let methods = paths.map(|path| (path.clone(), method(path))).collect();
+        let volumes = instance.all_volumes();
+        let methods =
+            volumes.map(|volume| (volume.container_path.clone(), method(volume))).collect();
         Some(Owner { instance, app, methods })
     };
     state.with_reservation().into_iter().filter_map(owner).collect()
@@ -171,13 +178,20 @@ impl Unit {
             return Err(io::Error::other("its import has not finished"));
         }
         let save = async {
-            let volumes = match &self.kind {
-                Kind::Dump(tool) => return self.save_dump(target, tool).await,
-                Kind::Snapshot => return self.save_snapshot(target).await,
-                Kind::Live => vec![self.save_live(target).await?],
-                Kind::Stop => self.save_stopped(target).await?,
-            };
-            Ok(Saved { volumes, ..Saved::default() })
+            match &self.kind {
+                Kind::Dump(tool) => self.save_dump(target, tool).await,
+                Kind::Stop => {
+                    Ok(Saved { volumes: self.save_stopped(target).await?, warning: None })
+                }
+                Kind::Snapshot => {
+                    let warning = self.flush_memory(&target.steps).await;
+                    Ok(Saved { volumes: self.save_snapshot(target).await?, warning })
+                }
+                Kind::Live => {
+                    let warning = self.flush_memory(&target.steps).await;
+                    Ok(Saved { volumes: vec![self.save_live(target).await?], warning })
+                }
+            }
         };
         let is_late = |_| {
             io::Error::other(format!(
@@ -214,22 +228,31 @@ impl Unit {
         Ok(Saved { volumes: vec![dump], warning })
     }
 
-    /// Returns a warning if the app is Redis, and its file stays older than its data.
+    /// Asks each Redis that mounts the volumes to save. Returns a warning if its file stays older than its data.
     async fn flush_memory(&self, steps: &Steps) -> Option<Warning> {
-        let app = steps.handle.view().state.launched_from(&self.instance)?;
-        let login = app
-            .redis_login()
-            .filter(|_| self.instance.is_running() && !self.instance.is_stopped())?;
-        let error = steps.save_redis(&self.instance, login).await.err()?;
-        let cause = format!(
-            "the backup of {} has only what Redis has last saved by itself, since it could not be asked to save: {error}",
-            app.id
-        );
-        Some((cause, "give it the variable REDIS_PASSWORD, or the arguments --appendonly yes"))
+        let (view, mut warning) = (steps.handle.view(), None);
+        let users = view.state.users_of_volumes(&self.instance.app);
+        let others = users.flat_map(|app| view.state.instances_of(&app.id));
+        let mut writers = Vec::from_iter(others.filter(|other| other.id != self.instance.id));
+        writers.push(&self.instance);
+        writers.retain(|writer| writer.is_running() && !writer.is_stopped());
+        for writer in writers {
+            if let Some(app) = view.state.launched_from(writer)
+                && let Some(login) = app.redis_login()
+                && let Err(error) = steps.save_redis(writer, login).await
+            {
+                let cause = format!(
+                    "the backup of {} has only what Redis has last saved by itself, since it could not be asked to save: {error}",
+                    app.id
+                );
+                let cure = "give it the variable REDIS_PASSWORD, or the arguments --appendonly yes";
+                warning = Some((cause, cure));
+            }
+        }
+        warning
     }
 
-    async fn save_snapshot(&self, target: &Target) -> io::Result<Saved> {
-        let warning = self.flush_memory(&target.steps).await;
+    async fn save_snapshot(&self, target: &Target) -> io::Result<Vec<SavedVolume>> {
         let agent = target.steps.open_snapshot(&self.instance, &self.paths, &target.turn_to_pause);
         let (agent, mut saved) = (&Source::from(agent.await?), Vec::new());
         for path in &self.paths {
@@ -238,7 +261,7 @@ impl Unit {
                 ..self.upload_files(target, path, agent).await?
             });
         }
-        Ok(Saved { volumes: saved, warning })
+        Ok(saved)
     }
 
     async fn save_live(&self, target: &Target) -> io::Result<SavedVolume> {

@@ -5,12 +5,12 @@ use super::load::{Load, Purpose};
 use super::relocate::Copies;
 use super::steps::TASK_TIMEOUT;
 use crate::core::{State, Switch, TransferStep, View};
-use crate::model::{AppDefinition, AppId, Awaited, BackupMethod, DumpTool, Instance};
+use crate::model::{AppDefinition, AppId, Awaited, BackupMethod, DumpTool, Instance, LocalVolume};
 use mesoform_api::agents::AgentState;
 use mesoform_api::backups::MISSING_OBJECT;
 use mesoform_api::labels::{BACKUP, BACKUP_VOLUMES};
 use mesoform_api::risks::{Risk, RiskKind};
-use mesoform_api::volumes::ANCHOR;
+use mesoform_api::volumes::{ANCHOR, host_path_of};
 use mesoform_streams::transfer::Direction;
 use std::io;
 use std::sync::Arc;
@@ -51,7 +51,7 @@ pub(super) fn risk_of_emptying(
     })
 }
 
-/// The files of MySQL have its accounts, and only their passwords could change them.
+/// The files of MySQL include its accounts. The import cannot change them, since it lacks the original's root password.
 pub(super) fn risk_of_foreign_passwords(
     state: &State,
     instance: &Instance,
@@ -170,24 +170,21 @@ impl Operation {
     /// The other volumes keep their data. One that no backup is meant to have starts empty if its host is lost.
     async fn paths_without_old_data(&self, has_dump: bool) -> io::Result<Vec<String>> {
         let mut paths = self.paths.clone();
-        let Some(app) = self.steps.handle.view().state.versions_of(&self.instance.app).serving()
-        else {
-            return Ok(paths);
-        };
-        paths.extend(
-            emptied(&app, &self.paths)
-                .into_iter()
-                .filter(|_| has_dump)
-                .map(|(path, _)| path.to_owned()),
-        );
-        for path in Vec::from_iter(self.instance.all_volumes().map(|it| &it.container_path)) {
+        let app = self.steps.handle.view().state.versions_of(&self.instance.app).serving();
+        if has_dump && let Some(app) = &app {
+            paths.extend(emptied(app, &self.paths).into_iter().map(|(path, _)| path.to_owned()));
+        }
+        for LocalVolume { container_path: path, size, .. } in
+            Vec::from_iter(self.instance.all_volumes())
+        {
             let is_optional = has_dump
                 || path == ANCHOR
-                || match app.backup_methods().get(path.as_str()) {
+                || host_path_of(path, *size).is_some()
+                || app.as_ref().is_some_and(|app| match app.backup_methods().get(path.as_str()) {
                     Some(BackupMethod::None) => true,
                     Some(BackupMethod::Default) | None => app.wants_backups(),
                     Some(_) => false,
-                };
+                });
             if is_optional
                 && !paths.contains(path)
                 && let Err(cause) = self.steps.open(&self.instance, path, Direction::Read).await

@@ -9,7 +9,7 @@ setting() { [ ! -r "$file" ] || sed -n "s/^[[:space:]]*$1[[:space:]]*[\"']\{0,1\
 port=${port:-$(setting 'port ')}
 client=$(command -v redis-cli || command -v valkey-cli) || { echo "the image has no redis-cli" >&2; exit 1; }
 case $password in
-\$*) password=$(printenv "$(printf %s "$password" | tr -d '${}')") || password= ;;
+\$*) eval "password=\$$(printf %s "$password" | tr -cd A-Za-z0-9_)" ;;
 esac
 password=${password:-$(setting 'requirepass ')}
 export REDISCLI_AUTH="${password:-${REDISCLI_AUTH:-${REDIS_PASSWORD:-$VALKEY_PASSWORD}}}"
