@@ -23,7 +23,7 @@ impl Catalog {
         let failing =
             BTreeSet::from_iter(newest.iter().flat_map(|it| &it.unsaved).map(|it| it.key()));
         // What later backups have. The key `None` stands for the quorum.
-        let (mut seen, mut seen_large, mut seen_on_day) =
+        let (mut seen, mut seen_good, mut seen_on_day) =
             (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
         let mut kept = Vec::new();
         for backup in self.0.iter().rev() {
@@ -33,13 +33,13 @@ impl Catalog {
             let mut is_needed = |volume: Option<&SavedVolume>| {
                 let key = volume.map(SavedVolume::key);
                 let is_last = seen.insert(key.clone());
-                let is_last_large =
-                    volume.is_some_and(|it| it.is_good() && seen_large.insert(it.key()));
+                let is_last_good =
+                    volume.is_some_and(|it| it.is_good() && seen_good.insert(it.key()));
                 let is_last_of_day =
                     seen_on_day.insert((backup.time.millis() / DAY_MILLIS, key.clone()));
                 is_recent
                     || is_last
-                    || is_last_large
+                    || is_last_good
                     || is_last_of_day && is_within(retention.keep_seconds)
                     || key.is_some_and(|it| failing.contains(&it))
             };

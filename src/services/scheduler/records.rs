@@ -227,7 +227,7 @@ impl Record for AppDefinition {
         if self.asks_for_snapshots() {
             return 6;
         }
-        // The same, or they would run the command without its volumes.
+        // Earlier versions would make no backup, or run the command without its volumes.
         if self.has_newer_backup_labels()
             || self.shares_own_volumes()
             || self.borrows_volumes()

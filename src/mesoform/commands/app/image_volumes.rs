@@ -18,7 +18,7 @@ use std::time::Duration;
 
 const CONCURRENT_QUESTIONS: usize = 8;
 /// An app without volumes only gets a warning, which must not delay its release.
-const SHORT_WAIT: Duration = Duration::ZERO;
+const NO_WAIT: Duration = Duration::ZERO;
 const LONG_WAIT: Duration = Duration::from_secs(600);
 
 /// An app of the files that has an image.
@@ -68,7 +68,7 @@ impl Unread {
         }
         let Ok(engines) = Engines::list(session).await else { return };
         for (id, definition) in &self.0 {
-            let paths = engines.volumes_of(id, image_of(definition), "never", SHORT_WAIT).await;
+            let paths = engines.volumes_of(id, image_of(definition), "never", NO_WAIT).await;
             for path in paths.iter().flatten().filter(|path| !is_mounted(definition, path)) {
                 warn_of_loss(session, id, definition, path);
             }
@@ -95,7 +95,7 @@ impl Surroundings<'_> {
         let image = image_of(definition).to_owned();
         // The agent removes a spare image again if no task needs it.
         let pull = if is_resident { "missing" } else { "spare" };
-        let wait = if is_resident || self.is_check { LONG_WAIT } else { SHORT_WAIT };
+        let wait = if is_resident || self.is_check { LONG_WAIT } else { NO_WAIT };
         let Some(mut paths) = self.engines.volumes_of(&id, &image, pull, wait).await else {
             return Ok(Some((id, definition.clone())));
         };
@@ -103,7 +103,7 @@ impl Surroundings<'_> {
         // An app that has run without a volume there may count on an empty folder at each start.
         let mut known = Some(BTreeSet::new());
         if is_resident && !existing.is_empty() && !paths.is_empty() {
-            known = self.engines.volumes_of(&id, image_of(&deployed), "never", SHORT_WAIT).await;
+            known = self.engines.volumes_of(&id, image_of(&deployed), "never", NO_WAIT).await;
         }
         for path in &paths {
             let is_new = known.as_ref().is_some_and(|known| !known.contains(path));

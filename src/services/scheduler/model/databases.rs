@@ -38,7 +38,8 @@ impl AppDefinition {
         }
     }
 
-    /// The port, the password and the configuration file in the arguments, each of which may be empty, if this is a Redis or a Valkey that may have writes only in memory.
+    /// `None` unless this is a Redis or a Valkey that may have writes only in memory. Otherwise the port, the password and
+    /// the configuration file in its arguments, each of which may be empty.
     pub fn redis_login(&self) -> Option<[&str; 3]> {
         let line = self.cmd.iter().chain(&self.args);
         let words = Vec::from_iter(

@@ -28,7 +28,7 @@ use writers::Writers;
 
 const GUARD_INTERVAL: Duration = Duration::from_millis(50);
 
-/// It is served on a thread of its own.
+/// An open transfer. It blocks, so it has a thread of its own.
 struct Request {
     api: Arc<Api>,
     runtime: Handle,
@@ -66,7 +66,7 @@ pub async fn open(
     }))
 }
 
-/// Returns the folder that the archives are of.
+/// Returns the folder to pack or to fill: the volume, or its subfolder.
 fn prepare(mut folder: PathBuf, options: &OpenVolume) -> Result<PathBuf, String> {
     let is_written = options.direction == Direction::Write;
     if is_written && !folder.read_dir().is_ok_and(|mut all| all.next().is_none()) {
@@ -148,7 +148,8 @@ impl Request {
         channel.sender.write_stream(|output| copy.pack(output))
     }
 
-    /// A server would go on writing for the seconds that a stop takes. Its copy is given up anyway.
+    /// Watches the free space while a copy is filled. If that runs out, kills the writers of the copy at once, since
+    /// they would fill the disk during a regular stop.
     fn guard(&self, channel: &mut Channel, folder: &Path) -> io::Result<()> {
         let reserve = if self.options.is_for_use { Reserve::Minimum } else { Reserve::Tenth };
         let disk = fs::File::open(folder)?;

@@ -8,7 +8,7 @@ use mesoform_streams::transfer::{Channel, MAX_PAUSE, OTHER_METHODS};
 use std::io::{self, ErrorKind};
 use std::time::{Duration, Instant};
 
-/// The pause follows a pass that took less than this, or the last pass.
+/// After a pass that took less than this, few changes are left for the pause.
 const SHORT_PASS: Duration = Duration::from_millis(200);
 const MAX_PASSES: usize = 4;
 const MAX_PAUSES: usize = 3;

@@ -15,7 +15,7 @@ pub struct Data {
     pub has_dump: bool,
     /// Of the archives, if that is known.
     pub bytes: u64,
-    /// If it is from another app, such as from production for staging.
+    /// The app that the data is from, if that is another one, such as production for staging.
     pub other_app: Option<AppId>,
 }
 
@@ -35,7 +35,7 @@ pub struct Load<'a> {
 }
 
 pub enum LoadError {
-    /// This says nothing about the data.
+    /// The cluster could not try to load the data, which may be good.
     NoRoom(io::Error),
     Failed(io::Error),
 }
@@ -137,7 +137,7 @@ impl Operation {
         Ok(server.filter(|_| has_files))
     }
 
-    /// A server that writes beside its volumes loses its data at each restart.
+    /// Fails for a PostgreSQL whose files are in none of its volumes. It would lose its data at each restart.
     fn check_that_no_database_is_expected(&self, copy: &Instance) -> io::Result<()> {
         let is_postgres = self
             .app()
@@ -239,7 +239,7 @@ impl Operation {
         self.steps.handle.view().state.definition_with_volumes(self.data.other_app.as_ref()?)
     }
 
-    /// The database is empty if the cluster does not know it, so that none is renamed.
+    /// The names in the other app. If the name of its database is unknown, it is empty, and no database is renamed.
     fn origin(&self) -> Origin {
         let app = self.other_app();
         let value = |names: &[&str]| {
@@ -275,7 +275,8 @@ impl Operation {
         Ok(())
     }
 
-    /// Clients use the value of a secret that was changed. An unchanged one may be older than the password in the data.
+    /// If the secret of a password was changed, clients use its new value, so the database must keep that. Otherwise the
+    /// data decides, since the password may have been changed only in the database.
     pub(super) fn passwords(&self) -> Passwords {
         let (view, app) = (self.steps.handle.view(), self.app());
         let is_changed = |name: String| {

@@ -91,8 +91,8 @@ impl Core {
         }
     }
 
-    /// If `stopped` has less than its declared sizes, and the offer lacks the rest, its old copies give up theirs. Returns
-    /// whether they do, so that the launch needs a later offer.
+    /// Shrinks the old copies of `stopped` if the offer has no other room to grow its volumes to their declared sizes.
+    /// Returns whether it has shrunk any; then the launch needs a later offer.
     pub(super) fn take_sizes_of_old_copies(
         &mut self,
         plan: &mut OfferPlan,
