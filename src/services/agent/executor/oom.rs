@@ -219,7 +219,11 @@ impl Group {
     /// Why the kernel has killed a process: the group's limit was reached, or the host has no memory left.
     fn describe_kill(&self, limit: Option<u64>) -> String {
         let at_limit = match self {
-            Self::V1(_) => self.read("memory.failcnt").and_then(|count| count.trim().parse().ok()),
+            // Without swap, the group reaches its limit for memory and swap first.
+            Self::V1(_) => ["memory.failcnt", "memory.memsw.failcnt"]
+                .into_iter()
+                .filter_map(|name| self.read(name)?.trim().parse().ok())
+                .max(),
             Self::V2(_) => self.read("memory.events").and_then(|events| field(&events, "oom")),
         };
         match at_limit {
@@ -321,6 +325,12 @@ mod tests {
 
     fn killed() -> Ended {
         Ended { outcome: KILLED, message: "exited with status 137".into(), reason: None }
+    }
+
+    #[test]
+    fn the_limit_for_memory_and_swap_is_the_tasks_own_on_v1() {
+        let dir = cgroup(&[("memory.failcnt", "0\n"), ("memory.memsw.failcnt", "50\n")]);
+        assert_eq!(Group::V1(dir.path().into()).describe_kill(None), "out of memory");
     }
 
     #[test]
