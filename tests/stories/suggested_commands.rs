@@ -194,6 +194,8 @@ pub fn commands_in(status: &Run, problem: &str) -> Vec<String> {
 pub fn run_mesoform(cluster: &Cluster<'_>, command: &str) -> Run {
     let words: Vec<&str> = command.split_whitespace().collect();
     let ["mesoform", args @ ..] = &words[..] else { panic!("{command} is no mesoform command") };
+    // `Cluster::run` adds the inventory, which a test may have changed since.
+    let args = args.iter().position(|arg| *arg == "-i").map_or(args, |option| &args[..option]);
     let needs_confirmation = match args {
         ["down" | "restore", ..] | ["restart", "quorum", ..] => true,
         _ => args.contains(&"--accept-quorum"),
