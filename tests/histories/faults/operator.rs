@@ -24,6 +24,7 @@ use std::time::{Duration, Instant};
 const GRACE: Duration = Duration::from_secs(30);
 /// After the cluster is well again, alerts still belong to the fault for this long.
 const QUIET_TIME: Duration = Duration::from_secs(8);
+const RESTART_DOCKER: &str = "systemctl restart docker";
 const PAUSE: Duration = Duration::from_millis(500);
 
 pub struct Operator<'a> {
@@ -108,7 +109,11 @@ impl Operator<'_> {
             alerts: self.alerts_of(fault, began),
             instances: &instances,
         };
-        let recovery = self.expect_recovery(ended);
+        let recovery = if fault.step.kind == FaultKind::FirewallReload {
+            self.expect_requests(ended).and_then(|()| self.restart_docker(fault, began))
+        } else {
+            self.expect_recovery(ended)
+        };
         let has_recovered = recovery.is_ok();
         violations.extend(recovery.err());
         let message_deadline = match fault.message() {
@@ -159,15 +164,31 @@ impl Operator<'_> {
         })
     }
 
-    /// Waits until all requests pass, no service hangs, and no problem is left.
-    pub fn expect_recovery(&self, ended: Instant) -> Result<(), Violation> {
+    fn expect_requests(&self, ended: Instant) -> Result<(), Violation> {
         let deadline = ended + HEALING_TIME;
         // The clients need some seconds to be sure.
-        if !wait_until(deadline + GRACE, || self.traffic.passes_since(ended)) {
-            let failures = traffic::describe(&self.traffic.failures_since(deadline));
-            let reports = Reports::read(self.site);
-            return Err(Rule::Heals.broken(format!("requests still fail: {failures}\n{reports}")));
+        if wait_until(deadline + GRACE, || self.traffic.passes_since(ended)) {
+            return Ok(());
         }
+        let failures = traffic::describe(&self.traffic.failures_since(deadline));
+        let reports = Reports::read(self.site);
+        Err(Rule::Heals.broken(format!("requests still fail: {failures}\n{reports}")))
+    }
+
+    /// Only Docker can write its own rules again, and only the operator restarts it.
+    fn restart_docker(&self, fault: &Fault, began: Instant) -> Result<(), Violation> {
+        let asks_for_it = |alert: &Alert| alert.cure.contains(RESTART_DOCKER);
+        wait_until(began + NAMING_TIME, || {
+            self.webhook.alerts_since(began).iter().any(asks_for_it)
+        });
+        self.site.hosts[fault.host - 1].run(RESTART_DOCKER).expect_success();
+        self.expect_recovery(Instant::now())
+    }
+
+    /// Waits until all requests pass, no service hangs, and no problem is left.
+    pub fn expect_recovery(&self, ended: Instant) -> Result<(), Violation> {
+        self.expect_requests(ended)?;
+        let deadline = ended + HEALING_TIME;
         let stopped = |host: &Host| host.run("ps -eo stat=,args= | grep '^T.*mesoform'").stdout;
         let all_stopped = || String::from_iter(self.site.hosts.iter().map(stopped));
         if !wait_until(deadline, || all_stopped().is_empty()) {
