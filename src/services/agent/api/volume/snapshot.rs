@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 
 /// After a pass that took less than this, few changes are left for the pause.
 const SHORT_PASS: Duration = Duration::from_millis(200);
-const MAX_PASSES: usize = 4;
+const MAX_PASSES: usize = 5;
 const MAX_PAUSES: usize = 3;
 /// After a pause that was too short, the app gets this long to catch up.
 const RECOVERY_TIME: Duration = Duration::from_secs(10);
@@ -72,10 +72,12 @@ impl Snapshot<'_> {
                 return Ok(None);
             }
             last_pass = began.elapsed();
-            if number == 0 {
-                self.copies.iter().try_for_each(StagedCopy::sync)?;
-            } else if last_pass < SHORT_PASS {
+            if number > 0 && last_pass < SHORT_PASS {
                 break;
+            }
+            // The kernel may be slowing down the writes. Otherwise, waiting for the disk would only delay the backup.
+            if number == 1 {
+                self.copies.iter().try_for_each(StagedCopy::sync)?;
             }
         }
         Ok(Some(last_pass))
