@@ -90,13 +90,17 @@ fn port_of_another_dns_server_is_not_taken_long() {
     start_other();
     let cluster = rig.cluster(INVENTORY);
     cluster.up().expect_success();
-    cluster.expect_healthy().expect_output("port 53 of 169.254.53.53 cannot be used for DNS");
+    let expect_problem = |text: &str| {
+        eventually(text, TIMEOUT, || cluster.status().has_output(text));
+        cluster.status().expect_problem();
+    };
+    expect_problem("port 53 of 169.254.53.53 cannot be used for DNS");
     host.run("ip link").expect_no_output("mesoform-dns");
 
     // After a reboot, the other server may start later than the service.
     host.kill();
     host.boot();
-    cluster.expect_healthy().expect_output("it was in use before the host booted");
+    expect_problem("it was in use before the host booted");
     start_other();
 
     host.run("systemctl stop other").expect_success();
