@@ -1,12 +1,11 @@
 //! Finds the leading scheduler, and follows its table.
 
-use crate::feed::{as_text, kind_of};
 use crate::interfaces::own_addresses;
 use crate::protocol::{NotLeading, POLL_PATH, Poll, REPORT_PATH, Report, Update};
 use crate::traffic::Traffic;
-use crate::{Acknowledgement, Encoded, Feed, FeedStatus, Role, Table, replica};
+use crate::{Acknowledgement, Encoded, FeedStatus, Role, Table, replica};
 use crate::{ContainerFacts, HostFacts};
-use mesoform_api::monitoring::Problem;
+use mesoform_api::monitoring::{Kind, Problem};
 use mesoform_backoff::Backoff;
 use mesoform_errors::cause;
 use reqwest::{Response, StatusCode};
@@ -25,8 +24,6 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(3);
 /// Time for the body of a response, which may be a snapshot of some megabytes.
 const BODY_TIMEOUT: Duration = Duration::from_secs(60);
 const ADDRESS_INTERVAL: Duration = Duration::from_secs(10);
-/// Each poll repeats them.
-const MAX_OWN_PROBLEMS: usize = 16;
 /// After all schedulers have failed.
 const BACKOFF: Backoff = Backoff::from_millis(25, 1000);
 
@@ -38,8 +35,10 @@ pub(crate) struct Client {
     pub report: watch::Sender<Report>,
     pub acknowledgement: watch::Receiver<Option<Acknowledgement>>,
     pub traffic: watch::Receiver<Traffic>,
-    /// Has the findings.
-    pub feed: Feed,
+    /// The kind of the follower's own problems.
+    pub own_kind: Kind,
+    /// Adds the follower's findings to those of the client.
+    pub add_findings: Box<dyn Fn(&mut Report) + Send + Sync>,
     pub pki: mesoform_settings::PkiPaths,
     pub api_port: watch::Receiver<Option<u16>>,
     pub tables: watch::Sender<Option<Arc<Table>>>,
@@ -95,7 +94,7 @@ impl Client {
             mesoform_api::Timestamp::now().seconds_until(end.into()) < EXPIRY_WARNING.as_secs_f64();
         is_near.then(|| {
             let cause = format!("its certificate was not renewed, and expires at {end}");
-            Problem::new(kind_of(self.role), "renewal", cause, "`mesoform up` renews it")
+            Problem::new(self.own_kind, "renewal", cause, "`mesoform up` renews it")
         })
     }
 
@@ -223,22 +222,19 @@ impl Client {
     fn report(&self) -> Report {
         let acknowledgement = self.acknowledgement.borrow().clone();
         let traffic = Some(self.traffic.borrow().clone());
-        let report = self.report.borrow().clone();
+        let mut report = self.report.borrow().clone();
         let hosts = self
             .tables
             .borrow()
             .as_ref()
             .filter(|_| self.role != Role::Balancer)
             .map_or(0, |it| it.hosts.len());
-        let mut problems = [report.findings.clone(), self.feed.own_problems()].concat();
-        problems.truncate(MAX_OWN_PROBLEMS);
+        (self.add_findings)(&mut report);
         Report {
             known_hosts: u32::try_from(hosts).unwrap_or(u32::MAX),
-            problem: problems.first().map(as_text),
             acknowledgement,
             traffic,
             api_port: *self.api_port.borrow(),
-            findings: self.feed.all_findings(problems),
             containers: self.containers.borrow().clone(),
             host: HostFacts { time: Some(mesoform_api::Timestamp::now()), ..report.host },
             ..report

@@ -18,6 +18,8 @@ use tokio_util::sync::CancellationToken;
 
 /// How long a starting service waits for a current table before it uses its copy.
 const FIRST_TABLE_TIMEOUT: Duration = Duration::from_millis(500);
+/// Each poll repeats them.
+const MAX_OWN_PROBLEMS: usize = 16;
 
 /// A service's access to the table of endpoints.
 #[derive(Debug, Clone)]
@@ -122,13 +124,20 @@ impl Feed {
         findings
     }
 
+    fn add_findings(&self, report: &mut Report) {
+        let mut problems = [std::mem::take(&mut report.findings), self.own_problems()].concat();
+        problems.truncate(MAX_OWN_PROBLEMS);
+        report.problem = problems.first().map(as_text);
+        report.findings = self.all_findings(problems);
+    }
+
     /// [`Self::problems`], and that of the copy on disk.
-    pub(crate) fn own_problems(&self) -> Vec<Problem> {
+    fn own_problems(&self) -> Vec<Problem> {
         [&self.status.borrow().findings[..], &self.problems.borrow()].concat()
     }
 
     /// The problems of the service come last, since a balancer may have one for each of its names.
-    pub(crate) fn all_findings(&self, own_problems: Vec<Problem>) -> Vec<Problem> {
+    fn all_findings(&self, own_problems: Vec<Problem>) -> Vec<Problem> {
         let mut findings = self.network_findings();
         findings.extend(self.findings.borrow().iter().cloned());
         findings.extend(own_problems.into_iter().map(with_service_name));
@@ -171,7 +180,11 @@ impl Feed {
             acknowledgement: feed.acknowledgement.subscribe(),
             traffic: feed.traffic.subscribe(),
             api_port: feed.api_port.subscribe(),
-            feed: feed.clone(),
+            own_kind: kind_of(role),
+            add_findings: Box::new({
+                let feed = feed.clone();
+                move |report| feed.add_findings(report)
+            }),
             containers: feed.containers.subscribe(),
             pki: settings.pki.clone(),
             tables: table_sender,
@@ -245,7 +258,7 @@ impl Feed {
 }
 
 /// The kind of the problems that a follower has itself.
-pub(crate) fn kind_of(role: Role) -> Kind {
+fn kind_of(role: Role) -> Kind {
     match role {
         Role::Balancer => Kind::BalancerReport,
         Role::Dns => Kind::DnsReport,
@@ -254,7 +267,7 @@ pub(crate) fn kind_of(role: Role) -> Kind {
 }
 
 /// Older schedulers and command lines read this form, and name the service themselves.
-pub(crate) fn as_text(problem: &Problem) -> String {
+fn as_text(problem: &Problem) -> String {
     format!("{}; {}", problem.cause, problem.cure)
 }
 

@@ -33,10 +33,9 @@ impl HostFacts {
     }
 }
 
-/// In a container, a service with its own `/proc` would read the id of the outer machine. So its unit sets `BOOT_ID`.
+/// Only the unit's variable counts. In a container, a service with its own `/proc` would read the id of the outer machine.
 fn boot() -> Option<String> {
-    let of_kernel = |_| std::fs::read_to_string("/proc/sys/kernel/random/boot_id");
-    let id = std::env::var("BOOT_ID").or_else(of_kernel).ok()?;
+    let id = std::env::var("BOOT_ID").ok()?;
     Some(id.chars().filter(char::is_ascii_hexdigit).take(BOOT_DIGITS).collect())
 }
 

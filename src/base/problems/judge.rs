@@ -1,5 +1,6 @@
 //! Keeps one problem for each cause.
 
+use crate::causes::explains;
 use crate::paths;
 use mesoform_api::monitoring::{Kind, Problem};
 use std::collections::{BTreeMap, BTreeSet};
@@ -22,28 +23,6 @@ pub fn judge(findings: impl IntoIterator<Item = Problem>) -> Verdict {
     let mut problems = paths::merge(rest);
     problems.sort_by_key(|problem| (problem.warning, problem.kind));
     Verdict { problems, replaced }
-}
-
-/// Whether a problem of this kind says that one service of a host does not answer.
-pub fn is_of_a_service(kind: Kind) -> bool {
-    use Kind::{Agent, Balancer, Dns, Master, Scheduler, Voter};
-    matches!(kind, Voter | Master | Scheduler | Agent | Balancer | Dns)
-}
-
-/// Whether `cause` explains a problem of the kind `effect` on the same host.
-pub fn explains(cause: &Problem, effect: Kind) -> bool {
-    let is_of_network = paths::KINDS.contains(&effect);
-    let is_lack_of_answer = is_of_a_service(effect)
-        || is_of_network
-        || matches!(effect, Kind::Obstacle | Kind::Checks | Kind::DiskSpeed | Kind::App);
-    match cause.kind {
-        _ if cause.warning => false,
-        Kind::Memory => is_lack_of_answer || effect == Kind::Host,
-        Kind::Host => is_lack_of_answer,
-        Kind::Obstacle => effect == Kind::Checks,
-        Kind::OverlayService => is_of_network,
-        _ => false,
-    }
 }
 
 /// The findings that may explain others, indexed so that a large cluster is judged quickly.

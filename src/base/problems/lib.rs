@@ -4,12 +4,14 @@
 //! leading scheduler and `status` derive from other facts. [`judge`] keeps the causes, and drops their effects.
 //!
 //! To add a kind, add it to `Kind`, and report it. If it is the cause or the effect of another kind, extend
-//! `judge::explains`.
+//! `causes::explains`.
 
+mod causes;
 mod cures;
 mod judge;
 mod paths;
 pub mod rules;
 
+pub use causes::{explains, is_of_a_service};
 pub use cures::name_cluster;
-pub use judge::{Verdict, explains, is_of_a_service, judge};
+pub use judge::{Verdict, judge};

@@ -1,21 +1,20 @@
 //! Faults of the network between hosts. Both ends of a path report its fault, and several probes may find it.
 
+use crate::causes::{NETWORK_KINDS, explains};
 use mesoform_api::monitoring::{Kind, Problem};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// From the most exact diagnosis to the most general one.
-pub const KINDS: [Kind; 4] = [Kind::Tunnel, Kind::TunnelFilter, Kind::TunnelMtu, Kind::Overlay];
 /// The number of reports that a merged problem quotes.
 const MAX_REPORTS: usize = 3;
 
 fn is_about_paths(finding: &Problem) -> bool {
-    KINDS.contains(&finding.kind) && finding.host.is_some() && !finding.peers.is_empty()
+    NETWORK_KINDS.contains(&finding.kind) && finding.host.is_some() && !finding.peers.is_empty()
 }
 
 /// A host that is down, or whose overlay service fails, has its own problem.
 pub fn without_lost_peers(mut findings: Vec<Problem>) -> Vec<Problem> {
-    let is_lost = |finding: &&Problem| crate::explains(finding, Kind::Overlay);
+    let is_lost = |finding: &&Problem| explains(finding, Kind::Overlay);
     let lost = findings.iter().filter(is_lost).filter_map(|finding| finding.host.clone());
     let lost = BTreeSet::from_iter(lost);
     findings.retain_mut(|finding| {
@@ -40,7 +39,7 @@ fn paths_of(finding: &Problem) -> impl Iterator<Item = Path<'_>> {
 pub fn merge(findings: Vec<Problem>) -> Vec<Problem> {
     let (reports, mut problems): (Vec<_>, Vec<_>) = findings.into_iter().partition(is_about_paths);
     let mut explained = BTreeSet::new();
-    for kind in KINDS {
+    for kind in NETWORK_KINDS {
         let of_kind = Vec::from_iter(reports.iter().filter(|report| report.kind == kind));
         let paths = of_kind.iter().flat_map(|report| paths_of(report));
         let mut open = BTreeSet::from_iter(paths.filter(|path| !explained.contains(path)));

@@ -1,7 +1,7 @@
 use crate::core::{CallError, ExecutorCall, ExecutorEvent, TaskKey};
 use crate::engine::containers::AgentContainer;
-use crate::findings::Kill;
 use crate::live_task::LiveTask;
+use crate::memory_kills::Kill;
 use crate::subscription::Subscription;
 use crate::view::View;
 use mesoform_mesos::VolumeUsage;

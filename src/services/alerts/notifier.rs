@@ -27,8 +27,8 @@ const MAX_REPEATS: u32 = 2;
 
 pub struct Observation {
     pub verdict: Verdict,
-    /// The hosts whose orderly reboot needs no message.
-    pub rebooting: BTreeSet<String>,
+    /// The kinds and subjects of the problems that are listed, but need no message.
+    pub quiet: BTreeSet<(Kind, String)>,
     pub receivers: Vec<Receiver>,
 }
 
@@ -69,9 +69,9 @@ impl Notifier {
         Ok(Self { sender, tracker, stored, channels: BTreeMap::new() })
     }
 
-    /// The problems that the receivers have been told about, and that have not ended.
-    pub fn open(&self) -> impl Iterator<Item = &Problem> {
-        self.tracker.record.open().map(|alert| &alert.problem)
+    /// The problems that the receivers have been told about and that have not ended, with their beginnings.
+    pub fn open(&self) -> Vec<(Problem, Timestamp)> {
+        self.tracker.record.open().map(|alert| (alert.problem.clone(), alert.began)).collect()
     }
 
     /// One for each receiver that keeps failing.
@@ -87,7 +87,7 @@ impl Notifier {
     /// Call this about each second. It waits for no receiver. Returns the beginnings and ends of problems.
     pub fn update(
         &mut self,
-        Observation { verdict, rebooting, receivers }: Observation,
+        Observation { verdict, quiet, receivers }: Observation,
     ) -> Vec<PastEvent> {
         let mut earlier = std::mem::take(&mut self.channels);
         for (id, receiver) in receivers.into_iter().map(|it| (it.id(), it)) {
@@ -95,7 +95,7 @@ impl Notifier {
                 earlier.remove(id).unwrap_or_else(|| Channel::new(receiver))
             });
         }
-        let changes = self.tracker.observe(verdict, &rebooting, Timestamp::now());
+        let changes = self.tracker.observe(verdict, &quiet, Timestamp::now());
         let record = &mut self.tracker.record;
         record.delivered.retain(|id, _| self.channels.contains_key(id));
         for (id, channel) in &mut self.channels {

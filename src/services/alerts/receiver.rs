@@ -1,10 +1,8 @@
 //! A URL for notifications or heartbeats. Most such URLs contain a password, so no message has more than its host.
 
 use crate::message::{self, Format};
-use crate::relay::Sender;
 use crate::tracker::Alert;
-use mesoform_api::Timestamp;
-use mesoform_api::monitoring::{HEARTBEAT_SECRET, Kind, Problem, ReceiverStatus, WEBHOOK_SECRET};
+use mesoform_api::monitoring::{HEARTBEAT_SECRET, WEBHOOK_SECRET};
 use mesoform_download::{ClientSettings, Proxies, cause};
 use reqwest::header::{CONTENT_TYPE, RETRY_AFTER};
 use reqwest::{Response, Url};
@@ -66,17 +64,6 @@ impl Receiver {
             .contains(&all.len())
             .then_some(all)
             .ok_or_else(|| format!("{secret} must have 1 to {MAX_URLS} URLs"))
-    }
-
-    /// Sends a made-up problem, or a heartbeat.
-    pub async fn test(&self, sender: &Sender) -> ReceiverStatus {
-        let problem =
-            Problem::new(Kind::Test, "", "this is a test of notifications", "nothing to do");
-        let alert = Alert { problem, began: Timestamp::now(), ended: None, number: 0, relapses: 0 };
-        ReceiverStatus {
-            name: self.name(),
-            error: sender.send(self, &[alert]).await.err().map(|it| it.cause),
-        }
     }
 
     pub(crate) fn name(&self) -> String {

@@ -2,6 +2,8 @@
 
 use crate::receiver::{Failure, Receiver};
 use crate::tracker::Alert;
+use mesoform_api::Timestamp;
+use mesoform_api::monitoring::{Kind, Problem, ReceiverStatus};
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
@@ -27,6 +29,15 @@ pub struct RelayRequest {
 }
 
 impl Sender {
+    /// Sends a made-up problem, or a heartbeat.
+    pub async fn test(&self, receiver: &Receiver) -> ReceiverStatus {
+        let problem =
+            Problem::new(Kind::Test, "", "this is a test of notifications", "nothing to do");
+        let alert = Alert { problem, began: Timestamp::now(), ended: None, number: 0, relapses: 0 };
+        let error = self.send(receiver, &[alert]).await.err().map(|failure| failure.cause);
+        ReceiverStatus { name: receiver.name(), error }
+    }
+
     /// The error is that of this scheduler's own call.
     pub(crate) async fn send(&self, receiver: &Receiver, alerts: &[Alert]) -> Result<(), Failure> {
         let failure = match receiver.send(&self.cluster, alerts).await {

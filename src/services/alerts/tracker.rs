@@ -145,12 +145,12 @@ impl Tracker {
         }
     }
 
-    /// Takes the result of a check. That one of the hosts `rebooting` is down is listed, but not sent. Returns the
-    /// alerts that have begun or ended.
+    /// Takes the result of a check. The problems `quiet` are listed, but not sent. Returns the alerts that have begun
+    /// or ended.
     pub fn observe(
         &mut self,
         verdict: Verdict,
-        rebooting: &BTreeSet<String>,
+        quiet: &BTreeSet<Key>,
         now: Timestamp,
     ) -> Vec<Alert> {
         let (before, earlier) = (self.record.last_number(), std::mem::take(&mut self.present));
@@ -164,7 +164,7 @@ impl Tracker {
             let explained_at = self.explained_at.get(&id);
             let is_due = since.seconds_until(now) >= patience(&problem)
                 && explained_at.is_none_or(|at| at.seconds_until(now) >= RECOVERY_SECONDS)
-                && !(problem.kind == Kind::Host && rebooting.contains(&problem.subject));
+                && !quiet.contains(&id);
             if is_due && let Some(alert) = self.new_alert(&problem, since, now) {
                 self.returned.remove(&id);
                 self.record.push(alert);
@@ -278,8 +278,8 @@ mod tests {
     ) -> Vec<(i64, String)> {
         let mut messages = Vec::new();
         for second in seconds {
-            let rebooting = ["planned".to_owned()].into();
-            let alerts = tracker.observe(judge(findings(second)), &rebooting, at(second));
+            let quiet = [(Kind::Host, "planned".to_owned())].into();
+            let alerts = tracker.observe(judge(findings(second)), &quiet, at(second));
             let news = alerts.iter().filter(|alert| !alert.is_expired_notice());
             messages
                 .extend(news.map(|alert| (second, sentence(alert).replace(". Cure: cure", ""))));

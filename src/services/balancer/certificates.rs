@@ -1,10 +1,9 @@
 //! Selects the certificate for a TLS handshake. A change applies to the next handshake, and leaves
 //! open connections alone.
 
-use crate::state::problem;
 use arc_swap::ArcSwap;
 use jiff::{SignedDuration, Timestamp};
-use mesoform_api::monitoring::Problem;
+use mesoform_api::monitoring::{Kind, Problem};
 use mesoform_tlscert::{ServerCertificate, parse_bundle};
 use rustls::server::{ClientHello, ResolvesServerCert};
 use rustls::sign::CertifiedKey;
@@ -132,7 +131,12 @@ impl OperatorFile {
         let remedy = "in mesoform_balancer_certificates, and run `mesoform up`";
         let failure = self.load(certificates).err().map(|cause| {
             let cause = format!("{} cannot be used: {cause}", self.path.display());
-            problem("certificates", cause, format!("check the files {remedy}"))
+            Problem::new(
+                Kind::BalancerReport,
+                "certificates",
+                cause,
+                format!("check the files {remedy}"),
+            )
         });
         let soon = Timestamp::now() + EXPIRY_WARNING;
         let in_use = certificates.of_operator.load();
@@ -140,7 +144,12 @@ impl OperatorFile {
         let expiring = expiring.map(|(name, certificate)| {
             let end = certificate.not_after;
             let cause = format!("the certificate for {name} is valid only until {end}");
-            problem(&format!("expiry {name}"), cause, format!("replace it {remedy}"))
+            Problem::new(
+                Kind::BalancerReport,
+                &format!("expiry {name}"),
+                cause,
+                format!("replace it {remedy}"),
+            )
         });
         failure.into_iter().chain(expiring).collect()
     }

@@ -17,6 +17,7 @@ mod health;
 mod launcher;
 mod limits;
 mod metrics;
+mod peer_health;
 mod ports;
 mod proxy;
 mod routing;

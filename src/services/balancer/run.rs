@@ -1,6 +1,6 @@
 use crate::acme::{Issuer, Store};
-use crate::health::Peers;
-use crate::{Balancer, BalancerError, Limits, api, health, launcher};
+use crate::peer_health::Peers;
+use crate::{Balancer, BalancerError, Limits, api, launcher, peer_health};
 use async_recursion::async_recursion as boxed;
 use mesoform_endpoints::{Feed, Role};
 use mesoform_identity::Identity;
@@ -62,7 +62,8 @@ pub(crate) fn spawn_api_and_acme(
         }
         tokio::spawn(shutdown.clone().run_until_cancelled_owned(issuer.run()));
     }
-    let comparing = health::compare_with_peers(state.clone(), Peers::new(settings, &identity)?);
+    let comparing =
+        peer_health::compare_with_peers(state.clone(), Peers::new(settings, &identity)?);
     tokio::spawn(shutdown.clone().run_until_cancelled_owned(comparing));
     tokio::spawn(api::serve(
         settings.api.clone(),

@@ -25,10 +25,10 @@ impl Health {
         }
         for found in judge(findings).problems {
             if found.kind == Kind::Host {
-                self.add_apps_of_lost_host(&found);
+                self.explain_lost_host(&found);
                 continue;
             }
-            // Causes come first. The released entries stay, since they say what the host's services answer.
+            // These entries stay, since they say what the host's services answer.
             for effect in self.problems.iter_mut().filter(|effect| effect.host == found.host) {
                 if explains(&found, effect.kind) {
                     effect.kind = found.kind;
@@ -38,8 +38,11 @@ impl Health {
         }
     }
 
-    /// Only the leader knows them.
-    fn add_apps_of_lost_host(&mut self, lost: &Problem) {
+    /// Drops the problems of its services, and adds its apps, which only the leader knows.
+    fn explain_lost_host(&mut self, lost: &Problem) {
+        let is_effect =
+            |problem: &HealthProblem| !problem.permanent && explains(lost, problem.kind);
+        self.problems.retain(|problem| problem.host != lost.host || !is_effect(problem));
         let own = self.problems.iter_mut().find(|problem| problem.host == lost.host);
         if let Some(problem) = own.filter(|_| !lost.apps.is_empty()) {
             problem.message += &format!(" (this affects {})", lost.apps.join(", "));

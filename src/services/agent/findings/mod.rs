@@ -1,11 +1,10 @@
 //! Measures what apps would notice on this host: its disks, memory, kernel settings, instances, and the overlay network.
 
 mod kernel;
+mod links;
 mod memory;
 mod overlay;
 mod unreplaced;
-
-pub use memory::Kill;
 
 use crate::api::Api;
 use crate::engine::EngineInfo;
@@ -92,7 +91,7 @@ pub async fn keep_current(api: Api, settings: AgentSettings, feed: Option<Feed>)
     let of_host = OptionFuture::from(owns_host.then(|| memory::watch_host(&api)));
     tokio::join!(
         probe,
-        crate::services::links::keep_restoring(&api, &settings, feed.as_ref()),
+        links::keep_restoring(&api, &settings, feed.as_ref()),
         collect,
         of_host,
         memory::watch_kills(&api, owns_host)

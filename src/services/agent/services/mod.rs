@@ -3,7 +3,6 @@
 //! The kernel does the work, and keeps the rules while the agent or the schedulers are away.
 
 mod containers;
-pub mod links;
 mod rules;
 
 pub use containers::report_unnamed;

@@ -4,7 +4,7 @@
 mod prometheus;
 
 use crate::acme::{self, Store};
-use crate::health;
+use crate::peer_health;
 use crate::state::{State, problem};
 use axum::extract::State as Shared;
 use axum::response::IntoResponse;
@@ -74,7 +74,7 @@ fn router(state: Arc<State>, store: Option<Store>, host: Arc<str>) -> Router {
         .route("/health", get(health))
         .route("/metrics", get(metrics))
         .with_state(state.clone())
-        .merge(health::peer_route(state.clone()))
+        .merge(peer_health::peer_route(state.clone()))
         .merge(require_roles(&[Role::Scheduler], for_schedulers.with_state(state)))
         .merge(between_balancers.unwrap_or_default())
 }

@@ -62,11 +62,9 @@ impl Followers {
         self.0.retain(|_, follower| follower.is_leaving || now < follower.expires_at);
     }
 
-    /// Without those of balancers, whose unit does not tell them the id. Until the followers of the last boot have
-    /// expired, a host has two boots; then the later report counts.
+    /// Until the followers of the last boot have expired, a host has two boots. The later report counts.
     pub fn boots(&self) -> BTreeMap<&str, Boot> {
-        let mut followers =
-            Vec::from_iter(self.iter().filter(|(_, role, _)| *role != Role::Balancer));
+        let mut followers = Vec::from_iter(self.iter());
         followers.sort_by_key(|(.., follower)| follower.expires_at);
         let boot_of = |follower: &Follower| {
             Some(Boot {

@@ -147,10 +147,11 @@ impl EndpointFeed {
     /// Records what a follower has sent. Returns false if this scheduler does not lead.
     pub fn record(&self, follower: &Peer, report: &Report) -> bool {
         if report.is_shutting_down {
-            let boot =
-                mesoform_api::monitoring::excerpt(report.host.boot.as_deref().unwrap_or_default());
-            self.shutdowns
-                .send_modify(|all| _ = all.insert(follower.host.clone(), (boot, Instant::now())));
+            if let Some(boot) = report.host.boot.as_deref().map(mesoform_api::monitoring::excerpt) {
+                self.shutdowns.send_modify(|all| {
+                    _ = all.insert(follower.host.clone(), (boot, Instant::now()))
+                });
+            }
             return true;
         }
         let Some(term) = self.term.borrow().clone() else { return false };

@@ -48,6 +48,7 @@ declare namespace Api {
     address: string | null;
     state: AgentState;
     drained: boolean | null;
+    is_deactivated?: boolean;
     obstacles: Array<Obstacle>;
     attributes: Record<string, string>;
     total: Amounts;
@@ -280,11 +281,15 @@ declare namespace Api {
     token: string;
   };
   type CurrentProblem = {
-    kind: string;
+    kind: KindOfProblem;
     subject: string;
     cause: string;
     cure: string;
     warning?: boolean;
+    host?: string | null;
+    peers?: Array<string>;
+    apps?: Array<string>;
+    happened?: Timestamp | null;
     since: Timestamp;
   };
   type DemandResult = {
@@ -488,6 +493,7 @@ declare namespace Api {
   };
   type JobState = "starting" | "running" | "unreachable" | "retrying" | "stopping" | "succeeded" | "failed" | "timed-out" | "lost" | "killed" | "unknown" | "new" | "disabled" | "waiting" | "queued";
   type KeptBecause = "unknown" | "ready" | "starting";
+  type KindOfProblem = "cluster" | "outage" | "host" | "memory" | "memory-kill" | "clock" | "certificate" | "voter" | "master" | "scheduler" | "agent" | "balancer" | "dns" | "agent-report" | "balancer-report" | "dns-report" | "restarted" | "repaired" | "obstacle" | "checks" | "unreplaced" | "live-restore" | "kernel" | "kernel-file" | "disk-space" | "disk-inodes" | "disk-speed" | "overlay-service" | "tunnel" | "tunnel-filter" | "tunnel-mtu" | "tunnel-plain" | "overlay" | "service-addresses" | "store" | "app" | "responses" | "spread" | "exposure" | "job" | "backup" | "backup-gap" | "old-copy" | "import" | "verification" | "missing-objects" | "unsaved-volume" | "unsaved-path" | "unsaved-by-dump" | "receiver" | "test" | "unknown";
   type Leader = {
     revision?: number | null;
     host: string;
@@ -579,6 +585,7 @@ declare namespace Api {
     reachable: boolean;
     version: string | null;
     problem: string | null;
+    is_out_of_space?: boolean;
     findings?: Array<Problem>;
   };
   type NextRun = {
@@ -629,11 +636,15 @@ declare namespace Api {
   type PathMeaning = "send" | "copy" | "empty" | "host" | "unknown";
   type Phase = "migration" | "canary" | "rolling" | "undoing" | "unknown" | "dependencies";
   type Problem = {
-    kind: string;
+    kind: KindOfProblem;
     subject: string;
     cause: string;
     cure: string;
     warning?: boolean;
+    host?: string | null;
+    peers?: Array<string>;
+    apps?: Array<string>;
+    happened?: Timestamp | null;
   };
   type ProblemKind = "crashing" | "unhealthy" | "waiting" | "staging" | "unreachable" | "stalled" | "unknown" | "migration" | "secret";
   type ProblemList = {
@@ -815,6 +826,7 @@ declare namespace Api {
     jobs_with_problems: number;
     job_problems: Array<JobProblem>;
     backup_problems?: Array<Problem>;
+    problems?: Array<Problem>;
     serves_endpoints: boolean;
     unused_volume_count: number;
     unused_volumes: Array<UnusedVolume>;

@@ -135,7 +135,7 @@ fn obstacles_of_agents_are_reported() {
     );
     let message = diagnosis_only(&spec(), &stopped);
     assert_snapshot!(message, @r"
-    a1.example.org: its agent cannot start containers: Docker does not answer; start the engine there (`systemctl start docker`, or `podman.socket`); the agent then continues automatically
+    a1.example.org: its agent cannot start containers: Docker does not answer; run `systemctl restart docker` there (or `podman.socket`); the agent then continues automatically
     a1.example.org: its agent cannot start tasks: the disk is full; free some space there; the agent then continues automatically
     ");
 

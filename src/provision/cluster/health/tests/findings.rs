@@ -43,6 +43,8 @@ fn a_lost_host_names_its_apps_and_explains_the_paths_to_it() {
     reports.insert(AGENT.into(), Err(RunError::Unreachable("timed out".into())));
     let View::Agent(agent) = view_of(&mut reports, "m1", Service::Agent) else { panic!() };
     agent.status.findings.push(Problem::new(Kind::Tunnel, "", "no answer", "").with_peers([AGENT]));
+    let View::Master(master) = view_of(&mut reports, "m1", Service::Master) else { panic!() };
+    master.agents.retain(|agent| agent.hostname != AGENT);
     let View::Scheduler(leader) = view_of(&mut reports, "m1", Service::Scheduler) else { panic!() };
     let lost = Problem::new(Kind::Host, AGENT, "down", "").with_apps(["/db"]);
     leader.problems.push(Problem { host: Some(AGENT.into()), ..lost });

@@ -1,20 +1,16 @@
 //! Watches the host's memory. A host without memory stalls and cannot report, so the warning must come before.
 
 mod gauge;
-mod kills;
-mod owner;
 mod source;
-
-pub use kills::Kill;
 
 use crate::api::Api;
 use crate::api::load::memory_of_tasks;
 use crate::event::Event;
+use crate::memory_kills::Kills;
+use crate::task_owner::Owner;
 use gauge::{Gauge, Level, MIB, Sample};
-use kills::Kills;
 use mesoform_api::Timestamp;
 use mesoform_api::monitoring::{Kind, Problem};
-use owner::Owner;
 use source::Source;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};

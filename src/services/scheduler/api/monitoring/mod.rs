@@ -64,8 +64,7 @@ impl Monitoring {
 
     pub(super) async fn test_receivers(&self, view: &View) -> Response {
         let (receivers, _) = self.receivers(view);
-        let receivers =
-            join_all(receivers.iter().map(|receiver| receiver.test(&self.sender))).await;
+        let receivers = join_all(receivers.iter().map(|receiver| self.sender.test(receiver))).await;
         reply::answer(TestReceivers, ProblemList { receivers, ..self.problems.borrow().clone() })
     }
 

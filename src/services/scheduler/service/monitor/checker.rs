@@ -3,7 +3,7 @@
 use super::down_apps::{AppState, DownApps};
 use super::facts::Facts;
 use super::lost_hosts::LostHosts;
-use crate::model::{AppDefinition, AppId, GroupId};
+use crate::model::{AppDefinition, AppId, GroupId, Timestamp};
 use crate::secrets::Secrets;
 use mesoform_alerts::{Boot, OutageWatch};
 use mesoform_api::monitoring::{Kind, Problem};
@@ -15,7 +15,6 @@ const NOTICE_SECONDS: f64 = 600.0;
 const MAX_NOTICES: usize = 20;
 
 /// Lives as long as one leadership.
-#[derive(Default)]
 pub struct Checker {
     hosts: LostHosts,
     apps: DownApps,
@@ -33,14 +32,19 @@ pub struct Known<'a> {
 }
 
 impl Checker {
-    /// `findings` are those about backups and receivers. Also returns the hosts whose orderly reboot needs no message.
+    /// `open` has the alerts of the last leader, with their beginnings.
+    pub fn new(open: Vec<(Problem, Timestamp)>, now: Timestamp) -> Self {
+        Self { hosts: LostHosts::new(open, now), apps: DownApps::default(), notices: Vec::new() }
+    }
+
+    /// `findings` are those about backups and receivers. Also returns the problems that need no message.
     pub fn check(
         &mut self,
         facts: &Facts,
         mut findings: Vec<Problem>,
         secrets: &Secrets,
         mut known: Known<'_>,
-    ) -> (Verdict, BTreeSet<String>) {
+    ) -> (Verdict, BTreeSet<(Kind, String)>) {
         let mut rebooting = record_boots(facts, &mut known);
         let boots = &known.outages.boots;
         let names = boots.iter().map(|(host, boot)| (boot.address.as_str(), host.as_str()));
@@ -62,7 +66,10 @@ impl Checker {
         findings.extend(self.notices.iter().cloned());
         let of_hosts = self.hosts.findings(&rebooting, &self.apps, |app| users_of(facts, app));
         rebooting.retain(|host| !self.hosts.is_noticed(host, &self.apps, facts.now));
-        (judge(of_hosts.into_iter().chain(findings)), rebooting)
+        let mut quiet = BTreeSet::from_iter(rebooting.into_iter().map(|host| (Kind::Host, host)));
+        let restarts = findings.iter().filter(|finding| self.hosts.explains_restart(finding));
+        quiet.extend(restarts.map(|restart| (restart.kind, restart.subject.clone())));
+        (judge(of_hosts.into_iter().chain(findings)), quiet)
     }
 
     fn update_notices(&mut self, facts: &Facts, down: &BTreeSet<String>, known: &mut Known<'_>) {

@@ -9,8 +9,16 @@ use std::collections::{BTreeMap, BTreeSet};
 const MAX_DOWN_SECONDS: f64 = 10.0;
 /// The probes of other hosts may still fail this long after a host has returned.
 const RETURN_SECONDS: f64 = 45.0;
-/// A host that falls silent this soon after its memory ran short has stalled. After this time, it is just down.
-const STALL_SECONDS: f64 = 180.0;
+/// A host that falls silent this soon after its memory ran short has stalled. A host that has been short for weeks has not.
+const SHORTAGE_SECONDS: f64 = 600.0;
+/// After this much silence, a stalled host is just down.
+const STALL_SECONDS: f64 = 300.0;
+/// The findings of a host expire before it counts as silent.
+const EXPIRY_SECONDS: f64 = 20.0;
+/// The watchdog acts this soon after a host runs again.
+const RESTART_DELAY_SECONDS: f64 = 10.0;
+/// Hosts report a restart for ten minutes.
+const RESTART_SECONDS: f64 = 900.0;
 const MAX_NAMED_APPS: usize = 8;
 
 #[derive(Default)]
@@ -18,11 +26,29 @@ pub struct LostHosts {
     /// With the apps that had instances there.
     down: BTreeMap<String, BTreeSet<String>>,
     returned_at: BTreeMap<String, Timestamp>,
-    /// The last finding about the memory of each host, and when it was last news.
-    short_of_memory: BTreeMap<String, (Problem, Timestamp)>,
+    /// When each host was last down, or out of memory.
+    failed_at: BTreeMap<String, Timestamp>,
+    shortages: BTreeMap<String, Shortage>,
+}
+
+/// The last finding about the memory of a host.
+struct Shortage {
+    finding: Problem,
+    /// When it began as a warning, or was last a problem.
+    since: Timestamp,
+    seen_at: Timestamp,
 }
 
 impl LostHosts {
+    /// The host that has run short may have been that of the last leader. So its `open` alerts count.
+    pub fn new(open: Vec<(Problem, Timestamp)>, now: Timestamp) -> Self {
+        let of_memory = open.into_iter().filter(|(problem, _)| problem.kind == Kind::Memory);
+        let shortages = of_memory.filter_map(|(finding, since)| {
+            Some((finding.host.clone()?, Shortage { finding, since, seen_at: now }))
+        });
+        Self { shortages: shortages.collect(), ..Self::default() }
+    }
+
     pub fn observe(
         &mut self,
         down: &BTreeSet<String>,
@@ -36,26 +62,31 @@ impl LostHosts {
         }
         self.returned_at.retain(|_, at| at.seconds_until(now) < RETURN_SECONDS);
         self.returned_at.extend(earlier.into_keys().map(|host| (host, now)));
+        self.failed_at.retain(|_, at| at.seconds_until(now) < RESTART_SECONDS);
+        self.failed_at.extend(down.iter().map(|host| (host.clone(), now)));
 
-        let mut earlier = std::mem::take(&mut self.short_of_memory);
+        self.shortages.retain(|host, shortage| {
+            let limit = if down.contains(host) { STALL_SECONDS } else { EXPIRY_SECONDS };
+            shortage.seen_at.seconds_until(now) < limit
+        });
         for finding in findings.iter().filter(|finding| finding.kind == Kind::Memory) {
-            let Some(host) = &finding.host else { continue };
-            // A host that has been short for weeks does not stall because of that.
-            let known_since = earlier.remove(host).filter(|_| finding.warning).map(|(_, at)| at);
-            self.short_of_memory
-                .insert(host.clone(), (finding.clone(), known_since.unwrap_or(now)));
+            let Some(host) = finding.host.clone() else { continue };
+            let mut since = self.shortages.get(&host).map_or(now, |shortage| shortage.since);
+            if !finding.warning {
+                since = now;
+                self.failed_at.insert(host.clone(), now);
+            }
+            self.shortages.insert(host, Shortage { finding: finding.clone(), since, seen_at: now });
         }
-        let is_silent = |host: &String| {
-            let is_of_agent =
-                |finding: &Problem| finding.kind == Kind::Agent && finding.subject == *host;
-            down.contains(host) || findings.iter().any(is_of_agent)
-        };
-        // The findings of a host expire a moment before it counts as silent.
-        let is_kept = |host: &String, at: Timestamp| {
-            at.seconds_until(now) < if is_silent(host) { STALL_SECONDS } else { RETURN_SECONDS }
-        };
-        self.short_of_memory
-            .extend(earlier.into_iter().filter(|(host, (_, at))| is_kept(host, *at)));
+    }
+
+    /// When a host has stalled or was frozen, systemd may restart each of its services. That is no further fault.
+    pub fn explains_restart(&self, finding: &Problem) -> bool {
+        let failed_at = finding.host.as_ref().and_then(|host| self.failed_at.get(host));
+        let times = failed_at.zip(finding.happened).filter(|_| finding.kind == Kind::Restarted);
+        times.is_some_and(|(failed_at, restarted_at)| {
+            failed_at.seconds_until(restarted_at) < RESTART_DELAY_SECONDS
+        })
     }
 
     pub fn host_of(&self, app: &str) -> Option<String> {
@@ -99,7 +130,8 @@ impl LostHosts {
             let problem =
                 Problem::new(Kind::Host, host, format!("the host {host} {state}{effects}"), cure);
             findings.push(Problem { host: Some(host.clone()), ..problem.with_apps(affected()) });
-            if let Some((memory, _)) = self.short_of_memory.get(host)
+            if let Some(Shortage { finding: memory, since, seen_at }) = self.shortages.get(host)
+                && since.seconds_until(*seen_at) < SHORTAGE_SECONDS
                 && !rebooting.contains(host)
             {
                 let cause = format!("{}; the host has stopped answering{effects}", memory.cause);
@@ -148,10 +180,26 @@ mod tests {
     }
 
     #[test]
+    fn a_new_leader_knows_the_shortage_and_the_restarts_after_a_stall_are_no_news() {
+        let at = |second: i64| Timestamp::from_millis(second * 1000);
+        let memory = Problem::new(Kind::Memory, "", "short", "").into_warning().on_host("h1");
+        let mut hosts = LostHosts::new(vec![(memory, at(0))], at(30));
+        hosts.observe(&["h1".to_owned()].into(), |_| BTreeSet::new(), &[], at(35));
+        let findings = hosts.findings(&BTreeSet::new(), &DownApps::default(), |_| Vec::new());
+        assert_eq!(judge(findings).problems[0].cause, "h1: short; the host has stopped answering");
+
+        let restart = |second| Problem::new(Kind::Restarted, "dns", "", "").happened_at(at(second));
+        assert_eq!(
+            [40, 100].map(|second| hosts.explains_restart(&restart(second).on_host("h1"))),
+            [true, false]
+        );
+    }
+
+    #[test]
     fn a_silent_host_names_its_apps_and_only_a_recent_lack_of_memory() {
         let effects = "these apps are down: /db; these apps have lost an instance: /web";
         assert_eq!(
-            problem_after(20),
+            problem_after(120),
             format!("h1: /leak uses most memory; the host has stopped answering; {effects}")
         );
         assert_eq!(

@@ -75,7 +75,8 @@ impl Monitor {
             }
         };
         let root = mesoform_identity::inspect_ca_file(&self.settings.pki.ca).ok();
-        let (root_ends, mut checker) = (root.map(|ca| ca.not_after.into()), Checker::default());
+        let (root_ends, mut checker) =
+            (root.map(|ca| ca.not_after.into()), Checker::new(notifier.open(), Timestamp::now()));
         loop {
             let began = Instant::now();
             SafeguardsFile(self.settings.safeguards_file()).store(handle).await;
@@ -197,10 +198,10 @@ fn observe(
         // The notice of a rehearsal would reach the receivers when it ends.
         findings.extend(backups.problems(&facts.view.state));
     }
-    let named = checker::named_by(notifier.open());
+    let named = checker::named_by(notifier.open().iter().map(|(problem, _)| problem));
     let known =
         Known { retired: notifier.retired_hosts(), named: &named, outages: &mut outages.watch };
-    let (mut verdict, rebooting) = checker.check(facts, findings, &shared.secrets, known);
+    let (mut verdict, quiet) = checker.check(facts, findings, &shared.secrets, known);
     let inventory =
         facts.settings.inventory_file().and_then(|file| std::fs::read_to_string(file).ok());
     let inventories =
@@ -208,5 +209,5 @@ fn observe(
     for problem in &mut verdict.problems {
         problem.cure = name_cluster(&problem.cure, &inventories);
     }
-    Observation { verdict, rebooting, receivers }
+    Observation { verdict, quiet, receivers }
 }

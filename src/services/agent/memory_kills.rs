@@ -1,8 +1,8 @@
 //! Reports the processes that the kernel has killed for lack of memory. An executor ends its task if one of its
 //! processes is killed. Other kills show only in the host's counter.
 
-use super::owner::Owner;
 use crate::core::Task;
+use crate::task_owner::Owner;
 use mesoform_api::Timestamp;
 use mesoform_api::monitoring::{Kind, Problem};
 use mesoform_mesos::reason;
