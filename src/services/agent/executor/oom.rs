@@ -233,6 +233,16 @@ impl Group {
     }
 }
 
+/// Whether the kernel says that it has killed no process of the container whose main process is `pid`. Only cgroup v1
+/// needs this question.
+pub fn has_had_no_kill(pid: i32) -> bool {
+    let counter = || {
+        let group = Group::of_process(&pid.to_string(), MEMORY)?;
+        field(&group.read("memory.oom_control")?, "oom_kill")
+    };
+    counter() == Some(0)
+}
+
 /// Registers an eventfd for OOM notifications on cgroup v1.
 fn register_event(folder: &Path, oom_control: &File) -> Option<EventFd> {
     let event = EventFd::from_flags(EfdFlags::EFD_CLOEXEC | EfdFlags::EFD_NONBLOCK).ok()?;

@@ -224,13 +224,24 @@ async fn ran_out_of_memory(engine: &Engine, name: &str, code: i32) -> bool {
 
 /// Ends the whole container when one of its processes runs out of memory, since the other processes
 /// may not work without that process. `limit`: the container's memory limit in bytes.
-pub async fn watch_memory(engine: Engine, name: String, limit: Option<u64>, events: EventSender) {
+pub async fn watch_memory(
+    engine: Engine,
+    name: String,
+    limit: Option<u64>,
+    is_spared: impl Fn() -> bool,
+    events: EventSender,
+) {
     let filters = HashMap::from([("container", vec![name.as_str()]), ("event", vec!["oom"])]);
     let mut options = EventsOptionsBuilder::default().filters(&filters);
     let start_time = Timestamp::now().as_second().to_string();
     loop {
         let mut stream = std::pin::pin!(engine.docker().events(Some(options.clone().build())));
-        if let Some(Ok(_)) = stream.next().await {
+        while let Some(Ok(_)) = stream.next().await {
+            // On cgroup v1, each container gets the event when a group above it runs out. The kill follows the event.
+            tokio::time::sleep(OOM_REPORT_DELAY).await;
+            if is_spared() {
+                continue;
+            }
             let failure = Failure {
                 reason: FailureReason::OutOfMemory,
                 message: out_of_memory_message(limit),
@@ -261,15 +272,19 @@ mod tests {
         // Closes each connection at once. Only a request for past events gets the event.
         let handler = |RawQuery(query): RawQuery| async move {
             let wants_past_events = query.unwrap_or_default().contains("since=");
-            if wants_past_events { "{\"Type\": \"container\", \"Action\": \"oom\"}\n" } else { "" }
+            let count = if wants_past_events { 2 } else { 0 };
+            "{\"Type\": \"container\", \"Action\": \"oom\"}\n".repeat(count)
         };
         let dir = tempfile::tempdir().unwrap();
         let engine = serve(dir.path(), Router::new().route("/events", get(handler))).await;
         let (sender, mut events) = events::channel().unwrap();
-        let watch = watch_memory(engine, "c".into(), None, sender);
+        // The first event is about the kill of another container's process.
+        let received = AtomicUsize::new(0);
+        let is_spared = || received.fetch_add(1, Ordering::Relaxed) == 0;
+        let watch = watch_memory(engine, "c".into(), None, is_spared, sender);
         tokio::time::timeout(Duration::from_secs(90), watch).await.unwrap();
         let Some(Event::Fail { failure, .. }) = events.next() else { panic!("no failure") };
-        assert_eq!(failure.reason, FailureReason::OutOfMemory);
+        assert_eq!((failure.reason, received.into_inner()), (FailureReason::OutOfMemory, 2));
     }
 
     #[tokio::test]

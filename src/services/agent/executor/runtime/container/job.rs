@@ -14,7 +14,7 @@ use crate::engine::{
     containers,
 };
 use crate::executor::events::{Ended, Event, EventSender, Execute, Started};
-use crate::executor::oom::out_of_memory_message;
+use crate::executor::oom::{has_had_no_kill, out_of_memory_message};
 use crate::executor::{FailureReason, Outcome, TaskFile};
 use bollard::Docker;
 use bollard::models::{ContainerCreateBody, ContainerInspectResponse};
@@ -258,7 +258,14 @@ impl Job {
         let first_process = pid.and_then(FirstProcess::find);
         let mut work = JoinSet::new();
         let limit = self.container.memory_limit();
-        work.spawn(watch_memory(engine.clone(), name.clone(), limit, self.events.clone()));
+        let is_spared = move || pid.is_some_and(has_had_no_kill);
+        work.spawn(watch_memory(
+            engine.clone(),
+            name.clone(),
+            limit,
+            is_spared,
+            self.events.clone(),
+        ));
         if let Some(server) = self.container.dns_relay {
             work.spawn(dns_relay::run(reported_pid, server));
         }
