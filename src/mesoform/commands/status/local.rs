@@ -6,6 +6,7 @@ use crate::commands::{local, report};
 use crate::exit::{CommandError, Exit};
 use crate::render::{self, Style, count, printable};
 use anyhow::bail;
+use mesoform_api::monitoring::Kind;
 use mesoform_cluster::report::{ServiceReport, View};
 use mesoform_cluster::{Health, HealthProblem, LocalCluster, Reports, Service};
 use mesoform_inventory::ExtraVars;
@@ -74,6 +75,11 @@ pub async fn run(args: StatusArgs) -> anyhow::Result<Exit> {
 /// The remedies for services name systemd and its journal, so the log files replace them.
 fn health(cluster: &LocalCluster, reports: &Reports) -> Health {
     let mut health = Health::of(&cluster.spec, reports).with_diagnosis(&cluster.spec, reports);
+    // The user's own programs may have the ports of DNS and balancer. Apps run without them.
+    let is_optional = |problem: &mut HealthProblem| {
+        [Kind::DnsReport, Kind::BalancerReport].contains(&problem.kind)
+    };
+    health.warnings.extend(health.problems.extract_if(.., is_optional));
     let logs = cluster.paths.var.join("log");
     for problem in health.problems.iter_mut().filter(|problem| !problem.permanent) {
         problem.remedy = format!("see the logs in {}", log_path(&logs, problem.service).display());
