@@ -89,6 +89,7 @@ fn an_instance_is_hidden_only_after_its_engine_has_answered() {
     let is_hidden = |simulation: &Simulation| {
         simulation.state().app_instances().any(|instance| instance.goal != Goal::Running)
     };
+    simulation.slow_kills = true;
     simulation.agents.iter_mut().for_each(|agent| agent.engine_hangs = true);
     simulation.put("/db", app("postgres:17")).unwrap();
     simulation.wait(30.0);
@@ -101,7 +102,8 @@ fn an_instance_is_hidden_only_after_its_engine_has_answered() {
 
     simulation.agents.iter_mut().for_each(|agent| agent.engine_hangs = false);
     assert!(is_hidden(simulation.wait(3.0)));
-    simulation.end_killed_tasks().send_offers().run_all_tasks().expect_deployed();
+    simulation.end_killed_tasks().wait(1.0).send_offers().run_all_tasks().expect_running("/db", 1);
+    simulation.wait(10.0).expect_deployed();
 }
 
 #[test]
