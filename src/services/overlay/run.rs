@@ -8,7 +8,7 @@ use crate::network::Network;
 use crate::paths::{Fault, Paths};
 use crate::published::{publish, withdraw};
 use crate::switch::Switch;
-use crate::topology::Topology;
+use crate::topology::{Encryption, Topology};
 use crate::underlay::{Underlay, own_address};
 use crate::{firewall, wireguard};
 use async_recursion::async_recursion as boxed;
@@ -214,7 +214,13 @@ impl Service<'_> {
         self.switch.encrypt(&self.network.kernel, &mut topology, &state.leases, self.host).await?;
         self.network.apply(&topology).await?;
         self.open_firewalls(&topology).await?;
+        // For some seconds after a switch, plain connections are not refused yet. New ports wait for that.
+        let accepts_plain =
+            |encryption: &Encryption| encryption.own.is_required && !encryption.refuses_plain;
+        let is_settling =
+            !topology.has_vxlan() && topology.encryption.as_ref().is_some_and(accepts_plain);
         match &self.switch.ports {
+            Some(_) if is_settling => {}
             Some(ports) => publish(port_files::ENCRYPTED.as_ref(), ports.handled())?,
             None => withdraw(port_files::ENCRYPTED.as_ref())?,
         }
