@@ -16,6 +16,7 @@ use reqwest::{Client, Method, StatusCode};
 use serde_json::{Value, json};
 use std::os::unix::net::UnixDatagram;
 use std::path::Path;
+use std::sync::mpsc::{Receiver, channel};
 use std::time::{Duration, Instant};
 use tokio_util::sync::CancellationToken;
 
@@ -104,19 +105,25 @@ fn client(paths: &PkiPaths) -> Client {
     builder.tls_backend_preconfigured(rustls::ClientConfig::clone(&tls)).build().unwrap()
 }
 
+/// Reads the socket all the time, as systemd does. Its queue is short, and a sender would wait.
+fn listen_as_service_manager(path: &Path) -> Receiver<String> {
+    let (socket, (sender, receiver)) = (UnixDatagram::bind(path).unwrap(), channel());
+    std::thread::spawn(move || {
+        let mut buffer = [0; 4096];
+        while let Ok(read) = socket.recv(&mut buffer) {
+            let _ = sender.send(format!("{}\n", String::from_utf8_lossy(&buffer[..read])));
+        }
+    });
+    receiver
+}
+
 /// All notifications to the service manager so far.
-fn received_notifications(socket: &UnixDatagram) -> String {
-    let mut all = String::new();
-    let mut buffer = [0; 4096];
-    while let Ok(read) = socket.recv(&mut buffer) {
-        all.push_str(&String::from_utf8_lossy(&buffer[..read]));
-        all.push('\n');
-    }
-    all
+fn received_notifications(socket: &Receiver<String>) -> String {
+    socket.try_iter().collect()
 }
 
 /// Waits until the notifications contain all of `messages`.
-async fn wait_for_notifications(socket: &UnixDatagram, messages: &[&str]) -> String {
+async fn wait_for_notifications(socket: &Receiver<String>, messages: &[&str]) -> String {
     let (mut notifications, start) = (String::new(), Instant::now());
     while let Some(missing) = messages.iter().find(|message| !notifications.contains(**message)) {
         assert!(start.elapsed() < TEST_TIMEOUT, "{missing}: {notifications}");
@@ -133,7 +140,7 @@ type Etcdctl<'e> = &'e dyn Fn(&[&str], &[u8]) -> Result<String, String>;
 /// changes again after there is free space.
 async fn check_full_database(
     leader: &Scheduler,
-    notify_socket: &UnixDatagram,
+    notify_socket: &Receiver<String>,
     etcdctl: Etcdctl<'_>,
 ) {
     received_notifications(notify_socket);
@@ -182,7 +189,7 @@ async fn check_full_database(
     );
 }
 
-async fn run_scenario(dir: &Path, notify_socket: &UnixDatagram) {
+async fn run_scenario(dir: &Path, notify_socket: &Receiver<String>) {
     let authority = Authority::create("demo").unwrap();
     let issue = |role, host: &str| issue(&authority, &dir.join(host), role, host);
     let operator = client(&issue(Role::Operator, "operator"));
@@ -263,10 +270,9 @@ fn a_standby_takes_over_from_the_leader() {
     }
     let dir = tempfile::tempdir().unwrap();
     let socket = dir.path().join("notify");
-    let notify_socket = UnixDatagram::bind(&socket).unwrap();
-    notify_socket.set_nonblocking(true).unwrap();
     // SAFETY: this is the only test of this program, and no other thread runs yet.
     unsafe { std::env::set_var("NOTIFY_SOCKET", &socket) };
+    let notify_socket = listen_as_service_manager(&socket);
     let runtime = tokio::runtime::Runtime::new().unwrap();
     runtime.block_on(run_scenario(dir.path(), &notify_socket));
 }
