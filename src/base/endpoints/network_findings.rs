@@ -58,7 +58,7 @@ impl Repairs {
             .map(|(part, time)| (part.as_str(), *time))
             .unzip();
         let cause = format!(
-            "another program had changed the network of containers; mesoform has restored {}",
+            "another program had changed the network or the firewall rules of containers; mesoform has restored {}",
             parts.join(", ")
         );
         let cure = "if this repeats, find the program, such as a firewall that reloads; `mesoform logs overlay` has the times";

@@ -61,6 +61,9 @@ pub struct HealthProblem {
     /// It is over, and only reported.
     #[serde(skip)]
     pub is_past: bool,
+    /// Only an operator with the key of the root CA can follow the remedy.
+    #[serde(skip)]
+    pub needs_ca_key: bool,
 }
 
 impl HealthProblem {
@@ -77,6 +80,7 @@ impl HealthProblem {
             permanent: false,
             stopped: false,
             is_past: false,
+            needs_ca_key: false,
         }
     }
 

@@ -82,7 +82,7 @@ containers() {
 }
 
 engine() {
-  is_active mesoform-agent && systemctl show -p StatusText mesoform-agent | grep -q "Docker's firewall rules are gone" &&
+  is_active mesoform-agent && timeout 10 /opt/mesoform/bin/mesoform report --diagnose | grep -q '"kind": *"network"' &&
     echo @engine-rules-lost
   if is_active docker.service snap.docker.dockerd.service; then
     version=$(timeout 10 docker version --format '{{.Server.Version}}')

@@ -67,9 +67,7 @@ impl Health {
     #[must_use]
     pub fn without_ca_key(mut self) -> Self {
         let all = self.problems.iter_mut().chain(&mut self.warnings);
-        for problem in all.filter(|problem| {
-            problem.remedy == RUN_UP && problem.message.contains(Role::Issuer.as_str())
-        }) {
+        for problem in all.filter(|problem| problem.needs_ca_key) {
             rules::RENEW_ISSUER.clone_into(&mut problem.remedy);
         }
         self
@@ -105,13 +103,13 @@ impl Health {
             expiries().filter(|(_, expiry)| matches!(expiry, Expiry::Expired(_))).collect();
         let expiring: Vec<_> =
             expiries().filter(|(_, expiry)| matches!(expiry, Expiry::ExpiresSoon(_))).collect();
-        if let Some(message) = expiry_message(&expired, now) {
-            self.push_problem(host, message, RUN_UP);
-        }
-        if let Some(message) = expiry_message(&expiring, now) {
-            let warning = HealthProblem::new(message, RUN_UP);
-            self.warnings.push(HealthProblem { host: host.cloned(), ..warning });
-        }
+        let describe = |found: &[(&CertificateView, Expiry)]| {
+            let needs_ca_key = found.iter().any(|(view, _)| view.role == Role::Issuer.as_str());
+            let problem = HealthProblem::new(expiry_message(found, now)?, RUN_UP);
+            Some(HealthProblem { host: host.cloned(), needs_ca_key, ..problem })
+        };
+        self.problems.extend(describe(&expired).map(HealthProblem::made_permanent));
+        self.warnings.extend(describe(&expiring));
     }
 
     fn check_renewal(&mut self, host: &str, renewal: Option<&RenewalView>) {

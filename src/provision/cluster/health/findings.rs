@@ -21,7 +21,8 @@ impl Health {
             };
             let has_full_disk = views.with_full_agent_disk.contains(&host.as_str());
             let own = of_host(host, report, has_full_disk).into_iter();
-            findings.extend(own.map(|finding| with_inventory_names(spec, finding)));
+            let own = own.map(|finding| with_inventory_names(spec, finding));
+            findings.extend(own.filter_map(|finding| without_removed_peers(spec, finding)));
         }
         for found in judge(findings).problems {
             if found.kind == Kind::Host {
@@ -128,6 +129,13 @@ fn with_inventory_names(spec: &ClusterSpec, mut problem: Problem) -> Problem {
         }
     }
     problem
+}
+
+/// A host that has left the inventory may keep its lease, and so its tunnels, for a day.
+fn without_removed_peers(spec: &ClusterSpec, mut finding: Problem) -> Option<Problem> {
+    let had_peers = !finding.peers.is_empty();
+    finding.peers.retain(|peer| spec.hosts.iter().any(|host| host.name == *peer));
+    (!had_peers || !finding.peers.is_empty()).then_some(finding)
 }
 
 impl From<Problem> for HealthProblem {

@@ -42,7 +42,10 @@ fn a_lost_host_names_its_apps_and_explains_the_paths_to_it() {
     let mut reports = healthy_reports();
     reports.insert(AGENT.into(), Err(RunError::Unreachable("timed out".into())));
     let View::Agent(agent) = view_of(&mut reports, "m1", Service::Agent) else { panic!() };
-    agent.status.findings.push(Problem::new(Kind::Tunnel, "", "no answer", "").with_peers([AGENT]));
+    agent
+        .status
+        .findings
+        .push(Problem::new(Kind::Tunnel, "", "no answer", "").with_peers([AGENT, "removed"]));
     let View::Master(master) = view_of(&mut reports, "m1", Service::Master) else { panic!() };
     master.agents.retain(|agent| agent.hostname != AGENT);
     let View::Scheduler(leader) = view_of(&mut reports, "m1", Service::Scheduler) else { panic!() };

@@ -57,9 +57,13 @@ impl Checker {
         self.hosts.observe(&down, apps_on, &findings, facts.now);
         self.update_notices(facts, &down, &mut known);
 
+        // A host that was removed may keep its lease, and so its tunnels, for a day.
+        let answering = facts.answering_hosts();
         findings.retain_mut(|finding| {
             let had_peers = !finding.peers.is_empty();
-            finding.peers.retain(|peer| !self.hosts.has_just_returned(peer));
+            finding.peers.retain(|peer| {
+                answering.contains(peer.as_str()) && !self.hosts.has_just_returned(peer)
+            });
             !had_peers || !finding.peers.is_empty()
         });
         findings.extend(facts.of_apps(secrets, |app| self.hosts.host_of(app)));
