@@ -109,9 +109,10 @@ impl Core {
             .all_volumes()
             .filter(is_nominal)
             .filter_map(|volume| sizes.get(&*volume.container_path));
-        if lacking.map(|size| size.saturating_sub(NOMINAL_MIB)).sum::<u64>() as f64
-            <= plan.offer.resources.scalar("disk")
-        {
+        let lacking: u64 = lacking.map(|size| size.saturating_sub(NOMINAL_MIB)).sum();
+        // The launch also reserves the space for the sandbox.
+        let needed = lacking as f64 + app.task_resources(&[]).scalar("disk");
+        if lacking == 0 || needed <= plan.offer.resources.scalar("disk") {
             return false;
         }
         let count = plan.operations.len();
