@@ -78,6 +78,8 @@ impl Core {
         for (id, waiting) in self.handovers.waiting.clone() {
             let Some(app) = self.state.versions_of(&id).serving() else { continue };
             let instances = waiting.iter().filter_map(|it| self.state.instance(&id, it));
+            // An undo may have made an instance current again.
+            let instances = instances.filter(|instance| self.is_outdated(&app, instance));
             let instances: Vec<_> = instances.filter(|it| !self.is_silent(it)).cloned().collect();
             let is_unasked = |instance: &Arc<Instance>| {
                 self.is_container(instance)

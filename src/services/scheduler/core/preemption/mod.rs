@@ -134,6 +134,7 @@ impl Core {
         self.check_fits(&unused);
         self.count_answering_agents(&unused, now);
         if self.handovers.needs_survey() {
+            self.review_releases_at_once(now, output);
             let state = self.state.clone();
             let mut plan = self.start_plan(&state, &surveyed, unused.clone(), &[]);
             self.hand_over(&mut plan, &unused, now, output);

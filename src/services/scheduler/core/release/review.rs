@@ -47,6 +47,12 @@ pub fn is_fatal(kind: ProblemKind, release: &Deployment) -> bool {
 }
 
 impl Core {
+    /// For a step that must not be taken for a release that has failed since the last review.
+    pub(in crate::core) fn review_releases_at_once(&mut self, now: Now, output: &mut Output) {
+        self.releases.reviews.begin_within(Duration::ZERO, now);
+        self.review_releases(now, output);
+    }
+
     /// Without a master, an undo could not replace anything, so the review waits for one.
     pub(in crate::core) fn review_releases(&mut self, now: Now, output: &mut Output) {
         if !self.subscription.is_connected()
